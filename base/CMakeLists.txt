@@ -3,27 +3,56 @@
 include(PromtactBuildInfo)
 promtact_library(base_pure INTERFACE UNIT base)
 target_include_directories(promtact_base_pure SYSTEM INTERFACE "$<BUILD_INTERFACE:${PROMTACT_XXHASH_INCLUDE}>")
-promtact_library(base SOURCES
-  atomic_file.cpp block_device.cpp clock.cpp crc32c.cpp destroy_guard.cpp directory_owner.cpp disk_watch.cpp env.cpp
-  error_text.cpp file_storage.cpp histogram.cpp huge_pages.cpp json_object.cpp json_reader.cpp json_writer.cpp
-  kill_point.cpp list_directory.cpp log.cpp loop_device.cpp mount_table.cpp progress.cpp read_file.cpp scratch_file.cpp
-  sha256.cpp small_file.cpp storage_directory.cpp sys.cpp terminal.cpp unique_fd.cpp
+promtact_library(base SOURCES os/atomic_file.cpp disk/block_device.cpp os/clock.cpp core/crc32c.cpp
+  disk/destroy_guard.cpp disk/directory_owner.cpp disk/disk_watch.cpp os/env.cpp os/error_text.cpp disk/file_storage.cpp
+  core/histogram.cpp os/huge_pages.cpp json/json_object.cpp json/json_reader.cpp json/json_writer.cpp os/kill_point.cpp
+  os/list_directory.cpp os/log.cpp disk/loop_device.cpp disk/mount_table.cpp os/progress.cpp os/read_file.cpp
+  disk/scratch_file.cpp os/sha256.cpp disk/small_file.cpp disk/storage_directory.cpp os/sys.cpp os/terminal.cpp
+  os/unique_fd.cpp
   DEPENDS promtact::base_pure PRIVATE OpenSSL::Crypto nlohmann_json::nlohmann_json)
 if(TARGET promtact_base AND NOT PROMTACT_SANITIZE) # assembly is invisible to the sanitizers
   promtact_use_if_present(base PkgConfig::ISAL PROMTACT_HAVE_ISAL)
 endif()
-promtact_build_info(build_info.cpp)
-include(tests.cmake)
-promtact_test(base FILES
-  assert_test.cpp atomic_file_test.cpp build_info_test.cpp bytes_test.cpp choice_statistics_test.cpp choice_test.cpp
-  clock_test.cpp crc32c_test.cpp disk_model_test.cpp durations_test.cpp env_test.cpp error_text_test.cpp
-  histogram_test.cpp huge_pages_test.cpp json_reader_test.cpp kill_point_test.cpp list_directory_test.cpp log_test.cpp
-  numbers_test.cpp probe_test.cpp progress_test.cpp read_file_test.cpp result_test.cpp scenario_test.cpp sha256_test.cpp
-  json_writer_test.cpp storage_test.cpp strong_id_test.cpp sys_test.cpp
-  trace_hash_test.cpp unique_fd_test.cpp units_test.cpp DEPENDS promtact::base promtact::build_info base_probe_fixture)
-promtact_test(base_storage FILES block_device_test.cpp destroy_guard_test.cpp disk_watch_test.cpp mount_table_test.cpp
-  directory_owner_test.cpp scratch_file_test.cpp storage_directory_test.cpp DEPENDS promtact::base)
-promtact_test(base_storage KIND kernel FILES destroy_guard_kernel_test.cpp loop_device_test.cpp DEPENDS promtact::base)
-promtact_fuzz(base json_reader_fuzz.cpp DEPENDS promtact::base)
-promtact_fuzz(base numbers_fuzz.cpp DEPENDS promtact::base_pure)
+promtact_build_info(os/build_info.cpp)
+
+# What the unit's tests need besides their list: a static library with marks, and tests that are
+# programs or scripts.
+if(PROMTACT_TESTS)
+  add_library(base_probe_fixture STATIC testing/probe_fixture.cpp)
+  promtact_settings(base_probe_fixture)
+  target_link_libraries(base_probe_fixture PUBLIC promtact::base_pure)
+  promtact_executable(base_pure_headers SOURCES testing/pure_headers_main.cpp
+                      DEPENDS promtact::base_pure)
+endif()
+if(PROMTACT_TESTS OR PROMTACT_FUZZ)
+  add_library(allocation_peak OBJECT testing/allocation_peak.cpp)
+  promtact_settings(allocation_peak)
+  target_compile_features(allocation_peak PUBLIC cxx_std_20)
+  target_include_directories(allocation_peak PUBLIC "${CMAKE_CURRENT_SOURCE_DIR}/testing")
+endif()
+promtact_script_test(Base.PureHeadersNeedNothingLinked
+  COMMAND base_pure_headers LABELS unit base)
+promtact_script_test(Base.DroppedResultDoesNotCompile
+  COMMAND sh base/testing/drop_result_test.sh LABELS unit base)
+promtact_script_test(Base.ChoiceAgreesInCAndCppAndBpf
+  COMMAND sh base/testing/choice_compilers_test.sh LABELS unit base)
+promtact_script_test(Base.BuildInfoFollowsTheCheckout
+  COMMAND sh base/testing/build_info_test.sh LABELS unit base)
+
+promtact_test(base FILES core/assert_test.cpp os/atomic_file_test.cpp os/build_info_test.cpp core/bytes_test.cpp
+  core/choice_statistics_test.cpp core/choice_test.cpp os/clock_test.cpp core/crc32c_test.cpp core/disk_model_test.cpp
+  core/durations_test.cpp os/env_test.cpp os/error_text_test.cpp core/histogram_test.cpp os/huge_pages_test.cpp
+  json/json_reader_test.cpp os/kill_point_test.cpp os/list_directory_test.cpp os/log_test.cpp core/numbers_test.cpp
+  core/probe_test.cpp os/progress_test.cpp os/read_file_test.cpp core/result_test.cpp core/scenario_test.cpp
+  os/sha256_test.cpp json/json_writer_test.cpp core/storage_test.cpp core/strong_id_test.cpp os/sys_test.cpp
+  core/trace_hash_test.cpp os/unique_fd_test.cpp core/units_test.cpp
+  core/text_test.cpp
+  DEPENDS promtact::base promtact::build_info base_probe_fixture)
+promtact_test(base_storage FILES disk/block_device_test.cpp disk/destroy_guard_test.cpp disk/disk_watch_test.cpp
+  disk/mount_table_test.cpp disk/directory_owner_test.cpp disk/scratch_file_test.cpp disk/storage_directory_test.cpp
+  DEPENDS promtact::base)
+promtact_test(base_storage KIND kernel FILES disk/destroy_guard_kernel_test.cpp disk/loop_device_test.cpp
+  DEPENDS promtact::base)
+promtact_fuzz(base json/json_reader_fuzz.cpp DEPENDS promtact::base)
+promtact_fuzz(base core/numbers_fuzz.cpp DEPENDS promtact::base_pure)
 promtact_bench(base FILES base_bench.cpp DEPENDS promtact::base)

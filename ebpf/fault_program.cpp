@@ -23,7 +23,7 @@ namespace promtact::ebpf {
 namespace {
 
 constexpr std::uint32_t only_key = 0;
-constexpr std::string_view our_prefix = "promtact";
+constexpr std::string_view program_prefix = "promtact";
 constexpr std::size_t programs_max = 100'000;
 constexpr std::size_t maps_max = 16;
 constexpr std::size_t frame_bytes_max = 64 * 1024;
@@ -164,7 +164,7 @@ Result<std::vector<std::uint32_t>> our_programs() {
         bpf_prog_info info{};
         std::uint32_t size = sizeof info;
         if (!fd || bpf_obj_get_info_by_fd(fd.get(), &info, &size) != 0) continue; // gone meanwhile
-        if (std::string_view{info.name}.substr(0, our_prefix.size()) == our_prefix)
+        if (std::string_view{info.name}.substr(0, program_prefix.size()) == program_prefix)
             ids.push_back(id);
     }
     return Error{Errc::out_of_range, 0, "list programs: there are too many"};

@@ -44,8 +44,9 @@ TEST_F(EbpfFaultProgram, TheVerifierRefusesAProgramThatReadsBehindThePacket) {
 
     ASSERT_FALSE(program);
     EXPECT_EQ(program.error().code, Errc::refused) << describe(program.error());
-    EXPECT_NE(program.error().context.find("outside of the packet"), std::string::npos)
-        << program.error().context;
+    // The verifier's wording differs between kernels. Its errno for an unsafe access does not.
+    EXPECT_EQ(program.error().sys_errno, EACCES) << describe(program.error());
+    EXPECT_TRUE(FaultProgram::load()) << "only the unsafe program may cause the refusal";
 }
 
 TEST_F(EbpfFaultProgram, ReadsBackEveryPolicyItWrites) {

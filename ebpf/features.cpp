@@ -24,7 +24,7 @@ namespace {
 
 constexpr std::string_view privilege_remedy = "run as root, or with CAP_BPF and CAP_NET_ADMIN";
 constexpr int loopback_index = 1; // of every fresh network namespace
-constexpr auto tcx_egress = static_cast<bpf_attach_type>(47);
+constexpr auto probed_tcx_egress = static_cast<bpf_attach_type>(47);
 
 bpf_insn instruction(
     std::uint8_t code, std::uint8_t target, std::uint8_t source, std::int16_t offset,
@@ -130,7 +130,7 @@ void probe_maps(std::vector<Feature>& features) {
     features.push_back(answered("map_array_of_maps", outer, "Linux 4.12 or newer"));
 }
 
-int test_run(int program_fd) {
+int probe_test_run(int program_fd) {
     if (program_fd < 0) return program_fd;
     std::array<std::uint8_t, 64> frame{};
     bpf_test_run_opts options{};
@@ -167,7 +167,7 @@ void* probe_links_on_thread(void* argument) {
         return nullptr;
     }
     probe.xdp_status = try_link(probe.xdp_fd, BPF_XDP, XDP_FLAGS_SKB_MODE);
-    probe.tc_status = try_link(probe.tc_fd, tcx_egress, 0);
+    probe.tc_status = try_link(probe.tc_fd, probed_tcx_egress, 0);
     return nullptr;
 }
 
@@ -246,7 +246,7 @@ std::vector<Feature> probe_features() {
     const int atomic = load(BPF_PROG_TYPE_XDP, fetch_and_add);
     const UniqueFd atomic_fd{atomic};
     features.push_back(answered("atomic_fetch_add", atomic, "Linux 5.12 or newer"));
-    features.push_back(answered("test_run", test_run(xdp), "Linux 4.12 or newer"));
+    features.push_back(answered("test_run", probe_test_run(xdp), "Linux 4.12 or newer"));
     features.push_back(probe_jit(tc));
     features.push_back(probe_btf());
     probe_maps(features);

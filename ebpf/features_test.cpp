@@ -10,7 +10,7 @@
 #include <promtact/ebpf/features.hpp>
 
 namespace promtact::ebpf {
-namespace {
+namespace features_test {
 
 const Feature* find(const std::vector<Feature>& features, std::string_view name) {
     for (const Feature& feature : features)
@@ -57,5 +57,5 @@ TEST(EbpfFeatures, AnUnprivilegedUserGetsUnknownAndNotNo) {
     EXPECT_EQ(status, 0);
 }
 
-} // namespace
+} // namespace features_test
 } // namespace promtact::ebpf

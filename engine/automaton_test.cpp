@@ -12,7 +12,7 @@
 #include <promtact/engine/automaton_explorer.hpp>
 
 namespace promtact::engine {
-namespace {
+namespace automaton_test {
 
 using ::testing::HasSubstr;
 
@@ -164,5 +164,5 @@ TEST(AutomatonExplorer, MistakesOfNodesAreNamed) {
     EXPECT_EQ(forgetful.text, "a copy of a node is not whole");
 }
 
-} // namespace
+} // namespace automaton_test
 } // namespace promtact::engine

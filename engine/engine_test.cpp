@@ -11,7 +11,7 @@
 #include <promtact/engine/testing/ring.hpp>
 
 namespace promtact::engine {
-namespace {
+namespace engine_test {
 
 using testing::Ring;
 
@@ -374,5 +374,5 @@ TEST(Engine, T11TwoEnginesInterleavedGiveTheRunsOfEachAlone) {
     EXPECT_EQ(second.engine.trace(), alone2.engine.trace());
 }
 
-} // namespace
+} // namespace engine_test
 } // namespace promtact::engine

@@ -11,7 +11,7 @@
 #include <promtact/engine/explore.hpp>
 
 namespace promtact::engine {
-namespace {
+namespace explore_test {
 
 struct Token {
     NodeId from{}, to{};
@@ -266,5 +266,5 @@ TEST(Explore, ItEndsWhenAsked) {
     EXPECT_EQ(report.text, "interrupted");
 }
 
-} // namespace
+} // namespace explore_test
 } // namespace promtact::engine

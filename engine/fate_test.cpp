@@ -7,7 +7,7 @@
 #include <promtact/engine/testing/ring.hpp>
 
 namespace promtact::engine {
-namespace {
+namespace fate_test {
 
 using testing::Ring;
 
@@ -195,5 +195,5 @@ TEST(Fate, AMuzzledFateIsBoring) {
     EXPECT_EQ(engine.counts().delivered, ring.sent());
 }
 
-} // namespace
+} // namespace fate_test
 } // namespace promtact::engine

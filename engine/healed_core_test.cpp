@@ -5,7 +5,7 @@
 #include <promtact/engine/healed_core.hpp>
 
 namespace promtact::engine {
-namespace {
+namespace healed_core_test {
 
 std::vector<NodeId> ids(std::initializer_list<std::uint32_t> numbers) {
     std::vector<NodeId> all;
@@ -69,5 +69,5 @@ TEST(HealedCore, TakesBackgroundForWhatItIs) {
     EXPECT_FALSE(healed_core({.drop = Ppm(Ppm::one)}, five).has_value()) << "nothing ever arrives";
 }
 
-} // namespace
+} // namespace healed_core_test
 } // namespace promtact::engine

@@ -10,7 +10,7 @@
 #include <promtact/engine/testing/ring.hpp>
 
 namespace promtact::engine {
-namespace {
+namespace pause_test {
 
 using testing::Ring;
 
@@ -116,5 +116,5 @@ TEST(EnginePause, APausedNodeIsToldHowLongItWas) {
         << "what went before a crash is forgotten";
 }
 
-} // namespace
+} // namespace pause_test
 } // namespace promtact::engine

@@ -8,7 +8,7 @@
 #include <promtact/engine/schedule.hpp>
 
 namespace promtact::engine {
-namespace {
+namespace schedule_test {
 
 using Number = std::uint64_t;
 
@@ -134,5 +134,5 @@ TEST(Schedule, LetsGoOfAMessageWhenItIsPopped) {
     EXPECT_EQ(message.use_count(), 1);
 }
 
-} // namespace
+} // namespace schedule_test
 } // namespace promtact::engine

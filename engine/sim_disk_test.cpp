@@ -10,7 +10,7 @@
 #include <promtact/engine/sim_disk.hpp>
 
 namespace promtact::engine {
-namespace {
+namespace sim_disk_test {
 
 constexpr std::uint32_t file_number = 1;
 using Blocks = std::vector<std::byte>;
@@ -389,5 +389,5 @@ TEST(SimDisk, W49DiskFaultsArePartOfThePlan) {
     EXPECT_TRUE(abilities_of<Counter>().disk);
 }
 
-} // namespace
+} // namespace sim_disk_test
 } // namespace promtact::engine

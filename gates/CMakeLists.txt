@@ -3,11 +3,25 @@
 #
 # The framework, then the gates in run order: one line here, one in catalog.cpp, one folder.
 include(PromtactGates)
-include(framework.cmake)
+add_subdirectory(framework)
 
 if(PROMTACT_KERNEL)
-  include(catalog.cmake)
-  # kernel and storage
+
+  # The library all gates are compiled into, and what several of them share.
+  promtact_library(gate_catalog UNIT gates SOURCES catalog.cpp DEPENDS promtact::gates)
+  set(examples "${PROJECT_SOURCE_DIR}/examples")
+  target_include_directories(promtact_gate_catalog PRIVATE "${CMAKE_CURRENT_SOURCE_DIR}" "${examples}")
+  target_sources(promtact_gate_catalog PRIVATE
+    storage_support/direct_target.cpp storage_support/durable_write.cpp storage_support/flush_evidence.cpp
+    storage_support/guarded_path.cpp
+    $<TARGET_OBJECTS:example_paxos>)
+  add_dependencies(promtact_gate_catalog example_paxos)
+  promtact_test(gate_storage FILES storage_support/guarded_path_test.cpp storage_support/support_test.cpp
+    DEPENDS promtact::gate_catalog promtact::uring)
+  promtact_test(catalog FILES catalog_test.cpp DEPENDS promtact::gate_catalog)
+
+  # The gates of one group are compiled together.
+  set(group storage_support)
   promtact_gate(uring_probe DEPENDS promtact::uring)
   promtact_gate(direct_io DEPENDS promtact::uring)
   promtact_gate(direct_wal DEPENDS promtact::wal_uring promtact::uring)
@@ -19,19 +33,21 @@ if(PROMTACT_KERNEL)
   promtact_gate(durable_write_file DEPENDS promtact::uring)
   promtact_gate(durable_write_block DEPENDS promtact::uring)
 
-  # network
+  set(group network)
   promtact_gate(netns_lifecycle DEPENDS promtact::netns)
   promtact_gate(bpf_load DEPENDS promtact::ebpf)
   promtact_gate(packet_fault SOURCES packet_fault/flow.cpp DEPENDS promtact::ebpf promtact::netns)
   promtact_gate(link_delay SOURCES link_delay/delay.cpp DEPENDS promtact::netns)
 
-  # protocol
+  set(group protocol)
   promtact_gate(engine_equivalence KIND unit DEPENDS promtact::engine_reference)
   promtact_gate(determinism_twin KIND unit DEPENDS promtact::sim_main)
   promtact_gate(seed_sweep KIND slow DEPENDS promtact::sim_main)
   promtact_gate(raft_sweep KIND slow DEPENDS promtact::raft_sim promtact::sim_main)
   promtact_gate(raft_equivalence KIND unit DEPENDS promtact::raft_equivalence)
   promtact_gate(hot_path_allocations KIND unit SOURCES hot_path_allocations/counting_new.cpp DEPENDS promtact::raft)
+  # Replaces operator new, so it keeps an object file of its own.
+  set_source_files_properties(hot_path_allocations/counting_new.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
   promtact_check_gates()
 endif()

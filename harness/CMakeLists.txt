@@ -3,7 +3,47 @@
 #
 # One binary, promtact; its other names are links to it.
 include(PromtactUmbrella)
-include(commands.cmake)
+
+# The commands of the umbrella binary, one file a line, and the other names it answers to. The table in promtact.cpp
+# names the same commands.
+set(commands
+    commands/mutants.cpp
+    commands/version.cpp
+    commands/wal.cpp
+    commands/wal_append.cpp
+    commands/wal_create.cpp
+    commands/wal_denied.cpp
+    commands/wal_directory.cpp
+    commands/wal_input.cpp
+    commands/wal_look.cpp
+    commands/wal_move.cpp
+    commands/wal_repair.cpp
+)
+set(links
+    promtact-seeds
+    promtact-sim
+)
+if(PROMTACT_KERNEL)
+  list(APPEND commands
+       commands/bench.cpp
+       commands/bench_common.cpp
+       commands/evidence.cpp
+       commands/evidence_run.cpp
+       commands/gates.cpp
+       commands/gates_text.cpp
+       commands/probe.cpp
+       commands/raw_bench.cpp
+       commands/started.cpp
+       commands/uring_bench.cpp
+       commands/wal_bench.cpp
+  )
+  list(APPEND links
+       promtact-probe
+       promtact-raw-bench
+       promtact-uring-bench
+  )
+endif()
+
 set(sources)
 set(units promtact::base promtact::cli promtact::gates promtact::sim_main promtact::wal_tools)
 if(PROMTACT_KERNEL)
@@ -19,16 +59,17 @@ if(PROMTACT_KERNEL)
   set(kernel_tests git_history_test.cpp probe/probe_kernel_test.cpp)
 endif()
 if(sources)
-  promtact_library(harness SOURCES ${sources} DEPENDS ${units} PRIVATE fmt::fmt)
+  promtact_library(harness UNIT base/cli SOURCES ${sources} DEPENDS ${units} PRIVATE fmt::fmt)
 else()
-  promtact_library(harness INTERFACE DEPENDS ${units})
+  promtact_library(harness UNIT base/cli INTERFACE DEPENDS ${units})
 endif()
 promtact_umbrella(promtact SOURCES promtact.cpp ${commands} LINKS ${links}
                   DEPENDS promtact::harness promtact::build_info example_paxos example_multipaxos
                   promtact::raft_sim ${catalog} ${bench} fmt::fmt)
-promtact_test(harness FILES argv_test.cpp flags_test.cpp umbrella_test.cpp word_test.cpp ${tests}
-              DEPENDS promtact::harness)
-promtact_test(harness KIND kernel FILES cli_table_test.cpp help_test.cpp wal_append_test.cpp wal_damage_tools_test.cpp
-              wal_places_test.cpp wal_tools_test.cpp ${kernel_tests}
-              testing/cli_table.cpp testing/process.cpp DEPENDS promtact::harness fmt::fmt)
-promtact_fuzz(harness flags_fuzz.cpp DEPENDS promtact::harness)
+if(tests)
+  promtact_test(harness FILES ${tests} DEPENDS promtact::harness)
+endif()
+promtact_test(harness KIND kernel FILES tests/cli_table_test.cpp tests/help_test.cpp tests/wal_append_test.cpp
+  tests/wal_damage_tools_test.cpp tests/wal_places_test.cpp tests/wal_tools_test.cpp ${kernel_tests}
+  testing/cli_table.cpp testing/process.cpp
+  DEPENDS promtact::harness fmt::fmt)

@@ -14,6 +14,7 @@
 #include <linux/pkt_sched.h>
 #include <linux/rtnetlink.h>
 
+#include <promtact/base/text.hpp>
 #include <promtact/netns/netlink_socket.hpp>
 
 #include "audit_internal.hpp"
@@ -27,23 +28,14 @@ using Names = std::map<std::uint32_t, std::string>;
 /// Flags an operator sets; the others follow carrier and peers by themselves.
 constexpr unsigned steady_flags = IFF_UP | IFF_PROMISC | IFF_ALLMULTI | IFF_NOARP | IFF_LOOPBACK;
 
-std::string hex(std::span<const std::uint8_t> bytes) {
-    std::string out;
-    for (const std::uint8_t byte : bytes) {
-        out += "0123456789abcdef"[byte >> 4];
-        out += "0123456789abcdef"[byte & 15];
-    }
-    return out;
-}
-
 std::string address_text(int family, std::span<const std::uint8_t> bytes) {
     std::array<char, INET6_ADDRSTRLEN> buffer{};
     const bool fits =
         (family == AF_INET && bytes.size() == 4) || (family == AF_INET6 && bytes.size() == 16);
-    if (!fits) return hex(bytes);
+    if (!fits) return strings::hex(std::as_bytes(bytes));
     const char* text =
         ::inet_ntop(family, bytes.data(), buffer.data(), static_cast<socklen_t>(buffer.size()));
-    return text == nullptr ? hex(bytes) : text;
+    return text == nullptr ? strings::hex(std::as_bytes(bytes)) : text;
 }
 
 std::string number(std::uint64_t value) {
@@ -81,8 +73,9 @@ Result<Names> collect_links(NetlinkSocket& socket, Parts parts, Lines& lines) {
         if (parts.has(Part::links))
             lines.push_back(
                 "link " + name + " index " + number(index) + " kind " +
-                link_kind(link.at(IFLA_LINKINFO)) + " mac " + hex(link.bytes(IFLA_ADDRESS)) +
-                " mtu " + number(link.u32(IFLA_MTU)) + " flags " +
+                link_kind(link.at(IFLA_LINKINFO)) + " mac " +
+                strings::hex(std::as_bytes(link.bytes(IFLA_ADDRESS))) + " mtu " +
+                number(link.u32(IFLA_MTU)) + " flags " +
                 number(link.header().ifi_flags & steady_flags) + " group " +
                 number(link.u32(IFLA_GROUP)) + " master " + number(link.u32(IFLA_MASTER)) +
                 " alias \"" + std::string{link.text(IFLA_IFALIAS)} + "\"");
@@ -121,7 +114,7 @@ Result<void> collect_routes(NetlinkSocket& socket, const Names& names, Lines& li
             name_of(names, route.u32(RTA_OIF)) + " table " +
             number(route.u32(RTA_TABLE, route.header().rtm_table)) + " type " +
             number(route.header().rtm_type) + " metric " + number(route.u32(RTA_PRIORITY)) +
-            " hops " + hex(route.bytes(RTA_MULTIPATH)));
+            " hops " + strings::hex(std::as_bytes(route.bytes(RTA_MULTIPATH))));
     });
 }
 
@@ -140,7 +133,7 @@ Result<void> collect_qdiscs(
             lines.push_back(
                 "qdisc " + name_of(names, index) + " " + kind + " handle " +
                 number(qdisc.header().tcm_handle) + " parent " + number(qdisc.header().tcm_parent) +
-                " options " + hex(qdisc.bytes(TCA_OPTIONS)));
+                " options " + strings::hex(std::as_bytes(qdisc.bytes(TCA_OPTIONS))));
         }
     });
 }

@@ -13,7 +13,7 @@
 #include "kill_sweep.hpp"
 
 namespace promtact::netns {
-namespace {
+namespace link_test {
 
 using namespace std::chrono_literals;
 
@@ -211,5 +211,5 @@ TEST_F(NetnsLink, NothingRemainsAfterAKillAtAnyPoint) {
         EXPECT_EQ(testing_support::run_killed_at(n, body), testing_support::ChildEnd::killed) << n;
 }
 
-} // namespace
+} // namespace link_test
 } // namespace promtact::netns

@@ -10,7 +10,7 @@
 #include "kill_sweep.hpp"
 
 namespace promtact::netns {
-namespace {
+namespace namespace_test {
 
 using namespace std::chrono_literals;
 
@@ -81,5 +81,5 @@ TEST_F(NetnsNamespace, NothingRemainsAfterAKill) {
     EXPECT_EQ(end, testing_support::ChildEnd::killed);
 }
 
-} // namespace
+} // namespace namespace_test
 } // namespace promtact::netns

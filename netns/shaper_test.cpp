@@ -5,7 +5,7 @@
 #include <promtact/netns/shaper.hpp>
 
 namespace promtact::netns {
-namespace {
+namespace shaper_test {
 
 using namespace std::chrono_literals;
 
@@ -32,5 +32,5 @@ TEST(Shape, RefusesEveryFieldOutsideItsBoundsAndNamesIt) {
     }
 }
 
-} // namespace
+} // namespace shaper_test
 } // namespace promtact::netns

@@ -17,7 +17,7 @@
 namespace promtact::netns {
 namespace {
 
-constexpr int receive_buffer_bytes = 16 * 1024 * 1024;
+constexpr int udp_buffer_bytes = 16 * 1024 * 1024;
 constexpr std::size_t table_bytes_max = 64 * 1024;
 
 Result<UniqueFd> bound_socket(const sockaddr_storage& address, socklen_t length, int family) {
@@ -26,10 +26,9 @@ Result<UniqueFd> bound_socket(const sockaddr_storage& address, socklen_t length,
     // FORCE needs CAP_NET_ADMIN in the initial user namespace; without it the limit of the host
     // holds.
     if (::setsockopt(
-            fd.get(), SOL_SOCKET, SO_RCVBUFFORCE, &receive_buffer_bytes,
-            sizeof receive_buffer_bytes) != 0 &&
-        ::setsockopt(
-            fd.get(), SOL_SOCKET, SO_RCVBUF, &receive_buffer_bytes, sizeof receive_buffer_bytes) !=
+            fd.get(), SOL_SOCKET, SO_RCVBUFFORCE, &udp_buffer_bytes, sizeof udp_buffer_bytes) !=
+            0 &&
+        ::setsockopt(fd.get(), SOL_SOCKET, SO_RCVBUF, &udp_buffer_bytes, sizeof udp_buffer_bytes) !=
             0)
         return Error::from_errno(errno, "size a datagram socket in the namespace");
     if (::bind(fd.get(), reinterpret_cast<const sockaddr*>(&address), length) != 0)

@@ -16,15 +16,15 @@
 namespace promtact::uring {
 namespace {
 
-constexpr std::uint32_t depth_max = 4096;
+constexpr std::uint32_t writer_depth_max = 4096;
 constexpr std::uint32_t write_bytes_limit = 1U << 30;
 constexpr std::uint64_t flush_tag = ~std::uint64_t{0};
 
 Result<void> check_options(const BlockWriterOptions& options) {
-    if (options.depth == 0 || options.depth > depth_max) {
+    if (options.depth == 0 || options.depth > writer_depth_max) {
         return Error{
             Errc::invalid_argument, 0,
-            "depth must be 1.." + std::to_string(depth_max) + ", not " +
+            "depth must be 1.." + std::to_string(writer_depth_max) + ", not " +
                 std::to_string(options.depth)};
     }
     if (options.write_bytes_max == 0 || options.write_bytes_max % block_bytes != 0 ||

@@ -22,7 +22,7 @@
 #include <temporary_directory.hpp>
 
 namespace promtact::uring {
-namespace {
+namespace block_writer_kernel_test {
 
 constexpr WriteMode all_modes[] = {
     WriteMode::separate, WriteMode::linked, WriteMode::dsync, WriteMode::inline_fdatasync,
@@ -229,5 +229,5 @@ TEST(DirectFile, ReportsAtomicWriteUnitsOnlyWhenTheKernelDoes) {
     EXPECT_FALSE(direct_io_alignment(-1));
 }
 
-} // namespace
+} // namespace block_writer_kernel_test
 } // namespace promtact::uring

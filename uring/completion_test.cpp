@@ -7,7 +7,7 @@
 #include <promtact/uring/completion.hpp>
 
 namespace promtact::uring {
-namespace {
+namespace completion_test {
 
 constexpr Expectation expected{
     .user_data = 77, .kind = OpKind::write_fixed, .length = 4096, .tag = 5};
@@ -93,5 +93,5 @@ TEST(InFlight, ClaimBeyondCapacityAborts) {
     EXPECT_DEATH(table.claim(OpKind::nop, 0, 0), "size_ < capacity");
 }
 
-} // namespace
+} // namespace completion_test
 } // namespace promtact::uring

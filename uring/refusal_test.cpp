@@ -7,7 +7,7 @@
 #include <promtact/uring/refusal.hpp>
 
 namespace promtact::uring {
-namespace {
+namespace refusal_test {
 
 struct Row {
     const char* name;
@@ -72,5 +72,5 @@ TEST(Refusal, BufferRefusalNamesSizeAndLimit) {
     EXPECT_EQ(explain_buffer_refusal(EFAULT, 1, {}).sys_errno, EFAULT);
 }
 
-} // namespace
+} // namespace refusal_test
 } // namespace promtact::uring

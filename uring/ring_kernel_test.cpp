@@ -22,7 +22,7 @@
 #include "kernel_ring_internal.hpp"
 
 namespace promtact::uring {
-namespace {
+namespace ring_kernel_test {
 
 using std::chrono::milliseconds;
 using std::chrono::seconds;
@@ -282,5 +282,5 @@ TEST_F(KernelRingTest, OpeningAndClosingLeavesNoDescriptor) {
     EXPECT_EQ(count(), before);
 }
 
-} // namespace
+} // namespace ring_kernel_test
 } // namespace promtact::uring

@@ -16,7 +16,7 @@
 namespace promtact::uring {
 namespace {
 
-constexpr std::uint32_t depth_max = 4096;
+constexpr std::uint32_t storage_depth_max = 4096;
 
 bool moves_bytes(IoKind kind) noexcept {
     return kind == IoKind::read || kind == IoKind::write;
@@ -52,11 +52,11 @@ UringStorage::open(const std::filesystem::path& path, const UringStorageOptions&
 
 Result<std::unique_ptr<UringStorage>> UringStorage::over(
     Ring ring, const std::filesystem::path& path, const UringStorageOptions& options) {
-    if (options.depth == 0 || options.depth > depth_max || options.depth > ring.room()) {
+    if (options.depth == 0 || options.depth > storage_depth_max || options.depth > ring.room()) {
         return Error{
             Errc::invalid_argument, 0,
-            "depth must be 1.." + std::to_string(std::min(depth_max, ring.room())) + ", not " +
-                std::to_string(options.depth)};
+            "depth must be 1.." + std::to_string(std::min(storage_depth_max, ring.room())) +
+                ", not " + std::to_string(options.depth)};
     }
     PROMTACT_TRY_ASSIGN(
         StorageDirectory directory,

@@ -1,31 +1,70 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
-promtact_library(wal SOURCES
-  block.cpp device_journal.cpp device_storage.cpp fault_storage.cpp format.cpp frame.cpp frame_builder.cpp judge.cpp
-  log_commit.cpp log_core.cpp log_maintain.cpp log_open.cpp log_read.cpp record.cpp recovery.cpp
-  scan.cpp scan_verdict.cpp
+promtact_library(wal SOURCES format/block.cpp storage/device_journal.cpp storage/device_storage.cpp
+  storage/fault_storage.cpp format/format.cpp format/frame.cpp format/frame_builder.cpp core/judge.cpp
+  core/log_commit.cpp core/log_core.cpp core/log_maintain.cpp core/log_open.cpp core/log_read.cpp format/record.cpp
+  legacy/recovery.cpp core/scan.cpp core/scan_verdict.cpp
   DEPENDS promtact::base)
-include(snapshot.cmake)
-include(tools.cmake)
-include(testing/crash_harness.cmake)
-promtact_test(wal FILES
-  block_test.cpp clean_close_test.cpp crash_controls_test.cpp crash_images_test.cpp damage_files_test.cpp
-  damage_test.cpp fault_storage_test.cpp format_test.cpp full_disk_test.cpp log_begin_test.cpp log_core_test.cpp
-  log_faults_test.cpp record_test.cpp recovery_memory_test.cpp recovery_test.cpp tail_test.cpp
+
+# Snapshots and importers: the part of promtact::wal that is not the log itself.
+if(TARGET promtact_wal) # left out where a dependency of base is missing
+  target_sources(promtact_wal PRIVATE legacy/import_backup.cpp legacy/import_log.cpp legacy/import_snapshot.cpp
+    snapshot/snapshot_decoder.cpp snapshot/snapshot_error.cpp snapshot/snapshot_format.cpp snapshot/snapshot_pump.cpp
+    snapshot/snapshot_scan.cpp snapshot/snapshot_store.cpp snapshot/snapshot_writer.cpp snapshot/snapshot_zstd.cpp)
+endif()
+promtact_use_if_present(wal PkgConfig::ZSTD PROMTACT_HAVE_ZSTD)
+promtact_test(wal_snapshot FILES legacy/import_backup_test.cpp legacy/import_log_test.cpp
+  legacy/import_snapshot_test.cpp snapshot/snapshot_crash_test.cpp snapshot/snapshot_error_test.cpp
+  snapshot/snapshot_format_test.cpp snapshot/snapshot_resume_test.cpp snapshot/snapshot_store_test.cpp
+  snapshot/snapshot_stream_test.cpp
+  DEPENDS promtact::wal)
+promtact_fuzz(wal legacy/import_fuzz.cpp DEPENDS promtact::wal)
+promtact_fuzz(wal snapshot/snapshot_fuzz.cpp DEPENDS promtact::wal)
+
+# What `promtact wal` is made of: explaining, dumping, repairing, exporting and filling a log through any storage.
+promtact_library(wal_tools UNIT wal SOURCES tools/base64.cpp tools/dump.cpp tools/dump_blocks.cpp tools/explain.cpp
+  tools/export.cpp tools/export_reader.cpp tools/export_writer.cpp tools/fill.cpp tools/migrate.cpp tools/repair.cpp
+  tools/repair_run.cpp tools/salvage.cpp
+  DEPENDS promtact::wal PRIVATE fmt::fmt)
+promtact_test(wal_tools FILES tools/dump_test.cpp tools/explain_test.cpp tools/export_gaps_test.cpp
+  tools/export_test.cpp tools/migrate_test.cpp tools/repair_test.cpp
+  DEPENDS promtact::wal_tools allocation_peak TIMEOUT 300)
+promtact_fuzz(wal tests/log_fuzz.cpp DEPENDS promtact::wal_tools allocation_peak)
+promtact_fuzz(wal tools/export_fuzz.cpp DEPENDS promtact::wal_tools)
+if(PROMTACT_SANITIZE) # XXH3 is slow below -O2
+  set_source_files_properties(format/frame.cpp format/frame_builder.cpp tests/log_fuzz.cpp
+                              PROPERTIES COMPILE_OPTIONS -O2)
+endif()
+if(PROMTACT_TESTS AND NOT PROMTACT_FUZZ) # slow under the sanitizers
+  set_tests_properties(fuzz-replay.log_fuzz fuzz-replay.export_fuzz PROPERTIES TIMEOUT 300)
+endif()
+
+promtact_test(wal FILES format/block_test.cpp core/clean_close_test.cpp tests/crash_controls_test.cpp
+  tests/crash_images_test.cpp tests/damage_files_test.cpp tests/damage_test.cpp storage/fault_storage_test.cpp
+  format/format_test.cpp core/full_disk_test.cpp core/log_begin_test.cpp core/log_core_test.cpp core/log_faults_test.cpp
+  format/record_test.cpp legacy/recovery_memory_test.cpp legacy/recovery_test.cpp core/tail_test.cpp
   DEPENDS promtact::wal_crash allocation_peak promtact::wal_tools TIMEOUT 600)
-promtact_test(wal KIND campaign FILES crash_campaign.cpp DEPENDS promtact::wal_crash TIMEOUT 3600)
-promtact_fuzz(wal record_fuzz.cpp DEPENDS promtact::wal)
-promtact_fuzz(wal recovery_fuzz.cpp DEPENDS promtact::wal)
-promtact_bench(wal FILES record_bench.cpp DEPENDS promtact::wal)
+promtact_test(wal KIND campaign FILES tests/crash_campaign.cpp DEPENDS promtact::wal_crash TIMEOUT 3600)
+promtact_fuzz(wal format/record_fuzz.cpp DEPENDS promtact::wal)
+promtact_fuzz(wal legacy/recovery_fuzz.cpp DEPENDS promtact::wal)
+promtact_bench(wal FILES format/record_bench.cpp DEPENDS promtact::wal)
 
 if(PROMTACT_KERNEL)
-  promtact_library(wal_uring UNIT wal
-    SOURCES direct_log.cpp direct_reader.cpp loop_log.cpp shell_directory.cpp shell_flusher.cpp shell_log.cpp
+  promtact_library(wal_uring UNIT wal SOURCES legacy/direct_log.cpp legacy/direct_reader.cpp runtime/loop_log.cpp
+    runtime/shell_directory.cpp runtime/shell_flusher.cpp runtime/shell_log.cpp
     DEPENDS promtact::wal promtact::uring)
-  include(testing/suite.cmake)
   promtact_test(wal_uring KIND kernel
-    FILES direct_log_failure_kernel_test.cpp direct_log_kernel_test.cpp filesystem_kernel_test.cpp
-          loop_log_kernel_test.cpp shell_kernel_test.cpp shell_ladder_kernel_test.cpp
+    FILES legacy/direct_log_failure_kernel_test.cpp legacy/direct_log_kernel_test.cpp runtime/filesystem_kernel_test.cpp
+          runtime/loop_log_kernel_test.cpp runtime/shell_kernel_test.cpp runtime/shell_ladder_kernel_test.cpp
     DEPENDS promtact::wal_uring promtact::uring_testing)
-  include(kill.cmake)
+
+  # A writer process that is killed again and again, and the ledger of what it said.
+  if(PROMTACT_TESTS)
+    add_library(wal_kill STATIC testing/kill_ledger.cpp testing/kill_writer.cpp)
+    promtact_settings(wal_kill)
+    target_link_libraries(wal_kill PUBLIC promtact::wal_uring)
+  endif()
+  promtact_test(wal_kill KIND kernel FILES tests/kill_kernel_test.cpp DEPENDS wal_kill)
+  promtact_test(wal_kill KIND campaign FILES tests/kill_campaign.cpp DEPENDS wal_kill TIMEOUT 3600)
 endif()
+add_subdirectory(testing)

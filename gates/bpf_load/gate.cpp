@@ -21,10 +21,10 @@ using Clock = std::chrono::steady_clock;
 
 constexpr std::uint64_t decisions = 256; // per hook and round
 constexpr std::uint32_t rate_ppm = 250'000;
-constexpr std::chrono::milliseconds gone_within{2000};
+constexpr std::chrono::milliseconds unloaded_within{2000};
 
-constexpr std::array<std::string_view, 1> qualified{"ebpf"};
-constexpr std::array needs{
+constexpr std::array<std::string_view, 1> bpf_load_qualified{"ebpf"};
+constexpr std::array bpf_load_needs{
     Need{Need::Kind::capability, "CAP_BPF", "run as root: loading programs needs it"},
     Need{Need::Kind::capability, "CAP_NET_ADMIN", "run as root: network programs need it"},
     Need{Need::Kind::capability, "CAP_SYS_ADMIN", "run as root: listing programs needs it"}};
@@ -46,7 +46,7 @@ struct Round {
     ebpf::ProgramFacts tc{};
 };
 
-std::uint64_t elapsed_ns(Clock::time_point since) {
+std::uint64_t load_time_ns(Clock::time_point since) {
     return static_cast<std::uint64_t>(
         std::chrono::duration_cast<std::chrono::nanoseconds>(Clock::now() - since).count());
 }
@@ -84,7 +84,7 @@ Result<Finding> judge_policy(
     Round& round) {
     const auto start = Clock::now();
     PROMTACT_TRY(program.write(policy));
-    round.write_latency.record(elapsed_ns(start));
+    round.write_latency.record(load_time_ns(start));
     context.step("policy written");
     PROMTACT_TRY_ASSIGN(const ebpf::FaultPolicy found, program.read());
     if (found != policy) return Finding{"the policy map reads back another policy"};
@@ -101,7 +101,7 @@ Result<Finding> judge_gone(std::array<std::uint32_t, 2> ids) {
             return std::binary_search(alive.begin(), alive.end(), id);
         });
         if (gone) return Finding{};
-        if (Clock::now() - start > gone_within)
+        if (Clock::now() - start > unloaded_within)
             return Finding{"a program is still loaded after its last descriptor was closed"};
         std::this_thread::sleep_for(1ms);
     }
@@ -117,7 +117,7 @@ Result<Finding> load_once(const GateContext& context, std::uint64_t number, Roun
         // The verifier's no is this gate's answer no; a missing right is not an answer.
         if (!program && program.error().code == Errc::refused) return program.error().context;
         PROMTACT_TRY_ASSIGN(ebpf::FaultProgram loaded, std::move(program));
-        round.load_latency.record(elapsed_ns(start));
+        round.load_latency.record(load_time_ns(start));
         context.step("loaded");
         round.xdp = loaded.xdp_facts();
         round.tc = loaded.tc_facts();
@@ -174,9 +174,9 @@ const GateInfo bpf_load_info{
     .tier = Tier::network,
     .gate_class = GateClass::quick,
     .title = "the kernel verifies, compiles and obeys the fault programs",
-    .qualifies = qualified,
+    .qualifies = bpf_load_qualified,
     .requires_gates = {},
-    .needs = needs,
+    .needs = bpf_load_needs,
     .budget = 20s,
     .establishes =
         "this kernel's verifier accepts the XDP and the TC fault program, compiles both, "

@@ -17,7 +17,7 @@ using wal::testing::CrashTally;
 using wal::testing::HarnessOptions;
 using wal::testing::Workload;
 
-constexpr std::string_view qualified[] = {"wal"};
+constexpr std::string_view crash_images_qualified[] = {"wal"};
 constexpr std::uint64_t images_wanted_full = 1'000'000; // distinct by content
 constexpr std::uint64_t first_workload = 1000;          // the unit tests enumerate those below
 
@@ -105,7 +105,7 @@ const GateInfo crash_images_info{
     .id = "crash_images",
     .tier = Tier::storage,
     .title = "Write-ahead log: recovery from every image a crash may leave",
-    .qualifies = qualified,
+    .qualifies = crash_images_qualified,
     .budget = std::chrono::seconds{40},
     .full_budget = std::chrono::minutes{60},
     .establishes =

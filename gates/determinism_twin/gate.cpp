@@ -15,11 +15,11 @@
 namespace promtact::gates {
 namespace {
 
-constexpr std::string_view qualified[] = {"engine", "harness"};
-constexpr std::uint64_t seeds_quick = 60;
-constexpr std::uint64_t seeds_full = 2000;
+constexpr std::string_view determinism_twin_qualified[] = {"engine"};
+constexpr std::uint64_t twin_seeds_quick = 60;
+constexpr std::uint64_t twin_seeds_full = 2000;
 
-Scenario scenario() {
+Scenario twin_scenario() {
     return {
         .name = "determinism_twin",
         .nodes = 5,
@@ -56,7 +56,7 @@ const GateInfo determinism_twin_info{
     .id = "determinism_twin",
     .tier = Tier::protocol,
     .title = "Simulation: a seed is one run, on any heap",
-    .qualifies = qualified,
+    .qualifies = determinism_twin_qualified,
     .budget = std::chrono::seconds{5},
     .full_budget = std::chrono::minutes{10},
     .establishes =
@@ -71,7 +71,7 @@ const GateInfo determinism_twin_info{
     .remedy = "run the seed of the reason with promtact simulate --twin and report the event"};
 
 Result<GateReport> run_determinism_twin(const GateContext& context) {
-    const std::uint64_t seeds = context.quick() ? seeds_quick : seeds_full;
+    const std::uint64_t seeds = context.quick() ? twin_seeds_quick : twin_seeds_full;
     const sim::Protocol protocol = paxos_protocol(context.sabotaged());
     const sim::StrategyOptions strategy{.kind = sim::StrategyKind::swarm, .faults = 4};
     GateReport report{.verdict = Verdict::pass};
@@ -80,7 +80,7 @@ Result<GateReport> run_determinism_twin(const GateContext& context) {
     context.step("runs");
     for (; runs < seeds && report.reason.empty(); ++runs) {
         const std::uint64_t seed = context.options().seed + runs;
-        const sim::Case run = plan(strategy, scenario(), protocol.abilities, seed);
+        const sim::Case run = plan(strategy, twin_scenario(), protocol.abilities, seed);
         const sim::TwinReport twins = run_twice(protocol, run);
         events += twins.report.end.event;
         if (twins.divergence)

@@ -24,8 +24,8 @@ using uring::AlignedBuffer;
 using uring::block_bytes;
 using uring::BlockWriter;
 
-constexpr std::string_view qualified[] = {"uring"};
-constexpr std::string_view required[] = {"uring_probe"};
+constexpr std::string_view direct_io_qualified[] = {"uring"};
+constexpr std::string_view direct_io_required[] = {"uring_probe"};
 constexpr std::uint64_t probe_bytes = 16 * block_bytes; // the stretch alignment is tried on
 
 std::uint64_t blocks_of(const GateContext& context) {
@@ -169,8 +169,8 @@ const GateInfo direct_io_info{
     .id = "direct_io",
     .tier = Tier::storage,
     .title = "O_DIRECT: alignment, page cache bypass, read back",
-    .qualifies = qualified,
-    .requires_gates = required,
+    .qualifies = direct_io_qualified,
+    .requires_gates = direct_io_required,
     .budget = std::chrono::seconds{20},
     .establishes =
         "files here open with O_DIRECT, aligned writes through io_uring are accepted and unaligned "

@@ -23,12 +23,11 @@
 namespace promtact::gates {
 namespace {
 
-using wal::block_bytes;
 using wal::Log;
 using wal::Lsn;
 
-constexpr std::string_view qualified[] = {"wal", "uring"};
-constexpr std::string_view required[] = {"direct_io"};
+constexpr std::string_view direct_wal_qualified[] = {"wal", "uring"};
+constexpr std::string_view direct_wal_required[] = {"direct_io"};
 constexpr std::uint64_t batch = 16;
 constexpr std::uint64_t segment_blocks = 64; // small, so that the log goes over many
 
@@ -41,7 +40,7 @@ std::vector<std::byte> make_payload(std::uint64_t seed, Lsn lsn) {
     const auto word = [&](std::uint64_t at) {
         return promtact_choose(seed, PROMTACT_PURPOSE_WORKLOAD, lsn, at);
     };
-    std::vector<std::byte> payload(word(0) % (block_bytes + 512));
+    std::vector<std::byte> payload(word(0) % (wal::block_bytes + 512));
     for (std::size_t i = 0; i < payload.size(); ++i)
         payload[i] = static_cast<std::byte>(word(1 + i / 8) >> (8 * (i % 8)));
     return payload;
@@ -56,8 +55,8 @@ wal::RecordTag make_tag(std::uint64_t seed, Lsn lsn) {
 wal::LogConfig log_config(wal::LogOptions::Open open) {
     wal::LogConfig config;
     config.log.open = open;
-    config.log.segment_bytes = segment_blocks * block_bytes;
-    config.log.frame_bytes_max = static_cast<std::uint32_t>(32 * block_bytes);
+    config.log.segment_bytes = segment_blocks * wal::block_bytes;
+    config.log.frame_bytes_max = static_cast<std::uint32_t>(32 * wal::block_bytes);
     // What is qualified is the log on io_uring, with nothing in between.
     config.only = wal::Engine::inline_sync;
     return config;
@@ -112,7 +111,7 @@ Result<wal::LogStats> write_log(const GateContext& context, const std::filesyste
 Result<void> damage_record(const std::filesystem::path& directory) {
     PROMTACT_TRY_ASSIGN(
         const UniqueFd file, uring::open_direct(directory / wal::segment_name(1), O_RDWR));
-    return flip_bit(file.get(), segment_blocks / 2 * block_bytes + block_bytes / 2);
+    return flip_bit(file.get(), segment_blocks / 2 * wal::block_bytes + wal::block_bytes / 2);
 }
 
 /// What a reader that trusts nothing finds. Damage is an answer here, not an error.
@@ -158,8 +157,8 @@ const GateInfo direct_wal_info{
     .revision = 2,
     .tier = Tier::storage,
     .title = "Write-ahead log on O_DIRECT: write, close, reopen, replay bit-exact",
-    .qualifies = qualified,
-    .requires_gates = required,
+    .qualifies = direct_wal_qualified,
+    .requires_gates = direct_wal_required,
     .budget = std::chrono::seconds{30},
     .establishes =
         "records appended to a new log over io_uring and O_DIRECT, through many segments and with "
@@ -201,7 +200,7 @@ Result<GateReport> run_direct_wal(const GateContext& context) {
     report.parameters = {
         {"records", records},
         {"batch", batch},
-        {"segment_bytes", std::uint64_t{segment_blocks * block_bytes}},
+        {"segment_bytes", std::uint64_t{segment_blocks * wal::block_bytes}},
         {"sample", std::string(to_string(context.options().sample))},
         {"filesystem", uring::filesystem_name(place.fd())}};
     report.measurements = {

@@ -17,8 +17,8 @@
 namespace promtact::gates {
 namespace {
 
-constexpr std::string_view qualified[] = {"uring"};
-constexpr std::string_view required[] = {"direct_wal"};
+constexpr std::string_view durable_write_block_qualified[] = {"uring"};
+constexpr std::string_view durable_write_block_required[] = {"direct_wal"};
 constexpr std::uint64_t first_block = 256; // leaves a partition table and labels alone
 
 // A second way to the same device; it must not be another one that took the name meanwhile.
@@ -82,8 +82,8 @@ const GateInfo durable_write_block_info{
     .id = "durable_write_block",
     .tier = Tier::storage,
     .title = "Durable 4 KiB writes to a block device, each flushed to it",
-    .qualifies = qualified,
-    .requires_gates = required,
+    .qualifies = durable_write_block_qualified,
+    .requires_gates = durable_write_block_required,
     .budget = std::chrono::seconds{30},
     .establishes =
         "each 4 KiB write to the block device through a registered buffer and file was followed by "

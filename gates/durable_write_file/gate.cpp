@@ -10,8 +10,8 @@
 namespace promtact::gates {
 namespace {
 
-constexpr std::string_view qualified[] = {"uring"};
-constexpr std::string_view required[] = {"direct_wal"};
+constexpr std::string_view durable_write_file_qualified[] = {"uring"};
+constexpr std::string_view durable_write_file_required[] = {"direct_wal"};
 
 } // namespace
 
@@ -19,8 +19,8 @@ const GateInfo durable_write_file_info{
     .id = "durable_write_file",
     .tier = Tier::storage,
     .title = "Durable 4 KiB writes to a file, each flushed to the disk",
-    .qualifies = qualified,
-    .requires_gates = required,
+    .qualifies = durable_write_file_qualified,
+    .requires_gates = durable_write_file_required,
     .budget = std::chrono::seconds{30},
     .establishes =
         "each 4 KiB write to existing blocks through a registered buffer and file was followed "

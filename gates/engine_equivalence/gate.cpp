@@ -6,16 +6,14 @@
 
 #include <promtact/engine/testing/equivalence.hpp>
 
+#include "scalar_internal.hpp"
+
 namespace promtact::gates {
 namespace {
 
-constexpr std::string_view qualified[] = {"engine"};
-constexpr std::uint64_t seeds_quick = 60; // of each shape
-constexpr std::uint64_t seeds_full = 1000;
-
-Measurement count(std::string name, std::string method, std::uint64_t value) {
-    return {std::move(name), "count", std::move(method), Scalar{value}};
-}
+constexpr std::string_view engine_equivalence_qualified[] = {"engine"};
+constexpr std::uint64_t engine_seeds_quick = 60; // of each shape
+constexpr std::uint64_t engine_seeds_full = 1000;
 
 } // namespace
 
@@ -23,7 +21,7 @@ const GateInfo engine_equivalence_info{
     .id = "engine_equivalence",
     .tier = Tier::protocol,
     .title = "Simulation engine: the same runs as a second engine, step by step",
-    .qualifies = qualified,
+    .qualifies = engine_equivalence_qualified,
     .budget = std::chrono::seconds{5},
     .full_budget = std::chrono::minutes{10},
     .establishes = "over seven shapes of runs, with loss, delay, copies, cuts, crashes and "
@@ -40,7 +38,7 @@ const GateInfo engine_equivalence_info{
 
 Result<GateReport> run_engine_equivalence(const GateContext& context) {
     using engine::testing::first_difference;
-    const std::uint64_t seeds = context.quick() ? seeds_quick : seeds_full;
+    const std::uint64_t seeds = context.quick() ? engine_seeds_quick : engine_seeds_full;
     GateReport report{.verdict = Verdict::pass};
     std::uint64_t runs = 0;
     std::uint64_t delivered = 0;
@@ -58,8 +56,8 @@ Result<GateReport> run_engine_equivalence(const GateContext& context) {
     report.parameters = {
         {"seeds_per_shape", seeds}, {"sample", std::string(to_string(context.options().sample))}};
     report.measurements = {
-        count("runs", "each by both engines", runs),
-        count("delivered", "messages on which they agreed", delivered)};
+        count_measurement("runs", "each by both engines", runs),
+        count_measurement("delivered", "messages on which they agreed", delivered)};
     if (report.reason.empty() && delivered < runs * 100)
         report.reason = "only " + std::to_string(delivered) + " messages were delivered";
     if (!report.reason.empty()) {

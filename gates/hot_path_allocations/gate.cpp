@@ -12,7 +12,7 @@
 namespace promtact::gates {
 namespace {
 
-constexpr std::string_view qualified[] = {"raft"};
+constexpr std::string_view hot_path_allocations_qualified[] = {"raft"};
 constexpr std::size_t members = 3;
 constexpr std::size_t command_bytes = 128;
 constexpr std::uint64_t commands_per_round = 64;
@@ -50,7 +50,7 @@ const GateInfo hot_path_allocations_info{
     .id = "hot_path_allocations",
     .tier = Tier::protocol,
     .title = "Raft: heartbeats and steady replication take no memory beyond the payload",
-    .qualifies = qualified,
+    .qualifies = hot_path_allocations_qualified,
     .budget = std::chrono::seconds{4},
     .full_budget = std::chrono::minutes{2},
     .establishes = "three cores that exchange heartbeats, and that replicate commands of 128 bytes "

@@ -27,8 +27,8 @@ constexpr std::chrono::milliseconds gone_within{2000};
 constexpr auto inner_name = netns::InterfaceName::literal("promtact-in");
 constexpr auto witness_name = netns::InterfaceName::literal("promtact-far");
 
-constexpr std::array<std::string_view, 1> qualified{"netns"};
-constexpr std::array needs{
+constexpr std::array<std::string_view, 1> netns_lifecycle_qualified{"netns"};
+constexpr std::array netns_lifecycle_needs{
     Need{Need::Kind::capability, "CAP_SYS_ADMIN", "run as root: namespaces need it"},
     Need{Need::Kind::capability, "CAP_NET_ADMIN", "run as root: links need it"}};
 
@@ -209,9 +209,9 @@ const GateInfo netns_lifecycle_info{
     .tier = Tier::network,
     .gate_class = GateClass::quick,
     .title = "network namespaces come, carry traffic and go without a trace",
-    .qualifies = qualified,
+    .qualifies = netns_lifecycle_qualified,
     .requires_gates = {},
-    .needs = needs,
+    .needs = netns_lifecycle_needs,
     .budget = 20s,
     .establishes = "a namespace with a veth pair can be made, used over IPv4 and IPv6 and taken "
                    "away by removing the link or by closing the namespace, within two seconds, "

@@ -6,16 +6,14 @@
 
 #include <promtact/raft_sim/equivalence.hpp>
 
+#include "scalar_internal.hpp"
+
 namespace promtact::gates {
 namespace {
 
-constexpr std::string_view qualified[] = {"engine", "raft"};
-constexpr std::uint64_t seeds_quick = 12; // of each campaign
-constexpr std::uint64_t seeds_full = 1000;
-
-Measurement count(std::string name, std::string method, std::uint64_t value) {
-    return {std::move(name), "count", std::move(method), Scalar{value}};
-}
+constexpr std::string_view raft_equivalence_qualified[] = {"engine", "raft"};
+constexpr std::uint64_t raft_equivalence_seeds_quick = 12; // of each campaign
+constexpr std::uint64_t raft_equivalence_seeds_full = 1000;
 
 void add(raft_sim::Agreement& sum, const raft_sim::Agreement& one) {
     sum.runs += one.runs;
@@ -32,7 +30,7 @@ const GateInfo raft_equivalence_info{
     .id = "raft_equivalence",
     .tier = Tier::protocol,
     .title = "Raft: the same runs by the engine and by a second engine, step by step",
-    .qualifies = qualified,
+    .qualifies = raft_equivalence_qualified,
     .budget = std::chrono::seconds{8},
     .full_budget = std::chrono::minutes{20},
     .establishes =
@@ -46,7 +44,8 @@ const GateInfo raft_equivalence_info{
     .remedy = "run the test RaftEquivalence with the campaign and seed of the reason"};
 
 Result<GateReport> run_raft_equivalence(const GateContext& context) {
-    const std::uint64_t seeds = context.quick() ? seeds_quick : seeds_full;
+    const std::uint64_t seeds =
+        context.quick() ? raft_equivalence_seeds_quick : raft_equivalence_seeds_full;
     GateReport report{.verdict = Verdict::pass};
     raft_sim::Agreement sum;
     for (const raft_sim::Campaign& campaign : raft_sim::campaigns()) {
@@ -67,12 +66,12 @@ Result<GateReport> run_raft_equivalence(const GateContext& context) {
         {"seeds_per_campaign", seeds},
         {"sample", std::string(to_string(context.options().sample))}};
     report.measurements = {
-        count("runs", "each by both engines", sum.runs),
-        count("delivered", "messages on which they agreed", sum.delivered),
-        count("leaders", "elected", sum.leaders),
-        count("committed", "entries", sum.committed),
-        count("compacted", "runs in which a log was", sum.compacted),
-        count("reconfigured", "runs in which the members changed", sum.reconfigured)};
+        count_measurement("runs", "each by both engines", sum.runs),
+        count_measurement("delivered", "messages on which they agreed", sum.delivered),
+        count_measurement("leaders", "elected", sum.leaders),
+        count_measurement("committed", "entries", sum.committed),
+        count_measurement("compacted", "runs in which a log was", sum.compacted),
+        count_measurement("reconfigured", "runs in which the members changed", sum.reconfigured)};
     if (!report.reason.empty()) {
         report.verdict = Verdict::fail;
         return report;

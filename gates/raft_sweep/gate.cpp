@@ -10,15 +10,17 @@
 #include <promtact/raft_sim/protocol.hpp>
 #include <promtact/sim/sweep.hpp>
 
+#include "scalar_internal.hpp"
+
 namespace promtact::gates {
 namespace {
 
-constexpr std::string_view qualified[] = {"raft", "engine"};
-constexpr std::uint64_t seeds_quick = 400;
-constexpr std::uint64_t seeds_full = 100'000;
+constexpr std::string_view raft_sweep_qualified[] = {"raft", "engine"};
+constexpr std::uint64_t raft_sweep_seeds_quick = 400;
+constexpr std::uint64_t raft_sweep_seeds_full = 100'000;
 
 /// Clients with sessions on a network that loses, delays and copies; the faults are drawn.
-Scenario scenario() {
+Scenario raft_sweep_scenario() {
     Scenario one{
         .name = "raft_sweep",
         .nodes = 5,
@@ -30,17 +32,13 @@ Scenario scenario() {
     return one;
 }
 
-Measurement count(std::string name, std::string method, std::uint64_t value) {
-    return {std::move(name), "count", std::move(method), Scalar{value}};
-}
-
 } // namespace
 
 const GateInfo raft_sweep_info{
     .id = "raft_sweep",
     .tier = Tier::protocol,
     .title = "Raft: many seeds on all cores break no property",
-    .qualifies = qualified,
+    .qualifies = raft_sweep_qualified,
     .budget = std::chrono::seconds{10},
     .full_budget = std::chrono::minutes{60},
     .establishes =
@@ -55,13 +53,13 @@ const GateInfo raft_sweep_info{
     .remedy = "run promtact sweep with the seed of the reason, which makes the failure small"};
 
 Result<GateReport> run_raft_sweep(const GateContext& context) {
-    const std::uint64_t seeds = context.quick() ? seeds_quick : seeds_full;
+    const std::uint64_t seeds = context.quick() ? raft_sweep_seeds_quick : raft_sweep_seeds_full;
     const sim::Protocol protocol = raft_sim::protocol(context.sabotaged());
     context.step("sweep");
     PROMTACT_TRY_ASSIGN(
         const sim::SweepReport found,
         sim::sweep(
-            protocol, scenario(),
+            protocol, raft_sweep_scenario(),
             {.strategy = {.kind = sim::StrategyKind::swarm, .faults = 3},
              .first = context.options().seed,
              .seeds = seeds,
@@ -71,10 +69,10 @@ Result<GateReport> run_raft_sweep(const GateContext& context) {
     report.parameters = {
         {"seeds", seeds}, {"sample", std::string(to_string(context.options().sample))}};
     report.measurements = {
-        count("seeds", "run", found.totals.seeds),
-        count("steps", "of all seeds", found.totals.steps),
-        count("deliveries", "of all seeds", found.totals.deliveries),
-        count("twins", "seeds run twice and compared", found.totals.twins)};
+        count_measurement("seeds", "run", found.totals.seeds),
+        count_measurement("steps", "of all seeds", found.totals.steps),
+        count_measurement("deliveries", "of all seeds", found.totals.deliveries),
+        count_measurement("twins", "seeds run twice and compared", found.totals.twins)};
     if (found.verdict() != engine::Verdict::pass) {
         report.verdict = Verdict::fail;
         report.reason = found.text();

@@ -8,16 +8,18 @@
 #include <promtact/base/numbers.hpp>
 #include <promtact/sim/sweep.hpp>
 
+#include "scalar_internal.hpp"
+
 #include <paxos/protocol.hpp>
 
 namespace promtact::gates {
 namespace {
 
-constexpr std::string_view qualified[] = {"engine", "harness"};
-constexpr std::uint64_t seeds_quick = 1000;
-constexpr std::uint64_t seeds_full = 200'000;
+constexpr std::string_view seed_sweep_qualified[] = {"engine"};
+constexpr std::uint64_t paxos_seeds_quick = 1000;
+constexpr std::uint64_t paxos_seeds_full = 200'000;
 
-Scenario scenario() {
+Scenario paxos_scenario() {
     return {
         .name = "seed_sweep",
         .nodes = 5,
@@ -27,17 +29,13 @@ Scenario scenario() {
         .propose_every = {11}};
 }
 
-Measurement count(std::string name, std::string method, std::uint64_t value) {
-    return {std::move(name), "count", std::move(method), Scalar{value}};
-}
-
 } // namespace
 
 const GateInfo seed_sweep_info{
     .id = "seed_sweep",
     .tier = Tier::protocol,
     .title = "Simulation: many seeds on all cores break no property",
-    .qualifies = qualified,
+    .qualifies = seed_sweep_qualified,
     .budget = std::chrono::seconds{10},
     .full_budget = std::chrono::minutes{20},
     .establishes =
@@ -49,13 +47,13 @@ const GateInfo seed_sweep_info{
     .remedy = "run promtact sweep with the seed of the reason, which makes the failure small"};
 
 Result<GateReport> run_seed_sweep(const GateContext& context) {
-    const std::uint64_t seeds = context.quick() ? seeds_quick : seeds_full;
+    const std::uint64_t seeds = context.quick() ? paxos_seeds_quick : paxos_seeds_full;
     const sim::Protocol protocol = paxos::protocol({.promise_not_durable = context.sabotaged()});
     context.step("sweep");
     PROMTACT_TRY_ASSIGN(
         const sim::SweepReport found,
         sim::sweep(
-            protocol, scenario(),
+            protocol, paxos_scenario(),
             {.strategy = {.kind = sim::StrategyKind::swarm, .faults = 4},
              .first = context.options().seed,
              .seeds = seeds,
@@ -65,10 +63,10 @@ Result<GateReport> run_seed_sweep(const GateContext& context) {
     report.parameters = {
         {"seeds", seeds}, {"sample", std::string(to_string(context.options().sample))}};
     report.measurements = {
-        count("seeds", "run", found.totals.seeds),
-        count("steps", "of all seeds", found.totals.steps),
-        count("deliveries", "of all seeds", found.totals.deliveries),
-        count("twins", "seeds run twice and compared", found.totals.twins)};
+        count_measurement("seeds", "run", found.totals.seeds),
+        count_measurement("steps", "of all seeds", found.totals.steps),
+        count_measurement("deliveries", "of all seeds", found.totals.deliveries),
+        count_measurement("twins", "seeds run twice and compared", found.totals.twins)};
     if (found.verdict() != engine::Verdict::pass) {
         report.verdict = Verdict::fail;
         report.reason = found.text();

@@ -24,8 +24,8 @@ using wal::FaultRule;
 using wal::LogCore;
 using wal::StorageFault;
 
-constexpr std::string_view qualified[] = {"wal", "uring"};
-constexpr std::string_view required[] = {"direct_io"};
+constexpr std::string_view storage_faults_qualified[] = {"wal", "uring"};
+constexpr std::string_view storage_faults_required[] = {"direct_io"};
 constexpr std::uint32_t records_before = 8;
 constexpr std::uint32_t records_struck = 40;    // no segment is full by then
 constexpr std::uint32_t records_rotating = 500; // three are
@@ -203,8 +203,8 @@ const GateInfo storage_faults_info{
     .id = "storage_faults",
     .tier = Tier::storage,
     .title = "Write-ahead log on io_uring: what it does when storage fails or lies",
-    .qualifies = qualified,
-    .requires_gates = required,
+    .qualifies = storage_faults_qualified,
+    .requires_gates = storage_faults_required,
     .budget = std::chrono::seconds{40},
     .establishes =
         "on this host's files the log goes on after what may be repeated, stops for ever after a "

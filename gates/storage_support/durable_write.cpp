@@ -20,7 +20,7 @@ using Clock = std::chrono::steady_clock;
 using uring::BlockWriter;
 using uring::WriteMode;
 
-constexpr std::uint32_t block_bytes = uring::block_bytes;
+constexpr std::uint32_t written_bytes = uring::block_bytes;
 
 std::uint64_t elapsed_ns(Clock::time_point start) {
     return static_cast<std::uint64_t>(
@@ -51,14 +51,14 @@ Result<void> watch_idle(const DiskWatch& watch, std::uint64_t like_ns, FlushSegm
 Result<void> write_segment(
     BlockWriter& writer, const DiskWatch& watch, const DurableTarget& target, std::uint64_t seed,
     std::uint64_t first_operation, FlushSegment& segment, Tally& tally) {
-    std::array<std::byte, block_bytes> block{};
+    std::array<std::byte, written_bytes> block{};
     PROMTACT_TRY_ASSIGN(const DiskTraffic before, watch.read());
     const auto start = Clock::now();
     for (std::uint64_t i = 0; i < segment.operations; ++i) {
         const std::uint64_t number = first_operation + i;
         fill_pattern(block, seed, number);
         const auto begin = Clock::now();
-        PROMTACT_TRY(writer.durable_write(target.first_byte + number * block_bytes, block));
+        PROMTACT_TRY(writer.durable_write(target.first_byte + number * written_bytes, block));
         const std::uint64_t took = elapsed_ns(begin);
         tally.latency.record(took);
         tally.busy_ns += took;
@@ -100,7 +100,7 @@ void add_parameters(
         {"operations", plan.operations()},
         {"segments", plan.segments},
         {"sample", std::string(to_string(context.options().sample))},
-        {"block_bytes", std::uint64_t{block_bytes}},
+        {"block_bytes", std::uint64_t{written_bytes}},
         {"queue_depth", std::uint64_t{1}},
         {"write_mode", std::string(uring::to_string(mode))},
         {"ring_mode", std::string(uring::to_string(writer.ring_setup().mode))},

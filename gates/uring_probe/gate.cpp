@@ -27,7 +27,7 @@ using uring::OpKind;
 using uring::Ring;
 using uring::RingMode;
 
-constexpr std::string_view qualified[] = {"uring"};
+constexpr std::string_view uring_probe_qualified[] = {"uring"};
 constexpr std::chrono::nanoseconds patience = std::chrono::seconds{10};
 
 // One write of the registered buffer to the registered file, and what the WAL asks next.
@@ -159,7 +159,7 @@ const GateInfo uring_probe_info{
     .id = "uring_probe",
     .tier = Tier::kernel,
     .title = "io_uring setup, registrations and the operations the WAL needs",
-    .qualifies = qualified,
+    .qualifies = uring_probe_qualified,
     .budget = std::chrono::seconds{10},
     .establishes =
         "this kernel lets this process set up a ring, register a buffer and a file, and answers "

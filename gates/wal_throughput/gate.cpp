@@ -28,8 +28,8 @@ namespace {
 using wal::Log;
 using wal_throughput::Ceiling;
 
-constexpr std::string_view qualified[] = {"wal", "uring"};
-constexpr std::string_view required[] = {"direct_io"};
+constexpr std::string_view wal_throughput_qualified[] = {"wal", "uring"};
+constexpr std::string_view wal_throughput_required[] = {"direct_io"};
 constexpr std::uint64_t ppm = 1'000'000;
 constexpr std::uint32_t rounds_min = 5;
 constexpr std::uint32_t rounds_max = 15; // while the median is below its limit
@@ -177,8 +177,8 @@ const GateInfo wal_throughput_info{
     .tier = Tier::storage,
     .gate_class = GateClass::full,
     .title = "Write-ahead log: durable appends per second, to the ceiling of this host's storage",
-    .qualifies = qualified,
-    .requires_gates = required,
+    .qualifies = wal_throughput_qualified,
+    .requires_gates = wal_throughput_required,
     .budget = std::chrono::minutes{5},
     .establishes =
         "with its checksums, rotation and group commit the log makes records durable at the stated "

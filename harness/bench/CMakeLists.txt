@@ -3,7 +3,7 @@
 #
 # The measuring engine of uring-bench, raw-bench and bench.
 promtact_library(harness_bench
-  UNIT harness
+  UNIT base/cli
   SOURCES block_run.cpp commit_path.cpp fio.cpp job.cpp ladder.cpp peer.cpp picture.cpp process.cpp
           report.cpp statistics.cpp store_peer.cpp wal_comparison.cpp wal_loop_run.cpp wal_recovery.cpp
           wal_report.cpp wal_run.cpp

@@ -21,7 +21,7 @@ using uring::BlockWriter;
 using uring::Finished;
 using uring::Ring;
 
-constexpr std::byte fill{0x5a};
+constexpr std::byte fill_byte{0x5a};
 
 std::uint32_t operation_bytes(const Job& job) {
     return job.blocks_per_flush * block_bytes;
@@ -62,7 +62,7 @@ class SyscallPath final : public CommitPath {
 class WriterPath final : public CommitPath {
   public:
     WriterPath(const Job& job, BlockWriter writer)
-        : data_(operation_bytes(job), fill), writer_(std::move(writer)) {
+        : data_(operation_bytes(job), fill_byte), writer_(std::move(writer)) {
         if (job.one_write) return;
         for (std::uint32_t i = 0; i < job.blocks_per_flush; ++i) {
             group_.push_back(
@@ -92,7 +92,7 @@ class WriterPath final : public CommitPath {
 class WriterSteps final : public TwoStepPath {
   public:
     WriterSteps(std::uint32_t bytes, BlockWriter writer)
-        : data_(bytes, fill), writer_(std::move(writer)) {}
+        : data_(bytes, fill_byte), writer_(std::move(writer)) {}
 
     Result<void> write(std::uint64_t offset) override {
         return writer_.durable_write(offset, data_);
@@ -222,7 +222,7 @@ Result<std::unique_ptr<CommitPath>> CommitPath::open(const Job& job, UniqueFd fi
     }
     if (write_mode(job.method)) return open_writer(job, std::move(file));
     PROMTACT_TRY_ASSIGN(AlignedBuffer buffer, AlignedBuffer::allocate(1, operation_bytes(job)));
-    std::fill(buffer.all().begin(), buffer.all().end(), fill);
+    std::fill(buffer.all().begin(), buffer.all().end(), fill_byte);
     return std::unique_ptr<CommitPath>(
         std::make_unique<SyscallPath>(job.method, std::move(file), std::move(buffer)));
 }

@@ -5,7 +5,7 @@
 #include "bench/peer.hpp"
 
 namespace promtact::harness::bench {
-namespace {
+namespace peer_test {
 
 RatioInterval interval(std::uint64_t low, std::uint64_t point, std::uint64_t high) {
     return {.low_ppm = low * 1000, .point_ppm = point * 1000, .high_ppm = high * 1000};
@@ -110,5 +110,5 @@ TEST(PeerComparison, PassesUpTheErrorOfARun) {
         << "a run without figures must not be divided by";
 }
 
-} // namespace
+} // namespace peer_test
 } // namespace promtact::harness::bench

@@ -16,7 +16,7 @@
 #include "temporary_directory.hpp"
 
 namespace promtact::harness::bench {
-namespace {
+namespace report_test {
 
 using ::testing::HasSubstr;
 using ::testing::Not;
@@ -150,5 +150,5 @@ TEST(BenchPicture, ASectionWithoutAnyRungIsStillAPage) {
     EXPECT_THAT(ladder_text(none), HasSubstr("could not run: no"));
 }
 
-} // namespace
+} // namespace report_test
 } // namespace promtact::harness::bench

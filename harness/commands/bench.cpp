@@ -30,7 +30,7 @@ namespace {
 namespace fs = std::filesystem;
 using bench::SyncKind;
 
-constexpr std::string_view usage =
+constexpr std::string_view bench_usage =
     R"(Measures what durable writes cost on this host.
 
 usage:
@@ -261,7 +261,7 @@ compare_all(const FioOptions& options, std::span<const std::string> words, std::
     return records;
 }
 
-int compare_command(std::span<const std::string> words) {
+int bench_compare_command(std::span<const std::string> words) {
     FioOptions options;
     FlagSet flags("promtact bench compare-fio", "Runs the commit path and fio side by side.");
     add_bench_flags(flags, options.common);
@@ -295,9 +295,9 @@ int compare_command(std::span<const std::string> words) {
 int run_bench(std::span<const std::string> arguments) {
     const std::string first = arguments.empty() ? "" : arguments.front();
     if (first == "storage") return storage_command(arguments);
-    if (first == "compare-fio") return compare_command(arguments);
+    if (first == "compare-fio") return bench_compare_command(arguments);
     const bool help = first == "-h" || first == "-help" || first == "--help" || first == "help";
-    std::fputs(std::string(usage).c_str(), help ? stdout : stderr);
+    std::fputs(std::string(bench_usage).c_str(), help ? stdout : stderr);
     if (help) return 0;
     if (first.empty()) return 2;
     const char* const what = first.starts_with("-") ? "unknown flag" : "unknown benchmark";

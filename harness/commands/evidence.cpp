@@ -28,7 +28,7 @@ namespace fs = std::filesystem;
 
 constexpr Bytes readme_bytes_max{std::uint64_t{4} << 20};
 
-constexpr std::string_view usage =
+constexpr std::string_view evidence_usage =
     R"(Turns accepted results into documents, and checks that documents and results agree.
 
 usage:
@@ -48,14 +48,14 @@ exit codes:
   2   bad flag, or no results/ below -root
 )";
 
-struct Options {
+struct EvidenceOptions {
     std::string root = ".";
 };
 
 // Parses and checks; the exit code when there is nothing to do.
 std::optional<int> parse(
     std::string_view verb, std::string_view summary, std::span<const std::string> arguments,
-    Options& options) {
+    EvidenceOptions& options) {
     FlagSet flags("promtact evidence " + std::string(verb), summary);
     flags.text("root", options.root, "the tree that holds results/");
     flags.footer(
@@ -86,14 +86,14 @@ void print_findings(const gates::Findings& findings) {
         std::fprintf(stderr, "%s\n", problem.c_str());
 }
 
-int fail(std::string_view message) {
+int fail_evidence(std::string_view message) {
     std::fprintf(
         stderr, "promtact evidence: %.*s\n", static_cast<int>(message.size()), message.data());
     return 1;
 }
 
 int render_command(std::span<const std::string> arguments) {
-    Options options;
+    EvidenceOptions options;
     const auto code = parse("render", "Writes the generated documents.", arguments, options);
     if (code.has_value()) return *code;
     GitHistory history{fs::path(options.root)};
@@ -101,16 +101,16 @@ int render_command(std::span<const std::string> arguments) {
     const gates::Evidence evidence =
         gates::load_evidence(options.root, gates::catalog(), history, findings);
     print_findings(findings);
-    if (!findings.problems.empty()) return fail("nothing was written");
+    if (!findings.problems.empty()) return fail_evidence("nothing was written");
     std::vector<gates::Document> documents = gates::render_evidence(evidence, gates::catalog());
     const auto readme = read_text_file(fs::path(options.root) / "README.md", readme_bytes_max);
     if (readme) {
         auto text = gates::render_readme(evidence, *readme);
-        if (!text) return fail(text.error().context + "; nothing was written");
+        if (!text) return fail_evidence(text.error().context + "; nothing was written");
         documents.push_back({"README.md", std::move(*text)});
     }
     const auto changed = gates::write_documents(options.root, documents);
-    if (!changed) return fail(describe(changed.error()));
+    if (!changed) return fail_evidence(describe(changed.error()));
     for (const fs::path& path : *changed)
         std::printf("%s\n", path.c_str());
     std::printf("%zu documents, %zu changed\n", documents.size(), changed->size());
@@ -118,7 +118,7 @@ int render_command(std::span<const std::string> arguments) {
 }
 
 int check_command(std::span<const std::string> arguments) {
-    Options options;
+    EvidenceOptions options;
     const auto code = parse("check", "Checks documents against results.", arguments, options);
     if (code.has_value()) return *code;
     GitHistory history{fs::path(options.root)};
@@ -126,7 +126,7 @@ int check_command(std::span<const std::string> arguments) {
         gates::check_evidence(options.root, gates::catalog(), history, raft_sim::properties());
     print_findings(findings);
     if (!findings.problems.empty()) {
-        return fail(
+        return fail_evidence(
             std::to_string(findings.problems.size()) +
             (findings.problems.size() == 1 ? " problem" : " problems"));
     }
@@ -144,7 +144,7 @@ int run_evidence(std::span<const std::string> arguments) {
     const bool help = first == "help" || first == "-h" || first == "-help" || first == "--help";
     if (!help && !first.empty())
         std::fprintf(stderr, "promtact evidence: unknown verb %s\n\n", shown(first).c_str());
-    std::fputs(std::string(usage).c_str(), help ? stdout : stderr);
+    std::fputs(std::string(evidence_usage).c_str(), help ? stdout : stderr);
     return help ? 0 : 2;
 }
 

@@ -30,7 +30,7 @@ namespace fs = std::filesystem;
 constexpr std::string_view measure_prefix = "measure: ";
 constexpr int grey_exit = 77;
 
-constexpr std::string_view footer =
+constexpr std::string_view evidence_run_footer =
     R"(The command's words go to execvp(3) as they are, no shell between. A line of its output
 
     measure: NAME VALUE UNIT
@@ -48,7 +48,7 @@ exit codes: those of the command, and
   2   bad flag
 )";
 
-struct Options {
+struct EvidenceRunOptions {
     std::string id{};
     std::string tier = "kernel";
     std::string title{};
@@ -60,7 +60,7 @@ struct Options {
     std::vector<std::string> command{};
 };
 
-int fail(const std::string& message, int code) {
+int fail_evidence_run(const std::string& message, int code) {
     std::fprintf(stderr, "promtact evidence run: %s\n", message.c_str());
     return code;
 }
@@ -113,7 +113,7 @@ Result<int> judge(
     return output->exit_code;
 }
 
-gates::GateRecord record_of(const Options& options) {
+gates::GateRecord record_of(const EvidenceRunOptions& options) {
     gates::GateRecord record;
     record.kind = gates::RecordKind::benchmark;
     record.tier = options.tier;
@@ -138,25 +138,25 @@ Result<void> check_names(gates::GateRecord record, std::span<const std::string> 
     return {};
 }
 
-int run(const Options& options, std::span<const std::string> words) {
+int run(const EvidenceRunOptions& options, std::span<const std::string> words) {
     gates::GateRecord record = record_of(options);
     if (const auto named = check_names(record, words); !named)
-        return fail(describe(named.error()), 2);
+        return fail_evidence_run(describe(named.error()), 2);
     const Started started;
     const auto output = bench::run_process(
         options.command,
         {.timeout = std::chrono::minutes(options.minutes), .output_max = std::size_t{256} << 20});
     if (output && !options.log.empty()) {
         if (const auto logged = write_file_atomic(options.log, output->out + output->err); !logged)
-            return fail(describe(logged.error()), 1);
+            return fail_evidence_run(describe(logged.error()), 1);
     }
     const Result<int> code = judge(output, options.minutes, record);
-    if (!code) return fail(describe(code.error()), 1);
+    if (!code) return fail_evidence_run(describe(code.error()), 1);
     record.run = started.finish("evidence", words, 0);
     std::vector<gates::GateRecord> records{std::move(record)};
     const auto campaign =
         bench::publish(records, options.out, options.host, fs::current_path(), started.at());
-    if (!campaign) return fail(describe(campaign.error()), 1);
+    if (!campaign) return fail_evidence_run(describe(campaign.error()), 1);
     const gates::GateRecord& written = records.front();
     std::printf(
         "%s: %s; %s\n", written.id.c_str(), std::string(to_string(written.verdict)).c_str(),
@@ -168,7 +168,7 @@ int run(const Options& options, std::span<const std::string> words) {
 } // namespace
 
 int evidence_run_command(std::span<const std::string> words) {
-    Options options;
+    EvidenceRunOptions options;
     FlagSet flags("promtact evidence run", "Runs a command and records its outcome as a result.");
     flags.text("id", options.id, "snake_case name of the result");
     flags.choice(
@@ -181,13 +181,13 @@ int evidence_run_command(std::span<const std::string> words) {
     flags.text("log", options.log, "file for all the command printed");
     flags.number("minutes", options.minutes, 1, 2880, "time allowed");
     flags.positionals("command", options.command, 1, 256, "the command and its words");
-    flags.footer(footer);
+    flags.footer(evidence_run_footer);
     if (const auto exit = flags.parse(words.subspan(1))) return *exit;
     if (options.id.empty() || options.title.empty() || options.qualifies.empty())
-        return fail("-id, -title and -qualifies are needed", 2);
+        return fail_evidence_run("-id, -title and -qualifies are needed", 2);
     if (!options.host.empty()) {
         if (const auto named = gates::check_host_name(options.host); !named)
-            return fail("-host: " + named.error().context, 2);
+            return fail_evidence_run("-host: " + named.error().context, 2);
     }
     return run(options, words);
 }

@@ -34,7 +34,7 @@ namespace fs = std::filesystem;
 
 constexpr std::string_view default_hosts = "results/hosts";
 
-constexpr std::string_view usage =
+constexpr std::string_view gates_usage =
     R"(Asks this host what it can be trusted with, and writes the answers down.
 
 usage:
@@ -105,7 +105,7 @@ int fail(std::string_view command, std::string_view message, int code) {
     return code;
 }
 
-int print(const std::string& text) {
+int print_text(const std::string& text) {
     const bool written = std::fputs(text.c_str(), stdout) >= 0 && std::fflush(stdout) == 0;
     return written ? 0 : fail("output", "cannot write to stdout", 1);
 }
@@ -189,7 +189,7 @@ class Printer final : public gates::RunnerObserver {
     }
     void finished(const gates::GateRecord& record) override {
         progress_.clear();
-        if (lines_) static_cast<void>(print(gate_line(record, id_width_, coloured_)));
+        if (lines_) static_cast<void>(print_text(gate_line(record, id_width_, coloured_)));
     }
     void clear() { progress_.clear(); }
 
@@ -258,7 +258,7 @@ int run_command(std::span<const std::string> arguments) {
     const int code = exit_code_of(options, outcome->records);
     const std::string text =
         options.json ? outcome_json(*outcome, dirty, code) : outcome_summary(*outcome, dirty);
-    return print(text) != 0 ? 1 : code;
+    return print_text(text) != 0 ? 1 : code;
 }
 
 int list_command(std::span<const std::string> arguments) {
@@ -267,7 +267,7 @@ int list_command(std::span<const std::string> arguments) {
     flags.flag("json", json, "print one JSON object");
     flags.footer("examples:\n  promtact gates list --json\n\n" + std::string(look_exits));
     if (const std::optional<int> code = flags.parse(arguments); code.has_value()) return *code;
-    return print(json ? catalog_json(gates::catalog()) : catalog_table(gates::catalog()));
+    return print_text(json ? catalog_json(gates::catalog()) : catalog_table(gates::catalog()));
 }
 
 // The newest result of a gate whose control was observed.
@@ -301,7 +301,7 @@ int explain_command(std::span<const std::string> arguments) {
     const auto plan = gates::plan_gates(gates::catalog(), names, gates::GateClass::full);
     if (!plan) return fail("explain", plan.error().context, 2);
     const gates::GateInfo& info = *plan->back()->info;
-    return print(explanation(info, last_control(gates::result_folders(results), info.id)));
+    return print_text(explanation(info, last_control(gates::result_folders(results), info.id)));
 }
 
 int compare_command(std::span<const std::string> arguments) {
@@ -319,7 +319,7 @@ int compare_command(std::span<const std::string> arguments) {
     const auto b = gates::load_campaign(directories[1]);
     if (!b) return fail("compare", describe(b.error()), 2);
     const gates::Comparison comparison = gates::compare_campaigns(*a, *b);
-    return print(
+    return print_text(
         json ? gates::comparison_json(*a, *b, comparison)
              : gates::comparison_text(*a, *b, comparison));
 }
@@ -328,9 +328,9 @@ int reap_namespaces() {
     const auto report = netns::reap_dead_owners();
     if (!report) return fail("reap", describe(report.error()), 1);
     for (const std::string& name : report->removed)
-        static_cast<void>(print("removed namespace " + name + "\n"));
+        static_cast<void>(print_text("removed namespace " + name + "\n"));
     for (const std::string& name : report->left)
-        static_cast<void>(print("left " + name + "\n"));
+        static_cast<void>(print_text("left " + name + "\n"));
     return 0;
 }
 
@@ -357,16 +357,16 @@ int reap_command(std::span<const std::string> arguments) {
         removed->insert(removed->end(), more->begin(), more->end());
     }
     for (const fs::path& path : *removed)
-        static_cast<void>(print("removed " + path.string() + "\n"));
-    if (removed->empty()) static_cast<void>(print("nothing to remove in " + out + "\n"));
+        static_cast<void>(print_text("removed " + path.string() + "\n"));
+    if (removed->empty()) static_cast<void>(print_text("nothing to remove in " + out + "\n"));
     return reap_namespaces();
 }
 
-struct Verb {
+struct GatesVerb {
     std::string_view name{};
     int (*run)(std::span<const std::string>) = nullptr;
 };
-constexpr std::array<Verb, 4> verbs{{
+constexpr std::array<GatesVerb, 4> gates_verbs{{
     {"list", list_command},
     {"explain", explain_command},
     {"compare", compare_command},
@@ -379,8 +379,8 @@ int run_gates(std::span<const std::string> arguments) {
     if (arguments.empty()) return run_command(arguments);
     const std::string& first = arguments.front();
     if (first == "help" || first == "-h" || first == "-help" || first == "--help")
-        return print(std::string(usage));
-    for (const Verb& verb : verbs)
+        return print_text(std::string(gates_usage));
+    for (const GatesVerb& verb : gates_verbs)
         if (first == verb.name) return verb.run(arguments.subspan(1));
     if (first == "run" || first.starts_with("-")) return run_command(arguments);
     return fail(

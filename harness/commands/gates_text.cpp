@@ -15,7 +15,6 @@ namespace {
 
 using gates::GateInfo;
 using gates::GateRecord;
-using gates::Verdict;
 
 constexpr std::size_t verdict_width = 11; // "UNSUPPORTED"
 constexpr std::string_view indent = "             ";
@@ -33,8 +32,8 @@ std::string padded(std::string text, std::size_t width) {
     return text;
 }
 
-Colour colour_of(Verdict verdict) {
-    if (verdict == Verdict::pass) return Colour::green;
+Colour colour_of(gates::Verdict verdict) {
+    if (verdict == gates::Verdict::pass) return Colour::green;
     return gates::is_grey(verdict) ? Colour::grey : Colour::red;
 }
 
@@ -59,13 +58,13 @@ struct Counts {
 Counts count(const std::vector<GateRecord>& records) {
     Counts counts;
     for (const GateRecord& record : records) {
-        if (record.verdict == Verdict::pass) {
+        if (record.verdict == gates::Verdict::pass) {
             ++counts.passed;
         } else if (gates::is_grey(record.verdict)) {
             ++counts.grey;
             counts.grey_names += (counts.grey_names.empty() ? ": " : ", ") + record.id + " " +
                                  std::string(to_string(record.verdict));
-        } else if (record.verdict == Verdict::error) {
+        } else if (record.verdict == gates::Verdict::error) {
             ++counts.errors;
         } else {
             ++counts.failed;
@@ -115,7 +114,7 @@ std::string gate_line(const GateRecord& record, std::size_t id_width, bool colou
     if (record.control.has_value()) line += "  " + gates::duration_text(record.run.duration_ns);
     line.erase(line.find_last_not_of(' ') + 1);
     line += "\n";
-    if (record.verdict == Verdict::pass) return line;
+    if (record.verdict == gates::Verdict::pass) return line;
     line += indented("", record.reason);
     if (!record.remedy.empty()) line += indented("remedy: ", record.remedy);
     return line;

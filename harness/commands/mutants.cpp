@@ -18,7 +18,7 @@ namespace promtact::harness {
 namespace {
 
 /// Where the program that knows all flags is missing.
-constexpr std::string_view footer =
+constexpr std::string_view mutants_footer =
     R"(All flags are those of raft_mutants, which is not built beside this program.
 
 examples:
@@ -55,7 +55,7 @@ int run_mutants(std::span<const std::string> arguments) {
         FlagSet set(
             "promtact mutants",
             "Puts one mistake after the other into Raft and says which are found.");
-        set.footer(footer);
+        set.footer(mutants_footer);
         return set.parse(std::vector<std::string>{"-h"}).value_or(0);
     }
     std::fputs(

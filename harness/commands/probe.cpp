@@ -22,7 +22,7 @@ namespace promtact::harness {
 
 namespace {
 
-constexpr std::string_view footer =
+constexpr std::string_view probe_footer =
     R"(Prints one line with platform, toolchain and entries, one line with PASS (or FAIL, on
 stderr), then what this host offers to the gates: each fact with yes, no or unknown, the evidence,
 and what to do about it. Needs no privilege; what this user cannot see is unknown. Changes nothing:
@@ -40,7 +40,7 @@ exit codes:
   2  bad flag, or -directory is not a directory
 )";
 
-struct Options {
+struct ProbeFlags {
     std::uint64_t entries = 8;
     bool report = true;
     bool json = false;
@@ -116,13 +116,13 @@ std::string toolchain() {
 } // namespace
 
 int run_probe(std::span<const std::string> arguments) {
-    Options options;
+    ProbeFlags options;
     FlagSet flags("promtact probe", "ask what this host offers to the gates");
     flags.number("entries", options.entries, 1, 32768, "entries of the ring to make");
     flags.text("directory", options.directory, "where storage gates would put their files");
     flags.flag("report", options.report, "print the report after the verdict");
     flags.flag("json", options.json, "print one JSON document instead of text");
-    flags.footer(footer);
+    flags.footer(probe_footer);
     if (const auto exit = flags.parse(arguments)) return *exit;
 
     std::error_code error;

@@ -16,7 +16,7 @@
 namespace promtact::harness {
 namespace {
 
-constexpr std::string_view footer =
+constexpr std::string_view raw_bench_footer =
     R"(THE CONTENT OF THE DEVICE IS DESTROYED. It is opened only after these refusals, in this
 order: the path does not resolve; it is /dev/sda or outside /dev; -confirm-destroy is not exactly
 ERASE:<canonical path>; -expected-size or -operations is missing or out of range; it is not a block
@@ -39,7 +39,7 @@ constexpr std::size_t number_at = 24;
 constexpr std::size_t payload_bytes = 48;
 static_assert(banner.size() <= number_at);
 
-struct Options {
+struct RawBenchOptions {
     std::string device{};
     std::string confirm_destroy{};
     std::uint64_t expected_size = 0;
@@ -48,7 +48,7 @@ struct Options {
     bool json = false;
 };
 
-int say(const Error& error) {
+int say_raw(const Error& error) {
     const char* const prefix = error.code == Errc::refused ? "REFUSED" : "FAILED";
     const std::string why = error.code == Errc::refused ? error.context : describe(error);
     std::fprintf(stderr, "%s %s\n", prefix, why.c_str());
@@ -62,16 +62,18 @@ void put_payload(std::uint64_t number, std::span<std::byte> block) {
         block[number_at + i] = static_cast<std::byte>(number >> (8 * i));
 }
 
-std::string
-as_line(const Options& options, const ClaimedDevice& device, const bench::BlockRunResult& result) {
+std::string as_line(
+    const RawBenchOptions& options, const ClaimedDevice& device,
+    const bench::BlockRunResult& result) {
     const std::uint64_t last = options.start_block + result.operations - 1;
     return "device=" + device.path + " size=" + std::to_string(device.facts.size_bytes) +
            " range=" + std::to_string(options.start_block) + ".." + std::to_string(last) + " " +
            bench::figures_line(result) + "\n";
 }
 
-std::string
-as_json(const Options& options, const ClaimedDevice& device, const bench::BlockRunResult& result) {
+std::string raw_json(
+    const RawBenchOptions& options, const ClaimedDevice& device,
+    const bench::BlockRunResult& result) {
     JsonWriter json;
     json.field("schema", "promtact.raw-bench/1");
     json.field("device", device.path);
@@ -85,7 +87,7 @@ as_json(const Options& options, const ClaimedDevice& device, const bench::BlockR
 } // namespace
 
 int run_raw_bench(std::span<const std::string> arguments) {
-    Options options;
+    RawBenchOptions options;
     FlagSet flags("promtact raw-bench", "Measures durable 4 KiB writes to a block device.");
     flags.text("device", options.device, "the device; ITS CONTENT IS DESTROYED");
     flags.text("confirm-destroy", options.confirm_destroy, "\"ERASE:<canonical path>\"");
@@ -93,7 +95,7 @@ int run_raw_bench(std::span<const std::string> arguments) {
     flags.text("operations", options.operations, "writes, 1 to 1000000");
     flags.number("start-block", options.start_block, 0, UINT64_MAX, "first block of 4096 bytes");
     flags.flag("json", options.json, "print one JSON object");
-    flags.footer(footer);
+    flags.footer(raw_bench_footer);
     if (const auto exit = flags.parse(arguments)) return *exit;
     const auto operations = bench::parse_operations(options.operations);
     if (!operations) {
@@ -107,13 +109,13 @@ int run_raw_bench(std::span<const std::string> arguments) {
          .expected_size = options.expected_size,
          .start_block = options.start_block,
          .blocks = *operations});
-    if (!claimed) return say(claimed.error());
+    if (!claimed) return say_raw(claimed.error());
     const auto result = bench::run_blocks(
         std::move(claimed->file),
         {.operations = *operations, .first_byte = claimed->first_byte, .payload = put_payload});
-    if (!result) return say(result.error());
+    if (!result) return say_raw(result.error());
     const std::string text =
-        options.json ? as_json(options, *claimed, *result) : as_line(options, *claimed, *result);
+        options.json ? raw_json(options, *claimed, *result) : as_line(options, *claimed, *result);
     std::fputs(text.c_str(), stdout); // the umbrella flushes and reports a full stdout
     return 0;
 }

@@ -27,7 +27,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr std::string_view footer =
+constexpr std::string_view uring_bench_footer =
     R"(Operation i writes block i of 4096 bytes through a registered buffer and file and waits for
 the write, then for its flush. The blocks are written with zeros before the clock starts, so that no
 operation changes metadata. The file has no name while the benchmark runs, and gets one at the end
@@ -45,7 +45,7 @@ exit codes:
   2  bad flag
 )";
 
-struct Options {
+struct UringBenchOptions {
     std::string path = "/tmp/promtact-uring-bench.dat";
     std::string operations = "1000";
     bool keep = false;
@@ -81,7 +81,7 @@ Result<Target> open_target(const fs::path& path, std::uint64_t operations) {
 }
 
 // The name the file ends with, or none.
-Result<void> settle_name(const Options& options, const Target& target, int keeper) {
+Result<void> settle_name(const UringBenchOptions& options, const Target& target, int keeper) {
     if (target.named == options.keep) return {};
     if (target.named) {
         if (::unlink(options.path.c_str()) != 0)
@@ -94,7 +94,7 @@ Result<void> settle_name(const Options& options, const Target& target, int keepe
     return {};
 }
 
-Result<bench::BlockRunResult> measure(const Options& options, std::uint64_t operations) {
+Result<bench::BlockRunResult> measure(const UringBenchOptions& options, std::uint64_t operations) {
     PROMTACT_TRY_ASSIGN(Target target, open_target(options.path, operations));
     const UniqueFd keeper{::fcntl(target.file.get(), F_DUPFD_CLOEXEC, 0)};
     if (!keeper) return Error::from_errno(errno, "duplicate the descriptor of " + options.path);
@@ -108,7 +108,7 @@ Result<bench::BlockRunResult> measure(const Options& options, std::uint64_t oper
     return result;
 }
 
-std::string as_json(const Options& options, const bench::BlockRunResult& result) {
+std::string as_json(const UringBenchOptions& options, const bench::BlockRunResult& result) {
     JsonWriter json;
     json.field("schema", "promtact.uring-bench/1");
     json.field("path", options.path);
@@ -119,13 +119,13 @@ std::string as_json(const Options& options, const bench::BlockRunResult& result)
 } // namespace
 
 int run_uring_bench(std::span<const std::string> arguments) {
-    Options options;
+    UringBenchOptions options;
     FlagSet flags("promtact uring-bench", "Measures durable 4 KiB writes to a file.");
     flags.text("path", options.path, "the file; see below for what happens to an existing one");
     flags.text("operations", options.operations, "writes, 1 to 1000000");
     flags.flag("keep", options.keep, "keep the file");
     flags.flag("json", options.json, "print one JSON object");
-    flags.footer(footer);
+    flags.footer(uring_bench_footer);
     if (const auto exit = flags.parse(arguments)) return *exit;
     const auto operations = bench::parse_operations(options.operations);
     if (!operations) {

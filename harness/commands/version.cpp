@@ -15,7 +15,7 @@ namespace promtact::harness {
 
 namespace {
 
-constexpr std::string_view footer = R"(examples:
+constexpr std::string_view version_footer = R"(examples:
   promtact version
   promtact version -short
   promtact version -json
@@ -53,7 +53,7 @@ int run_version(std::span<const std::string> arguments) {
     FlagSet flags("promtact version", "print what this binary was built from");
     flags.flag("short", only_version, "print the version number alone");
     flags.flag("json", json, "print one JSON object");
-    flags.footer(footer);
+    flags.footer(version_footer);
     // The one command whose -h exits 2: the exit codes of this command are contractual.
     if (const auto exit = flags.parse(arguments)) return *exit == 0 ? 2 : *exit;
     if (json && only_version) {

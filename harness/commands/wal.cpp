@@ -14,7 +14,7 @@
 namespace promtact::harness {
 namespace {
 
-constexpr std::string_view usage =
+constexpr std::string_view wal_usage =
     R"(Makes, looks at, mends, moves and measures write-ahead logs.
 
 usage:
@@ -44,12 +44,12 @@ examples:
   promtact wal export /data/log > log.jsonl
 )";
 
-struct Verb {
+struct WalVerb {
     std::string_view name{};
     int (*run)(std::span<const std::string> words) = nullptr;
 };
 
-constexpr auto verbs = std::to_array<Verb>({
+constexpr auto wal_verbs = std::to_array<WalVerb>({
     {"create", wal_create},
     {"append", wal_append},
     {"verify", wal_verify},
@@ -114,13 +114,14 @@ wal::TextSink wal_stdout() {
 
 int run_wal(std::span<const std::string> arguments) {
     const std::string first = arguments.empty() ? "" : arguments.front();
-    const auto* verb = std::find_if(
-        verbs.begin(), verbs.end(), [&](const Verb& each) { return each.name == first; });
-    if (verb != verbs.end()) return verb->run(arguments.subspan(1));
+    const auto* verb = std::find_if(wal_verbs.begin(), wal_verbs.end(), [&](const WalVerb& each) {
+        return each.name == first;
+    });
+    if (verb != wal_verbs.end()) return verb->run(arguments.subspan(1));
     const bool help = first == "-h" || first == "-help" || first == "--help" || first == "help";
     if (!help && !first.empty())
         std::fprintf(stderr, "promtact wal: unknown verb \"%s\"\n", first.c_str());
-    std::string text(usage);
+    std::string text(wal_usage);
     text.append(usage_bench).append(usage_end).append(wal_exits);
     std::fputs(text.c_str(), help ? stdout : stderr);
     return help ? 0 : 2;

@@ -16,7 +16,7 @@
 namespace promtact::harness {
 namespace {
 
-constexpr std::string_view footer =
+constexpr std::string_view append_footer =
     R"(Without -file every line of standard input is a record, its bytes as they are but for the newline;
 the last line needs none. What arrives together becomes durable together. When a record is refused,
 those before it stay, and their LSNs were printed.
@@ -174,7 +174,7 @@ int wal_append(std::span<const std::string> words) {
     flags.number("flags", given.flags, 0, UINT16_MAX, "flags of each record");
     flags.number("schema", given.schema, 0, UINT32_MAX, "schema of each record");
     flags.flag("json", given.json, "print JSON, at the end");
-    flags.footer(std::string(footer) + "\n" + wal_footer("append /data/log < lines.txt"));
+    flags.footer(std::string(append_footer) + "\n" + wal_footer("append /data/log < lines.txt"));
     if (const auto exit = flags.parse(words)) return *exit;
     const auto done = append(given);
     if (done) return 0;

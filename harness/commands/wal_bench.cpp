@@ -23,7 +23,7 @@ using bench::AppendStyle;
 
 constexpr const char* command = "wal bench";
 
-constexpr std::string_view footer =
+constexpr std::string_view wal_bench_footer =
     R"(The ceiling: fio's io_uring engine (registered buffer and file, O_DIRECT, fdatasync after each
 write) writes the frame that holds one record of every writer, times the records in it. Ours and fio
 run in turns on the same filesystem; the ratio is the geometric mean over the pairs, with its 95 %
@@ -45,7 +45,7 @@ exit codes:
   77  unsupported: fio is not installed, or no direct I/O here
 )";
 
-struct Options {
+struct WalBenchOptions {
     BenchCommon common{};
     std::string engine = "best";
     std::string appends = "all";
@@ -84,7 +84,7 @@ void show_store(const bench::StoreRow& row) {
         row.writers, gates::ratio_text(row.comparison.operations.point_ppm, 1'000'000).c_str());
 }
 
-int run(const Options& options, std::span<const std::string> words) {
+int run(const WalBenchOptions& options, std::span<const std::string> words) {
     const Started started;
     const auto refused = [](const Error& error) {
         const char* const word = bench_exit_of(error) == 77 ? "unsupported: " : "";
@@ -117,7 +117,7 @@ int run(const Options& options, std::span<const std::string> words) {
 } // namespace
 
 int wal_bench(std::span<const std::string> words) {
-    Options options;
+    WalBenchOptions options;
     FlagSet flags("promtact wal bench", "Measures appends beside the disk's ceiling.");
     add_bench_flags(flags, options.common);
     flags.choice(
@@ -129,7 +129,7 @@ int wal_bench(std::span<const std::string> words) {
     flags.number("pairs", options.pairs, 2, 100, "runs of each side per row, two at a time");
     flags.number("scale", options.scale, 1, 10'000, "length of a run");
     flags.flag("stores", options.stores, "beside other stores, too");
-    flags.footer(footer);
+    flags.footer(wal_bench_footer);
     if (const auto exit = flags.parse(words)) return *exit;
     if (const auto wrong = bench_contradiction(options.common))
         return bench_fail(command, *wrong, 2);

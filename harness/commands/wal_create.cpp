@@ -11,6 +11,7 @@
 #include <promtact/base/bytes.hpp>
 #include <promtact/base/json_writer.hpp>
 #include <promtact/base/list_directory.hpp>
+#include <promtact/base/text.hpp>
 #include <promtact/harness/flags.hpp>
 #include <promtact/wal/fill.hpp>
 
@@ -21,17 +22,10 @@
 namespace promtact::harness {
 namespace {
 
-constexpr std::string_view footer =
+constexpr std::string_view create_footer =
     R"(The directory may be absent, or there and empty: the log is made in place. What a create that was
 killed left is taken over by the next one. Segments and layout are fixed for good.
 )";
-
-std::string hex(const wal::LogUuid& uuid) {
-    std::string text;
-    for (const std::byte byte : uuid)
-        text += fmt::format("{:02x}", std::to_integer<unsigned>(byte));
-    return text;
-}
 
 /// Takes back what was made of a log. Requires: LOCK is held, and there was no log before
 void take_back(const std::filesystem::path& path, bool made_directory) {
@@ -63,7 +57,7 @@ Result<void> create(const std::string& path, const wal::LogOptions& options) {
 }
 
 void show(const std::string& path, const wal::LogOptions& options, bool json) {
-    const std::string uuid = hex(options.uuid);
+    const std::string uuid = strings::hex(options.uuid);
     const char* const layout = options.layout == wal::Layout::fixed ? "fixed" : "variable";
     if (!json) {
         std::printf(
@@ -102,7 +96,8 @@ int wal_create(std::span<const std::string> words) {
     flags.number("first-lsn", options.first_lsn, 1, wal::lsn_last, "LSN of the first record");
     flags.flag("json", json, "print JSON");
     flags.footer(
-        std::string(footer) + "\n" + wal_footer("create /data/log --segment-bytes 16777216"));
+        std::string(create_footer) + "\n" +
+        wal_footer("create /data/log --segment-bytes 16777216"));
     if (const auto exit = flags.parse(words)) return *exit;
     if (options.segment_bytes % wal::block_bytes != 0) {
         return wal_fail(

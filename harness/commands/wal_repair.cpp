@@ -12,7 +12,7 @@
 namespace promtact::harness {
 namespace {
 
-constexpr std::string_view footer =
+constexpr std::string_view repair_footer =
     R"(Without a flag nothing is changed. What a repair takes away is first copied or renamed to a
 name that ends in .quarantine; remove that by hand when it is not needed any more. A repair that was
 killed is begun again with the same flag.
@@ -25,7 +25,7 @@ struct Shown {
     bool done = false;
 };
 
-wal::Explanation explain_at(const wal::RepairPlan& plan, const std::string& directory) {
+wal::Explanation explain_for_repair(const wal::RepairPlan& plan, const std::string& directory) {
     wal::Explanation words = wal::explain(plan.report);
     const std::string place = wal::place_of(plan.report);
     if (plan.report.refusal == wal::Refusal::denied)
@@ -69,7 +69,7 @@ std::string as_text(const wal::RepairPlan& plan, const wal::Explanation& words, 
 }
 
 int show(const wal::RepairPlan& plan, const Shown& shown) {
-    const wal::Explanation words = explain_at(plan, shown.directory);
+    const wal::Explanation words = explain_for_repair(plan, shown.directory);
     const std::string text =
         shown.json ? as_json(plan, words, shown.done) : as_text(plan, words, shown.done);
     std::fputs(text.c_str(), stdout);
@@ -110,7 +110,7 @@ int wal_repair(std::span<const std::string> words) {
     flags.flag("rebuild-super", consent.rebuild_super, "write SUPER anew from the segments");
     flags.flag("strict", consent.strict, "judge as verify -strict");
     flags.flag("json", json, "print JSON");
-    flags.footer(std::string(footer) + "\n" + wal_footer("repair /data/log --drop-tail"));
+    flags.footer(std::string(repair_footer) + "\n" + wal_footer("repair /data/log --drop-tail"));
     if (const auto exit = flags.parse(words)) return *exit;
     if (lsn != 0) consent.truncate_at = lsn;
     const Result<int> done = run(paths.front(), consent, json);

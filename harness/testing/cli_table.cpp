@@ -7,23 +7,17 @@
 
 #include <fmt/format.h>
 
+#include <promtact/base/text.hpp>
+
 namespace promtact::harness::testing {
 
 namespace {
-
-std::string_view trimmed(std::string_view text) {
-    while (!text.empty() && text.front() == ' ')
-        text.remove_prefix(1);
-    while (!text.empty() && text.back() == ' ')
-        text.remove_suffix(1);
-    return text;
-}
 
 std::vector<std::string_view> split(std::string_view text, std::string_view separator) {
     std::vector<std::string_view> out;
     while (true) {
         const std::size_t at = text.find(separator);
-        out.push_back(trimmed(text.substr(0, at)));
+        out.push_back(strings::trimmed(text.substr(0, at)));
         if (at == std::string_view::npos) return out;
         text.remove_prefix(at + separator.size());
     }
@@ -81,7 +75,7 @@ Result<CliRow> parse_row(std::string_view line, std::uint32_t number) {
         const std::size_t end = command.find(']');
         if (end == std::string_view::npos) return bad("a modifier is not closed by ]");
         row.modifiers.emplace_back(command.substr(1, end - 1));
-        command = trimmed(command.substr(end + 1));
+        command = strings::trimmed(command.substr(end + 1));
     }
     row.words = split_words(command);
     if (row.words.empty()) return bad("names no program");
@@ -104,7 +98,7 @@ Result<std::vector<CliRow>> parse_cli_table(std::string_view text) {
     std::uint32_t number = 0;
     while (!text.empty()) {
         const std::size_t end = text.find('\n');
-        const std::string_view line = trimmed(text.substr(0, end));
+        const std::string_view line = strings::trimmed(text.substr(0, end));
         text.remove_prefix(end == std::string_view::npos ? text.size() : end + 1);
         ++number;
         if (line.empty() || line.starts_with('#')) continue;

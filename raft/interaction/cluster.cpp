@@ -11,7 +11,8 @@
 namespace promtact::raft::interaction {
 namespace {
 
-constexpr std::size_t rounds_max = 1000; // of one node that always has something to hand out
+constexpr std::size_t cluster_rounds_max =
+    1000; // of one node that always has something to hand out
 
 bool is_sign_of_leader(const Message& message) {
     return message.type == MessageType::append || message.type == MessageType::heartbeat ||
@@ -138,7 +139,7 @@ bool Cluster::complete(NodeId id) {
 
 void Cluster::hand_out(Node& node) {
     for (std::size_t round = 0;; ++round) {
-        PROMTACT_ASSERT(round < rounds_max);
+        PROMTACT_ASSERT(round < cluster_rounds_max);
         const auto proof = node.store.next();
         PROMTACT_ASSERT(proof.has_value());
         if (*proof) node.core.persisted(**proof);

@@ -17,7 +17,7 @@
 namespace promtact::raft::interaction {
 namespace {
 
-Error bad(std::string what) {
+Error bad_quorum(std::string what) {
     return {Errc::invalid_argument, 0, std::move(what)};
 }
 
@@ -32,7 +32,7 @@ Result<std::vector<NodeId>> read_set(const Argument& argument) {
     std::vector<NodeId> ids;
     for (const std::string& value : argument.values) {
         PROMTACT_TRY_ASSIGN(const NodeId id, parse_u64(value));
-        if (id == no_node) return bad(argument.key + " holds member 0");
+        if (id == no_node) return bad_quorum(argument.key + " holds member 0");
         ids.push_back(id);
     }
     return ids;
@@ -44,10 +44,10 @@ Result<Index> read_value(std::string_view command, const std::string& value) {
     if (command == "vote") {
         if (value == "y") return Index{2};
         if (value == "n") return Index{1};
-        return bad(promtact::detail::quoted(value) + " is not y, n or _");
+        return bad_quorum(promtact::detail::quoted(value) + " is not y, n or _");
     }
     PROMTACT_TRY_ASSIGN(const Index index, parse_u64(value));
-    if (index == 0) return bad("index 0 is written _");
+    if (index == 0) return bad_quorum("index 0 is written _");
     return index;
 }
 
@@ -69,20 +69,20 @@ Result<Case> read_case(const Stanza& stanza) {
         } else if (argument.key == (stanza.command == "vote" ? "votes" : "idx")) {
             values = argument.values;
         } else {
-            return bad("argument " + argument.key + " is not known");
+            return bad_quorum("argument " + argument.key + " is not known");
         }
     }
     std::size_t used = 0;
     for (const auto* set : {&made.configuration.voters, &made.configuration.outgoing}) {
         for (const NodeId id : *set) {
             if (made.given.contains(id)) continue;
-            if (used == values.size()) return bad("fewer values than members");
+            if (used == values.size()) return bad_quorum("fewer values than members");
             PROMTACT_TRY_ASSIGN(made.given[id], read_value(stanza.command, values[used]));
             made.members.push_back(id);
             ++used;
         }
     }
-    if (used != values.size()) return bad("more values than members");
+    if (used != values.size()) return bad_quorum("more values than members");
     PROMTACT_ASSERT(made.members.size() == made.given.size());
     sort_set(made.members);
     sort_set(made.configuration.voters);
@@ -170,7 +170,8 @@ std::string decide(const Case& what, const Decide& decision, const Text& text) {
 
 Result<std::string> run_quorum(const Stanza& stanza) {
     const bool vote = stanza.command == "vote";
-    if (!vote && stanza.command != "committed") return bad("unknown command " + stanza.command);
+    if (!vote && stanza.command != "committed")
+        return bad_quorum("unknown command " + stanza.command);
     PROMTACT_TRY_ASSIGN(const Case what, read_case(stanza));
     if (vote) return decide(what, voted, vote_text);
     return picture(what) + decide(what, committed, index_text);

@@ -32,7 +32,7 @@ std::optional<std::uint64_t> take_number(std::string_view& text) {
 }
 
 /// The number after "key:" in a line of such pairs.
-std::optional<std::uint64_t> number_of(std::string_view line, std::string_view key) {
+std::optional<std::uint64_t> transcript_number(std::string_view line, std::string_view key) {
     const std::string wanted = std::string(key) + ":";
     const std::size_t at = line.find(wanted);
     if (at == std::string_view::npos) return std::nullopt;
@@ -140,18 +140,18 @@ void Transcript::read_batches(const Stanza& stanza) {
 
 void Transcript::read_batch_line(KnownState& node, std::string_view line, Section& section) {
     if (line.starts_with("Lead:")) {
-        node.leader = number_of(line, "Lead");
+        node.leader = transcript_number(line, "Lead");
         node.role = role_of(line);
     } else if (line.starts_with("HardState ")) {
-        node.term = number_of(line, "Term");
-        node.vote = number_of(line, "Vote").value_or(no_node);
-        node.commit = number_of(line, "Commit");
+        node.term = transcript_number(line, "Term");
+        node.vote = transcript_number(line, "Vote").value_or(no_node);
+        node.commit = transcript_number(line, "Commit");
     } else if (line == "Entries:") {
         section = Section::entries;
     } else if (line == "CommittedEntries:" || line == "Messages:") {
         section = Section::skipped;
     } else if (line.starts_with("Snapshot Index:")) {
-        node.last = number_of(line, "Index");
+        node.last = transcript_number(line, "Index");
         node.log.clear();
     } else if (section == Section::entries) {
         const auto entry = entry_of(line);
@@ -173,8 +173,8 @@ void Transcript::read_states(std::string_view text) {
         if (!id) continue;
         shown_[*id] = {
             .role = role_of(line),
-            .term = number_of(line, "Term"),
-            .leader = number_of(line, "Lead")};
+            .term = transcript_number(line, "Term"),
+            .leader = transcript_number(line, "Lead")};
     }
 }
 

@@ -94,7 +94,7 @@ Result<void> validate_sizes(const Command& command, const Uses& uses) {
     return {};
 }
 
-Error corrupt(std::string what) {
+Error corrupt_command(std::string what) {
     return {Errc::corrupt, 0, "command: " + std::move(what)};
 }
 
@@ -118,26 +118,27 @@ using Lengths = std::array<std::size_t, 3>;
 
 /// Checks the head, but for the request.
 Result<Lengths> decode_head(std::span<const std::byte> bytes) {
-    if (bytes.empty()) return corrupt("nothing there");
+    if (bytes.empty()) return corrupt_command("nothing there");
     if (const auto version = load_le<std::uint8_t>(bytes, Layout::version);
         version != command_version)
         return newer("version", version);
     if (bytes.size() < command_head_bytes)
-        return corrupt(std::to_string(bytes.size()) + " bytes are too few");
+        return corrupt_command(std::to_string(bytes.size()) + " bytes are too few");
     const auto operation = load_le<std::uint8_t>(bytes, Layout::operation);
     if (operation == 0 || operation > static_cast<std::uint8_t>(Operation::set_limits))
         return newer("operation", operation);
     const auto flags = load_le<std::uint8_t>(bytes, Layout::flags);
     if (flags > expected_flag) return newer("flags", flags);
     if (load_le<std::uint8_t>(bytes, Layout::zero) != 0)
-        return corrupt("the reserved byte is not zero");
+        return corrupt_command("the reserved byte is not zero");
     const Lengths lengths{
         load_le<std::uint32_t>(bytes, Layout::key_bytes),
         load_le<std::uint32_t>(bytes, Layout::value_bytes),
         load_le<std::uint32_t>(bytes, Layout::expected_bytes)};
     const std::size_t whole = command_head_bytes + lengths[0] + lengths[1] + lengths[2];
     if (bytes.size() != whole) {
-        return corrupt(std::to_string(bytes.size()) + " bytes instead of " + std::to_string(whole));
+        return corrupt_command(
+            std::to_string(bytes.size()) + " bytes instead of " + std::to_string(whole));
     }
     return lengths;
 }
@@ -216,7 +217,7 @@ Result<Command> decode_command(std::span<const std::byte> bytes) {
     const Uses uses = uses_of(command.operation);
     const bool expected = load_le<std::uint8_t>(bytes, Layout::flags) == expected_flag;
     if (!is_canonical(command, uses, expected, lengths))
-        return corrupt("a field that its operation does not use is not zero");
+        return corrupt_command("a field that its operation does not use is not zero");
     const auto body = bytes.subspan(command_head_bytes);
     command.key = text_of(body.first(lengths[0]));
     const auto value = body.subspan(lengths[0], lengths[1]);

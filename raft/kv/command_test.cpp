@@ -13,7 +13,7 @@
 #include "testing/kv_commands.hpp"
 
 namespace promtact::kv {
-namespace {
+namespace command_test {
 
 using namespace std::string_view_literals;
 using testing::Bytes;
@@ -135,5 +135,5 @@ TEST(KvCommand, RefusesWhatCannotBeProposed) {
     EXPECT_EQ(reason(testing::put(std::string(key_bytes_max, 'k'), "")), "valid");
 }
 
-} // namespace
+} // namespace command_test
 } // namespace promtact::kv

@@ -11,7 +11,7 @@
 #include <promtact/kv/cut_map.hpp>
 
 namespace promtact::kv {
-namespace {
+namespace cut_map_test {
 
 using Map = CutMap<std::string, int>;
 using Model = std::map<std::string, int>;
@@ -102,5 +102,5 @@ TEST(CutMap, ACopyCarriesItsCut) {
     EXPECT_EQ(*copy.find("a"), 2);
 }
 
-} // namespace
+} // namespace cut_map_test
 } // namespace promtact::kv

@@ -10,7 +10,7 @@
 #include "testing/kv_commands.hpp"
 
 namespace promtact::kv {
-namespace {
+namespace session_test {
 
 using testing::about_session;
 using testing::apply;
@@ -182,5 +182,5 @@ TEST(KvSession, NewLimitsHoldAtOnce) {
     EXPECT_EQ(machine.sessions().find(second), nullptr);
 }
 
-} // namespace
+} // namespace session_test
 } // namespace promtact::kv

@@ -14,7 +14,7 @@
 #include "testing/kv_commands.hpp"
 
 namespace promtact::kv {
-namespace {
+namespace snapshot_test {
 
 using testing::apply;
 using testing::Bytes;
@@ -219,5 +219,5 @@ TEST(KvSnapshot, RefusesWhatNoMachineWrites) {
     EXPECT_EQ(mended(7, 8, 1), "the digest of the state does not match");
 }
 
-} // namespace
+} // namespace snapshot_test
 } // namespace promtact::kv

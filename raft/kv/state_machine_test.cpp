@@ -15,7 +15,7 @@
 #include "testing/kv_commands.hpp"
 
 namespace promtact::kv {
-namespace {
+namespace state_machine_test {
 
 using testing::apply;
 using testing::compare_and_set;
@@ -336,5 +336,5 @@ TEST(KvStateMachine, A38_WhoBeganWithASnapshotForgetsTheSameSessionsAtTheSameEnt
     EXPECT_GT(forgotten, 100U) << "nothing was at stake";
 }
 
-} // namespace
+} // namespace state_machine_test
 } // namespace promtact::kv

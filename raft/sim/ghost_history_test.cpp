@@ -11,7 +11,7 @@
 #include "testing/lies.hpp"
 
 namespace promtact::raft_sim {
-namespace {
+namespace ghost_history_test {
 
 using raft::make_configuration;
 using raft::Message;
@@ -220,5 +220,5 @@ TEST(Ghost, SeesAFollowersMatchFall) {
     EXPECT_EQ(fresh.taken(), "progress is in order");
 }
 
-} // namespace
+} // namespace ghost_history_test
 } // namespace promtact::raft_sim

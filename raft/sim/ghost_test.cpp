@@ -14,7 +14,7 @@
 #include "testing/lies.hpp"
 
 namespace promtact::raft_sim {
-namespace {
+namespace ghost_test {
 
 using raft::Message;
 using Type = raft::MessageType;
@@ -172,5 +172,5 @@ TEST(Ghost, SeesAPromiseThatIsNotDurable) {
     }
 }
 
-} // namespace
+} // namespace ghost_test
 } // namespace promtact::raft_sim

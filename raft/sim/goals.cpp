@@ -13,7 +13,7 @@ using raft::Counters;
 using Tally = Member::Tally;
 
 /// Seen by the ghost, counted by a core or by what is around it; one of them.
-struct Row {
+struct GoalRow {
     std::string_view sentence{};
     bool seldom = true;
     std::optional<Sight> sight{};
@@ -46,8 +46,8 @@ bool learns(const Member& member) {
            member.core().applied() > 0;
 }
 
-const std::vector<Row>& rows() {
-    static const std::vector<Row> all{
+const std::vector<GoalRow>& goal_rows() {
+    static const std::vector<GoalRow> all{
         {.sentence = "a leader is elected", .seldom = false, .sight = Sight::elected},
         {.sentence = "a command is committed", .seldom = false, .sight = Sight::committed},
         {.sentence = "several entries travel in one message", .sight = Sight::batched},
@@ -101,7 +101,7 @@ const std::vector<Row>& rows() {
     return all;
 }
 
-bool is_reached(const Row& row, const Cluster& cluster) {
+bool is_reached(const GoalRow& row, const Cluster& cluster) {
     if (row.sight) return cluster.ghost().seen()[static_cast<std::size_t>(*row.sight)] > 0;
     return std::any_of(
         cluster.members().begin(), cluster.members().end(), [&row](const Member& member) {
@@ -115,7 +115,7 @@ bool is_reached(const Row& row, const Cluster& cluster) {
 } // namespace
 
 GoalWatch::GoalWatch(engine::Goals& goals) {
-    for (const Row& row : rows()) {
+    for (const GoalRow& row : goal_rows()) {
         goals.declare(std::string(row.sentence), row.seldom);
         missing_.push_back(missing_.size());
     }
@@ -124,8 +124,8 @@ GoalWatch::GoalWatch(engine::Goals& goals) {
 void GoalWatch::look(engine::Goals& goals, const Cluster& cluster) {
     constexpr std::uint64_t every = 4; // counters outlast a step
     if (missing_.empty() || ++looks_ % every != 0) return;
-    std::erase_if(missing_, [&, &all = rows()](std::size_t n) {
-        const Row& row = all[n];
+    std::erase_if(missing_, [&, &all = goal_rows()](std::size_t n) {
+        const GoalRow& row = all[n];
         if (!is_reached(row, cluster)) return false;
         goals.reach(row.sentence);
         return true;

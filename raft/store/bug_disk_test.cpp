@@ -10,7 +10,7 @@
 #include "store_fixture_internal.hpp"
 
 namespace promtact::raft_store {
-namespace {
+namespace bug_disk_test {
 
 using namespace test_support;
 
@@ -232,5 +232,5 @@ TEST(RaftStoreBugDisk, A35_SD02_AfterAnyFailingRequestNothingIsPromisedAndNothin
     EXPECT_GT(stopped, 100U);
 }
 
-} // namespace
+} // namespace bug_disk_test
 } // namespace promtact::raft_store

@@ -11,7 +11,7 @@
 #include "store_fixture_internal.hpp"
 
 namespace promtact::raft_store {
-namespace {
+namespace bug_store_test {
 
 using namespace test_support;
 
@@ -243,5 +243,5 @@ TEST_F(RaftStoreBug, ALostSnapshotIsMissed) {
     EXPECT_THAT(after.why(), ::testing::HasSubstr("needs a snapshot of index 60"));
 }
 
-} // namespace
+} // namespace bug_store_test
 } // namespace promtact::raft_store

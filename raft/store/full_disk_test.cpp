@@ -7,7 +7,7 @@
 #include "store_fixture_internal.hpp"
 
 namespace promtact::raft_store {
-namespace {
+namespace full_disk_test {
 
 using namespace test_support;
 using State = WalStore::State;
@@ -167,5 +167,5 @@ TEST_F(RaftStoreFullDisk, ACloseDoesNotWaitForRoom) {
     EXPECT_EQ(bench.recovered.entries.back().last(), last);
 }
 
-} // namespace
+} // namespace full_disk_test
 } // namespace promtact::raft_store

@@ -12,7 +12,7 @@
 #include "store_fixture_internal.hpp"
 
 namespace promtact::raft_store {
-namespace {
+namespace hostile_records_test {
 
 using namespace test_support;
 using promtact::test_support::memory_for_hostile_bytes;
@@ -56,5 +56,5 @@ TEST(RaftStoreHostile, A39_LengthsOfConfigurationsTakeNoMemory) {
     }
 }
 
-} // namespace
+} // namespace hostile_records_test
 } // namespace promtact::raft_store

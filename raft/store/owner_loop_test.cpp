@@ -7,7 +7,7 @@
 #include "store_fixture_internal.hpp"
 
 namespace promtact::raft_store {
-namespace {
+namespace owner_loop_test {
 
 using namespace test_support;
 
@@ -114,5 +114,5 @@ TEST(RaftOwnerLoop, AFullLogHoldsTheMemberUpAndDoesNotStopIt) {
     EXPECT_EQ(owner.applied, proposed + 1) << "and the leader's own entry";
 }
 
-} // namespace
+} // namespace owner_loop_test
 } // namespace promtact::raft_store

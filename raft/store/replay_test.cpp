@@ -9,7 +9,7 @@
 #include "store_fixture_internal.hpp"
 
 namespace promtact::raft_store {
-namespace {
+namespace replay_test {
 
 using namespace test_support;
 
@@ -162,5 +162,5 @@ TEST(RaftStorePlaces, AreNeverBehindTheEntriesTheyStandFor) {
     }
 }
 
-} // namespace
+} // namespace replay_test
 } // namespace promtact::raft_store

@@ -15,7 +15,7 @@
 #include "store_fixture_internal.hpp"
 
 namespace promtact::raft_store {
-namespace {
+namespace wal_store_crash_test {
 
 using namespace test_support;
 
@@ -275,5 +275,5 @@ TEST(RaftWalStoreCrash, ControlADiskThatLiesAboutSyncsIsCaught) {
     EXPECT_GT(tally.wrong + tally.refused, 0U);
 }
 
-} // namespace
+} // namespace wal_store_crash_test
 } // namespace promtact::raft_store

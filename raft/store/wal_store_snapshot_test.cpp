@@ -7,7 +7,7 @@
 #include "store_fixture_internal.hpp"
 
 namespace promtact::raft_store {
-namespace {
+namespace wal_store_snapshot_test {
 
 using namespace test_support;
 
@@ -154,5 +154,5 @@ TEST_F(RaftWalStoreSnapshot, AnOlderOneIsSentToItsEnd) {
     EXPECT_EQ(gone.error().code, Errc::not_found) << "nobody new begins with it";
 }
 
-} // namespace
+} // namespace wal_store_snapshot_test
 } // namespace promtact::raft_store

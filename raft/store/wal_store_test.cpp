@@ -7,7 +7,7 @@
 #include "store_fixture_internal.hpp"
 
 namespace promtact::raft_store {
-namespace {
+namespace wal_store_test {
 
 using namespace test_support;
 using ::testing::HasSubstr;
@@ -317,5 +317,5 @@ TEST_F(RaftWalStore, ATermThatGoesBackIsNotWritten) {
     EXPECT_EQ(bench.recovered.hard, (raft::HardState{5, 2, 0}));
 }
 
-} // namespace
+} // namespace wal_store_test
 } // namespace promtact::raft_store

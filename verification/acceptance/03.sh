@@ -66,8 +66,8 @@ p1_pure_core() {
   python3 verification/tidy.py layers banned
   # The core and its recovery know no thread, clock or system call.
   if grep -nE 'std::(thread|mutex|chrono)|::(pwrite|pread|open|fsync|fdatasync)\(|_clock' \
-    wal/log_{core,commit,maintain,open,read}.cpp wal/scan.cpp wal/scan_verdict.cpp wal/frame*.cpp \
-    wal/format.cpp; then return 1; fi
+    wal/log_{core,commit,maintain,open,read}.cpp wal/core/scan.cpp wal/core/scan_verdict.cpp wal/frame*.cpp \
+    wal/format/format.cpp; then return 1; fi
   # Tests, gates and benchmarks use the log itself.
   if grep -rnE 'class [A-Za-z]+ (final )?: public (wal::)?(Log|LogCore)\b' --include='*.?pp' .; then
     return 1

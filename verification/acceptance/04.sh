@@ -86,7 +86,7 @@ a4_tool_mutants() {
 }
 a5_bad_files() {
   local cases
-  cases=$(grep -c '^## ' harness/scenario/testdata/bad_scenarios.txt)
+  cases=$(grep -c '^## ' engine/scenario/testdata/bad_scenarios.txt)
   ((cases >= 60))
   dev_tests -R '^(BadScenarios|Scenario)\.|^fuzz-replay.scenario_fuzz'
   echo "$cases bad files, each with its line and column"
@@ -129,7 +129,7 @@ p8_new() { dev_tests -R '^(consumer.find_package|Skeleton\.)'; }
 
 p9_viewer() {
   # In a browser: a skipped test would prove nothing.
-  python3 harness/sim/viewer_test.py build/dev/harness/sim/sim_page_fixture
+  python3 engine/sim/viewer_test.py build/dev/engine/sim/sim_page_fixture
 }
 p10_strategies() {
   local paxos=build/release/examples/paxos/paxos

@@ -22,7 +22,7 @@ a1_million_seeds() {
   echo "$seeds seeds recorded, none of them and none of today's broke a property"
 }
 a2_scoreboard() {
-  sh raft/mutants/rotating_test.sh "$PWD/build/dev/bin/raft_mutants" .
+  sh harness/mutants/rotating_test.sh "$PWD/build/dev/bin/raft_mutants" .
   local board
   board=$(git ls-files 'results/hosts/*/raft_mutants.json' | sort | tail -n 1)
   [[ -n $board ]] || { echo "no scoreboard is checked in"; return 1; }

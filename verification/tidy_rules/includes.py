@@ -163,7 +163,7 @@ FULL_NAMES = {"raft/sim": "raft_sim"}
 
 
 def _public_header_exists(tree, header):
-    """At the top of a unit, or of one that lies inside another (harness/sim)."""
+    """At the top of a unit, or of one that lies inside another (engine/sim)."""
     unit = header.split("/")[1]
     places = [unit, *(f"{above}/{unit}" for above in ("engine", "harness", "raft", "verification"))]
     places += [folder for folder, name in FULL_NAMES.items() if name == unit]

@@ -14,7 +14,7 @@
 #include "bent_storage_internal.hpp"
 
 namespace promtact::wal_testing {
-namespace {
+namespace broken_devices_test {
 
 using Bytes = std::vector<std::byte>;
 using Memory = MemoryDevice;
@@ -222,5 +222,5 @@ TEST(BrokenDevices, EachOfTheTenHasOne) {
         EXPECT_EQ(suite[i].name, rows[i].broken_property);
 }
 
-} // namespace
+} // namespace broken_devices_test
 } // namespace promtact::wal_testing

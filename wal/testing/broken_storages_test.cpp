@@ -18,7 +18,7 @@
 #include "bent_storage_internal.hpp"
 
 namespace promtact::wal_testing {
-namespace {
+namespace broken_storages_test {
 
 using Answer = std::optional<std::int64_t>;
 
@@ -334,5 +334,5 @@ TEST(BrokenStorages, EveryPropertyBehindTheTenHasOne) {
     EXPECT_EQ(broken.size() + 10, suite.size());
 }
 
-} // namespace
+} // namespace broken_storages_test
 } // namespace promtact::wal_testing

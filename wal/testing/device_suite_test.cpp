@@ -14,7 +14,7 @@
 #include "places_internal.hpp"
 
 namespace promtact::wal_testing {
-namespace {
+namespace device_suite_test {
 
 using Direct = FileStorageOptions::Direct;
 using Order = MemoryPlace::Order;
@@ -94,5 +94,5 @@ TEST(DeviceSuite, RunsAPropertyAsOftenAsAsked) {
         EXPECT_EQ(suite.front().run().outcome, Finding::Outcome::passed);
 }
 
-} // namespace
+} // namespace device_suite_test
 } // namespace promtact::wal_testing

@@ -11,7 +11,7 @@
 namespace promtact::wal_testing {
 namespace {
 
-constexpr std::uint64_t patience_ns = 20'000'000'000;
+constexpr std::uint64_t log_patience_ns = 20'000'000'000;
 constexpr std::uint64_t step_ns = 1'000'000; // the log's clock goes on by this with each pump
 constexpr int eager_pumps = 64;              // before the processor is left to others
 
@@ -36,7 +36,7 @@ LogHand::LogHand(StorageSession& session, Storage& storage, const wal::LogOption
 template <class Condition>
 Result<void> LogHand::pump_until(Condition&& condition) {
     const MonotonicClock clock;
-    const std::uint64_t end = clock.now_ns() + patience_ns;
+    const std::uint64_t end = clock.now_ns() + log_patience_ns;
     for (int pumps = 0; !condition(); ++pumps) {
         if (core_->poisoned()) return core_->poison();
         if (pumps > eager_pumps) {

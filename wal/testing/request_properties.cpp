@@ -18,7 +18,7 @@
 namespace promtact::wal_testing {
 namespace {
 
-constexpr std::uint64_t patience_ns = 20'000'000'000;
+constexpr std::uint64_t request_patience_ns = 20'000'000'000;
 
 /// Memory for several requests in flight.
 std::span<std::byte> part(wal::AlignedBytes& memory, std::size_t index) {
@@ -29,7 +29,7 @@ std::span<std::byte> part(wal::AlignedBytes& memory, std::size_t index) {
 std::map<std::uint64_t, std::size_t> collect(Storage& storage, std::size_t wanted) {
     std::map<std::uint64_t, std::size_t> counts;
     const MonotonicClock clock;
-    const std::uint64_t end = clock.now_ns() + patience_ns;
+    const std::uint64_t end = clock.now_ns() + request_patience_ns;
     for (std::size_t seen = 0; seen < wanted && clock.now_ns() < end;) {
         std::array<IoDone, 8> done{};
         const std::size_t count = storage.wait(done, 50'000'000);

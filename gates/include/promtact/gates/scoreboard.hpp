@@ -57,13 +57,13 @@ std::string_view alone_in(const Score& score) noexcept;
 
 /// Byte-stable; the inverse reads strictly.
 std::string to_json(const std::vector<Score>& scores);
-/// A mistake as raft/mutants/catalogue.txt has it.
+/// A mistake as harness/mutants/catalogue.txt has it.
 struct ListedMutant {
     std::string name{};
     std::string digest{};
     bool absent = false; // cannot be put in, and the catalogue says why
 };
-/// The digest is that of raft/mutants/generate.py: it changes with any line of the mistake.
+/// The digest is that of harness/mutants/generate.py: it changes with any line of the mistake.
 std::vector<ListedMutant> listed_mutants(std::string_view catalogue);
 
 /// Errors: format, one line "source:line:column: …" per problem.

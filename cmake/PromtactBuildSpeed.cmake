@@ -1,0 +1,64 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright the Promtact authors
+#
+# Build speed. Most compile time goes into parsing and instantiating the standard library, so the files that a target
+# has in one folder form one translation unit. Their private names must therefore differ. Grouping by folder instead of
+# by count means that a new file never regroups the others. SKIP_UNITY_BUILD_INCLUSION keeps a file apart.
+include_guard()
+
+function(promtact_unity target)
+  get_target_property(sources ${target} SOURCES)
+  get_target_property(directory ${target} SOURCE_DIR)
+  list(FILTER sources INCLUDE REGEX "[.]cpp$")
+  list(LENGTH sources count)
+  if(count LESS 2)
+    return()
+  endif()
+  foreach(source IN LISTS sources)
+    cmake_path(ABSOLUTE_PATH source BASE_DIRECTORY "${directory}" NORMALIZE)
+    get_source_file_property(group "${source}" TARGET_DIRECTORY ${target} UNITY_GROUP)
+    if(NOT group)
+      cmake_path(GET source PARENT_PATH folder)
+      cmake_path(GET folder FILENAME group)
+      set_source_files_properties("${source}" TARGET_DIRECTORY ${target} PROPERTIES UNITY_GROUP "${group}")
+    endif()
+  endforeach()
+  set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_MODE GROUP)
+  # g++ treats an included .cpp file as a header and warns about its anonymous namespaces.
+  target_compile_options(${target} PRIVATE $<$<COMPILE_LANG_AND_ID:CXX,GNU>:-Wno-subobject-linkage>)
+endfunction()
+
+# promtact_cold(<target>...): code that parses flags or formats reports and is on no measured path. -Og compiles it
+# faster than -O2.
+function(promtact_cold)
+  string(TOUPPER "${CMAKE_BUILD_TYPE}" type)
+  foreach(target IN LISTS ARGN)
+    if(TARGET ${target} AND CMAKE_CXX_FLAGS_${type} MATCHES "-O2")
+      set_property(TARGET ${target} APPEND PROPERTY COMPILE_OPTIONS -Og)
+    endif()
+  endforeach()
+endfunction()
+
+# Called once, when every target has all its sources.
+function(promtact_finish_targets)
+  set(linker)
+  if(PROJECT_IS_TOP_LEVEL)
+    include(CheckLinkerFlag)
+    check_linker_flag(CXX -fuse-ld=lld PROMTACT_HAVE_LLD)
+    if(PROMTACT_HAVE_LLD)
+      set(linker -fuse-ld=lld)
+    endif()
+  endif()
+  get_property(targets GLOBAL PROPERTY PROMTACT_TARGETS)
+  foreach(target IN LISTS targets)
+    target_link_options(${target} PRIVATE ${linker})
+    # g++ collects its garbage less often: less CPU time for up to 768 MiB more memory per job.
+    target_compile_options(${target} PRIVATE $<$<COMPILE_LANG_AND_ID:CXX,GNU>:--param=ggc-min-heapsize=393216>)
+    if(PROMTACT_UNITY)
+      promtact_unity(${target})
+    endif()
+    if(PROMTACT_EDIT AND target MATCHES "${PROMTACT_EDIT}")
+      target_compile_options(${target} PRIVATE -O0)
+    endif()
+  endforeach()
+endfunction()

@@ -1,0 +1,51 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright the Promtact authors
+
+# Files that become part of the program: the project that `promtact new` writes, and the viewer's page. Sets embedded to
+# the sources that hold them.
+set(PROMTACT_SKELETON_ROWS "")
+foreach(file IN ITEMS CMakeLists.txt README.md cluster.hpp main.cpp protocol.hpp protocol_test.cpp run.hpp
+        scenario.json)
+  set(path "${CMAKE_CURRENT_SOURCE_DIR}/skeleton/${file}.in")
+  configure_file("${path}" "skeleton/${file}" COPYONLY) # for the tests
+  file(READ "${path}" text)
+  string(APPEND PROMTACT_SKELETON_ROWS
+         "        SkeletonFile{\"${file}\", R\"promtact(${text})promtact\"},\n")
+endforeach()
+file(READ viewer/viewer.html PROMTACT_VIEWER_PAGE)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/viewer/viewer.html")
+set(embedded)
+foreach(pair IN ITEMS skeleton_files:PROMTACT_SKELETON_ROWS viewer/viewer_page:PROMTACT_VIEWER_PAGE)
+  string(REGEX MATCH "^(.*):(.*)$" pair "${pair}")
+  set(value "${${CMAKE_MATCH_2}}")
+  file(READ "${CMAKE_MATCH_1}.cpp.in" text)
+  string(REPLACE "@${CMAKE_MATCH_2}@" "${value}" text "${text}")
+  file(GENERATE OUTPUT "${CMAKE_CURRENT_BINARY_DIR}/${CMAKE_MATCH_1}.cpp" CONTENT "${text}")
+  list(APPEND embedded "${CMAKE_CURRENT_BINARY_DIR}/${CMAKE_MATCH_1}.cpp")
+endforeach()
+
+promtact_library(sim_main UNIT engine/sim SOURCES
+  commands/command_common.cpp commands/exhaustive.cpp commands/new.cpp commands/replay.cpp commands/search_text.cpp
+  commands/shrink.cpp commands/sim_seeds.cpp commands/simpler_scenario.cpp commands/simulate.cpp
+  commands/small_case.cpp commands/smallest_failure.cpp commands/sweep.cpp commands/sweep_flags.cpp
+  commands/sweep_text.cpp case_edits.cpp check_scenario.cpp clients.cpp event_log.cpp guide.cpp heap_shuffle.cpp
+  operations.cpp processes.cpp recording.cpp report.cpp run.cpp search.cpp search_bounds.cpp search_file.cpp shrink.cpp
+  shrink_near.cpp sim_main.cpp skeleton.cpp step_watch.cpp story.cpp strategy.cpp sweep.cpp sweep_file.cpp
+  sweep_worker.cpp twin.cpp viewer.cpp ${embedded}
+  DEPENDS promtact::cli promtact::engine promtact::lin promtact::scenario PRIVATE fmt::fmt)
+if(TARGET promtact_sim_main)
+  target_include_directories(promtact_sim_main PRIVATE "${CMAKE_CURRENT_SOURCE_DIR}")
+endif()
+promtact_test(sim FILES clients_test.cpp guide_test.cpp recording_test.cpp search_commands_test.cpp
+  search_test.cpp shrink_test.cpp skeleton_test.cpp strategy_test.cpp twin_test.cpp
+  DEPENDS promtact::sim_main example_paxos)
+promtact_test(sim KIND slow FILES commands_test.cpp failure_test.cpp sweep_test.cpp
+  DEPENDS promtact::sim_main example_paxos)
+promtact_fuzz(sim recording_fuzz.cpp DEPENDS promtact::sim_main)
+if(TARGET promtact_sim_main AND PROMTACT_TESTS)
+  add_executable(sim_page_fixture testing/page_fixture.cpp)
+  promtact_settings(sim_page_fixture)
+  promtact_use(PRIVATE sim_page_fixture promtact::sim_main)
+  promtact_script_test(Viewer.PagesWorkInABrowser COMMAND python3 "${CMAKE_CURRENT_SOURCE_DIR}/viewer_test.py"
+                       "$<TARGET_FILE:sim_page_fixture>" LABELS unit sim)
+endif()

@@ -1,0 +1,120 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// shrink: a failing run made small, as a file and as a story.
+#include <fmt/format.h>
+
+#include <promtact/base/atomic_file.hpp>
+
+#include "small_case_internal.hpp"
+
+namespace promtact::sim {
+namespace {
+
+struct ShrinkFlags {
+    std::vector<std::string> paths{};
+    std::string config{};
+    std::string seed{};
+    std::string protocol{};
+    std::string out{};
+    std::uint64_t runs = 20'000;
+    std::uint64_t run_seconds = 60;
+};
+
+/// The case to make small: of a file, or a scenario with a seed.
+struct Given {
+    const Protocol* protocol = nullptr;
+    Case run{};
+};
+
+Result<Given> given(const Tool& tool, const ShrinkFlags& flags) {
+    Given given;
+    if (!flags.paths.empty()) {
+        PROMTACT_TRY_ASSIGN(Recording kept, load_recording(flags.paths.front()));
+        given.protocol = find_protocol(tool, kept.protocol);
+        if (given.protocol == nullptr) {
+            return Error{Errc::invalid_argument, 0, unknown_protocol(tool, kept.protocol)};
+        }
+        given.run = std::move(kept.run);
+        return given;
+    }
+    std::string name = flags.protocol;
+    PROMTACT_TRY_ASSIGN(given.run.scenario, scenario_for(tool, name, flags.config, flags.seed));
+    given.protocol = find_protocol(tool, name);
+    return given;
+}
+
+bool can_be_shrunk(engine::Verdict verdict) {
+    return verdict == engine::Verdict::fail || verdict == engine::Verdict::stuck ||
+           verdict == engine::Verdict::error;
+}
+
+} // namespace
+
+int run_shrink(const Tool& tool, std::span<const std::string> arguments) {
+    ShrinkFlags flags;
+    harness::FlagSet set(
+        tool.program + " shrink",
+        "Makes a failing run small while the same property fails in the same way.");
+    set.positionals("file", flags.paths, 0, 1, "a recorded case; or give -c and --seed");
+    set.text("c,config", flags.config, "the scenario file");
+    set.text("seed", flags.seed, "instead of the scenario's own");
+    add_protocol_flag(set, tool, flags.protocol);
+    set.text("out", flags.out, "the small case; default: shrunk.json");
+    set.number("runs", flags.runs, 1, 10'000'000, "how many runs to spend at most");
+    set.number(
+        "run-seconds", flags.run_seconds, 0, 86'400, "one that takes longer ends it; 0: no limit");
+    set.footer(footer(
+        tool, {"shrink -c scenario.json --seed 0x4A2C --out small.json", "shrink case.json"},
+        "  0  the case was made small\n  1  it does not fail\n  2  usage or a bad file\n"
+        "  130  interrupted; the smallest so far is kept\n"));
+    if (const auto exit = set.parse(arguments)) return *exit;
+    if (flags.paths.empty() && flags.config.empty())
+        return refuse(tool, "give a recorded case, or -c FILE");
+    const auto other = set.given_besides({"out", "runs", "run-seconds"});
+    if (!flags.paths.empty() && other) {
+        return refuse(
+            tool, fmt::format(
+                      "{} has no meaning with {}: a recorded case says all of its run", *other,
+                      flags.paths.front()));
+    }
+    if (flags.out.empty()) flags.out = "shrunk.json";
+    const Result<Given> start = given(tool, flags);
+    if (!start) return refuse(tool, start.error());
+    const std::vector<std::filesystem::path> read{
+        flags.paths.empty() ? flags.config : flags.paths.front()};
+    if (const auto may = may_write({{flags.out, case_mark}}, read); !may)
+        return refuse(tool, may.error());
+    const Protocol& protocol = *start->protocol;
+    const InterruptGuard guard;
+    const auto small = make_small(flags.run_seconds, [&](const SmallCases::Pass& pass) {
+        limit_run(flags.run_seconds);
+        if (!can_be_shrunk(run_case(protocol, start->run).verdict)) return;
+        const MonotonicClock clock;
+        SmallCases cases(protocol, flags.runs, clock, pass);
+        ShrinkOptions options{.runs_max = flags.runs};
+        options.give_up = [&flags](unsigned) {
+            limit_run(flags.run_seconds);
+            return InterruptGuard::seen();
+        };
+        options.progress = [&cases](const ShrinkState& state) { cases.hear(state); };
+        cases.pass(shrink(protocol, start->run, options));
+    });
+    if (!small) return refuse(tool, small.error());
+    if (!*small) {
+        static_cast<void>(
+            refuse(tool, "this run does not fail: there is no failure to make small"));
+        return 1;
+    }
+    const SmallCase& found = **small;
+    std::fputs(found.words.c_str(), stdout);
+    if (found.file.empty()) return 1;
+    if (const auto saved = write_file_atomic(flags.out, found.file); !saved)
+        return refuse(tool, saved.error());
+    std::fputs(
+        fmt::format("\nagain:    {} replay {}\n", called(tool), for_shell(flags.out)).c_str(),
+        stdout);
+    return InterruptGuard::seen() ? exit_interrupted : 0;
+}
+
+} // namespace promtact::sim

@@ -1,0 +1,136 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// simulate: one run of a scenario.
+#include <fmt/format.h>
+
+#include <promtact/base/atomic_file.hpp>
+#include <promtact/base/numbers.hpp>
+#include <promtact/sim/twin.hpp>
+#include <promtact/sim/viewer.hpp>
+
+#include "command_common_internal.hpp"
+#include "step_watch_internal.hpp"
+
+namespace promtact::sim {
+namespace {
+
+constexpr std::size_t last_events_shown = 40;
+
+struct SimulateFlags {
+    std::string config{};
+    std::string seed{};
+    std::string protocol{};
+    std::string record{};
+    std::string html{};
+    bool twin = false;
+    bool json = false;
+    std::uint64_t step_seconds = 60;
+};
+
+bool is_failure(const RunReport& report) {
+    return !report.interrupted && report.verdict != engine::Verdict::pass &&
+           report.verdict != engine::Verdict::vacuous;
+}
+
+/// That command with this run.
+std::string
+with_run(const Tool& tool, const SimulateFlags& flags, const Case& run, std::string_view command) {
+    std::string text = fmt::format(
+        "{} {} -c {} --seed {}", called(tool), command, for_shell(flags.config),
+        format_seed(run.scenario.seed));
+    if (tool.protocols.size() > 1) text += " --protocol " + for_shell(flags.protocol);
+    return text;
+}
+
+std::string again(const Tool& tool, const SimulateFlags& flags, const Case& run) {
+    std::string command = with_run(tool, flags, run, "simulate");
+    if (flags.step_seconds != SimulateFlags{}.step_seconds)
+        command += fmt::format(" --step-seconds {}", flags.step_seconds);
+    return command + (flags.twin ? " --twin" : "");
+}
+
+void print(
+    const Tool& tool, const SimulateFlags& flags, const Protocol& protocol, const Case& run,
+    const RunReport& report) {
+    EventTail tail(last_events_shown);
+    if (is_failure(report)) static_cast<void>(run_case(protocol, run, {.sink = &tail}));
+    const std::string command = again(tool, flags, run);
+    if (flags.json) {
+        JsonWriter json;
+        json.field("schema", "promtact.run/1");
+        write_report(json, protocol.name, run, report);
+        if (is_failure(report)) write_failure(json, report, tail.events(), command);
+        std::fputs(json.finish().c_str(), stdout);
+        return;
+    }
+    std::fputs(text_of(protocol.name, run, report).c_str(), stdout);
+    if (!is_failure(report)) return;
+    std::fputs(failure_text(report, tail.events(), command).c_str(), stdout);
+    std::fputs(("smaller:  " + with_run(tool, flags, run, "shrink") + "\n").c_str(), stdout);
+}
+
+/// Says of an interrupted run which files are missing, and how to have them.
+int not_kept(const Tool& tool, const SimulateFlags& flags, const RunReport& report) {
+    for (const std::string& file : {flags.record, flags.html}) {
+        if (file.empty()) continue;
+        static_cast<void>(refuse(
+            tool, fmt::format(
+                      "{} was not written: only whole runs are; with \"steps\": {} in {} the run "
+                      "ends here",
+                      file, report.end.step.value(), flags.config)));
+    }
+    return exit_interrupted;
+}
+
+} // namespace
+
+int run_simulate(const Tool& tool, std::span<const std::string> arguments) {
+    SimulateFlags flags;
+    harness::FlagSet set(
+        tool.program + " simulate", "Runs a scenario and says whether every property held.");
+    set.text("c,config", flags.config, "the scenario file; see docs/SCENARIO.md");
+    set.text("seed", flags.seed, "instead of the scenario's own");
+    add_protocol_flag(set, tool, flags.protocol);
+    set.text("record", flags.record, "write the run to this file, for replay and diff");
+    set.text("html", flags.html, "write the run to this file, as a page for a browser");
+    add_step_seconds_flag(set, flags.step_seconds);
+    set.flag("twin", flags.twin, "run it twice and compare every event");
+    set.flag("json", flags.json, "print JSON");
+    set.footer(footer(
+        tool,
+        {"simulate -c examples/scenarios/leader-partition.json",
+         "simulate -c scenario.json --seed 0x4A2C --twin"},
+        std::string(verdict_exits) + "  130  interrupted; how far it came is printed\n"));
+    if (const auto exit = set.parse(arguments)) return *exit;
+    if (flags.config.empty()) return refuse(tool, "which scenario? give -c FILE");
+    const Result<Scenario> scenario =
+        scenario_for(tool, flags.protocol, flags.config, flags.seed, flags.step_seconds);
+    if (!scenario) return refuse(tool, scenario.error());
+    const std::vector<std::filesystem::path> read{flags.config};
+    if (const auto may = may_write({{flags.record, case_mark}, {flags.html, page_mark}}, read);
+        !may)
+        return refuse(tool, may.error());
+    const Protocol& protocol = *find_protocol(tool, flags.protocol);
+    const Case run{.scenario = *scenario};
+    const RunReport report = [&] {
+        const StepWatch watch(static_cast<unsigned>(flags.step_seconds));
+        const InterruptGuard guard;
+        return flags.twin ? run_twice(protocol, run, InterruptGuard::seen).report
+                          : run_case(protocol, run, {.interrupted = InterruptGuard::seen});
+    }();
+    print(tool, flags, protocol, run, report);
+    if (report.interrupted) return not_kept(tool, flags, report);
+    if (!flags.record.empty()) {
+        const auto saved = save_recording(flags.record, record(protocol, run));
+        if (!saved) return refuse(tool, saved.error());
+    }
+    if (!flags.html.empty()) {
+        const auto saved =
+            write_file_atomic(flags.html, render_page(protocol, run, again(tool, flags, run)));
+        if (!saved) return refuse(tool, saved.error());
+    }
+    return exit_of(report.verdict);
+}
+
+} // namespace promtact::sim

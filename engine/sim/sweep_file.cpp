@@ -1,0 +1,329 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// What a sweep found as a file, and several put together.
+#include <algorithm>
+
+#include <promtact/base/json_writer.hpp>
+#include <promtact/base/numbers.hpp>
+#include <promtact/base/read_file.hpp>
+#include <promtact/scenario/read_scenario.hpp>
+#include <promtact/sim/run.hpp>
+#include <promtact/sim/sweep.hpp>
+
+#include "report_internal.hpp"
+
+namespace promtact::sim {
+namespace {
+
+constexpr std::string_view sweep_schema = "promtact.sweep/1";
+constexpr Bytes sweep_bytes_max{std::uint64_t{16} << 20};
+
+void write_shard(JsonWriter& json, const Shard& shard) {
+    json.field("index", shard.index);
+    json.field("of", shard.of);
+}
+
+void write_totals(JsonWriter& json, const SweepTotals& totals) {
+    json.object("totals");
+    json.field("seeds", totals.seeds);
+    json.field("steps", totals.steps);
+    json.field("deliveries", totals.deliveries);
+    json.field("twins", totals.twins);
+    json.numbers("verdicts", totals.verdicts);
+    json.numbers("faults", totals.faults);
+    json.numbers("struck", totals.struck);
+    write_goals(json, totals.goals);
+    json.end();
+}
+
+void write_failures(JsonWriter& json, const std::vector<SweepFailure>& failures) {
+    json.array("failures");
+    for (const SweepFailure& failure : failures) {
+        json.object_item();
+        json.field("seed", format_seed(failure.seed));
+        write_outcome_fields(json, failure.outcome);
+        json.field_bool("endedProcess", failure.ended_process);
+        json.end();
+    }
+    json.end();
+}
+
+class SweepReader {
+  public:
+    SweepReader(const JsonValue& root, JsonProblems& problems)
+        : problems_(problems), object_(root, problems) {}
+
+    SweepReport run() {
+        if (!is_of_schema(object_, problems_, sweep_schema, "what a sweep found")) return {};
+        report_.protocol = object_.require_string("protocol");
+        report_.store = object_.optional_string("store").value_or("");
+        if (const JsonValue* value = object_.require_object("scenario"))
+            report_.scenario = scenario::read_scenario(*value, problems_);
+        report_.strategy = object_.require_string("strategy");
+        report_.strategy_faults =
+            static_cast<std::uint32_t>(object_.require_u64("strategyFaults", 0, 1000));
+        report_.draws = object_.require_string("draws");
+        report_.first = seed(object_, "first");
+        if (const JsonValue* value = object_.require_object("shard")) report_.shard = shard(*value);
+        report_.seeds = object_.require_u64("seeds");
+        report_.done = object_.require_u64("done");
+        report_.wall = std::chrono::nanoseconds(
+            static_cast<std::int64_t>(object_.require_u64("wallNs", 0, std::uint64_t{1} << 62)));
+        if (const JsonValue* value = object_.require_object("totals")) read_totals(*value);
+        read_failures();
+        if (const JsonValue* value = object_.optional_object("vacuous")) {
+            ObjectReader fields(*value, problems_);
+            const std::uint64_t number = seed(fields, "seed");
+            report_.vacuous = {.seed = number, .text = fields.require_string("text")};
+            fields.finish();
+        }
+        if (const JsonValue* array = object_.require_array("merged")) {
+            for (const JsonValue& item : array->children)
+                report_.merged.push_back(shard(item));
+        }
+        object_.finish();
+        return std::move(report_);
+    }
+
+  private:
+    std::uint64_t seed(ObjectReader& object, std::string_view name) {
+        const auto parsed = parse_seed(object.require_string(name));
+        if (parsed) return *parsed;
+        object.complain(name, "says " + parsed.error().context);
+        return 0;
+    }
+    Shard shard(const JsonValue& value) {
+        if (value.kind != JsonKind::object) {
+            problems_.add(value.at, "a shard is an object");
+            return {};
+        }
+        ObjectReader fields(value, problems_);
+        Shard shard{.index = fields.require_u64("index"), .of = fields.require_u64("of", 1)};
+        if (shard.index >= shard.of) fields.complain("index", "must be below the number of shards");
+        fields.finish();
+        return shard;
+    }
+    void read_totals(const JsonValue& value) {
+        ObjectReader fields(value, problems_);
+        SweepTotals& totals = report_.totals;
+        totals.seeds = fields.require_u64("seeds");
+        totals.steps = fields.require_u64("steps");
+        totals.deliveries = fields.require_u64("deliveries");
+        totals.twins = fields.require_u64("twins");
+        read_counts(fields, "verdicts", totals.verdicts, "must be one number for each verdict");
+        read_counts(fields, "struck", totals.struck, "must be one number for each kind of fault");
+        if (const JsonValue* array = fields.require_array("faults"))
+            totals.faults = unsigned_items(*array, problems_);
+        if (totals.faults.size() != report_.scenario.faults.size())
+            fields.complain("faults", "must be one number for each fault of the scenario");
+        if (const JsonValue* array = fields.require_array("goals")) {
+            for (const JsonValue& item : array->children)
+                read_goal(item);
+        }
+        fields.finish();
+    }
+    template <std::size_t N>
+    void read_counts(
+        ObjectReader& fields, std::string_view name, std::array<std::uint64_t, N>& into,
+        const std::string& complaint) {
+        const JsonValue* array = fields.require_array(name);
+        if (array == nullptr) return;
+        const auto counts = unsigned_items(*array, problems_);
+        if (counts.size() != N) return fields.complain(name, complaint);
+        std::copy(counts.begin(), counts.end(), into.begin());
+    }
+    void read_goal(const JsonValue& value) {
+        if (value.kind != JsonKind::object) return problems_.add(value.at, "a goal is an object");
+        ObjectReader fields(value, problems_);
+        report_.totals.goals.push_back(
+            {fields.require_string("goal"), fields.require_u64("reached"),
+             fields.optional_bool("seldom").value_or(false)});
+        fields.finish();
+    }
+    void read_failures() {
+        const JsonValue* array = object_.require_array("failures");
+        if (array == nullptr) return;
+        for (const JsonValue& item : array->children) {
+            if (item.kind != JsonKind::object) {
+                problems_.add(item.at, "a failure is an object");
+                continue;
+            }
+            ObjectReader fields(item, problems_);
+            SweepFailure failure{.seed = seed(fields, "seed")};
+            failure.outcome = read_outcome_fields(fields);
+            failure.ended_process = fields.require_bool("endedProcess");
+            fields.finish();
+            report_.failures.push_back(std::move(failure));
+        }
+    }
+
+    JsonProblems& problems_;
+    ObjectReader object_;
+    SweepReport report_{};
+};
+
+} // namespace
+
+namespace {
+
+/// The first goal that no seed reached, of those that count: what is seldom counts only where the
+/// scenario expects it.
+const engine::Goals::Goal* missed_goal(const SweepReport& report) {
+    const std::vector<std::string>& expected = report.scenario.expect.goals;
+    for (const engine::Goals::Goal& goal : report.totals.goals) {
+        const bool counts =
+            !goal.seldom ||
+            std::find(expected.begin(), expected.end(), goal.sentence) != expected.end();
+        if (counts && goal.times == 0) return &goal;
+    }
+    return nullptr;
+}
+
+/// Why a sweep without a failure means nothing; empty when it does.
+std::string vacuous_text(const SweepReport& report) {
+    const SweepTotals& totals = report.totals;
+    if (!report.merged.empty() && report.merged.size() < report.shard.of) {
+        return "only " + std::to_string(report.merged.size()) + " of " +
+               std::to_string(report.shard.of) + " shards are there";
+    }
+    const std::uint64_t due =
+        report.merged.empty() ? report.shard.share_of(report.seeds) : report.seeds;
+    if (report.done < due) {
+        return "only " + std::to_string(report.done) + " of " + std::to_string(due) +
+               " seeds were run" +
+               (report.merged.empty() ? ""
+                                      : "; sweep --resume with the same --out runs the others");
+    }
+    for (std::size_t i = 0; i < totals.faults.size(); ++i) {
+        if (totals.faults[i] == 0)
+            return "fault never struck: " + name_of(report.scenario.faults[i]);
+    }
+    if (const auto* goal = missed_goal(report))
+        return "goal not reached by any seed: " + goal->sentence;
+    if (totals.seeds == 0) return "no seed was run";
+    // What is drawn for a seed may hinder what another one shows, but not in nearly all of them.
+    constexpr std::uint64_t passes_least = 10; // percent
+    const auto passes = totals.verdicts[static_cast<std::size_t>(engine::Verdict::pass)];
+    if (passes * 100 >= totals.seeds * passes_least) return {};
+    return "only " + std::to_string(passes) + " of " + std::to_string(totals.seeds) +
+           " runs showed what they should, and one in ten must" +
+           (report.vacuous
+                ? "; not seed " + format_seed(report.vacuous->seed) + ": " + report.vacuous->text
+                : "");
+}
+
+} // namespace
+
+engine::Verdict SweepReport::verdict() const {
+    if (!failures.empty()) return failures.front().outcome.verdict;
+    return vacuous_text(*this).empty() ? engine::Verdict::pass : engine::Verdict::vacuous;
+}
+
+std::string SweepReport::text() const {
+    if (!failures.empty()) {
+        const Outcome& outcome = failures.front().outcome;
+        return outcome.property.empty() ? outcome.text : outcome.property + ": " + outcome.text;
+    }
+    return vacuous_text(*this);
+}
+
+std::string write_sweep(const SweepReport& report) {
+    JsonWriter json;
+    json.field("schema", sweep_schema);
+    json.field("protocol", report.protocol);
+    if (!report.store.empty()) json.field("store", report.store);
+    json.object("scenario");
+    scenario::write_scenario(json, report.scenario);
+    json.end();
+    json.field("strategy", report.strategy);
+    json.field("strategyFaults", std::uint64_t{report.strategy_faults});
+    json.field("draws", report.draws);
+    json.field("first", format_seed(report.first));
+    json.object("shard");
+    write_shard(json, report.shard);
+    json.end();
+    json.field("seeds", report.seeds);
+    json.field("done", report.done);
+    json.field("wallNs", static_cast<std::uint64_t>(report.wall.count()));
+    write_totals(json, report.totals);
+    write_failures(json, report.failures);
+    if (report.vacuous) {
+        json.object("vacuous");
+        json.field("seed", format_seed(report.vacuous->seed));
+        json.field("text", report.vacuous->text);
+        json.end();
+    }
+    json.array("merged");
+    for (const Shard& shard : report.merged) {
+        json.object_item();
+        write_shard(json, shard);
+        json.end();
+    }
+    json.end();
+    return json.finish();
+}
+
+Result<SweepReport> load_sweep(const std::filesystem::path& path) {
+    PROMTACT_TRY_ASSIGN(const std::string text, read_text_file(path, sweep_bytes_max));
+    JsonProblems problems;
+    const auto value = parse_json(text, problems);
+    SweepReport report;
+    if (value && value->kind != JsonKind::object)
+        problems.add(value->at, "what a sweep found is an object");
+    if (value && problems.empty()) report = SweepReader(*value, problems).run();
+    if (!problems.empty()) return problems.to_error(path.string());
+    return report;
+}
+
+Result<SweepReport> merge(const std::vector<SweepReport>& reports) {
+    PROMTACT_ASSERT(!reports.empty());
+    const auto refuse = [](const std::string& why) {
+        return Error{Errc::invalid_argument, 0, "these are not parts of one sweep: " + why};
+    };
+    SweepReport sum = reports.front();
+    const std::string scenario = scenario::write_scenario(sum.scenario);
+    sum.merged.clear();
+    for (std::size_t n = 0; n < reports.size(); ++n) {
+        const SweepReport& one = reports[n];
+        if (!one.merged.empty()) return refuse("one is put together already");
+        if (one.protocol != sum.protocol) return refuse("the protocols differ");
+        if (scenario::write_scenario(one.scenario) != scenario)
+            return refuse("the scenarios differ");
+        if (one.draws != sum.draws) return refuse("the strategies differ");
+        if (one.first != sum.first || one.seeds != sum.seeds || one.shard.of != sum.shard.of)
+            return refuse("the seeds or shards differ");
+        if (std::find(sum.merged.begin(), sum.merged.end(), one.shard) != sum.merged.end())
+            return refuse("shard " + std::to_string(one.shard.index) + " is there twice");
+        sum.merged.push_back(one.shard);
+        if (n == 0) continue;
+        const bool sooner = one.vacuous && (!sum.vacuous || one.vacuous->seed - sum.first <
+                                                                sum.vacuous->seed - sum.first);
+        if (sooner) sum.vacuous = one.vacuous;
+        sum.done += one.done;
+        sum.wall = std::max(sum.wall, one.wall);
+        SweepTotals& totals = sum.totals;
+        totals.seeds += one.totals.seeds;
+        totals.steps += one.totals.steps;
+        totals.deliveries += one.totals.deliveries;
+        totals.twins += one.totals.twins;
+        for (std::size_t i = 0; i < totals.verdicts.size(); ++i)
+            totals.verdicts[i] += one.totals.verdicts[i];
+        for (std::size_t i = 0; i < totals.faults.size(); ++i)
+            totals.faults[i] += one.totals.faults[i];
+        for (std::size_t i = 0; i < totals.struck.size(); ++i)
+            totals.struck[i] += one.totals.struck[i];
+        if (totals.goals.size() != one.totals.goals.size()) return refuse("the goals differ");
+        for (std::size_t i = 0; i < totals.goals.size(); ++i)
+            totals.goals[i].times += one.totals.goals[i].times;
+        sum.failures.insert(sum.failures.end(), one.failures.begin(), one.failures.end());
+    }
+    std::sort(
+        sum.failures.begin(), sum.failures.end(),
+        [&](const SweepFailure& a, const SweepFailure& b) {
+            return a.seed - sum.first < b.seed - sum.first;
+        });
+    return sum;
+}
+
+} // namespace promtact::sim

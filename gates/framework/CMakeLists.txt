@@ -1,0 +1,21 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright the Promtact authors
+#
+# promtact::gates: everything but the gates themselves. Touches no ring, namespace, program or device.
+promtact_library(gates SOURCES record/gate.cpp evidence/text_table.cpp evidence/format.cpp record/record.cpp
+  record/record_parts.cpp record/record_reader.cpp host/host_facts.cpp host/host_json.cpp host/host_kconfig.cpp
+  host/host_name.cpp host/host_storage.cpp host/host_text.cpp record/temp_directory.cpp record/campaign.cpp
+  record/campaign_writer.cpp runner/isolated.cpp runner/needs.cpp runner/runner.cpp record/accepted.cpp
+  evidence/freshness.cpp record/qualification.cpp evidence/compare.cpp evidence/evidence.cpp evidence/evidence_check.cpp
+  evidence/evidence_host.cpp evidence/evidence_pages.cpp evidence/evidence_section.cpp evidence/evidence_scores.cpp
+  evidence/scoreboard.cpp evidence/scoreboard_catalogue.cpp evidence/scoreboard_check.cpp evidence/figure_lint.cpp
+  evidence/svg_chart.cpp
+  DEPENDS promtact::base PRIVATE nlohmann_json::nlohmann_json ZLIB::ZLIB)
+promtact_library_versions(promtact_gates)
+
+promtact_test(gates FILES evidence/format_test.cpp record/record_test.cpp record/schema_test.cpp
+  host/host_facts_test.cpp record/campaign_test.cpp runner/runner_test.cpp runner/runner_kill_test.cpp
+  evidence/freshness_test.cpp record/qualification_test.cpp evidence/compare_test.cpp evidence/evidence_test.cpp
+  evidence/evidence_check_test.cpp evidence/scoreboard_test.cpp evidence/figure_lint_test.cpp
+  evidence/svg_chart_test.cpp
+  DEPENDS promtact::gates)

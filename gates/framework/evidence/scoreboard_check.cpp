@@ -1,0 +1,168 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <algorithm>
+#include <map>
+#include <set>
+
+#include <promtact/base/error_text.hpp>
+#include <promtact/base/list_directory.hpp>
+#include <promtact/base/read_file.hpp>
+
+#include "evidence_files_internal.hpp"
+
+namespace promtact::gates {
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr std::string_view catalogue_file = "harness/mutants/catalogue.txt";
+constexpr std::string_view shared_file = "harness/mutants/shared_oracles.txt";
+constexpr std::string_view remedy =
+    ": run `promtact mutants --out results/hosts`, then `make evidence`";
+
+class Check {
+  public:
+    Check(const fs::path& root, const Evidence& evidence, Findings& findings)
+        : root_(root), findings_(findings) {
+        for (const HostScores& board : evidence.boards) {
+            for (const Score& score : board.scores)
+                scores_.push_back(&score);
+        }
+    }
+
+    void mutants(std::string_view catalogue) {
+        std::set<std::string_view> known{scoreboard_control};
+        const std::vector<ListedMutant> listed = listed_mutants(catalogue);
+        for (const ListedMutant& mutant : listed) {
+            if (mutant.absent) continue;
+            known.insert(mutant.name);
+            const bool scored = has([&mutant](const Score& score) {
+                return score.mutant == mutant.name && score.digest == mutant.digest;
+            });
+            if (!scored)
+                say(catalogue_file, mutant.name + " changed since it was looked for", true);
+        }
+        for (const Score* score : scores_) {
+            if (!known.contains(score->mutant))
+                say(catalogue_file, score->mutant + " was looked for, and is gone", true);
+        }
+    }
+
+    /// Mistakes of an interrupted board; what the rest lacks is no finding yet.
+    [[nodiscard]] bool is_unfinished() const {
+        std::size_t missing = 0;
+        for (const Score* score : scores_)
+            missing += score->limit_ns == 0 ? 1 : 0;
+        if (missing == 0) return false;
+        findings_.notes.push_back(
+            std::string(scoreboard_file) + ": " + std::to_string(missing) +
+            " mistakes are still to be looked for, so the oracles are not judged" +
+            std::string(remedy));
+        return true;
+    }
+
+    void control() {
+        const auto is_control = [](const Score& one) { return one.mutant == scoreboard_control; };
+        if (!has(is_control)) say(scoreboard_file, "Raft without a mistake was not tried", true);
+        for (const Score* score : scores_) {
+            if (is_control(*score) && score->killed)
+                say(scoreboard_file, "Raft without a mistake breaks \"" + score->property + "\"");
+        }
+    }
+
+    /// Each judges alone at least once, or is listed with a reason; and not both.
+    void oracles(std::span<const std::string_view> all) {
+        const std::map<std::string, std::string> shared = read_shared();
+        std::map<std::string_view, std::string_view> alone;
+        for (const Score* score : scores_)
+            if (score->killed) alone.emplace(alone_in(*score), score->mutant);
+        for (const std::string_view oracle : all) {
+            const std::string name = "\"" + std::string(oracle) + "\"";
+            const bool excused = shared.contains(std::string(oracle));
+            const auto found = alone.find(oracle);
+            if (found == alone.end() && !excused)
+                say(scoreboard_file, "no mistake is found by " + name + " alone", true);
+            if (found != alone.end() && excused)
+                say(shared_file, name + " alone finds " + std::string(found->second));
+        }
+        for (const auto& [oracle, reason] : shared) {
+            if (std::find(all.begin(), all.end(), oracle) == all.end())
+                say(shared_file, "nothing judges \"" + oracle + "\"");
+        }
+    }
+
+    void origin(History& history) {
+        std::set<std::string_view> seen;
+        for (const Score* score : scores_) {
+            if (score->dirty || score->commit == "unknown") {
+                say(scoreboard_file, score->mutant + " comes from a tree that is no commit", true);
+            } else if (
+                seen.insert(score->commit).second &&
+                history.ancestry(score->commit) == Ancestry::stranger) {
+                say(scoreboard_file, "commit " + score->commit + " is no ancestor of this tree");
+            }
+        }
+    }
+
+  private:
+    template <class Fn>
+    [[nodiscard]] bool has(Fn fits) const {
+        return std::any_of(
+            scores_.begin(), scores_.end(), [&fits](const Score* one) { return fits(*one); });
+    }
+    void say(std::string_view file, const std::string& what, bool again = false) {
+        findings_.problems.push_back(
+            std::string(file) + ": " + what + (again ? std::string(remedy) : std::string()));
+    }
+    /// Lines "sentence: reason".
+    std::map<std::string, std::string> read_shared() {
+        std::map<std::string, std::string> shared;
+        const auto text = read_text_file(root_ / shared_file, document_bytes_max);
+        if (!text) return shared;
+        std::string_view rest = *text;
+        while (!rest.empty()) {
+            const std::size_t end = std::min(rest.find('\n'), rest.size());
+            const std::string_view line = rest.substr(0, end);
+            rest.remove_prefix(std::min(end + 1, rest.size()));
+            if (line.empty() || line.starts_with('#')) continue;
+            const std::size_t colon = line.find(": ");
+            if (colon == std::string_view::npos || colon + 2 == line.size()) {
+                say(shared_file, "\"" + std::string(line) + "\" gives no reason");
+            } else {
+                shared.emplace(line.substr(0, colon), line.substr(colon + 2));
+            }
+        }
+        return shared;
+    }
+
+    const fs::path& root_;
+    Findings& findings_;
+    std::vector<const Score*> scores_{};
+};
+
+} // namespace
+
+void check_scoreboards(
+    const fs::path& root, const Evidence& evidence, History& history,
+    std::span<const std::string_view> oracles, Findings& findings) {
+    if (file_kind(root / catalogue_file) == FileKind::absent) return;
+    const auto catalogue = read_text_file(root / catalogue_file, document_bytes_max);
+    if (!catalogue) {
+        findings.problems.push_back(describe(catalogue.error()));
+        return;
+    }
+    if (evidence.boards.empty()) {
+        findings.notes.push_back(
+            std::string(scoreboard_file) +
+            ": no host has one yet, so neither mistakes nor oracles are judged" +
+            std::string(remedy));
+        return;
+    }
+    Check check(root, evidence, findings);
+    check.mutants(*catalogue);
+    check.control();
+    if (!check.is_unfinished()) check.oracles(oracles);
+    check.origin(history);
+}
+
+} // namespace promtact::gates
