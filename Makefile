@@ -15,6 +15,10 @@ FILTER ?=
 SEEDS ?=
 FUZZ_SECONDS ?= 30
 PREFIX ?= /usr/local
+TARGET ?=
+# Read by the presets. WERROR=ON makes warnings errors; EDIT=regex compiles matching targets with -O0.
+export WERROR ?= OFF
+export EDIT ?=
 
 export CMAKE_BUILD_PARALLEL_LEVEL ?= $(JOBS)
 export CTEST_PARALLEL_LEVEL ?= $(JOBS)
@@ -22,43 +26,51 @@ ifneq ($(SEEDS),)
 export PROMTACT_SEEDS := $(SEEDS)
 endif
 
-CTEST = ctest --output-on-failure $(if $(LABEL),-L '$(LABEL)',-LE '^(campaign|slow)$$') $(if $(FILTER),-R '$(FILTER)')
+CTEST = ctest --output-on-failure $(if $(LABEL),-L '$(LABEL)',-LE '^(campaign|slow|mutants)$$') $(if $(FILTER),-R '$(FILTER)')
 PROMTACT = build/release/bin/promtact
 
 .DEFAULT_GOAL := help
 .PHONY: help setup build release test gates bench evidence evidence-check chaos verify fuzz fmt lint \
-  lint-full coverage asan ubsan tsan install dist clean ci nightly acceptance
+  lint-full coverage asan ubsan tsan install dist clean ci nightly
 
 help:
 	@echo 'Promtact: make <verb> [VARIABLE=value]'
 	@echo
 	@awk -F':.*## ' '/^[a-z-]+:.*## / { printf "  %-15s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
 	@echo
-	@echo 'First time on a machine: make setup && make gates'
+	@echo 'First time on a machine: make gates (it installs the packages it needs)'
 
-setup: ## install the Debian packages the build needs (root or sudo); safe to repeat
+setup: ## install every package for building, testing and linting (root or sudo); safe to repeat
 	@.ci/setup
 
-build: ## build with the dev preset (PRESET=release|debug|asan|ubsan|tsan|coverage|pure|fuzz)
+build: ## build with the dev preset (PRESET=release|debug|asan|..., TARGET=name, EDIT=regex, WERROR=ON)
+	@.ci/setup --for $(if $(filter release,$(PRESET)),build,test)
 	@cmake --preset $(PRESET) --log-level=WARNING >/dev/null
-	@cmake --build --preset $(PRESET)
+	@cmake --build --preset $(PRESET) $(if $(TARGET),--target $(TARGET))
 
-release: ## build with the optimizer, into build/release
+release: ## build the libraries and programs without the tests, into build/release
 	@$(MAKE) --no-print-directory build PRESET=release
+
+.PHONY: binary mutants
+binary:
+	@$(MAKE) --no-print-directory build PRESET=release TARGET=promtact
+
+mutants: ## build the Raft and WAL mutants and run their tests
+	@$(MAKE) --no-print-directory test TARGET='all raft_mutants' LABEL='^mutants$$'
 
 test: build ## run the tests of the build, without campaigns (LABEL=unit|kernel|campaign|slow, FILTER=regex, SEEDS=n)
 	@$(CTEST) --test-dir build/$(PRESET)
 
-gates: release ## qualify this host and record it (CLASS=quick|full, GATE=id, HOST=name, OUT=folder)
+gates: binary ## qualify this host and record it (CLASS=quick|full, GATE=id, HOST=name, OUT=folder)
 	@$(PROMTACT) gates run $(GATE) --class $(CLASS) $(if $(HOST),--host '$(HOST)') --out '$(OUT)'
 
 bench: release ## micro-benchmarks and the storage ladder; JSON in build/bench
 	@verification/run_bench.sh
 
-evidence: release ## regenerate every document that shows figures, from results/
+evidence: binary ## regenerate every document that shows figures, from results/
 	@$(PROMTACT) evidence render
 
-evidence-check: release ## fail when a document and the results it shows disagree
+evidence-check: binary ## fail when a document and the results it shows disagree
 	@$(PROMTACT) evidence check
 
 chaos: ## kernel fault campaign; says so (exit 77) while the build has no chaos runner
@@ -73,7 +85,8 @@ fuzz: ## run every fuzz target for FUZZ_SECONDS each (default 30)
 fmt: ## format every C++, C and BPF file in place
 	@python3 verification/tidy.py --fix format
 
-lint: ## house rules, format, headers, shell, spelling; clang-tidy on what has not landed and a tenth
+lint: ## house rules, format, headers, shell, spelling; clang-tidy, flake8 and mypy on new code
+	@.ci/setup --for lint
 	@python3 verification/tidy.py
 
 lint-full: ## the same, headers and clang-tidy over the whole tree
@@ -105,6 +118,3 @@ ci: ## exactly what continuous integration runs
 
 nightly: release ## list and run the long campaigns (LIST=1 only lists, ONLY=name); resumable
 	@verification/nightly $(if $(LIST),--list) $(if $(ONLY),--only '$(ONLY)')
-
-acceptance: ## one executable check per acceptance line and precision (ISSUE=02)
-	@verification/acceptance/$(or $(ISSUE),02).sh

@@ -11,7 +11,6 @@ set(PROMTACT_DEPENDENCIES
     "PkgConfig::BPF|pkg:libbpf>=1.1|libbpf-dev|libbpf"
     "PkgConfig::NL_ROUTE|pkg:libnl-route-3.0>=3.7|libnl-route-3-dev|libnl-route-3.0"
     "PkgConfig::ISAL|pkg:libisal>=2.30|libisal-dev|libisal"
-    "PkgConfig::SECCOMP|pkg:libseccomp>=2.5|libseccomp-dev|libseccomp"
     "ZLIB::ZLIB|cmake:ZLIB|zlib1g-dev|zlib"
     "PkgConfig::ZSTD|pkg:libzstd>=1.4|libzstd-dev|libzstd"
     "fmt::fmt|cmake:fmt|libfmt-dev|fmt"

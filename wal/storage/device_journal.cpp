@@ -15,8 +15,8 @@
 namespace promtact::wal {
 namespace {
 
-using Layout = JournalLayout;
-static_assert(Layout::checksum + sizeof(std::uint32_t) == Layout::header_bytes);
+using JournalLayout = JournalLayout;
+static_assert(JournalLayout::checksum + sizeof(std::uint32_t) == JournalLayout::header_bytes);
 constexpr std::uint32_t journal_magic = 0x4a544d50; // "PMTJ"
 constexpr std::uint64_t journal_size_max = std::uint64_t{1} << 62;
 
@@ -25,8 +25,8 @@ std::string_view text(std::span<const std::byte> bytes) noexcept {
 }
 
 std::uint32_t checksum_of(std::span<const std::byte> entry) noexcept {
-    const std::uint32_t head = crc32c(entry.first(Layout::checksum));
-    return crc32c_extend(head, entry.subspan(Layout::header_bytes));
+    const std::uint32_t head = crc32c(entry.first(JournalLayout::checksum));
+    return crc32c_extend(head, entry.subspan(JournalLayout::header_bytes));
 }
 
 } // namespace
@@ -34,35 +34,36 @@ std::uint32_t checksum_of(std::span<const std::byte> entry) noexcept {
 std::optional<DeviceStorage::Entry>
 DeviceStorage::parse(std::span<const std::byte> journal, std::size_t at) {
     const std::span<const std::byte> rest = journal.subspan(at);
-    if (rest.size() < Layout::header_bytes) return std::nullopt;
-    if (load_le<std::uint32_t>(rest, Layout::magic) != journal_magic) return std::nullopt;
+    if (rest.size() < JournalLayout::header_bytes) return std::nullopt;
+    if (load_le<std::uint32_t>(rest, JournalLayout::magic) != journal_magic) return std::nullopt;
     Entry entry{
-        .number = load_le<std::uint64_t>(rest, Layout::number),
-        .durable = load_le<std::uint64_t>(rest, Layout::durable),
-        .inode = load_le<std::uint32_t>(rest, Layout::inode),
-        .bytes = load_le<std::uint32_t>(rest, Layout::bytes),
-        .offset = load_le<std::uint64_t>(rest, Layout::offset)};
-    const auto kind = load_le<std::uint8_t>(rest, Layout::kind);
+        .number = load_le<std::uint64_t>(rest, JournalLayout::number),
+        .durable = load_le<std::uint64_t>(rest, JournalLayout::durable),
+        .inode = load_le<std::uint32_t>(rest, JournalLayout::inode),
+        .bytes = load_le<std::uint32_t>(rest, JournalLayout::bytes),
+        .offset = load_le<std::uint64_t>(rest, JournalLayout::offset)};
+    const auto kind = load_le<std::uint8_t>(rest, JournalLayout::kind);
     if (kind < static_cast<std::uint8_t>(JournalKind::write) ||
         kind > static_cast<std::uint8_t>(JournalKind::unlink))
         return std::nullopt;
     entry.kind = static_cast<JournalKind>(kind);
-    const std::size_t name = load_le<std::uint8_t>(rest, Layout::name_bytes);
-    const std::size_t new_name = load_le<std::uint8_t>(rest, Layout::new_name_bytes);
+    const std::size_t name = load_le<std::uint8_t>(rest, JournalLayout::name_bytes);
+    const std::size_t new_name = load_le<std::uint8_t>(rest, JournalLayout::new_name_bytes);
     const std::size_t payload = entry.kind == JournalKind::write ? entry.bytes : 0;
-    entry.size = Layout::header_bytes + name + new_name + payload;
+    entry.size = JournalLayout::header_bytes + name + new_name + payload;
     if (entry.size > rest.size() || entry.offset > journal_size_max) return std::nullopt;
     const std::span<const std::byte> whole = rest.first(entry.size);
-    if (load_le<std::uint32_t>(whole, Layout::checksum) != checksum_of(whole)) return std::nullopt;
-    entry.name = text(whole.subspan(Layout::header_bytes, name));
-    entry.new_name = text(whole.subspan(Layout::header_bytes + name, new_name));
+    if (load_le<std::uint32_t>(whole, JournalLayout::checksum) != checksum_of(whole))
+        return std::nullopt;
+    entry.name = text(whole.subspan(JournalLayout::header_bytes, name));
+    entry.new_name = text(whole.subspan(JournalLayout::header_bytes + name, new_name));
     entry.payload = whole.last(payload);
     return entry;
 }
 
 // An entry behind the end that knows of durable bytes beyond it proves that this is no torn tail.
 Result<void> DeviceStorage::judge_tail(std::span<const std::byte> journal, std::size_t end) {
-    for (std::size_t at = end + 1; at + Layout::header_bytes <= journal.size(); ++at) {
+    for (std::size_t at = end + 1; at + JournalLayout::header_bytes <= journal.size(); ++at) {
         const std::optional<Entry> entry = parse(journal, at);
         if (!entry || entry->durable <= end || entry->durable > at) continue;
         return Error{
@@ -100,24 +101,24 @@ std::int64_t DeviceStorage::record(Entry entry) {
     if (broken_errno_ != 0) return -broken_errno_;
     entry.number = last_number_ + 1;
     entry.durable = durable_bytes_;
-    entry_.assign(Layout::header_bytes, std::byte{0});
+    entry_.assign(JournalLayout::header_bytes, std::byte{0});
     for (const std::string_view name : {entry.name, entry.new_name}) {
         const auto bytes = std::as_bytes(std::span(name.data(), name.size()));
         entry_.insert(entry_.end(), bytes.begin(), bytes.end());
     }
     entry_.insert(entry_.end(), entry.payload.begin(), entry.payload.end());
-    store_le<std::uint32_t>(entry_, Layout::magic, journal_magic);
-    store_le<std::uint8_t>(entry_, Layout::kind, static_cast<std::uint8_t>(entry.kind));
+    store_le<std::uint32_t>(entry_, JournalLayout::magic, journal_magic);
+    store_le<std::uint8_t>(entry_, JournalLayout::kind, static_cast<std::uint8_t>(entry.kind));
     store_le<std::uint8_t>(
-        entry_, Layout::name_bytes, static_cast<std::uint8_t>(entry.name.size()));
+        entry_, JournalLayout::name_bytes, static_cast<std::uint8_t>(entry.name.size()));
     store_le<std::uint8_t>(
-        entry_, Layout::new_name_bytes, static_cast<std::uint8_t>(entry.new_name.size()));
-    store_le<std::uint64_t>(entry_, Layout::number, entry.number);
-    store_le<std::uint64_t>(entry_, Layout::durable, entry.durable);
-    store_le<std::uint32_t>(entry_, Layout::inode, entry.inode);
-    store_le<std::uint32_t>(entry_, Layout::bytes, entry.bytes);
-    store_le<std::uint64_t>(entry_, Layout::offset, entry.offset);
-    store_le<std::uint32_t>(entry_, Layout::checksum, checksum_of(entry_));
+        entry_, JournalLayout::new_name_bytes, static_cast<std::uint8_t>(entry.new_name.size()));
+    store_le<std::uint64_t>(entry_, JournalLayout::number, entry.number);
+    store_le<std::uint64_t>(entry_, JournalLayout::durable, entry.durable);
+    store_le<std::uint32_t>(entry_, JournalLayout::inode, entry.inode);
+    store_le<std::uint32_t>(entry_, JournalLayout::bytes, entry.bytes);
+    store_le<std::uint64_t>(entry_, JournalLayout::offset, entry.offset);
+    store_le<std::uint32_t>(entry_, JournalLayout::checksum, checksum_of(entry_));
     if (const Result<void> added = device_->append(entry_); !added) {
         const int sys_errno = added.error().sys_errno;
         if (added.error().code == Errc::no_space) return -(sys_errno != 0 ? sys_errno : ENOSPC);

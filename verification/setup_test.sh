@@ -1,0 +1,33 @@
+#!/bin/bash
+# SPDX-License-Identifier: Apache-2.0
+# Copyright the Promtact authors
+#
+# .ci/setup against this machine's package database. Installs nothing.
+set -euo pipefail
+command -v apt-get >/dev/null || { echo "needs apt"; exit 77; }
+list=$(mktemp)
+trap 'rm -f "$list"' EXIT
+cat >"$list" <<'ROWS'
+promtact-absent|bash 1    build required the second alternative is installed
+promtact-extra       0    build optional not in any release
+promtact-needed      0    test  required only for tests
+dpkg                 9999 lint  required too old
+ROWS
+
+# expect STATUS PATTERN ARGUMENT...
+expect() {
+  local status=0 output
+  output=$(.ci/setup --check --list "$list" "${@:3}" 2>&1) || status=$?
+  [[ $status == "$1" && $output =~ $2 ]] && return
+  echo "setup ${*:3}: expected exit $1 and /$2/, got exit $status: $output"
+  exit 1
+}
+expect 0 '^$' --for build
+expect 1 'apt-get install --no-install-recommends promtact-needed$' --for test
+expect 1 'missing: dpkg 9999 or later' --for lint
+expect 2 'takes build, test or lint' --for gates
+
+if awk '$3 == "build" { print $1 }' .ci/packages.txt | grep -E 'tidy|format|chromium|fio|etcd'; then
+  echo "make gates must install no linter, browser or benchmark peer"
+  exit 1
+fi
