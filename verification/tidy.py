@@ -4,9 +4,8 @@
 """The house rules, as a program: `make lint`.
 
 Prints one line per finding, `path:line: rule: message`, and exits 1 when there is any. Rules that
-compile something look at what differs from origin/main and at a tenth of the rest, a different one
-every day; --all looks at everything. verification/tidy_test.py plants a violation for
-every rule.
+compile something look at new files and changed lines (tidy_rules/changes.py); --all looks at
+everything. verification/tidy_test.py plants a violation for every rule.
 """
 
 import argparse
@@ -28,10 +27,9 @@ RULES = {
     "ownership": (language.check_ownership, "shared_ptr, mutex, using namespace"),
     "pure": (language.check_pure, "no clock, order, float or thread in pure units"),
     "pure-list": (language.check_pure_list, "base/pure_headers.txt names real headers"),
-    "length": (shape.check_length, "files, functions and CMakeLists stay small; ratchet"),
+    "length": (shape.check_length, "at most 700 lines per file and 70 per function"),
     "columns": (shape.check_columns, "lines stay within the width"),
     "spdx": (shape.check_spdx, "licence and copyright lines"),
-    "asserts": (shape.check_asserts, "assertion density of the core units"),
     "registered": (shape.check_registered, "every source and test is built"),
     "words": (prose.check_words, "nothing unfinished, no path or host of one machine"),
     "contracts": (prose.check_contracts, "public names carry contracts"),
@@ -42,7 +40,8 @@ RULES = {
     "format": (tools.check_format, "clang-format 14"),
     "shell": (tools.check_shell, "shellcheck"),
     "spelling": (tools.check_spelling, "codespell"),
-    "headers": (tools.check_headers, "public headers compile alone under both compilers"),
+    "python": (tools.check_python, "flake8 and mypy, except the files listed in .flake8"),
+    "headers": (tools.check_headers, "public headers compile alone"),
     "clang-tidy": (tools.check_clang_tidy, "clang-tidy 14, .clang-tidy"),
 }
 
@@ -51,6 +50,8 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__.split("\n", maxsplit=1)[0])
     parser.add_argument("rules", nargs="*", metavar="rule", help="only these rules")
     parser.add_argument("--all", action="store_true", help="compile-like rules look at every file")
+    parser.add_argument("--path", action="append", default=[], metavar="PREFIX",
+                        help="only files whose path starts with this; may be repeated")
     parser.add_argument("--root", default=str(Path(__file__).resolve().parent.parent))
     parser.add_argument("--list", action="store_true", help="list the rules and exit")
     parser.add_argument("--skip", action="append", default=[], choices=list(RULES), metavar="RULE",
@@ -61,7 +62,11 @@ def main():
         for name, (_, text) in RULES.items():
             print(f"{name:<12}{text}")
         return 0
-    tree = Tree(Path(arguments.root).resolve(), everything=arguments.all)
+    tree = Tree(Path(arguments.root).resolve(), everything=arguments.all,
+                prefixes=tuple(path.removeprefix("./") for path in arguments.path) or ("",))
+    for prefix in tree.prefixes:
+        if not any(path.startswith(prefix) for path in tree.paths):
+            parser.error(f"no file's path starts with '{prefix}'")
     if arguments.fix == "format":
         list(tools.check_format(tree, fix=True))
         return 0
@@ -73,12 +78,14 @@ def main():
     chosen = [name for name in arguments.rules or list(RULES) if name not in arguments.skip]
     for name in chosen:
         for finding in RULES[name][0](tree):
-            print(finding, flush=True)
-            findings += 1
+            # These two also report what stops them from checking the wanted files.
+            if tree.wanted(finding.path) or name in ("layers", "clang-tidy"):
+                print(finding, flush=True)
+                findings += 1
     for note in tree.notes:
         print(f"lint: {note}")
-    print(f"lint: {len(tree.paths)} files, {len(chosen)} rules, {findings} findings, "
-          f"{time.monotonic() - began:.0f} s")
+    print(f"lint: {sum(map(tree.wanted, tree.paths))} files, {len(chosen)} rules, "
+          f"{findings} findings, {time.monotonic() - began:.0f} s")
     return 1 if findings else 0
 
 

@@ -14,19 +14,26 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, str(Path(__file__).resolve().parent))
 
 import tidy  # noqa: E402
-from tidy_rules import parity, shape, tools, tree  # noqa: E402
+from tidy_rules import parity, tools, tree  # noqa: E402
 
 REPOSITORY = Path(__file__).resolve().parent.parent
 HEAD = "// SPDX-License-Identifier: Apache-2.0\n// Copyright the Promtact authors\n"
 SHELL_HEAD = "#!/bin/bash\n" + HEAD.replace("//", "#")
 HASH_HEAD = HEAD.replace("//", "#")
 LAYERS = HASH_HEAD + """
+order base < uring engine netns < wal < examples < gates
 unit base    base/ :
 unit uring   uring/ : base
 unit engine  engine/ : base
 unit reference engine/reference/ : base engine
 unit gates   gates/ : base
+unit wal     wal/ : base
+unit netns   netns/ : base
+unit examples examples/ : base
+fixture engine/ : examples
 pure engine
+no-float wal
+no-exec netns
 library liburing.h : uring/
 library fmt/ : *.cpp
 """
@@ -63,7 +70,22 @@ def lines(count):
 
 # rule, files of the tree, the file to change, its bad text, a word of the finding
 CASES = [
-    ("layers", {"uring/ring.cpp": HEAD + "#include <promtact/base/x.hpp>\n"},
+    ("layers", {}, "cmake/layers.txt", LAYERS + "unit engine engine/ : reference\n", "cycle: "),
+    ("layers", {}, "cmake/layers.txt", LAYERS + "unit wal wal/ : gates\n", "against the order"),
+    ("layers", {}, "cmake/layers.txt", LAYERS + "unit uring uring/ : netns\n", "against the order"),
+    ("layers", {}, "cmake/layers.txt", LAYERS + "pure motor\n", "unknown unit motor"),
+    ("layers", {}, "other/x.cpp", HEAD, "belongs to no unit"),
+    ("layers", {"examples/paxos/p.hpp": HPP, "engine/x_test.cpp": "#include <paxos/p.hpp>\n"},
+     "engine/x.cpp", "#include <paxos/p.hpp>\n", "against the order"),
+    ("layers", {"engine/reference/r.hpp": HPP},
+     "engine/x.cpp", '#include "reference/r.hpp"\n', "may not include reference"),
+    ("includes", {"wal/a/y.hpp": HPP, "wal/b/x.cpp": '#include "a/y.hpp"\n'},
+     "wal/b/x.cpp", '#include "y.hpp"\n', "not a file of this unit"),
+    ("python", {"a_test.py": "def f(x):\n    return x\n"}, "a_test.py", "import os\n", "F401"),
+    ("python", {".flake8": "[flake8]\nexclude = old.py,\n", "old.py": "import os\n"},
+     "a.py", "def f(x: int) -> str:\n    return x\n", "Incompatible return value"),
+    ("layers", {"uring/ring.cpp": HEAD + "#include <promtact/base/x.hpp>\n", BASE_HEADER: HPP,
+                "gates/include/promtact/gates/gate.hpp": HPP},
      "uring/ring.cpp", HEAD + "#include <promtact/gates/gate.hpp>\n", "may not include gates"),
     ("layers", {"uring/ring.cpp": HEAD + "#include <liburing.h>\n"},
      "base/ring.cpp", HEAD + "#include <liburing.h>\n", "use the wrapper"),
@@ -102,27 +124,13 @@ CASES = [
      "base/pure_headers.txt", "gone.hpp\n", "does not exist"),
     ("length", {"base/x.cpp": HEAD + LONG.format(lines(60))},
      "base/x.cpp", HEAD + LONG.format(lines(75)), "more than 70"),
-    ("length", {"base/x.cpp": HEAD + LONG.format(lines(75)),
-                "verification/ratchet.txt": "function base/x.cpp f 78 a table of steps\n"},
-     "base/x.cpp", HEAD + LONG.format(lines(110)), "the limit is 100"),
-    ("length", {"base/x.cpp": HEAD + LONG.format(lines(75)),
-                "verification/ratchet.txt": "function base/x.cpp f 78 a table of steps\n"},
-     "base/x.cpp", HEAD + LONG.format(lines(80)), "may only shrink"),
-    ("length", {"base/x.cpp": HEAD + LONG.format(lines(75)),
-                "verification/ratchet.txt": "function base/x.cpp f 78 a table of steps\n"},
-     "base/x.cpp", HEAD + LONG.format(lines(3)), "needs no entry"),
-    ("length", {"base/x.cpp": HEAD + "int x;\n" * 300}, "base/x.cpp", HEAD + "int x;\n" * 401,
-     "more than 400"),
-    ("length", {"base/CMakeLists.txt": HASH_HEAD + "f()\n" * 20},
-     "base/CMakeLists.txt", HASH_HEAD + "f()\n" * 31, "at most 30"),
+    ("length", {"base/x.cpp": "int x;\n" * 700}, "base/x.cpp", "int x;\n" * 701, "more than 700"),
     ("columns", {"base/x.cpp": HEAD + "x" * 100 + "\n"}, "base/x.cpp", HEAD + "x" * 101 + "\n",
      "limit 100"),
     ("spdx", {"base/x.cpp": HEAD}, "base/x.cpp", "int x;\n", "starts with"),
     ("spdx", {"a.sh": SHELL_HEAD}, "a.sh", "#!/bin/bash\nls\n", "starts with"),
     ("spdx", {"ebpf/x.bpf.c": HEAD.replace("Apache-2.0", "GPL-2.0-only")},
      "ebpf/x.bpf.c", HEAD, "expected GPL-2.0-only"),
-    ("asserts", {"wal/x.cpp": "PROMTACT_ASSERT(x);\n" * 5 + "int x;\n" * 200},
-     "wal/x.cpp", "PROMTACT_ASSERT(x);\n" * 4 + "int x;\n" * 200, "floor is 20"),
     ("registered", {"base/CMakeLists.txt": "promtact_test(base FILES x_test.cpp)\n",
                     "base/x_test.cpp": HEAD},
      "base/y_test.cpp", HEAD, "names this test"),
@@ -232,7 +240,7 @@ class Rules(unittest.TestCase):
         found = tools.clang_tidy(program, self.root, ["bad.cpp", *options])
         self.assertTrue(any("SomeValue" in str(finding) for finding in found), found)
 
-    def test_clang_tidy_believes_a_batch_only_when_it_is_clean(self):
+    def test_clang_tidy_reports_each_file_of_a_translation_unit(self):
         shutil.rmtree(self.root)
         good = "static int helper() {{\n    return {};\n}}\nint {}() {{\n    return helper();\n}}\n"
         write(self.root, {".clang-tidy": None, "a.cpp": "int some_value() {\n    return 1;\n}\n",
@@ -242,13 +250,13 @@ class Rules(unittest.TestCase):
         program = tools.need("clang-tidy-14")
 
         def read(*paths):
-            found, alone = tools.tidy_batch(program, self.root, paths, ["-std=c++20"])
-            return [finding.path for finding in found], alone
+            found = tools.tidy_batch(program, self.root, paths, ["-std=c++20"])
+            return [finding.path for finding in found]
 
-        self.assertEqual(read("a.cpp", "b.cpp"), ([], []))
-        self.assertEqual(read("a.cpp", "bad.cpp", "b.cpp"), (["bad.cpp"], ["bad.cpp"]))
-        self.assertEqual(read("c.cpp", "d.cpp", "a.cpp"), ([], ["d.cpp"]))  # helpers of one name
-        self.assertEqual(read("gone.cpp"), ([".clang-tidy"], ["gone.cpp"]))  # it did not run
+        self.assertEqual(read("a.cpp", "b.cpp"), [])
+        self.assertEqual(read("a.cpp", "bad.cpp", "b.cpp"), ["bad.cpp"])
+        self.assertEqual(read("c.cpp", "d.cpp", "bad.cpp"), ["bad.cpp"])  # helpers of one name
+        self.assertEqual(read("gone.cpp"), [".clang-tidy"])  # it did not run
 
     def test_every_rule_has_a_case(self):
         covered = {case[0] for case in CASES} | {"banned", "parity", "clang-tidy"}
@@ -334,51 +342,35 @@ class Changed(unittest.TestCase):
         self.git(root, "add", "-A")
         self.git(root, "commit", "-qm", "one")
         self.git(root, "update-ref", "refs/remotes/origin/main", "HEAD")
+        self.git(root, "tag", "baseline")
         return root
 
-    def test_names_what_differs_from_the_base(self):
-        root = self.repository({"a.txt": "a\n", "b.txt": "b\n"})
-        write(root, {"b.txt": "changed\n", "c.txt": "new\n"})
-        self.git(root, "commit", "-qam", "two")
-        self.assertEqual(tree.Tree(root).unlanded, {"b.txt", "c.txt"})
+    def test_a_fresh_clone_selects_added_files_but_not_renamed_ones(self):
+        root = self.repository({"old.cpp": lines(20)})
+        self.git(root, "mv", "old.cpp", "moved.cpp")
+        write(root, {"a/new.cpp": "int a;\n", "b/new_test.cpp": "int b;\n"})
+        self.git(root, "add", "-A")
+        self.git(root, "commit", "-qm", "two")
+        self.git(root, "update-ref", "refs/remotes/origin/main", "HEAD")
+        self.assertEqual(tree.Tree(root, baseline="baseline").selection.paths(),
+                         {"a/new.cpp", "b/new_test.cpp"})
+        self.assertEqual(tree.Tree(root, baseline="baseline", prefixes=("a/",)).selection.paths(),
+                         {"a/new.cpp"})
+        self.assertIn("moved.cpp", tree.Tree(root, baseline="absent").selection.whole)
 
-    def test_clang_tidy_reads_what_has_not_landed_and_a_tenth(self):
-        names = sorted(f"base/s{n}.cpp" for n in range(60))
-        header = "base/include/promtact/base/s3.hpp"
-        root = self.repository({**{name: HEAD for name in names}, header: HPP,
-                                "base/s3.cpp": HEAD + "#include <promtact/base/s3.hpp>\n"})
-        landed = tools.tidy_choice(tree.Tree(root), names)
-        self.assertEqual(landed, [name for name in names if tools.in_todays_tenth(name)])
-        self.assertLess(len(landed), 20, "of another day none at all may be chosen")
-        others = [name for name in names if name not in landed and name != "base/s3.cpp"]
-        write(root, {others[0]: HEAD + "int x;\n", header: HPP + "int y();\n"})
+    def test_only_the_changed_lines_of_an_old_file_are_selected(self):
+        root = self.repository({"a.cpp": lines(9), "b.cpp": HEAD})
+        write(root, {"a.cpp": lines(9).replace("step(4)", "other()")})
         self.git(root, "commit", "-qam", "two")
-        self.assertEqual(tools.tidy_choice(tree.Tree(root), names),
-                         sorted({*landed, others[0], "base/s3.cpp"}))
-        self.assertEqual(tools.tidy_choice(tree.Tree(root, everything=True), names), sorted(names))
+        selection = tree.Tree(root, baseline="baseline").selection
+        self.assertEqual((selection.whole, selection.lines), (set(), {"a.cpp": {5}}))
 
-    def test_without_an_origin_the_local_main_is_what_landed(self):
-        root = self.repository({"a.txt": "a\n", "b.txt": "b\n"})
-        self.git(root, "update-ref", "-d", "refs/remotes/origin/main")
-        self.assertEqual(tree.Tree(root).unlanded, set())
-        self.git(root, "checkout", "-qb", "topic")
-        write(root, {"b.txt": "changed\n", "c.txt": "new\n"})
-        self.git(root, "commit", "-qam", "two")
-        self.assertEqual(tree.Tree(root).unlanded, {"b.txt", "c.txt"})
-
-    def test_the_ratchet_only_shrinks(self):
-        root = self.repository({shape.RATCHET: "function base/x.cpp f 78 a table\n",
-                                "base/x.cpp": HEAD + LONG.format(lines(75))})
-        self.assertEqual(list(shape.check_length(tree.Tree(root))), [])
-        write(root, {shape.RATCHET: "function base/x.cpp f 83 a table\n",
-                     "base/x.cpp": HEAD + LONG.format(lines(80))})
-        self.git(root, "commit", "-qam", "two")
-        found = [str(finding) for finding in shape.check_length(tree.Tree(root))]
-        self.assertTrue(any("grew from 78 to 83" in text for text in found), found)
-
-    def test_the_ratchet_is_read_strictly(self):
-        with self.assertRaises(SystemExit):
-            shape.read_ratchet("function a.cpp f eighty why\n")
+    def test_a_changed_header_is_read_through_a_source_that_reaches_it(self):
+        root = self.repository({BASE_HEADER: HPP, "base/y.hpp": "#include <promtact/base/x.hpp>\n",
+                                "base/a.cpp": HEAD, "base/b.cpp": '#include "y.hpp"\n'})
+        write(root, {BASE_HEADER: HPP + "int y();\n"})
+        self.assertEqual(tools.tidy_choice(tree.Tree(root, baseline="baseline"),
+                                           ["base/a.cpp", "base/b.cpp"]), ["base/b.cpp"])
 
 
 if __name__ == "__main__":

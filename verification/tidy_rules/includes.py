@@ -2,12 +2,14 @@
 # Copyright the Promtact authors
 """Layers and include style: who may include whom, and how an include is spelled."""
 
+import graphlib
 import posixpath
 import re
 from dataclasses import dataclass, field
 
 from .tree import Finding, matches
 
+LAYERS = "cmake/layers.txt"
 INCLUDE = re.compile(r'^[ \t]*#[ \t]*include[ \t]*([<"])([^>"]+)[>"]', re.MULTILINE)
 PURE_BANNED_HEADERS = {
     "thread": "pure units are single-threaded", "future": "single-threaded",
@@ -30,7 +32,9 @@ class Layers:
     """cmake/layers.txt, parsed."""
 
     units: list = field(default_factory=list)  # (name, patterns, allowed)
-    pure: set = field(default_factory=set)
+    rank: dict = field(default_factory=dict)  # top folder: its position in the order
+    traits: set = field(default_factory=set)  # ("pure" | "no-float" | "no-exec", unit)
+    tests: list = field(default_factory=list)  # ("tests" | "fixture", patterns, allowed)
     libraries: list = field(default_factory=list)  # (header, patterns)
 
     def unit_of(self, path):
@@ -40,16 +44,44 @@ class Layers:
                 found = (name, allowed)
         return found
 
+    def has(self, path, trait):
+        unit = self.unit_of(path)
+        return unit is not None and (trait, unit[0]) in self.traits
+
+    def for_test(self, source, kind):
+        """The extra units that lines of this kind allow a test file."""
+        return {unit for said, patterns, allowed in self.tests for unit in allowed
+                if said == kind and is_test_code(source)
+                and any(matches(source.path, pattern) for pattern in patterns)}
+
+    def in_order(self, path, dependency):
+        here, there = top_folder(path), top_folder(dependency)
+        return here == there or self.rank.get(there, len(self.rank)) < self.rank.get(here, 0)
+
+
+def top_folder(path):
+    return path.split("/")[0]
+
+
+def is_test_code(source):
+    return source.is_test or "_test_" in source.path or "fixture" in source.path
+
 
 def read_layers(tree):
     layers = Layers()
-    for number, line in enumerate(tree.file("cmake/layers.txt").lines, 1):
+    for number, line in enumerate(tree.file(LAYERS).lines, 1):
         words = line.split("#", 1)[0].split()
         if not words:
             continue
         kind, rest = words[0], words[1:]
-        if kind == "pure":
-            layers.pure |= set(rest)
+        if kind in ("pure", "no-float", "no-exec"):
+            layers.traits |= {(kind, name) for name in rest}
+        elif kind == "order":
+            layers.rank = {folder: rank for rank, group in enumerate(" ".join(rest).split("<"))
+                           for folder in group.split()}
+        elif kind in ("tests", "fixture") and ":" in rest:
+            colon = rest.index(":")
+            layers.tests.append((kind, rest[:colon], set(rest[colon + 1:])))
         elif kind in ("unit", "library") and ":" in rest:
             colon = rest.index(":")
             if kind == "unit":
@@ -89,114 +121,124 @@ def qualified_folders(tree, gate):
             continue
         found = re.search(r"qualif\w*[^;]*?\{([^}]*)\}", tree.file(path).code_with_strings)
         if found:
-            return set(re.findall(r'"(\w+)"', found.group(1)))
+            return set(re.findall(r'"(\w+)[\w/.]*"', found.group(1)))
     return set()
 
 
-def _check_unit_include(tree, source, line, header, layers, pure):
+def resolve(tree, source, bracket, header):
+    """The path of an included file, or None if it is not in the tree. A quoted name is relative to
+    the file's folder or a folder above it; tests also see the testing folders."""
+    if bracket == "<":
+        in_example = f"examples/{header}"
+        return tree.public_headers.get(header) or (in_example if tree.exists(in_example) else None)
+    parts = source.path.split("/")
+    places = ["/".join(parts[:depth]) for depth in range(len(parts) - 1, 0, -1)]
+    if is_test_code(source):
+        places += [f"{place}/testing" for place in (*places, "base")]
+    paths = (posixpath.normpath(f"{place}/{header}") for place in places)
+    return next(filter(tree.exists, paths), None)
+
+
+def _check_declarations(layers):
+    """The declared units exist, follow the order and form no cycle."""
+    home = {name: patterns[0] for name, patterns, _ in layers.units}
+    graph = {name: set() for name in home}
+    for name, _, allowed in layers.units:
+        graph[name] |= allowed
+        for other in sorted(allowed & home.keys()):
+            if not layers.in_order(home[name], home[other]):
+                yield Finding(LAYERS, 1, "layers", f"{name} depends on {other} against the order")
+    named = {name for _, name in layers.traits}.union(*(r[2] for r in layers.units + layers.tests))
+    for name in sorted(named - home.keys()):
+        yield Finding(LAYERS, 1, "layers", f"unknown unit {name}")
+    try:
+        graphlib.TopologicalSorter(graph).prepare()
+    except graphlib.CycleError as cycle:
+        yield Finding(LAYERS, 1, "layers", f"cycle: {' -> '.join(reversed(cycle.args[1]))}")
+
+
+def _reachable(tree, source, layers):
+    """The units whose headers a file may include."""
     unit, allowed = layers.unit_of(source.path)
-    other = header.split("/")[1]
     gate = re.match(r"gates/([a-z0-9_]+)/[^/]+$", source.path)
     if gate and tree.exists(f"gates/{gate.group(1)}/gate.cpp"):
         folders = qualified_folders(tree, gate.group(1))
         qualified = {name for name, patterns, _ in layers.units
-                     if any(pattern.split("/")[0] in folders for pattern in patterns)}
+                     if any(top_folder(pattern) in folders for pattern in patterns)}
         below = [more for name, _, more in layers.units if name in qualified]
         allowed = allowed.union(qualified, *below)
-    owner = layers.unit_of(f"{other}/include/{header}") or (other, set())
-    reachable = {unit} | allowed
-    if owner[0] not in reachable:
+    return {unit} | allowed | layers.for_test(source, "tests")
+
+
+def _check_dependency(tree, source, line, target, layers):
+    unit, owner = layers.unit_of(source.path)[0], layers.unit_of(target)
+    if owner is None or owner[0] in layers.for_test(source, "fixture"):
+        return
+    if not layers.in_order(source.path, target):
         yield Finding(source.path, line, "layers",
-                      f"{unit} may not include {owner[0]} (<{header}>); cmake/layers.txt allows "
+                      f"{top_folder(source.path)} may not include {target}: it is against the "
+                      f"order in {LAYERS}")
+    elif is_test_code(source) and "/include/" not in target:
+        return  # tests share their private helpers
+    elif owner[0] not in (reachable := _reachable(tree, source, layers)):
+        yield Finding(source.path, line, "layers",
+                      f"{unit} may not include {owner[0]} ({target}); {LAYERS} allows "
                       f"{', '.join(sorted(reachable))}")
-    here_is_pure = unit in layers.pure or source.path in {f"base/include/{name}" for name in pure}
-    if here_is_pure and owner[0] == "base" and not source.is_test and header not in pure:
-        yield Finding(source.path, line, "layers",
-                      f"<{header}> is not in base/pure_headers.txt, and {source.path} is pure")
 
 
 def check_layers(tree):
     layers = read_layers(tree)
     pure = pure_headers(tree)
+    yield from _check_declarations(layers)
     for source in tree.cpp():
         if layers.unit_of(source.path) is None:
+            yield Finding(source.path, 1, "layers", f"belongs to no unit of {LAYERS}")
             continue
-        for line, _, header in includes(source):
+        is_pure = not source.is_test and (
+            layers.has(source.path, "pure") or source.path.removeprefix("base/include/") in pure)
+        for line, bracket, header in includes(source):
             if source.path.startswith("engine/reference/") and header.startswith(
                     "promtact/engine/") and header not in REFERENCE_MAY_SHARE:
                 yield Finding(source.path, line, "layers",
                               f"<{header}> in the reference engine: it shares only "
                               f"{', '.join(sorted(REFERENCE_MAY_SHARE))}, or it proves nothing")
-            if header.startswith("promtact/") and header.count("/") >= 2:
-                yield from _check_unit_include(tree, source, line, header, layers, pure)
+            if target := resolve(tree, source, bracket, header):
+                yield from _check_dependency(tree, source, line, target, layers)
+            if is_pure and header.startswith("promtact/base/") and header not in pure:
+                yield Finding(source.path, line, "layers",
+                              f"<{header}> is not in base/pure_headers.txt, and this file is pure")
             for library, patterns in layers.libraries:
                 owns = header.startswith(library) if library.endswith("/") else header == library
                 if owns and not any(matches(source.path, pattern) for pattern in patterns):
                     yield Finding(source.path, line, "layers",
                                   f"<{header}> is included only by {', '.join(patterns)}: use the "
                                   "wrapper there")
-            here_is_pure = (layers.unit_of(source.path)[0] in layers.pure
-                            or source.path in {f"base/include/{name}" for name in pure})
-            if here_is_pure and not source.is_test and header in PURE_BANNED_HEADERS:
+            if is_pure and header in PURE_BANNED_HEADERS:
                 yield Finding(source.path, line, "layers",
                               f"<{header}> in a pure unit: {PURE_BANNED_HEADERS[header]}")
 
 
-def _found_by_quotes(tree, source, folder, unit, header):
-    """Beside the file, at the unit's top, generated, or, for tests, in a testing folder."""
-    is_test = source.is_test or "_test_" in source.path or "fixture" in source.path
-    places = [folder, unit] + (
-        [f"{unit}/testing", "base/testing"] if is_test else [])
-    return any((tree.root / place / header).exists() for place in places) or is_generated(
-        tree, header)
-
-
-def _unit_folder(tree, path):
-    """The folder that owns include/: the first, or the second where that has headers of its own."""
-    parts = path.split("/")
-    nested = "/".join(parts[:2])
-    return nested if (tree.root / nested / "include").is_dir() else parts[0]
-
-
-# Units inside another whose last word would name two of them.
-FULL_NAMES = {"raft/sim": "raft_sim"}
-
-
-def _public_header_exists(tree, header):
-    """At the top of a unit, or of one that lies inside another (engine/sim)."""
-    unit = header.split("/")[1]
-    places = [unit, *(f"{above}/{unit}" for above in ("engine", "harness", "raft", "verification"))]
-    places += [folder for folder, name in FULL_NAMES.items() if name == unit]
-    return any(tree.exists(f"{place}/include/{header}") for place in places)
-
-
 def check_include_style(tree):
-    """Brackets cross a unit, quotes stay inside; public headers live under include/promtact/."""
+    """Brackets name public headers, quotes name private headers of the same top folder."""
     for source in tree.cpp():
-        folder = source.path.rsplit("/", 1)[0] if "/" in source.path else ""
-        unit = _unit_folder(tree, source.path)
-        name = FULL_NAMES.get(unit, unit.rsplit("/", 1)[-1])
-        if source.path.endswith((".hpp", ".h")) and not source.is_bpf:
-            if source.path.endswith(".hpp") and "#pragma once" not in source.text:
-                yield Finding(source.path, 1, "includes", "#pragma once is missing")
-            inside = f"{unit}/include/"
-            public = (f"{inside}promtact/{name}/", f"{inside}promtact/{name}.hpp")
-            if source.path.startswith(inside) and not source.path.startswith(public):
-                yield Finding(source.path, 1, "includes",
-                              f"public headers live at {inside}promtact/{name}/")
+        folder, top = posixpath.dirname(source.path), top_folder(source.path)
+        if source.path.endswith(".hpp") and "#pragma once" not in source.text:
+            yield Finding(source.path, 1, "includes", "#pragma once is missing")
+        name = source.path.partition("/include/")[2]
+        if name and tree.public_headers.get(name) != source.path:
+            yield Finding(source.path, 1, "includes",
+                          "public headers live in include/promtact/, each under a unique name")
         for line, bracket, header in includes(source):
+            found = resolve(tree, source, bracket, header)
             if bracket == '"':
                 if header.startswith("promtact/"):
                     yield Finding(source.path, line, "includes",
                                   f'"{header}" is a public header: <{header}>')
-                elif not posixpath.normpath(f"{folder}/{header}").startswith(f"{unit}/"):
+                elif top_folder(posixpath.normpath(f"{folder}/{header}")) != top:
                     yield Finding(source.path, line, "includes",
-                                  f'"{header}" climbs out of its unit: quotes stay inside a unit')
-                elif not _found_by_quotes(tree, source, folder, unit, header):
+                                  f'"{header}" climbs out of {top}/: use a public header')
+                elif not found and not is_generated(tree, header):
                     yield Finding(source.path, line, "includes",
                                   f'"{header}" is not a file of this unit: brackets cross a unit')
-            elif header.startswith("promtact/"):
-                part = header.split("/")
-                if len(part) > 2 and not _public_header_exists(tree, header):
-                    yield Finding(source.path, line, "includes",
-                                  f"<{header}> does not exist at {part[1]}/include/{header}")
+            elif header.startswith("promtact/") and header.count("/") > 1 and not found:
+                yield Finding(source.path, line, "includes", f"<{header}> does not exist")

@@ -42,8 +42,6 @@ ALLOCATORS = ("engine/include/promtact/engine/arena_new.hpp",
               "gates/hot_path_allocations/counting_new.cpp")
 ALLOCATOR_ALLOWED = ("malloc:", "throw:")
 PROCESS = re.compile(r"(?<![\w.>])(?:std::|::)?(?:system|popen|exec[lv]p?e?|posix_spawnp?)\s*\(")
-PROCESS_FREE = ("gates/", "netns/", "ebpf/", "uring/", "wal/", "engine/", "raft/")
-FLOAT_FREE = ("engine/", "raft/", "wal/")
 PURE_BANNED = [
     (r"\bunordered_\w+", "its order is not fixed: std::map or a sorted vector"),
     (r"\bstd::hash\b", "not fixed across libraries: the XXH3 wrapper"),
@@ -55,6 +53,7 @@ PURE_BANNED = [
 
 
 def check_banned(tree):
+    layers = read_layers(tree)
     compiled = [(re.compile(pattern), text) for pattern, text in BANNED]
     for source in tree.cpp():
         for pattern, text in compiled:
@@ -66,7 +65,7 @@ def check_banned(tree):
                 continue
             for match in pattern.finditer(source.code):
                 yield Finding(source.path, source.line_of(match.start()), "banned", text)
-        if source.path.startswith(PROCESS_FREE):
+        if layers.has(source.path, "no-exec"):
             for match in PROCESS.finditer(source.code):
                 yield Finding(source.path, source.line_of(match.start()), "banned",
                               "starting a program: this unit talks to the kernel by its library")
@@ -103,14 +102,13 @@ def check_pure(tree):
     pure = {f"base/include/{name}" for name in pure_headers(tree)}
     compiled = [(re.compile(pattern), text) for pattern, text in PURE_BANNED]
     for source in tree.cpp():
-        unit = layers.unit_of(source.path)
         if source.is_test:
             continue
-        if source.path.startswith(FLOAT_FREE):
+        if layers.has(source.path, "no-float"):
             for match in re.finditer(r"\b(?:float|double)\b", source.code):
                 yield Finding(source.path, source.line_of(match.start()), "pure",
-                              "floating point in engine, raft or wal: integers in base units")
-        if source.path not in pure and not (unit and unit[0] in layers.pure):
+                              "floating point in a no-float unit: use integers in base units")
+        if source.path not in pure and not layers.has(source.path, "pure"):
             continue
         for pattern, text in compiled:
             for match in pattern.finditer(source.code):

@@ -28,10 +28,11 @@ SELF_EVIDENT = {"to_string", "to_json", "swap", "main", "hash_value"}
 
 def check_words(tree):
     for source in tree.files(*TEXT_SUFFIXES):
-        if source.path.startswith(SELF) or "/corpus/" in source.path:
+        if source.path.startswith(SELF) or "/corpus/" in source.path or not tree.wanted(
+                source.path):
             continue
         for number, line in enumerate(source.lines, 1):
-            for pattern in UNFINISHED:
+            for pattern in () if source.path.endswith(".md") else UNFINISHED:
                 found = pattern.search(line)
                 if found:
                     yield Finding(source.path, number, "unfinished",

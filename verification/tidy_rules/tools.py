@@ -1,17 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
-"""Rules that run a program: clang-format, clang-tidy, compilers, shellcheck, codespell."""
+"""Rules that run a program: clang-format, clang-tidy, compilers, and the script linters."""
 
 import concurrent.futures
-import hashlib
+import configparser
+import functools
 import json
 import os
 import re
 import shlex
 import shutil
 import subprocess
-import time
 
+from .includes import includes, resolve
 from .shape import code_files
 from .tree import Finding
 
@@ -70,7 +71,7 @@ def check_spelling(tree):
     ignored = "verification/spelling_ignore.txt"
     words = ["--ignore-words", ignored] if tree.exists(ignored) else []
     words += ["--ignore-regex", r"\\[nt]\w+"]  # "\nText" is no word that starts with n
-    paths = [path for path in tree.paths
+    paths = [path for path in filter(tree.wanted, tree.paths)
              if not path.startswith(("results/hosts/", "LICENSE")) and "/corpus/" not in path
              and "/testdata/" not in path and path != ignored
              and not path.endswith((".png", ".bin", ".svg"))]
@@ -79,6 +80,26 @@ def check_spelling(tree):
         for match in re.finditer(r"^(.+?):(\d+): (.*)$", done.stdout, re.MULTILINE):
             yield Finding(match.group(1).removeprefix("./"), int(match.group(2)), "spelling",
                           match.group(3))
+
+
+def check_python(tree):
+    """flake8 on the Python files that .flake8 does not exclude, and mypy on all but their tests."""
+    settings = configparser.ConfigParser()
+    settings.read(tree.root / ".flake8")
+    excluded = settings.get("flake8", "exclude", fallback="").replace(",", " ").split()
+    paths = [source.path for source in code_files(tree) if source.path not in excluded
+             and (source.path.endswith(".py") or re.match(r"#!.*python", source.text))]
+    mypy = ["--disallow-untyped-defs", "--follow-imports=silent", "--scripts-are-modules",
+            "--cache-dir=build/mypy"]
+    sources = [path for path in paths if not path.endswith("_test.py")]
+    for program, options, files in (("flake8", [], paths), ("mypy", mypy, sources)):
+        if not files:
+            continue
+        done = run([need(program), *options, *files], tree.root)
+        found = re.findall(r"^(.+?):(\d+):(?:\d+:)? (?!note:)(.*)$", done.stdout, re.MULTILINE)
+        yield from (Finding(path, int(line), program, text) for path, line, text in found)
+        if done.returncode != 0 and not found:
+            yield Finding(files[0], 1, program, f"failed: {(done.stdout + done.stderr)[-300:]}")
 
 
 def include_flags(tree):
@@ -91,14 +112,12 @@ def include_flags(tree):
 
 
 def check_headers(tree):
-    """Each public header compiles alone under both compilers; C headers as C and for BPF too. Those
-    of units that differ from what landed, and a tenth of the rest."""
+    """Each new or changed public header compiles alone; C headers as C and for BPF too. One
+    compiler finds a missing include, so g++ joins only with --all."""
     flags = include_flags(tree)
-    touched = {path.split("/")[0] for path in tree.unlanded}
-    headers = [path for path in tree.paths
-               if "/include/promtact/" in path and path.endswith((".hpp", ".h"))
-               and (tree.everything or path.split("/")[0] in touched or in_todays_tenth(path))]
-    compilers = [need("g++"), need("clang++-14")]
+    headers = [path for path in sorted(tree.selection.paths())
+               if "/include/promtact/" in path and path.endswith((".hpp", ".h"))]
+    compilers = [need("clang++-14")] + ([need("g++")] if tree.everything else [])
     jobs = []
     for header in headers:
         name = header.split("/include/", 1)[1]
@@ -128,39 +147,35 @@ def check_headers(tree):
 # assertion leaves behind is what a test may look at.
 NOT_IN_TESTS = ("-readability-identifier-naming,-misc-unused-using-decls,-bugprone-use-after-move,"
                 "-bugprone-assert-side-effect")
-BATCH_MAX = 8
-
-
-def in_todays_tenth(path):
-    digest = int(hashlib.sha256(path.encode()).hexdigest()[:8], 16)
-    return digest % 10 == int(time.time() // 86400) % 10
-
-
-def _reader_of(tree, header, sources):
-    """The source that shows clang-tidy a header: the one of its name, else the first with it."""
-    if "/include/" in header:
-        wanted = f"#include <{header.split('/include/')[1]}>"
-        readers = [path for path in sources if wanted in tree.file(path).text]
-    else:
-        wanted = re.compile(rf'#include [<"](?:\S*/)?{re.escape(os.path.basename(header))}[>"]')
-        unit = header.split("/")[0] + "/"
-        readers = [path for path in sources if path.startswith(unit)
-                   and wanted.search(tree.file(path).text)]
-    stem = os.path.splitext(os.path.basename(header))[0].removesuffix("_internal")
-    same = [path for path in readers if os.path.basename(path) == stem + ".cpp"]
-    return (same or readers or [None])[0]
+COMPILE_ERROR = "[clang-diagnostic-"
+NAME_COLLISION = re.compile(r"(?:redefinition|ambiguous|shadows|overloaded).*\[clang-diagnostic-")
 
 
 def tidy_choice(tree, sources):
-    """The files clang-tidy reads: all, or those that differ from what landed, a reader of each
-    header that does, and a tenth of the rest that rotates by day."""
-    if tree.everything:
-        return sorted(sources)
-    chosen = {path for path in sources if path in tree.unlanded or in_todays_tenth(path)}
-    for header in sorted(tree.unlanded):
-        if header.endswith((".hpp", ".h")):
-            chosen.add(_reader_of(tree, header, sorted(sources)))
-    return sorted(chosen - {None})
+    """The selected sources, plus one that includes each selected header which those do not."""
+    @functools.cache
+    def included_by(path):
+        source = tree.file(path)
+        return {resolve(tree, source, *include[1:]) for include in includes(source)} - {None}
+
+    @functools.cache
+    def closure(path):
+        seen, frontier = set(), {path}
+        while frontier:
+            seen |= frontier
+            frontier = set().union(*map(included_by, frontier)) - seen
+        return seen
+
+    chosen = tree.selection.paths() & set(sources)
+    for header in sorted(tree.selection.paths()):
+        if header.endswith((".hpp", ".h")) and not any(header in closure(p) for p in chosen):
+            readers = [(tree.file(path).is_test, len(closure(path)), path) for path in sources
+                       if header in closure(path)]
+            if readers:
+                chosen.add(min(readers)[-1])
+            else:
+                tree.notes.append(f"clang-tidy: no compiled C++ file includes {header}")
+    return sorted(chosen)
 
 
 def clang_tidy(program, root, words):
@@ -196,60 +211,51 @@ def _options_of(entry):
     return words[1:words.index("-o")]
 
 
-def _batches(chosen, options):
-    """Neighbours with the same options, a few at a time: the headers, which cost nearly everything,
-    are then read once for all of them."""
-    groups = {}
-    for path in chosen:
-        groups.setdefault((os.path.dirname(path), tuple(options[path])), []).append(path)
-    for paths in groups.values():
-        count = -(-len(paths) // BATCH_MAX)
-        yield from (paths[n::count] for n in range(count))
-
-
 def tidy_batch(program, root, paths, options):
-    """The findings in files of one folder and one set of options, and which were read alone. What a
-    batch says may come of reading files together (two have a helper of one name): the files it
-    names are read alone, the rest together again."""
+    """The findings in files read as one translation unit, which parses their headers only once.
+    Files whose private names collide (the build keeps a few apart) are read again separately."""
     less = [f"--checks={NOT_IN_TESTS}"] if paths[0].endswith("_test.cpp") else []
-    named = set(paths)
-    if len(paths) > 1:
-        together = root / "build/lint/tidy" / paths[0].replace("/", "-")
-        together.parent.mkdir(parents=True, exist_ok=True)
-        together.write_text("".join(f'#include "{root / path}"\n' for path in paths))
-        said = clang_tidy(program, root, [*less, r"--header-filter=\.(cpp|hpp)$", str(together),
-                                          "--", *options, "-w"])
-        if not said:
-            return [], []
-        named = {finding.path for finding in said} & named or named
-    rest = [path for path in paths if path not in named]
-    found, alone = tidy_batch(program, root, rest, options) if rest else ([], [])
-    for path in sorted(named):
-        found += clang_tidy(program, root, [*less, path, "--", *options])
-    return found, [*alone, *sorted(named)]
+    if len(paths) == 1:
+        return clang_tidy(program, root, [*less, paths[0], "--", *options])
+    together = root / "build/lint/tidy" / paths[0].replace("/", "-")
+    together.parent.mkdir(parents=True, exist_ok=True)
+    together.write_text("".join(f'#include "{root / path}"\n' for path in paths))
+    found = clang_tidy(program, root, [*less, r"--header-filter=\.(cpp|hpp)$", str(together),
+                                       "--", *options])
+    apart = {one.path for one in found if NAME_COLLISION.search(one.message)} & set(paths)
+    if not apart:
+        return found
+    groups = [[path for path in paths if path not in apart], *([path] for path in sorted(apart))]
+    return [one for group in groups if group for one in tidy_batch(program, root, group, options)]
 
 
 def check_clang_tidy(tree):
-    """clang-tidy on what differs from what landed and on a tenth of the rest."""
+    """clang-tidy on new files and changed lines, one translation unit per target and folder."""
     program = need("clang-tidy-14")
     database, failure = _tidy_database(tree)
     if failure:
         yield failure
         return
-    entries = {os.path.relpath(entry["file"], tree.root): entry for entry in database}
-    options = {path: _options_of(entries[path]) for path in entries.keys() & set(tree.paths)
-               if path.endswith(".cpp")}
-    chosen = tidy_choice(tree, options.keys())
-    alone = []
-
-    def read(paths):
-        found, separately = tidy_batch(program, tree.root, paths, options[paths[0]])
-        alone.extend(separately)
-        return found
-
-    seen = set()
-    for finding in parallel(read, list(_batches(chosen, options))):
-        if finding not in seen:
-            seen.add(finding)
+    # Examples that build against the installed package are not in the database.
+    plain = ("-std=c++20", *include_flags(tree))
+    how = {path: (path, plain) for path in tree.paths if re.fullmatch(r"examples/.*\.cpp", path)}
+    for entry in reversed(database):  # of several targets that compile a file, the first counts
+        path = os.path.relpath(entry["file"], tree.root)
+        if path.endswith(".cpp") and path in tree.paths:
+            target = re.search(r" -o \S*CMakeFiles/(\S+?)\.dir/", entry["command"])[1]
+            how[path] = (target, tuple(_options_of(entry)))
+    chosen = tidy_choice(tree, how.keys())
+    groups = {}
+    for path in chosen:
+        key = (os.path.dirname(path), path.endswith("_test.cpp"), how[path])
+        groups.setdefault(key, []).append(path)
+    found = parallel(lambda paths: tidy_batch(program, tree.root, paths, how[paths[0]][1]),
+                     groups.values())
+    for finding in dict.fromkeys(found):
+        failed = COMPILE_ERROR in finding.message or finding.path == ".clang-tidy"
+        if failed or tree.selection.covers(finding.path, finding.line):
             yield finding
-    tree.notes.append(f"clang-tidy: {len(chosen)} of {len(options)} files, {len(alone)} alone")
+    tree.notes += [f"clang-tidy: the lint preset does not compile {path}"
+                   for path in sorted(tree.selection.paths() - how.keys()) if path.endswith(".cpp")]
+    tree.notes.append(f"clang-tidy: {len(chosen)} of {len(how)} files in {len(groups)} "
+                      "translation units")

@@ -10,6 +10,8 @@ import subprocess
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from . import changes
+
 CPP_SUFFIXES = (".cpp", ".hpp", ".c", ".h")
 TEST_SUFFIXES = ("_test.cpp", "_test_internal.hpp", "_bench.cpp", "_fuzz.cpp",
                  "_campaign.cpp")
@@ -182,6 +184,8 @@ class Tree:
 
     root: Path
     everything: bool = False
+    prefixes: tuple = ("",)  # only findings in paths with one of these prefixes are wanted
+    baseline: str = changes.BASELINE
     notes: list = field(default_factory=list)
 
     @functools.cached_property
@@ -211,37 +215,29 @@ class Tree:
         return [self.file(path) for path in self.paths if path.endswith(suffixes)]
 
     def cpp(self):
-        return self.files(*CPP_SUFFIXES)
+        return [source for source in self.files(*CPP_SUFFIXES) if self.wanted(source.path)]
+
+    def wanted(self, path):
+        return path.startswith(self.prefixes)
 
     def exists(self, path):
         return (self.root / path).exists()
 
-    def _git(self, *words):
-        done = subprocess.run(["git", *words], cwd=self.root, capture_output=True, text=True)
-        return done.stdout.strip() if done.returncode == 0 else ""
+    @functools.cached_property
+    def public_headers(self):
+        """Maps the name by which a public header is included to its path."""
+        return {path.split("/include/", 1)[1]: path for path in self.paths
+                if "/include/promtact/" in path}
 
     @functools.cached_property
-    def landed_revision(self):
-        """The last commit here that has landed: where this branch left origin/main, or the local
-        main when there is no origin. None outside git and in a clone that has neither."""
-        return (self._git("merge-base", "HEAD", "origin/main")
-                or self._git("merge-base", "HEAD", "main") or None)
-
-    @functools.cached_property
-    def base_revision(self):
-        """The commit the ratchet is compared with: where this branch left origin/main, or, on main
-        itself, twenty commits back. None outside git or in a shallow clone."""
-        base = self._git("merge-base", "HEAD", "origin/main")
-        if base and base != self._git("rev-parse", "HEAD"):
-            return base
-        return self._git("rev-parse", "--verify", "--quiet", "HEAD~20") or None
-
-    @functools.cached_property
-    def unlanded(self):
-        """Paths that differ from landed_revision, plus the untracked ones: what the slow rules
-        look at. None of them when nothing tells what has landed."""
-        if self.landed_revision is None:
-            return set()
-        names = self._git("diff", "--name-only", "-z", self.landed_revision, "--").split("\0")
-        untracked = self._git("ls-files", "--others", "--exclude-standard", "-z").split("\0")
-        return (set(names) | set(untracked)) & set(self.paths)
+    def selection(self):
+        """The files and lines that the rules which compile something look at."""
+        wanted = set(filter(self.wanted, self.paths))
+        found = None if self.everything else changes.select(self.root, self.baseline)
+        if found is None:
+            if not self.everything:
+                self.notes.append(f"commit {self.baseline[:7]} is not in this clone, so every file "
+                                  "counts as new")
+            return changes.Selection(wanted)
+        return changes.Selection(found.whole & wanted,
+                                 {path: found.lines[path] for path in found.lines.keys() & wanted})
