@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <csignal>
+#include <thread>
+
+#include <fcntl.h>
+
+#include <gtest/gtest.h>
+
+#include <promtact/base/process.hpp>
+#include <promtact/base/read_file.hpp>
+
+#include "temporary_directory.hpp"
+
+namespace promtact::process {
+namespace process_test {
+
+using namespace std::chrono_literals;
+
+TEST(Process, PassesArgumentsEnvironmentAndDirectoryUnchanged) {
+    const Output output = *run(
+        {.argv = {"sh", "-c", "echo \"$0|$HOME|$PWD\"; echo oops >&2; exit 3", "a b;$c"},
+         .environment = {"HOME=x y"},
+         .directory = "/usr"});
+    EXPECT_EQ(output.out, "a b;$c|x y|/usr\n");
+    EXPECT_EQ(output.err, "oops\n");
+    EXPECT_EQ(output.exit_code, 3);
+    EXPECT_EQ(run({.argv = {"env"}, .inherit_environment = false})->out, "");
+}
+
+TEST(Process, NamesTheStepThatFailed) {
+    EXPECT_EQ(run({.argv = {"promtact-no-such-program"}}).error().code, Errc::not_found);
+    EXPECT_EQ(
+        run({.argv = {"true"}, .directory = "/dev/null"}).error().context,
+        "enter the working directory of true");
+    EXPECT_EQ(
+        run({.argv = {"true"}, .namespaces = {-1}}).error().context, "join a namespace for true");
+}
+
+TEST(Process, InheritsOnlyTheDescriptorsListed) {
+    const UniqueFd file(::open("/dev/null", O_RDONLY));
+    Options options{.argv = {"test", "-e", "/proc/self/fd/" + std::to_string(file.get())}};
+    EXPECT_EQ(run(options)->exit_code, 1);
+    options.keep = {file.get()};
+    EXPECT_EQ(run(options)->exit_code, 0);
+}
+
+TEST(Process, LimitsApplyEvenAfterTheProgramClosesItsOutput) {
+    const Options silent{.argv = {"sh", "-c", "exec sleep 60 >&- 2>&-"}};
+    EXPECT_EQ(run(silent, {.timeout = 50ms}).error().code, Errc::timeout);
+    EXPECT_EQ(run({.argv = {"yes"}}, {.output_max = 1000}).error().code, Errc::out_of_range);
+}
+
+TEST(Process, AppendsToItsLog) {
+    const test_support::TemporaryDirectory directory;
+    for (const char* script : {"echo one", "echo two >&2"})
+        Process::start({.argv = {"sh", "-c", script}, .log = directory / "log"})->wait(60s);
+    EXPECT_EQ(*read_text_file(directory / "log", Bytes{100}), "one\ntwo\n");
+}
+
+TEST(Process, AttachRefusesAReusedPid) {
+    Process child = *Process::start({.argv = {"sleep", "60"}});
+    const std::string identity = *child.identity();
+    std::string other_start = identity;
+    other_start.insert(identity.find(' ') + 1, "1");
+    EXPECT_EQ(Process::attach(other_start).error().code, Errc::not_found);
+    EXPECT_EQ(Process::attach("junk").error().code, Errc::invalid_argument);
+
+    ASSERT_TRUE(child.signal(SIGSTOP));
+    Process::attach(identity + "\n")->terminate(60s);
+    EXPECT_EQ(Process::attach(identity).error().code, Errc::not_found);
+    EXPECT_EQ(child.wait(60s).value().code, 128 + SIGTERM);
+}
+
+TEST(Process, DiesWithItsParentThreadUnlessDetached) {
+    std::optional<Process> bound;
+    std::optional<Process> detached;
+    std::thread([&] {
+        bound = *Process::start({.argv = {"sleep", "60"}});
+        detached = *Process::start({.argv = {"sleep", "60"}, .detached = true});
+    }).join();
+    EXPECT_EQ(bound->wait(30s).value().code, 128 + SIGKILL);
+    EXPECT_FALSE(detached->wait(20ms));
+    const std::string identity = *detached->identity();
+    detached.reset();
+    EXPECT_FALSE(Process::attach(identity));
+}
+
+} // namespace process_test
+} // namespace promtact::process
