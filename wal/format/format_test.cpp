@@ -19,7 +19,7 @@ using Block = std::array<std::byte, block_bytes>;
 std::string hex_rows(std::span<const std::byte> bytes) {
     std::string text;
     for (std::size_t i = 0; i < bytes.size(); ++i) {
-        char two[8];
+        char two[24];
         if (i % 16 == 0) {
             std::snprintf(two, sizeof two, "%04zx ", i);
             text += two;

@@ -15,7 +15,6 @@
 namespace promtact::wal {
 namespace {
 
-using JournalLayout = JournalLayout;
 static_assert(JournalLayout::checksum + sizeof(std::uint32_t) == JournalLayout::header_bytes);
 constexpr std::uint32_t journal_magic = 0x4a544d50; // "PMTJ"
 constexpr std::uint64_t journal_size_max = std::uint64_t{1} << 62;
