@@ -33,11 +33,11 @@ endif()
 promtact_script_test(Base.PureHeadersNeedNothingLinked
   COMMAND base_pure_headers LABELS unit base)
 promtact_script_test(Base.DroppedResultDoesNotCompile
-  COMMAND sh base/testing/drop_result_test.sh LABELS unit base)
+  COMMAND sh base/testing/drop_result_test.sh LABELS unit script base)
 promtact_script_test(Base.ChoiceAgreesInCAndCppAndBpf
-  COMMAND sh base/testing/choice_compilers_test.sh LABELS unit base)
+  COMMAND sh base/testing/choice_compilers_test.sh LABELS unit script base)
 promtact_script_test(Base.BuildInfoFollowsTheCheckout
-  COMMAND sh base/testing/build_info_test.sh LABELS unit base)
+  COMMAND sh base/testing/build_info_test.sh LABELS unit script base)
 
 promtact_test(base FILES core/assert_test.cpp os/atomic_file_test.cpp os/build_info_test.cpp core/bytes_test.cpp
   core/choice_statistics_test.cpp core/choice_test.cpp os/clock_test.cpp core/crc32c_test.cpp core/disk_model_test.cpp

@@ -12,4 +12,4 @@ promtact_test(engine_arena FILES arena_test.cpp DEPENDS promtact::engine)
 promtact_test(engine KIND campaign FILES equivalence_campaign.cpp DEPENDS promtact::engine_reference TIMEOUT 600)
 promtact_bench(engine FILES engine_bench.cpp DEPENDS promtact::engine_reference)
 promtact_script_test(Engine.AMissingFunctionIsNamedByTheCompiler
-  COMMAND sh engine/testing/missing_function_test.sh LABELS unit engine)
+  COMMAND sh engine/testing/missing_function_test.sh LABELS unit script engine)

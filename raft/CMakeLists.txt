@@ -11,12 +11,12 @@ promtact_library(raft SOURCES core/append.cpp core/configuration.cpp core/config
 if(PROMTACT_TESTS)
   promtact_test_support()
   add_library(raft_testing STATIC testing/network.cpp)
-  promtact_settings(raft_testing)
+  promtact_test_settings(raft_testing)
   target_link_libraries(raft_testing PUBLIC promtact::raft promtact_test_main)
   target_include_directories(raft_testing PUBLIC "${CMAKE_CURRENT_SOURCE_DIR}/testing")
 endif()
 promtact_script_test(Raft.AForgedProofOfDurabilityDoesNotCompile
-  COMMAND sh raft/testing/forged_durable_test.sh LABELS unit raft)
+  COMMAND sh raft/testing/forged_durable_test.sh LABELS unit script raft)
 
 promtact_test(raft FILES regressions/bug_elections_test.cpp regressions/bug_membership_test.cpp
   regressions/bug_reads_test.cpp regressions/bug_replication_test.cpp regressions/bug_retries_test.cpp

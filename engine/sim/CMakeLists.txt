@@ -44,7 +44,7 @@ promtact_test(sim KIND slow FILES commands_test.cpp failure_test.cpp sweep_test.
 promtact_fuzz(sim recording_fuzz.cpp DEPENDS promtact::sim_main)
 if(TARGET promtact_sim_main AND PROMTACT_TESTS)
   add_executable(sim_page_fixture testing/page_fixture.cpp)
-  promtact_settings(sim_page_fixture)
+  promtact_test_settings(sim_page_fixture)
   promtact_use(PRIVATE sim_page_fixture promtact::sim_main)
   promtact_script_test(Viewer.PagesWorkInABrowser COMMAND python3 "${CMAKE_CURRENT_SOURCE_DIR}/viewer_test.py"
                        "$<TARGET_FILE:sim_page_fixture>" LABELS unit sim)

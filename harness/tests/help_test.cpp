@@ -111,6 +111,12 @@ TEST(Help, OfEveryVerbIsComplete) {
 TEST(Help, OfEveryCommandRefusesAnUnknownFlag) {
     for (const std::string& name : listed_commands()) {
         const Finish refused = ask({"promtact", name, "--no-such-flag"});
+        // raft_mutants parses that command's flags, and only `make mutants` builds it.
+        if (name == "mutants" && !fs::exists(built("raft_mutants"))) {
+            EXPECT_EQ(refused.exit, 77);
+            EXPECT_THAT(refused.err, HasSubstr("--target raft_mutants"));
+            continue;
+        }
         EXPECT_EQ(refused.exit, 2) << name;
         EXPECT_EQ(refused.out, "") << name;
         EXPECT_THAT(refused.err, HasSubstr("\"--no-such-flag\"")) << name;
