@@ -31,3 +31,4 @@ promtact_test(raft_threads FILES core/entries_thread_test.cpp DEPENDS promtact::
 promtact_bench(raft FILES core/core_bench.cpp DEPENDS promtact::raft)
 add_subdirectory(interaction)
 add_subdirectory(kv)
+add_subdirectory(wire)

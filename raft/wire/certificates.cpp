@@ -1,0 +1,105 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <filesystem>
+
+#include <fcntl.h>
+
+#include <openssl/pem.h>
+#include <openssl/x509v3.h>
+
+#include <promtact/base/bytes.hpp>
+#include <promtact/base/list_directory.hpp>
+#include <promtact/wire/identity.hpp>
+#include <promtact/wire/tls.hpp>
+
+#include "openssl_internal.hpp"
+
+namespace promtact::wire {
+namespace {
+
+struct Credential {
+    Owned<EVP_PKEY> key{nullptr, EVP_PKEY_free};
+    Owned<X509> certificate{nullptr, X509_free};
+};
+
+Result<Owned<BIO>> open_pem(const std::string& path, int flags, mode_t mode = 0) {
+    const int fd = ::open(path.c_str(), flags | O_CLOEXEC, mode);
+    if (fd < 0) return Error::from_errno(errno, "open " + path);
+    return Owned<BIO>(BIO_new_fd(fd, BIO_CLOSE), BIO_free_all);
+}
+
+Result<Credential> read_credential(const std::string& stem) {
+    PROMTACT_TRY_ASSIGN(const auto key, open_pem(stem + ".key", O_RDONLY));
+    PROMTACT_TRY_ASSIGN(const auto pem, open_pem(stem + ".pem", O_RDONLY));
+    Credential found;
+    found.key.reset(PEM_read_bio_PrivateKey(key.get(), nullptr, nullptr, nullptr));
+    found.certificate.reset(PEM_read_bio_X509(pem.get(), nullptr, nullptr, nullptr));
+    if (!found.key || !found.certificate) return openssl_error(Errc::format, "read " + stem);
+    return found;
+}
+
+/// Self-signed without an issuer.
+bool certify(
+    const Credential& subject, const Credential* issuer, const std::string& name, int nid,
+    const std::string& value) {
+    constexpr long day = 86'400;
+    const Credential& signer = issuer != nullptr ? *issuer : subject;
+    X509* x = subject.certificate.get();
+    const std::vector<unsigned char> common(name.begin(), name.end());
+    const Owned<X509_EXTENSION> extension(
+        X509V3_EXT_conf_nid(nullptr, nullptr, nid, value.c_str()), X509_EXTENSION_free);
+    X509_set_version(x, X509_VERSION_3);
+    ASN1_INTEGER_set_uint64(
+        X509_get_serialNumber(x), load_le<std::uint64_t>(random_cluster_id(), 0));
+    X509_gmtime_adj(X509_getm_notBefore(x), -day);
+    X509_gmtime_adj(X509_getm_notAfter(x), 3650 * day);
+    X509_NAME_add_entry_by_txt(
+        X509_get_subject_name(x), "CN", MBSTRING_ASC, common.data(),
+        static_cast<int>(common.size()), -1, 0);
+    X509_set_issuer_name(x, X509_get_subject_name(signer.certificate.get()));
+    return extension && X509_add_ext(x, extension.get(), -1) == 1 &&
+           X509_set_pubkey(x, subject.key.get()) == 1 &&
+           X509_sign(x, signer.key.get(), EVP_sha256()) > 0;
+}
+
+Result<Credential> ensure_credential(
+    const std::string& directory, const std::string& name, const Credential* issuer, int nid,
+    const std::string& value) {
+    const std::string stem = directory + "/" + name;
+    if (file_kind(stem + ".pem") != FileKind::absent) return read_credential(stem);
+    Credential made;
+    made.key.reset(EVP_PKEY_Q_keygen(nullptr, nullptr, "EC", "P-256"));
+    made.certificate.reset(X509_new());
+    if (!made.key || !made.certificate || !certify(made, issuer, "promtact " + name, nid, value))
+        return openssl_error(Errc::system, "generate " + stem);
+    constexpr int create = O_WRONLY | O_CREAT | O_EXCL;
+    PROMTACT_TRY_ASSIGN(const auto key, open_pem(stem + ".key", create, 0600));
+    PROMTACT_TRY_ASSIGN(const auto pem, open_pem(stem + ".pem", create, 0644));
+    if (PEM_write_bio_PrivateKey(
+            key.get(), made.key.get(), nullptr, nullptr, 0, nullptr, nullptr) != 1 ||
+        PEM_write_bio_X509(pem.get(), made.certificate.get()) != 1) {
+        return openssl_error(Errc::io, "write " + stem);
+    }
+    return made;
+}
+
+} // namespace
+
+Result<void>
+generate_certificates(const std::string& directory, std::span<const std::uint64_t> members) {
+    std::error_code failure;
+    std::filesystem::create_directories(directory, failure);
+    if (failure) return Error::from_errno(failure.value(), "create " + directory);
+    PROMTACT_TRY_ASSIGN(
+        const Credential ca,
+        ensure_credential(directory, "ca", nullptr, NID_basic_constraints, "critical,CA:TRUE"));
+    PROMTACT_TRY(ensure_credential(directory, "client", &ca, NID_ext_key_usage, "clientAuth"));
+    for (const std::uint64_t member : members) {
+        const std::string id = std::to_string(member);
+        const std::string uri = "URI:" + std::string(member_uri) + id;
+        PROMTACT_TRY(ensure_credential(directory, "member-" + id, &ca, NID_subject_alt_name, uri));
+    }
+    return {};
+}
+
+} // namespace promtact::wire

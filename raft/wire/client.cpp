@@ -1,0 +1,139 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <array>
+
+#include <promtact/wire/client.hpp>
+#include <promtact/wire/codec.hpp>
+
+namespace promtact::wire {
+namespace {
+
+constexpr std::array<std::string_view, 15> op_names{
+    "unknown",       "put",          "delete",        "get",        "status",     "cas",
+    "range",         "open_session", "close_session", "keep_alive", "member_add", "member_promote",
+    "member_remove", "transfer",     "backup"};
+constexpr std::array<std::string_view, 15> status_names{
+    "ok",      "mismatch",        "not_leader",   "no_leader", "overloaded",    "unavailable",
+    "timeout", "leadership_lost", "invalid",      "too_large", "wrong_cluster", "unsupported",
+    "refused", "session_expired", "stale_request"};
+
+std::uint8_t pack_flags(bool bit0, bool bit1, bool bit2, bool bit3 = false) {
+    return static_cast<std::uint8_t>(
+        (bit0 ? 1 : 0) | (bit1 ? 2 : 0) | (bit2 ? 4 : 0) | (bit3 ? 8 : 0));
+}
+
+Error unknown_code(const char* what, unsigned code, unsigned flags) {
+    return {
+        Errc::unsupported, 0,
+        what + std::to_string(code) + " with flags " + std::to_string(flags) + " is not supported"};
+}
+
+void request_body(auto& io, auto& r) {
+    switch (r.op) {
+    case Op::put:
+    case Op::compare_and_set:
+        io(r.session, r.number, r.first_unanswered, r.key, r.value);
+        if (r.op == Op::compare_and_set && r.expected) io(*r.expected);
+        return;
+    case Op::remove:
+        return io(r.session, r.number, r.first_unanswered, r.key);
+    case Op::get:
+        return io(r.key);
+    case Op::range:
+        return io(r.key, r.end, r.limit);
+    case Op::status:
+    case Op::open_session:
+        return;
+    case Op::close_session:
+        return io(r.session);
+    case Op::keep_alive:
+        return io(r.session, r.first_unanswered);
+    case Op::member_add:
+        return io(r.member, r.peer_address, r.client_address);
+    case Op::member_promote:
+    case Op::member_remove:
+    case Op::transfer:
+        return io(r.member);
+    case Op::backup:
+        return io(r.offset);
+    }
+}
+
+void response_body(auto& io, auto& r) {
+    io(r.leader, r.term, r.index, r.session, r.value, r.leader_address, r.message);
+    io.list(r.items, range_items_max, [&io](auto& item) { io(item.key, item.value); });
+    if (!r.node) return;
+    auto& n = *r.node;
+    io(n.cluster, n.id, n.role, n.ready, n.term, n.leader, n.last_index, n.commit, n.applied);
+    io(n.snapshot_index, n.snapshots_installed, n.keys, n.sessions, n.digest, n.storage, n.version);
+    io.list(n.members, members_max, [&io](auto& m) {
+        io(m.id, m.peer, m.client, m.learner, m.match, m.connected);
+    });
+}
+
+} // namespace
+
+std::string_view to_string(Op op) noexcept {
+    const auto code = static_cast<std::size_t>(op);
+    return code < op_names.size() ? op_names[code] : "unknown";
+}
+
+std::string_view to_string(Status status) noexcept {
+    const auto code = static_cast<std::size_t>(status);
+    return code < status_names.size() ? status_names[code] : "unknown";
+}
+
+void encode(const Request& request, Bytes& out) {
+    const std::size_t start = begin_frame(out);
+    const bool expected = request.op == Op::compare_and_set && request.expected.has_value();
+    Writer io(out);
+    io(request.id, static_cast<std::uint8_t>(request.op));
+    io(pack_flags(request.stale, request.force, expected), request.cluster);
+    request_body(io, request);
+    end_frame(out, start, FrameKind::request);
+}
+
+void encode(const Response& response, Bytes& out) {
+    const std::size_t start = begin_frame(out);
+    Writer io(out);
+    io(response.id, static_cast<std::uint8_t>(response.status));
+    io(pack_flags(response.found, response.duplicate, response.more, response.node.has_value()));
+    response_body(io, response);
+    end_frame(out, start, FrameKind::response);
+}
+
+Result<Request> decode_request(std::span<const std::byte> payload) {
+    Request request;
+    std::uint8_t op = 1;
+    std::uint8_t flags = 0;
+    Reader io(payload);
+    io(request.id, op, flags, request.cluster);
+    if (op == 0 || op >= op_names.size() || flags > 7) return unknown_code("operation ", op, flags);
+    request.op = static_cast<Op>(op);
+    request.stale = (flags & 1) != 0;
+    request.force = (flags & 2) != 0;
+    if ((flags & 4) != 0) request.expected.emplace();
+    io.require(!request.expected || request.op == Op::compare_and_set);
+    request_body(io, request);
+    PROMTACT_TRY(io.finish("the request"));
+    return request;
+}
+
+Result<Response> decode_response(std::span<const std::byte> payload) {
+    Response response;
+    std::uint8_t status = 0;
+    std::uint8_t flags = 0;
+    Reader io(payload);
+    io(response.id, status, flags);
+    if (status >= status_names.size() || flags > 15) return unknown_code("status ", status, flags);
+    response.status = static_cast<Status>(status);
+    response.found = (flags & 1) != 0;
+    response.duplicate = (flags & 2) != 0;
+    response.more = (flags & 4) != 0;
+    if ((flags & 8) != 0) response.node.emplace();
+    response_body(io, response);
+    PROMTACT_TRY(io.finish("the response"));
+    return response;
+}
+
+} // namespace promtact::wire

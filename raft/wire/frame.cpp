@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <algorithm>
+#include <string>
+
+#include <promtact/base/bytes.hpp>
+#include <promtact/base/crc32c.hpp>
+#include <promtact/wire/frame.hpp>
+
+namespace promtact::wire {
+namespace {
+
+struct Header {
+    static constexpr std::size_t version = 4;
+    static constexpr std::size_t kind = 6;
+    static constexpr std::size_t length = 8;
+    static constexpr std::size_t checksum = 12;
+};
+
+constexpr std::string_view magic_of(std::uint16_t version) {
+    return version == 1 ? "HYPR" : "PRMT";
+}
+
+/// Version 1 leaves its header unprotected.
+std::uint32_t frame_checksum(std::span<const std::byte> frame, std::uint16_t version) {
+    const std::uint32_t head = version == 1 ? 0 : crc32c(frame.first(Header::checksum));
+    return crc32c_extend(head, frame.subspan(frame_header_bytes));
+}
+
+} // namespace
+
+Result<std::optional<Frame>>
+parse_frame(std::span<const std::byte> input, std::size_t payload_max) {
+    const std::string_view magic = text_of(input).substr(0, Header::version);
+    if (!magic_of(protocol_version).starts_with(magic) && !magic_of(1).starts_with(magic)) {
+        const bool tls = magic.starts_with("\x16\x03") || magic.starts_with("\x15\x03");
+        return Error{Errc::format, 0, tls ? "only one side uses TLS" : "not a Promtact frame"};
+    }
+    if (input.size() < frame_header_bytes) return std::optional<Frame>();
+    const auto version = load_le<std::uint16_t>(input, Header::version);
+    if (version < 1 || version > protocol_version || magic != magic_of(version)) {
+        return Error{
+            Errc::unsupported, 0,
+            "protocol version " + std::to_string(version) + " is not supported"};
+    }
+    const auto kind = load_le<std::uint16_t>(input, Header::kind);
+    if (kind == 0 || kind > static_cast<std::uint16_t>(FrameKind::ping))
+        return Error{Errc::format, 0, "unknown frame kind " + std::to_string(kind)};
+    const auto length = load_le<std::uint32_t>(input, Header::length);
+    if (length > payload_max) {
+        return Error{
+            Errc::out_of_range, 0,
+            "frame of " + std::to_string(length) + " bytes; the limit is " +
+                std::to_string(payload_max)};
+    }
+    if (input.size() < frame_header_bytes + length) return std::optional<Frame>();
+    const auto frame = input.first(frame_header_bytes + length);
+    if (frame_checksum(frame, version) != load_le<std::uint32_t>(input, Header::checksum))
+        return Error{Errc::corrupt, 0, "frame checksum mismatch"};
+    return std::optional(Frame{version, static_cast<FrameKind>(kind), frame.last(length)});
+}
+
+std::size_t begin_frame(Bytes& out) {
+    out.resize(out.size() + frame_header_bytes);
+    return out.size() - frame_header_bytes;
+}
+
+void end_frame(Bytes& out, std::size_t start, FrameKind kind, std::uint16_t version) {
+    const auto frame = std::span(out).subspan(start);
+    const auto length = static_cast<std::uint32_t>(frame.size() - frame_header_bytes);
+    std::ranges::copy(bytes_of(magic_of(version)), frame.begin());
+    store_le<std::uint16_t>(frame, Header::version, version);
+    store_le<std::uint16_t>(frame, Header::kind, static_cast<std::uint16_t>(kind));
+    store_le<std::uint32_t>(frame, Header::length, length);
+    store_le<std::uint32_t>(frame, Header::checksum, frame_checksum(frame, version));
+}
+
+} // namespace promtact::wire

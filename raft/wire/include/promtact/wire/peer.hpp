@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// Frames on the peer port: one Hello in each direction, then Raft messages and pings.
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <string>
+#include <vector>
+
+#include <promtact/base/result.hpp>
+#include <promtact/raft/message.hpp>
+#include <promtact/wire/frame.hpp>
+#include <promtact/wire/identity.hpp>
+
+namespace promtact::wire {
+
+/// The random number drawn when a member's data directory was created. It changes on a wipe.
+struct Instance {
+    std::uint64_t member = 0;
+    std::uint64_t number = 0;
+    friend bool operator==(const Instance&, const Instance&) = default;
+};
+inline constexpr std::size_t instances_max = 4096;
+inline constexpr std::size_t message_entries_max = 4096;
+
+struct Hello {
+    ClusterId cluster{};
+    std::uint64_t from = 0;
+    /// Hash of the founding members and their initial state; 0 until a joining member learns it.
+    std::uint64_t origin = 0;
+    std::string settings{}; // ClusterFile::shared_settings()
+    std::string client_address{};
+    std::vector<Instance> instances{}; // all that the sender knows, including its own
+    friend bool operator==(const Hello&, const Hello&) = default;
+};
+
+/// Append one whole frame. Requires: a snapshot chunk has its data
+void encode(const Hello& hello, Bytes& out);
+void encode(const raft::Message& message, Bytes& out);
+
+/// Decode Frame::payload. The core checks what a message means. Errors: corrupt, format
+Result<Hello> decode_hello(std::span<const std::byte> payload);
+Result<raft::Message> decode_message(std::span<const std::byte> payload);
+
+} // namespace promtact::wire

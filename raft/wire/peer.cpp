@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <memory>
+
+#include <promtact/raft/configuration_codec.hpp>
+#include <promtact/raft/options.hpp>
+#include <promtact/wire/codec.hpp>
+#include <promtact/wire/peer.hpp>
+
+namespace promtact::wire {
+namespace {
+
+void hello_fields(auto& io, auto& h) {
+    io(h.cluster, h.from, h.origin, h.settings, h.client_address);
+    io.list(h.instances, instances_max, [&io](auto& one) { io(one.member, one.number); });
+}
+
+/// The binding stops compiling when raft::Message gains a field, so none is dropped silently.
+void message_scalars(auto& io, auto& message) {
+    auto& [type, reject, transfer, from, to, term, index, log_term, commit, hint, hint_term, context, entries, chunk] =
+        message;
+    io(reject, transfer, from, to, term, index, log_term, commit, hint, hint_term, context);
+}
+
+struct EntryView {
+    raft::Term term = 0;
+    std::uint8_t kind = 0;
+    std::string_view data{};
+};
+
+} // namespace
+
+void encode(const Hello& hello, Bytes& out) {
+    const std::size_t start = begin_frame(out);
+    Writer io(out);
+    hello_fields(io, hello);
+    end_frame(out, start, FrameKind::hello);
+}
+
+Result<Hello> decode_hello(std::span<const std::byte> payload) {
+    Hello hello;
+    Reader io(payload);
+    hello_fields(io, hello);
+    io.require(hello.from >= 1 && hello.from <= member_id_max);
+    io.require(hello.client_address.size() <= address_bytes_max);
+    PROMTACT_TRY(io.finish("the hello"));
+    return hello;
+}
+
+void encode(const raft::Message& message, Bytes& out) {
+    const std::size_t start = begin_frame(out);
+    Writer io(out);
+    io(static_cast<std::uint8_t>(message.type));
+    message_scalars(io, message);
+    io(message.entries.size());
+    for (const raft::Entry& entry : message.entries)
+        io(entry.term, static_cast<std::uint8_t>(entry.kind), text_of(entry.data));
+    if (!message.entries.empty()) io(message.entries.first());
+    io(message.chunk != nullptr);
+    if (const auto& chunk = message.chunk) {
+        Bytes configuration;
+        raft::encode(chunk->meta.configuration, configuration);
+        io(chunk->meta.index, chunk->meta.term, chunk->meta.bytes, chunk->offset);
+        io(text_of(configuration), text_of(chunk->data));
+    }
+    end_frame(out, start, FrameKind::message);
+}
+
+Result<raft::Message> decode_message(std::span<const std::byte> payload) {
+    raft::Message message;
+    Reader io(payload);
+    std::uint8_t type = 0;
+    io(type);
+    io.require(type < raft::message_types);
+    message.type = static_cast<raft::MessageType>(type);
+    message_scalars(io, message);
+
+    std::vector<EntryView> entries;
+    std::size_t bytes = 0;
+    raft::Term previous = 0;
+    io.list(entries, message_entries_max, [&](EntryView& entry) {
+        io(entry.term, entry.kind, entry.data);
+        io.require(entry.kind < raft::entry_kinds && entry.term >= previous);
+        previous = entry.term;
+        bytes += entry.data.size();
+    });
+    raft::Index first = 1;
+    if (!entries.empty()) io(first);
+    io.require(first >= 1 && first <= raft::number_max);
+
+    bool has_chunk = false;
+    raft::SnapshotChunk chunk;
+    std::string_view configuration;
+    std::string_view data;
+    io(has_chunk);
+    if (has_chunk)
+        io(chunk.meta.index, chunk.meta.term, chunk.meta.bytes, chunk.offset, configuration, data);
+    PROMTACT_TRY(io.finish("the peer message"));
+
+    if (!entries.empty()) {
+        raft::EntriesBuilder builder(first, entries.size(), bytes);
+        for (const EntryView& entry : entries)
+            builder.push(
+                entry.term, static_cast<raft::EntryKind>(entry.kind), bytes_of(entry.data));
+        message.entries = builder.build();
+    }
+    if (!has_chunk) return message;
+    PROMTACT_TRY_ASSIGN(
+        chunk.meta.configuration, raft::decode_configuration(bytes_of(configuration)));
+    chunk.length = static_cast<std::uint32_t>(data.size());
+    Writer(chunk.data).raw(bytes_of(data));
+    message.chunk = std::make_shared<raft::SnapshotChunk>(std::move(chunk)); // shared by copies
+    return message;
+}
+
+} // namespace promtact::wire
