@@ -21,18 +21,19 @@ std::span<const Command> commands() {
     static const std::vector<Command> table = [] {
         std::vector<Command> rows{
 #ifdef PROMTACT_KERNEL // commands that need a unit which touches the kernel
-            {"bench", "measure what durable writes cost here", "", run_bench},
-            {"evidence", "render documents from accepted results, or check them", "", run_evidence},
-            {"gates", "ask this host what it can be trusted with, and record it", "", run_gates},
-            {"probe", "ask what this host offers to the gates", "promtact-probe", run_probe},
+            {"bench", "run benchmarks on this host", "", run_bench},
+            {"evidence", "accept results, generate their pages, or check them", "", run_evidence},
+            {"gates", "run the qualification gates and record the results", "", run_gates},
+            {"probe", "report this host's kernel features and privileges", "promtact-probe",
+             run_probe},
             {"raw-bench", "measure durable writes to a block device, destroying its content",
              "promtact-raw-bench", run_raw_bench},
             {"uring-bench", "measure durable writes to a file", "promtact-uring-bench",
              run_uring_bench},
 #endif
-            {"mutants", "put mistakes into Raft, and see which are found", "", run_mutants},
-            {"version", "print what this binary was built from", "", run_version},
-            {"wal", "look at, mend, move or measure a write-ahead log", "", run_wal},
+            {"mutants", "run mutation tests on Raft", "", run_mutants},
+            {"version", "print the version and build information", "", run_version},
+            {"wal", "inspect, repair, migrate or benchmark a write-ahead log", "", run_wal},
         };
         const sim::Tool tool{
             .program = "promtact",
@@ -41,7 +42,7 @@ std::span<const Command> commands() {
             rows.push_back(std::move(command));
         using Words = std::span<const std::string>;
         rows.push_back(
-            {"new", "write a project that tests a protocol of your own", "",
+            {"new", "create a project that simulates your own protocol", "",
              [tool](Words words) { return sim::run_new(tool, words); }});
         rows.push_back(
             {"sim", "run one seed of the built-in protocol", "promtact-sim",

@@ -11,9 +11,9 @@ std::vector<harness::Command> commands(const Tool& tool) {
         return [tool, run](std::span<const std::string> arguments) { return run(tool, arguments); };
     };
     return {
-        {"diff", "say where two recorded runs differ first", "", with(run_diff)},
-        {"replay", "run a recorded case again and compare", "", with(run_replay)},
-        {"shrink", "make a failing run small", "", with(run_shrink)},
+        {"diff", "show the first difference between two recorded runs", "", with(run_diff)},
+        {"replay", "replay a recorded run and check that it matches", "", with(run_replay)},
+        {"shrink", "reduce a failing run to a small test case", "", with(run_shrink)},
         {"simulate", "run a scenario under virtual time", "", with(run_simulate)},
         {"sweep", "run many seeds of a scenario on all cores", "", with(run_sweep)},
     };
