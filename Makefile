@@ -70,6 +70,15 @@ bench: release ## micro-benchmarks and the storage ladder; JSON in build/bench
 evidence: binary ## regenerate every document that shows figures, from results/
 	@$(PROMTACT) evidence render
 
+.PHONY: evidence-update
+evidence-update: CLASS = full
+evidence-update: ## rerun the gates in full, accept and prune results/, regenerate the pages (GATE=id, HOST=name)
+	@test -z "$$(git status --porcelain -- . ':!results')" || \
+	  { echo 'evidence-update: commit your changes first; a result must name its commit' >&2; exit 2; }
+	@$(MAKE) --no-print-directory binary
+	@$(PROMTACT) gates run $(GATE) --class $(CLASS) $(if $(HOST),--host '$(HOST)') --out results/hosts; code=$$?; \
+	  case $$code in 0|1|77) $(PROMTACT) evidence accept || exit ;; esac; exit $$code
+
 evidence-check: binary ## fail when a document and the results it shows disagree
 	@$(PROMTACT) evidence check
 
@@ -116,5 +125,5 @@ clean: ## remove build trees and archives; results/ is never touched
 ci: ## exactly what continuous integration runs
 	@.ci/run
 
-nightly: release ## list and run the long campaigns (LIST=1 only lists, ONLY=name); resumable
-	@verification/nightly $(if $(LIST),--list) $(if $(ONLY),--only '$(ONLY)')
+nightly: release ## run the long campaigns (SET=nightly|release, LIST=1 only lists, ONLY=name); resumable
+	@verification/nightly $(if $(SET),--set '$(SET)') $(if $(LIST),--list) $(if $(ONLY),--only '$(ONLY)')

@@ -146,7 +146,7 @@ Result<GateReport> run_crash_images(const GateContext& context) {
         report.verdict = Verdict::fail;
         return report;
     }
-    report.summary = std::to_string(sum.distinct.size()) + " images of " +
+    report.summary = std::to_string(sum.distinct.size()) + " crash images of " +
                      std::to_string(sample.workloads) +
                      " workloads recovered, none refused, nothing lost";
     return report;

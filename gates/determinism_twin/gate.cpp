@@ -98,8 +98,8 @@ Result<GateReport> run_determinism_twin(const GateContext& context) {
         report.verdict = Verdict::fail;
         return report;
     }
-    report.summary =
-        std::to_string(runs) + " runs twice, " + std::to_string(events) + " events: the same";
+    report.summary = std::to_string(runs) + " runs repeated, " + std::to_string(events) +
+                     " events: identical traces";
     return report;
 }
 

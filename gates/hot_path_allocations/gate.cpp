@@ -5,6 +5,7 @@
 #include <array>
 #include <string>
 
+#include <promtact/gates/format.hpp>
 #include <promtact/raft/testing/instant_group.hpp>
 
 #include "hot_path_allocations/counting_new.hpp"
@@ -19,7 +20,7 @@ constexpr std::uint64_t commands_per_round = 64;
 constexpr std::uint64_t warm_up = 200; // rounds
 constexpr std::uint64_t rounds_quick = 2'000;
 constexpr std::uint64_t rounds_full = 100'000;
-// A block of payload is three pieces of memory, and a member's list of blocks grows now and then.
+// A block of payload is three allocations, and a member's list of blocks grows now and then.
 constexpr std::uint64_t per_block = 6;
 constexpr std::uint64_t block_bytes = std::uint64_t{64} << 10;
 
@@ -49,7 +50,7 @@ Measurement measured(std::string name, std::string method, std::uint64_t value) 
 const GateInfo hot_path_allocations_info{
     .id = "hot_path_allocations",
     .tier = Tier::protocol,
-    .title = "Raft: heartbeats and steady replication take no memory beyond the payload",
+    .title = "Raft: heartbeats and steady replication allocate only for payloads",
     .qualifies = hot_path_allocations_qualified,
     .budget = std::chrono::seconds{4},
     .full_budget = std::chrono::minutes{2},
@@ -101,21 +102,21 @@ Result<GateReport> run_hot_path_allocations(const GateContext& context) {
         measured("replication_allocations", "calls of operator new", replication.allocations),
         measured("payload_blocks", "of 64 KiB, that the commands fill", blocks)};
     const auto took = [](std::string_view what, const Counted& counted) {
-        return std::to_string(counted.messages) + " messages of " + std::string(what) + " took " +
-               std::to_string(counted.allocations) + " pieces of memory";
+        return grouped(counted.allocations) + " allocations in " + grouped(counted.messages) + " " +
+               std::string(what) + " messages";
     };
     if (refused > 0) {
         report.reason = std::to_string(refused) + " proposals were refused";
     } else if (beats.messages < rounds * 2 || replication.messages < rounds * 2) {
         report.reason = "fewer messages than two for each round";
     } else if (beats.allocations > 0) {
-        report.reason = took("heartbeats", beats);
+        report.reason = took("heartbeat", beats);
     } else if (replication.allocations > per_block * blocks) {
         report.reason = took("replication", replication) + ", " +
                         std::to_string(per_block * blocks) + " are what the payload needs";
     } else {
         report.verdict = Verdict::pass;
-        report.summary = took("heartbeats", beats) + ", " + took("replication", replication);
+        report.summary = took("heartbeat", beats) + ", " + took("replication", replication);
     }
     return report;
 }

@@ -25,14 +25,15 @@ TEST_F(HotPathAllocationsGate, PassesAndSaysWhatWasCounted) {
     const auto report = testing_gates::run_body(&run_hot_path_allocations);
     ASSERT_TRUE(report);
     EXPECT_EQ(report->verdict, Verdict::pass) << report->reason;
-    EXPECT_THAT(report->summary, HasSubstr("messages of heartbeats took 0 pieces"));
+    EXPECT_THAT(
+        report->summary, ::testing::ContainsRegex("^0 allocations in [0-9,]+ heartbeat messages"));
 }
 
 TEST_F(HotPathAllocationsGate, ItsControlFailsForTheInjectedReason) {
     const auto report = testing_gates::run_body(&run_hot_path_allocations, true);
     ASSERT_TRUE(report);
     EXPECT_EQ(report->verdict, Verdict::fail);
-    EXPECT_THAT(report->reason, HasSubstr("messages of heartbeats took"));
+    EXPECT_THAT(report->reason, HasSubstr("heartbeat messages"));
 }
 
 TEST_F(HotPathAllocationsGate, TheCounterCounts) {

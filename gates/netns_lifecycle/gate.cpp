@@ -181,7 +181,7 @@ report_of(Finding finding, std::uint64_t lives, const Counts& counts, Latencies 
     GateReport report;
     report.verdict = finding.empty() ? Verdict::pass : Verdict::fail;
     report.reason = std::move(finding);
-    report.summary = std::to_string(lives) + " namespaces made, used and gone; " +
+    report.summary = std::to_string(lives) + " namespaces created, used and removed; " +
                      std::to_string(counts.received) + " of " + std::to_string(counts.sent) +
                      " datagrams; host unchanged";
     if (report.verdict == Verdict::fail) report.summary = report.reason;

@@ -83,7 +83,7 @@ Result<GateReport> run_raft_sweep(const GateContext& context) {
         return report;
     }
     report.summary = std::to_string(found.totals.seeds) + " seeds, " +
-                     std::to_string(found.totals.deliveries) + " deliveries: no property broken";
+                     std::to_string(found.totals.deliveries) + " deliveries: no violation";
     return report;
 }
 

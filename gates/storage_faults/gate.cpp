@@ -256,7 +256,7 @@ Result<GateReport> run_storage_faults(const GateContext& context) {
         return report;
     }
     report.summary = std::to_string(std::size(cases)) + " faults, " + std::to_string(tried) +
-                     " runs: as promised, and nothing acknowledged was lost";
+                     " runs: no acknowledged record lost";
     return report;
 }
 

@@ -190,7 +190,7 @@ Result<GateReport> run_uring_probe(const GateContext& context) {
         return report;
     }
     context.step("judge");
-    report.summary = "every operation of the WAL answered in every ring mode offered";
+    report.summary = "every operation the WAL needs works in every available ring mode";
     return report;
 }
 

@@ -33,10 +33,12 @@ constexpr std::string_view evidence_usage =
 
 usage:
   promtact evidence render [--root DIR]   write EVIDENCE.md, STATUS.md, host pages, README's block
+  promtact evidence accept [--root DIR]   accept new campaigns, delete superseded ones, and render
   promtact evidence check [--root DIR]    fail when anything disagrees; write nothing
   promtact evidence run [flags] -- WORDS  run a command and record its outcome as a result
 
-results/accepted.json names the campaigns that stand as evidence; it is changed by hand, in review.
+results/accepted.json names the campaigns that stand as evidence. `make evidence-update` runs the
+gates and then `accept`.
 
 examples:
   promtact evidence render
@@ -92,10 +94,7 @@ int fail_evidence(std::string_view message) {
     return 1;
 }
 
-int render_command(std::span<const std::string> arguments) {
-    EvidenceOptions options;
-    const auto code = parse("render", "Writes the generated documents.", arguments, options);
-    if (code.has_value()) return *code;
+int render_documents(const EvidenceOptions& options) {
     GitHistory history{fs::path(options.root)};
     gates::Findings findings;
     const gates::Evidence evidence =
@@ -115,6 +114,25 @@ int render_command(std::span<const std::string> arguments) {
         std::printf("%s\n", path.c_str());
     std::printf("%zu documents, %zu changed\n", documents.size(), changed->size());
     return 0;
+}
+
+int render_command(std::span<const std::string> arguments) {
+    EvidenceOptions options;
+    const auto code = parse("render", "Writes the generated documents.", arguments, options);
+    return code.has_value() ? *code : render_documents(options);
+}
+
+int accept_command(std::span<const std::string> arguments) {
+    EvidenceOptions options;
+    const auto code = parse(
+        "accept", "Accepts new campaigns, deletes superseded ones and writes the documents.",
+        arguments, options);
+    if (code.has_value()) return *code;
+    GitHistory history{fs::path(options.root)};
+    const gates::Findings findings = gates::accept_campaigns(options.root, history);
+    print_findings(findings);
+    if (!findings.problems.empty()) return fail_evidence("no document was written");
+    return render_documents(options);
 }
 
 int check_command(std::span<const std::string> arguments) {
@@ -139,6 +157,7 @@ int check_command(std::span<const std::string> arguments) {
 int run_evidence(std::span<const std::string> arguments) {
     const std::string first = arguments.empty() ? "" : arguments.front();
     if (first == "render") return render_command(arguments.subspan(1));
+    if (first == "accept") return accept_command(arguments.subspan(1));
     if (first == "run") return evidence_run_command(arguments);
     if (first == "check") return check_command(arguments.subspan(1));
     const bool help = first == "help" || first == "-h" || first == "-help" || first == "--help";

@@ -67,19 +67,17 @@ def read_edit(lines, at, file):
 
 
 def digests_of(text):
-    """{name: digest}: of what stands from the head of a mutant to the next head or comment."""
-    sections = {}
+    """{name: digest} of each mutant's edits alone: a new title or a moved file needs no rerun."""
+    edits = {}
     name = ""
-    for line in text.splitlines():
-        if line.startswith("## "):
+    in_edit = False
+    for line in map(str.rstrip, text.splitlines()):
+        if in_edit or line.startswith("<<<<"):
+            edits[name] = edits.get(name, "") + line + "\n"
+            in_edit = line != ">>>>"
+        elif line.startswith("## "):
             name = line.split()[1]
-            sections[name] = ""
-        elif line.startswith("# "):
-            name = ""
-        if name:
-            sections[name] += line.rstrip() + "\n"
-    return {name: hashlib.sha256(section.strip().encode()).hexdigest()[:16]
-            for name, section in sections.items()}
+    return {name: hashlib.sha256(lines.encode()).hexdigest()[:16] for name, lines in edits.items()}
 
 
 def read_catalogue(text):
@@ -94,7 +92,7 @@ def read_catalogue(text):
         if head:
             if any(mutant.name == head[1] for mutant in mutants):
                 raise Wrong(f"line {at + 1}: {head[1]} is there already")
-            mutants.append(Mutant(head[1], head[2], digest=digests[head[1]]))
+            mutants.append(Mutant(head[1], head[2], digest=digests.get(head[1], "")))
             file = ""
         elif line.startswith("kind: "):
             mutants[-1].kind = line[6:]

@@ -45,11 +45,12 @@ class Generate(unittest.TestCase):
         self.assertEqual(code, 2)
         self.assertIn(why, err)
 
-    def test_a_digest_is_that_of_the_lines_of_one_mistake(self):
-        text = "# what\n## A two lead\nkind: safety \n\n# --- more ---\n\n## B b\n"
+    def test_a_digest_covers_only_the_edits(self):
+        text = "## A two lead\nfile: a.cpp\n<<<<\nx\n====\ny\n>>>>\n"
         # The same constant stands in gates/framework/evidence/scoreboard_test.cpp.
-        self.assertEqual(digests_of(text)["A"], "38594a754a10be19")
-        self.assertNotEqual(digests_of(text + "c\n")["B"], digests_of(text)["B"])
+        self.assertEqual(digests_of(text)["A"], "546efa45ac72b788")
+        self.assertEqual(digests_of(text.replace("lead\nfile: ", "\nfile: b/")), digests_of(text))
+        self.assertNotEqual(digests_of(text.replace("y", "z")), digests_of(text))
 
     def test_statements_become_a_choice(self):
         code, err, made = self.run_on(entry("A", "    return a + 1;", "    return a + 2;"))

@@ -44,14 +44,29 @@ void check_origin(const Campaign& campaign, History& history, Findings& findings
     }
 }
 
+std::vector<std::string>
+pending_mutants(std::string_view catalogue, const std::vector<Score>& scores) {
+    std::vector<std::string> pending;
+    for (const ListedMutant& mutant : listed_mutants(catalogue)) {
+        const bool scored = std::any_of(scores.begin(), scores.end(), [&](const Score& score) {
+            return score.mutant == mutant.name && score.digest == mutant.digest;
+        });
+        if (!scored && !mutant.absent) pending.push_back(mutant.name);
+    }
+    return pending;
+}
+
 void load_boards(const fs::path& root, Evidence& evidence, Findings& findings) {
+    // check_scoreboards() reports a catalogue that cannot be read.
+    const std::string catalogue =
+        read_text_file(root / catalogue_file, document_bytes_max).value_or({});
     const fs::path hosts = root / "results/hosts";
     for (const std::string& host : list_directory(hosts).value_or({})) {
         auto scores = load_scores(hosts / host / scoreboard_file);
         if (!scores) {
             findings.problems.push_back(describe(scores.error()));
         } else if (!scores->empty()) {
-            evidence.boards.push_back({host, std::move(*scores)});
+            evidence.boards.push_back({host, *scores, pending_mutants(catalogue, *scores)});
         }
     }
 }
@@ -60,6 +75,32 @@ Result<std::vector<CampaignName>> read_accepted(const fs::path& root) {
     const fs::path path = root / accepted_file;
     PROMTACT_TRY_ASSIGN(const std::string text, read_text_file(path, document_bytes_max));
     return accepted_from_json(text, accepted_file);
+}
+
+bool supersedes(const GateRecord& newer, const GateRecord& older) {
+    if (is_grey(older.verdict)) return true;
+    if (is_grey(newer.verdict)) return false;
+    return newer.verdict != Verdict::pass || newer.sample == "full" || older.sample != "full";
+}
+
+// Every campaign on disk that may stand as evidence, accepted already or not.
+Evidence load_candidates(const fs::path& hosts, History& history, Findings& findings) {
+    Evidence evidence;
+    for (const CampaignName& name : list_campaigns(hosts)) {
+        Result<Campaign> campaign = load_campaign(hosts / name.host / name.campaign);
+        if (!campaign) {
+            findings.problems.push_back(campaign.error().context);
+            continue;
+        }
+        Findings origin;
+        check_origin(*campaign, history, origin);
+        if (origin.problems.empty()) {
+            evidence.campaigns.push_back({.campaign = std::move(*campaign)});
+        } else {
+            findings.notes.push_back("skipped " + origin.problems.front());
+        }
+    }
+    return evidence;
 }
 
 } // namespace
@@ -97,7 +138,56 @@ Evidence load_evidence(
         evidence.campaigns.push_back(std::move(one));
     }
     load_boards(root, evidence, findings);
+    if (auto headlines = load_headlines(root); headlines) {
+        evidence.headlines = std::move(*headlines);
+    } else {
+        findings.problems.push_back(describe(headlines.error()));
+    }
     return evidence;
+}
+
+Findings accept_campaigns(const fs::path& root, History& history) {
+    Findings findings;
+    load_evidence(root, {}, history, findings); // what is accepted so far must be intact
+    if (!findings.problems.empty()) return findings;
+    const fs::path hosts = root / "results/hosts";
+    const Evidence candidates = load_candidates(hosts, history, findings);
+    if (!findings.problems.empty()) return findings;
+    std::set<CampaignName> kept;
+    for (const HostEvidence& host : hosts_of(candidates)) {
+        for (const StandingResult& result : host.results)
+            kept.insert({result.accepted->campaign.host, result.accepted->campaign.name});
+    }
+    // The list is written first, so that it never names a deleted campaign.
+    const std::string list = to_json(std::vector<CampaignName>(kept.begin(), kept.end()));
+    if (const auto done = write_file_atomic(root / accepted_file, std::string_view(list)); !done) {
+        findings.problems.push_back(describe(done.error()));
+        return findings;
+    }
+    for (const AcceptedCampaign& one : candidates.campaigns) {
+        if (kept.contains({one.campaign.host, one.campaign.name})) continue;
+        const fs::path path = hosts / one.campaign.host / one.campaign.name;
+        std::error_code error;
+        fs::remove_all(path, error);
+        if (error) {
+            findings.problems.push_back("remove " + path.string() + ": " + error.message());
+        } else {
+            findings.notes.push_back(
+                "removed " + path.string() + ": newer or fuller results exist");
+        }
+    }
+    return findings;
+}
+
+void add_newer(std::vector<StandingResult>& standing, const StandingResult& newer) {
+    const auto older = std::find_if(standing.begin(), standing.end(), [&](const auto& result) {
+        return result.record().id == newer.record().id;
+    });
+    if (older == standing.end()) {
+        standing.push_back(newer);
+    } else if (supersedes(newer.record(), older->record())) {
+        *older = newer;
+    }
 }
 
 std::vector<Document>
@@ -121,18 +211,8 @@ std::vector<HostEvidence> hosts_of(const Evidence& evidence) {
             hosts.emplace_back();
         HostEvidence& host = hosts.back();
         host.campaigns.push_back(&accepted);
-        for (std::size_t i = 0; i < accepted.campaign.records.size(); ++i) {
-            const std::string& id = accepted.campaign.records[i].id;
-            const auto earlier =
-                std::find_if(host.results.begin(), host.results.end(), [&](const auto& result) {
-                    return result.record().id == id;
-                });
-            if (earlier == host.results.end()) {
-                host.results.push_back({&accepted, i});
-            } else {
-                *earlier = {&accepted, i};
-            }
-        }
+        for (std::size_t i = 0; i < accepted.campaign.records.size(); ++i)
+            add_newer(host.results, {&accepted, i});
     }
     return hosts;
 }

@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// The check renders everything anew and compares. Freshness is judged apart: it changes whenever
-// code changes, so a page may be behind, but it may never call current what is stale.
+// The check renders everything anew and compares. Pages show the commit of each result, so editing
+// a source file never makes them wrong.
 #include <sstream>
 #include <system_error>
 
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/read_file.hpp>
-#include <promtact/gates/figure_lint.hpp>
 
 #include "evidence_files_internal.hpp"
+#include "evidence_pages_internal.hpp"
 
 namespace promtact::gates {
 namespace {
@@ -27,30 +27,6 @@ std::vector<std::string> lines_of(const std::string& text) {
     return lines;
 }
 
-// Where the freshness of a result begins in a generated line, or npos.
-std::size_t freshness_at(std::string_view line) {
-    constexpr std::string_view item = "- Freshness: ";
-    if (line.starts_with(item)) return item.size();
-    if (!line.starts_with("| ") || !line.ends_with(" |")) return std::string_view::npos;
-    const auto cell = line.rfind("| ", line.size() - 3);
-    const std::string_view rest = line.substr(cell + 2);
-    for (const std::string_view word : {"current ", "stale: ", "unknown: "})
-        if (rest.starts_with(word)) return cell + 2;
-    return std::string_view::npos;
-}
-
-enum class LineDifference { none, freshness_behind, overclaim, other };
-
-LineDifference compare_line(const std::string& on_disk, const std::string& rendered) {
-    if (on_disk == rendered) return LineDifference::none;
-    const std::size_t at = freshness_at(on_disk);
-    if (at == std::string::npos || at != freshness_at(rendered)) return LineDifference::other;
-    if (on_disk.compare(0, at, rendered, 0, at) != 0) return LineDifference::other;
-    const bool claims = on_disk.compare(at, 7, "current") == 0;
-    const bool stale = rendered.compare(at, 5, "stale") == 0;
-    return claims && stale ? LineDifference::overclaim : LineDifference::freshness_behind;
-}
-
 void compare_document(
     const fs::path& path, const std::string& on_disk, const std::string& rendered,
     Findings& findings) {
@@ -62,16 +38,13 @@ void compare_document(
         const std::string place = path.string() + ":" + std::to_string(i + 1) + ": ";
         const std::string* left = i < have.size() ? &have[i] : nullptr;
         const std::string* right = i < want.size() ? &want[i] : nullptr;
-        const LineDifference difference = left == nullptr || right == nullptr
-                                              ? LineDifference::other
-                                              : compare_line(*left, *right);
-        if (difference == LineDifference::freshness_behind) behind = true;
-        if (difference == LineDifference::overclaim) {
-            findings.problems.push_back(
-                place + "calls current what is stale (" + *right + "): " + std::string(repair));
+        if (left != nullptr && right != nullptr) {
+            if (*left == *right) continue;
+            if (left->starts_with(pending_prefix) && right->starts_with(pending_prefix)) {
+                behind = true;
+                continue;
+            }
         }
-        if (difference == LineDifference::overclaim) return;
-        if (difference != LineDifference::other) continue;
         findings.problems.push_back(
             place + "differs from the results: " + std::string(repair) +
             "\n  document: " + (left == nullptr ? "(ends)" : *left) +
@@ -79,7 +52,8 @@ void compare_document(
         return;
     }
     if (behind) {
-        findings.notes.push_back(path.string() + ": freshness has changed: " + std::string(repair));
+        findings.notes.push_back(
+            path.string() + ": the mutants to rerun have changed: " + std::string(repair));
     } else {
         findings.problems.push_back(
             path.string() + ": differs from the results in line endings: " + std::string(repair));
@@ -143,16 +117,6 @@ Findings check_evidence(
     check_readme(root, evidence, findings);
     check_all_campaigns(root, evidence, findings);
     check_scoreboards(root, evidence, history, oracles, findings);
-    FigureRules rules;
-    for (const Document& document : documents)
-        rules.generated.insert(document.path);
-    for (FoundFigure& figure : find_typed_figures(root, std::move(rules), findings.problems)) {
-        findings.problems.push_back(
-            figure.path.string() + ":" + std::to_string(figure.line) + ":" +
-            std::to_string(figure.column) + ": figure \"" + figure.text +
-            "\" is typed by hand: generate it, put it in code, or add its phrase to "
-            "verification/figures_allow.txt");
-    }
     return findings;
 }
 

@@ -59,7 +59,7 @@ INSTANTIATE_TEST_SUITE_P(
         Sabotage{
             "TheReadmeBlockIsEdited",
             [](Tree& tree, FakeHistory&, const CampaignName&) {
-                tree.replace("README.md", "latency p50", "latency p51");
+                tree.replace("README.md", "500 of 500", "501 of 501");
             },
             "README.md:"},
         Sabotage{
@@ -115,16 +115,6 @@ INSTANTIATE_TEST_SUITE_P(
             },
             "unknown field \"hots\""},
         Sabotage{
-            "AStaleResultIsCalledCurrent",
-            [](Tree&, FakeHistory& h, const CampaignName&) { h.changed = {"uring/ring.cpp"}; },
-            "calls current what is stale"},
-        Sabotage{
-            "AFigureIsTypedByHand",
-            [](Tree& tree, FakeHistory&, const CampaignName&) {
-                tree.write("docs/x.md", "It takes 5 ms.\n");
-            },
-            "docs/x.md:1:10: figure \"5 ms\""},
-        Sabotage{
             "AnUnacceptedCampaignIsBroken",
             [](Tree& tree, FakeHistory&, const CampaignName& n) {
                 const fs::path other =
@@ -149,17 +139,18 @@ TEST(EvidenceCheck, RefusesADirtyTreeAndAnUnknownCommit) {
     }
 }
 
-TEST(EvidenceCheck, AcceptsPagesThatShowAResultAsStale) {
+TEST(EvidenceCheck, ASourceEditOrANumberInProseIsNoProblem) {
     Tree tree;
     FakeHistory history;
     tree.add(1000);
-    history.changed = {"uring/ring.cpp"};
     tree.render(history);
-    EXPECT_THAT(tree.read("results/STATUS.md"), HasSubstr("stale: uring/ring.cpp changed since"));
+    history.changed = {"uring/ring.cpp"};
+    tree.write("docs/x.md", "The header has 8 bytes.\n");
+    EXPECT_THAT(tree.read("results/STATUS.md"), HasSubstr("| 2026-11-29, ccccccc |"));
     EXPECT_THAT(tree.check(history).problems, IsEmpty());
 }
 
-TEST(EvidenceCheck, OnlyNotesFreshnessItCannotTellOrThatIsUnderstated) {
+TEST(EvidenceCheck, MissingHistoryIsOnlyANote) {
     Tree tree;
     FakeHistory history;
     tree.add(1000);
@@ -168,7 +159,6 @@ TEST(EvidenceCheck, OnlyNotesFreshnessItCannotTellOrThatIsUnderstated) {
     history.relation = Ancestry::unknown;
     const Findings blind = tree.check(history);
     EXPECT_THAT(blind.problems, IsEmpty());
-    EXPECT_THAT(blind.notes, Contains(HasSubstr("freshness has changed")));
     EXPECT_THAT(blind.notes, Contains(HasSubstr("cannot tell whether commit")));
 }
 

@@ -11,7 +11,11 @@
 namespace promtact::gates {
 
 inline constexpr const char* accepted_file = "results/accepted.json";
+inline constexpr const char* catalogue_file = "harness/mutants/catalogue.txt";
 inline constexpr Bytes document_bytes_max{std::uint64_t{16} << 20};
+
+/// results/headlines.json; empty if there is no such file.
+Result<std::vector<Headline>> load_headlines(const std::filesystem::path& root);
 
 /// Files in the places of generated ones that nothing renders, relative to root, sorted.
 std::vector<std::filesystem::path>

@@ -13,9 +13,8 @@
 namespace promtact::gates {
 namespace {
 
-constexpr std::string_view nothing_yet = "No result has been accepted yet.\n";
-
-std::string headline(const GateRecord& record) {
+std::string key_result(const GateRecord& record) {
+    if (record.verdict != Verdict::pass) return record.reason;
     for (const Measurement& measurement : record.measurements) {
         if (std::holds_alternative<Histogram>(measurement.value))
             return measurement.name + " " + measurement_text(measurement);
@@ -24,12 +23,13 @@ std::string headline(const GateRecord& record) {
 }
 
 std::string summary_table(const HostEvidence& host) {
-    TextTable table({"area", "result", "verdict", "headline", "freshness"});
+    TextTable table({"area", "result", "verdict", "headline", "date, commit", "kernel"});
     for (const StandingResult& result : host.results) {
         const GateRecord& record = result.record();
         table.row(
             {record.tier, markdown_escaped(record.id), verdict_cell(record.verdict),
-             markdown_escaped(headline(record)), markdown_escaped(to_string(result.freshness()))});
+             markdown_escaped(key_result(record)), date_and_commit(record),
+             markdown_escaped(result.accepted->campaign.facts.kernel.release)});
     }
     return table.markdown();
 }
@@ -55,8 +55,8 @@ void status_rows(
             const Campaign& campaign = result.accepted->campaign;
             table.row(
                 {markdown_escaped(capability), markdown_escaped(info.id),
-                 verdict_cell(result.record().verdict), campaign.host, campaign_time(campaign.name),
-                 markdown_escaped(to_string(result.freshness()))});
+                 verdict_cell(result.record().verdict), campaign.host, result.record().sample,
+                 date_and_commit(result.record())});
         }
     }
     if (!answered) {
@@ -64,20 +64,6 @@ void status_rows(
             {markdown_escaped(capability), markdown_escaped(info.id), "no accepted result", "", "",
              ""});
     }
-}
-
-std::string readme_block(const Evidence& evidence) {
-    std::string text(figures_begin);
-    text += "\n";
-    const std::vector<HostEvidence> hosts = hosts_of(evidence);
-    if (hosts.empty()) text += "\n" + std::string(nothing_yet);
-    for (const HostEvidence& host : hosts) {
-        const Campaign& campaign = host.newest();
-        text += "\nHost [" + campaign.host + "](results/hosts/" + campaign.host +
-                "/README.md), Linux " + markdown_escaped(campaign.facts.kernel.release) + ", " +
-                campaign_time(campaign.name) + ":\n\n" + summary_table(host);
-    }
-    return text + "\n" + std::string(figures_end);
 }
 
 std::size_t count_of(std::string_view text, std::string_view part) {
@@ -99,7 +85,7 @@ std::string evidence_page(const Evidence& evidence) {
         text += "## " + host.newest().host + "\n\n" + host_line(host.newest()) +
                 summary_table(host) + "\n";
         for (const StandingResult& result : host.results)
-            text += result_section(result.record(), result.freshness(), "###");
+            text += result_section(result.record(), "###");
     }
     text.pop_back();
     return text;
@@ -108,12 +94,12 @@ std::string evidence_page(const Evidence& evidence) {
 std::string status_page(const Evidence& evidence, std::span<const GateEntry> catalog) {
     std::string text = generated_banner() +
                        "# Status\n\nWhat each unit rests on: the newest accepted result of every "
-                       "gate that qualifies it. A stale result speaks of older code.\n\n";
+                       "gate that qualifies it. A result describes the code at its commit.\n\n";
     const std::vector<HostEvidence> hosts = hosts_of(evidence);
     std::set<std::string_view> capabilities;
     for (const GateEntry& entry : catalog)
         capabilities.insert(entry.info->qualifies.begin(), entry.info->qualifies.end());
-    TextTable table({"capability", "gate", "verdict", "host", "campaign", "freshness"});
+    TextTable table({"capability", "gate", "verdict", "host", "sample", "date, commit"});
     for (const std::string_view capability : capabilities) {
         for (const GateEntry& entry : catalog) {
             const auto& units = entry.info->qualifies;
@@ -134,8 +120,9 @@ Result<std::string> render_readme(const Evidence& evidence, std::string_view rea
             "README.md needs one line " + std::string(figures_begin) + " and after it one line " +
                 std::string(figures_end)};
     }
-    return std::string(readme.substr(0, begin)) + readme_block(evidence) +
-           std::string(readme.substr(end + figures_end.size()));
+    PROMTACT_TRY_ASSIGN(const std::string block, headline_block(evidence));
+    return std::string(readme.substr(0, begin + figures_begin.size())) + "\n\n" + block + "\n" +
+           std::string(readme.substr(end));
 }
 
 } // namespace promtact::gates

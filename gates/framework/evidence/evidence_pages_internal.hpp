@@ -10,13 +10,25 @@
 
 namespace promtact::gates {
 
+inline constexpr std::string_view nothing_yet = "No result has been accepted yet.\n";
+/// Starts the only generated line that depends on the sources. The check lets it lag behind.
+inline constexpr std::string_view pending_prefix = "Added or edited, and not yet rerun: ";
+
+/// Adds a result, or lets it replace the one with its id by the rule of hosts_of().
+void add_newer(std::vector<StandingResult>& standing, const StandingResult& newer);
+
+/// "2026-11-29, 0123456"
+std::string date_and_commit(const GateRecord& record);
+
+/// What stands between the README's markers.
+Result<std::string> headline_block(const Evidence& evidence);
+
 /// First line of every generated page.
 std::string generated_banner();
 
 /// A heading with verdict, reason, control, parameters, measurements and what it does not
 /// establish. level: "##" or "###"
-std::string
-result_section(const GateRecord& record, const Freshness& freshness, std::string_view level);
+std::string result_section(const GateRecord& record, std::string_view level);
 
 /// "20261129T204820Z-0123456789ab" as "2026-11-29 20:48:20 UTC"
 std::string campaign_time(std::string_view name);

@@ -36,22 +36,22 @@ std::string summary(const std::vector<Score>& scores) {
     for (const Score& score : scores)
         if (alive.contains(score.mutant)) least = std::min(least, score.limit_ns);
     std::string text =
-        std::to_string(killed) + " of " + std::to_string(found.size()) + " mistakes were found.";
+        std::to_string(killed) + " of " + std::to_string(found.size()) + " mutants were killed.";
     if (!alive.empty()) {
-        text += " Not found, with no less than " + duration_text(least) +
-                " each: " + strings::joined(alive) + ".";
+        text += " Survived at least " + duration_text(least) +
+                " of CPU time each: " + strings::joined(alive) + ".";
     }
-    if (missing > 0) text += " Still to be looked for: " + std::to_string(missing) + ".";
+    if (missing > 0) text += " Not yet run: " + std::to_string(missing) + ".";
     return text + "\n\n";
 }
 
 std::string score_rows(const std::vector<Score>& scores) {
     TextTable table(
-        {"mistake", "strategy", "found", "by", "processor time", "seeds", "small", "commit"});
+        {"mutant", "strategy", "killed", "by", "CPU time", "seeds", "shrunk size", "commit"});
     for (const Score& score : scores) {
         table.row(
             {markdown_escaped(score.mutant), markdown_escaped(score.strategy),
-             score.limit_ns == 0 ? "not looked for yet"
+             score.limit_ns == 0 ? "not yet run"
              : score.killed      ? "yes"
                                  : "no",
              markdown_escaped(score.property), duration_text(score.processor_ns),
@@ -76,7 +76,7 @@ std::string oracle_rows(const std::vector<Score>& scores) {
         if (const std::string_view alone = alone_in(score); !alone.empty())
             oracles[std::string(alone)].alone.insert(score.mutant);
     }
-    TextTable table({"sentence", "broken first by", "broken by", "found by it alone"});
+    TextTable table({"property", "violated first by", "violated by", "killed by it alone"});
     for (const auto& [property, oracle] : oracles) {
         table.row(
             {markdown_escaped(property), markdown_escaped(strings::joined(oracle.first)),
@@ -89,14 +89,17 @@ std::string oracle_rows(const std::vector<Score>& scores) {
 } // namespace
 
 Document scores_page(const HostScores& board) {
-    std::string text = generated_banner() +
-                       "# Mistakes put into Raft, and who found them\n\n"
-                       "On " +
-                       board.host +
-                       ", by `promtact mutants`. What each mistake is: "
-                       "[catalogue](../../../harness/mutants/catalogue.txt).\n\n" +
-                       summary(board.scores) + "## Sentences\n\n" + oracle_rows(board.scores) +
-                       "\n## Mistakes\n\n" + score_rows(board.scores);
+    std::string text =
+        generated_banner() +
+        "# Mutation testing of Raft\n\n"
+        "On " +
+        board.host +
+        ", by `promtact mutants`. The mutants are defined in the "
+        "[catalogue](../../../harness/mutants/catalogue.txt).\n\n" +
+        summary(board.scores) + std::string(pending_prefix) +
+        (board.pending.empty() ? "none" : markdown_escaped(strings::joined(board.pending))) +
+        ".\n\n## Properties\n\n" + oracle_rows(board.scores) + "\n## Mutants\n\n" +
+        score_rows(board.scores);
     return {
         std::filesystem::path("results/hosts") / board.host / scores_page_name, std::move(text)};
 }

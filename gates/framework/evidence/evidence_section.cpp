@@ -84,14 +84,17 @@ std::string campaign_time(std::string_view name) {
     return text.substr(0, 19) + " UTC";
 }
 
+std::string date_and_commit(const GateRecord& record) {
+    return record.run.started_at.substr(0, 10) + ", " + record.run.commit.substr(0, 7);
+}
+
 std::string verdict_cell(Verdict verdict) {
     if (verdict == Verdict::pass) return "pass";
     if (is_grey(verdict)) return "grey: " + std::string(to_string(verdict));
     return "**" + std::string(to_string(verdict)) + "**";
 }
 
-std::string
-result_section(const GateRecord& record, const Freshness& freshness, std::string_view level) {
+std::string result_section(const GateRecord& record, std::string_view level) {
     std::string text = std::string(level) + " " + markdown_escaped(record.id) + ": " +
                        verdict_cell(record.verdict) + "\n\n" + markdown_escaped(record.title) +
                        ".\n\n";
@@ -99,8 +102,7 @@ result_section(const GateRecord& record, const Freshness& freshness, std::string
     if (!record.reason.empty()) text += "- Reason: " + markdown_escaped(record.reason) + "\n";
     if (!record.remedy.empty()) text += "- Remedy: " + markdown_escaped(record.remedy) + "\n";
     text += control_line(record);
-    text += run_lines(record);
-    text += "- Freshness: " + markdown_escaped(to_string(freshness)) + "\n\n";
+    text += run_lines(record) + "\n";
     text += parameters_table(record) + "\n";
     if (!record.measurements.empty()) text += measurements_table(record.measurements) + "\n";
     text += "Establishes: " + record.establishes + "\n\n";

@@ -57,7 +57,7 @@ TEST(Evidence, SaysWhatAResultDoesNotEstablishAndKeepsGreyGrey) {
             HasSubstr("grey: unsupported"), HasSubstr("needs CONFIG\\_NET\\_SCH\\_NETEM"),
             HasSubstr("observed fail (it is off)"), HasSubstr("A \\| B &lt;C&gt;")));
     EXPECT_THAT(tree.read("results/STATUS.md"), HasSubstr("| uring | good | pass | test-host |"));
-    EXPECT_THAT(tree.read("README.md"), AllOf(HasSubstr("latency p50"), HasSubstr("\n\nend\n")));
+    EXPECT_THAT(tree.read("README.md"), AllOf(HasSubstr("500 of 500"), HasSubstr("\n\nend\n")));
 }
 
 TEST(Evidence, DrawsCurvesOfEarlierCampaignsBesideTheNewest) {
@@ -84,7 +84,7 @@ TEST(Evidence, ANewerCampaignReplacesOnlyWhatItAnswered) {
             tree.read(page), AllOf(HasSubstr("grey: unsupported"), HasSubstr(second.campaign)))
             << page;
     }
-    EXPECT_THAT(tree.read("README.md"), HasSubstr("| kernel | grey\\_one | grey: unsupported |"));
+    EXPECT_THAT(tree.read("README.md"), HasSubstr("`grey_one` (grey: unsupported)"));
     EXPECT_THAT(tree.read("results/STATUS.md"), HasSubstr("| uring | grey\\_one | grey:"));
 }
 

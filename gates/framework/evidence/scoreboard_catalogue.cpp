@@ -21,31 +21,26 @@ std::string_view trimmed(std::string_view line) {
 
 std::vector<ListedMutant> listed_mutants(std::string_view catalogue) {
     std::vector<ListedMutant> all;
-    std::string section;
-    bool inside = false;
-    const auto close = [&] {
-        if (!inside) return;
-        section.resize(section.find_last_not_of('\n') + 1);
-        all.back().digest = to_hex(sha256(section)).substr(0, digest_digits);
-        section.clear();
-        inside = false;
-    };
+    std::string edits; // of the last mutant
+    bool in_edit = false;
     while (!catalogue.empty()) {
         const std::size_t end = std::min(catalogue.find('\n'), catalogue.size());
         const std::string_view line = trimmed(catalogue.substr(0, end));
         catalogue.remove_prefix(std::min(end + 1, catalogue.size()));
-        if (line.starts_with(mutant_heading) || line.starts_with("# ")) close();
-        if (line.starts_with(mutant_heading)) {
+        if (in_edit || line.starts_with("<<<<")) {
+            edits += line;
+            edits += '\n';
+            in_edit = line != ">>>>";
+            if (!in_edit && !all.empty())
+                all.back().digest = to_hex(sha256(edits)).substr(0, digest_digits);
+        } else if (line.starts_with(mutant_heading)) {
             const std::string_view rest = line.substr(mutant_heading.size());
             all.push_back({.name = std::string(rest.substr(0, rest.find(' ')))});
-            inside = true;
+            edits.clear();
+        } else if (line.starts_with("not applicable: ") && !all.empty()) {
+            all.back().absent = true;
         }
-        if (!inside) continue;
-        section += line;
-        section += '\n';
-        if (line.starts_with("not applicable: ")) all.back().absent = true;
     }
-    close();
     return all;
 }
 

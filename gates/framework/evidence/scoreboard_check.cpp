@@ -15,7 +15,6 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr std::string_view catalogue_file = "harness/mutants/catalogue.txt";
 constexpr std::string_view shared_file = "harness/mutants/shared_oracles.txt";
 constexpr std::string_view remedy =
     ": run `promtact mutants --out results/hosts`, then `make evidence`";
@@ -39,12 +38,16 @@ class Check {
             const bool scored = has([&mutant](const Score& score) {
                 return score.mutant == mutant.name && score.digest == mutant.digest;
             });
-            if (!scored)
-                say(catalogue_file, mutant.name + " changed since it was looked for", true);
+            if (scored) continue;
+            pending_ = true;
+            findings_.notes.push_back(
+                std::string(catalogue_file) + ": " + mutant.name + " is not yet rerun" +
+                std::string(remedy));
         }
         for (const Score* score : scores_) {
             if (!known.contains(score->mutant))
-                say(catalogue_file, score->mutant + " was looked for, and is gone", true);
+                say(catalogue_file, score->mutant + " has a score but is not in the catalogue",
+                    true);
         }
     }
 
@@ -56,17 +59,16 @@ class Check {
         if (missing == 0) return false;
         findings_.notes.push_back(
             std::string(scoreboard_file) + ": " + std::to_string(missing) +
-            " mistakes are still to be looked for, so the oracles are not judged" +
-            std::string(remedy));
+            " mutants are not yet run, so the oracles are not checked" + std::string(remedy));
         return true;
     }
 
     void control() {
         const auto is_control = [](const Score& one) { return one.mutant == scoreboard_control; };
-        if (!has(is_control)) say(scoreboard_file, "Raft without a mistake was not tried", true);
+        if (!has(is_control)) say(scoreboard_file, "unmodified Raft was not tried", true);
         for (const Score* score : scores_) {
             if (is_control(*score) && score->killed)
-                say(scoreboard_file, "Raft without a mistake breaks \"" + score->property + "\"");
+                say(scoreboard_file, "unmodified Raft breaks \"" + score->property + "\"");
         }
     }
 
@@ -80,8 +82,13 @@ class Check {
             const std::string name = "\"" + std::string(oracle) + "\"";
             const bool excused = shared.contains(std::string(oracle));
             const auto found = alone.find(oracle);
-            if (found == alone.end() && !excused)
-                say(scoreboard_file, "no mistake is found by " + name + " alone", true);
+            if (found == alone.end() && !excused) {
+                // A mutant that is still to be run may be the one that this oracle kills.
+                (pending_ ? findings_.notes : findings_.problems)
+                    .push_back(
+                        std::string(scoreboard_file) + ": no mutant is killed by " + name +
+                        " alone" + std::string(remedy));
+            }
             if (found != alone.end() && excused)
                 say(shared_file, name + " alone finds " + std::string(found->second));
         }
@@ -138,6 +145,7 @@ class Check {
     const fs::path& root_;
     Findings& findings_;
     std::vector<const Score*> scores_{};
+    bool pending_ = false;
 };
 
 } // namespace
@@ -145,7 +153,7 @@ class Check {
 void check_scoreboards(
     const fs::path& root, const Evidence& evidence, History& history,
     std::span<const std::string_view> oracles, Findings& findings) {
-    if (file_kind(root / catalogue_file) == FileKind::absent) return;
+    if (evidence.boards.empty() && file_kind(root / catalogue_file) == FileKind::absent) return;
     const auto catalogue = read_text_file(root / catalogue_file, document_bytes_max);
     if (!catalogue) {
         findings.problems.push_back(describe(catalogue.error()));
@@ -154,8 +162,7 @@ void check_scoreboards(
     if (evidence.boards.empty()) {
         findings.notes.push_back(
             std::string(scoreboard_file) +
-            ": no host has one yet, so neither mistakes nor oracles are judged" +
-            std::string(remedy));
+            ": no host has one yet, so mutants and oracles are not checked" + std::string(remedy));
         return;
     }
     Check check(root, evidence, findings);

@@ -23,7 +23,7 @@ using testing::IsEmpty;
 
 constexpr std::array<std::string_view, 2> oracles{"one leader a term", "replicas agree"};
 constexpr std::string_view catalogue = "# what this is\n"
-                                       "## A two lead\nkind: safety\n\n"
+                                       "## A two lead\nfile: a.cpp\n<<<<\nx\n====\ny\n>>>>\n\n"
                                        "# --- more ---\n\n"
                                        "## B one differs\nkind: safety\n\n"
                                        "## C nobody can\nnot applicable: a disk\n";
@@ -91,29 +91,17 @@ INSTANTIATE_TEST_SUITE_P(
     testing::Values(
         Sabotage{"NothingIsWrongItIsNot", [](Scores&, std::string&, std::string&) {}, ""},
         Sabotage{
-            "AMistakeChanged",
-            [](Scores&, std::string& listed, std::string&) {
-                listed.replace(listed.find("one differs"), 3, "two");
-            },
-            "B changed since it was looked for"},
-        Sabotage{
-            "AMistakeIsNew",
-            [](Scores&, std::string& listed, std::string&) {
-                listed += "## D new\nkind: safety\n";
-            },
-            "D changed since it was looked for"},
-        Sabotage{
             "AMistakeIsGone",
             [](Scores& scores, std::string&, std::string&) {
                 scores.push_back(found("Z", "00", oracles[0]));
             },
-            "Z was looked for, and is gone"},
+            "Z has a score but is not in the catalogue"},
         Sabotage{
             "AnOracleIsNeverAlone",
             [](Scores& scores, std::string&, std::string&) {
                 scores[2].seen = {{std::string(oracles[0]), 1, 0}, {std::string(oracles[1]), 5, 2}};
             },
-            "no mistake is found by \"replicas agree\" alone"},
+            "no mutant is killed by \"replicas agree\" alone"},
         Sabotage{
             "AnOracleIsNeverAloneWithAReason",
             [](Scores& scores, std::string&, std::string& shared) {
@@ -143,14 +131,14 @@ INSTANTIATE_TEST_SUITE_P(
         Sabotage{
             "TheCorrectOneWasNotTried",
             [](Scores& scores, std::string&, std::string&) { scores.erase(scores.begin()); },
-            "without a mistake was not tried"},
+            "unmodified Raft was not tried"},
         Sabotage{
             "TheCorrectOneIsWrong",
             [](Scores& scores, std::string&, std::string&) {
                 scores[0].killed = true;
                 scores[0].property = oracles[0];
             },
-            "without a mistake breaks \"one leader a term\""},
+            "unmodified Raft breaks \"one leader a term\""},
         Sabotage{
             "ARowComesFromNoCommit",
             [](Scores& scores, std::string&, std::string&) { scores[1].dirty = true; },
@@ -168,11 +156,38 @@ TEST(ScoreboardCheck, SaysThatThereIsNone) {
     EXPECT_THAT(findings.notes, Contains(HasSubstr("no host has one yet")));
 }
 
+TEST(ScoreboardCheck, EditedAndNewMutantsAreNotYetRerun) {
+    Tree tree;
+    FakeHistory history;
+    const char* file = "harness/mutants/catalogue.txt";
+    tree.add(1000);
+    tree.write(file, std::string(catalogue));
+    tree.write(board_file, to_json(whole_board()));
+    tree.render(history);
+    tree.replace(file, "two lead\nfile: a.cpp", "another title\nfile: moved/a.cpp");
+    EXPECT_THAT(tree.check(history).notes, IsEmpty());
+
+    tree.replace(file, "y\n>>>>\n", "z\n>>>>\n## D new\n");
+    EXPECT_THAT(tree.check(history).problems, IsEmpty());
+    EXPECT_THAT(tree.check(history).notes, Contains(HasSubstr("A is not yet rerun")));
+    tree.render(history);
+    EXPECT_THAT(tree.read("results/hosts/test-host/MUTANTS.md"), HasSubstr("not yet rerun: A, D."));
+}
+
+TEST(ScoreboardCheck, AMissingCatalogueIsAnError) {
+    Tree tree;
+    FakeHistory history;
+    tree.add(1000);
+    tree.write(board_file, to_json(whole_board()));
+    tree.render(history);
+    EXPECT_THAT(tree.check(history).problems, ElementsAre(HasSubstr("catalogue.txt")));
+}
+
 // The same constant stands in harness/mutants/generate_test.py.
 TEST(ScoreboardCatalogue, HasTheDigestsOfTheGenerator) {
     const auto listed = listed_mutants(catalogue);
     ASSERT_EQ(listed.size(), 3U);
-    EXPECT_EQ(listed[0].digest, "38594a754a10be19");
+    EXPECT_EQ(listed[0].digest, "546efa45ac72b788");
     EXPECT_FALSE(listed[1].absent);
     EXPECT_TRUE(listed[2].absent);
 }
@@ -188,9 +203,8 @@ TEST(ScoreboardCheck, AnInterruptedBoardIsSaidToBeOne) {
     tree.render(history);
     const Findings findings = check_evidence(tree.root(), fakes::catalog_of_two, history, oracles);
     EXPECT_THAT(findings.problems, IsEmpty());
-    EXPECT_THAT(findings.notes, Contains(HasSubstr("1 mistakes are still to be looked for")));
-    EXPECT_THAT(
-        tree.read("results/hosts/test-host/MUTANTS.md"), HasSubstr("Still to be looked for: 1"));
+    EXPECT_THAT(findings.notes, Contains(HasSubstr("1 mutants are not yet run")));
+    EXPECT_THAT(tree.read("results/hosts/test-host/MUTANTS.md"), HasSubstr("Not yet run: 1"));
 }
 
 TEST(ScoreboardFile, ReadsWhatItWrote) {

@@ -31,15 +31,24 @@ struct AcceptedCampaign {
     std::vector<Freshness> freshness{}; // one per record, same order
 };
 
-/// The mistakes that were looked for on a host.
+/// The mutation-testing results of a host.
 struct HostScores {
     std::string host{};
     std::vector<Score> scores{};
+    std::vector<std::string> pending{}; // mutants added or edited since their last run
+};
+
+/// One entry of results/headlines.json: a row of the README.
+struct Headline {
+    std::string result{}; // id of a gate or benchmark
+    std::string label{};
+    std::string text{}; // {name} stands for a measurement; empty: the result's summary
 };
 
 struct Evidence {
     std::vector<AcceptedCampaign> campaigns{}; // sorted by host and time
     std::vector<HostScores> boards{};          // sorted by host
+    std::vector<Headline> headlines{};         // most important first
 };
 
 /// A generated file. Paths are relative to the root of the tree.
@@ -61,10 +70,16 @@ Evidence load_evidence(
     const std::filesystem::path& root, std::span<const GateEntry> catalog, History& history,
     Findings& findings);
 
+/// Rewrites accepted.json to name the campaigns under results/hosts that hold a standing result
+/// (see hosts_of), and deletes the superseded ones. A campaign from a dirty tree or an unrelated
+/// commit stays on disk, unaccepted, with a note. If any campaign is damaged or missing, nothing
+/// changes.
+Findings accept_campaigns(const std::filesystem::path& root, History& history);
+
 /// All documents but the README: EVIDENCE.md, STATUS.md, a page and pictures per host. Pure.
 std::vector<Document> render_evidence(const Evidence& evidence, std::span<const GateEntry> catalog);
 /// The README with its figures block filled in. Errors: format when the markers are not there once
-/// each, in order.
+/// each, in order, or a headline names an unknown measurement.
 Result<std::string> render_readme(const Evidence& evidence, std::string_view readme);
 
 /// Writes the documents atomically and removes generated files that are no longer rendered.
@@ -74,15 +89,15 @@ write_documents(const std::filesystem::path& root, const std::vector<Document>& 
 
 /// Everything `promtact evidence check` holds against the tree: load_evidence's findings, documents
 /// that differ from their JSON (first differing line), stray generated files, broken campaigns
-/// anywhere under results/hosts, figures outside generated blocks, and what check_scoreboards()
+/// anywhere under results/hosts, and what check_scoreboards()
 /// finds. oracles: all that judge Raft
 Findings check_evidence(
     const std::filesystem::path& root, std::span<const GateEntry> catalog, History& history,
     std::span<const std::string_view> oracles = {});
 
-/// In a tree with a catalogue of mistakes a scoreboard speaks of each of them as it is now; in it
-/// every oracle alone finds one, unless shared_oracles.txt says why not, and the correct Raft is
-/// found to be correct.
+/// Checks the scoreboards against the mutant catalogue, which must exist if there is one:
+/// unmodified Raft passes, and each oracle alone kills a mutant unless shared_oracles.txt says why
+/// not. A mutant that was added or edited since its last run is only a note.
 void check_scoreboards(
     const std::filesystem::path& root, const Evidence& evidence, History& history,
     std::span<const std::string_view> oracles, Findings& findings);
@@ -103,7 +118,8 @@ struct HostEvidence {
     [[nodiscard]] const Campaign& newest() const { return campaigns.back()->campaign; }
 };
 
-/// What stands on each host, sorted by its name. A campaign replaces only what it answered anew.
+/// What stands on each host, sorted by its name. A newer result replaces an older one, except that
+/// a grey verdict never replaces a pass or a failure, and a quick pass never replaces a full run.
 /// Lifetime: points into `evidence`
 std::vector<HostEvidence> hosts_of(const Evidence& evidence);
 

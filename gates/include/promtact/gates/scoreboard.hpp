@@ -63,7 +63,7 @@ struct ListedMutant {
     std::string digest{};
     bool absent = false; // cannot be put in, and the catalogue says why
 };
-/// The digest is that of harness/mutants/generate.py: it changes with any line of the mistake.
+/// The digest is that of harness/mutants/generate.py: it covers only the edits.
 std::vector<ListedMutant> listed_mutants(std::string_view catalogue);
 
 /// Errors: format, one line "source:line:column: …" per problem.

@@ -1,0 +1,125 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <string>
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <promtact/gates/evidence.hpp>
+
+#include "testing/evidence_tree_internal.hpp"
+
+namespace promtact::gates {
+namespace evidence_accept_test {
+
+using testing::AllOf;
+using testing::Contains;
+using testing::ElementsAre;
+using testing::HasSubstr;
+using testing::IsEmpty;
+using testing::Not;
+
+class EvidenceAccept : public testing::Test {
+  public:
+    // Records a campaign of one result without accepting it.
+    CampaignName record(const char* sample, Verdict verdict, const std::string& id = "good") {
+        const auto edit = [&](GateRecord& result) {
+            result.id = id;
+            result.sample = sample;
+            result.verdict = verdict;
+            result.run.dirty = dirty;
+            if (verdict != Verdict::pass) result.reason = "the reason";
+            if (is_grey(verdict)) result.control.reset();
+        };
+        CampaignName name = tree.add(1000, edit, false);
+        tree.write("results/accepted.json", to_json(std::vector<CampaignName>{}));
+        return name;
+    }
+    // The campaigns that are on disk after accepting.
+    std::vector<CampaignName> accept() {
+        findings = accept_campaigns(tree.root(), history);
+        tree.render(history);
+        return list_campaigns(tree.root() / "results/hosts");
+    }
+    void headline(const std::string& text) const {
+        tree.write(
+            "results/headlines.json",
+            R"({"schema": "promtact.headlines/1", "headlines": [{"result": "later", "label": "No"},
+                {"result": "good", "label": "Good", "text": ")" +
+                text + "\"}]}");
+    }
+
+    fakes::Tree tree;
+    fakes::FakeHistory history;
+    Findings findings;
+    bool dirty = false;
+};
+
+TEST_F(EvidenceAccept, KeepsOnlyCampaignsWithALatestResult) {
+    record("full", Verdict::pass);
+    const CampaignName other = record("full", Verdict::pass, "other");
+    const CampaignName newest = record("full", Verdict::pass);
+    EXPECT_THAT(accept(), ElementsAre(other, newest));
+    EXPECT_EQ(tree.read("results/accepted.json"), to_json(std::vector{other, newest}));
+    EXPECT_THAT(tree.check(history).problems, IsEmpty());
+}
+
+TEST_F(EvidenceAccept, NeitherAQuickPassNorAGreyVerdictReplacesAFullResult) {
+    for (const Verdict verdict : {Verdict::pass, Verdict::fail}) {
+        const CampaignName full = record("full", verdict);
+        record("quick", Verdict::pass);
+        record("full", Verdict::denied);
+        EXPECT_THAT(accept(), ElementsAre(full));
+    }
+}
+
+TEST_F(EvidenceAccept, AQuickFailureReplacesTheClaimOfAFullPass) {
+    headline("all {rate} survived");
+    record("full", Verdict::pass);
+    accept();
+    EXPECT_THAT(tree.read("README.md"), HasSubstr("| Good | all 5 survived | [2026-11-29, ccc"));
+    record("quick", Verdict::fail);
+    accept();
+    EXPECT_THAT(
+        tree.read("README.md"),
+        AllOf(HasSubstr("| Good | **fail**: the reason"), Not(HasSubstr("survived"))));
+}
+
+TEST_F(EvidenceAccept, LeavesACampaignFromADirtyTreeAlone) {
+    const CampaignName clean = record("full", Verdict::pass);
+    dirty = true;
+    const CampaignName uncommitted = record("full", Verdict::pass);
+    EXPECT_THAT(accept(), ElementsAre(clean, uncommitted));
+    EXPECT_EQ(tree.read("results/accepted.json"), to_json(std::vector{clean}));
+    EXPECT_THAT(findings.notes, Contains(HasSubstr("cannot be accepted")));
+}
+
+TEST_F(EvidenceAccept, RemovesNothingWhenAChecksumIsWrong) {
+    record("full", Verdict::pass);
+    record("full", Verdict::pass);
+    const CampaignName forged = record("full", Verdict::pass);
+    tree.replace(fakes::place_of(forged) / "good.json", "\"value\": 5", "\"value\": 6");
+    EXPECT_EQ(accept().size(), 3U);
+    EXPECT_THAT(findings.problems, Contains(HasSubstr("checksum differs")));
+}
+
+TEST_F(EvidenceAccept, TheReadmeShowsEightResultsAndNamesEveryFailure) {
+    for (int n = 1; n <= 9; ++n)
+        record("full", n == 9 ? Verdict::fail : Verdict::pass, "gate" + std::to_string(n));
+    accept();
+    EXPECT_THAT(
+        tree.read("README.md"),
+        AllOf(HasSubstr("gate8.json"), Not(HasSubstr("gate9.json")), HasSubstr("`gate9` (**fail")));
+}
+
+TEST_F(EvidenceAccept, AHeadlineMustNameARecordedMeasurement) {
+    record("full", Verdict::pass);
+    accept();
+    headline("{speed}");
+    EXPECT_THAT(tree.check(history).problems, Contains(HasSubstr("good has no measurement speed")));
+    headline("{rate");
+    EXPECT_THAT(tree.check(history).problems, Contains(HasSubstr("unclosed {rate")));
+}
+
+} // namespace evidence_accept_test
+} // namespace promtact::gates

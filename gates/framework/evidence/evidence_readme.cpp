@@ -1,0 +1,139 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// The README's headline results. results/headlines.json chooses and words them; every number comes
+// from a result file.
+#include <algorithm>
+
+#include <promtact/base/json_reader.hpp>
+#include <promtact/base/list_directory.hpp>
+#include <promtact/base/read_file.hpp>
+#include <promtact/base/text.hpp>
+#include <promtact/gates/format.hpp>
+#include <promtact/gates/text_table.hpp>
+
+#include "evidence_files_internal.hpp"
+#include "evidence_pages_internal.hpp"
+
+namespace promtact::gates {
+namespace {
+
+constexpr const char* headlines_file = "results/headlines.json";
+constexpr std::string_view headlines_schema = "promtact.headlines/1";
+constexpr std::size_t headlines_max = 8;
+
+// The text of a headline describes a pass, so any other verdict shows its reason instead.
+Result<std::string> headline_cell(const Headline& headline, const GateRecord& record) {
+    if (record.verdict != Verdict::pass)
+        return verdict_cell(record.verdict) + ": " + markdown_escaped(record.reason);
+    if (headline.text.empty()) return markdown_escaped(record.summary);
+    std::string text;
+    std::string_view rest = headline.text;
+    for (auto open = rest.find('{'); open != std::string_view::npos; open = rest.find('{')) {
+        const std::size_t close = rest.find('}', open);
+        const std::string name(rest.substr(open + 1, close - open - 1));
+        const Measurement* measurement = find_measurement(record.measurements, name);
+        if (close == std::string_view::npos)
+            return Error{Errc::format, 0, std::string(headlines_file) + ": unclosed {" + name};
+        if (measurement == nullptr) {
+            return Error{
+                Errc::format, 0,
+                std::string(headlines_file) + ": " + record.id + " has no measurement " + name};
+        }
+        text += std::string(rest.substr(0, open)) + measurement_text(*measurement);
+        rest.remove_prefix(close + 1);
+    }
+    return markdown_escaped(text + std::string(rest));
+}
+
+// One result per id over all hosts, chosen by the rule that applies within a host.
+std::vector<StandingResult> across_hosts(const std::vector<HostEvidence>& hosts) {
+    std::vector<StandingResult> all;
+    for (const HostEvidence& host : hosts)
+        all.insert(all.end(), host.results.begin(), host.results.end());
+    std::stable_sort(all.begin(), all.end(), [](const auto& a, const auto& b) {
+        return a.accepted->campaign.name < b.accepted->campaign.name;
+    });
+    std::vector<StandingResult> standing;
+    for (const StandingResult& result : all)
+        add_newer(standing, result);
+    return standing;
+}
+
+// Names every result that did not pass, so that the choice of headlines cannot hide one.
+std::string host_tally(const HostEvidence& host) {
+    std::vector<std::string> others;
+    for (const StandingResult& result : host.results) {
+        const GateRecord& record = result.record();
+        if (record.verdict != Verdict::pass)
+            others.push_back("`" + record.id + "` (" + verdict_cell(record.verdict) + ")");
+    }
+    const std::string& name = host.newest().host;
+    return "\nHost [" + name + "](results/hosts/" + name +
+           "/README.md): " + std::to_string(host.results.size() - others.size()) + " of " +
+           std::to_string(host.results.size()) + " recorded results pass." +
+           (others.empty() ? "" : " The others: " + strings::joined(others) + ".") + "\n";
+}
+
+} // namespace
+
+Result<std::vector<Headline>> load_headlines(const std::filesystem::path& root) {
+    std::vector<Headline> headlines;
+    if (file_kind(root / headlines_file) == FileKind::absent) return headlines;
+    PROMTACT_TRY_ASSIGN(
+        const std::string text, read_text_file(root / headlines_file, document_bytes_max));
+    JsonProblems problems;
+    const std::optional<JsonValue> json = parse_json(text, problems);
+    if (!json.has_value()) return problems.to_error(headlines_file);
+    require_printable(*json, problems);
+    ObjectReader reader(*json, problems);
+    if (reader.require_string("schema") != headlines_schema)
+        reader.complain("schema", "must be \"" + std::string(headlines_schema) + "\"");
+    if (const JsonValue* list = reader.require_array("headlines"); list != nullptr) {
+        for (const JsonValue& item : list->children) {
+            ObjectReader fields(item, problems);
+            headlines.push_back(
+                {.result = fields.require_string("result"),
+                 .label = fields.require_string("label"),
+                 .text = fields.optional_string("text").value_or("")});
+            fields.finish();
+        }
+    }
+    reader.finish();
+    if (!problems.empty()) return problems.to_error(headlines_file);
+    return headlines;
+}
+
+Result<std::string> headline_block(const Evidence& evidence) {
+    const std::vector<HostEvidence> hosts = hosts_of(evidence);
+    if (hosts.empty()) return std::string(nothing_yet);
+    const std::vector<StandingResult> results = across_hosts(hosts);
+    std::vector<Headline> headlines = evidence.headlines;
+    if (headlines.empty()) {
+        for (const StandingResult& result : results)
+            headlines.push_back({.result = result.record().id, .label = result.record().title});
+    }
+    TextTable table({"Check", "Result", "Recorded"});
+    std::size_t rows = 0;
+    for (const Headline& headline : headlines) {
+        const auto found = std::find_if(results.begin(), results.end(), [&](const auto& result) {
+            return result.record().id == headline.result;
+        });
+        if (found == results.end()) continue;
+        const GateRecord& record = found->record();
+        const Campaign& campaign = found->accepted->campaign;
+        PROMTACT_TRY_ASSIGN(const std::string outcome, headline_cell(headline, record));
+        table.row(
+            {markdown_escaped(headline.label),
+             outcome + (record.sample == "quick" ? " (quick run)" : ""),
+             "[" + date_and_commit(record) + "](results/hosts/" + campaign.host + "/" +
+                 campaign.name + "/" + record.id + ".json)"});
+        if (++rows == headlines_max) break;
+    }
+    std::string text = table.markdown();
+    for (const HostEvidence& host : hosts)
+        text += host_tally(host);
+    return text;
+}
+
+} // namespace promtact::gates
