@@ -20,3 +20,18 @@ if(TARGET promtact_raft_store)
 endif()
 promtact_executable(example_ping SOURCES ping/ping.cpp DEPENDS promtact::engine)
 promtact_script_test(Ping.GetsItsAnswers COMMAND example_ping LABELS unit)
+
+# The documented workflows, end to end.
+function(promtact_workflow_tests label)
+  foreach(case IN LISTS ARGN)
+    promtact_script_test(Workflow.${case} LABELS ${label} workflow
+      COMMAND verification/workflow_test.sh ${case} "${PROJECT_BINARY_DIR}")
+  endforeach()
+endfunction()
+if(PROMTACT_TOOLS AND NOT PROMTACT_SANITIZE) # sanitizers exceed the time limits of gates and shrinking
+  promtact_workflow_tests(sim APartitionedLeaderFailsItsProposals AFailureIsShrunkAndThePrintedCommandReplaysIt
+                          ASimulatedProtocolLinksNoKernelLibrary)
+  if(PROMTACT_KERNEL)
+    promtact_workflow_tests(kernel CampaignsCanBeVerifiedAndCompared AnUnprivilegedGateNamesTheMissingCapability)
+  endif()
+endif()

@@ -77,5 +77,5 @@ def report(figures):
     for one in figures:
         print(f"measure: {one.name} {one.value} {one.unit}")
     missed = [one.name for one in figures if not one.holds]
-    print(f"missed: {', '.join(missed)}" if missed else "every figure reaches what is asked of it")
+    print(f"missed: {', '.join(missed)}" if missed else "every measurement meets its target")
     return 1 if missed else 0
