@@ -4,6 +4,7 @@ include(PromtactBuildInfo)
 promtact_library(base_pure INTERFACE UNIT base)
 target_include_directories(promtact_base_pure SYSTEM INTERFACE "$<BUILD_INTERFACE:${PROMTACT_XXHASH_INCLUDE}>")
 promtact_library(base SOURCES os/atomic_file.cpp disk/block_device.cpp os/clock.cpp core/crc32c.cpp
+  disk/directory_lock.cpp
   disk/destroy_guard.cpp disk/directory_owner.cpp disk/disk_watch.cpp os/env.cpp os/error_text.cpp disk/file_storage.cpp
   core/histogram.cpp os/huge_pages.cpp json/json_object.cpp json/json_reader.cpp json/json_writer.cpp os/kill_point.cpp
   os/list_directory.cpp os/log.cpp disk/loop_device.cpp disk/mount_table.cpp os/progress.cpp os/read_file.cpp

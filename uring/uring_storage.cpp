@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include <promtact/base/assert.hpp>
+#include <promtact/base/directory_lock.hpp>
 #include <promtact/uring/aligned_buffer.hpp>
 #include <promtact/uring/uring_storage.hpp>
 
@@ -83,13 +84,18 @@ Result<std::unique_ptr<UringStorage>> UringStorage::over(
         std::move(directory), std::move(ring), options, std::move(event_fd), registered);
 }
 
+Result<void> UringStorage::claim(DirectoryLocks& held) {
+    return claim_directory(directory_.fd(), held);
+}
+
 StorageLimits UringStorage::limits() const {
     return {
         .align_memory = block_bytes,
         .align_offset = block_bytes,
         .atomic_bytes = directory_.atomic_bytes(),
         .depth = options_.depth,
-        .direct = true};
+        .direct = true,
+        .sparse = true};
 }
 
 bool UringStorage::in_arena(std::span<const std::byte> data) const noexcept {

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include <promtact/base/assert.hpp>
+#include <promtact/base/directory_lock.hpp>
 #include <promtact/base/file_storage.hpp>
 #include <promtact/base/sys.hpp>
 
@@ -75,6 +76,10 @@ FileStorage::open(const std::filesystem::path& path, const FileStorageOptions& o
     return std::make_unique<FileStorage>(std::move(directory), options, std::move(event_fd));
 }
 
+Result<void> FileStorage::claim(DirectoryLocks& held) {
+    return claim_directory(directory_.fd(), held);
+}
+
 StorageLimits FileStorage::limits() const {
     const bool direct = directory_.direct();
     return {
@@ -82,7 +87,8 @@ StorageLimits FileStorage::limits() const {
         .align_offset = direct ? direct_alignment : 1,
         .atomic_bytes = directory_.atomic_bytes(),
         .depth = depth_,
-        .direct = direct};
+        .direct = direct,
+        .sparse = true};
 }
 
 bool FileStorage::submit(const IoOp& op) {

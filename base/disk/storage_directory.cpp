@@ -40,9 +40,9 @@ bool is_component(std::string_view name) noexcept {
            name.find('/') == std::string_view::npos && name.find('\0') == std::string_view::npos;
 }
 
-// A regular file with one link: nothing else is a file of a storage.
-bool is_plain_file(const struct stat& status) noexcept {
-    return S_ISREG(status.st_mode) && status.st_nlink == 1;
+// Writing to a file with a second hard link would also change the backup that shares it.
+bool is_plain_file(const struct stat& status, bool read_only) noexcept {
+    return S_ISREG(status.st_mode) && (read_only || status.st_nlink == 1);
 }
 
 std::uint32_t atomic_bytes_below(int directory) {
@@ -142,7 +142,10 @@ std::int64_t StorageDirectory::open_file(const IoOp& op, bool create) {
     UniqueFd fd{opened};
     struct stat status {};
     if (::fstat(fd.get(), &status) != 0) return -errno;
-    if (!is_plain_file(status)) return -ELOOP;
+    if (!is_plain_file(status, options_.read_only)) return -ELOOP;
+    // With O_NONBLOCK, io_uring returns EAGAIN instead of waiting on devices such as dm-crypt.
+    const int kept = ::fcntl(fd.get(), F_GETFL);
+    if (kept < 0 || ::fcntl(fd.get(), F_SETFL, kept & ~O_NONBLOCK) != 0) return -errno;
     files_[op.file] = std::move(fd);
     return status.st_size;
 }
@@ -164,11 +167,17 @@ std::int64_t StorageDirectory::resize(const IoOp& op) {
     kill_point();
     if (op.kind == IoKind::truncate) return result_of([&] { return sys().ftruncate(fd, size); });
     if (size == 0) return 0;
+    struct stat status {};
+    if (::fstat(fd, &status) != 0) return -errno;
+    if (status.st_size >= size) {
+        // Overwriting a reflink copy needs new blocks. Few filesystems can unshare them in advance.
+        static_cast<void>(sys().fallocate(fd, FALLOC_FL_UNSHARE_RANGE, 0, size));
+        // A full XFS fails fallocate even for a range that is already allocated.
+        if (status.st_blocks * 512 >= status.st_size) return 0;
+    }
     const std::int64_t reserved = result_of([&] { return sys().fallocate(fd, 0, 0, size); });
     if (reserved != -EOPNOTSUPP) return reserved;
     // Without reservation only the size can be had; a full disk then shows when it is written.
-    struct stat status {};
-    if (::fstat(fd, &status) != 0) return -errno;
     return status.st_size >= size ? 0 : result_of([&] { return sys().ftruncate(fd, size); });
 }
 
@@ -192,8 +201,9 @@ std::int64_t StorageDirectory::list(const IoOp& op) const {
         struct stat status {};
         const bool there =
             ::fstatat(directory_.get(), names[i].c_str(), &status, AT_SYMLINK_NOFOLLOW) == 0;
-        const char kind =
-            there && is_plain_file(status) ? DirectoryEntry::regular : DirectoryEntry::other;
+        const char kind = there && is_plain_file(status, options_.read_only)
+                              ? DirectoryEntry::regular
+                              : DirectoryEntry::other;
         op.data[used] = static_cast<std::byte>(kind);
         std::memcpy(op.data.data() + used + 1, names[i].c_str(), names[i].size() + 1);
         used += names[i].size() + 2;

@@ -9,7 +9,8 @@ namespace promtact::raft_store {
 
 WalStore::WalStore(
     Storage& log, Storage& snapshots, const StoreOptions& options, std::span<std::byte> arena)
-    : options_(options), snapshot_storage_(&snapshots), log_(log, log_options(), arena) {
+    : options_(options), snapshot_storage_(&snapshots), log_storage_(&log),
+      log_(log, log_options(), arena) {
     PROMTACT_ASSERT(options.member != raft::no_node);
 }
 
@@ -35,10 +36,16 @@ Result<bool> WalStore::put(const Record& record, wal::LogCore::Room room) {
 
 void WalStore::pump(std::uint64_t now_ns) {
     if (state_ == State::failed || state_ == State::closed) return;
+    if (!locks_) {
+        locks_.emplace();
+        if (!check(log_storage_->claim(*locks_)) || !check(snapshot_storage_->claim(*locks_)))
+            return locks_->clear();
+    }
     log_.pump(now_ns);
     if (!check(state_ == State::opening ? open() : work())) return;
     log_.pump(now_ns); // what was written just now goes out
     if (log_.poisoned()) fail(log_.poison());
+    if (state_ == State::closed) locks_->clear();
 }
 
 Result<void> WalStore::work() {

@@ -31,7 +31,7 @@ SegmentJudge::SegmentJudge(
       blocks_(static_cast<std::uint32_t>(input.content.size() / block_bytes)),
       durable_(input.durable_hint) {
     PROMTACT_ASSERT(input.content.size() % block_bytes == 0);
-    PROMTACT_ASSERT(input.content.size() >= segment_bytes_min);
+    PROMTACT_ASSERT(input.content.size() >= block_bytes);
     // The first frame of a segment continues from the end of the segment before.
     facts_.end = {facts_.segment, input.header.first_lsn, input.header.previous.chain};
 }

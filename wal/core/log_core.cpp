@@ -6,6 +6,8 @@
 
 #include <promtact/wal/log_core.hpp>
 
+#include "io_result_internal.hpp"
+
 namespace promtact::wal {
 namespace {
 
@@ -80,7 +82,7 @@ bool LogCore::submit(Op op, IoOp request, std::uint64_t number) {
 
 void LogCore::fail(int sys_errno, std::string context) {
     if (state_ == State::poisoned) return;
-    error_ = Error::from_errno(sys_errno, std::move(context));
+    error_ = storage_error(sys_errno, std::move(context));
     state_ = state_ == State::opening ? State::refused : State::poisoned;
 }
 
@@ -117,7 +119,7 @@ void LogCore::on_done(const IoDone& done) {
 LogCore::Write LogCore::judge_write(
     std::int64_t result, std::size_t bytes, std::uint32_t& rewrites, bool& short_seen) {
     if (result == static_cast<std::int64_t>(bytes)) return Write::whole;
-    const bool again = result == -EAGAIN || result == -EINTR;
+    const bool again = is_transient(result);
     const bool is_short = result >= 0 && result < static_cast<std::int64_t>(bytes);
     if (result > static_cast<std::int64_t>(bytes)) {
         fail(EPROTO, "the storage says it wrote more than it was given");
@@ -132,6 +134,15 @@ LogCore::Write LogCore::judge_write(
     ++rewrites;
     ++stats_.rewrites;
     return Write::again;
+}
+
+bool LogCore::should_retry(std::int64_t result, std::uint32_t& retries) noexcept {
+    return is_transient(result) && retries++ < rewrites_max;
+}
+
+/// Copy tools turn a segment's zeros into holes, or drop them from its end.
+bool LogCore::may_lack_space(std::int64_t file_bytes) const {
+    return storage_->limits().sparse || static_cast<std::uint64_t>(file_bytes) < segment_bytes_;
 }
 
 void LogCore::pump(std::uint64_t now_ns, Group group) {

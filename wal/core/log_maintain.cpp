@@ -8,14 +8,9 @@
 
 #include <promtact/wal/log_core.hpp>
 
+#include "io_result_internal.hpp"
+
 namespace promtact::wal {
-namespace {
-
-bool out_of_space(std::int64_t result) noexcept {
-    return result == -ENOSPC || result == -EDQUOT || result == -EFBIG;
-}
-
-} // namespace
 
 // SUPER: every fact is first in super_, then in a slot of the next generation.
 
@@ -126,9 +121,11 @@ bool LogCore::choose_job() {
     const bool opened =
         state_ == State::ready || (state_ == State::opening && repair_ == Repair::segment);
     if (!opened) return false;
-    if (const auto closed = std::find_if(
-            spares_.begin(), spares_.end(), [](const Spare& spare) { return spare.file == 0; });
-        closed != spares_.end()) {
+    const auto closed = std::find_if(
+        spares_.begin(), spares_.end(), [](const Spare& spare) { return spare.file == 0; });
+    const bool all_open = closed == spares_.end();
+    const bool waits_for_space = disk_full_ && now_ns_ < space_retry_at_ns_;
+    if (!all_open && !waits_for_space) {
         job_ = {.step = Step::reopen, .segment = closed->segment};
         job_.file = take_file();
         job_.name = segment_name(closed->segment);
@@ -140,17 +137,18 @@ bool LogCore::choose_job() {
         leftovers_.pop_back();
         return true;
     }
-    const bool wanted = spares_.size() < options_.spares;
+    const bool wanted = all_open && spares_.size() < options_.spares;
     if (wanted && options_.recycle && !released_.empty()) {
         start_recycle(take_released());
         return true;
     }
-    if (released_.size() > (options_.recycle ? released_kept : 0)) {
+    // A spare that could not be reserved gets the space of all released segments.
+    if (released_.size() > (options_.recycle && all_open ? released_kept : 0)) {
         job_ = {.step = Step::unlink};
         job_.name = segment_name(take_released());
         return true;
     }
-    if (!wanted || (disk_full_ && now_ns_ < space_retry_at_ns_)) return false;
+    if (!wanted || waits_for_space) return false;
     start_create();
     return true;
 }
@@ -200,6 +198,7 @@ void LogCore::submit_step() {
         op.name = job_.name;
         break;
     case Step::allocate:
+    case Step::reserve:
         op.kind = IoKind::allocate;
         op.offset = segment_bytes_;
         break;
@@ -229,39 +228,42 @@ void LogCore::submit_step() {
     job_.submitted = submit(Op::maintain, op);
 }
 
-/// True when the failure is dealt with: no space is no reason to stop, anything else is.
-bool LogCore::on_step_failed(std::int64_t result) {
+/// Lack of space only means that there is no spare. Any other lasting error stops the log.
+void LogCore::on_step_failed(std::int64_t result) {
     using Step = Maintenance::Step;
-    if (job_.step == Step::unlink || job_.step == Step::abandon) {
+    const Step step = job_.step;
+    // A repeated sync can report success for data that the failed one dropped.
+    const bool syncs = step == Step::sync || step == Step::sync_dir;
+    if (!syncs && should_retry(result, job_.rewrites)) {
+        if (step == Step::zero) ++stats_.rewrites;
+        return;
+    }
+    job_.rewrites = 0;
+    if (step == Step::unlink || step == Step::abandon) {
         if (result != -ENOENT) fail(static_cast<int>(-result), "removing " + job_.name);
         job_.step = Step::idle;
-        return true;
+        return;
     }
-    if (job_.step == Step::empty) {
-        give_up_file(); // the unlink frees it later
-        return true;
-    }
-    const bool may_lack = job_.step == Step::allocate &&
-                          (result == -EOPNOTSUPP || result == -EINVAL || result == -ENOSYS);
-    if (may_lack) {
-        job_.step = Step::zero; // writing allocates too
-        return true;
-    }
-    if (out_of_space(result) &&
-        (job_.step == Step::create || job_.step == Step::allocate || job_.step == Step::zero)) {
+    // A released segment that a backup has hard-linked must not be overwritten.
+    if (step == Step::empty || (step == Step::recycle_open && result == -ELOOP))
+        return give_up_file();
+    const bool reserves = step == Step::allocate || step == Step::reserve;
+    if (reserves && cannot_reserve(result)) return on_step(0); // writing allocates too
+    if (out_of_space(result) && (reserves || step == Step::create || step == Step::zero)) {
         disk_full_ = true;
         space_retry_at_ns_ = now_ns_ + options_.space_retry_ns;
-        // A number that got no file still means an older one, which may be live.
-        if (job_.step == Step::create) {
-            give_up_file();
+        if (step == Step::reserve) { // SUPER may name this file, so it stays
+            give_file(job_.file);
+            job_.step = Step::idle;
+        } else if (step == Step::create) {
+            give_up_file(); // the file number still means an older file, which may be live
         } else {
             job_.step = Step::empty; // the open file would hold its blocks beyond the unlink
         }
-        return true;
+        return;
     }
     fail(static_cast<int>(-result), "preparing " + job_.name);
     job_.step = Step::idle;
-    return true;
 }
 
 void LogCore::give_up_file() noexcept {
@@ -272,10 +274,8 @@ void LogCore::give_up_file() noexcept {
 void LogCore::on_step(std::int64_t result) {
     using Step = Maintenance::Step;
     job_.submitted = false;
-    if (result < 0 && result != -EAGAIN && result != -EINTR) {
-        on_step_failed(result);
-        return;
-    }
+    if (result < 0) return on_step_failed(result);
+    if (job_.step != Step::zero) job_.rewrites = 0;
     switch (job_.step) {
     case Step::idle:
         return fail(EPROTO, "an answer without a question");
@@ -290,8 +290,10 @@ void LogCore::on_step(std::int64_t result) {
     case Step::create:
         job_.step = Step::allocate;
         return;
-    case Step::allocate:
     case Step::recycle_open:
+        job_.step = may_lack_space(result) ? Step::allocate : Step::zero;
+        return;
+    case Step::allocate:
         job_.step = Step::zero;
         return;
     case Step::zero: {
@@ -311,8 +313,12 @@ void LogCore::on_step(std::int64_t result) {
     case Step::rename:
         job_.step = Step::sync_dir;
         return;
-    case Step::sync_dir:
     case Step::reopen:
+        job_.step = Step::reserve;
+        if (may_lack_space(result)) return;
+        [[fallthrough]];
+    case Step::reserve:
+    case Step::sync_dir:
         return finish_spare();
     }
     PROMTACT_UNREACHABLE();
@@ -320,7 +326,7 @@ void LogCore::on_step(std::int64_t result) {
 
 void LogCore::finish_spare() {
     using Step = Maintenance::Step;
-    if (job_.step == Step::reopen) {
+    if (job_.step == Step::reserve) {
         for (Spare& spare : spares_)
             if (spare.segment == job_.segment) spare.file = job_.file;
     } else {
@@ -328,8 +334,8 @@ void LogCore::finish_spare() {
         spares_.push_back({.segment = job_.segment, .file = job_.file, .recycled = job_.recycled});
         last_segment_ = job_.segment;
         ++(job_.recycled ? stats_.spares_recycled : stats_.spares_made);
-        disk_full_ = false;
     }
+    disk_full_ = false;
     job_.step = Step::idle;
 }
 

@@ -8,6 +8,8 @@
 
 #include <promtact/wal/log_core.hpp>
 
+#include "io_result_internal.hpp"
+
 namespace promtact::wal {
 
 void LogCore::refuse(Errc code, std::string context) {
@@ -160,6 +162,13 @@ void LogCore::repair() {
         name = segment_name(live_.back().segment);
         op = {.kind = IoKind::open, .file = current_.file, .name = name};
         break;
+    case Repair::reserve_last:
+        op = {.kind = IoKind::allocate, .file = current_.file, .offset = segment_bytes_};
+        break;
+    case Repair::reserve_super:
+        op = {
+            .kind = IoKind::allocate, .file = LogScan::super_file, .offset = super_buffer_.size()};
+        break;
     case Repair::clear_tail:
         op = {
             .kind = IoKind::write,
@@ -201,15 +210,29 @@ void LogCore::on_tail_cleared(std::int64_t result) {
     if (job_.offset == segment_bytes_) enter(Repair::sync_tail);
 }
 
+void LogCore::on_repair_failed(std::int64_t result) {
+    const bool reserves = repair_ == Repair::reserve_last || repair_ == Repair::reserve_super;
+    const bool opens = repair_ == Repair::open_last || repair_ == Repair::open_tail ||
+                       repair_ == Repair::create_super;
+    if ((reserves || opens) && should_retry(result, job_.rewrites)) return enter(repair_);
+    if (reserves && cannot_reserve(result)) return on_repair(0);
+    report_.sys_errno = static_cast<int>(-result);
+    fail(
+        report_.sys_errno,
+        reserves ? "restoring the log's space reservation, which a sparse or short copy lacks"
+                 : "making the recovered log durable");
+}
+
 void LogCore::on_repair(std::int64_t result) {
     if (repair_ == Repair::clear_tail) return on_tail_cleared(result);
-    if (result < 0) {
-        report_.sys_errno = static_cast<int>(-result);
-        return refuse(
-            errc_from_errno(static_cast<int>(-result)), "making the recovered log durable");
-    }
+    if (result < 0) return on_repair_failed(result);
+    job_.rewrites = 0;
     switch (repair_) {
     case Repair::open_last:
+        return enter(may_lack_space(result) ? Repair::reserve_last : Repair::sync_last);
+    case Repair::reserve_last:
+        return enter(Repair::reserve_super);
+    case Repair::reserve_super:
         return enter(Repair::sync_last); // a killed process may have left it in the cache
     case Repair::sync_last:
         return enter(Repair::sync_super);

@@ -7,6 +7,8 @@
 
 #include <promtact/wal/log_core.hpp>
 
+#include "io_result_internal.hpp"
+
 namespace promtact::wal {
 
 Result<void> LogCore::start_read(Lsn from, std::span<std::byte> buffer) {
@@ -70,14 +72,20 @@ void LogCore::read_work() {
 
 void LogCore::on_read(std::int64_t result) {
     reading_.submitted = false;
+    if (should_retry(result, reading_.retries)) return;
+    reading_.retries = 0;
     if (result < 0) {
-        return end_read(Error::from_errno(static_cast<int>(-result), "reading " + reading_.name));
+        return end_read(storage_error(static_cast<int>(-result), "reading " + reading_.name));
     }
     if (reading_.step == Reading::Step::open) {
         reading_.step = Reading::Step::read;
         return;
     }
-    parse_read(static_cast<std::size_t>(result));
+    // A short file may end inside a frame's padding. The checksums tell whether it was padding.
+    const auto bytes = static_cast<std::size_t>(result);
+    const std::size_t missing = (block_bytes - bytes % block_bytes) % block_bytes;
+    std::ranges::fill(reading_.buffer.subspan(bytes, missing), std::byte{0});
+    parse_read(bytes + missing);
 }
 
 void LogCore::parse_read(std::size_t bytes) {

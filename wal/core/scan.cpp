@@ -8,12 +8,14 @@
 #include <promtact/base/huge_pages.hpp>
 #include <promtact/wal/scan.hpp>
 
+#include "io_result_internal.hpp"
 #include "judge_internal.hpp"
 
 namespace promtact::wal {
 namespace {
 
 constexpr std::uint32_t super_bytes = super_slots * block_bytes; // also what a list is read into
+constexpr std::uint32_t scan_retries_max = 3;
 
 } // namespace
 
@@ -102,7 +104,7 @@ void LogScan::submit_reads() {
              .data = buffer_.span().subspan(
                  static_cast<std::size_t>(submitted_), static_cast<std::size_t>(piece))});
         if (next_id_ == before) return;
-        pieces_.push_back({.bytes = piece});
+        pieces_.push_back({.bytes = piece, .offset = submitted_});
         submitted_ += piece;
     }
 }
@@ -119,6 +121,8 @@ void LogScan::on_done(const IoDone& done) {
         if (in_flight_ == 0) phase_ = Phase::finished;
         return;
     }
+    if (is_transient(done.result) && retry(done)) return;
+    retries_ = 0;
     if (phase_ == Phase::read && done.result >= 0) return on_piece(done);
     if (done.result < 0 && !(phase_ == Phase::open && done.result == -ELOOP)) {
         report_.sys_errno = static_cast<int>(-done.result);
@@ -139,12 +143,35 @@ void LogScan::on_done(const IoDone& done) {
     }
 }
 
+bool LogScan::retry(const IoDone& done) {
+    if (phase_ != Phase::read) return retries_++ < scan_retries_max; // by submit_next()
+    Piece& piece = pieces_[static_cast<std::size_t>(done.id - first_id_)];
+    const IoOp read{
+        .id = done.id,
+        .kind = IoKind::read,
+        .file = segment_file,
+        .offset = piece.offset,
+        .data = buffer_.span().subspan(piece.offset, piece.bytes)};
+    if (piece.retries++ >= scan_retries_max || !storage_->submit(read)) return false;
+    ++in_flight_;
+    return true;
+}
+
+/// The present file in whole blocks. Bounded by its real size, whatever SUPER states.
+std::uint64_t LogScan::readable_bytes() const noexcept {
+    const std::uint64_t blocks = (file_bytes_ + block_bytes - 1) / block_bytes;
+    return std::min(report_.super->segment_bytes, blocks * block_bytes);
+}
+
 /// The segment is judged as far as it has arrived, while the rest is being read.
 void LogScan::on_piece(const IoDone& done) {
     Piece& piece = pieces_[static_cast<std::size_t>(done.id - first_id_)];
-    if (piece.arrived || static_cast<std::uint64_t>(done.result) != piece.bytes) {
+    const std::uint64_t present = std::min(piece.bytes, file_bytes_ - piece.offset);
+    if (piece.arrived || static_cast<std::uint64_t>(done.result) != present) {
         return refuse(Refusal::io, "R3", "a read returned fewer bytes than the file has");
     }
+    std::ranges::fill(
+        buffer_.span().subspan(piece.offset + present, piece.bytes - present), std::byte{0});
     piece.arrived = true;
     for (; pieces_whole_ < pieces_.size() && pieces_[pieces_whole_].arrived; ++pieces_whole_)
         front_ += pieces_[pieces_whole_].bytes;
@@ -171,7 +198,14 @@ void LogScan::on_listed(std::int64_t bytes) {
         report_.segment = odd_.front();
         return refuse(
             Refusal::not_regular, "R0",
-            "a name of the log is not a regular file of its own; links are never followed");
+            (odd_.front() == 0 ? std::string(super_name) : segment_name(odd_.front())) +
+                " has a second hard link (cp -l, rsync --link-dest), is a symbolic link, or is not "
+                "a regular file; replace it with a plain copy");
+    }
+    if (report_.replacing) {
+        return refuse(
+            Refusal::super_lost, "R1",
+            "an import or repair was interrupted while it replaced the log's files");
     }
     if (options_.super) {
         report_.super = options_.super;
@@ -193,6 +227,10 @@ void LogScan::note_name(std::string_view name, bool regular) {
         return;
     }
     if (name == lock_name) return;
+    if (name == super_retire_name || name == super_install_name) {
+        report_.replacing = true;
+        return;
+    }
     if (const std::uint64_t segment = parse_segment_name(name); segment != 0) {
         (regular ? present_ : odd_).push_back(segment);
     } else if (parse_segment_name(name, true) != 0 && regular) {
@@ -295,14 +333,8 @@ void LogScan::on_opened(std::int64_t size) {
     file_bytes_ = static_cast<std::uint64_t>(size);
     const std::uint64_t whole = report_.super->segment_bytes;
     const bool used = present_[cursor_] <= report_.super->highest_opened;
-    if (file_bytes_ < whole && used) {
-        return refuse(
-            Refusal::corrupt, "R2",
-            "the file is shorter than the segment, which was acknowledged at its full size");
-    }
     report_.oversize = report_.oversize || file_bytes_ > whole;
-    // Never more than the file has, whatever SUPER states.
-    const std::uint64_t room = std::min(whole, file_bytes_ / block_bytes * block_bytes);
+    const std::uint64_t room = readable_bytes();
     // What no slot names is most likely a spare: its beginning tells. A lost slot may have named
     // it.
     const bool all = used || report_.slots_damaged > 0;
@@ -342,10 +374,10 @@ void LogScan::on_front() {
 /// The header is there: is it one of this log's, and all of the segment worth reading?
 void LogScan::begin_live(const SegmentHeader& header) {
     if (!admit(header)) return;
-    const std::uint64_t whole = report_.super->segment_bytes;
-    if (file_bytes_ < whole) {
-        return refuse(Refusal::corrupt, "R2", "the file is shorter than its header states");
-    }
+    // Whether a short file lacks records is decided by R4 and R5.
+    report_.undersize = report_.undersize || file_bytes_ < header.segment_bytes;
+    tail_file_bytes_ = file_bytes_;
+    const std::uint64_t whole = readable_bytes();
     wanted_ = whole; // also of a file that looked like a spare
     if (options_.on_segment) options_.on_segment(header);
     const JudgeInput input{

@@ -154,12 +154,17 @@ void LogScan::judge_live() {
         report_.block = judged.block;
         report_.lost_first = tail_.lost_first;
         report_.lost_last = tail_.lost_last;
-        return refuse(judged.refusal, "R3", judged.why);
+        const bool cut = file_bytes_ < report_.super->segment_bytes;
+        return refuse(
+            judged.refusal, "R3",
+            std::string(judged.why) + (cut ? "; the file is shorter than the segment" : ""));
     }
     tail_.torn_frames = judged.later_headers;
     tail_.tail_zero = judged.rest_zero;
     tail_.ambiguous_tail = judged.unexplained;
     tail_.text = "block " + std::to_string(judged.block) + " is not the next frame";
+    if (file_bytes_ < report_.super->segment_bytes)
+        tail_.text += "; the file is shorter than the segment";
     tail_.verdict = judged.torn ? Verdict::prefix : Verdict::ok;
     tail_acknowledged_ = judged.acknowledged;
     tail_misplaced_ = judged.misplaced;
@@ -177,6 +182,10 @@ void LogScan::judge_unopened() {
     const auto content = buffer_.span().first(static_cast<std::size_t>(wanted_));
     const Lsn acknowledged = acknowledged_in(content, super.layout);
     const bool opened = segment <= super.highest_opened;
+    if (opened && file_bytes_ < super.segment_bytes) {
+        return refuse(
+            Refusal::corrupt, "R2", "the file is shorter than the segment and has no header");
+    }
     const bool last = segment == super.highest_opened && segment == expected_segment();
     if (acknowledged >= report_.end.next_lsn ||
         (opened && (!last || super.end.segment >= segment))) {
@@ -196,6 +205,16 @@ void LogScan::judge_unopened() {
 
 bool LogScan::spare_follows(std::uint64_t segment) const noexcept {
     return !report_.spares.empty() && report_.spares.back() + 1 == segment;
+}
+
+/// A short newest segment is accepted only with evidence that the log ends inside the file: a seal,
+/// a clean close there, or a whole block after the last frame in which no frame begins.
+bool LogScan::end_is_cut_off() const noexcept {
+    const Super& super = *report_.super;
+    const SegmentFacts& last = report_.segments.back();
+    if (tail_file_bytes_ >= super.segment_bytes || last.sealed) return false;
+    if (super.clean && super.end == report_.end && report_.slots_damaged == 0) return false;
+    return tail_.torn_frames > 0 || tail_file_bytes_ / block_bytes <= last.end_block;
 }
 
 /// R5: every file was looked at; the newest live segment is the last.
@@ -226,6 +245,8 @@ void LogScan::finish() {
     report_.block = tail_.block;
     report_.lost_last = tail_.lost_last;
     if (report_.segments.empty()) return accept();
+    if (end_is_cut_off())
+        return refuse(Refusal::corrupt, "R2", "the file is cut short where records may have been");
     const Lsn next = report_.end.next_lsn;
     if (tail_acknowledged_ >= next) {
         return refuse(

@@ -3,10 +3,8 @@
 #include <array>
 #include <cerrno>
 #include <string>
-#include <thread>
 
 #include <fcntl.h>
-#include <sys/file.h>
 #include <sys/ioctl.h>
 #include <sys/random.h>
 #include <sys/stat.h>
@@ -16,6 +14,7 @@
 #include <linux/magic.h>
 
 #include <promtact/base/assert.hpp>
+#include <promtact/base/directory_lock.hpp>
 #include <promtact/base/directory_owner.hpp>
 #include <promtact/base/file_storage.hpp>
 #include <promtact/base/sys.hpp>
@@ -116,53 +115,25 @@ Result<uring::AlignedBuffer> make_arena(const LogOptions& options) {
     return uring::AlignedBuffer::allocate(1, static_cast<std::uint32_t>(blocks * block_bytes));
 }
 
-Result<UniqueFd> enter_directory(
+Result<LogLock> enter_directory(
     const std::filesystem::path& directory, LogOptions::Open open,
     std::chrono::milliseconds patience) {
-    if (open != LogOptions::Open::existing) {
-        PROMTACT_TRY(make_directory(directory));
-        const UniqueFd made{sys().open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0)};
-        if (made) overwrite_in_place(made.get());
-    }
-    return lock_directory(directory, patience);
-}
-
-Result<void> make_directory(const std::filesystem::path& directory) {
-    if (sys().mkdir(directory.c_str(), 0750) != 0) {
-        return errno == EEXIST ? Result<void>{}
-                               : Error::from_errno(errno, "make directory " + directory.string());
-    }
-    const std::filesystem::path parent =
-        directory.has_parent_path() ? directory.parent_path() : std::filesystem::path(".");
-    const UniqueFd above{sys().open(parent.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0)};
-    if (!above) return Error::from_errno(errno, "open directory " + parent.string());
-    if (sys().fsync(above.get()) != 0)
-        return Error::from_errno(errno, "fsync directory " + parent.string());
-    return {};
-}
-
-Result<UniqueFd>
-lock_directory(const std::filesystem::path& directory, std::chrono::milliseconds patience) {
-    const std::filesystem::path path = directory / lock_name;
-    const UniqueFd inside{sys().open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0)};
+    const bool may_create = open != LogOptions::Open::existing;
+    if (may_create && sys().mkdir(directory.c_str(), 0750) != 0 && errno != EEXIST)
+        return Error::from_errno(errno, "make directory " + directory.string());
+    UniqueFd inside{sys().open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0)};
     if (!inside) return Error::from_errno(errno, "open directory " + directory.string());
+    PROMTACT_TRY(lock_descriptor(inside.get(), LockMode::exclusive, patience));
+    // Also if it existed: mkdir(1), mv(1) and an interrupted open all leave its name unsynced.
+    PROMTACT_TRY(sync_ancestors(inside.get()));
+    if (may_create) overwrite_in_place(inside.get());
     const std::string name(lock_name);
     const int opened =
         open_or_make(inside.get(), name.c_str(), {.flags = O_RDWR | O_NOFOLLOW | O_CLOEXEC});
-    if (opened < 0) return Error::from_errno(-opened, "open " + path.string());
-    UniqueFd fd{opened};
-    const auto end = std::chrono::steady_clock::now() + patience;
-    while (sys().flock(fd.get(), LOCK_EX | LOCK_NB) != 0) {
-        if (errno != EWOULDBLOCK && errno != EINTR)
-            return Error::from_errno(errno, "lock " + path.string());
-        if (std::chrono::steady_clock::now() >= end) {
-            return Error{
-                Errc::busy, EWOULDBLOCK,
-                "the log in " + directory.string() + " is open in another process"};
-        }
-        std::this_thread::sleep_for(std::chrono::milliseconds{5});
-    }
-    return fd;
+    if (opened < 0) return Error::from_errno(-opened, "open " + (directory / name).string());
+    UniqueFd file{opened};
+    PROMTACT_TRY(lock_descriptor(file.get(), LockMode::exclusive, patience));
+    return LogLock{std::move(inside), std::move(file)};
 }
 
 Result<OpenedEngine> open_engine(

@@ -25,19 +25,16 @@ Result<LogOptions> completed(LogOptions options);
 /// Errors: by errno of mmap(2)
 Result<uring::AlignedBuffer> make_arena(const LogOptions& options);
 
-/// The lock of a directory that is made first when the log may be created.
-/// Errors: as make_directory() and lock_directory()
-Result<UniqueFd> enter_directory(
+struct LogLock {
+    UniqueFd directory{};
+    UniqueFd file{}; // LOCK, the only lock that earlier releases take
+};
+
+/// Locks a log's directory and makes its path durable. Creates it if the log may be created.
+/// Errors: busy when another process holds a lock for longer than `patience`; by errno
+Result<LogLock> enter_directory(
     const std::filesystem::path& directory, LogOptions::Open open,
     std::chrono::milliseconds patience);
-
-/// Makes the directory durably when it is missing. Errors: by errno.
-Result<void> make_directory(const std::filesystem::path& directory);
-
-/// The exclusive lock on <directory>/LOCK, held while the descriptor is open.
-/// Errors: busy when another process holds it for longer than `patience`; by errno.
-Result<UniqueFd>
-lock_directory(const std::filesystem::path& directory, std::chrono::milliseconds patience);
 
 struct OpenedEngine {
     std::unique_ptr<Storage> storage{};

@@ -22,7 +22,7 @@ std::uint64_t now_ns() {
 
 } // namespace
 
-Log::Flusher::Flusher(std::filesystem::path directory, const LogConfig& config, UniqueFd lock)
+Log::Flusher::Flusher(std::filesystem::path directory, const LogConfig& config, LogLock lock)
     : directory_(std::move(directory)), config_(config), lock_(std::move(lock)) {}
 
 Log::Flusher::Flusher(MakeStorage make, const LogConfig& config)
@@ -50,7 +50,7 @@ Result<void> Log::Flusher::stop() {
         work_.notify_one();
     }
     thread_.join();
-    lock_.reset(); // closed: the next one may open it
+    lock_ = {}; // closed: the next one may open it
     if (core_ && core_->poisoned()) return poison_error();
     return {};
 }

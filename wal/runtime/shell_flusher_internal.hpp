@@ -25,7 +25,7 @@ namespace promtact::wal {
 
 class Log::Flusher {
   public:
-    Flusher(std::filesystem::path directory, const LogConfig& config, UniqueFd lock);
+    Flusher(std::filesystem::path directory, const LogConfig& config, LogLock lock);
     Flusher(MakeStorage make, const LogConfig& config);
     Flusher(const Flusher&) = delete;
     Flusher& operator=(const Flusher&) = delete;
@@ -86,7 +86,7 @@ class Log::Flusher {
     std::filesystem::path directory_{};
     MakeStorage make_{}; // instead of a directory
     LogConfig config_;
-    UniqueFd lock_{};
+    LogLock lock_{};
     std::optional<uring::AlignedBuffer> arena_{};
     OpenedEngine opened_{};
     std::optional<Mailbox> mailbox_{};

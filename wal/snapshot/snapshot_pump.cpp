@@ -10,6 +10,7 @@
 #include <promtact/base/assert.hpp>
 #include <promtact/base/bytes.hpp>
 
+#include "core/io_result_internal.hpp"
 #include "snapshot_pump_internal.hpp"
 
 namespace promtact::wal {
@@ -20,14 +21,9 @@ constexpr std::size_t list_bytes = 64 << 10;
 constexpr int interrupted_max = 3;
 constexpr int short_max = 1;
 
-bool interrupted(std::int64_t result) noexcept {
-    return result == -EAGAIN || result == -EINTR;
-}
-
 Error failed(std::int64_t result, std::string_view what, std::string_view name) {
     PROMTACT_ASSERT(result < 0);
-    return Error::from_errno(
-        static_cast<int>(-result), std::string(what) + " " + std::string(name));
+    return storage_error(static_cast<int>(-result), std::string(what) + " " + std::string(name));
 }
 
 } // namespace
@@ -40,7 +36,16 @@ PumpBuffer::PumpBuffer(std::size_t bytes, std::size_t alignment) : owner_(bytes 
     data_ = {static_cast<std::byte*>(at), bytes};
 }
 
-Result<std::int64_t> SnapshotPump::call(IoOp op) {
+/// Repeats a request that ends with EAGAIN or EINTR, unless it is a sync.
+Result<std::int64_t> SnapshotPump::call(const IoOp& op) {
+    const bool syncs = op.kind == IoKind::sync_data || op.kind == IoKind::sync_dir;
+    for (int retries = 0;; ++retries) {
+        PROMTACT_TRY_ASSIGN(const std::int64_t result, call_once(op));
+        if (syncs || !is_transient(result) || retries == interrupted_max) return result;
+    }
+}
+
+Result<std::int64_t> SnapshotPump::call_once(IoOp op) {
     op.id = next_id_++;
     if (!storage_->submit(op)) {
         return Error{Errc::busy, 0, "the storage has requests in flight that are not ours"};
@@ -103,16 +108,12 @@ Result<std::vector<SnapshotPump::Entry>> SnapshotPump::list() {
 Result<std::size_t> SnapshotPump::read(
     std::uint32_t file, std::uint64_t offset, std::span<std::byte> data, std::string_view name) {
     PROMTACT_ASSERT(data.size() % limits().align_offset == 0);
-    int tries = 0;
-    for (;;) {
-        PROMTACT_TRY_ASSIGN(
-            const std::int64_t result,
-            call({.kind = IoKind::read, .file = file, .offset = offset, .data = data}));
-        if (interrupted(result) && ++tries <= interrupted_max) continue;
-        if (result < 0) return failed(result, "read", name);
-        PROMTACT_ASSERT(static_cast<std::uint64_t>(result) <= data.size());
-        return static_cast<std::size_t>(result);
-    }
+    PROMTACT_TRY_ASSIGN(
+        const std::int64_t result,
+        call({.kind = IoKind::read, .file = file, .offset = offset, .data = data}));
+    if (result < 0) return failed(result, "read", name);
+    PROMTACT_ASSERT(static_cast<std::uint64_t>(result) <= data.size());
+    return static_cast<std::size_t>(result);
 }
 
 Result<void> SnapshotPump::write(
@@ -120,14 +121,12 @@ Result<void> SnapshotPump::write(
     PROMTACT_ASSERT(!data.empty());
     PROMTACT_ASSERT(data.size() % limits().align_offset == 0);
     PROMTACT_ASSERT(offset % limits().align_offset == 0);
-    int tries = 0;
     int shorts = 0;
     for (;;) {
         PROMTACT_TRY_ASSIGN(
             const std::int64_t result,
             call({.kind = IoKind::write, .file = file, .offset = offset, .data = data}));
         if (result == static_cast<std::int64_t>(data.size())) return {};
-        if (interrupted(result) && ++tries <= interrupted_max) continue;
         if (result < 0) return failed(result, "write", name);
         PROMTACT_ASSERT(static_cast<std::uint64_t>(result) < data.size());
         if (++shorts <= short_max) continue;

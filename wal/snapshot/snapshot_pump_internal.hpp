@@ -69,7 +69,8 @@ class SnapshotPump {
     Result<void> sync_dir();
 
   private:
-    Result<std::int64_t> call(IoOp op);
+    Result<std::int64_t> call(const IoOp& op);
+    Result<std::int64_t> call_once(IoOp op);
     Result<void> simple(const IoOp& op, std::string_view what, std::string_view name);
 
     Storage* storage_;

@@ -30,7 +30,7 @@ std::vector<Mending> mendings() {
          Case::truncate_at, 6},
         {"a frame of segment 8", [](Image& i) { i.flip(8, at(4), 3); }, Case::truncate_at, 13},
         {"segment 8 cut short", [](Image& i) { i.segment(8).set_size(28 * block_bytes, *i.pool); },
-         Case::truncate_at, 15},
+         Case::truncate_at, 7},
         {"an old segment as the spare", [](Image& i) { i.segment(10) = i.segment(7); },
          Case::truncate_at, 0},
         {"the last frame, no watermark", [](Image& i) { i.flip(newest, at(6), 0); },

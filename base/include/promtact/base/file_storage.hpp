@@ -50,6 +50,7 @@ class FileStorage final : public Storage {
     [[nodiscard]] std::size_t poll(std::span<IoDone> done) override;
     [[nodiscard]] std::size_t wait(std::span<IoDone> done, std::uint64_t timeout_ns) override;
     [[nodiscard]] int event_fd() const override { return event_fd_.get(); }
+    Result<void> claim(DirectoryLocks& held) override;
 
     [[nodiscard]] const StorageDirectory& directory() const noexcept { return directory_; }
 

@@ -73,6 +73,10 @@ class ModelStorage final : public Storage {
     [[nodiscard]] const DiskModel& model() const noexcept { return model_; }
     void set_capacity(std::uint64_t bytes) noexcept { options_.capacity_bytes = bytes; }
 
+    /// Writes whose buffer changed between submission and completion, which is a bug in the caller.
+    /// As with DMA, the changed bytes are what the file holds afterwards.
+    [[nodiscard]] std::uint64_t reused_buffers() const noexcept { return reused_buffers_; }
+
     /// A request as it was submitted, for traces and scripts.
     struct Request {
         std::uint64_t id = 0;
@@ -129,6 +133,7 @@ class ModelStorage final : public Storage {
     void issue_content(Flight& flight);
     void issue_name(Flight& flight);
     [[nodiscard]] std::int64_t perform(Flight& flight);
+    void reread_buffer(const Flight& flight);
     [[nodiscard]] std::int64_t read(const Flight& flight) const;
     [[nodiscard]] std::int64_t list(const Flight& flight) const;
     [[nodiscard]] std::uint32_t inode(std::uint32_t file) const noexcept;
@@ -144,6 +149,7 @@ class ModelStorage final : public Storage {
     Observer observer_{};
     std::vector<TraceEvent> trace_{};
     std::uint64_t choices_ = 0;
+    std::uint64_t reused_buffers_ = 0;
     bool recording_ = false;
 };
 
@@ -304,6 +310,24 @@ inline std::int64_t ModelStorage::list(const Flight& flight) const {
     return static_cast<std::int64_t>(used);
 }
 
+/// A device may read the buffer at any time until the write completes.
+inline void ModelStorage::reread_buffer(const Flight& flight) {
+    const std::uint64_t unit = model_.pool().atom_bytes();
+    const std::uint64_t offset = flight.request.offset;
+    const auto differs = [&](const Change& change) {
+        if (change.ticket != flight.ticket || change.kind != ChangeKind::data) return false;
+        const std::uint64_t from = std::max(offset, change.where * unit);
+        const std::uint64_t to = std::min(offset + flight.request.bytes, (change.where + 1) * unit);
+        const std::byte* submitted = model_.pool().bytes(change.atom).data() + from % unit;
+        return std::memcmp(submitted, flight.data.data() + (from - offset), to - from) != 0;
+    };
+    const std::span<const Change> pending = model_.pending();
+    const auto changed = std::find_if(pending.begin(), pending.end(), differs);
+    if (changed == pending.end()) return;
+    ++reused_buffers_;
+    model_.complete(model_.write(changed->inode, offset, flight.data));
+}
+
 inline std::int64_t ModelStorage::perform(Flight& flight) {
     const Request& request = flight.request;
     if (flight.refused != 0) return -flight.refused;
@@ -312,6 +336,7 @@ inline std::int64_t ModelStorage::perform(Flight& flight) {
     case IoKind::read:
         return read(flight);
     case IoKind::write:
+        reread_buffer(flight);
         return static_cast<std::int64_t>(request.bytes);
     case IoKind::sync_data:
     case IoKind::sync_all:

@@ -34,6 +34,7 @@ class SplitStorage {
         Part(Storage& whole, std::uint64_t number) : whole_(&whole), number_(number) {}
 
         [[nodiscard]] StorageLimits limits() const override { return whole_->limits(); }
+        Result<void> claim(DirectoryLocks& held) override { return whole_->claim(held); }
         /// Requires: op.id < 2^63
         [[nodiscard]] bool submit(const IoOp& op) override {
             PROMTACT_ASSERT(op.id < std::uint64_t{1} << 63);

@@ -7,8 +7,12 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <span>
 #include <string_view>
+#include <vector>
+
+#include <promtact/base/result.hpp>
 
 namespace promtact {
 
@@ -93,7 +97,12 @@ struct StorageLimits {
     std::uint32_t atomic_bytes = 1; // an aligned write up to this size is never torn by a crash
     std::uint32_t depth = 1;        // requests in flight before submit() says full
     bool direct = false;            // bypasses the page cache
+    bool sparse = false; // an existing file may have holes: only allocate reserves its space
 };
+
+class UniqueFd;
+/// Locked directories. Destroying or clearing the list unlocks them.
+using DirectoryLocks = std::vector<std::shared_ptr<UniqueFd>>;
 
 /// Asynchronous storage, owned and driven by one thread.
 ///
@@ -131,6 +140,11 @@ class Storage {
     /// A descriptor that turns readable when a completion is ready, for an event loop; -1 when
     /// there is none. The storage keeps owning it.
     [[nodiscard]] virtual int event_fd() const { return -1; }
+
+    /// Locks the directory against other writers, unless `held` has it already, and makes its path
+    /// durable. Does nothing without a filesystem. A storage that wraps another forwards this call.
+    /// Errors: busy; by errno
+    virtual Result<void> claim(DirectoryLocks& /*held*/) { return {}; }
 };
 
 } // namespace promtact

@@ -60,6 +60,7 @@ class UringStorage final : public Storage {
     [[nodiscard]] std::size_t poll(std::span<IoDone> done) override;
     [[nodiscard]] std::size_t wait(std::span<IoDone> done, std::uint64_t timeout_ns) override;
     [[nodiscard]] int event_fd() const override { return event_fd_.get(); }
+    Result<void> claim(DirectoryLocks& held) override;
 
     [[nodiscard]] const RingSetup& ring_setup() const noexcept { return ring_.setup(); }
     [[nodiscard]] bool arena_registered() const noexcept { return arena_registered_; }

@@ -62,6 +62,7 @@ class FaultStorage final : public Storage {
     [[nodiscard]] std::size_t poll(std::span<IoDone> done) override;
     [[nodiscard]] std::size_t wait(std::span<IoDone> done, std::uint64_t timeout_ns) override;
     [[nodiscard]] int event_fd() const override { return inner_->event_fd(); }
+    Result<void> claim(DirectoryLocks& held) override { return inner_->claim(held); }
 
   private:
     struct Armed {

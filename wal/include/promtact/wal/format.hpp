@@ -205,5 +205,8 @@ std::string segment_name(std::uint64_t segment, bool unfinished = false);
 std::uint64_t parse_segment_name(std::string_view name, bool unfinished = false) noexcept;
 inline constexpr std::string_view super_name = "SUPER";
 inline constexpr std::string_view lock_name = "LOCK";
+/// Names of a replacement log's SUPER while the old files are retired and the new ones installed.
+inline constexpr std::string_view super_retire_name = "SUPER.retire";
+inline constexpr std::string_view super_install_name = "SUPER.install";
 
 } // namespace promtact::wal

@@ -172,6 +172,7 @@ class LogCore {
             rename,
             sync_dir,
             reopen,
+            reserve, // the space of a reopened spare
             recycle_open,
             empty,
             abandon,
@@ -189,6 +190,8 @@ class LogCore {
     enum class SuperStep : std::uint8_t { idle, write, sync };
     enum class Repair : std::uint8_t {
         open_last,
+        reserve_last,
+        reserve_super,
         sync_last,
         sync_super,
         create_super,
@@ -204,6 +207,7 @@ class LogCore {
         enum class Step : std::uint8_t { idle, open, read, ready };
         Step step = Step::idle;
         bool submitted = false;
+        std::uint32_t retries = 0;
         Lsn from = 0;
         std::uint64_t segment = 0;
         std::uint32_t block = 0;
@@ -219,6 +223,8 @@ class LogCore {
     enum class Write : std::uint8_t { whole, again, fatal };
     Write
     judge_write(std::int64_t result, std::size_t bytes, std::uint32_t& rewrites, bool& short_seen);
+    static bool should_retry(std::int64_t result, std::uint32_t& retries) noexcept;
+    [[nodiscard]] bool may_lack_space(std::int64_t file_bytes) const;
     Result<void> writable() const;
     static Error full();
     std::uint32_t take_file() noexcept;
@@ -258,6 +264,7 @@ class LogCore {
     void begin_at(Lsn next);
     void repair();
     void on_repair(std::int64_t result);
+    void on_repair_failed(std::int64_t result);
     void open_segment();
     [[nodiscard]] bool last_has_room() const noexcept;
     void continue_last();
@@ -272,7 +279,7 @@ class LogCore {
     bool choose_job();
     void submit_step();
     void on_step(std::int64_t result);
-    bool on_step_failed(std::int64_t result);
+    void on_step_failed(std::int64_t result);
     void give_up_file() noexcept;
     void finish_spare();
     std::uint64_t take_released();

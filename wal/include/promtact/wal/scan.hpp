@@ -108,6 +108,8 @@ struct ScanReport {
     std::vector<std::uint64_t> spares{};  // complete and unused, contiguous behind the last
     std::vector<std::string> leftovers{}; // ours, of no use any more: to be unlinked
     std::vector<std::string> ignored{};   // not ours
+    bool undersize = false;               // a live segment's file is shorter than the segment
+    bool replacing = false; // an import or repair was interrupted while it swapped the files
 };
 
 struct ScanOptions {
@@ -176,6 +178,8 @@ class LogScan {
     };
     struct Piece {
         std::uint64_t bytes = 0;
+        std::uint64_t offset = 0;
+        std::uint32_t retries = 0;
         bool arrived = false;
     };
 
@@ -183,6 +187,9 @@ class LogScan {
     void submit_reads();
     void submit(IoOp op);
     void on_done(const IoDone& done);
+    bool retry(const IoDone& done);
+    [[nodiscard]] std::uint64_t readable_bytes() const noexcept;
+    [[nodiscard]] bool end_is_cut_off() const noexcept;
     void on_listed(std::int64_t bytes);
     void note_name(std::string_view name, bool regular);
     void on_super(std::int64_t bytes);
@@ -229,6 +236,8 @@ class LogScan {
     Lsn durable_hint_ = 0;
     /// Why the newest live segment did not verify to its end; it stands if it turns out to be last.
     ScanReport tail_{};
+    std::uint64_t tail_file_bytes_ = 0;
+    std::uint32_t retries_ = 0; // of the request in flight, unless it reads a segment
     Lsn tail_acknowledged_ = 0;
     std::uint32_t tail_misplaced_ = 0;      // a block of the last segment; 0: none
     std::vector<Piece> pieces_{};           // of the present segment, in order

@@ -41,7 +41,8 @@ class WalStore final : public raft::Store {
 
     /// Begins to open what the storages hold, or a new member.
     /// Lifetime: storages and arena outlive the store. The two storages may lie in one directory,
-    /// but each has its answers to itself.
+    /// but each has its answers to itself. Their directories are locked from the first pump() until
+    /// the store is closed or destroyed; a second store fails with busy.
     /// Requires: as wal::LogCore; options.member is somebody
     WalStore(
         Storage& log, Storage& snapshots, const StoreOptions& options, std::span<std::byte> arena);
@@ -130,7 +131,9 @@ class WalStore final : public raft::Store {
 
     StoreOptions options_;
     Storage* snapshot_storage_;
-    Replay replay_{}; // while opening
+    Storage* log_storage_;
+    std::optional<DirectoryLocks> locks_{}; // from the first pump() until closed
+    Replay replay_{};                       // while opening
     wal::LogCore log_;
     std::optional<Snapshots> snapshots_{};
     State state_ = State::opening;
