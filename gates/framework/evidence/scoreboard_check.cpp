@@ -45,9 +45,10 @@ class Check {
                 std::string(remedy));
         }
         for (const Score* score : scores_) {
-            if (!known.contains(score->mutant))
+            if (!known.contains(score->mutant)) {
                 say(catalogue_file, score->mutant + " has a score but is not in the catalogue",
                     true);
+            }
         }
     }
 
