@@ -67,7 +67,7 @@ function(promtact_library name)
     add_library(${target} STATIC ${arg_SOURCES})
     set(scope PUBLIC)
     promtact_settings(${target})
-    if(PROMTACT_SANITIZE AND arg_UNIT MATCHES "^(base$|wal|raft$|raft/(kv|store|sim))") # where sanitized tests spend their time
+    if(PROMTACT_SANITIZE AND arg_UNIT MATCHES "^(base$|wal|raft$|raft/(kv|store|sim))") # the hot code of the tests
       target_compile_options(${target} PRIVATE -O1)
     endif()
     promtact_use(PRIVATE ${target} ${arg_PRIVATE})
