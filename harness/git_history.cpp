@@ -2,57 +2,18 @@
 // Copyright the Promtact authors
 #include "git_history.hpp"
 
-#include <array>
-#include <cerrno>
 #include <set>
 #include <sstream>
 
-#include <fcntl.h>
-#include <spawn.h>
-#include <sys/wait.h>
-#include <unistd.h>
-
-#include <promtact/base/unique_fd.hpp>
+#include <promtact/base/process.hpp>
 
 namespace promtact::harness {
 namespace {
-
-constexpr std::size_t output_bytes_max = std::size_t{16} << 20;
 
 bool is_commit(std::string_view text) {
     return text.size() == 40 &&
            text.find_first_not_of("0123456789abcdef") == std::string_view::npos;
 }
-
-std::string read_all(int fd) {
-    std::string text;
-    std::array<char, 65536> chunk{};
-    while (text.size() < output_bytes_max) {
-        const ssize_t got = ::read(fd, chunk.data(), chunk.size());
-        if (got < 0 && errno == EINTR) continue;
-        if (got <= 0) break;
-        text.append(chunk.data(), static_cast<std::size_t>(got));
-    }
-    return text;
-}
-
-// stdout into the pipe, stderr and stdin nowhere.
-class Redirections {
-  public:
-    explicit Redirections(int out) {
-        ::posix_spawn_file_actions_init(&actions_);
-        ::posix_spawn_file_actions_addopen(&actions_, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-        ::posix_spawn_file_actions_adddup2(&actions_, out, STDOUT_FILENO);
-        ::posix_spawn_file_actions_addopen(&actions_, STDERR_FILENO, "/dev/null", O_WRONLY, 0);
-    }
-    Redirections(const Redirections&) = delete;
-    Redirections& operator=(const Redirections&) = delete;
-    ~Redirections() { ::posix_spawn_file_actions_destroy(&actions_); }
-    [[nodiscard]] const posix_spawn_file_actions_t* get() const { return &actions_; }
-
-  private:
-    posix_spawn_file_actions_t actions_{};
-};
 
 } // namespace
 
@@ -65,27 +26,9 @@ GitHistory::Answer GitHistory::git(std::vector<std::string> arguments) const {
                                    "-c",           "core.quotePath=false",
                                    "-c",           "core.fsmonitor=false"};
     words.insert(words.end(), arguments.begin(), arguments.end());
-    std::vector<char*> argv;
-    argv.reserve(words.size() + 1);
-    for (std::string& word : words)
-        argv.push_back(word.data());
-    argv.push_back(nullptr);
-    std::array<int, 2> ends{};
-    if (::pipe2(ends.data(), O_CLOEXEC) != 0) return {};
-    const UniqueFd read_end(ends[0]);
-    UniqueFd write_end(ends[1]);
-    const Redirections redirections(write_end.get());
-    pid_t child = 0;
-    if (::posix_spawnp(&child, "git", redirections.get(), nullptr, argv.data(), environ) != 0)
-        return {};
-    write_end.reset();
-    Answer answer;
-    answer.output = read_all(read_end.get());
-    int status = 0;
-    while (::waitpid(child, &status, 0) < 0 && errno == EINTR) {
-    }
-    if (WIFEXITED(status)) answer.status = WEXITSTATUS(status);
-    return answer;
+    auto ran = process::run({.argv = std::move(words)});
+    if (!ran) return {};
+    return {.status = ran->exit_code, .output = std::move(ran->out)};
 }
 
 bool GitHistory::has_commit(std::string_view commit) {
