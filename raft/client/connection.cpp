@@ -1,0 +1,136 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <algorithm>
+#include <array>
+#include <memory>
+
+#include <netdb.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <poll.h>
+#include <sys/socket.h>
+
+#include <promtact/client/connection.hpp>
+
+namespace promtact::client {
+namespace {
+
+// False if the deadline passes first.
+bool await_socket(int fd, short events, Deadline deadline) {
+    for (;;) {
+        const auto left =
+            std::chrono::ceil<std::chrono::milliseconds>(deadline - after({})).count();
+        if (left <= 0) return false;
+        pollfd entry{fd, events, 0};
+        if (::poll(&entry, 1, static_cast<int>(std::min<std::int64_t>(left, 60'000))) > 0)
+            return true;
+    }
+}
+
+// Returns 0 or an errno.
+int connect_socket(int fd, const addrinfo& to, Deadline deadline) {
+    const int on = 1;
+    ::setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+    if (::connect(fd, to.ai_addr, to.ai_addrlen) == 0) return 0;
+    if (errno != EINPROGRESS) return errno;
+    if (!await_socket(fd, POLLOUT, deadline)) return ETIMEDOUT;
+    int failure = 0;
+    socklen_t size = sizeof failure;
+    return ::getsockopt(fd, SOL_SOCKET, SO_ERROR, &failure, &size) == 0 ? failure : errno;
+}
+
+Result<UniqueFd> dial(const std::string& address, Deadline deadline) {
+    PROMTACT_TRY_ASSIGN(const wire::Address parsed, wire::parse_address(address));
+    addrinfo hints{};
+    hints.ai_socktype = SOCK_STREAM;
+    hints.ai_flags = AI_NUMERICSERV;
+    addrinfo* found = nullptr;
+    const std::string port = std::to_string(parsed.port);
+    if (const int code = ::getaddrinfo(parsed.host.c_str(), port.c_str(), &hints, &found))
+        return Error{Errc::not_found, 0, "resolve " + address + ": " + ::gai_strerror(code)};
+    const std::unique_ptr<addrinfo, void (*)(addrinfo*)> owner(found, ::freeaddrinfo);
+    int failure = 0;
+    for (const addrinfo* to = found; to != nullptr; to = to->ai_next) {
+        UniqueFd socket(::socket(to->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+        failure = socket ? connect_socket(socket.get(), *to, deadline) : errno;
+        if (failure == 0) return socket;
+    }
+    return Error::from_errno(failure, "connect to " + address);
+}
+
+} // namespace
+
+Result<Connection> Connection::open(
+    const std::string& address, Deadline deadline, const std::optional<wire::TlsContext>& tls) {
+    PROMTACT_TRY_ASSIGN(UniqueFd socket, dial(address, deadline));
+    Connection connection(address, std::move(socket));
+    if (tls) {
+        auto& session = connection.tls_.emplace(*tls, wire::TlsSession::Side::connect);
+        PROMTACT_TRY(session.receive({}, connection.input_, connection.encrypted_));
+        while (!session.established())
+            PROMTACT_TRY(connection.pump(deadline));
+        PROMTACT_TRY(connection.flush());
+    }
+    return connection;
+}
+
+Result<bool> Connection::flush() {
+    if (tls_ && !output_.empty()) {
+        PROMTACT_TRY(tls_->send(output_, encrypted_));
+        output_.clear();
+    }
+    wire::Bytes& pending = tls_ ? encrypted_ : output_;
+    if (pending.empty()) return true;
+    const ssize_t sent = ::send(fd(), pending.data(), pending.size(), MSG_NOSIGNAL);
+    if (sent < 0 && errno != EAGAIN) return Error::from_errno(errno, "send to " + address_);
+    if (sent > 0) pending.erase(pending.begin(), pending.begin() + sent);
+    return pending.empty();
+}
+
+Result<void> Connection::read() {
+    std::array<std::byte, 65536> chunk; // not zeroed: this runs for every response
+    const ssize_t got = ::recv(fd(), chunk.data(), chunk.size(), 0);
+    if (got < 0 && errno == EAGAIN) return {};
+    if (got <= 0) return Error::from_errno(got == 0 ? ECONNRESET : errno, "read from " + address_);
+    input_.erase(input_.begin(), input_.begin() + static_cast<std::ptrdiff_t>(consumed_));
+    consumed_ = 0;
+    if (tls_)
+        return tls_->receive({chunk.data(), static_cast<std::size_t>(got)}, input_, encrypted_);
+    input_.insert(input_.end(), chunk.begin(), chunk.begin() + got);
+    return {};
+}
+
+Result<void> Connection::pump(Deadline deadline) {
+    PROMTACT_TRY_ASSIGN(const bool flushed, flush());
+    if (!await_socket(fd(), flushed ? POLLIN : POLLIN | POLLOUT, deadline))
+        return Error::from_errno(ETIMEDOUT, "wait for " + address_);
+    return read();
+}
+
+Result<std::optional<wire::Response>> Connection::next() {
+    PROMTACT_TRY_ASSIGN(const auto frame, wire::parse_frame(input()));
+    if (!frame) return std::optional<wire::Response>{};
+    if (frame->kind != wire::FrameKind::response || frame->version != wire::protocol_version)
+        return Error{Errc::format, 0, address_ + " is not a client port"};
+    PROMTACT_TRY_ASSIGN(wire::Response response, wire::decode_response(frame->payload));
+    consume(frame->size());
+    return std::optional(std::move(response));
+}
+
+Result<wire::Response> Connection::receive(Deadline deadline) {
+    for (;;) {
+        PROMTACT_TRY_ASSIGN(auto response, next());
+        if (response) return std::move(*response);
+        PROMTACT_TRY(pump(deadline));
+    }
+}
+
+Result<wire::Response> Connection::call(const wire::Request& request, Deadline deadline) {
+    send(request);
+    PROMTACT_TRY_ASSIGN(wire::Response response, receive(deadline));
+    if (response.id != request.id)
+        return Error{Errc::format, 0, address_ + " rejected the connection: " + response.message};
+    return response;
+}
+
+} // namespace promtact::client
