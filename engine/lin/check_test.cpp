@@ -1,11 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
+#include <numeric>
+#include <set>
 
 #include <gtest/gtest.h>
 
 #include <promtact/base/choice.hpp>
 #include <promtact/lin/check.hpp>
+
+#include "conflict_internal.hpp"
+#include "generator_internal.hpp"
 
 namespace promtact::lin {
 namespace {
@@ -112,15 +117,18 @@ TEST(Linearizability, AnEmptyHistoryProvesNothing) {
 
 TEST(Linearizability, ACutOffSearchSaysSo) {
     std::vector<HistoryEvent> events;
+    // Values repeat, so only a search can tell that the two reads cannot both be right.
     for (std::uint64_t client = 1; client <= 12; ++client)
-        events.push_back(event(client, client, invoke, "write", "x " + std::to_string(client)));
+        events.push_back(event(client, client, invoke, "write", "x " + std::to_string(client % 6)));
     for (std::uint64_t client = 1; client <= 12; ++client)
         events.push_back(event(client, client, ok, "write", ""));
     events.push_back(event(1, 99, invoke, "read", "x"));
-    events.push_back(event(1, 99, ok, "read", "77"));
+    events.push_back(event(1, 99, ok, "read", "1"));
+    events.push_back(event(1, 100, invoke, "read", "x"));
+    events.push_back(event(1, 100, ok, "read", "2"));
     const auto operations = operations_of(events);
     ASSERT_TRUE(operations);
-    EXPECT_EQ(check(*operations, {.states_max = 1000}).verdict, Verdict::budget_exhausted);
+    EXPECT_EQ(check(*operations, {.states_max = 10}).verdict, Verdict::budget_exhausted);
     EXPECT_EQ(check(*operations, {.looks_max = 1000}).verdict, Verdict::budget_exhausted);
     const auto verdict = [&](bool give_up) {
         return check(*operations, {.give_up = [give_up] { return give_up; }}).verdict;
@@ -175,6 +183,7 @@ class BruteForce {
         for (std::size_t i = 0; i < operations_.size(); ++i)
             complete = complete && ((done >> i & 1) != 0 || !operations_[i].answered);
         if (complete) return true;
+        if (!tried_.emplace(done, value).second) return false;
         for (std::size_t i = 0; i < operations_.size(); ++i) {
             if ((done >> i & 1) != 0 || !may_be_next(i, done)) continue;
             std::optional<std::string> after;
@@ -200,9 +209,11 @@ class BruteForce {
             return !operation.answered || operation.succeeded == same;
         }
         after = operation.kind == OperationKind::erase ? std::nullopt : operation.argument;
+        if (operation.kind == OperationKind::append) after = before.value_or("") + *after;
         return true;
     }
     std::vector<Operation> operations_;
+    std::set<std::pair<std::uint64_t, std::optional<std::string>>> tried_{};
 };
 
 std::vector<Operation> random_history(std::uint64_t seed, std::size_t count) {
@@ -247,6 +258,93 @@ TEST(Linearizability, AgreesWithBruteForceOnSmallHistories) {
     }
     EXPECT_GT(good, histories / 10);
     EXPECT_LT(good, histories * 9 / 10) << "both answers must be met";
+}
+
+/// Nearly correct histories reach deeper into the search than arbitrary ones.
+std::vector<Operation> noisy_history(std::uint64_t seed) {
+    return generate(
+        {.operations = 2 + seed % 11,
+         .clients = 1 + seed % 4,
+         .values = seed % 5,
+         .unknown_percent = seed % 3 * 15,
+         .wrong_percent = 25,
+         .erases = seed % 7 < 2,
+         .appends = seed % 13 < 4,
+         .seed = seed});
+}
+
+TEST(Linearizability, AgreesWithBruteForceOnUniqueValuesAppendsAndTimeouts) {
+    constexpr std::uint64_t histories = 20'000;
+    std::uint64_t violations = 0;
+    for (std::uint64_t seed = 0; seed < histories; ++seed) {
+        const auto operations = noisy_history(seed);
+        const Decision decision = decide(view_of(operations), {.answered_min = 0});
+        const bool legal = BruteForce(operations).linearizable();
+        ASSERT_EQ(decision.verdict, legal ? Verdict::linearizable : Verdict::violation) << seed;
+        ASSERT_EQ(decision.conflict.empty(), legal) << seed;
+        violations += legal ? 0 : 1;
+    }
+    EXPECT_GT(violations, histories / 10);
+    EXPECT_LT(violations, histories * 4 / 5);
+}
+
+// A conflict decides the verdict when the search is stuck, which small histories never are.
+TEST(Linearizability, NoPartOfALinearizableHistoryIsAConflict) {
+    const std::function<bool()> no_interruption;
+    for (std::uint64_t seed = 0; seed < 4'000; ++seed) {
+        const auto operations = noisy_history(seed);
+        if (!BruteForce(operations).linearizable()) continue;
+        const HistoryView history = view_of(operations);
+        std::vector<detail::Index> all(operations.size());
+        std::iota(all.begin(), all.end(), 0U);
+        const detail::Problem problem = detail::make_problem(history, all);
+        detail::Meter meter(no_interruption);
+        detail::ConflictFinder finder(history, problem, meter, {10'000'000, 1'000'000'000});
+        for (detail::Index i = 0; i < problem.steps.size(); ++i)
+            ASSERT_TRUE(finder.find(std::vector{i, i / 3}).empty()) << seed;
+    }
+}
+
+TEST(Linearizability, LongCorrectHistoriesTakeFewStatesPerOperation) {
+    for (const Shape& shape :
+         {Shape{}, Shape{.unknown_percent = 5}, Shape{.clients = 64},
+          Shape{.clients = 64, .unknown_percent = 5}, Shape{.unknown_percent = 5, .erases = true},
+          Shape{.values = 5}, Shape{.appends = true}}) {
+        const CheckReport report = check(generate(shape), {.states_max = 10 * shape.operations});
+        EXPECT_EQ(report.verdict, Verdict::linearizable) << shape.clients << " clients";
+    }
+}
+
+TEST(Linearizability, UniqueWritesNeedNoSearch) {
+    auto operations = generate({.clients = 64, .unknown_percent = 5});
+    std::erase_if(operations, [](const Operation& one) { return one.answered && !one.succeeded; });
+    const CheckReport report = check(operations);
+    EXPECT_EQ(report.verdict, Verdict::linearizable);
+    EXPECT_EQ(report.states, 0U);
+}
+
+TEST(Linearizability, AStaleReadAmongManyClientsIsReducedToTwoOperations) {
+    auto operations = generate({.operations = 2000, .clients = 64});
+    const std::size_t stale = plant_stale_read(operations);
+    const Decision decision = decide(view_of(operations), {.states_max = 1});
+    EXPECT_EQ(decision.verdict, Verdict::violation);
+    EXPECT_TRUE(decision.isolated);
+    ASSERT_EQ(decision.conflict.size(), 2U);
+    EXPECT_EQ(decision.conflict.back(), stale);
+}
+
+TEST(Linearizability, AHardKeyDoesNotHideAViolationOnAnother) {
+    auto operations = generate({.clients = 64, .values = 20});
+    const CheckOptions options{.states_max = 10'000};
+    ASSERT_EQ(check(operations, options).verdict, Verdict::budget_exhausted);
+    // Appends, because they too need a share of the search budget.
+    for (Operation one : generate({.operations = 30, .wrong_percent = 50, .appends = true})) {
+        one.key = "z";
+        operations.push_back(std::move(one));
+    }
+    const CheckReport report = check(operations, options);
+    EXPECT_EQ(report.verdict, Verdict::violation);
+    EXPECT_EQ(report.key, "z");
 }
 
 /// What forty clients see of one true order: most of them write, and what they write is seldom

@@ -45,7 +45,9 @@ void write_events(JsonWriter& json, const std::vector<engine::Event>& events) {
 }
 
 /// What a protocol says may be no UTF-8, which a file cannot hold: only what it holds is compared.
-std::string as_written(const Outcome& outcome) {
+std::string as_written(Outcome outcome) {
+    // The checker's text depends on its search order, which may differ between versions.
+    if (outcome.property == history_property) outcome.text.clear();
     JsonWriter json;
     write_outcome_fields(json, outcome);
     return json.finish();

@@ -115,6 +115,16 @@ TEST(Recording, WordsThatAreNoUtf8MakeNoDifference) {
     EXPECT_FALSE(first_difference(recording, *again).has_value());
 }
 
+TEST(Recording, TheWordingOfALinearizabilityViolationMakesNoDifference) {
+    Recording before = record(chatter(), noisy());
+    before.outcome.property = history_property;
+    Recording after = before;
+    after.outcome.text = "another explanation";
+    EXPECT_FALSE(first_difference(before, after).has_value());
+    after.outcome.key = "another key";
+    EXPECT_TRUE(first_difference(before, after).has_value());
+}
+
 TEST(Recording, WhatIsWrongWithAFileIsSaidWithItsPlace) {
     const std::string good = write_recording(record(chatter(), {.scenario = quiet(3)}));
     for (const auto& [from, to, says] : std::vector<std::array<std::string, 3>>{

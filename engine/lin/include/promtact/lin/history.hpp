@@ -16,7 +16,7 @@
 
 namespace promtact::lin {
 
-enum class OperationKind : std::uint8_t { read, write, compare_and_set, erase };
+enum class OperationKind : std::uint8_t { read, write, compare_and_set, erase, append };
 
 /// One operation of one client on one key. An absent key is a value like any other: nullopt.
 struct Operation {
@@ -24,7 +24,7 @@ struct Operation {
     std::uint64_t id = 0;
     OperationKind kind = OperationKind::read;
     std::string key{};
-    std::optional<std::string> argument{}; // write, compare_and_set: the new value
+    std::optional<std::string> argument{}; // the new value; append: the suffix
     std::optional<std::string> expected{}; // compare_and_set: the old one
     /// Whether the answer is known. Unknown: it may have happened at any time since, or never.
     bool answered = false;

@@ -1,0 +1,363 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <tuple>
+
+#include <promtact/base/choice.h>
+
+#include "search_internal.hpp"
+
+namespace promtact::lin::detail {
+
+Search::Search(Problem problem, Zones zones, Meter& meter)
+    : problem_(std::move(problem)), zones_(std::move(zones)), meter_(meter),
+      links_(problem_.steps.size() + 1), taken_(problem_.steps.size(), false),
+      needed_(problem_.values.size(), 0) {
+    Index last = sentinel();
+    for (Index i = 0; i <= sentinel(); ++i) {
+        if (i < sentinel() && !step(i).required) {
+            pooled_.push_back(i);
+            continue;
+        }
+        if (i < sentinel() && step(i).needs() != none) ++needed_[step(i).needs()];
+        links_[last].next = i;
+        links_[i].previous = std::exchange(last, i);
+    }
+    if (!pooled_.empty()) build_pools();
+    path_.reserve(problem_.steps.size() + 1);
+    path_.push_back({.value = problem_.initial});
+}
+
+void Search::build_pools() {
+    const auto effect = [this](Index i) {
+        return std::tuple(step(i).action, step(i).tests, step(i).makes, step(i).end);
+    };
+    std::sort(pooled_.begin(), pooled_.end(), [&](Index a, Index b) {
+        return effect(a) == effect(b) ? a < b : effect(a) < effect(b);
+    });
+    for (Index i = 0; i < pooled_.size(); ++i) {
+        if (i == 0 || effect(pooled_[i]) != effect(pooled_[i - 1])) pools_.push_back({.first = i});
+        ++pools_.back().size;
+    }
+    std::sort(pools_.begin(), pools_.end(), [this](const Pool& a, const Pool& b) {
+        return pooled_[a.first] < pooled_[b.first];
+    });
+    if (problem_.has_appends) return;
+    first_writer_.assign(problem_.values.size(), none);
+    // Swaps end up first in each list. A write fits any state, so it is better saved for later.
+    for (const Action action : {Action::write, Action::swap}) {
+        for (Index i = 0; i < pools_.size(); ++i) {
+            const Step& first = step(pooled_[pools_[i].first]);
+            if (first.action == action)
+                pools_[i].next_writer = std::exchange(first_writer_[first.makes], i);
+        }
+    }
+}
+
+Verdict Search::run(Work limit) {
+    while (!path_.empty()) {
+        if (links_[sentinel()].next == sentinel()) return Verdict::linearizable;
+        if (meter_.reached(limit)) return Verdict::budget_exhausted;
+        if (!advance()) pop();
+    }
+    return Verdict::violation;
+}
+
+const std::vector<Index>& Search::longest() {
+    if (path_.size() > longest_.size() + 1) {
+        longest_.resize(path_.size() - 1);
+        for (; shared_ < longest_.size(); ++shared_)
+            longest_[shared_] = path_[shared_ + 1].step;
+    }
+    return longest_;
+}
+
+/// Visits the required steps that real-time order allows next.
+template <class Visit>
+void Search::for_enabled(const Level& level, Visit visit) {
+    const Time deadline = step(level.urgent).end;
+    const Index end = sentinel();
+    for (Index i = links_[end].next; i != end && step(i).begin <= deadline; i = links_[i].next) {
+        ++meter_.spent.looks;
+        visit(i);
+    }
+}
+
+/// The value after the step, or none if the step does not fit.
+Value Search::apply(const Step& next, Value before) {
+    switch (next.action) {
+    case Action::read:
+        return before == next.tests ? before : none;
+    case Action::mismatch:
+        return before != next.tests ? before : none;
+    case Action::write:
+        return next.makes;
+    case Action::swap:
+        return before == next.tests ? next.makes : none;
+    case Action::append:
+        meter_.spent.looks += 16; // it works on strings
+        return problem_.values.append(before, next.makes);
+    }
+    return none;
+}
+
+Fingerprint Search::fingerprint(const Level& level) const {
+    return {
+        promtact_mix64(taken_hash_.low + level.value),
+        promtact_mix64(taken_hash_.high + level.clock)};
+}
+
+/// Takes the next untried move from the last state of the path. False if there is none.
+bool Search::advance() {
+    Level& level = path_.back();
+    if (level.stage == Stage::fresh) {
+        level.stage = Stage::closed;
+        if (const Index observer = survey(level); observer != none) {
+            push(observer, none, level.value);
+            return true;
+        }
+        if (is_known_dead_end(level) || strands_a_read(level)) return false;
+        level.stage = Stage::required;
+    }
+    if (level.stage == Stage::required) {
+        if (take_required(level)) return true;
+        if (pools_.empty() || loses_value(level, {})) return false;
+        level.stage = any_change_may_help(level) ? Stage::any_optional : Stage::wanted;
+        level.cursor = 0;
+    }
+    if (level.stage == Stage::wanted) return take_wanted(level);
+    return level.stage == Stage::any_optional && take_any_optional(level);
+}
+
+/// Returns an enabled step that fits and changes nothing: taking it at once loses no
+/// linearization. If there is none, sets `urgent`.
+Index Search::survey(Level& level) {
+    Time deadline = never;
+    const Index end = sentinel();
+    for (Index i = links_[end].next; i != end && step(i).begin <= deadline; i = links_[i].next) {
+        ++meter_.spent.looks;
+        const Step& next = step(i);
+        // Advancing the clock is a change too, because optional steps may expire.
+        const bool inert = next.makes == none && (!problem_.relaxed || next.begin <= level.clock);
+        if (inert && apply(next, level.value) != none) return i;
+        if (next.end > deadline) continue;
+        deadline = next.end;
+        level.urgent = i;
+    }
+    if (frontier_ == none || deadline > step(frontier_).end) frontier_ = level.urgent;
+    return none;
+}
+
+bool Search::is_known_dead_end(const Level& level) {
+    const auto found = dead_ends_.find(fingerprint(level), [this](const Shortage& shortage) {
+        ++meter_.spent.looks;
+        return pools_[shortage.pool].used >= shortage.used;
+    });
+    if (found) shortages_.insert(shortages_.end(), found->begin(), found->end());
+    return found.has_value();
+}
+
+/// Whether appends cannot produce the result of the next read, neither from the current value nor
+/// from one that can still be written in time.
+bool Search::strands_a_read(const Level& level) {
+    if (!problem_.has_appends) return false;
+    constexpr int lookahead = 256; // steps; keeps a history without reads linear
+    const Index end = sentinel();
+    Index read = links_[end].next;
+    for (int n = 0; read != end && step(read).needs() == none; read = links_[read].next) {
+        ++meter_.spent.looks;
+        if (++n == lookahead) return false;
+    }
+    if (read == end || problem_.values.is_prefix(level.value, step(read).tests)) return false;
+    const Time deadline = step(read).end;
+    const auto restarts = [&](const Step& other) {
+        ++meter_.spent.looks;
+        return (other.action == Action::write || other.action == Action::swap) &&
+               other.begin <= deadline && other.end >= level.clock &&
+               problem_.values.is_prefix(other.makes, step(read).tests);
+    };
+    for (Index i = links_[end].next; i != end && step(i).begin <= deadline; i = links_[i].next)
+        if (restarts(step(i))) return false;
+    for (const Pool& pool : pools_)
+        if (restarts(step(pooled_[pool.first]))) return false;
+    if (deadline > step(frontier_).end) frontier_ = read;
+    return true;
+}
+
+/// Whether the update `next` would overwrite a value that another step needs and that cannot
+/// return.
+bool Search::loses_value(const Level& level, const Step& next) const {
+    if (zones_.unique.empty() || !zones_.unique[level.value]) return false;
+    return needed_[level.value] > (next.action == Action::swap ? 1U : 0U);
+}
+
+/// False if the step is the head of a block that another remaining block must precede.
+bool Search::may_start_block(const Level& level, Index head) const {
+    if (zones_.block_of.empty() || zones_.block_of[head] == none) return true;
+    for (Index i = level.first_block; i < zones_.blocks.size(); ++i) {
+        const Block& other = zones_.blocks[i];
+        if (other.head != head && !taken_[other.head])
+            return other.first_end >= zones_.blocks[zones_.block_of[head]].last_begin;
+    }
+    return true;
+}
+
+/// Lower ranks are tried first: earliest deadline first, which keeps most options open.
+Search::Rank Search::rank(const Level& level, Index index) {
+    constexpr Time postponed = Time{1} << 62U;
+    const Step& next = step(index);
+    const bool is_head = !zones_.block_of.empty() && zones_.block_of[index] != none;
+    const Time due = is_head ? zones_.blocks[zones_.block_of[index]].first_end : next.end;
+    const Value after = apply(next, level.value);
+    const bool promising =
+        next.action == Action::append ? after != unobserved : after == step(level.urgent).needs();
+    return {std::min(due, postponed) + (promising ? 0 : postponed), index};
+}
+
+bool Search::take_required(Level& level) {
+    const Rank tried = level.cursor == none ? Rank{0, 0} : rank(level, level.cursor);
+    Rank best{never, none};
+    for_enabled(level, [&](Index i) {
+        const Step& next = step(i);
+        // An optional step that is overwritten at once might as well be left out.
+        if (level.pool != none && next.action == Action::write) return;
+        if (apply(next, level.value) == none || loses_value(level, next)) return;
+        const Rank candidate = rank(level, i);
+        if (tried < candidate && candidate < best && may_start_block(level, i)) best = candidate;
+    });
+    if (best.second == none) return false;
+    level.cursor = best.second;
+    push(best.second, none, apply(step(best.second), level.value));
+    return true;
+}
+
+/// Whether an optional step can be useful without leading to a value that an enabled step needs.
+bool Search::any_change_may_help(const Level& level) {
+    bool helps = problem_.has_appends || problem_.relaxed;
+    for_enabled(level, [&](Index i) { helps |= step(i).action == Action::mismatch; });
+    return helps;
+}
+
+/// Tries the optional steps that lead to a value which an enabled step needs, nearest first.
+bool Search::take_wanted(Level& level) {
+    wanted_.clear();
+    const auto want = [&](Value value) {
+        if (value == none || value == level.value || first_writer_[value] == none) return;
+        meter_.spent.looks += wanted_.size() / 4;
+        if (std::find(wanted_.begin(), wanted_.end(), value) == wanted_.end())
+            wanted_.push_back(value);
+    };
+    want(step(level.urgent).needs());
+    for_enabled(level, [&](Index i) { want(step(i).needs()); });
+    Index position = 0;
+    for (std::size_t i = 0; i < wanted_.size(); ++i) {
+        for (Index pool = first_writer_[wanted_[i]]; pool != none;
+             pool = pools_[pool].next_writer) {
+            ++meter_.spent.looks;
+            const Step& first = step(pooled_[pools_[pool].first]);
+            if (first.begin > step(level.urgent).end) continue;
+            want(first.needs());
+            if (++position <= level.cursor) continue;
+            level.cursor = position;
+            if (take_from_pool(level, pool)) return true;
+        }
+    }
+    return false;
+}
+
+bool Search::take_any_optional(Level& level) {
+    while (level.cursor < pools_.size()) {
+        const Index pool = level.cursor++;
+        if (step(pooled_[pools_[pool].first]).begin > step(level.urgent).end) break;
+        if (take_from_pool(level, pool)) return true;
+    }
+    return false;
+}
+
+bool Search::take_from_pool(const Level& level, Index pool) {
+    ++meter_.spent.looks;
+    const Pool& from = pools_[pool];
+    const Step& first = step(pooled_[from.first]);
+    if (first.end < level.clock || (level.pool != none && first.action == Action::write))
+        return false;
+    const Value after = apply(first, level.value);
+    if (after == none || (after == unobserved && !problem_.has_mismatches)) return false;
+    // A run of optional steps gains nothing by returning to a value.
+    for (auto earlier = path_.rbegin();; ++earlier) {
+        if (earlier->value == after) return false;
+        if (earlier->pool == none) break;
+    }
+    const Index next = from.used < from.size ? pooled_[from.first + from.used] : none;
+    if (next == none || step(next).begin > step(level.urgent).end) {
+        shortages_.push_back({pool, from.used});
+        return false;
+    }
+    push(next, pool, after);
+    return true;
+}
+
+/// Removes a required step from the remaining ones, or undoes the latest removal.
+void Search::set_taken(Index index, bool taken) {
+    const Link link = links_[index];
+    links_[link.previous].next = taken ? link.next : index;
+    links_[link.next].previous = taken ? link.previous : index;
+    taken_[index] = taken;
+    if (const Value value = step(index).needs(); value != none)
+        needed_[value] = taken ? needed_[value] - 1 : needed_[value] + 1;
+    const std::uint64_t bits = std::uint64_t{index} + 1;
+    taken_hash_.low ^= promtact_mix64(bits);
+    taken_hash_.high ^= promtact_mix64(bits | std::uint64_t{1} << 63U);
+}
+
+void Search::push(Index index, Index pool, Value after) {
+    ++meter_.spent.states;
+    if (pool == none) {
+        set_taken(index, true);
+    } else {
+        ++pools_[pool].used;
+    }
+    Index block = path_.back().first_block;
+    while (block < zones_.blocks.size() && taken_[zones_.blocks[block].head])
+        ++block;
+    path_.push_back(
+        {.clock = problem_.relaxed ? std::max(path_.back().clock, step(index).begin) : 0,
+         .step = index,
+         .pool = pool,
+         .value = after,
+         .first_block = block,
+         .shortages = static_cast<Index>(shortages_.size())});
+}
+
+/// Leaves a dead end. Its shortages stay on the stack and so become those of its parent.
+void Search::pop() {
+    longest();
+    const Level level = path_.back();
+    path_.pop_back();
+    if (path_.empty()) return;
+    shared_ = std::min(shared_, path_.size() - 1);
+
+    const auto own = shortages_.begin() + level.shortages;
+    meter_.spent.looks += shortages_.size() - level.shortages;
+    if (level.pool != none) {
+        // Not remembered: after an optional step, the moves tried depend on the path.
+        --pools_[level.pool].used;
+        for (auto one = own; one != shortages_.end(); ++one)
+            if (one->pool == level.pool) --one->used;
+        const auto always = [](const Shortage& one) { return one.used == 0; };
+        shortages_.erase(std::remove_if(own, shortages_.end(), always), shortages_.end());
+        return;
+    }
+    if (level.stage != Stage::closed) {
+        // Keep the strictest condition of each pool.
+        std::sort(own, shortages_.end(), [](const Shortage& a, const Shortage& b) {
+            return std::pair(a.pool, b.used) < std::pair(b.pool, a.used);
+        });
+        const auto same = [](const Shortage& a, const Shortage& b) { return a.pool == b.pool; };
+        shortages_.erase(std::unique(own, shortages_.end(), same), shortages_.end());
+        const auto conditions = std::span(shortages_).subspan(level.shortages);
+        dead_ends_.add(fingerprint(level), conditions);
+        meter_.spent.states += conditions.size() / 4; // they take as much memory
+    }
+    set_taken(level.step, false);
+}
+
+} // namespace promtact::lin::detail
