@@ -52,6 +52,7 @@ add_subdirectory(wal)
 add_subdirectory(raft)
 add_subdirectory(raft/store)
 add_subdirectory(raft/sim)
+add_subdirectory(verification/history)
 if(PROMTACT_TOOLS)
   add_subdirectory(examples/paxos) # the protocols that the promtact binary knows
   add_subdirectory(examples/multipaxos)

@@ -7,6 +7,7 @@ include(PromtactUmbrella)
 # The commands of the umbrella binary, one file a line, and the other names it answers to. The table in promtact.cpp
 # names the same commands.
 set(commands
+    commands/check.cpp
     commands/mutants.cpp
     commands/version.cpp
     commands/wal.cpp
@@ -64,7 +65,7 @@ else()
   promtact_library(harness UNIT base/cli INTERFACE DEPENDS ${units})
 endif()
 promtact_umbrella(promtact SOURCES promtact.cpp ${commands} LINKS ${links}
-                  DEPENDS promtact::harness promtact::build_info example_paxos example_multipaxos
+                  DEPENDS promtact::harness promtact::history promtact::build_info example_paxos example_multipaxos
                   promtact::raft_sim ${catalog} ${bench} fmt::fmt)
 if(tests)
   promtact_test(harness FILES ${tests} DEPENDS promtact::harness)

@@ -15,6 +15,8 @@
 #include <multipaxos/protocol.hpp>
 #include <paxos/protocol.hpp>
 
+#include "commands/check.hpp"
+
 namespace promtact::harness {
 
 std::span<const Command> commands() {
@@ -31,6 +33,7 @@ std::span<const Command> commands() {
             {"uring-bench", "measure durable writes to a file", "promtact-uring-bench",
              run_uring_bench},
 #endif
+            {"check", "check a client history for linearizability", "", run_check},
             {"mutants", "run mutation tests on Raft", "", run_mutants},
             {"version", "print the version and build information", "", run_version},
             {"wal", "inspect, repair, migrate or benchmark a write-ahead log", "", run_wal},

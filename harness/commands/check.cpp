@@ -1,0 +1,163 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include "check.hpp"
+
+#include <array>
+#include <cerrno>
+#include <cstdio>
+#include <filesystem>
+#include <limits>
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <fmt/core.h>
+
+#include <promtact/base/atomic_file.hpp>
+#include <promtact/base/clock.hpp>
+#include <promtact/base/durations.hpp>
+#include <promtact/base/error_text.hpp>
+#include <promtact/base/unique_fd.hpp>
+#include <promtact/harness/flags.hpp>
+#include <promtact/history/read.hpp>
+
+namespace promtact::harness {
+namespace {
+
+constexpr std::string_view check_footer = R"(examples:
+  promtact check history.edn
+  promtact check jepsen.log --html report.html
+  zcat history.jsonl.gz | promtact check - --model kv --json
+
+docs/HISTORIES.md describes the formats and what `auto` means for each.
+
+exit codes:
+  0  linearizable
+  1  violation, or vacuous (too few operations completed)
+  2  bad flag or bad file
+  5  budget_exhausted: undecided within -timeout and -max-states
+)";
+
+struct CheckFlags {
+    std::vector<std::string> files{};
+    std::string model = "auto";
+    std::string initial{};
+    std::string nil_reads = "auto";
+    std::string failed_cas = "auto";
+    std::string timeout = "60s";
+    std::uint64_t max_states = 30'000'000;
+    std::uint64_t min_completed = 1;
+    std::string html{};
+    bool json = false;
+
+    [[nodiscard]] history::ReadOptions read_options() const {
+        using history::Model;
+        history::ReadOptions options;
+        for (const Model one : {Model::cas_register, Model::kv, Model::mutex})
+            if (model == to_string(one)) options.model = one;
+        if (!initial.empty()) options.initial = initial;
+        if (nil_reads != "auto") options.nil_reads_match_any = nil_reads == "any";
+        if (failed_cas != "auto") options.failed_cas_is_mismatch = failed_cas == "mismatch";
+        return options;
+    }
+};
+
+/// Unlike read_text_file(), this accepts a pipe.
+Result<std::string> load_history_text(const std::string& path) {
+    constexpr std::size_t size_max = std::size_t{2} << 30U;
+    const Error too_large{Errc::out_of_range, 0, path + " exceeds 2 GiB; split it by key"};
+    const UniqueFd file(
+        path == "-" ? ::dup(STDIN_FILENO) : ::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+    struct stat status {};
+    if (file.get() < 0 || ::fstat(file.get(), &status) != 0) {
+        const int cause = errno;
+        return Error::from_errno(cause, "open " + path);
+    }
+    if (static_cast<std::size_t>(status.st_size) > size_max) return too_large;
+    std::string text;
+    text.reserve(static_cast<std::size_t>(status.st_size));
+    std::array<char, 65536> buffer{};
+    while (const ssize_t got = ::read(file.get(), buffer.data(), buffer.size())) {
+        const int cause = errno;
+        if (got < 0 && cause == EINTR) continue;
+        if (got < 0) return Error::from_errno(cause, "read " + path);
+        if (text.size() + static_cast<std::size_t>(got) > size_max) return too_large;
+        text.append(buffer.data(), static_cast<std::size_t>(got));
+    }
+    return text;
+}
+
+Result<lin::Verdict> check_history_file(const CheckFlags& flags) {
+    const std::string& path = flags.files.front();
+    const auto timeout = parse_duration(flags.timeout);
+    if (!timeout) return Error{Errc::invalid_argument, 0, "-timeout: " + timeout.error().context};
+    if (std::error_code unknown; std::filesystem::equivalent(path, flags.html, unknown))
+        return Error{Errc::invalid_argument, 0, "-html would overwrite the history " + path};
+    const std::string name = path == "-" ? "stdin" : path;
+    PROMTACT_TRY_ASSIGN(std::string text, load_history_text(path));
+    PROMTACT_TRY_ASSIGN(
+        auto file, history::read_history(std::move(text), name, flags.read_options()));
+    if (file.history.model == history::Model::mutex && file.history.initial)
+        return Error{Errc::invalid_argument, 0, "-initial does not apply: a mutex starts free"};
+
+    const MonotonicClock clock;
+    const auto start = clock.now();
+    const auto expired = [&] { return timeout->count() != 0 && clock.now() - start > *timeout; };
+    const history::Analysis analysis = history::check_file(
+        file, {.states_max = flags.max_states,
+               .looks_max = std::numeric_limits<std::uint64_t>::max(),
+               .answered_min = flags.min_completed,
+               .give_up = expired});
+    if (flags.json) {
+        JsonWriter json;
+        json.field("schema", "promtact.check/1");
+        json.field("file", name);
+        history::write_json(json, file.history, analysis);
+        std::fputs(json.finish().c_str(), stdout);
+    } else {
+        std::fputs(history::to_text(file.history, analysis).c_str(), stdout);
+    }
+    if (!flags.html.empty()) {
+        const history::Run run{.title = name, .faults = file.faults};
+        PROMTACT_TRY(write_file_atomic(flags.html, history::to_html(file.history, analysis, run)));
+    }
+    return analysis.verdict;
+}
+
+} // namespace
+
+int run_check(std::span<const std::string> arguments) {
+    CheckFlags flags;
+    FlagSet set("promtact check", "check a client history for linearizability");
+    set.positionals("file", flags.files, 1, 1, "Jepsen EDN, JSON or log lines; - for stdin");
+    set.choice("model", flags.model, {"auto", "cas-register", "kv", "mutex"}, "the data type");
+    set.text("initial", flags.initial, "initial value of every key; nil for absent");
+    set.choice(
+        "nil-reads", flags.nil_reads, {"auto", "absent", "any"}, "what a read of nil matches");
+    set.choice(
+        "failed-cas", flags.failed_cas, {"auto", "mismatch", "ignore"},
+        "meaning of a failed cas that names no error");
+    set.text("timeout", flags.timeout, "time limit of the search; 0 for none");
+    set.number(
+        "max-states", flags.max_states, 1, 1'000'000'000, "state limit, which bounds the memory");
+    set.number(
+        "min-completed", flags.min_completed, 0, 1'000'000'000,
+        "a history with fewer completed operations is vacuous");
+    set.text("html", flags.html, "write a self-contained report to this file");
+    set.flag("json", flags.json, "print one JSON object");
+    set.footer(check_footer);
+    if (const auto exit = set.parse(arguments)) return *exit;
+
+    const Result<lin::Verdict> verdict = check_history_file(flags);
+    if (!verdict) {
+        const Error& error = verdict.error();
+        const std::string cause = error.sys_errno != 0 ? promtact::describe(error) : error.context;
+        std::fputs(fmt::format("promtact check: {}\n", cause).c_str(), stderr);
+        return 2;
+    }
+    if (*verdict == lin::Verdict::budget_exhausted) return 5;
+    return *verdict == lin::Verdict::linearizable ? 0 : 1;
+}
+
+} // namespace promtact::harness

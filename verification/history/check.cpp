@@ -1,0 +1,206 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <algorithm>
+
+#include <fmt/core.h>
+
+#include <promtact/base/text.hpp>
+#include <promtact/history/check.hpp>
+#include <promtact/lin/decide.hpp>
+
+#include "wording_internal.hpp"
+
+namespace promtact::history {
+namespace {
+
+/// The kv model does not tell an absent key from an empty one.
+lin::ValueView model_value(const History& history, const std::optional<std::string>& value) {
+    if (!value && history.model == Model::kv) return "";
+    return value;
+}
+
+/// Maps every model to registers: a mutex is one that is changed by compare-and-set.
+lin::OperationView as_register(const History& history, const Operation& operation) {
+    using Kind = lin::OperationKind;
+    lin::OperationView view{
+        .kind = Kind::compare_and_set,
+        .answered = operation.completed(),
+        .succeeded = operation.outcome != Outcome::mismatch,
+        .key = operation.key,
+        .value = model_value(history, operation.value),
+        .expected = model_value(history, operation.expected),
+        .begin = operation.begin,
+        .end = operation.end};
+    switch (operation.function) {
+    case Function::read:
+        view.kind = Kind::read;
+        if (!operation.value && history.nil_reads_match_any) view.answered = false;
+        break;
+    case Function::erase:
+        view.value = model_value(history, std::nullopt);
+        [[fallthrough]];
+    case Function::write:
+        view.kind = Kind::write;
+        break;
+    case Function::append:
+        view.kind = Kind::append;
+        break;
+    case Function::acquire:
+    case Function::release:
+        view.value = view.expected = std::nullopt;
+        (operation.function == Function::acquire ? view.value : view.expected) = "held";
+        break;
+    case Function::cas:
+        break;
+    }
+    return view;
+}
+
+/// The last operation of a conflict usually saw a value that was overwritten or never written.
+/// Adds the write of that value to the conflict, or returns a remark if there is none.
+std::string add_origin(const History& history, std::vector<std::size_t>& conflict) {
+    const Operation& last = history.operations[conflict.back()];
+    const bool reads = last.function == Function::read;
+    if (last.outcome != Outcome::ok || (!reads && last.function != Function::cas)) return {};
+    const lin::ValueView seen = model_value(history, reads ? last.value : last.expected);
+    const bool initial = seen == model_value(history, history.initial);
+    std::optional<std::size_t> origin;
+    std::optional<std::size_t> impossible; // a write that failed or came too late
+    bool appends = false;
+    for (std::size_t i = 0; i < history.operations.size(); ++i) {
+        const Operation& one = history.operations[i];
+        if (one.key != last.key || one.function == Function::read || &one == &last) continue;
+        appends |= one.function == Function::append;
+        if (one.function == Function::append || as_register(history, one).value != seen) continue;
+        const bool effective = one.outcome == Outcome::ok || one.outcome == Outcome::info;
+        if (effective && one.begin < last.end) {
+            if (!origin || one.completed()) origin = i;
+        } else if (!impossible && !initial) {
+            impossible = i;
+        }
+    }
+    if (!origin && !appends) origin = impossible;
+    if (!origin) {
+        const bool unexplained = !initial && (!appends || conflict.size() == 1);
+        return unexplained ? "; no earlier or concurrent writes produce that value" : "";
+    }
+    const auto place = std::lower_bound(conflict.begin(), conflict.end(), *origin);
+    if (place == conflict.end() || *place != *origin) conflict.insert(place, *origin);
+    return {};
+}
+
+std::string narrate(const History& history, const std::vector<std::size_t>& conflict) {
+    std::vector<std::string> clauses;
+    const Operation* previous = nullptr;
+    for (const std::size_t index : conflict) {
+        const Operation& one = history.operations[index];
+        std::string_view order;
+        if (previous != nullptr) order = previous->end < one.begin ? "then " : "concurrently ";
+        clauses.push_back(fmt::format(
+            "client {} {}{} at {}", one.client, order, detail::show_action(one),
+            history.timed ? detail::show_time(one.begin_ns) : fmt::format("line {}", one.line)));
+        previous = &one;
+    }
+    return strings::joined(clauses, "; ");
+}
+
+} // namespace
+
+Analysis check(const History& history, const lin::CheckOptions& options) {
+    Analysis analysis{.counts = count(history)};
+    if (analysis.counts.completed < options.answered_min) {
+        analysis.summary = fmt::format(
+            "{} completed; a verdict needs at least {}",
+            detail::counted(analysis.counts.completed, "operation"), options.answered_min);
+        return analysis;
+    }
+    const auto at = [&history](std::size_t i) {
+        // The checker ignores an unanswered read, which is what a failed operation amounts to.
+        const Operation& one = history.operations[i];
+        return one.outcome == Outcome::fail ? lin::OperationView{} : as_register(history, one);
+    };
+    lin::CheckOptions budget = options;
+    budget.answered_min = 0;
+    lin::Decision decision =
+        lin::decide({history.operations.size(), at, model_value(history, history.initial)}, budget);
+    analysis.verdict = decision.verdict;
+    analysis.key = std::move(decision.key);
+    analysis.conflict = std::move(decision.conflict);
+    std::sort(analysis.conflict.begin(), analysis.conflict.end());
+    const std::string subject =
+        analysis.key.empty() ? "the history" : "key " + detail::show_value(analysis.key);
+    if (decision.verdict == lin::Verdict::linearizable) {
+        analysis.summary = "a sequential order explains every result";
+    } else if (decision.verdict == lin::Verdict::budget_exhausted) {
+        analysis.summary = subject + " is undecided: too many operations overlap or timed out; "
+                                     "write unique values, or use more keys or fewer clients";
+    } else if (decision.isolated) {
+        const std::string remark = add_origin(history, analysis.conflict);
+        analysis.summary = narrate(history, analysis.conflict) + remark;
+    } else {
+        analysis.summary = subject + " has no legal order around these operations: " +
+                           narrate(history, analysis.conflict);
+    }
+    return analysis;
+}
+
+std::string to_text(const History& history, const Analysis& analysis) {
+    std::string text = fmt::format(
+        "verdict     {}: {}\nmodel       {}\noperations  {}\n", lin::to_string(analysis.verdict),
+        analysis.summary, detail::show_model(history), detail::show_counts(analysis.counts));
+    if (!analysis.warning.empty()) text += "warning     " + analysis.warning + '\n';
+    if (analysis.conflict.empty()) return text;
+    const detail::Table table = detail::conflict_table(history, analysis);
+    std::vector<std::size_t> widths(table[0].size(), 0);
+    for (const auto& row : table) {
+        for (std::size_t i = 0; i + 1 < row.size(); ++i)
+            widths[i] = std::max(widths[i], row[i].size());
+    }
+    for (const auto& row : table) {
+        text += '\n';
+        for (std::size_t i = 0; i < row.size(); ++i)
+            text += fmt::format("  {:{}}", row[i], widths[i]);
+    }
+    return text + '\n';
+}
+
+void write_json(JsonWriter& json, const History& history, const Analysis& analysis) {
+    const auto nullable = [&json](std::string_view name, const std::optional<std::string>& value) {
+        return value ? json.field(name, *value) : json.field_null(name);
+    };
+    json.field("verdict", lin::to_string(analysis.verdict));
+    json.field("summary", analysis.summary);
+    if (!analysis.warning.empty()) json.field("warning", analysis.warning);
+    json.field("model", to_string(history.model));
+    nullable("initial", history.initial);
+    json.field("nil_reads", history.nil_reads_match_any ? "any" : "absent");
+    json.object("operations");
+    json.field("completed", analysis.counts.completed);
+    json.field("failed", analysis.counts.failed);
+    json.field("unknown", analysis.counts.unknown);
+    json.field("clients", analysis.counts.clients);
+    json.field("keys", analysis.counts.keys);
+    json.end();
+    json.field("key", analysis.key);
+    json.array("conflict");
+    for (const std::size_t index : analysis.conflict) {
+        const Operation& one = history.operations[index];
+        json.object_item();
+        json.field("client", one.client);
+        json.field("f", to_string(one.function));
+        json.field("key", one.key);
+        if (one.function == Function::cas) nullable("expected", one.expected);
+        nullable("value", one.value);
+        json.field("outcome", to_string(one.outcome));
+        if (history.timed) {
+            json.field("begin_ns", one.begin_ns);
+            json.field("end_ns", one.end_ns);
+        }
+        if (!one.node.empty()) json.field("node", one.node);
+        if (one.line != 0) json.field("line", one.line);
+        json.end();
+    }
+    json.end();
+}
+
+} // namespace promtact::history

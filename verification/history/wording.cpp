@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <algorithm>
+
+#include <fmt/core.h>
+
+#include <promtact/harness/word.hpp>
+
+#include "wording_internal.hpp"
+
+namespace promtact::history::detail {
+
+std::string show_value(const std::optional<std::string>& value) {
+    if (!value) return "nil";
+    constexpr std::size_t head = 12;
+    constexpr std::size_t tail = 36;
+    std::string text = *value;
+    if (text.size() > head + tail + 3) text.replace(head, text.size() - head - tail, "...");
+    const bool plain =
+        !text.empty() && text != "nil" && text.find_first_of(" ;") == std::string::npos;
+    text = harness::printable(text);
+    return plain ? text : '"' + text + '"';
+}
+
+std::string show_time(std::uint64_t nanoseconds) {
+    return fmt::format("{}.{:06} s", nanoseconds / 1'000'000'000, nanoseconds / 1000 % 1'000'000);
+}
+
+std::string counted(std::uint64_t count, std::string_view noun) {
+    return fmt::format("{} {}{}", count, noun, count == 1 ? "" : "s");
+}
+
+std::string show_action(const Operation& operation) {
+    const bool is_lock = operation.function >= Function::acquire;
+    const std::string unnamed = is_lock ? "the lock" : "the register";
+    std::string object = operation.key.empty() ? unnamed : show_value(operation.key);
+    if (object.find_first_not_of("0123456789") == std::string::npos) object.insert(0, "key ");
+    const std::string value = show_value(operation.value);
+    const std::string binding = operation.key.empty() ? value : object + " = " + value;
+    const auto phrase = [&](std::string_view past, std::string_view verb, const std::string& rest) {
+        if (operation.outcome == Outcome::ok) return fmt::format("{} {}", past, rest);
+        const bool unknown = operation.outcome == Outcome::info;
+        return fmt::format("{} to {} {}", unknown ? "tried" : "failed", verb, rest);
+    };
+    switch (operation.function) {
+    case Function::read:
+        return phrase("read", "read", operation.completed() ? binding : object);
+    case Function::write:
+        return phrase("wrote", "write", binding);
+    case Function::cas:
+        if (operation.outcome == Outcome::mismatch)
+            return fmt::format("found that {} was not {}", object, show_value(operation.expected));
+        return phrase(
+            "changed", "change",
+            fmt::format("{} from {} to {}", object, show_value(operation.expected), value));
+    case Function::erase:
+        return phrase("deleted", "delete", object);
+    case Function::append:
+        return phrase("appended", "append", value + " to " + object);
+    case Function::acquire:
+        return phrase("acquired", "acquire", object);
+    case Function::release:
+        break;
+    }
+    return phrase("released", "release", object);
+}
+
+std::string show_model(const History& history) {
+    if (history.model == Model::mutex) return "mutex, initially free";
+    const bool empty = history.model == Model::kv && !history.initial;
+    return fmt::format(
+        "{}, initially {}{}", to_string(history.model),
+        empty ? "empty" : show_value(history.initial),
+        history.nil_reads_match_any ? "; a read of nil matches any value" : "");
+}
+
+std::string show_counts(const Counts& counts) {
+    return fmt::format(
+        "{} completed, {} failed, {} unknown; {}, {}", counts.completed, counts.failed,
+        counts.unknown, counted(counts.clients, "client"), counted(counts.keys, "key"));
+}
+
+Table conflict_table(const History& history, const Analysis& analysis) {
+    Table table{{"client", "operation", "outcome", "invoked", "completed", "node", "line"}};
+    const auto when = [&](std::uint64_t time, std::uint64_t position) {
+        return history.timed ? show_time(time) : fmt::format("event {}", position);
+    };
+    for (const std::size_t index : analysis.conflict) {
+        const Operation& one = history.operations[index];
+        table.push_back(
+            {std::to_string(one.client), show_action(one), std::string(to_string(one.outcome)),
+             when(one.begin_ns, one.begin),
+             one.outcome == Outcome::info ? "unknown" : when(one.end_ns, one.end),
+             one.node.empty() ? "" : show_value(one.node),
+             one.line == 0 ? "" : std::to_string(one.line)});
+    }
+    for (std::size_t column = table[0].size(); column-- > 0;) {
+        const auto blank = [column](const auto& row) { return row[column].empty(); };
+        if (!std::all_of(table.begin() + 1, table.end(), blank)) continue;
+        for (auto& row : table)
+            row.erase(row.begin() + static_cast<std::ptrdiff_t>(column));
+    }
+    return table;
+}
+
+} // namespace promtact::history::detail

@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// Operations and times in words. Every result is safe to print on a terminal.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include <promtact/history/check.hpp>
+
+namespace promtact::history::detail {
+
+/// Quoted unless it is a plain word. A long value loses its middle, because appends differ at the
+/// end.
+std::string show_value(const std::optional<std::string>& value);
+
+/// "1.204031 s"
+std::string show_time(std::uint64_t nanoseconds);
+
+/// "1 key", "2 keys"
+std::string counted(std::uint64_t count, std::string_view noun);
+
+/// "read k1 = 2"
+std::string show_action(const Operation& operation);
+
+/// "cas-register, initially nil"
+std::string show_model(const History& history);
+
+std::string show_counts(const Counts& counts);
+
+/// The first row names the columns.
+using Table = std::vector<std::vector<std::string>>;
+Table conflict_table(const History& history, const Analysis& analysis);
+
+} // namespace promtact::history::detail
