@@ -7,6 +7,7 @@
 #include <promtact/base/read_file.hpp>
 #include <promtact/scenario/read_scenario.hpp>
 #include <promtact/sim/event_log.hpp>
+#include <promtact/sim/protocol.hpp>
 #include <promtact/sim/recording.hpp>
 
 #include "case_edits_internal.hpp"
