@@ -4,6 +4,7 @@ promtact_library(raft SOURCES core/append.cpp core/configuration.cpp core/config
   core/configuration_codec.cpp core/configuration_entry.cpp core/configuration_log.cpp core/core.cpp core/describe.cpp
   core/election.cpp core/entries.cpp core/log.cpp core/membership.cpp core/memory_store.cpp core/message.cpp
   core/options.cpp core/output.cpp core/progress.cpp core/quorum.cpp core/reads.cpp core/recover.cpp
+  core/removal.cpp core/repair.cpp
   core/replication.cpp core/snapshot.cpp core/status.cpp core/step.cpp core/take.cpp core/transfer.cpp core/validate.cpp
   DEPENDS promtact::base_pure)
 
@@ -23,6 +24,7 @@ promtact_test(raft FILES regressions/bug_elections_test.cpp regressions/bug_memb
   regressions/bug_snapshots_test.cpp regressions/bug_storage_test.cpp core/configuration_change_test.cpp
   core/configuration_codec_test.cpp core/configuration_test.cpp core/core_election_test.cpp core/core_feature_test.cpp
   core/core_random_test.cpp core/core_scenario_test.cpp core/embedding_test.cpp core/log_test.cpp core/quorum_test.cpp
+  core/repair_test.cpp regressions/bug_liveness_test.cpp
   DEPENDS raft_testing promtact::raft_kv)
 # Apart, since it replaces operator new of its program.
 promtact_test(raft_allocations FILES core/allocation_test.cpp DEPENDS promtact::raft)

@@ -298,4 +298,19 @@ Case plan(
     return run;
 }
 
+bool uses_nemesis(
+    const StrategyOptions& options, const Scenario& scenario, const Protocol& protocol) {
+    return options.kind == StrategyKind::swarm && protocol.nemesis &&
+           setting_of(scenario, "nemesis", 0) > 0;
+}
+
+Case plan(
+    const StrategyOptions& options, const Scenario& scenario, const Protocol& protocol,
+    std::uint64_t seed) {
+    Case run = plan(options, scenario, protocol.abilities, seed);
+    if (uses_nemesis(options, scenario, protocol))
+        protocol.nemesis(run, setting_of(scenario, "nemesis", 0));
+    return run;
+}
+
 } // namespace promtact::sim

@@ -160,7 +160,7 @@ void sweep_worker(
         ::alarm(options.seed_seconds); // a protocol that never comes back is ended by it
         const std::uint64_t seed = seed_at(options, index);
         const Case run =
-            guide ? guide->next(seed) : plan(options.strategy, scenario, protocol.abilities, seed);
+            guide ? guide->next(seed) : plan(options.strategy, scenario, protocol, seed);
         const bool twin = options.twin_every > 0 && index % options.twin_every == 0;
         const RunReport report = carry_out(protocol, run, twin, guide ? &*guide : nullptr);
         count_run(run.scenario, report, twin, shared, slot);

@@ -39,7 +39,7 @@ std::chrono::nanoseconds spent(int who) {
 std::uint64_t made_small(
     const sim::Protocol& protocol, const Scenario& scenario, const sim::StrategyOptions& strategy,
     std::uint64_t seed, std::uint64_t runs) {
-    const sim::Case run = sim::plan(strategy, scenario, protocol.abilities, seed);
+    const sim::Case run = sim::plan(strategy, scenario, protocol, seed);
     const auto begin = std::chrono::steady_clock::now();
     sim::ShrinkOptions options{.runs_max = runs};
     options.give_up = [begin](unsigned percent) {

@@ -28,6 +28,7 @@ void Core::on_append(const Message& m) {
         return reject_append(m);
     }
     if (!take_entries(m.entries, skip)) return;
+    maybe_end_repair();
     const Index reach = m.index + m.entries.size();
     verified_ = std::max(verified_, reach);
     acknowledge(reach);
@@ -110,12 +111,18 @@ void Core::advance_commit(Index index) {
 /// The commit index counts as far as this leader's entries are known to be here. The term of that
 /// entry shows it by itself: after a restart nobody may send entries for long.
 void Core::on_heartbeat(const Message& m) {
+    check_for_loss(m);
     if (m.log_term != 0 && log_.matches(m.commit, m.log_term))
         verified_ = std::max(verified_, m.commit);
     advance_commit(std::min(m.commit, verified_));
     if (m.context == 0) return;
     Message reply = make(MessageType::heartbeat_reply, m.from);
     reply.context = m.context;
+    if (possible_loss()) {
+        reply.index = verified_;
+        reply.hint = options_.incarnation;
+        reply.hint_term = loss_term_;
+    }
     send(std::move(reply));
 }
 

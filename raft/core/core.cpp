@@ -19,6 +19,7 @@ void Core::tick(std::uint64_t ticks) {
     } else {
         tick_other(ticks);
     }
+    fail_stalled_reads();
 }
 
 void Core::tick_leader(std::uint64_t ticks) {
@@ -59,6 +60,7 @@ void Core::tick_other(std::uint64_t ticks) {
     tick_reads(ticks);
     if (elapsed_ >= timeout_) {
         if (may_campaign()) return start_campaign(Campaign::pre_vote);
+        look_for_leader();
         follow(term_, no_node);
         elapsed_ = 0;
         return;
@@ -219,6 +221,12 @@ Index Core::oldest_snapshot_in_use() const noexcept {
 std::uint64_t Core::uncommitted_bytes() const noexcept {
     if (role_ != Role::leader || commit_ == log_.last()) return 0;
     return log_.bytes(commit_ + 1, log_.last()) + (log_.last() - commit_) * entry_cost;
+}
+
+/// Followers can commit without the leader's disk, so that needs back-pressure of its own.
+std::uint64_t Core::backlog_bytes() const noexcept {
+    const Index done = std::max(log_.base(), std::min(commit_, log_.stable()));
+    return log_.bytes(done + 1, log_.last()) + (log_.last() - done) * entry_cost;
 }
 
 std::size_t Core::reads_waiting() const noexcept {

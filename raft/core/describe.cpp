@@ -76,12 +76,15 @@ Digest128 Core::fingerprint(Timing timing) const {
             retiring_ticks_, transfer_elapsed_, lease_round_, lease_asked_, lease_until_,
             forward_elapsed_, forward_age_, confirmed_age_);
     }
+    if (possible_loss() || blocks_candidate_)
+        fold(hash, loss_term_, repair_target_, blocks_candidate_);
+    if (led_term_ != 0 && led_term_ >= log_.last_term()) fold(hash, led_term_, led_last_);
     fold_log(hash, log_, durable_batch_);
     fold_meta(hash, snapshot_);
     configurations_.fold(hash);
     fold(hash, votes_.size(), progress_.size(), now_.size(), held_.size());
     for (const Vote& vote : votes_)
-        fold(hash, vote.voter, vote.granted);
+        fold(hash, vote.voter, vote.granted ? 1 + int{vote.weak} : 0);
     for (const Progress& follower : progress_)
         fold_progress(hash, follower, timing);
     for (const Message& message : now_)
@@ -139,6 +142,7 @@ std::string Core::describe() const {
     add(" commit=", commit_);
     add(" applied=", applied_);
     text += ' ' + to_string(configuration());
+    if (possible_loss()) add(" possible_loss=t", loss_term_);
     if (transfer_to_ != no_node) add(" to=", transfer_to_);
     for (const Progress& follower : progress_) {
         text += " [" + std::to_string(follower.id) + ' ' + std::string(to_string(follower.state));

@@ -9,12 +9,25 @@
 
 namespace promtact::raft {
 
-/// A voter whose disk works. Who is removed by an entry that may not be committed still stands,
-/// without a vote of its own: it may be the only one that has the entry. Source: §4.2.2
+/// A voter whose disk works. A non-voter campaigns, without a vote of its own, where its log may be
+/// the only one that can win: its removal may be uncommitted (§4.2.2), or a candidate needs its
+/// vote and is behind it (raft/DESIGN.md).
 bool Core::may_campaign() const noexcept {
     if (role_ == Role::leader || stalled() || term_ >= number_max) return false;
     if (configuration().is_voter(options_.id)) return true;
-    return configuration_index() > commit_ && configurations_.at(commit_).is_voter(options_.id);
+    if (blocks_candidate_) return true;
+    if (configuration_index() <= commit_) return false;
+    return configurations_.at(commit_).is_voter(options_.id) ||
+           configurations_.at(configuration_index() - 1).is_voter(options_.id);
+}
+
+/// The candidate takes this member for a voter. If it lacks only entries that may be uncommitted,
+/// refusing it without campaigning could leave the group without any electable member.
+void Core::note_candidate(const Message& m) {
+    if (up_to_date(m) || hears_leader() || role_ == Role::leader) return;
+    if (configuration().voters.empty() || configuration().is_voter(options_.id)) return;
+    const std::pair committed{log_.term(commit_).value_or(0), commit_};
+    if (std::pair{m.log_term, m.index} >= committed) blocks_candidate_ = true;
 }
 
 /// With leases, whoever hears a leader has promised it not to vote, not even for itself.
@@ -39,6 +52,7 @@ void Core::start_campaign(Campaign kind) {
         return count_votes();
     }
     ++counters_.elections;
+    blocks_candidate_ = false;
     follow(term_ + 1, no_node);
     role_ = Role::candidate;
     vote_ = options_.id;
@@ -86,8 +100,10 @@ bool Core::up_to_date(const Message& m) const noexcept {
 /// Grants nothing that lasts, and never moves the term here. A refusal carries this member's term:
 /// whoever is behind learns it, and the next round is about a term that counts.
 void Core::on_pre_vote(const Message& m) {
+    note_candidate(m);
     const bool granted = m.term > term_ && up_to_date(m) && !hears_leader();
     Message reply = make(MessageType::pre_vote_reply, m.from);
+    reply.hint_term = loss_term_;
     reply.context = m.context;
     reply.reject = !granted;
     if (granted) reply.term = m.term;
@@ -97,6 +113,7 @@ void Core::on_pre_vote(const Message& m) {
 /// Answered whatever this member takes itself for: its configuration may be older than the
 /// candidate's. Source: §4.1
 void Core::on_vote(const Message& m) {
+    note_candidate(m);
     if (guarded_ && !m.transfer) return drop(Drop::leased); // asked again it may be free
     const bool free = vote_ == m.from || (vote_ == no_node && leader_ == no_node);
     const bool granted = free && up_to_date(m);
@@ -108,6 +125,7 @@ void Core::on_vote(const Message& m) {
         elapsed_ = 0;
     }
     Message reply = make(MessageType::vote_reply, m.from);
+    reply.hint_term = loss_term_;
     reply.reject = !granted;
     send(std::move(reply));
 }
@@ -120,17 +138,19 @@ void Core::on_vote_reply(const Message& m) {
     if (!of_this_round) return drop(Drop::stale);
     if (!pre && hard_batch_ > durable_batch_) return drop(Drop::impossible); // nobody was asked yet
     if (!configuration().is_voter(m.from)) return drop(Drop::stranger);
-    record_vote(m.from, !m.reject);
+    record_vote(m.from, !m.reject, m.hint_term);
     count_votes();
 }
 
 /// One answer a voter, however often it comes; a refusal may be taken back.
-void Core::record_vote(NodeId voter, bool granted) {
+void Core::record_vote(NodeId voter, bool granted, Term loss_term) {
+    const bool weak = !covers_loss(voter == options_.id ? loss_term_ : loss_term);
     const auto found = std::find_if(
         votes_.begin(), votes_.end(), [voter](const Vote& vote) { return vote.voter == voter; });
     if (found == votes_.end()) {
-        votes_.push_back({voter, granted});
+        votes_.push_back({voter, granted, weak});
     } else if (granted) {
+        found->weak = weak && (found->weak || !found->granted);
         found->granted = true;
     }
 }
@@ -146,8 +166,10 @@ void Core::count_votes() {
     case VoteResult::pending:
         return;
     case VoteResult::lost:
+        blocks_candidate_ = false;
         return follow(term_, no_node); // the timeout goes on
     case VoteResult::won:
+        if (!election_covers_losses()) return;
         if (role_ == Role::candidate) return become_leader();
         // The disk may have begun to hang since the round began.
         return may_campaign() ? start_campaign(Campaign::election) : follow(term_, no_node);
@@ -158,6 +180,8 @@ void Core::become_leader() {
     PROMTACT_ASSERT(role_ == Role::candidate);
     PROMTACT_ASSERT(hard_batch_ <= durable_batch_); // the vote for oneself
     ++counters_.leaderships;
+    if (!configuration().is_voter(options_.id)) ++counters_.non_voter_elections;
+    blocks_candidate_ = false;
     role_ = Role::leader;
     leader_ = options_.id;
     guarded_ = false;
@@ -179,10 +203,13 @@ void Core::become_leader() {
     progress_.clear();
     sync_progress(); // from the entry before the no-op on, so that the first append fits
     term_start_ = append_entry(EntryKind::noop, {});
+    maybe_end_repair();
 }
 
 void Core::leave_leadership(Failure why, bool superseded) {
     PROMTACT_ASSERT(role_ == Role::leader);
+    led_term_ = term_;
+    led_last_ = log_.last();
     // What is committed is applied yet, whoever leads; but not by a disk that hangs.
     owed_ = stalled() ? std::min(commit_, log_.stable()) : commit_;
     const Index first = std::max(owed_ + 1, term_start_);

@@ -93,7 +93,7 @@ void Core::answer(const LeaderRead& read, Index index) {
 
 /// A follower asks for itself; asked again it is answered once.
 void Core::on_read(const Message& m) {
-    if (role_ != Role::leader || m.context == 0) return drop(Drop::stale);
+    if (role_ != Role::leader) return drop(Drop::stale);
     const auto same = [&m](const LeaderRead& read) {
         return read.from == m.from && read.context == m.context;
     };
@@ -147,6 +147,21 @@ void Core::fail_unreachable_reads(std::uint64_t ticks) {
         if (read.index <= commit_) return false;
         ++counters_.reads_failed;
         failed_reads_.push_back({read.context, Failure::no_leader});
+        return true;
+    });
+}
+
+/// Entries are applied only when they are durable here, so reads cannot wait out a hung disk.
+void Core::fail_stalled_reads() {
+    const std::uint64_t limit = options_.stall_ticks != 0
+                                    ? options_.stall_ticks
+                                    : std::uint64_t{4} * options_.election_ticks;
+    if (stall_elapsed_ < limit) return;
+    if (role_ == Role::leader && commit_ < term_start_) fail_reads(Failure::timeout);
+    std::erase_if(reads_confirmed_, [this](const ReadyRead& waiting) {
+        if (waiting.index <= std::max(applied_, log_.stable())) return false;
+        ++counters_.reads_failed;
+        failed_reads_.push_back({waiting.context, Failure::timeout});
         return true;
     });
 }

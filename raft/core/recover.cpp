@@ -129,6 +129,7 @@ Core::Core(const Options& options, const Recovered& recovered)
         hard_dirty_ = true;
         hard_batch_ = next_batch_;
     }
+    if (recovered.hard.possible_loss) loss_term_ = term_;
     configurations_.reset(snapshot_.index, snapshot_.configuration);
     for (const Entries& run : kept) {
         for (const Entry& entry : run) {

@@ -20,7 +20,7 @@ ProposeResult Core::propose(std::span<const std::byte> command) {
     if (role_ != Role::leader) return refused(ProposeStatus::not_leader);
     if (transfer_to_ != no_node || is_retiring()) return refused(ProposeStatus::transferring);
     if (command.size() > options_.command_bytes_max) return refused(ProposeStatus::too_large);
-    const std::uint64_t waiting = uncommitted_bytes();
+    const std::uint64_t waiting = backlog_bytes();
     if (waiting > 0 && waiting + command.size() + entry_cost > options_.uncommitted_bytes_max)
         return refused(ProposeStatus::overloaded);
     const Index index = append_entry(EntryKind::command, command);
@@ -95,6 +95,7 @@ void Core::on_append_reply(Progress& follower, const Message& m) {
 void Core::on_heartbeat_reply(Progress& follower, const Message& m) {
     if (m.context > read_round_) return drop(Drop::impossible);
     follower.round_acked = std::max(follower.round_acked, m.context);
+    if (m.hint_term != 0) repair_follower(follower, m);
     switch (follower.state) {
     case ProgressState::probe:
         // It lives: what was sent may have been lost.

@@ -8,7 +8,10 @@
 namespace promtact::raft {
 
 void Core::step(const Message& m) {
-    if (const auto why = refuse(m)) return drop(*why);
+    const auto why = refuse(m);
+    if (!why || *why == Drop::stranger) notify_if_removed(m);
+    if (why) return drop(*why);
+    if (m.type == MessageType::read && m.context == 0) return drop(Drop::stale); // only a report
     if (!settle_term(m)) return;
     PROMTACT_ASSERT(
         m.term == term_ || m.type == MessageType::pre_vote ||
@@ -71,6 +74,7 @@ bool Core::accept_leader(const Message& m) {
         drop(Drop::impossible);
         return false;
     }
+    blocks_candidate_ = false;
     if (role_ != Role::follower || leader_ != m.from) follow(term_, m.from);
     elapsed_ = 0;
     return true;

@@ -23,12 +23,16 @@ bool Core::has_output() const noexcept {
         [this](const ReadyRead& read) { return read.index <= applied_; });
 }
 
-void Core::take(Output& out) {
+void Core::take_failures(Output& out) {
     out.clear();
     out.failed_reads.swap(failed_reads_);
     out.failed_proposals.swap(failed_proposals_);
     out.transfer = std::exchange(transfer_end_, std::nullopt);
     out.id = {options_.incarnation, next_batch_ - 1};
+}
+
+void Core::take(Output& out) {
+    take_failures(out);
     if (fault_ != Fault::none) return;
     if (round_due()) start_round();
     if (forward_due()) forward_reads();
@@ -62,6 +66,7 @@ void Core::take_batch(Output& out) {
     if (log_.has_unsaved() || out.installed) log_.take_unsaved(number, out.entries);
     PROMTACT_ASSERT(commit_ <= log_.last());
     out.hard_state = HardState{term_, vote_, commit_};
+    out.hard_state->possible_loss = possible_loss();
     hard_dirty_ = false;
     PROMTACT_ASSERT(!log_.has_unsaved());
 }

@@ -36,8 +36,11 @@ TEST(InteractionFiles, OursAreEqual) {
 }
 
 TEST(InteractionFiles, ThoseOfTheDirectoryInTheEnvironmentAreEqual) {
-    const std::optional<std::string> directory = environment_value("PROMTACT_ETCD_FILES");
-    if (!directory.has_value()) GTEST_SKIP() << "PROMTACT_ETCD_FILES names no directory";
+    std::optional<std::string> directory = environment_value("PROMTACT_ETCD_FILES");
+    const std::optional<std::string> data = environment_value("PROMTACT_TEST_DATA");
+    if (!directory && data && std::filesystem::exists(*data + "/etcd-interaction"))
+        directory = *data + "/etcd-interaction";
+    if (!directory) GTEST_SKIP() << "set PROMTACT_ETCD_FILES or PROMTACT_TEST_DATA to etcd's files";
     auto report = compare_directory(*directory);
     ASSERT_TRUE(report) << report.error().context;
     EXPECT_TRUE(report->passed()) << to_string(*report);

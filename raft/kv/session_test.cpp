@@ -5,6 +5,7 @@
 
 #include <gtest/gtest.h>
 
+#include <promtact/kv/snapshot_loader.hpp>
 #include <promtact/kv/state_machine.hpp>
 
 #include "testing/kv_commands.hpp"
@@ -144,6 +145,45 @@ TEST(KvSession, ExpiresByTheTimeInTheLogAlone) {
         Status::session_expired);
     EXPECT_EQ(machine.get("k"), "3");
     EXPECT_EQ(machine.sessions().size(), 0U);
+}
+
+TEST(KvSession, ExpiryContinuesAfterATimeFarInTheFuture) {
+    for (const LogTime wrong : {LogTime{9'000'000}, ~LogTime{0} - 50, ~LogTime{0}}) {
+        StateMachine machine({.session_timeout = 100});
+        apply(machine, at(wrong, put("k", "0")));
+        const std::uint64_t session = open(machine, 1000);
+        EXPECT_EQ(apply(machine, at(1099, put("k", "1", request(session, 1)))).status, Status::ok);
+        apply(machine, at(1199, put("k", "2")));
+        EXPECT_EQ(machine.sessions().size(), 0U) << wrong;
+    }
+}
+
+TEST(KvSession, ASessionOpenedUnderAWrongClockExpiresAlsoAfterASnapshot) {
+    StateMachine machine({.session_timeout = 100});
+    open(machine, 9'000'000);
+    apply(machine, at(1000, put("k", "1")));
+    machine.begin_snapshot();
+    std::vector<std::byte> bytes(4096);
+    bytes.resize(machine.read_snapshot(bytes));
+    SnapshotLoader loader;
+    ASSERT_TRUE(loader.feed(bytes));
+    StateMachine loaded = std::move(loader).finish().value();
+    for (StateMachine* replica : {&machine, &loaded}) {
+        apply(*replica, at(1099, put("k", "2")));
+        EXPECT_EQ(replica->sessions().size(), 1U);
+        apply(*replica, at(1100, put("k", "3")));
+        EXPECT_EQ(replica->sessions().size(), 0U);
+    }
+    EXPECT_EQ(machine.digest(), loaded.digest());
+}
+
+TEST(KvSession, TimesFarInThePastExpireNoSession) {
+    StateMachine machine({.session_timeout = 100});
+    open(machine, 9000);
+    for (const LogTime time : {5U, 15U, 0U, 25U, 9030U})
+        apply(machine, at(time, put("k", "1")));
+    EXPECT_EQ(machine.sessions().size(), 1U);
+    EXPECT_EQ(machine.now(), 9030U);
 }
 
 TEST(KvSession, NeverExpiresWithoutATimeout) {

@@ -65,6 +65,11 @@ Result<void> SnapshotLoader::feed(std::span<const std::byte> bytes) {
 
 Result<void> SnapshotLoader::advance() {
     PROMTACT_ASSERT(part_.size() == wanted_);
+    if (!has_head_ && wanted_ == SnapshotBytes::head &&
+        load_le<std::uint16_t>(part_, 10) == snapshot_flag_lagging) {
+        wanted_ += sizeof(LogTime);
+        return {};
+    }
     if (has_head_ && !measured_) {
         PROMTACT_TRY_ASSIGN(wanted_, measure());
         measured_ = true;
@@ -84,9 +89,16 @@ Result<void> SnapshotLoader::take_head() {
         return not_ours("does not begin with PROMTKV1");
     if (const auto version = load_le<std::uint16_t>(bytes, 8); version != snapshot_version)
         return not_ours("version " + std::to_string(version) + " is not known here");
-    if (!all_zero(bytes.subspan(10, 6))) return corrupt("reserved bytes are not zero");
+    const bool lags = bytes.size() > SnapshotBytes::head;
+    if (!all_zero(lags ? bytes.subspan(12, 4) : bytes.subspan(10, 6)))
+        return corrupt("reserved bytes are not zero");
     machine_.applied_ = load_le<std::uint64_t>(bytes, 16);
     machine_.now_ = load_le<std::uint64_t>(bytes, 24);
+    if (lags) {
+        machine_.lagging_ = load_le<std::uint64_t>(bytes, SnapshotBytes::head);
+        if (machine_.lagging_ == 0 || machine_.lagging_ >= machine_.now_)
+            return corrupt("the lagging time is not behind the clock");
+    }
     machine_.limits_ = {
         .sessions_max = load_le<std::uint64_t>(bytes, 32),
         .outstanding_max = load_le<std::uint64_t>(bytes, 40),

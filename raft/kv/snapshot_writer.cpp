@@ -30,7 +30,7 @@ std::uint32_t as_u32(std::size_t size) {
 } // namespace
 
 SnapshotWriter::SnapshotWriter(const SnapshotHead& head, const Digest128& state) : state_(state) {
-    const auto out = grow(SnapshotBytes::head);
+    const auto out = grow(SnapshotBytes::head + (head.lagging != 0 ? sizeof(LogTime) : 0));
     store_text(out, 0, snapshot_magic);
     store_le<std::uint16_t>(out, 8, snapshot_version);
     const std::array words{
@@ -45,6 +45,10 @@ SnapshotWriter::SnapshotWriter(const SnapshotHead& head, const Digest128& state)
     static_assert(16 + 8 * words.size() == SnapshotBytes::head);
     for (std::size_t i = 0; i < words.size(); ++i)
         store_le<std::uint64_t>(out, 16 + 8 * i, words[i]);
+    if (head.lagging != 0) {
+        store_le<std::uint16_t>(out, 10, snapshot_flag_lagging);
+        store_le<std::uint64_t>(out, SnapshotBytes::head, head.lagging);
+    }
     checksum_.add(out);
 }
 
@@ -121,7 +125,8 @@ void StateMachine::begin_snapshot() {
         .now = now_,
         .limits = limits_,
         .keys = values_.size(),
-        .sessions = sessions_.size()};
+        .sessions = sessions_.size(),
+        .lagging = lagging_};
     writer_.emplace(head, digest());
 }
 

@@ -22,12 +22,13 @@ inline Digest128 value_digest(std::string_view key, std::string_view value) noex
 
 /// Of a whole state, from the sums of its parts.
 inline Digest128 state_digest(
-    const Limits& limits, LogTime now, const Digest128& values,
+    const Limits& limits, LogTime now, LogTime lagging, const Digest128& values,
     const Digest128& sessions) noexcept {
     TraceHash hash;
     hash.add<9>(
         {{limits.sessions_max, limits.outstanding_max, limits.answer_bytes_max,
           limits.session_timeout, now, values.high, values.low, sessions.high, sessions.low}});
+    if (lagging != 0) hash.add<1>({{lagging}});
     return hash.value();
 }
 

@@ -42,9 +42,36 @@ Result<Answer> StateMachine::apply(std::uint64_t index, std::span<const std::byt
     }
     applied_ = index;
     if (!decoded) return Answer{.status = Status::invalid};
-    now_ = std::max(now_, decoded->time);
+    advance_time(decoded->time);
     sessions_.expire(now_, limits_);
     return carry_out(*decoded, index);
+}
+
+/// When command times fall behind by a whole timeout, one of two clocks is wrong and the log cannot
+/// tell which. Sessions then age by the differences between command times, which is right for both.
+void StateMachine::advance_time(LogTime time) {
+    if (time == 0) return;
+    const LogTime timeout = limits_.session_timeout;
+    const auto far_behind = [time, timeout](LogTime clock) {
+        return timeout != 0 && time < clock && clock - time >= timeout;
+    };
+    if (!far_behind(now_)) {
+        now_ = std::max(now_, time);
+        lagging_ = 0;
+        return;
+    }
+    if (lagging_ == 0 || far_behind(lagging_)) lagging_ = time;
+    const LogTime passed = time - std::min(time, lagging_);
+    constexpr LogTime end = ~LogTime{0};
+    if (passed > end - now_ || (now_ > end / 2 && sessions_.size() == 0)) {
+        // The clock is running out of numbers, and can restart only without sessions.
+        sessions_.make_room({.sessions_max = 0});
+        now_ = time;
+        lagging_ = 0;
+        return;
+    }
+    now_ += passed;
+    lagging_ += passed;
 }
 
 void StateMachine::skip_to(std::uint64_t index) {
@@ -145,7 +172,7 @@ void StateMachine::erase(std::string_view key) {
 }
 
 Digest128 StateMachine::digest() const noexcept {
-    return state_digest(limits_, now_, values_digest_.value(), sessions_.digest());
+    return state_digest(limits_, now_, lagging_, values_digest_.value(), sessions_.digest());
 }
 
 } // namespace promtact::kv

@@ -177,8 +177,10 @@ TEST(RaftBug, A40_SD18_WhoComesBackWithAnOlderDiskDoesNotCountForWhatItLost) {
     net.restart(3);
     net.isolate(2);
     const Index index = net.propose(1, "w").index;
-    net.pass(8);
+    net.settle();
     EXPECT_LT(net.core(1).commit(), index) << "only 1 has all of it";
+    net.pass(8);
+    EXPECT_EQ(net[3].applied.size(), 6U) << "a heartbeat reveals the loss, and 1 repairs it";
     net.heal();
     net.pass(4);
     EXPECT_EQ(net.core(1).commit(), index);

@@ -59,6 +59,8 @@ void Ghost::before_step(const raft::Core& core, const raft::Message& message) {
         mine.replied_at[message.from] = mine.ticks;
         mine.unanswered[message.from] = 0;
         mine.answered[message.from] = true;
+        if (message.type == Type::heartbeat_reply && message.hint_term != 0) // a possible loss
+            mine.match[message.from] = std::min(mine.match[message.from], message.index);
         const raft::Progress* follower = core.progress(message.from);
         const bool probed = follower != nullptr && follower->state == raft::ProgressState::probe;
         if (probed && message.reject) mine.next_before = follower->next;

@@ -15,6 +15,7 @@ namespace {
 constexpr std::size_t member_bytes = 64;
 constexpr std::size_t hard_state_bytes = 24;
 constexpr std::size_t installed_bytes = 16;
+constexpr std::uint16_t possible_loss_flag = 0x100; // of member and hard state records
 
 void put(std::span<std::byte> out, std::size_t at, const raft::HardState& hard) {
     store_le<std::uint64_t>(out, at, hard.term);
@@ -38,8 +39,11 @@ bool possible(const raft::HardState& hard) noexcept {
 struct Encoder {
     std::vector<std::byte>& out;
 
-    static wal::RecordTag tag(RecordType type) noexcept {
-        return {.type = static_cast<std::uint16_t>(type), .schema = format_version};
+    static wal::RecordTag tag(RecordType type, bool possible_loss = false) noexcept {
+        return {
+            .type = static_cast<std::uint16_t>(type),
+            .flags = possible_loss ? possible_loss_flag : std::uint16_t{0},
+            .schema = format_version};
     }
     wal::RecordTag operator()(const MemberRecord& record) const {
         out.assign(member_bytes, std::byte{0});
@@ -48,12 +52,12 @@ struct Encoder {
         store_le<std::uint32_t>(out, 24, record.incarnation);
         put(out, 32, record.hard);
         store_le<std::uint64_t>(out, 56, record.base);
-        return tag(RecordType::member);
+        return tag(RecordType::member, record.hard.possible_loss);
     }
     wal::RecordTag operator()(const raft::HardState& hard) const {
         out.assign(hard_state_bytes, std::byte{0});
         put(out, 0, hard);
-        return tag(RecordType::hard_state);
+        return tag(RecordType::hard_state, hard.possible_loss);
     }
     wal::RecordTag operator()(const EntryRecord& record) const {
         PROMTACT_ASSERT(record.data.size() <= record.bytes);
@@ -138,7 +142,13 @@ template <class Kind>
 Result<Record> decode_as(const wal::RecordView& record) {
     Kind out{};
     if (const Wrong wrong = read(record.payload, out)) return corrupt_at(record.lsn, wrong);
-    return Record(out);
+    Record decoded(out);
+    if (record.tag.flags == 0) return decoded;
+    auto* member = std::get_if<MemberRecord>(&decoded);
+    auto* hard = member != nullptr ? &member->hard : std::get_if<raft::HardState>(&decoded);
+    if (hard == nullptr) return corrupt_at(record.lsn, "a flag that this record type cannot have");
+    hard->possible_loss = true;
+    return decoded;
 }
 
 } // namespace
@@ -167,7 +177,8 @@ Result<Record> decode(const wal::RecordView& record) {
             "raft log, LSN " + std::to_string(record.lsn) + ": format " + std::to_string(schema) +
                 ", this build reads " + std::to_string(format_version)};
     }
-    if (flags != 0) return corrupt_at(record.lsn, "a flag that nobody sets");
+    if (flags != 0 && flags != possible_loss_flag)
+        return corrupt_at(record.lsn, "a flag that nobody sets");
     switch (static_cast<RecordType>(type)) {
     case RecordType::member:
         return decode_as<MemberRecord>(record);

@@ -52,7 +52,9 @@ Replay::Wrong Replay::apply(const MemberRecord& record) {
         if (record.cluster != member_->cluster) return "a log of two clusters";
         if (record.member != member_->member) return "a log of two members";
         if (record.incarnation < member_->incarnation) return "an incarnation that goes back";
-        if (record.hard != hard_) return "a hard state that is not the last one";
+        // After a loss, term and vote come from SUPER and may be ahead of the records.
+        const bool restored = record.hard.possible_loss && refusal(hard_, record.hard) == nullptr;
+        if (record.hard != hard_ && !restored) return "a hard state that is not the last one";
     }
     if (record.base < base_) return "a base that goes back";
     member_ = record;

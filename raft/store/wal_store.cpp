@@ -44,6 +44,8 @@ void WalStore::pump(std::uint64_t now_ns) {
     log_.pump(now_ns);
     if (!check(state_ == State::opening ? open() : work())) return;
     log_.pump(now_ns); // what was written just now goes out
+    while (update_note())
+        log_.pump(now_ns);
     if (log_.poisoned()) fail(log_.poison());
     if (state_ == State::closed) locks_->clear();
 }
@@ -58,7 +60,7 @@ Result<void> WalStore::work() {
     if (state_ == State::closing && stuck)
         return Error{Errc::no_space, 0, "raft store: closed while batches waited for room"};
     if (state_ != State::closing || !queue_.empty() || release_mark_ != 0) return {};
-    if (log_.state() == wal::LogCore::State::ready) log_.close();
+    if (log_.state() == wal::LogCore::State::ready && is_noted(member_.hard)) log_.close();
     if (log_.state() == wal::LogCore::State::closed) state_ = State::closed;
     return {};
 }
@@ -83,8 +85,10 @@ Result<void> WalStore::begin(const raft::Output& output) {
 Result<std::optional<raft::Durable>> WalStore::next() {
     if (error_) return *error_;
     std::optional<raft::Durable> last;
-    for (; !written_.empty() && written_.front().lsn <= log_.durable(); written_.pop_front())
+    for (; !written_.empty() && written_.front().lsn <= log_.durable(); written_.pop_front()) {
+        if (!is_noted(written_.front().hard)) break;
         last = proof(written_.front().id);
+    }
     return last;
 }
 

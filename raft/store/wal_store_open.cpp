@@ -44,6 +44,12 @@ Result<void> WalStore::open() {
     if (log_.state() == wal::LogCore::State::refused) return log_.open_error();
     if (log_.poisoned()) return log_.poison();
     if (opening_ == Opening::log) PROMTACT_TRY(on_log_ready());
+    if (opening_ == Opening::loss) { // the flag must be the first record after the damaged tail
+        MemberRecord flagged = member_;
+        flagged.base = replay_.base();
+        PROMTACT_TRY_ASSIGN(const bool done, put(flagged, wal::LogCore::Room::reserve));
+        if (done) opening_ = Opening::installed;
+    }
     if (opening_ == Opening::installed) {
         const raft::SnapshotMeta& newest = recovered_.snapshot;
         PROMTACT_TRY_ASSIGN(
@@ -55,7 +61,8 @@ Result<void> WalStore::open() {
         PROMTACT_TRY_ASSIGN(const bool done, put(member_, wal::LogCore::Room::reserve));
         if (done) opening_ = Opening::durable;
     }
-    if (opening_ == Opening::durable && log_.durable() == log_.last()) return finish_open();
+    if (opening_ == Opening::durable && log_.durable_note() == note_of(member_.hard))
+        return finish_open();
     return {};
 }
 
@@ -70,6 +77,8 @@ Result<void> WalStore::on_log_ready() {
     }
     opening_ = Opening::member;
     PROMTACT_TRY(replay_.member() ? adopt() : begin_member());
+    if (opening_ == Opening::installed && member_.hard.possible_loss) opening_ = Opening::loss;
+    had_snapshot_ = snapshots_->any();
     recovered_.snapshot = snapshots_->newest();
     if (member_.incarnation == ~std::uint32_t{0})
         return Error{Errc::out_of_range, 0, "raft store: was opened too often"};
@@ -87,6 +96,7 @@ Result<void> WalStore::begin_member() {
             "raft store: there is a snapshot or a log, but not what its member promised"};
     }
     member_ = {.cluster = options_.cluster, .member = options_.member};
+    restore_from_note();
     if (options_.first == raft::Configuration{} || snapshots_->any()) return {};
     PROMTACT_TRY(snapshots_->begin({.configuration = options_.first}));
     PROMTACT_TRY(snapshots_->finish());
@@ -106,10 +116,14 @@ Result<void> WalStore::adopt() {
     const raft::SnapshotMeta& newest = snapshots_->newest();
     member_.hard = replay_.hard();
     member_.base = replay_.base();
+    restore_from_note();
     PROMTACT_TRY_ASSIGN(const bool follows, replay_.follows(newest.index, newest.term));
+    PROMTACT_TRY(check_first_snapshot());
     // A member has the entries before it makes a snapshot of them, and the term before it gets one.
     // Of entries a crash may have left the term alone, and not yet what the member made of it.
-    const bool is_ahead = snapshots_->is_own() || newest.term > member_.hard.term;
+    // The entries of its own snapshot may have been in a damaged tail.
+    const bool explained = member_.hard.possible_loss && log_.report().verdict != wal::Verdict::ok;
+    const bool is_ahead = (snapshots_->is_own() && !explained) || newest.term > member_.hard.term;
     if (!follows && is_ahead) {
         return Error{
             Errc::corrupt, 0,

@@ -303,6 +303,8 @@ void Network::pass(std::uint64_t ticks) {
 void Network::deliver(const Message& message) {
     if (members_.find(message.to) == members_.end() || !(*this)[message.to].up) return;
     if (cut_.count({message.from, message.to}) > 0 || (lose && lose(message))) return;
+    if (message.type == MessageType::heartbeat_reply && message.hint_term != 0)
+        seen_[message.to].match.erase(message.from); // it reports a possible loss
     core(message.to).step(message);
     watch((*this)[message.to]);
 }

@@ -310,6 +310,13 @@ void LogScan::refuse(Refusal refusal, std::string_view rule, std::string text) {
 }
 
 void LogScan::accept() {
+    if (tail_.verdict == Verdict::prefix && report_.slots_damaged > 0 &&
+        report_.super->note != LogNote{}) {
+        return refuse(
+            Refusal::corrupt_tail, "R5",
+            "the tail and a slot of SUPER are both damaged, so the application's note (in Raft: "
+            "term and vote) may be out of date");
+    }
     report_.verdict = tail_.verdict == Verdict::prefix ? Verdict::prefix : Verdict::ok;
     report_.rule = "R5";
     report_.tail_zero = tail_.tail_zero;

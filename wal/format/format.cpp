@@ -81,6 +81,8 @@ void encode(const Super& super, std::span<std::byte, block_bytes> out) noexcept 
     store_le<std::uint64_t>(out, At::end_lsn, super.end.next_lsn);
     store_le<std::uint64_t>(out, At::end_chain, super.end.chain);
     store_le<std::uint32_t>(out, At::clean, super.clean ? 1 : 0);
+    for (std::size_t i = 0; i < super.note.size(); ++i)
+        store_le<std::uint64_t>(out, At::note + 8 * i, super.note[i]);
     store_le<std::uint32_t>(out, At::crc, crc_without(out, At::crc));
 }
 
@@ -101,6 +103,8 @@ BlockContent decode(Block block, Super& out) noexcept {
     out.end.next_lsn = load_le<std::uint64_t>(block, At::end_lsn);
     out.end.chain = load_le<std::uint64_t>(block, At::end_chain);
     out.clean = load_le<std::uint32_t>(block, At::clean) != 0;
+    for (std::size_t i = 0; i < out.note.size(); ++i)
+        out.note[i] = load_le<std::uint64_t>(block, At::note + 8 * i);
     const bool possible = out.generation < counters_end && out.first_live_segment < counters_end &&
                           out.first_live_lsn < counters_end && out.highest_opened < counters_end &&
                           is_possible(out.end);

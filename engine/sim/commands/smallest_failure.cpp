@@ -155,7 +155,7 @@ class Smallest {
             std::min(budget_.time / 2, processor_time() - begin_ + budget_.time / 25);
         for (std::uint64_t n = 0; n < seeds_of_each && !over(end); ++n) {
             ++spent_;
-            const Case run = plan(strategy_, scenario, protocol_.abilities, failure.seed + n);
+            const Case run = plan(strategy_, scenario, protocol_, failure.seed + n);
             if (!protocol_.problems(run).empty()) return std::nullopt;
             const RunReport report =
                 run_case(protocol_, run, {.until_kept = bound_of(failure.outcome)});
@@ -168,7 +168,7 @@ class Smallest {
     small(const Start& start, std::uint64_t runs, std::chrono::nanoseconds time) {
         limit_run(budget_.run_seconds);
         const SweepFailure& failure = start.failure;
-        Case run = plan(strategy_, start.scenario, protocol_.abilities, failure.seed);
+        Case run = plan(strategy_, start.scenario, protocol_, failure.seed);
         if (!failure.case_text.empty()) {
             const auto kept = read_recording(failure.case_text, "the failing case");
             if (!kept) return std::nullopt;

@@ -97,7 +97,9 @@ as_met(const Protocol& protocol, const SweepReport& report, const StrategyOption
     const SweepFailure& failure = report.failures.front();
     if (!failure.case_text.empty() || strategy.kind == StrategyKind::guided)
         return failure.case_text;
-    const Case run = plan(strategy, report.scenario, protocol.abilities, failure.seed);
+    // Planning it again could end this process, too.
+    if (failure.ended_process && uses_nemesis(strategy, report.scenario, protocol)) return {};
+    const Case run = plan(strategy, report.scenario, protocol, failure.seed);
     return write_recording(
         {.protocol = protocol.name, .run = numbered(run), .outcome = failure.outcome});
 }

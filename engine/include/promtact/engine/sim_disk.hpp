@@ -119,6 +119,16 @@ class SimDisk final : public Storage {
         renew_capacity();
     }
 
+    /// Flips one stored bit of a file. False when there is no such place.
+    bool flip(std::string_view name, std::uint64_t bit) {
+        const disk::Image& stored = model().durable();
+        const disk::Image::Link* link = stored.find(pool_.name(name));
+        if (link == nullptr || bit / 8 >= stored.files[link->inode].size) return false;
+        const std::uint64_t atom_bits = 8 * std::uint64_t{pool_.atom_bytes()};
+        inner_->decay(link->inode, bit / atom_bits, static_cast<std::uint32_t>(bit % atom_bits));
+        return true;
+    }
+
     // --- what is known ---
 
     /// The three images: issued, completed, durable.

@@ -80,6 +80,9 @@ class Core {
     [[nodiscard]] bool has_output() const noexcept;
     /// Replaces the content of `reuse` by what is to be done.
     void take(Output& reuse);
+    /// As take(), but hands out only failed reads, failed proposals and the end of a transfer. Call
+    /// it while the store has no room, so that clients still get their answers.
+    void take_failures(Output& reuse);
 
     // Looking.
 
@@ -115,6 +118,9 @@ class Core {
     [[nodiscard]] std::uint64_t uncommitted_bytes() const noexcept;
     /// Reads that wait for an answer.
     [[nodiscard]] std::size_t reads_waiting() const noexcept;
+    /// Whether the log may lack acknowledged entries that no leader has restored yet. The vote of
+    /// this member then counts only in a unanimous election.
+    [[nodiscard]] bool possible_loss() const noexcept { return loss_term_ != 0; }
     [[nodiscard]] Fault fault() const noexcept { return fault_; }
     [[nodiscard]] const Counters& counters() const noexcept { return counters_; }
     /// Equal for equal states, whatever way led there. Counters are left out; so is time, on
@@ -127,6 +133,7 @@ class Core {
     struct Vote {
         NodeId voter = no_node;
         bool granted = false;
+        bool weak = false; // the voter may have lost entries that this candidate lacks
     };
     struct Held {
         std::uint64_t batch = 0;
@@ -178,7 +185,8 @@ class Core {
     void on_pre_vote(const Message& m);
     void on_vote(const Message& m);
     void on_vote_reply(const Message& m);
-    void record_vote(NodeId voter, bool granted);
+    void record_vote(NodeId voter, bool granted, Term loss_term = 0);
+    void note_candidate(const Message& m);
     void count_votes();
     void become_leader();
     void leave_leadership(Failure why, bool superseded);
@@ -197,6 +205,7 @@ class Core {
     // replication.cpp: the leader
     void on_append_reply(Progress& follower, const Message& m);
     void on_heartbeat_reply(Progress& follower, const Message& m);
+    [[nodiscard]] std::uint64_t backlog_bytes() const noexcept;
     void maybe_commit();
     void broadcast_heartbeat();
     void send_heartbeat(Progress& follower, std::uint64_t round);
@@ -214,6 +223,18 @@ class Core {
     void after_commit();
     [[nodiscard]] bool is_retiring() const noexcept;
     void retire();
+
+    // repair.cpp
+    [[nodiscard]] bool covers_loss(Term loss_term) const noexcept;
+    [[nodiscard]] bool election_covers_losses();
+    void check_for_loss(const Message& heartbeat);
+    void maybe_end_repair();
+    void repair_follower(Progress& follower, const Message& reply);
+
+    // removal.cpp
+    void report_leaderless(NodeId to, NodeId member);
+    void look_for_leader();
+    void notify_if_removed(const Message& m);
 
     // transfer.cpp
     void on_timeout_now(const Message& m);
@@ -233,6 +254,7 @@ class Core {
     void fail_reads(Failure why);
     void forward_reads();
     void fail_unreachable_reads(std::uint64_t ticks);
+    void fail_stalled_reads();
     void tick_reads(std::uint64_t ticks);
 
     // snapshot.cpp
@@ -278,6 +300,13 @@ class Core {
     std::uint64_t round_ = 0; // of pre-votes
     bool by_transfer_ = false;
     std::vector<Vote> votes_{};
+    bool blocks_candidate_ = false; // this non-voter had to refuse a vote because of its log
+
+    // Recovery from a possible loss.
+    Term loss_term_ = 0;      // entries up to this term may be missing; 0: none
+    Index repair_target_ = 0; // last entry of that term's leader after the loss; 0: unknown
+    Term led_term_ = 0;       // the last leadership that ended in this incarnation,
+    Index led_last_ = 0;      // and its last entry
 
     // The leader.
     std::vector<Progress> progress_{}; // by id

@@ -54,6 +54,10 @@ struct Counters {
     std::uint64_t held_dropped = 0;        // of those, overtaken by a new term
     std::uint64_t followers_regressed = 0; // refused what they had acknowledged
     std::uint64_t proposals_refused = 0;
+    std::uint64_t repairs = 0;             // possible losses of this member that have ended
+    std::uint64_t non_voter_elections = 0; // won without being a voter
+    std::uint64_t unanimous_elections = 0; // won only because every voter agreed
+    std::uint64_t removal_notices = 0;     // replications started to inform a removed member
 
     [[nodiscard]] std::uint64_t dropped_for(Drop why) const noexcept {
         return dropped[static_cast<std::size_t>(why)];

@@ -21,7 +21,11 @@
 
 namespace promtact::raft {
 
-/// Every type with the fields it uses besides from, to and term.
+/// Every type with the fields it uses besides from, to and term. In addition (raft/DESIGN.md):
+/// * A member with a possible loss puts its loss term into hint_term of vote and heartbeat replies.
+///   The latter also carry its incarnation in hint and the last entry it has verified in index. The
+///   leader answers with a heartbeat that repeats hint and has its own last entry in index.
+/// * A read with context 0 reports that member `commit:hint` (high and low 32 bits) has no leader.
 enum class MessageType : std::uint8_t {
     // Elections: index and log_term are the candidate's last entry.
     pre_vote = 0,       // term: the one it would stand for; context: the round

@@ -43,6 +43,7 @@ struct Options {
     std::uint32_t append_bytes_max = std::uint32_t{1} << 20; // one entry may be larger
     std::uint32_t inflight_messages = 16;                    // per follower
     std::uint64_t inflight_bytes = std::uint64_t{8} << 20;   // per follower
+    /// Limits the entries of a leader that are uncommitted or not yet on its own disk.
     std::uint64_t uncommitted_bytes_max = std::uint64_t{64} << 20;
     /// Handed out by one take(); one entry may be larger. The next take() goes on from there,
     /// whether the state machine has followed or not: see raft/EMBEDDING.md for a slow one.

@@ -42,7 +42,14 @@ struct HardState {
     Term term = 0;
     NodeId vote = no_node;
     Index commit = 0;
-    friend bool operator==(const HardState&, const HardState&) = default;
+    /// The log may lack entries that this member acknowledged. A store sets it when recovery
+    /// discards a damaged tail, and keeps it until the core writes a hard state without it. Term
+    /// and vote must be exact even then. See raft/DESIGN.md.
+    bool possible_loss = false;
+    /// Ignores possible_loss, so that a recovered state equals the one that was written.
+    friend bool operator==(const HardState& a, const HardState& b) noexcept {
+        return a.term == b.term && a.vote == b.vote && a.commit == b.commit;
+    }
 };
 
 /// A piece of a snapshot that arrives.

@@ -2,7 +2,8 @@
 // Copyright the Promtact authors
 //
 // What a leader knows about one follower, and how much it may send it. Invariants, asserted at
-// every change: match < next, match never falls, and the window holds what its counters say.
+// every change: match < next, and the window holds what its counters say. match falls only when
+// the follower reports a possible loss.
 // Source: Ongaro's dissertation §3.5 (nextIndex, matchIndex), §10.2.2 (pipelining).
 #pragma once
 

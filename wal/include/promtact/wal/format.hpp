@@ -62,6 +62,9 @@ struct LogEnd {
     friend bool operator==(const LogEnd&, const LogEnd&) = default;
 };
 
+/// A few words of the application, kept apart from its records. Zero until it sets them.
+using LogNote = std::array<std::uint64_t, 4>;
+
 /// One slot of SUPER. Every fact in it is monotone, so an older slot is always safe to use.
 struct Super {
     LogUuid uuid{};
@@ -74,6 +77,7 @@ struct Super {
     Features features{};
     LogEnd end{};       // the log was once known to reach here
     bool clean = false; // and was closed there
+    LogNote note{};
     friend bool operator==(const Super&, const Super&) = default;
 };
 
@@ -127,7 +131,7 @@ struct SuperLayout {
                                  generation = 32, first_live_segment = 40, first_live_lsn = 48,
                                  highest_opened = 56, segment_bytes = 64, layout = 72,
                                  incompat = 76, ro_compat = 80, compat = 84, end_segment = 88,
-                                 end_lsn = 96, end_chain = 104, clean = 112, end = 116;
+                                 end_lsn = 96, end_chain = 104, clean = 112, note = 120, end = 152;
 };
 /// Byte offsets within block 0 of a segment. Source: wal/FORMAT.md
 struct SegmentLayout {

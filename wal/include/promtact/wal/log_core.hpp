@@ -79,6 +79,16 @@ class LogCore {
     /// fence is durable. Errors: out_of_range (first_live is not durable yet); poisoned
     Result<void> release_prefix(Lsn first_live);
 
+    /// Stores a copy of a few recorded facts in SUPER, where damage to the log's tail cannot reach
+    /// it. Costs one write and one sync. False when it is unchanged. Requires: ready
+    bool set_note(const LogNote& note) noexcept {
+        if (super_.note == note) return false;
+        super_.note = note;
+        super_dirty_ = true;
+        return true;
+    }
+    [[nodiscard]] const LogNote& durable_note() const noexcept { return super_durable_.note; }
+
     /// Reports outcomes in LSN order, each LSN once. Returns how many entries it filled.
     std::size_t take_done(std::span<AppendDone> out) noexcept;
 

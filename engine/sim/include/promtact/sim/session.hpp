@@ -116,6 +116,10 @@ struct Protocol {
     Searching search{};
     /// What scenarios may decide.
     std::vector<SettingRange> settings{};
+    /// Optional. Adds up to so many incidents of the protocol's own choice to a run of the swarm
+    /// strategy, as the scenario's setting "nemesis" asks. It must be deterministic, and may run
+    /// the case in order to time faults by what happens in it.
+    std::function<void(Case&, std::uint64_t incidents)> nemesis{};
 };
 
 } // namespace promtact::sim

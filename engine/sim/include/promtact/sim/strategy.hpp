@@ -63,5 +63,12 @@ std::string text_of(const StrategyOptions& options);
 Case plan(
     const StrategyOptions& options, const Scenario& scenario, const engine::Abilities& abilities,
     std::uint64_t seed);
+/// The same, with the incidents of Protocol::nemesis.
+Case plan(
+    const StrategyOptions& options, const Scenario& scenario, const Protocol& protocol,
+    std::uint64_t seed);
+/// Whether that plan() calls the nemesis, and so may run the protocol.
+bool uses_nemesis(
+    const StrategyOptions& options, const Scenario& scenario, const Protocol& protocol);
 
 } // namespace promtact::sim

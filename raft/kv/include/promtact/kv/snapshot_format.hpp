@@ -4,10 +4,9 @@
 // The bytes of a snapshot of the state machine: a head, records, an end. It is a stream without
 // frames or padding; whoever stores or sends it cuts it where it likes. All is little-endian.
 //
-//   head     "PROMTKV1" | u16 version = 1 | u16 0 | u32 0 | u64 applied | u64 now | u64
-//   sessions_max
-//            | u64 outstanding_max | u64 answer_bytes_max | u64 session_timeout | u64 keys
-//            | u64 sessions
+//   head     "PROMTKV1" | u16 version = 1 | u16 flags | u32 0 | u64 applied | u64 now
+//            | u64 sessions_max | u64 outstanding_max | u64 answer_bytes_max | u64 session_timeout
+//            | u64 keys | u64 sessions | with snapshot_flag_lagging: u64 lagging command time
 //   value    u8 1 | 3 bytes 0 | u32 key bytes | u32 value bytes | u32 0 | key | value
 //   session  u8 2 | 3 bytes 0 | u32 answers | u64 id | u64 last index | u64 last time
 //            | u64 first unanswered
@@ -28,6 +27,8 @@ namespace promtact::kv {
 
 inline constexpr std::string_view snapshot_magic = "PROMTKV1";
 inline constexpr std::uint16_t snapshot_version = 1;
+/// Set only while command times are at least a session timeout behind `now`.
+inline constexpr std::uint16_t snapshot_flag_lagging = 1;
 
 /// The sizes of the parts without their strings.
 struct SnapshotBytes {

@@ -24,6 +24,7 @@ struct SnapshotHead {
     Limits limits{};
     std::uint64_t keys = 0;
     std::uint64_t sessions = 0;
+    LogTime lagging = 0;
 };
 
 /// Used by the state machine, which knows the order of the parts.

@@ -48,7 +48,8 @@ class StateMachine {
 
     /// The index of the last entry that was applied or skipped.
     [[nodiscard]] std::uint64_t applied() const noexcept { return applied_; }
-    /// The highest time that a command has carried.
+    /// The clock by which sessions expire: the highest time that a command has carried, plus the
+    /// time that has passed on a clock far behind it. See raft/kv/README.md.
     [[nodiscard]] LogTime now() const noexcept { return now_; }
     [[nodiscard]] const Limits& limits() const noexcept { return limits_; }
     [[nodiscard]] std::size_t keys() const noexcept { return values_.size(); }
@@ -73,6 +74,7 @@ class StateMachine {
   private:
     friend class SnapshotLoader;
 
+    void advance_time(LogTime time);
     Answer carry_out(const Command& command, std::uint64_t index);
     Answer change(const Command& command);
     Answer guarded(const Command& command, std::uint64_t index);
@@ -83,6 +85,7 @@ class StateMachine {
     Limits limits_{};
     std::uint64_t applied_ = 0;
     LogTime now_ = 0;
+    LogTime lagging_ = 0; // the latest command time while those are far behind now_, else 0
     CutMap<std::string, std::string> values_{};
     DigestSum values_digest_{};
     SessionTable sessions_{};

@@ -30,6 +30,9 @@ struct StoreOptions {
     std::uint32_t snapshot_files = 0;
     /// Batches that wait for room in the log. They hold references to entries, no copies.
     std::uint32_t batches_max = 4096;
+    /// Reports a possible loss after every unclean shutdown, not only after a damaged tail. For
+    /// devices that may drop a synced write without a trace. Costs availability: raft/DESIGN.md.
+    bool suspect_every_crash = false;
 };
 
 } // namespace promtact::raft_store

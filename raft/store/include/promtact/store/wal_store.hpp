@@ -91,7 +91,7 @@ class WalStore final : public raft::Store {
     void close() noexcept;
 
   private:
-    enum class Opening : std::uint8_t { log, installed, member, durable };
+    enum class Opening : std::uint8_t { log, loss, installed, member, durable };
     enum class Part : std::uint8_t { chunk, install, installed, entries, hard_state };
     struct Batch {
         raft::BatchId id{};
@@ -103,6 +103,7 @@ class WalStore final : public raft::Store {
     struct Written {
         raft::BatchId id{};
         wal::Lsn lsn = 0; // of its last record
+        raft::HardState hard{};
     };
 
     // wal_store.cpp
@@ -118,6 +119,14 @@ class WalStore final : public raft::Store {
     Result<void> begin_member();
     Result<void> adopt();
     Result<void> finish_open();
+
+    // wal_store_loss.cpp
+    [[nodiscard]] bool tail_is_suspect() const noexcept;
+    void restore_from_note();
+    Result<void> check_first_snapshot() const;
+    [[nodiscard]] wal::LogNote note_of(const raft::HardState& hard) const noexcept;
+    [[nodiscard]] bool is_noted(const raft::HardState& hard) const noexcept;
+    bool update_note();
 
     // wal_store_write.cpp
     Result<void> write_batches();
@@ -138,6 +147,7 @@ class WalStore final : public raft::Store {
     std::optional<Snapshots> snapshots_{};
     State state_ = State::opening;
     Opening opening_ = Opening::log;
+    bool had_snapshot_ = false; // when it was opened
     std::optional<Error> error_{};
     raft::Recovered recovered_{};
     MemberRecord member_{}; // as it would be written now

@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// Protocol-aware recovery: how a member whose log may lack acknowledged entries votes, and how a
+// leader repairs it. The safety argument is in raft/DESIGN.md.
+// Source: Alagappan and others, Protocol-Aware Recovery for Consensus-Based Storage, FAST 2018
+#include <algorithm>
+#include <utility>
+
+#include <promtact/raft/core.hpp>
+
+namespace promtact::raft {
+
+/// Whether this log is at least as up to date as any log that a member can have had in that term.
+bool Core::covers_loss(Term loss_term) const noexcept {
+    if (loss_term == 0 || log_.last_term() > loss_term) return true;
+    return led_term_ == loss_term && log_.matches(led_last_, led_term_);
+}
+
+/// Each voter set must agree by a majority without the weak votes, or unanimously. In the second
+/// case every intact copy of a committed entry has been compared with this log.
+bool Core::election_covers_losses() {
+    bool needs_all = false;
+    for (const auto* voters : {&configuration().voters, &configuration().outgoing}) {
+        std::size_t granted = 0;
+        std::size_t full = 0;
+        for (const Vote& vote : votes_) {
+            if (!vote.granted || !std::ranges::binary_search(*voters, vote.voter)) continue;
+            ++granted;
+            if (!vote.weak) ++full;
+        }
+        if (full == granted || full >= majority_of(voters->size())) continue;
+        if (granted < voters->size()) return false;
+        needs_all = true;
+    }
+    if (needs_all && role_ == Role::candidate) ++counters_.unanimous_elections;
+    return true;
+}
+
+/// A heartbeat's commit index never exceeds what this member acknowledged to that leader, so it
+/// also reveals a loss that left no trace in the store.
+void Core::check_for_loss(const Message& heartbeat) {
+    const bool lacks = heartbeat.log_term != 0 && heartbeat.commit > commit_ &&
+                       !log_.matches(heartbeat.commit, heartbeat.log_term);
+    if (lacks && loss_term_ == 0) {
+        loss_term_ = term_;
+        hard_dirty_ = true;
+    }
+    // The incarnation shows that the leader read its last index after the loss.
+    if (loss_term_ != term_ || repair_target_ != 0 || heartbeat.hint != options_.incarnation)
+        return;
+    repair_target_ = heartbeat.index;
+    maybe_end_repair();
+}
+
+/// The hard state follows the entries in a batch, so the stored flag outlasts a partial write.
+void Core::maybe_end_repair() {
+    if (loss_term_ == 0) return;
+    const bool reached =
+        repair_target_ != 0 && log_.last_term() == loss_term_ && log_.last() >= repair_target_;
+    if (!reached && log_.last_term() <= loss_term_) return;
+    ++counters_.repairs;
+    loss_term_ = 0;
+    repair_target_ = 0;
+    hard_dirty_ = true;
+}
+
+/// Runs for every heartbeat reply until the repair ends, because a delayed acknowledgement from
+/// before the loss can raise the match index again.
+void Core::repair_follower(Progress& follower, const Message& reply) {
+    if (reply.index < follower.match) {
+        ++counters_.followers_regressed;
+        follower.become_probe(); // at the old match index: usually nothing was lost
+        follower.match = reply.index;
+        follower.commit_sent = std::min(follower.commit_sent, reply.index);
+        due_ = true;
+    }
+    if (reply.hint_term != term_) return; // any entry of this term repairs it
+    Message target = make(MessageType::heartbeat, follower.id);
+    target.index = log_.last();
+    target.hint = reply.hint;
+    send(std::move(target));
+}
+
+} // namespace promtact::raft

@@ -1,0 +1,142 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <gtest/gtest.h>
+
+#include "store_fixture_internal.hpp"
+
+namespace promtact::raft_store::test_support {
+namespace wal_store_loss_test {
+
+disk::Image power_cut(Bench& bench) {
+    disk::Image image;
+    bench.memory.model().crash(image, [](std::size_t) { return false; });
+    return image;
+}
+
+/// Acknowledged: entries 1 and 2 in term 1, then a vote and entry 3 in term 2.
+class RaftStoreLoss : public ::testing::Test {
+  public:
+    void SetUp() override {
+        ASSERT_TRUE(before.open());
+        ASSERT_TRUE(before.commit(batches.entries(1, 1, 2)));
+        ASSERT_TRUE(before.commit(batches.entries(2, 3, 1)));
+        image = power_cut(before);
+    }
+    /// Flips a bit in the last sector of the file that holds data, or zeroes that sector.
+    void damage(std::optional<std::size_t> byte, const std::string& name = wal::segment_name(1)) {
+        auto& file = image.files[image.find(pool.name(name))->inode];
+        std::size_t at = file.atoms.size();
+        while (file.atom(at) == 0)
+            --at;
+        const auto stored = pool.bytes(file.atom(at));
+        std::vector<std::byte> sector(stored.begin(), stored.end());
+        if (byte) sector[*byte] ^= std::byte{1};
+        file.set_atom(at, byte ? pool.intern(sector) : 0);
+    }
+    void expect_loss(const disk::Image& found, const StoreOptions& options = small_options()) {
+        Bench after{pool, found, options};
+        for (int start = 0; start < 2; ++start) {
+            ASSERT_TRUE(after.open()) << after.why();
+            EXPECT_EQ(after.recovered.hard, (raft::HardState{2, 1, 0}));
+            EXPECT_TRUE(after.recovered.hard.possible_loss);
+            EXPECT_GT(after.store->incarnation(), 1U);
+        }
+    }
+
+    disk::Pool pool{512};
+    Bench before{pool};
+    Batches batches{};
+    disk::Image image{};
+};
+
+TEST_F(RaftStoreLoss, AnIntactTailIsNoLoss) {
+    Bench after{pool, image};
+    ASSERT_TRUE(after.open());
+    EXPECT_EQ(after.recovered.hard, (raft::HardState{2, 1, 0}));
+    EXPECT_FALSE(after.recovered.hard.possible_loss);
+}
+
+TEST_F(RaftStoreLoss, AFlippedBitKeepsTermAndVoteAndIsReported) {
+    for (std::size_t byte = 0; byte < 512; byte += 17) {
+        image = power_cut(before);
+        damage(byte);
+        expect_loss(image);
+    }
+}
+
+TEST_F(RaftStoreLoss, AVoteThatVanishesWithoutATraceIsRestored) {
+    for (int frames = 0; frames < 3; ++frames) {
+        damage(std::nullopt);
+        expect_loss(image);
+    }
+}
+
+TEST_F(RaftStoreLoss, AnEntryThatVanishesWithoutATraceIsReportedOnRequest) {
+    ASSERT_TRUE(before.commit(batches.entries(2, 4, 1)));
+    image = power_cut(before);
+    damage(std::nullopt);
+    StoreOptions options = small_options();
+    options.suspect_every_crash = true;
+    expect_loss(image, options);
+}
+
+TEST_F(RaftStoreLoss, TheReportSurvivesACrashAtEveryStepOfRecovery) {
+    ASSERT_TRUE(before.commit(batches.entries(2, 4, 1))); // the note does not reveal this loss
+    image = power_cut(before);
+    damage(170);
+    Bench second{pool, image};
+    SplitStorage split(second.faults);
+    std::vector<std::byte> arena(WalStore::arena_bytes(second.options));
+    WalStore store(split.first(), split.second(), second.options, arena);
+    while (store.state() == WalStore::State::opening) {
+        store.pump(0);
+        const std::size_t pending = second.memory.model().pending().size();
+        for (std::size_t kept = 0; kept <= std::min<std::size_t>(pending, 24); kept += 4) {
+            disk::Image torn;
+            second.memory.model().crash(torn, [kept](std::size_t i) { return i < kept; });
+            expect_loss(torn);
+        }
+    }
+    EXPECT_EQ(store.state(), WalStore::State::ready);
+}
+
+TEST_F(RaftStoreLoss, TheCoreEndsTheReport) {
+    damage(170);
+    Bench after{pool, image};
+    ASSERT_TRUE(after.open());
+    ASSERT_TRUE(after.commit(batches.entries(2, 3, 1)));
+    ASSERT_TRUE(after.open());
+    EXPECT_FALSE(after.recovered.hard.possible_loss);
+    EXPECT_EQ(terms_of(after.recovered.entries), "1:1 2:1 3:2");
+}
+
+TEST_F(RaftStoreLoss, ASnapshotOfTheLostEntriesTakesTheirPlace) {
+    ASSERT_TRUE(snapshot_at(*before.store, meta_of(3, 2, 10)));
+    image = power_cut(before);
+    damage(170);
+    expect_loss(image);
+}
+
+TEST_F(RaftStoreLoss, DamageToBothCopiesOfTheVoteIsRefusedEveryTime) {
+    damage(170);
+    damage(120, "SUPER");
+    Bench after{pool, image};
+    for (int start = 0; start < 2; ++start) {
+        ASSERT_FALSE(after.open());
+        EXPECT_NE(after.why().find("term and vote"), std::string::npos) << after.why();
+    }
+}
+
+TEST_F(RaftStoreLoss, AMissingFirstSnapshotIsRefused) {
+    std::erase_if(image.links, [this](const auto& link) {
+        return !pool.name(link.name).starts_with("wal-") && pool.name(link.name) != "SUPER";
+    });
+    StoreOptions options = small_options();
+    options.first = {};
+    Bench after{pool, image, options};
+    ASSERT_FALSE(after.open());
+    EXPECT_NE(after.why().find("configuration is missing"), std::string::npos) << after.why();
+}
+
+} // namespace wal_store_loss_test
+} // namespace promtact::raft_store::test_support
