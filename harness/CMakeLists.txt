@@ -9,6 +9,7 @@ include(PromtactUmbrella)
 set(commands
     commands/check.cpp
     commands/mutants.cpp
+    commands/serve.cpp
     commands/version.cpp
     commands/wal.cpp
     commands/wal_append.cpp
@@ -23,6 +24,7 @@ set(commands
 set(links
     promtact-seeds
     promtact-sim
+    promtactd
 )
 if(PROMTACT_KERNEL)
   list(APPEND commands
@@ -66,7 +68,7 @@ else()
 endif()
 promtact_umbrella(promtact SOURCES promtact.cpp ${commands} LINKS ${links}
                   DEPENDS promtact::harness promtact::history promtact::build_info example_paxos example_multipaxos
-                  promtact::raft_sim ${catalog} ${bench} fmt::fmt)
+                  promtact::raft_service promtact::raft_sim ${catalog} ${bench} fmt::fmt)
 if(tests)
   promtact_test(harness FILES ${tests} DEPENDS promtact::harness)
 endif()

@@ -16,6 +16,7 @@
 #include <paxos/protocol.hpp>
 
 #include "commands/check.hpp"
+#include "commands/serve.hpp"
 
 namespace promtact::harness {
 
@@ -35,6 +36,7 @@ std::span<const Command> commands() {
 #endif
             {"check", "check a client history for linearizability", "", run_check},
             {"mutants", "run mutation tests on Raft", "", run_mutants},
+            {"serve", "run one member of the replicated key-value service", "promtactd", run_serve},
             {"version", "print the version and build information", "", run_version},
             {"wal", "inspect, repair, migrate or benchmark a write-ahead log", "", run_wal},
         };

@@ -137,7 +137,7 @@ TEST(Help, EveryLinkAnswersAsItsCommand) {
 #ifdef PROMTACT_KERNEL
     EXPECT_GE(links, 1U);
 #else
-    EXPECT_EQ(links, 2U) << "promtact-sim and promtact-seeds, and none to what this build lacks";
+    EXPECT_EQ(links, 3U) << "one for each standalone name, and none to what this build lacks";
 #endif
 }
 

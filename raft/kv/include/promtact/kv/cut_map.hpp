@@ -57,6 +57,10 @@ class CutMap {
     [[nodiscard]] std::size_t size() const noexcept { return map_.size(); }
     [[nodiscard]] auto begin() const noexcept { return map_.begin(); }
     [[nodiscard]] auto end() const noexcept { return map_.end(); }
+    template <class K>
+    [[nodiscard]] auto lower_bound(const K& key) const {
+        return map_.lower_bound(key);
+    }
 
     /// From now on the cut is the map of this moment. Requires: !cut()
     void begin_cut() {

@@ -45,6 +45,8 @@ class StateMachine {
 
     /// The value of a key. Lifetime: until the next change.
     [[nodiscard]] std::optional<std::string_view> get(std::string_view key) const;
+    /// All keys and values in key order, for range scans.
+    [[nodiscard]] const auto& values() const noexcept { return values_; }
 
     /// The index of the last entry that was applied or skipped.
     [[nodiscard]] std::uint64_t applied() const noexcept { return applied_; }

@@ -1,0 +1,229 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include "serve.hpp"
+
+#include <algorithm>
+#include <csignal>
+#include <cstdio>
+#include <filesystem>
+
+#include <malloc.h>
+#include <sys/resource.h>
+
+#include <promtact/base/build_info.hpp>
+#include <promtact/base/durations.hpp>
+#include <promtact/base/error_text.hpp>
+#include <promtact/base/list_directory.hpp>
+#include <promtact/base/log.hpp>
+#include <promtact/base/text.hpp>
+#include <promtact/gates/qualification.hpp>
+#include <promtact/harness/flags.hpp>
+#include <promtact/service/server.hpp>
+
+namespace promtact::harness {
+namespace {
+
+constexpr std::string_view serve_footer = R"(examples:
+  promtactd -config examples/cluster.json -id 3
+  promtactd -id 1 -peer-address 127.0.0.1:9101 -client-address 127.0.0.1:9201 -data-dir node1
+
+exit codes:
+  0  stopped by SIGTERM or SIGINT
+  1  bad configuration, or an address or the data directory is in use
+  2  bad flag
+  3  refused: a wiped or foreign data directory, or an unqualified host
+  7  storage is damaged or failed
+)";
+
+struct ServeFlags {
+    std::string config{};
+    wire::NodeConfig node{};
+    std::string peers{};
+    std::string tick = "50ms";
+    std::string request_timeout = "5s";
+    std::uint64_t election_ticks = 0;
+    std::uint64_t queue_capacity = 1024;
+    std::uint64_t snapshot_entries = 10'000;
+    bool insecure = false;
+    std::string io = "auto";
+    std::string log_level = "info";
+    bool require_qualified = false;
+    std::string results{};
+
+    void declare(FlagSet& flags) {
+        flags.text("c,config", config, "cluster file shared by all nodes");
+        flags.number("id", node.id, 0, wire::member_id_max, "the member to run (required)");
+        flags.choice("io", io, {"auto", "uring", "pwrite"}, "how to write the WAL");
+        flags.choice("log-level", log_level, {"info", "warn"}, "least severe events to log");
+        flags.flag("require-qualified", require_qualified, "require a passing direct_wal result");
+        flags.text("results", results, "folders with gate results, separated by colons");
+        flags.text("peer-address", node.peer, "without -config: host:port for other members");
+        flags.text("client-address", node.client, "without -config: host:port for clients");
+        flags.text("http-address", node.http, "without -config: host:port for health and metrics");
+        flags.text("data-dir", node.data_dir, "without -config: data directory");
+        flags.text("peers", peers, "without -config: the members, as 1=host:port,2=host:port");
+        flags.text("tick", tick, "without -config: tick interval");
+        flags.number(
+            "election-ticks", election_ticks, 0, 10'000,
+            "without -config: election timeout; 0 means 10");
+        flags.number(
+            "queue-capacity", queue_capacity, 0, 1U << 16, "without -config: requests in flight");
+        flags.text("request-timeout", request_timeout, "without -config: time limit per request");
+        flags.number(
+            "snapshot-entries", snapshot_entries, 0, 1'000'000'000,
+            "without -config: entries between snapshots; 0: by size");
+        flags.flag("insecure", insecure, "without -config: allow plain TCP beyond loopback");
+        flags.footer(serve_footer);
+    }
+
+    static Error wrong(std::string why) { return {Errc::invalid_argument, 0, std::move(why)}; }
+
+    static Result<std::chrono::nanoseconds>
+    duration(const std::string& flag, const std::string& text) {
+        auto parsed = parse_duration(text);
+        if (!parsed) return wrong(flag + ": " + parsed.error().context);
+        if (*parsed < std::chrono::milliseconds(1) || *parsed > std::chrono::hours(1))
+            return wrong(flag + " must be between 1ms and 1h");
+        return parsed;
+    }
+
+    [[nodiscard]] Result<wire::Address>
+    address(const std::string& flag, const std::string& text) const {
+        if (text.empty()) return wrong(flag + " is required without -config");
+        auto parsed = wire::parse_address(text);
+        if (!parsed) return wrong(flag + ": " + parsed.error().context);
+        if (parsed->is_loopback() || insecure) return parsed;
+        return wrong(
+            flag + ": " + text +
+            " is not a loopback address; use a cluster file with TLS, or -insecure");
+    }
+
+    Result<void> add_peers(wire::ClusterFile& cluster) const {
+        for (std::string_view rest = peers; !rest.empty();) {
+            const std::string_view item = rest.substr(0, rest.find(','));
+            rest.remove_prefix(std::min(rest.size(), item.size() + 1));
+            const std::size_t equals = item.find('=');
+            const std::uint64_t id = parse_u64(item.substr(0, equals)).value_or(0);
+            const std::string peer(strings::trimmed(item.substr(equals + 1)));
+            if (equals == std::string_view::npos || id == 0 || id > wire::member_id_max ||
+                peer.empty())
+                return wrong("-peers: \"" + std::string(item) + "\" is not ID=host:port");
+            if (cluster.find(id) != nullptr)
+                return wrong("-peers lists member " + std::to_string(id) + " twice");
+            PROMTACT_TRY(address("-peers", peer));
+            cluster.nodes.push_back({.id = id, .peer = peer});
+        }
+        return {};
+    }
+
+    [[nodiscard]] Result<wire::ClusterFile> cluster_from_flags() const {
+        wire::ClusterFile cluster{.insecure = insecure};
+        PROMTACT_TRY_ASSIGN(const wire::Address listen, address("-peer-address", node.peer));
+        PROMTACT_TRY_ASSIGN(const wire::Address clients, address("-client-address", node.client));
+        if (node.data_dir.empty()) return wrong("-data-dir is required without -config");
+        PROMTACT_TRY_ASSIGN(cluster.tick, duration("-tick", tick));
+        PROMTACT_TRY_ASSIGN(cluster.request_timeout, duration("-request-timeout", request_timeout));
+        if (election_ticks != 0)
+            cluster.election_ticks = static_cast<std::uint32_t>(election_ticks);
+        if (cluster.election_ticks < 4) return wrong("-election-ticks must be at least 4");
+        if (queue_capacity != 0)
+            cluster.queue_capacity = static_cast<std::uint32_t>(queue_capacity);
+        if (snapshot_entries != 0) cluster.snapshot_entries = snapshot_entries;
+        PROMTACT_TRY(add_peers(cluster));
+        wire::NodeConfig self = node;
+        // Our own entry in -peers is the address that the others dial.
+        if (const auto* listed = cluster.find(node.id);
+            listed != nullptr && listed->peer != node.peer) {
+            if (wire::parse_address(listed->peer)->port != listen.port ||
+                clients.host != listen.host)
+                return wrong("-peers and -peer-address disagree about this member");
+            self.peer = listed->peer;
+            self.bind = listen.host;
+        }
+        std::erase_if(cluster.nodes, [&self](const auto& other) { return other.id == self.id; });
+        cluster.nodes.push_back(self);
+        if (cluster.nodes.size() > wire::members_max) return wrong("-peers lists too many members");
+        return cluster;
+    }
+
+    [[nodiscard]] Result<wire::ClusterFile> cluster(const FlagSet& flags) const {
+        if (node.id == 0) return wrong("-id is required");
+        if (config.empty()) return cluster_from_flags();
+        const auto other = flags.given_besides(
+            {"c", "config", "id", "io", "log-level", "require-qualified", "results"});
+        if (other) return wrong(*other + " cannot be combined with -config");
+        PROMTACT_TRY_ASSIGN(wire::ClusterFile file, wire::load_cluster_file(config));
+        if (file.find(node.id) == nullptr)
+            return wrong(config + " has no node " + std::to_string(node.id));
+        return file;
+    }
+};
+
+Result<void> require_qualified_disk(const std::string& data_dir, const std::string& results) {
+    constexpr std::uint64_t oldest_revision = 2; // of the gate
+    std::error_code ignored;
+    std::filesystem::path existing = std::filesystem::absolute(data_dir, ignored);
+    while (file_kind(existing) == FileKind::absent && existing.has_relative_path())
+        existing = existing.parent_path();
+    const gates::Qualification answer = gates::qualify(
+        gates::qualification_question("direct_wal", oldest_revision, existing),
+        gates::result_folders(results));
+    if (!answer.qualified)
+        return Error{Errc::refused, 0, "host is not qualified: " + answer.reason};
+    log_event(LogLevel::info, "host is qualified", {{"reason", answer.reason}});
+    return {};
+}
+
+void prepare_server_process() {
+    static_cast<void>(std::signal(SIGPIPE, SIG_IGN)); // the reader of our log may go away
+    if (rlimit files{}; ::getrlimit(RLIMIT_NOFILE, &files) == 0) {
+        files.rlim_cur = files.rlim_max;
+        ::setrlimit(RLIMIT_NOFILE, &files);
+    }
+    // Log blocks are freed at each compaction and needed again at once. Keeping them in the heap
+    // avoids the page faults; the server returns them when it becomes idle.
+    ::mallopt(M_TRIM_THRESHOLD, 32 << 20);
+    ::mallopt(M_MMAP_THRESHOLD, 8 << 20);
+}
+
+int fail_serve(const Error& error, int code) {
+    const std::string text = error.sys_errno != 0 ? describe(error) : error.context;
+    std::fputs(("promtactd: " + text + "\n").c_str(), stderr);
+    return code;
+}
+
+} // namespace
+
+int run_serve(std::span<const std::string> arguments) {
+    ServeFlags given;
+    FlagSet flags("promtact serve", "run one member of the replicated key-value service");
+    given.declare(flags);
+    if (const auto exit = flags.parse(arguments)) return *exit;
+    const auto cluster = given.cluster(flags);
+    if (!cluster) return fail_serve(cluster.error(), 1);
+    if (given.log_level == "warn") set_log_level(LogLevel::warn);
+    if (given.require_qualified) {
+        const auto qualified =
+            require_qualified_disk(cluster->find(given.node.id)->data_dir, given.results);
+        if (!qualified) return fail_serve(qualified.error(), 3);
+    }
+    service::ServerOptions options{
+        .cluster = *cluster,
+        .id = given.node.id,
+        .version = std::string(build_info().version),
+        .handle_signals = true};
+    if (given.io == "uring") options.io = service::IoMode::uring;
+    if (given.io == "pwrite") options.io = service::IoMode::pwrite;
+    prepare_server_process();
+    const Result<void> served = service::serve(options);
+    if (served) return 0;
+    const Errc code = served.error().code;
+    for (const Errc storage :
+         {Errc::io, Errc::corrupt, Errc::format, Errc::no_space, Errc::short_write,
+          Errc::poisoned}) {
+        if (code == storage) return fail_serve(served.error(), 7);
+    }
+    return fail_serve(served.error(), code == Errc::refused ? 3 : 1);
+}
+
+} // namespace promtact::harness

@@ -1,0 +1,27 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright the Promtact authors
+find_path(PROMTACT_ASIO_INCLUDE asio.hpp) # header-only, and Debian ships no package file for it
+if(NOT PROMTACT_ASIO_INCLUDE)
+  if(PROJECT_IS_TOP_LEVEL)
+    message(FATAL_ERROR "asio.hpp not found: apt-get install libasio-dev (or run `make setup`)")
+  endif()
+  message(STATUS "promtact::raft_service is left out: asio.hpp not found")
+  return()
+endif()
+set(ring)
+if(TARGET promtact::uring)
+  set(ring promtact::uring)
+endif()
+promtact_library(raft_service UNIT raft/service SOURCES
+  disk/backup.cpp disk/data_directory.cpp disk/disk.cpp disk/state.cpp disk/thread_storage.cpp
+  net/connection.cpp net/http.cpp net/peers.cpp net/server.cpp
+  replica/members.cpp replica/replica.cpp replica/requests.cpp replica/snapshots.cpp replica/status.cpp
+  DEPENDS promtact::raft_wire
+  PRIVATE promtact::raft_kv promtact::raft_store ${ring} PkgConfig::PROMETHEUS Threads::Threads)
+if(NOT TARGET promtact_raft_service)
+  return()
+endif()
+target_include_directories(promtact_raft_service SYSTEM PRIVATE "${PROMTACT_ASIO_INCLUDE}")
+# One thread runs all handlers, so they need no memory fences.
+target_compile_definitions(promtact_raft_service PRIVATE ASIO_STANDALONE ASIO_DISABLE_FENCED_BLOCK
+                           $<$<BOOL:${ring}>:PROMTACT_SERVICE_URING>)

@@ -1,0 +1,229 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include "disk/data_directory.hpp"
+
+#include <filesystem>
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <promtact/base/atomic_file.hpp>
+#include <promtact/base/directory_lock.hpp>
+#include <promtact/base/json_reader.hpp>
+#include <promtact/base/json_writer.hpp>
+#include <promtact/base/list_directory.hpp>
+#include <promtact/base/log.hpp>
+#include <promtact/base/read_file.hpp>
+#include <promtact/base/text.hpp>
+
+#include "disk/backup_file.hpp"
+
+namespace promtact::service {
+namespace {
+
+constexpr const char* identity_schema = "promtact.member/1";
+constexpr const char* identity_name = "/member.json";
+/// Present until member.json is: the member has spoken to nobody, so starting over loses nothing.
+constexpr const char* marker_name = "/INITIALISING";
+constexpr const char* restore_name = "restore.backup";
+
+/// Session ids are log indexes. Without a gap, a client that outlived the old cluster could hold
+/// the id of somebody else's new session.
+constexpr raft::Index restore_index_gap = 1'000'000'000;
+
+bool is_present(const std::string& path) {
+    return file_kind(path) != FileKind::absent;
+}
+
+/// Installs the backup as if a leader had sent it as a snapshot.
+Result<void> seed(Disk& disk, Backup& backup, const raft::Configuration& founders) {
+    State& state = backup.state;
+    raft::SnapshotMeta meta{backup.info.index + restore_index_gap, backup.info.term, founders};
+    state.addresses.clear();
+    state.machine.skip_to(meta.index);
+    wire::Bytes image;
+    image.reserve(backup.info.bytes);
+    state.begin_snapshot();
+    for (auto piece = state.read_snapshot(); !piece.empty(); piece = state.read_snapshot())
+        image.insert(image.end(), piece.begin(), piece.end());
+    meta.bytes = image.size();
+    for (std::span<const std::byte> rest = image; !rest.empty();) {
+        const auto piece = rest.first(std::min<std::size_t>(rest.size(), 256 << 10));
+        // The store takes chunks in their shared form.
+        const auto chunk = std::make_shared<raft::SnapshotChunk>(raft::SnapshotChunk{
+            meta,
+            image.size() - rest.size(),
+            static_cast<std::uint32_t>(piece.size()),
+            {piece.begin(), piece.end()}});
+        PROMTACT_TRY(disk.store().snapshots().receive({wire::member_id_max + 1, chunk}));
+        rest = rest.subspan(piece.size());
+    }
+    raft::Output batch;
+    batch.id = {disk.store().incarnation(), 1};
+    batch.hard_state = raft::HardState{.term = meta.term};
+    PROMTACT_TRY(disk.store().begin(batch));
+    ++batch.id.number;
+    batch.installed = meta;
+    batch.hard_state->commit = meta.index;
+    return disk.store().begin(batch);
+}
+
+} // namespace
+
+Result<DataDirectory> DataDirectory::lock(const std::string& path) {
+    DataDirectory directory;
+    directory.path_ = path;
+    directory.lock_ = UniqueFd(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+    if (!directory.lock_) return Error::from_errno(errno, "open data directory " + path);
+    const auto locked =
+        lock_descriptor(directory.lock_.get(), LockMode::exclusive, std::chrono::milliseconds(500));
+    if (locked) return directory;
+    if (locked.error().code != Errc::busy) return locked.error();
+    return Error{Errc::busy, 0, "data directory " + path + " is in use by another process"};
+}
+
+Result<DataDirectory> DataDirectory::create(const std::string& path) {
+    std::error_code failure;
+    if (std::filesystem::create_directories(path, failure))
+        std::filesystem::permissions(path, std::filesystem::perms::owner_all, failure);
+    if (failure) return Error::from_errno(failure.value(), "create data directory " + path);
+    PROMTACT_TRY_ASSIGN(DataDirectory directory, lock(path));
+    PROMTACT_TRY(sync_ancestors(directory.lock_.get()));
+    return directory;
+}
+
+std::string DataDirectory::restore_path() const {
+    return path_ + "/" + restore_name;
+}
+
+Result<void> DataDirectory::require_empty(bool allow_restore) const {
+    PROMTACT_TRY_ASSIGN(const auto names, list_directory(path_));
+    for (const std::string& name : names) {
+        if (name == "lost+found" || (allow_restore && name == restore_name)) continue;
+        const char* problem =
+            allow_restore ? " has no member.json and is not empty" : " is not empty";
+        return Error{
+            Errc::refused, 0, "data directory " + path_ + problem + " (found " + name + ")"};
+    }
+    return {};
+}
+
+Result<void> DataDirectory::adopt(const ServerOptions& options) {
+    if (!is_present(path_ + identity_name)) PROMTACT_TRY(initialise(options));
+    PROMTACT_TRY(load_identity());
+    if (identity_.cluster != options.cluster.id()) {
+        return Error{
+            Errc::refused, 0,
+            "data directory " + path_ + " belongs to cluster " + strings::hex(identity_.cluster) +
+                ", not " + strings::hex(options.cluster.id()) +
+                R"( (to change the name or a peer address, set "clusterId" to the former))"};
+    }
+    if (identity_.member != options.id) {
+        return Error{
+            Errc::refused, 0,
+            "data directory " + path_ + " belongs to member " + std::to_string(identity_.member) +
+                ", not " + std::to_string(options.id)};
+    }
+    if (!is_present(path_ + marker_name)) return {};
+    for (const std::string& spent : {restore_path(), path_ + marker_name}) {
+        if (::unlink(spent.c_str()) != 0 && errno != ENOENT)
+            return Error::from_errno(errno, "remove " + spent);
+    }
+    return sync_directory(path_);
+}
+
+Result<void> DataDirectory::initialise(const ServerOptions& options) {
+    const bool joins = options.cluster.find(options.id)->join;
+    const bool restores = is_present(restore_path());
+    if (joins && restores)
+        return Error{
+            Errc::refused, 0, path_ + " holds a backup, but a joining member starts empty"};
+    if (!is_present(path_ + marker_name)) {
+        PROMTACT_TRY(require_empty(true));
+        PROMTACT_TRY(write_file_atomic(path_ + marker_name, std::string_view()));
+    }
+    for (const std::string& part : {path_ + "/wal", path_ + "/snapshots"}) {
+        std::error_code ignored; // mkdir reports it
+        std::filesystem::remove_all(part, ignored);
+        if (::mkdir(part.c_str(), 0700) != 0) return Error::from_errno(errno, "create " + part);
+    }
+    std::vector<raft::NodeId> ids;
+    for (const wire::NodeConfig& node : options.cluster.nodes)
+        if (!node.join) ids.push_back(node.id);
+    const raft::Configuration founders = raft::make_configuration(ids);
+    raft_store::StoreOptions store{
+        .cluster = options.cluster.id(), .member = options.id, .create = true};
+    store.log.segment_bytes = options.cluster.segment_bytes;
+    if (!joins && !restores) store.first = founders;
+    PROMTACT_TRY_ASSIGN(const auto disk, Disk::open(path_, store, IoMode::pwrite));
+    std::string origin = to_string(founders);
+    if (restores) {
+        PROMTACT_TRY_ASSIGN(Backup backup, read_backup(restore_path()));
+        PROMTACT_TRY(seed(*disk, backup, founders));
+        origin += backup.info.sha256;
+    }
+    PROMTACT_TRY(disk->close());
+    log_event(
+        LogLevel::info, "initialised the data directory",
+        {{"path", path_}, {"restored", restores}});
+    return save_identity(
+        {.cluster = store.cluster,
+         .member = options.id,
+         .origin = joins ? 0 : load_le<std::uint64_t>(sha256(origin), 0) | 1U,
+         .instances = {{options.id, load_le<std::uint64_t>(wire::random_cluster_id(), 0)}}});
+}
+
+Result<void> DataDirectory::load_identity() {
+    const std::string file = path_ + identity_name;
+    PROMTACT_TRY_ASSIGN(const std::string text, read_text_file(file, Bytes{1U << 20}));
+    PROMTACT_TRY_ASSIGN(const JsonValue root, read_json(text, file));
+    JsonProblems problems;
+    ObjectReader in(root, problems);
+    if (in.require_string("schema") != identity_schema) in.complain("schema", "is not supported");
+    const auto cluster = wire::parse_cluster_id(in.require_string("cluster"));
+    if (!cluster) in.complain("cluster", cluster.error().context);
+    identity_.member = in.require_u64("member", 1);
+    identity_.origin = in.require_u64("origin");
+    if (const JsonValue* instances = in.require_array("instances")) {
+        for (const JsonValue& value : instances->children) {
+            ObjectReader one(value, problems);
+            identity_.instances[one.require_u64("member")] = one.require_u64("number");
+            one.finish();
+        }
+    }
+    in.finish();
+    if (!problems.empty()) return problems.to_error(file);
+    identity_.cluster = *cluster;
+    return {};
+}
+
+Result<void> DataDirectory::save_identity(const Identity& identity) {
+    JsonWriter out;
+    out.field("schema", identity_schema);
+    out.field("cluster", strings::hex(identity.cluster));
+    out.field("member", identity.member);
+    out.field("origin", identity.origin);
+    out.array("instances");
+    for (const auto& [member, number] : identity.instances) {
+        out.object_item();
+        out.field("member", member);
+        out.field("number", number);
+        out.end();
+    }
+    out.end();
+    PROMTACT_TRY(write_file_atomic(path_ + identity_name, out.finish()));
+    identity_ = identity;
+    return {};
+}
+
+Result<std::unique_ptr<Disk>> DataDirectory::open_disk(IoMode mode) const {
+    auto disk = Disk::open(path_, {.cluster = identity_.cluster, .member = identity_.member}, mode);
+    if (disk || disk.error().code != Errc::not_found) return disk;
+    return Error{
+        Errc::refused, 0,
+        "data directory " + path_ + " was partly wiped (" + disk.error().context +
+            "); remove this member and add one with a new id"};
+}
+
+} // namespace promtact::service

@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// A member's data directory: its lock, its identity file and its first initialisation.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+
+#include <promtact/base/unique_fd.hpp>
+#include <promtact/service/server.hpp>
+
+#include "disk/disk.hpp"
+
+namespace promtact::service {
+
+/// The content of member.json. The fields are explained at wire::Hello.
+struct Identity {
+    wire::ClusterId cluster{};
+    std::uint64_t member = 0;
+    std::uint64_t origin = 0;
+    std::map<std::uint64_t, std::uint64_t> instances{}; // by member
+    friend bool operator==(const Identity&, const Identity&) = default;
+};
+
+class DataDirectory {
+  public:
+    /// Locks an existing directory. Errors: busy; by errno
+    static Result<DataDirectory> lock(const std::string& path);
+    /// Creates the directory first if it is missing.
+    static Result<DataDirectory> create(const std::string& path);
+
+    /// Initialises an empty or restored directory, or checks that it belongs to this member.
+    /// Errors: refused; those of the store
+    Result<void> adopt(const ServerOptions& options);
+    Result<void> load_identity();
+    /// Durable: yes
+    Result<void> save_identity(const Identity& identity);
+    /// Requires: adopt() or load_identity()
+    Result<std::unique_ptr<Disk>> open_disk(IoMode mode) const;
+
+    /// Errors: refused, naming a file that is there
+    Result<void> require_empty(bool allow_restore = false) const;
+    /// Where restore_backup() leaves the backup for the first start.
+    [[nodiscard]] std::string restore_path() const;
+    [[nodiscard]] const std::string& path() const noexcept { return path_; }
+    [[nodiscard]] const Identity& identity() const noexcept { return identity_; }
+
+  private:
+    Result<void> initialise(const ServerOptions& options);
+
+    std::string path_{};
+    UniqueFd lock_{};
+    Identity identity_{};
+};
+
+} // namespace promtact::service

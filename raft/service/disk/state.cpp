@@ -1,0 +1,165 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include "disk/state.hpp"
+
+#include <promtact/base/numbers.hpp>
+#include <promtact/raft/configuration_entry.hpp>
+#include <promtact/wire/codec.hpp>
+
+namespace promtact::service {
+namespace {
+
+constexpr std::uint8_t version1_tag = 0x80; // kv commands start with a small version number
+constexpr std::size_t version1_clients_max = 65'536;
+constexpr std::uint32_t state_version = 1;
+constexpr std::size_t head_fixed_bytes = 8; // version, size of the head
+constexpr std::size_t head_bytes_max = std::size_t{16} << 20;
+constexpr std::size_t state_piece_bytes = 256 << 10;
+
+} // namespace
+
+wire::Bytes address_context(const wire::Member& member) {
+    wire::Bytes context;
+    wire::Writer out(context);
+    out(member.id, member.peer, member.client);
+    return context;
+}
+
+Result<void> note_address(const raft::Entry& entry, AddressBook& book) {
+    if (entry.kind != raft::EntryKind::configuration) return {};
+    PROMTACT_TRY_ASSIGN(const auto decoded, raft::decode_configuration_entry(entry.data));
+    if (decoded.context.empty()) return {};
+    wire::Member member;
+    wire::Reader in(decoded.context);
+    in(member.id, member.peer, member.client);
+    PROMTACT_TRY(in.finish("the address in entry " + std::to_string(entry.index)));
+    book[member.id] = member;
+    return {};
+}
+
+wire::Bytes version1_command(const wire::v1::Request& request) {
+    wire::Bytes command;
+    wire::Writer out(command);
+    out(version1_tag, request.op == wire::v1::Op::put, request.client, request.request, request.key,
+        request.value);
+    return command;
+}
+
+Result<kv::Answer> State::apply(const raft::Entry& entry) {
+    if (entry.kind != raft::EntryKind::command) {
+        PROMTACT_TRY(note_address(entry, addresses));
+        machine.skip_to(entry.index);
+        return kv::Answer{};
+    }
+    if (!entry.data.empty() && entry.data[0] == std::byte{version1_tag})
+        return apply_version1(entry);
+    return machine.apply(entry.index, entry.data);
+}
+
+Result<kv::Answer> State::apply_version1(const raft::Entry& entry) {
+    bool put = false;
+    std::uint64_t key = 0;
+    LastWrite write{.index = entry.index};
+    wire::Reader in(entry.data.subspan(1));
+    in(put, write.client, write.request, key, write.value);
+    PROMTACT_TRY(in.finish("a version 1 log entry"));
+
+    const auto last = last_writes_.find(write.client);
+    if (last != last_writes_.end() && write.request <= last->second.request) {
+        machine.skip_to(entry.index);
+        if (write.request < last->second.request)
+            return kv::Answer{.status = kv::Status::stale_request};
+        return kv::Answer{.duplicate = true, .value = std::to_string(last->second.value)};
+    }
+    wire::Bytes command;
+    kv::encode(
+        {.operation = put ? kv::Operation::put : kv::Operation::remove,
+         .time = machine.now(),
+         .key = std::to_string(key),
+         .value = std::to_string(write.value)},
+        command);
+    PROMTACT_TRY_ASSIGN(const kv::Answer answer, machine.apply(entry.index, command));
+    if (!put) write.value = parse_u64(answer.value).value_or(0);
+    remember(write);
+    return kv::Answer{.value = std::to_string(write.value)};
+}
+
+void State::remember(const LastWrite& write) {
+    LastWrite& last = last_writes_[write.client];
+    clients_by_age_.erase(last.index);
+    last = write;
+    clients_by_age_[write.index] = write.client;
+    if (last_writes_.size() <= version1_clients_max) return;
+    last_writes_.erase(clients_by_age_.begin()->second);
+    clients_by_age_.erase(clients_by_age_.begin());
+}
+
+void State::begin_snapshot() {
+    piece_.assign(head_fixed_bytes, std::byte{});
+    wire::Writer out(piece_);
+    out(static_cast<std::uint32_t>(addresses.size()));
+    for (const auto& [id, member] : addresses)
+        out(id, member.peer, member.client);
+    out(static_cast<std::uint32_t>(last_writes_.size()));
+    for (const auto& [client, last] : last_writes_)
+        out(client, last.request, last.value, last.index);
+    store_le<std::uint32_t>(piece_, 0, state_version);
+    store_le<std::uint32_t>(piece_, 4, static_cast<std::uint32_t>(piece_.size()));
+    head_unread_ = true;
+    machine.begin_snapshot();
+}
+
+std::span<const std::byte> State::read_snapshot() {
+    if (std::exchange(head_unread_, false)) return piece_;
+    if (machine.snapshot_done()) {
+        machine.end_snapshot();
+        return {};
+    }
+    piece_.resize(state_piece_bytes);
+    return std::span(piece_).first(machine.read_snapshot(piece_));
+}
+
+Result<void> StateLoader::feed(std::span<const std::byte> bytes) {
+    const auto fill_head = [&](std::size_t size) {
+        const std::size_t count = std::min(bytes.size(), size - std::min(size, head_.size()));
+        wire::Writer(head_).raw(bytes.first(count));
+        bytes = bytes.subspan(count);
+        return head_.size() >= size;
+    };
+    if (!fill_head(head_fixed_bytes)) return {};
+    if (const auto version = load_le<std::uint32_t>(head_, 0); version != state_version)
+        return Error{Errc::format, 0, "service snapshot of version " + std::to_string(version)};
+    const auto size = load_le<std::uint32_t>(head_, 4);
+    if (size > head_bytes_max) return Error{Errc::corrupt, 0, "the snapshot's head is too large"};
+    return fill_head(size) ? machine_.feed(bytes) : Result<void>();
+}
+
+Result<State> StateLoader::finish() && {
+    State state;
+    PROMTACT_TRY_ASSIGN(state.machine, std::move(machine_).finish());
+    std::vector<wire::Member> members;
+    std::vector<State::LastWrite> writes;
+    wire::Reader in(std::span<const std::byte>(head_).subspan(head_fixed_bytes));
+    in.list(members, head_bytes_max, [&in](auto& m) { in(m.id, m.peer, m.client); });
+    in.list(writes, version1_clients_max, [&in](auto& w) {
+        in(w.client, w.request, w.value, w.index);
+    });
+    PROMTACT_TRY(in.finish("the snapshot's head"));
+    for (const wire::Member& member : members)
+        state.addresses[member.id] = member;
+    for (const State::LastWrite& write : writes)
+        state.remember(write);
+    return state;
+}
+
+Result<State> load_state(Result<wal::SnapshotReader> reader) {
+    if (!reader) return reader.error();
+    StateLoader loader;
+    while (true) {
+        PROMTACT_TRY_ASSIGN(const auto piece, reader->next());
+        if (!piece) return std::move(loader).finish();
+        PROMTACT_TRY(loader.feed(*piece));
+    }
+}
+
+} // namespace promtact::service

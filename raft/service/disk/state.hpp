@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// The replicated state: the key-value machine plus what only the service needs.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <span>
+
+#include <promtact/kv/snapshot_loader.hpp>
+#include <promtact/kv/state_machine.hpp>
+#include <promtact/raft/entries.hpp>
+#include <promtact/wal/snapshot_reader.hpp>
+#include <promtact/wire/identity.hpp>
+#include <promtact/wire/version1.hpp>
+
+namespace promtact::service {
+
+/// Every member that was added or removed. Removed ones stay, so that no id is used twice.
+using AddressBook = std::map<std::uint64_t, wire::Member>;
+
+/// The context of a configuration entry that adds or removes `member`.
+wire::Bytes address_context(const wire::Member& member);
+/// Records the address that a configuration entry carries; ignores other entries.
+Result<void> note_address(const raft::Entry& entry, AddressBook& book);
+/// The log entry for a version 1 put or delete.
+wire::Bytes version1_command(const wire::v1::Request& request);
+
+class State {
+  public:
+    kv::StateMachine machine{};
+    AddressBook addresses{};
+
+    /// Errors: format, corrupt (an entry that this version cannot read; the member must stop)
+    Result<kv::Answer> apply(const raft::Entry& entry);
+
+    /// Starts a point-in-time snapshot. Entries may be applied while it is read.
+    void begin_snapshot();
+    /// The next piece, valid until the next call; empty at the end. Requires: begin_snapshot()
+    std::span<const std::byte> read_snapshot();
+
+  private:
+    friend class StateLoader;
+    /// Version 1 clients pick their own ids and have one request in flight, so they cannot use
+    /// kv sessions. The last write of each is remembered instead.
+    struct LastWrite {
+        std::uint64_t client = 0;
+        std::uint64_t request = 0;
+        std::uint64_t value = 0;
+        raft::Index index = 0;
+    };
+
+    Result<kv::Answer> apply_version1(const raft::Entry& entry);
+    void remember(const LastWrite& write);
+
+    std::map<std::uint64_t, LastWrite> last_writes_{};      // by client
+    std::map<raft::Index, std::uint64_t> clients_by_age_{}; // the oldest is evicted first
+    wire::Bytes piece_{};
+    bool head_unread_ = false;
+};
+
+/// Rebuilds a State from snapshot bytes in pieces of any size. Errors: format, corrupt
+class StateLoader {
+  public:
+    Result<void> feed(std::span<const std::byte> bytes);
+    Result<State> finish() &&;
+
+  private:
+    wire::Bytes head_{};
+    kv::SnapshotLoader machine_{};
+};
+
+Result<State> load_state(Result<wal::SnapshotReader> reader);
+
+} // namespace promtact::service

@@ -1,0 +1,105 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include "disk/thread_storage.hpp"
+
+#include <condition_variable>
+#include <deque>
+#include <mutex>
+#include <thread>
+
+#include <sys/eventfd.h>
+
+#include <promtact/base/file_storage.hpp>
+
+namespace promtact::service {
+namespace {
+
+class ThreadStorage final : public Storage {
+  public:
+    ThreadStorage(std::unique_ptr<FileStorage> files, UniqueFd event)
+        : files_(std::move(files)), limits_(files_->limits()), event_(std::move(event)),
+          worker_([this] { work(); }) {}
+
+    ~ThreadStorage() override {
+        {
+            const std::scoped_lock lock(mutex_);
+            stopping_ = true;
+        }
+        changed_.notify_all();
+        worker_.join();
+    }
+
+    [[nodiscard]] StorageLimits limits() const override { return limits_; }
+    [[nodiscard]] int event_fd() const override { return event_.get(); }
+    Result<void> claim(DirectoryLocks& held) override { return files_->claim(held); }
+
+    bool submit(const IoOp& op) override {
+        if (in_flight_ == limits_.depth) return false;
+        ++in_flight_;
+        {
+            const std::scoped_lock lock(mutex_);
+            queued_.push_back(op);
+        }
+        changed_.notify_all();
+        return true;
+    }
+
+    std::size_t poll(std::span<IoDone> done) override { return wait(done, 0); }
+
+    std::size_t wait(std::span<IoDone> done, std::uint64_t timeout_ns) override {
+        std::unique_lock lock(mutex_);
+        if (timeout_ns > 0 && in_flight_ > 0) {
+            changed_.wait_for(
+                lock, std::chrono::nanoseconds(timeout_ns), [this] { return !completed_.empty(); });
+        }
+        std::size_t count = 0;
+        for (; count < done.size() && !completed_.empty(); completed_.pop_front())
+            done[count++] = completed_.front();
+        in_flight_ -= count;
+        return count;
+    }
+
+  private:
+    void work() {
+        std::unique_lock lock(mutex_);
+        while (true) {
+            changed_.wait(lock, [this] { return stopping_ || !queued_.empty(); });
+            if (stopping_) return;
+            const IoOp op = queued_.front();
+            queued_.pop_front();
+            lock.unlock();
+            IoDone done;
+            const bool performed = files_->submit(op) && files_->poll({&done, 1}) == 1;
+            PROMTACT_ASSERT(performed);
+            lock.lock();
+            completed_.push_back(done);
+            lock.unlock();
+            changed_.notify_all();
+            ::eventfd_write(event_.get(), 1);
+            lock.lock();
+        }
+    }
+
+    std::unique_ptr<FileStorage> files_;
+    StorageLimits limits_;
+    UniqueFd event_; // the event loop reads it
+    std::size_t in_flight_ = 0;
+    std::mutex mutex_; // guards queued_, completed_ and stopping_
+    std::condition_variable changed_;
+    std::deque<IoOp> queued_;
+    std::deque<IoDone> completed_;
+    bool stopping_ = false;
+    std::thread worker_;
+};
+
+} // namespace
+
+Result<std::unique_ptr<Storage>> open_thread_storage(const std::string& directory) {
+    PROMTACT_TRY_ASSIGN(auto files, FileStorage::open(directory, {}));
+    UniqueFd event(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
+    if (!event) return Error::from_errno(errno, "create an eventfd");
+    return std::unique_ptr<Storage>(
+        std::make_unique<ThreadStorage>(std::move(files), std::move(event)));
+}
+
+} // namespace promtact::service

@@ -1,0 +1,246 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// Moving bytes on one connection: TLS, framing and flow control.
+#include <promtact/base/log.hpp>
+#include <promtact/wire/client.hpp>
+#include <promtact/wire/codec.hpp>
+
+#include "net/server.hpp"
+
+namespace promtact::service {
+namespace {
+
+constexpr std::size_t small_buffer_bytes = 1024;
+constexpr std::size_t member_buffer_bytes = 256 << 10;
+constexpr std::size_t handshake_bytes = 96 << 10; // roughly what OpenSSL holds meanwhile
+constexpr std::size_t client_backlog_max = std::size_t{4} << 20;
+constexpr std::size_t hello_bytes_max = 128 << 10;
+constexpr unsigned reports_per_second = 5;
+
+} // namespace
+
+ConnectionRef Server::add(Socket socket, Port port) {
+    auto c = std::make_shared<Connection>(std::move(socket)); // shared: see ConnectionRef
+    c->id = ++last_id_;
+    c->port = port;
+    c->progress = now_;
+    connections_.emplace(c->id, c);
+    ++stats_.connections;
+    if (port == Port::client) ++clients_;
+    return c;
+}
+
+void Server::start(const ConnectionRef& c) {
+    std::error_code error;
+    c->socket.non_blocking(true, error);
+    if (!error) c->socket.set_option(Tcp::no_delay(true), error);
+    if (!error) c->socket.set_option(Socket::keep_alive(true), error);
+    if (error) return close(c);
+    read(c);
+}
+
+void Server::read(const ConnectionRef& c) {
+    if (c->reading || c->ending || c->closed) return;
+    if (c->port == Port::client && c->backlog() > client_backlog_max) return; // write() resumes
+    c->reading = true;
+    c->landing.resize(c->is_member() ? member_buffer_bytes : small_buffer_bytes);
+    c->socket.async_read_some(
+        asio::buffer(c->landing), [this, c](std::error_code error, std::size_t count) {
+            c->reading = false;
+            if (c->closed) return;
+            if (!error) return on_read(c, count);
+            if (error != asio::error::eof || c->port != Port::client) return close(c);
+            c->ending = true; // a client may shut down its side and still read the responses
+            queue(c);
+        });
+}
+
+void Server::on_read(const ConnectionRef& c, std::size_t count) {
+    if (c->member != 0 || (c->input.empty() && !c->blocked && !c->handshaking()))
+        c->progress = now_;
+    receive(c, std::span(c->landing).first(count));
+    // Go on through a large frame, so that few are partly buffered at a time. A stream of small
+    // frames gets one more read and then waits for its next turn.
+    for (bool more = count == c->landing.size(); more && !c->ending && !c->closed;) {
+        std::error_code error; // the next asynchronous read sees the end of the stream too
+        count = c->socket.read_some(asio::buffer(scratch_), error);
+        if (error) break;
+        const std::size_t before = c->input.size();
+        receive(c, std::span(scratch_).first(count));
+        more = count == scratch_.size() && c->input.size() > before + count / 2;
+    }
+    charge(*c);
+    read(c);
+}
+
+void Server::receive(const ConnectionRef& c, std::span<const std::byte> bytes) {
+    const bool encrypted = tls_ && c->port != Port::http;
+    const bool buffered = encrypted || !c->input.empty();
+    if (encrypted) {
+        using Side = wire::TlsSession::Side;
+        if (!c->tls && !c->dialled && bytes[0] != std::byte{0x16}) // not a handshake record
+            return fail(c, {Errc::denied, 0, "this port requires TLS"});
+        if (!c->tls) c->tls.emplace(*tls_, c->dialled ? Side::connect : Side::accept);
+        const auto decrypted = c->tls->receive(bytes, c->input, c->sending);
+        if (!decrypted) return fail(c, decrypted.error());
+        if (c->backlog() > 0) queue(c);
+        if (c->handshaking()) return;
+    } else if (buffered) {
+        wire::Writer(c->input).raw(bytes);
+    }
+    if (c->port == Port::peer && !c->greeted) {
+        if (const auto greeted = greet(c); !greeted) return fail(c, greeted.error());
+    }
+    const auto used = consume(c, buffered ? c->input : bytes);
+    if (!used) return fail(c, used.error());
+    if (!buffered) return wire::Writer(c->input).raw(bytes.subspan(*used));
+    c->input.erase(c->input.begin(), c->input.begin() + static_cast<std::ptrdiff_t>(*used));
+}
+
+/// Handles every complete frame and returns their total size.
+Result<std::size_t> Server::consume(const ConnectionRef& c, std::span<const std::byte> bytes) {
+    std::size_t used = 0;
+    if (c->port == Port::http) {
+        const auto response = answer_http(text_of(bytes), *node_);
+        if (!response) return used;
+        wire::Writer(c->output).raw(bytes_of(*response));
+        c->ending = true;
+        queue(c);
+        return bytes.size();
+    }
+    while (used < bytes.size()) {
+        const bool hello = c->port == Port::peer && !c->established;
+        PROMTACT_TRY_ASSIGN(
+            const auto frame,
+            wire::parse_frame(
+                bytes.subspan(used), hello ? hello_bytes_max : wire::payload_bytes_max));
+        if (!frame) break;
+        used += frame->size();
+        if (c->port == Port::peer) {
+            PROMTACT_TRY(on_peer_frame(c, *frame));
+            continue;
+        }
+        if (frame->kind != wire::FrameKind::request)
+            return Error{Errc::format, 0, "the client port accepts only requests"};
+        if (!c->established) establish(*c);
+        if (!c->blocked) c->progress = now_;
+        ++c->unanswered;
+        node_->on_request(c->id, *frame);
+    }
+    return used;
+}
+
+void Server::establish(Connection& c) {
+    c.established = true;
+    unproven_[c.port].erase(c.id);
+}
+
+wire::Bytes* Server::response_buffer(ConnectionId client) {
+    const auto found = connections_.find(client);
+    if (found == connections_.end()) return nullptr;
+    --found->second->unanswered;
+    queue(found->second);
+    return &found->second->output;
+}
+
+bool Server::congested(ConnectionId client) const {
+    const auto found = connections_.find(client);
+    return found == connections_.end() || found->second->backlog() > client_backlog_max;
+}
+
+void Server::queue(const ConnectionRef& c) {
+    if (!std::exchange(c->queued, true)) to_flush_.push_back(c);
+}
+
+void Server::flush() {
+    for (const ConnectionRef& c : to_flush_) {
+        c->queued = false;
+        write(c);
+        charge(*c);
+    }
+    to_flush_.clear();
+}
+
+void Server::write(const ConnectionRef& c) {
+    if (c->closed || c->blocked) return;
+    while (c->backlog() > 0) {
+        if (c->sending.empty()) {
+            if (!c->tls) c->sending.swap(c->output);
+            if (c->tls && !c->tls->send(c->output, c->sending)) return close(c);
+            c->output.clear();
+        }
+        std::error_code error;
+        c->sent += c->socket.write_some(asio::buffer(c->sending) + c->sent, error);
+        if (error && error != asio::error::would_block) return close(c);
+        if (c->sent < c->sending.size()) {
+            if (!error && c->port == Port::client) c->progress = now_;
+            c->blocked = true;
+            return c->socket.async_wait(Socket::wait_write, [this, c](std::error_code) {
+                c->blocked = false;
+                queue(c);
+            });
+        }
+        c->sending.clear();
+        c->sent = 0;
+    }
+    if (c->ending && c->unanswered == 0) return close(c);
+    read(c);
+}
+
+/// Frees large buffers that are empty and counts the others. Members have a limit of their own.
+void Server::charge(Connection& c) {
+    const std::size_t allowance = c.is_member() ? member_buffer_bytes : small_buffer_bytes;
+    std::size_t held = c.handshaking() ? handshake_bytes : 0;
+    for (wire::Bytes* buffer : {&c.input, &c.output, &c.sending}) {
+        if (buffer->capacity() <= allowance) continue;
+        if (buffer->empty()) *buffer = wire::Bytes();
+        held += buffer->capacity();
+    }
+    if (c.closed || c.is_member()) held = 0;
+    stats_.buffered_bytes -= std::exchange(c.charged, held);
+    stats_.buffered_bytes += held;
+}
+
+/// Stops reading, tells a client why, and closes once that is sent.
+void Server::fail(const ConnectionRef& c, const Error& error) {
+    c->ending = true;
+    c->input.clear();
+    queue(c);
+    if (error.code == Errc::cancelled) return; // an orderly TLS shutdown
+    report(*c, error.context);
+    if (c->dialled) links_[c->member].next_dial = now_ + std::chrono::seconds(1);
+    if (c->port != Port::client || c->handshaking()) return;
+    wire::Response response{.status = wire::Status::invalid, .message = error.context};
+    if (error.code == Errc::out_of_range) response.status = wire::Status::too_large;
+    if (error.code == Errc::unsupported) response.status = wire::Status::unsupported;
+    wire::encode(response, c->output);
+}
+
+void Server::report(const Connection& c, std::string_view why) {
+    ++stats_.dropped;
+    if (++reports_[c.port] > reports_per_second) return;
+    std::error_code ignored;
+    const Tcp::endpoint remote = c.socket.remote_endpoint(ignored);
+    log_event(
+        LogLevel::warn, c.port == Port::peer ? "peer refused" : "connection dropped",
+        {{"node", options_.id},
+         {"host", remote.address().to_string()},
+         {"port", remote.port()},
+         {"reason", why}});
+}
+
+/// By value, because the caller's reference may be one of those that are erased here.
+void Server::close(ConnectionRef c) { // NOLINT(performance-unnecessary-value-param): see above
+    if (std::exchange(c->closed, true)) return;
+    std::error_code ignored;
+    c->socket.close(ignored);
+    charge(*c);
+    connections_.erase(c->id);
+    unproven_[c->port].erase(c->id);
+    --stats_.connections;
+    if (c->port == Port::client) --clients_;
+    if (c->port == Port::peer) unlink(c);
+}
+
+} // namespace promtact::service

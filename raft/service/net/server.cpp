@@ -1,0 +1,195 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// Listening, the loop, and the limits that span connections.
+#include "net/server.hpp"
+
+#include <algorithm>
+#include <csignal>
+
+#include <fcntl.h>
+#include <sys/resource.h>
+
+namespace promtact::service {
+namespace {
+
+constexpr std::size_t buffer_budget = std::size_t{128} << 20;
+constexpr std::size_t unproven_max = 64; // on the peer port, and again on the HTTP port
+/// Clients may not use up the descriptors that peers, health checks and the WAL need.
+constexpr std::size_t reserved_descriptors = 2 * unproven_max + 2 * wire::members_max + 64;
+
+Error bad_option(std::string why) {
+    return {Errc::invalid_argument, 0, std::move(why)};
+}
+
+} // namespace
+
+Result<void> serve(const ServerOptions& options) {
+    try {
+        return Server(options).run();
+    } catch (const std::system_error& error) { // Asio or std::thread lacks a kernel resource
+        return Error{Errc::system, error.code().value(), error.what()};
+    }
+}
+
+Result<void> Server::run() {
+    PROMTACT_TRY(open());
+    tick();
+    while (!node_->finished()) {
+        run_once();
+        if (node_->run_snapshot_io()) busy_ = true;
+    }
+    return node_->close();
+}
+
+/// Handles all input that is ready before it lets the node act, so that one batch covers it.
+void Server::run_once() {
+    if (!busy_) io_.run_one();
+    const auto limit = std::chrono::steady_clock::now() + std::chrono::milliseconds(1);
+    while (io_.poll_one() > 0 && std::chrono::steady_clock::now() < limit) {
+    }
+    busy_ = node_->turn();
+    flush();
+    if (stats_.buffered_bytes > buffer_budget) enforce_budget();
+}
+
+Result<void> Server::open() {
+    const std::string id = std::to_string(options_.id);
+    const wire::NodeConfig* self = cluster_.find(options_.id);
+    if (self == nullptr) return bad_option("the cluster file has no node " + id);
+    if (cluster_.tls) {
+        PROMTACT_TRY_ASSIGN(
+            tls_, wire::TlsContext::load({cluster_.tls->ca, self->cert, self->key}));
+        if (tls_->member() != options_.id) {
+            return bad_option(
+                "certificate " + self->cert +
+                " lacks the subject alternative name URI:promtact://member/" + id);
+        }
+    }
+    if (options_.handle_signals) {
+        signals_.emplace(io_, SIGTERM, SIGINT);
+        signals_->async_wait([this](std::error_code error, int) {
+            if (!error) node_->begin_shutdown();
+        });
+    }
+    rlimit files{};
+    if (::getrlimit(RLIMIT_NOFILE, &files) != 0) return Error::from_errno(errno, "getrlimit");
+    clients_max_ = std::min<rlim_t>(
+        cluster_.connections_max,
+        files.rlim_cur - std::min<rlim_t>(files.rlim_cur / 2, reserved_descriptors));
+
+    // Bind first: a mistyped address should not leave an initialised data directory behind.
+    PROMTACT_TRY(listen(Port::peer, self->peer));
+    PROMTACT_TRY(listen(Port::client, self->client));
+    if (!self->http.empty()) PROMTACT_TRY(listen(Port::http, self->http));
+    PROMTACT_TRY_ASSIGN(node_, Node::open(options_, *this));
+    for (const int fd : {node_->wal_event_fd(), node_->snapshot_event_fd()}) {
+        events_.push_back(
+            {{io_.get_executor(), ::fcntl(fd, F_DUPFD_CLOEXEC, 0)}, fd == node_->wal_event_fd()});
+        watch(events_.back());
+    }
+    return {};
+}
+
+Result<void> Server::listen(Port port, const std::string& text) {
+    PROMTACT_TRY_ASSIGN(const wire::Address address, wire::parse_address(text));
+    const std::string& bind = cluster_.find(options_.id)->bind;
+    std::error_code error;
+    const auto found = resolver_.resolve(
+        bind.empty() ? address.host : bind, std::to_string(address.port),
+        Tcp::resolver::numeric_service, error);
+    for (const auto& entry : found) {
+        const Tcp::endpoint endpoint = entry.endpoint();
+        if (port != Port::http && !tls_ && !cluster_.insecure && !endpoint.address().is_loopback())
+            return bad_option(
+                "listening on " + text + " beyond loopback needs TLS or \"insecure\"");
+        asio::basic_socket_acceptor<Tcp, Executor> acceptor(io_);
+        acceptor.open(endpoint.protocol(), error);
+        if (!error) acceptor.set_option(Socket::reuse_address(true), error);
+        if (!error) acceptor.bind(endpoint, error);
+        if (!error) acceptor.listen(Socket::max_listen_connections, error);
+        if (error == asio::error::address_in_use) break;
+        if (error) continue;
+        listeners_.push_back({port, std::move(acceptor)});
+        return {};
+    }
+    return bad_option("cannot listen on " + text + ": " + error.message());
+}
+
+void Server::accept(Listener& listener) {
+    listener.accepting = true;
+    listener.acceptor.async_accept([this, &listener](std::error_code error, Socket socket) {
+        listener.accepting = false;
+        if (error) return; // out of descriptors, for example; the next tick tries again
+        admit(std::move(socket), listener.port);
+        accept(listener);
+    });
+}
+
+/// At the limit, a new connection displaces the oldest one that never sent anything valid.
+void Server::admit(Socket socket, Port port) {
+    const ConnectionRef c = add(std::move(socket), port);
+    std::set<ConnectionId>& unproven = unproven_[port];
+    unproven.insert(c->id);
+    if (port == Port::client ? clients_ > clients_max_ : unproven.size() > unproven_max) {
+        const ConnectionRef& oldest = connections_.at(*unproven.begin());
+        report(*oldest, "too many connections");
+        close(oldest);
+    }
+    if (!c->closed) start(c);
+}
+
+void Server::watch(Event& event) {
+    event.descriptor.async_read_some(
+        asio::buffer(&event.count, sizeof event.count),
+        [this, &event](std::error_code error, std::size_t) {
+            PROMTACT_ASSERT(!error);
+            if (event.wal) node_->on_wal_event();
+            watch(event);
+        });
+}
+
+/// Missed ticks are not made up. Nothing relies on leases, and a node that was starved of CPU
+/// should read its messages before it concludes that the others are gone.
+void Server::tick() {
+    now_ += cluster_.tick;
+    if (options_.stop != nullptr && *options_.stop) node_->begin_shutdown();
+    node_->on_tick();
+    for (Listener& listener : listeners_)
+        if (!listener.accepting) accept(listener);
+    if (now_ >= next_sweep_) drop_stalled();
+    maintain_links();
+    timer_.expires_after(cluster_.tick);
+    timer_.async_wait([this](std::error_code) { tick(); });
+}
+
+/// Idle clients may stay. Those stuck in a frame, a handshake or a response may not.
+void Server::drop_stalled() {
+    next_sweep_ = now_ + std::chrono::seconds(1);
+    reports_.clear();
+    std::vector<ConnectionRef> stalled;
+    for (const auto& [id, c] : connections_) {
+        const bool idle =
+            c->port == Port::client && c->input.empty() && !c->blocked && !c->handshaking();
+        if (idle || c->member != 0) continue;
+        if (now_ - c->progress > 2 * cluster_.request_timeout) stalled.push_back(c);
+    }
+    for (const ConnectionRef& c : stalled) {
+        report(*c, "too slow");
+        close(c);
+    }
+}
+
+/// Closes the connections that have held memory the longest without progress.
+void Server::enforce_budget() {
+    std::multimap<Time, ConnectionRef> holders;
+    for (const auto& [id, c] : connections_)
+        if (c->charged > 0) holders.emplace(c->progress, c);
+    for (const auto& [since, c] : holders) {
+        if (stats_.buffered_bytes <= buffer_budget / 4 * 3) return;
+        report(*c, "connection buffers are full");
+        close(c);
+    }
+}
+
+} // namespace promtact::service

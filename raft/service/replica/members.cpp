@@ -1,0 +1,190 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// Who belongs to the cluster: the peer handshake, addresses, membership changes and transfers.
+#include <promtact/base/text.hpp>
+#include <promtact/wire/peer.hpp>
+
+#include "replica/replica.hpp"
+
+namespace promtact::service {
+namespace {
+
+Error refusal(std::string why) {
+    return {Errc::refused, 0, std::move(why)};
+}
+
+std::string member_name(raft::NodeId id) {
+    return "member " + std::to_string(id);
+}
+
+} // namespace
+
+void Replica::write_hello(wire::Bytes& out) const {
+    const Identity& ours = directory_.identity();
+    wire::Hello hello{
+        ours.cluster, ours.member, ours.origin, cluster_.shared_settings(),
+        cluster_.find(ours.member)->client};
+    for (const auto& [member, number] : ours.instances)
+        hello.instances.push_back({member, number});
+    wire::encode(hello, out);
+}
+
+/// Both sides run these checks, so both log the reason for a refusal.
+Result<std::uint64_t> Replica::on_hello(const wire::Frame& frame, std::uint64_t expected) {
+    PROMTACT_TRY_ASSIGN(const wire::Hello hello, wire::decode_hello(frame.payload));
+    Identity ours = directory_.identity();
+    const std::string sender = member_name(hello.from);
+    if (hello.from == ours.member) return refusal("the peer uses our own id");
+    if (expected != 0 && hello.from != expected)
+        return refusal("expected " + member_name(expected) + ", but the peer says it is " + sender);
+    if (hello.settings != cluster_.shared_settings()) {
+        return refusal(
+            "cluster files disagree: " + sender + " has [" + hello.settings.substr(0, 2048) +
+            "], we have [" + cluster_.shared_settings() + "]");
+    }
+    if (hello.cluster != ours.cluster)
+        return refusal(sender + " belongs to cluster " + strings::hex(hello.cluster));
+    if (ours.origin == 0) ours.origin = hello.origin;
+    if (hello.origin != 0 && hello.origin != ours.origin)
+        return refusal(sender + " started from another backup or with other founding members");
+
+    // A member that lost its disk has forgotten its votes and acknowledgements. It cannot know
+    // that itself, but every peer that has heard of it remembers its previous instance number.
+    for (const wire::Instance& instance : hello.instances) {
+        if (ours.instances.emplace(instance.member, instance.number).first->second ==
+            instance.number)
+            continue;
+        if (instance.member == hello.from)
+            return refusal("the data directory of " + sender + " was wiped");
+        if (instance.member != ours.member) continue;
+        stop_on(refusal(
+            "data directory " + directory_.path() + " was wiped: " + sender + " knew " +
+            member_name(ours.member) +
+            " with other data; remove this member and add one with a new id"));
+        return *failure_;
+    }
+    if (!ours.instances.contains(hello.from) || ours.instances.size() > wire::instances_max)
+        return refusal(sender + " sent an invalid list of instances");
+    if (ours != directory_.identity()) PROMTACT_TRY(directory_.save_identity(ours));
+    if (wire::parse_address(hello.client_address)) advertised_[hello.from] = hello.client_address;
+    return hello.from;
+}
+
+wire::Member Replica::address_of(raft::NodeId id) const {
+    wire::Member member{.id = id};
+    const wire::NodeConfig* listed = cluster_.find(id);
+    if (listed != nullptr) member = {id, listed->peer, listed->client};
+    const bool founder = listed != nullptr && !listed->join;
+    if (!founder && addresses_.contains(id)) member = addresses_.at(id);
+    if (member.client.empty() && advertised_.contains(id)) member.client = advertised_.at(id);
+    return member;
+}
+
+/// A configuration is in force as soon as it is in the log, so its addresses must be too.
+Result<void> Replica::note_addresses(const std::vector<raft::Entries>& runs) {
+    for (const raft::Entries& run : runs) {
+        if (run.empty() || run.first() > core_.configuration_index()) continue;
+        for (const raft::Entry& entry : run)
+            PROMTACT_TRY(note_address(entry, addresses_));
+    }
+    return {};
+}
+
+std::map<std::uint64_t, std::string> Replica::peers() const {
+    std::map<std::uint64_t, std::string> found;
+    if (role() == "removed") return found;
+    for (const raft::NodeId id : members_of(core_.configuration()))
+        if (id != options_.id) found[id] = address_of(id).peer;
+    return found;
+}
+
+Result<void> Replica::check_addition(const wire::Request& request) const {
+    for (const std::string& text : {request.peer_address, request.client_address}) {
+        PROMTACT_TRY_ASSIGN(const wire::Address address, wire::parse_address(text));
+        if (!address.is_loopback() && !cluster_.tls && !cluster_.insecure)
+            return refusal(text + R"( is not a loopback address, which needs "tls" or "insecure")");
+    }
+    if (request.peer_address == request.client_address)
+        return refusal("the peer and client addresses are the same");
+    const std::vector<raft::NodeId> members = members_of(core_.configuration());
+    for (const raft::NodeId id : members) {
+        const wire::Member known = address_of(id);
+        const bool peer = known.peer == request.peer_address;
+        const bool client = known.client == request.client_address;
+        if (id == request.member && peer && client) return {};
+        if (id == request.member || peer || client)
+            return refusal(member_name(id) + " already has " + known.peer + " and " + known.client);
+    }
+    if (state_.addresses.contains(request.member))
+        return refusal(member_name(request.member) + " was removed; ids cannot be reused");
+    if (members.size() >= wire::members_max)
+        return refusal("a cluster has at most " + std::to_string(wire::members_max) + " members");
+    return {};
+}
+
+void Replica::change_members(const Caller& caller, const wire::Request& request) {
+    const raft::NodeId id = request.member;
+    if (id == 0 || id > wire::member_id_max)
+        return reject(caller, Status::invalid, "member ids range from 1 to 4294967295");
+    if (!leads()) return redirect(caller);
+    // The checks below read the applied address book.
+    if (core_.configuration_index() > state_.machine.applied())
+        return reject(caller, Status::unavailable, "another membership change is in progress");
+    const raft::Configuration& members = core_.configuration();
+    raft::ConfigurationChange change;
+    if (request.op == wire::Op::member_add) {
+        if (const auto allowed = check_addition(request); !allowed) {
+            const Error& why = allowed.error();
+            return reject(
+                caller, why.code == Errc::refused ? Status::refused : Status::invalid, why.context);
+        }
+        if (members.contains(id)) return respond(caller, {});
+        change.steps = {{raft::StepKind::add_learner, id}};
+        change.context = address_context({id, request.peer_address, request.client_address});
+    } else if (!members.contains(id)) {
+        if (request.op == wire::Op::member_remove && state_.addresses.contains(id))
+            return respond(caller, {});
+        return reject(caller, Status::refused, "there is no " + member_name(id));
+    } else if (request.op == wire::Op::member_promote) {
+        if (members.is_voter(id)) return respond(caller, {});
+        // The core only checks the lag, which is small on a short log even if nothing runs there.
+        const raft::Progress* learner = core_.progress(id);
+        if (!request.force &&
+            (!network_.connected(id) || learner == nullptr || learner->match == 0))
+            return reject(caller, Status::unavailable, "the learner is down or has not caught up");
+        change.steps = {{raft::StepKind::add_voter, id}};
+    } else {
+        change.steps = {{raft::StepKind::remove, id}};
+        change.context = address_context(address_of(id));
+    }
+    track(caller, core_.propose_config(change, request.force ? raft::Force::yes : raft::Force::no));
+}
+
+raft::NodeId Replica::best_successor() const {
+    const raft::Progress* best = nullptr;
+    for (const raft::Progress& follower : core_.followers()) {
+        const bool alive =
+            network_.connected(follower.id) && follower.silent < cluster_.election_ticks;
+        if (!alive || !core_.configuration().is_voter(follower.id)) continue;
+        if (best == nullptr || follower.match > best->match) best = &follower;
+    }
+    return best == nullptr ? raft::no_node : best->id;
+}
+
+void Replica::transfer(const Caller& caller, raft::NodeId to) {
+    if (!leads()) return redirect(caller);
+    if (to == options_.id) return respond(caller, {});
+    if (to == raft::no_node) to = best_successor();
+    if (to == raft::no_node) return reject(caller, Status::refused, "no other voter is reachable");
+    if (!core_.configuration().is_voter(to))
+        return reject(caller, Status::refused, member_name(to) + " is not a voter");
+    // Writes pause during a transfer, so do not start one that cannot succeed.
+    if (!network_.connected(to))
+        return reject(caller, Status::unavailable, member_name(to) + " is unreachable");
+    if (transfer_ || core_.transfer(to) != raft::TransferStatus::accepted)
+        return reject(caller, Status::unavailable, "another transfer is in progress");
+    transfer_ = Transfer{caller, to};
+}
+
+} // namespace promtact::service

@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// The boundary between the replica and the network. Neither side sees the other's headers.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include <promtact/service/server.hpp>
+#include <promtact/wire/frame.hpp>
+
+namespace promtact::service {
+
+using ConnectionId = std::uint64_t;
+
+struct NetworkStats {
+    std::uint64_t connections = 0;
+    std::uint64_t dropped = 0; // for bad input, slowness or lack of room
+    std::uint64_t peer_errors = 0;
+    std::uint64_t buffered_bytes = 0;
+};
+
+/// Frames are appended to a connection's buffer and leave together at flush().
+class Network {
+  public:
+    virtual ~Network() = default;
+
+    /// Call exactly once per request. nullptr if the client has gone.
+    virtual wire::Bytes* response_buffer(ConnectionId client) = 0;
+    /// The client has gone, or has left too many responses unread to be sent a large one.
+    [[nodiscard]] virtual bool congested(ConnectionId client) const = 0;
+    /// nullptr if the member is disconnected or its queue is full. Unless `urgent`, the frame waits
+    /// for the next urgent one or the next tick.
+    virtual wire::Bytes* peer_buffer(std::uint64_t member, bool urgent) = 0;
+    [[nodiscard]] virtual bool connected(std::uint64_t member) const = 0;
+    virtual void flush() = 0;
+    /// One iteration of the event loop, for Node::run_snapshot_io().
+    virtual void run_once() = 0;
+    [[nodiscard]] virtual NetworkStats stats() const = 0;
+};
+
+class Node {
+  public:
+    /// Recovers the data directory. Lifetime: both arguments outlive the node.
+    static Result<std::unique_ptr<Node>> open(const ServerOptions& options, Network& network);
+    virtual ~Node() = default;
+
+    // Inputs only queue work for turn(). After an error the connection must be closed.
+    virtual void on_request(ConnectionId client, const wire::Frame& frame) = 0;
+    /// Returns the sender's id, which must equal `expected` unless that is 0.
+    virtual Result<std::uint64_t> on_hello(const wire::Frame& frame, std::uint64_t expected) = 0;
+    virtual Result<void> on_message(std::uint64_t member, const wire::Frame& frame) = 0;
+    virtual void on_tick() = 0;
+    virtual void on_wal_event() = 0;
+    virtual void begin_shutdown() = 0;
+
+    /// Proposes, persists, sends, applies and answers. True if it should run again at once.
+    virtual bool turn() = 0;
+    /// Does one step of snapshot work, calling Network::run_once() whenever it waits for the disk.
+    /// Only the outermost loop may call it. True if it did anything.
+    virtual bool run_snapshot_io() = 0;
+    [[nodiscard]] virtual bool finished() const = 0;
+    /// Answers what is left and closes the store. Returns the error that stopped the node, if any.
+    virtual Result<void> close() = 0;
+
+    [[nodiscard]] virtual int wal_event_fd() const = 0;
+    [[nodiscard]] virtual int snapshot_event_fd() const = 0;
+    virtual void write_hello(wire::Bytes& out) const = 0;
+    /// The peer addresses of the other members.
+    [[nodiscard]] virtual std::map<std::uint64_t, std::string> peers() const = 0;
+    /// Empty when ready.
+    [[nodiscard]] virtual std::string_view why_not_ready() const = 0;
+    /// In the Prometheus text format.
+    [[nodiscard]] virtual std::string metrics() const = 0;
+};
+
+} // namespace promtact::service

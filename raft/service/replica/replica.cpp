@@ -1,0 +1,257 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// Start, the Raft loop, and shutdown.
+#include "replica/replica.hpp"
+
+#include <malloc.h>
+
+#include <promtact/base/log.hpp>
+#include <promtact/base/text.hpp>
+#include <promtact/wire/peer.hpp>
+
+namespace promtact::service {
+
+Result<std::unique_ptr<Node>> Node::open(const ServerOptions& options, Network& network) {
+    const std::uint32_t election = options.cluster.election_ticks;
+    PROMTACT_TRY_ASSIGN(
+        DataDirectory directory, DataDirectory::create(options.cluster.find(options.id)->data_dir));
+    PROMTACT_TRY(directory.adopt(options));
+    PROMTACT_TRY_ASSIGN(auto disk, directory.open_disk(options.io));
+    raft::Options tuning{.id = options.id, .incarnation = disk->store().incarnation()};
+    tuning.seed = load_le<std::uint64_t>(wire::random_cluster_id(), 0);
+    tuning.election_ticks = election;
+    tuning.heartbeat_ticks = std::max(1U, election / 5);
+    tuning.stall_ticks = 4 * election;
+    tuning.command_bytes_max = kv::command_bytes_max;
+    tuning.append_entries_max = 1024;
+    tuning.inflight_messages = 64;
+    tuning.uncommitted_bytes_max = Replica::write_bytes_max;
+    tuning.apply_bytes_max = 1U << 20;
+    // A count cannot bound memory when entries reach 2 MiB. compaction_due() retains by size.
+    tuning.trailing_entries = 4;
+    const raft::Recovered recovered = disk->store().take_recovered();
+    PROMTACT_TRY_ASSIGN(raft::Core core, raft::Core::open(tuning, recovered));
+    auto replica = std::make_unique<Replica>(
+        options, network, std::move(directory), std::move(disk), std::move(core));
+    PROMTACT_TRY(replica->start(recovered));
+    return std::unique_ptr<Node>(std::move(replica));
+}
+
+Replica::Replica(
+    const ServerOptions& options, Network& network, DataDirectory directory,
+    std::unique_ptr<Disk> disk, raft::Core core)
+    : options_(options), cluster_(options.cluster), network_(network),
+      directory_(std::move(directory)), disk_(std::move(disk)), core_(std::move(core)) {}
+
+Result<void> Replica::start(const raft::Recovered& recovered) {
+    if (recovered.snapshot.index > 0) {
+        PROMTACT_TRY_ASSIGN(state_, load_state(store().snapshots().read()));
+    }
+    addresses_ = state_.addresses;
+    PROMTACT_TRY(note_addresses(recovered.entries));
+    const wire::Member self = address_of(options_.id);
+    log_event(
+        LogLevel::info, "serving",
+        {{"node", self.id},
+         {"cluster", strings::hex(cluster_.id())},
+         {"peer", self.peer},
+         {"client", self.client},
+         {"tls", cluster_.tls.has_value()},
+         {"storage", disk_->backend()},
+         {"term", core_.term()},
+         {"last_index", core_.log().last()}});
+    if (core_.possible_loss())
+        log_event(
+            LogLevel::warn, "the end of the log was damaged; waiting for a leader to repair it");
+    if (core_.configuration().voters == std::vector{self.id}) core_.campaign();
+    return {};
+}
+
+Result<void> Replica::on_message(std::uint64_t member, const wire::Frame& frame) {
+    PROMTACT_TRY_ASSIGN(raft::Message message, wire::decode_message(frame.payload));
+    if (message.from != member)
+        return Error{
+            Errc::denied, 0, "a message claims to be from member " + std::to_string(message.from)};
+    if (message.chunk) {
+        chunk_to_receive_ = std::move(message);
+    } else {
+        core_.step(message);
+    }
+    return {};
+}
+
+void Replica::on_tick() {
+    core_.tick();
+    trim_heap_when_idle();
+    expire(now() - cluster_.request_timeout);
+    // Readiness is measured rather than inferred: an empty read goes through ReadIndex.
+    if (++ticks_ % (cluster_.election_ticks / 2) == 0) read_index_due_ = true;
+    if (const bool full = store().log().disk_full(); full != std::exchange(disk_was_full_, full))
+        log_event(LogLevel::warn, full ? "the disk is full" : "the disk has room again");
+}
+
+/// glibc keeps freed memory that lies below live blocks, such as the log of a past burst.
+void Replica::trim_heap_when_idle() {
+    const std::uint64_t activity = core_.log().last() + core_.log().base();
+    if (activity != std::exchange(activity_, activity)) trim_at_ = now() + std::chrono::seconds(2);
+    if (now() < trim_at_) return;
+    trim_at_ = Time::max();
+    ::malloc_trim(0);
+}
+
+bool Replica::turn() {
+    if (!failure_) stop_on(drive());
+    if (failure_) return false;
+    return (core_.has_output() && store().has_room()) || may_propose() || !confirmed_.empty() ||
+           read_index_due_;
+}
+
+Result<void> Replica::drive() {
+    PROMTACT_TRY(pump_store());
+    if (may_propose()) propose_staged();
+    if (read_index_due_) request_read_index();
+    if (store().has_room()) {
+        snapshot_output_due_ = false;
+        if (core_.has_output()) PROMTACT_TRY(take_output());
+    } else {
+        core_.take_failures(output_);
+        answer_failures();
+    }
+    if (core_.fault() != raft::Fault::none)
+        return Error{Errc::corrupt, 0, "Raft stopped: " + std::string(to_string(core_.fault()))};
+    answer_reads();
+    observe_leader();
+    return {};
+}
+
+Result<void> Replica::pump_store() {
+    disk_->pump();
+    PROMTACT_TRY_ASSIGN(const auto proof, store().next());
+    if (!proof) return {};
+    core_.persisted(*proof);
+    durable_batch_ = proof->through().number;
+    for (; !batches_begun_.empty() && batches_begun_.front().first <= durable_batch_;
+         batches_begun_.pop_front()) {
+        persist_latency_.add(now() - batches_begun_.front().second);
+    }
+    return {};
+}
+
+Result<void> Replica::take_output() {
+    core_.take(output_);
+    PROMTACT_TRY(note_addresses(output_.entries));
+    for (const raft::Message& message : output_.messages) {
+        if (message.chunk) {
+            chunks_to_send_[message.to] = message;
+        } else {
+            send(message);
+        }
+    }
+    if (output_.released != 0) store().release(output_.released);
+    if (output_.must_persist()) {
+        if (output_.chunk || output_.installed) snapshot_batch_ = output_.id.number;
+        batches_begun_.emplace_back(output_.id.number, now());
+        PROMTACT_TRY(store().begin(output_));
+        PROMTACT_TRY(pump_store());
+    }
+    network_.flush(); // all disks work on the next batch while we apply the last one
+    PROMTACT_TRY(apply_committed());
+    for (const raft::ReadyRead& read : output_.reads)
+        settle_reads(read.context, Status::ok);
+    answer_failures();
+    if (output_.received) received_ = output_.received;
+    return {};
+}
+
+Result<void> Replica::apply_committed() {
+    for (const raft::Entries& run : output_.apply) {
+        growth_.entries += run.size();
+        growth_.bytes += run.bytes() + run.size() * raft::entry_cost;
+        for (const raft::Entry& entry : run) {
+            PROMTACT_TRY_ASSIGN(kv::Answer answer, state_.apply(entry));
+            if (entry.kind == raft::EntryKind::command) ++committed_;
+            if (answer.duplicate) ++duplicates_;
+            if (entry.index == core_.configuration_index()) {
+                log_event(
+                    LogLevel::info, "membership changed",
+                    {{"index", entry.index}, {"members", to_string(core_.configuration())}});
+            }
+            answer_write(entry, std::move(answer));
+        }
+    }
+    return {};
+}
+
+void Replica::send(const raft::Message& message) {
+    // A heartbeat that only announces the commit index would wake each follower a second time per
+    // write. It can wait for the next message, unless a read on that follower needs it.
+    raft::Index& awaited = commit_awaited_[message.to];
+    const bool notice = message.type == raft::MessageType::heartbeat && message.context == 0;
+    const bool urgent = !notice || awaited != 0;
+    if (message.type == raft::MessageType::read_reply) awaited = std::max(awaited, message.index);
+    if (notice && message.commit >= awaited) awaited = 0;
+
+    wire::Bytes* out = network_.peer_buffer(message.to, urgent);
+    if (out == nullptr) return core_.unreachable(message.to);
+    wire::encode(message, *out);
+}
+
+void Replica::observe_leader() {
+    if (core_.leader() == known_leader_) return;
+    known_leader_ = core_.leader();
+    if (known_leader_ == raft::no_node) {
+        return log_event(
+            LogLevel::warn, "no leader", {{"node", options_.id}, {"term", core_.term()}});
+    }
+    ++leader_changes_;
+    read_index_due_ = true;
+    log_event(
+        LogLevel::info, leads() ? "became leader" : "following",
+        {{"node", options_.id}, {"leader", known_leader_}, {"term", core_.term()}});
+    if (const auto ended = std::exchange(transfer_, std::nullopt)) {
+        if (ended->to == known_leader_) return respond(ended->caller, {});
+        reject(ended->caller, Status::unavailable, "another member won the election");
+    }
+}
+
+/// Fail-stop: after a failed write or sync, only recovery can tell what is durable.
+void Replica::stop_on(const Result<void>& result) {
+    if (result || failure_) return;
+    failure_ = result.error();
+    const Errc code = failure_->code;
+    if (code != Errc::refused && code != Errc::corrupt && code != Errc::format &&
+        code != Errc::no_space) {
+        failure_->code = Errc::io;
+    }
+    core_.storage_failed();
+}
+
+void Replica::begin_shutdown() {
+    if (shutdown_deadline_) return;
+    shutdown_deadline_ = now() + 3 * election_timeout();
+    propose_staged();
+    if (leads()) core_.transfer(best_successor());
+    successor_ = core_.transferring_to();
+    log_event(LogLevel::info, "stopping", {{"node", options_.id}, {"successor", successor_}});
+}
+
+bool Replica::finished() const {
+    if (failure_) return true;
+    if (!shutdown_deadline_) return false;
+    if (now() >= *shutdown_deadline_) return true;
+    // The successor may need our vote, so stay until it has won.
+    const bool replaced = !leads() && core_.leader() != raft::no_node;
+    return proposals_.empty() && (replaced || !network_.connected(successor_));
+}
+
+Result<void> Replica::close() {
+    expire(Time::max());
+    network_.flush();
+    if (failure_) return *failure_;
+    auto closed = disk_->close();
+    // Batches that still wait for room were never acknowledged, so nothing is lost with them.
+    return !closed && closed.error().code == Errc::no_space ? Result<void>() : closed;
+}
+
+} // namespace promtact::service

@@ -1,0 +1,227 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// Drives the Raft core, the store and the state, and answers requests. Design: ../README.md.
+#pragma once
+
+#include <array>
+#include <chrono>
+#include <deque>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include <promtact/base/clock.hpp>
+#include <promtact/raft/core.hpp>
+#include <promtact/wire/client.hpp>
+
+#include "disk/backup_file.hpp"
+#include "disk/data_directory.hpp"
+#include "replica/node.hpp"
+
+namespace promtact::service {
+
+/// A histogram whose bucket bounds double from 64 us to 8.4 s.
+struct Latencies {
+    std::array<std::uint64_t, 19> buckets{};
+    std::chrono::nanoseconds sum{};
+    void add(std::chrono::nanoseconds latency);
+};
+
+class Replica final : public Node {
+  public:
+    /// Limit on commands waiting to be proposed, and again on those not yet committed.
+    static constexpr std::size_t write_bytes_max = std::size_t{16} << 20;
+
+    Replica(
+        const ServerOptions& options, Network& network, DataDirectory directory,
+        std::unique_ptr<Disk> disk, raft::Core core);
+    Result<void> start(const raft::Recovered& recovered);
+
+    void on_request(ConnectionId client, const wire::Frame& frame) override;
+    Result<std::uint64_t> on_hello(const wire::Frame& frame, std::uint64_t expected) override;
+    Result<void> on_message(std::uint64_t member, const wire::Frame& frame) override;
+    void on_tick() override;
+    void on_wal_event() override { disk_->wal_files().active = true; }
+    void begin_shutdown() override;
+    bool turn() override;
+    bool run_snapshot_io() override;
+    [[nodiscard]] bool finished() const override;
+    Result<void> close() override;
+    [[nodiscard]] int wal_event_fd() const override { return disk_->wal_files().event_fd(); }
+    [[nodiscard]] int snapshot_event_fd() const override {
+        return disk_->snapshot_files().event_fd();
+    }
+    void write_hello(wire::Bytes& out) const override;
+    [[nodiscard]] std::map<std::uint64_t, std::string> peers() const override;
+    [[nodiscard]] std::string_view why_not_ready() const override;
+    [[nodiscard]] std::string metrics() const override;
+
+  private:
+    using Status = wire::Status;
+    using Time = std::chrono::nanoseconds;
+
+    /// Who waits for an answer.
+    struct Caller {
+        ConnectionId connection = 0;
+        std::uint64_t id = 0;
+        wire::Op op = wire::Op::status;
+        bool version1 = false;
+        Time arrived{};
+    };
+    struct Write {
+        Caller caller{};
+        wire::Bytes command{};
+    };
+    struct Proposal {
+        Caller caller{};
+        raft::Term term = 0;
+    };
+    struct Read {
+        Caller caller{};
+        std::string key{};
+        std::string end{};
+        std::uint32_t limit = 0;
+        std::uint64_t batch = 0; // its ReadIndex context
+    };
+    struct Transfer {
+        Caller caller{};
+        raft::NodeId to = 0;
+    };
+    struct BackupStream {
+        ConnectionId connection = 0;
+        raft::Index index = 0; // that the snapshot must include
+        Time used{};
+        std::optional<Caller> waiting{};
+        std::uint64_t offset = 0;
+        std::optional<wal::SnapshotReader> reader{};
+        std::optional<BackupEncoder> encoder{};
+        std::string failure{};
+    };
+    /// Growth of the log since the last snapshot began.
+    struct Growth {
+        std::uint64_t entries = 0;
+        std::uint64_t bytes = 0;
+        std::uint64_t wal_mark = 0; // LogStats::bytes_written at that time
+    };
+
+    [[nodiscard]] static Time now() { return MonotonicClock().now(); }
+    [[nodiscard]] raft_store::WalStore& store() const { return disk_->store(); }
+    [[nodiscard]] bool leads() const { return core_.role() == raft::Role::leader; }
+    [[nodiscard]] Time election_timeout() const { return cluster_.tick * cluster_.election_ticks; }
+
+    // replica.cpp
+    Result<void> pump_store();
+    Result<void> drive();
+    Result<void> take_output();
+    Result<void> apply_committed();
+    void send(const raft::Message& message);
+    void observe_leader();
+    void trim_heap_when_idle();
+    void stop_on(const Result<void>& result);
+
+    // requests.cpp
+    void on_version1(Caller caller, const wire::Frame& frame);
+    void dispatch(const Caller& caller, wire::Request& request);
+    bool admit(const Caller& caller);
+    void write(const Caller& caller, const wire::Request& request);
+    void stage(const Caller& caller, wire::Bytes command);
+    [[nodiscard]] bool may_propose() const;
+    void propose_staged();
+    void track(const Caller& caller, const raft::ProposeResult& result);
+    void answer_write(const raft::Entry& entry, kv::Answer answer);
+    void request_read_index();
+    void settle_reads(std::uint64_t batch, Status status);
+    void answer_reads();
+    void answer_failures();
+    void expire(Time arrived_before);
+    void respond(const Caller& caller, wire::Response response);
+    void reject(const Caller& caller, Status status, std::string_view why = {});
+    void redirect(const Caller& caller);
+
+    // members.cpp
+    [[nodiscard]] wire::Member address_of(raft::NodeId id) const;
+    Result<void> note_addresses(const std::vector<raft::Entries>& runs);
+    Result<void> check_addition(const wire::Request& request) const;
+    void change_members(const Caller& caller, const wire::Request& request);
+    [[nodiscard]] raft::NodeId best_successor() const;
+    void transfer(const Caller& caller, raft::NodeId to);
+
+    // status.cpp
+    [[nodiscard]] std::string_view role() const;
+    [[nodiscard]] wire::NodeStatus status() const;
+
+    // snapshots.cpp
+    [[nodiscard]] bool backup_needs_snapshot() const;
+    [[nodiscard]] bool log_has_grown(std::uint64_t divisor) const;
+    [[nodiscard]] bool snapshot_due() const;
+    [[nodiscard]] bool compaction_due() const;
+    Result<bool> snapshot_step();
+    Result<void> write_snapshot_piece();
+    Result<void> abandon_snapshot(const Error& why);
+    Result<void> send_chunk();
+    Result<void> install_received();
+    void begin_backup(const Caller& caller);
+    void continue_backup(const Caller& caller, std::uint64_t offset);
+    Result<bool> backup_step();
+
+    const ServerOptions& options_;
+    const wire::ClusterFile& cluster_;
+    Network& network_;
+    DataDirectory directory_;
+    std::unique_ptr<Disk> disk_;
+    raft::Core core_;
+    State state_{};
+    raft::Output output_{};
+    std::optional<Error> failure_{};
+    std::optional<Time> shutdown_deadline_{};
+    raft::NodeId successor_ = 0; // at shutdown
+
+    AddressBook addresses_{}; // also from entries that are not committed yet
+    std::map<raft::NodeId, std::string> advertised_{};     // client addresses from hellos
+    std::map<raft::NodeId, raft::Index> commit_awaited_{}; // by a follower's reads
+    raft::NodeId known_leader_ = 0;
+    std::uint64_t ticks_ = 0;
+    std::uint64_t activity_ = 0; // changes whenever the log does
+    Time trim_at_{};
+    std::optional<Time> quorum_seen_{}; // when a ReadIndex last succeeded
+
+    std::size_t in_flight_ = 0; // requests without an answer; bounds all queues below
+    std::vector<Write> staged_{};
+    std::size_t staged_bytes_ = 0;
+    std::map<raft::Index, Proposal> proposals_{};
+    std::deque<Read> unconfirmed_{}; // ascending batches
+    std::deque<Read> confirmed_{};
+    std::uint64_t read_batch_ = 1; // that new reads join
+    bool read_index_due_ = false;
+    std::optional<Transfer> transfer_{};
+
+    // Work for run_snapshot_io().
+    std::map<raft::NodeId, raft::Message> chunks_to_send_{};
+    std::optional<raft::Message> chunk_to_receive_{};
+    std::optional<raft::SnapshotMeta> received_{};
+    std::optional<raft::SnapshotMeta> uncompacted_{}; // durable, but the core still keeps its log
+    std::optional<BackupStream> backup_{};
+    bool writing_snapshot_ = false;
+    Growth growth_{};
+    Time snapshot_began_{};
+    Time snapshot_retry_{};
+    // The store touches snapshot files itself while it writes a chunk or an installation.
+    bool snapshot_output_due_ = false;
+    std::uint64_t snapshot_batch_ = 0;
+    std::uint64_t durable_batch_ = 0;
+
+    std::deque<std::pair<std::uint64_t, Time>> batches_begun_{};
+    std::map<std::pair<wire::Op, Status>, std::uint64_t> responses_{};
+    Latencies persist_latency_{};
+    Latencies write_latency_{};
+    Latencies read_latency_{};
+    std::uint64_t committed_ = 0;
+    std::uint64_t duplicates_ = 0;
+    std::uint64_t leader_changes_ = 0;
+    std::uint64_t snapshots_written_ = 0;
+    bool disk_was_full_ = false;
+};
+
+} // namespace promtact::service

@@ -1,0 +1,362 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// Client reads and writes, from admission to response.
+#include <algorithm>
+
+#include <promtact/base/numbers.hpp>
+#include <promtact/base/text.hpp>
+
+#include "replica/replica.hpp"
+
+namespace promtact::service {
+namespace {
+
+static_assert(wire::key_bytes_max == kv::key_bytes_max);
+static_assert(wire::value_bytes_max == kv::value_bytes_max);
+static_assert(wire::session_window == kv::Limits{}.outstanding_max);
+
+std::optional<kv::Operation> operation_of(wire::Op op) {
+    switch (op) {
+    case wire::Op::put:
+        return kv::Operation::put;
+    case wire::Op::remove:
+        return kv::Operation::remove;
+    case wire::Op::compare_and_set:
+        return kv::Operation::compare_and_set;
+    case wire::Op::open_session:
+        return kv::Operation::open_session;
+    case wire::Op::close_session:
+        return kv::Operation::close_session;
+    case wire::Op::keep_alive:
+        return kv::Operation::keep_alive;
+    default:
+        return std::nullopt;
+    }
+}
+
+wire::Status status_of(kv::Status status) {
+    switch (status) {
+    case kv::Status::ok:
+        return wire::Status::ok;
+    case kv::Status::mismatch:
+        return wire::Status::mismatch;
+    case kv::Status::invalid:
+        return wire::Status::invalid;
+    case kv::Status::session_expired:
+        return wire::Status::session_expired;
+    case kv::Status::stale_request:
+        return wire::Status::stale_request;
+    case kv::Status::too_many:
+        return wire::Status::overloaded;
+    }
+    PROMTACT_UNREACHABLE();
+}
+
+wire::v1::Response as_version1(const wire::Response& response, wire::Op op) {
+    using Old = wire::v1::Status;
+    const wire::Status status = response.status;
+    wire::v1::Response old{
+        .status = Old::invalid,
+        .leader = static_cast<std::uint32_t>(response.leader),
+        .request = response.id,
+        .commit = response.index};
+    if (status == wire::Status::not_leader || status == wire::Status::no_leader) {
+        old.status = Old::not_leader;
+    } else if (is_retryable(status)) {
+        old.status = is_outcome_unknown(status) ? Old::timeout : Old::busy;
+    } else if (status == wire::Status::ok && op == wire::Op::get && !response.found) {
+        old.status = Old::not_found;
+    } else if (status == wire::Status::ok) {
+        auto value = parse_u64(response.value); // a version 2 client may have stored text
+        if (value || op != wire::Op::get) old.status = Old::ok;
+        old.value = std::move(value).value_or(0);
+    }
+    return old;
+}
+
+bool is_too_large(const wire::Request& request) {
+    // The next page of a range starts at the last key plus a zero byte.
+    const std::size_t key_max = wire::key_bytes_max + (request.op == wire::Op::range ? 1 : 0);
+    const std::size_t expected = request.expected ? request.expected->size() : 0;
+    return std::max(request.key.size(), request.end.size()) > key_max ||
+           std::max(request.value.size(), expected) > wire::value_bytes_max;
+}
+
+/// Returns the size of the items.
+std::size_t scan(
+    const kv::StateMachine& machine, std::string_view from, std::string_view end,
+    std::uint32_t limit, wire::Response& response) {
+    if (limit == 0 || limit > wire::range_items_max) limit = wire::range_items_max;
+    std::size_t bytes = 0;
+    for (auto item = machine.values().lower_bound(from); item != machine.values().end(); ++item) {
+        if (!end.empty() && item->first >= end) break;
+        response.more = response.items.size() == limit || bytes >= wire::range_bytes_max;
+        if (response.more) break;
+        response.items.push_back({item->first, item->second});
+        bytes += item->first.size() + item->second.size() + 2 * sizeof(std::uint32_t);
+    }
+    return bytes;
+}
+
+} // namespace
+
+void Replica::on_request(ConnectionId client, const wire::Frame& frame) {
+    ++in_flight_;
+    Caller caller{
+        .connection = client, .op = wire::Op{}, .version1 = frame.version == 1, .arrived = now()};
+    if (caller.version1) return on_version1(caller, frame);
+    if (frame.payload.size() >= sizeof caller.id)
+        caller.id = load_le<std::uint64_t>(frame.payload, 0);
+    auto request = wire::decode_request(frame.payload);
+    if (!request) {
+        const bool newer = request.error().code == Errc::unsupported;
+        return reject(
+            caller, newer ? Status::unsupported : Status::invalid, request.error().context);
+    }
+    caller.op = request->op;
+    const wire::ClusterId& ours = directory_.identity().cluster;
+    if (request->cluster != ours && request->cluster != wire::ClusterId{})
+        return reject(caller, Status::wrong_cluster, "this is cluster " + strings::hex(ours));
+    if (is_too_large(*request))
+        return reject(caller, Status::too_large, "keys are limited to 4 KiB and values to 1 MiB");
+    dispatch(caller, *request);
+}
+
+void Replica::on_version1(Caller caller, const wire::Frame& frame) {
+    const auto request = wire::v1::decode_request(frame.payload);
+    if (!request) return reject(caller, Status::invalid);
+    caller.id = request->request;
+    caller.op = static_cast<wire::Op>(request->op); // the four codes are the same
+    if (caller.op == wire::Op::status) return respond(caller, {});
+    if (!leads()) return redirect(caller);
+    if (caller.op == wire::Op::get) {
+        wire::Request get{.op = caller.op, .key = std::to_string(request->key)};
+        return dispatch(caller, get);
+    }
+    if (request->client == 0 || request->request == 0) return reject(caller, Status::invalid);
+    if (admit(caller)) stage(caller, version1_command(*request));
+}
+
+bool Replica::admit(const Caller& caller) {
+    if (shutdown_deadline_) {
+        reject(caller, Status::unavailable, "this member is stopping");
+        return false;
+    }
+    if (in_flight_ <= cluster_.queue_capacity) return true;
+    reject(caller, Status::overloaded, "the request queue is full");
+    return false;
+}
+
+/// Administration bypasses the queue, so that an overloaded cluster can still be managed. Only one
+/// request of each kind can be waiting.
+void Replica::dispatch(const Caller& caller, wire::Request& request) {
+    using wire::Op;
+    const Op op = request.op;
+    if (op == Op::status) return respond(caller, {.node = status()});
+    if (op == Op::transfer) return transfer(caller, request.member);
+    if (op == Op::member_add || op == Op::member_promote || op == Op::member_remove)
+        return change_members(caller, request);
+    if (op == Op::backup &&
+        (request.offset > 0 || (backup_ && backup_->connection == caller.connection))) {
+        return continue_backup(caller, request.offset);
+    }
+    if (!admit(caller)) return;
+    if (operation_of(op)) return write(caller, request);
+    if (op == Op::get && request.key.empty())
+        return reject(caller, Status::invalid, "the key is empty");
+    auto& queue = request.stale ? confirmed_ : unconfirmed_;
+    queue.push_back(
+        {caller, std::move(request.key), std::move(request.end), request.limit, read_batch_});
+    if (!request.stale) read_index_due_ = true;
+}
+
+void Replica::write(const Caller& caller, const wire::Request& request) {
+    const auto wall = std::chrono::system_clock::now().time_since_epoch();
+    const kv::Command command{
+        .operation = *operation_of(request.op),
+        .time = static_cast<kv::LogTime>(wall / std::chrono::microseconds(1)),
+        .request = {request.session, request.number, request.first_unanswered},
+        .key = request.key,
+        .value = request.value,
+        .expected = request.expected};
+    if (const auto valid = kv::validate(command); !valid)
+        return reject(caller, Status::invalid, valid.error().context);
+    if (!leads()) return redirect(caller);
+    wire::Bytes bytes;
+    kv::encode(command, bytes);
+    stage(caller, std::move(bytes));
+}
+
+void Replica::stage(const Caller& caller, wire::Bytes command) {
+    if (staged_bytes_ + command.size() > write_bytes_max)
+        return reject(caller, Status::overloaded, "too many bytes wait to be written");
+    staged_bytes_ += command.size();
+    staged_.push_back({caller, std::move(command)});
+}
+
+/// Group commit without a timer: writes gather while the leader's previous batch is being synced.
+/// Each member then pays for one message, one write and one sync per batch.
+bool Replica::may_propose() const {
+    return !staged_.empty() && (!leads() || core_.log().stable() == core_.log().last());
+}
+
+void Replica::propose_staged() {
+    for (const Write& staged : staged_)
+        track(staged.caller, core_.propose(staged.command));
+    staged_.clear();
+    staged_bytes_ = 0;
+}
+
+void Replica::track(const Caller& caller, const raft::ProposeResult& result) {
+    using Proposed = raft::ProposeStatus;
+    switch (result.status) {
+    case Proposed::accepted:
+        if (const auto replaced = proposals_.extract(result.index))
+            reject(replaced.mapped().caller, Status::leadership_lost);
+        proposals_.emplace_hint(proposals_.end(), result.index, Proposal{caller, result.term});
+        return;
+    case Proposed::not_leader:
+        return redirect(caller);
+    case Proposed::overloaded:
+        return reject(caller, Status::overloaded, "too many bytes wait to be committed");
+    case Proposed::invalid_change:
+        return reject(caller, Status::refused, "the cluster needs at least one voter");
+    case Proposed::would_lose_quorum:
+        return reject(caller, Status::refused, "the reachable voters would not form a quorum");
+    case Proposed::learner_not_ready:
+        return reject(caller, Status::unavailable, "the learner has not caught up");
+    default:
+        return reject(caller, Status::unavailable, to_string(result.status));
+    }
+}
+
+void Replica::answer_write(const raft::Entry& entry, kv::Answer answer) {
+    const auto waiting = proposals_.extract(entry.index);
+    if (!waiting) return;
+    const Caller& caller = waiting.mapped().caller;
+    if (waiting.mapped().term != entry.term) return reject(caller, Status::leadership_lost);
+    // The write has happened, so this cannot be `overloaded`. A retry gets the stored answer.
+    if (answer.value.size() > wire::key_bytes_max && network_.congested(caller.connection))
+        return reject(caller, Status::timeout, "too many responses are unread");
+    write_latency_.add(now() - caller.arrived);
+    respond(
+        caller, {.status = status_of(answer.status),
+                 .found = answer.found,
+                 .duplicate = answer.duplicate,
+                 .session = answer.session,
+                 .value = std::move(answer.value)});
+}
+
+void Replica::request_read_index() {
+    read_index_due_ = false;
+    const std::uint64_t batch = read_batch_++;
+    const raft::ReadStatus asked = core_.read_index(batch);
+    if (asked == raft::ReadStatus::accepted) return;
+    settle_reads(
+        batch, asked == raft::ReadStatus::overloaded ? Status::overloaded : Status::no_leader);
+}
+
+void Replica::settle_reads(std::uint64_t batch, Status status) {
+    if (status == Status::ok) quorum_seen_ = now();
+    const auto first = std::ranges::lower_bound(unconfirmed_, batch, {}, &Read::batch);
+    auto read = first;
+    for (; read != unconfirmed_.end() && read->batch == batch; ++read) {
+        if (status == Status::ok) {
+            confirmed_.push_back(std::move(*read));
+        } else {
+            reject(read->caller, status, "no quorum confirmed the read");
+        }
+    }
+    unconfirmed_.erase(first, read);
+}
+
+void Replica::answer_reads() {
+    // A bounded amount per turn, so that large reads cannot delay heartbeats.
+    for (std::size_t bytes = 0; !confirmed_.empty() && bytes < wire::range_bytes_max;
+         confirmed_.pop_front()) {
+        const Read& read = confirmed_.front();
+        if (network_.congested(read.caller.connection)) {
+            reject(read.caller, Status::overloaded, "too many responses are unread");
+            continue;
+        }
+        if (read.caller.op == wire::Op::backup) {
+            begin_backup(read.caller);
+            continue;
+        }
+        wire::Response response;
+        if (read.caller.op == wire::Op::range) {
+            bytes += scan(state_.machine, read.key, read.end, read.limit, response);
+        } else if (const auto value = state_.machine.get(read.key)) {
+            response.found = true;
+            response.value = *value;
+            bytes += value->size();
+        }
+        read_latency_.add(now() - read.caller.arrived);
+        respond(read.caller, std::move(response));
+    }
+}
+
+void Replica::answer_failures() {
+    for (const raft::FailedRead& read : output_.failed_reads)
+        settle_reads(read.context, Status::no_leader);
+    for (const raft::FailedProposals& failed : output_.failed_proposals) {
+        auto at = proposals_.lower_bound(failed.first);
+        for (; at != proposals_.end() && at->first <= failed.last; at = proposals_.erase(at))
+            reject(at->second.caller, Status::leadership_lost);
+    }
+    if (transfer_ && output_.transfer && output_.transfer->failure) {
+        reject(transfer_->caller, Status::unavailable, "the target did not take over in time");
+        transfer_.reset();
+    }
+}
+
+void Replica::expire(Time arrived_before) {
+    const auto expired = [&](const Caller& caller, Status status, std::string_view why) {
+        if (caller.arrived < arrived_before) reject(caller, status, why);
+        return caller.arrived < arrived_before;
+    };
+    std::erase_if(staged_, [&](const Write& staged) {
+        if (!expired(staged.caller, Status::unavailable, "the leader's disk is full or stalled"))
+            return false;
+        staged_bytes_ -= staged.command.size();
+        return true;
+    });
+    std::erase_if(proposals_, [&](const auto& proposal) {
+        return expired(proposal.second.caller, Status::timeout, "not committed in time");
+    });
+    while (
+        !unconfirmed_.empty() &&
+        expired(unconfirmed_.front().caller, Status::no_leader, "no quorum confirmed the read")) {
+        unconfirmed_.pop_front();
+    }
+    if (transfer_ && expired(transfer_->caller, Status::timeout, "no leader was elected in time"))
+        transfer_.reset();
+}
+
+void Replica::respond(const Caller& caller, wire::Response response) {
+    PROMTACT_ASSERT(in_flight_ > 0);
+    --in_flight_;
+    ++responses_[{caller.op, response.status}];
+    wire::Bytes* out = network_.response_buffer(caller.connection);
+    if (out == nullptr) return;
+    response.id = caller.id;
+    response.leader = core_.leader();
+    response.term = core_.term();
+    response.index = state_.machine.applied();
+    if (caller.version1) return wire::v1::encode(as_version1(response, caller.op), *out);
+    wire::encode(response, *out);
+}
+
+void Replica::reject(const Caller& caller, Status status, std::string_view why) {
+    respond(caller, {.status = status, .message = std::string(why)});
+}
+
+void Replica::redirect(const Caller& caller) {
+    if (core_.leader() == raft::no_node) return reject(caller, Status::no_leader);
+    respond(
+        caller,
+        {.status = Status::not_leader, .leader_address = address_of(core_.leader()).client});
+}
+
+} // namespace promtact::service

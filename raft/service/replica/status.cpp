@@ -1,0 +1,194 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// What a member reports about itself: status, readiness and metrics.
+#include <bit>
+#include <ctime>
+#include <limits>
+
+#include <prometheus/metric_family.h>
+#include <prometheus/text_serializer.h>
+#include <unistd.h>
+
+#include <promtact/base/numbers.hpp>
+#include <promtact/base/read_file.hpp>
+
+#include "replica/replica.hpp"
+
+namespace promtact::service {
+namespace {
+
+constexpr std::chrono::microseconds first_bucket{64};
+
+double seconds_of(std::chrono::nanoseconds time) {
+    return std::chrono::duration<double>(time).count();
+}
+
+/// Collects samples at scrape time, so the request path pays only for plain integer counters.
+struct Samples {
+    std::vector<prometheus::MetricFamily> families{};
+
+    /// Names that end in _total are counters. Samples of one family are added in a row.
+    prometheus::ClientMetric& sample(const char* name, const char* help, double value) {
+        using Type = prometheus::MetricType;
+        const Type type = std::string_view(name).ends_with("_total") ? Type::Counter : Type::Gauge;
+        if (families.empty() || families.back().name != name)
+            families.push_back({name, help, type, {}});
+        prometheus::ClientMetric& metric = families.back().metric.emplace_back();
+        metric.counter.value = metric.gauge.value = value;
+        return metric;
+    }
+
+    prometheus::ClientMetric& add(const char* name, const char* help, std::uint64_t value) {
+        return sample(name, help, static_cast<double>(value));
+    }
+
+    void add(const char* name, const char* help, const Latencies& latencies) {
+        auto& histogram = sample(name, help, 0).histogram;
+        families.back().type = prometheus::MetricType::Histogram;
+        histogram.sample_sum = seconds_of(latencies.sum);
+        auto bound = first_bucket;
+        for (const std::uint64_t count : latencies.buckets) {
+            histogram.sample_count += count;
+            histogram.bucket.push_back({histogram.sample_count, seconds_of(bound)});
+            bound *= 2;
+        }
+        histogram.bucket.back().upper_bound = std::numeric_limits<double>::infinity();
+    }
+};
+
+void add_process(Samples& out, const NetworkStats& network) {
+    out.add("promtact_connections", "Open connections on all ports.", network.connections);
+    out.add(
+        "promtact_connections_dropped_total", "Closed for bad input or a limit.", network.dropped);
+    out.add("promtact_peer_errors_total", "Failed peer connections.", network.peer_errors);
+    out.add("promtact_buffered_bytes", "Memory in connection buffers.", network.buffered_bytes);
+    out.sample(
+        "process_cpu_seconds_total", "CPU time used.",
+        static_cast<double>(std::clock()) / CLOCKS_PER_SEC);
+    const std::string statm = read_text_file("/proc/self/statm", Bytes{4096}).value_or("");
+    const std::size_t second = statm.find(' ') + 1;
+    if (const auto pages = parse_u64(statm.substr(second, statm.find(' ', second) - second))) {
+        out.add(
+            "process_resident_memory_bytes", "Resident memory.",
+            *pages * static_cast<std::uint64_t>(::getpagesize()));
+    }
+}
+
+void add_status(Samples& out, const wire::NodeStatus& node) {
+    out.add("promtact_build_info", "Version and WAL backend.", 1).label = {
+        {"version", node.version}, {"storage", node.storage}};
+    out.add("promtact_ready", "1 if /readyz succeeds.", node.ready);
+    out.add("promtact_has_leader", "1 if a leader is known.", node.leader != 0);
+    out.add("promtact_is_leader", "1 on the leader.", node.leader == node.id);
+    out.add("promtact_term", "Current Raft term.", node.term);
+    out.add("promtact_last_index", "Last index in the log.", node.last_index);
+    out.add("promtact_commit_index", "Last committed index.", node.commit);
+    out.add("promtact_applied_index", "Last applied index.", node.applied);
+    out.add("promtact_snapshot_index", "Index of the newest snapshot.", node.snapshot_index);
+    out.add("promtact_snapshots_installed_total", "Snapshots received.", node.snapshots_installed);
+    out.add("promtact_keys", "Stored keys.", node.keys);
+    out.add("promtact_sessions", "Open client sessions.", node.sessions);
+    for (const wire::Member& member : node.members) {
+        out.add("promtact_peer_connected", "1 if the member is reachable.", member.connected)
+            .label = {{"peer", std::to_string(member.id)}};
+    }
+    if (node.leader != node.id) return;
+    for (const wire::Member& member : node.members) {
+        out.add("promtact_peer_match_index", "Last index durable on the member.", member.match)
+            .label = {{"peer", std::to_string(member.id)}};
+    }
+}
+
+} // namespace
+
+void Latencies::add(std::chrono::nanoseconds latency) {
+    const std::size_t bucket = std::bit_width(static_cast<std::uint64_t>(latency / first_bucket));
+    ++buckets[std::min(bucket, buckets.size() - 1)];
+    sum += latency;
+}
+
+std::string_view Replica::role() const {
+    if (leads()) return "leader";
+    if (core_.role() != raft::Role::follower) return "candidate";
+    if (core_.configuration().is_voter(options_.id)) return "follower";
+    if (core_.configuration().contains(options_.id)) return "learner";
+    if (!addresses_.contains(options_.id)) return "joining";
+    return core_.configuration_index() <= core_.commit() ? "removed" : "follower";
+}
+
+std::string_view Replica::why_not_ready() const {
+    if (failure_ || shutdown_deadline_) return "stopping";
+    if (!core_.configuration().contains(options_.id)) return "not a member";
+    if (store().log().disk_full()) return "the disk is full";
+    if (core_.leader() == raft::no_node) return "no leader";
+    if (!quorum_seen_ || now() - *quorum_seen_ > 3 * election_timeout())
+        return "no quorum, or still catching up";
+    return {};
+}
+
+wire::NodeStatus Replica::status() const {
+    wire::NodeStatus node{
+        .cluster = directory_.identity().cluster,
+        .id = options_.id,
+        .role = std::string(role()),
+        .ready = why_not_ready().empty(),
+        .term = core_.term(),
+        .leader = core_.leader(),
+        .last_index = core_.log().last(),
+        .commit = core_.commit(),
+        .applied = state_.machine.applied(),
+        .snapshot_index = store().snapshots().newest().index,
+        .snapshots_installed = core_.counters().snapshots_installed,
+        .keys = state_.machine.keys(),
+        .sessions = state_.machine.sessions().size(),
+        .digest = to_hex(state_.machine.digest()),
+        .storage = std::string(disk_->backend()),
+        .version = options_.version};
+    for (const raft::NodeId id : members_of(core_.configuration())) {
+        wire::Member& member = node.members.emplace_back(address_of(id));
+        member.learner = !core_.configuration().is_voter(id);
+        member.connected = id == node.id || network_.connected(id);
+        const raft::Progress* follower = core_.progress(id);
+        if (leads()) member.match = follower != nullptr ? follower->match : core_.log().stable();
+    }
+    return node;
+}
+
+std::string Replica::metrics() const {
+    Samples out;
+    add_status(out, status());
+    std::uint64_t requests = in_flight_;
+    std::uint64_t busy = 0;
+    for (const auto& [kind, count] : responses_) {
+        out.add("promtact_responses_total", "Responses by operation and status.", count).label = {
+            {"op", std::string(to_string(kind.first))},
+            {"status", std::string(to_string(kind.second))}};
+        requests += count;
+        if (kind.second == Status::overloaded) busy += count;
+    }
+    out.add("promtact_requests_total", "Client requests received.", requests);
+    out.add("promtact_requests_in_flight", "Requests waiting for an answer.", in_flight_);
+    out.add("promtact_busy_total", "Requests rejected as overloaded.", busy);
+    out.add("promtact_committed_total", "Commands applied.", committed_);
+    out.add("promtact_duplicates_total", "Retried writes that were deduplicated.", duplicates_);
+    out.add("promtact_leader_changes_total", "Leaders seen.", leader_changes_);
+    out.add("promtact_read_rounds_total", "ReadIndex rounds.", core_.counters().read_rounds);
+    out.add("promtact_snapshots_written_total", "Snapshots taken here.", snapshots_written_);
+    out.add("promtact_write_duration_seconds", "From arrival to response.", write_latency_);
+    out.add("promtact_read_duration_seconds", "From arrival to response.", read_latency_);
+    out.add(
+        "promtact_wal_persist_duration_seconds", "Write and sync of a batch.", persist_latency_);
+    const wal::LogCore& wal = store().log();
+    out.add("promtact_wal_syncs_total", "Syncs of WAL segments.", wal.stats().syncs);
+    out.add("promtact_wal_written_bytes_total", "Including padding.", wal.stats().bytes_written);
+    out.add("promtact_wal_segments", "Live WAL segments.", wal.segments().size());
+    out.add("promtact_disk_full", "1 if the WAL cannot grow.", wal.disk_full());
+    out.add(
+        "promtact_log_damaged", "1 until a leader has repaired the log.",
+        static_cast<bool>(core_.possible_loss()));
+    add_process(out, network_.stats());
+    return prometheus::TextSerializer().Serialize(out.families);
+}
+
+} // namespace promtact::service
