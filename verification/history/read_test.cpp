@@ -1,0 +1,177 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <filesystem>
+#include <fstream>
+#include <sstream>
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <promtact/base/env.hpp>
+#include <promtact/base/read_file.hpp>
+#include <promtact/base/text.hpp>
+#include <promtact/history/read.hpp>
+
+namespace promtact::history {
+namespace read_test {
+
+using lin::Verdict;
+using ::testing::HasSubstr;
+using ::testing::StartsWith;
+
+Analysis checked(std::string text, const ReadOptions& options = {}) {
+    auto file = read_history(std::move(text), "h", options);
+    EXPECT_TRUE(file) << file.error().context;
+    return file ? check_file(*file) : Analysis{};
+}
+
+/// An invocation by process 0 and its completion, as two lines of EDN.
+std::string
+call(const std::string& f, const std::string& argument, const std::string& result = "", const std::string& type = "ok") {
+    const std::string start = "{:process 0 :f :" + f + " :type :";
+    return start + "invoke :value " + argument + "}\n" + start + type + " :value " +
+           (result.empty() ? argument : result) + "}\n";
+}
+
+TEST(HistoryFile, AllFormatsAndEncodingsGiveTheSameOperation) {
+    const std::string edn = call("cas", "[1 2]");
+    const std::string json = R"({"process":0,"type":"invoke","f":"cas","value":[1,2]},
+        {"process": 0, "type": "ok", "f": "cas", "value": [1, 2], "x": {"y": null}})";
+    std::string utf16 = "\xFF\xFE";
+    for (const char c : edn)
+        utf16 += {c, '\0'};
+    for (const std::string& text : std::vector<std::string>{
+             edn, "; comment\r[" + edn + "]", "(" + edn + ")", "\xEF\xBB\xBF" + edn, utf16, json,
+             "[" + json + "]", "#jepsen.history.Op" + edn + "#_{:process 1}",
+             call("cas", "[1N #_3 2] :at #inst \"2020\" :set #{\\} ##Inf}"),
+             "{:process :nemesis :type :info :f :start :value {\"n1\" #{\"n2\"}}}" + edn,
+             "0\t:invoke\t:cas\t[1 2]\r\n0\t:ok\t:cas\t[1 2]",
+             "INFO jepsen.core - Worker 0 starting\nINFO  jepsen.util - 0   :invoke :cas  [1 2]\n"
+             "2020-01-01 10:00:00,123{GMT}\tINFO\t[jepsen worker 0] jepsen.util: 0\t:ok\t:cas\t[1 2]"}) {
+        const auto file = read_history(text, "h");
+        ASSERT_TRUE(file) << text << file.error().context;
+        ASSERT_EQ(file->history.operations.size(), 1U) << text;
+        const Operation& one = file->history.operations[0];
+        EXPECT_TRUE(one.outcome == Outcome::ok && one.expected == "1" && one.value == "2") << text;
+    }
+}
+
+TEST(HistoryFile, ErrorsNameTheLineAndTheCause) {
+    const std::string good = call("write", "1");
+    const std::string invoke = "{:process 0 :type :invoke :f :read}\n";
+    for (const auto& [text, message] : std::vector<std::pair<std::string, std::string>>{
+             {good + "{:process 0 :type\n", "h:3: the closing } is missing"},
+             {"[" + good, "h:2: the file ends before the closing ]"},
+             {good + "{:a \"b}\n", "h:3: the closing quote"},
+             {good + "{:a}", "h:3: a map has a key without a value"},
+             {good + "{:f 1 :f 2}", "h:3: the field f occurs twice"},
+             {good + "17", "h:3: expected an event"},
+             {good + std::string(100, '{'), "h:3: values are nested"},
+             {good + call("txn", "[]"), "h:3: f is \"txn\""},
+             {good + call("cas", "1"), "h:3: value is \"1\"; expected [old new]"},
+             {good + call("acquire", "nil"), "h:3: acquire belongs to the model mutex"},
+             {call("write", "\"\\x\""), "h:1: invalid escape"},
+             {call("read", "nil", "1", "done"), "h:2: type is \"done\""},
+             {call("append", "1") + call("get", "nil", "[1]"), "h:4: append works on strings"},
+             {invoke + invoke, "h:2: process 0 invokes again"},
+             {invoke + "{:process 0 :type :ok :f :write}", "h:2: f or key differs"},
+             {"{:type :ok}", "h:1: process is missing"},
+             {"0 :ok :read 1", "h:1: process 0 has no invocation"},
+             {"0 :invoke :read nil\n0 :ok :read", "h:2: a value is missing"},
+             {"0 :invoke :read nil\n0 ok :read 1", "h:2: expected PROCESS :TYPE"},
+             {"a,b\n1,2\n", "h:1: not a history"},
+             {std::string("\x1F\x8B\0", 3), "h:1: the file is binary"}}) {
+        const auto file = read_history(text, "h");
+        ASSERT_FALSE(file) << text;
+        EXPECT_THAT(file.error().context, StartsWith(message));
+    }
+}
+
+TEST(HistoryFile, WithoutACompletedOperationItIsVacuous) {
+    for (const std::string& text : {std::string(), std::string("[]"), call("write", "1", "", "fail")})
+        EXPECT_EQ(checked(text).verdict, Verdict::vacuous) << text;
+}
+
+TEST(HistoryFile, KnossosConventionsNeverHideALostWriteSilently) {
+    const std::string lost = call("write", "1") + call("read", "nil");
+    EXPECT_EQ(checked(lost).verdict, Verdict::linearizable);
+    EXPECT_THAT(checked(lost).warning, HasSubstr("then read nil at line 3"));
+    EXPECT_EQ(checked(lost, {.nil_reads_match_any = false}).verdict, Verdict::violation);
+    EXPECT_EQ(checked(call("write", "1 :key 1") + call("read", "nil :key 1")).verdict, Verdict::violation);
+    EXPECT_EQ(checked(call("read", "nil", "0")).verdict, Verdict::linearizable);
+    EXPECT_EQ(checked(call("read", "nil", "0"), {.initial = "nil"}).verdict, Verdict::violation);
+    EXPECT_EQ(checked(call("read", "nil", "7"), {.initial = "7"}).verdict, Verdict::linearizable);
+}
+
+TEST(HistoryFile, AFailedCasIsAnObservationOnlyWhereTheFormatSaysSo) {
+    const std::string log = "0 :invoke :write 1\n0 :ok :write 1\n0 :invoke :cas [1 2]\n0 :fail :cas ";
+    EXPECT_EQ(checked(log + "[1 2]").verdict, Verdict::violation);
+    EXPECT_EQ(checked(log + "[1 2] :no-leader").verdict, Verdict::linearizable);
+    EXPECT_EQ(checked(log + ":timed-out").verdict, Verdict::linearizable);
+    const std::string edn = call("write", "1") + call("cas", "[1 2]", "", "fail");
+    EXPECT_EQ(checked(edn).verdict, Verdict::linearizable);
+    EXPECT_EQ(checked(edn, {.failed_cas_is_mismatch = true}).verdict, Verdict::violation);
+}
+
+TEST(HistoryFile, IndependentTuplesAreKeys) {
+    const std::string start = call("write", "[:x 1]") + call("write", "[:y 2]") + call("cas", "[:x [1 3]]");
+    EXPECT_EQ(checked(start + call("read", "[:y nil]", "[:y 2]")).verdict, Verdict::linearizable);
+    EXPECT_EQ(checked(start + call("read", "[:y nil]", "[:y 3]")).key, "y");
+}
+
+TEST(HistoryFile, EqualValuesMayBeSpelledDifferently) {
+    const std::string text = call("write", R"({:a "\ud83d\ude00", :b #{1 2}})") +
+                             call("read", "nil", "{:b #{2 1} :a \"\U0001F600\"}");
+    EXPECT_EQ(checked(text).verdict, Verdict::linearizable);
+}
+
+TEST(HistoryFile, ALostAppendAndASecondLockHolderAreExplained) {
+    const std::string appends = call("get", "nil", "\"\"") + call("append", "a") + call("append", "b");
+    EXPECT_EQ(checked(appends + call("get", "nil", "ab")).verdict, Verdict::linearizable);
+    EXPECT_EQ(checked(appends + call("get", "nil", "a")).summary,
+        "client 0 appended b to the register at line 5; client 0 then read a at line 7");
+    const std::string acquire = call("acquire", "nil");
+    EXPECT_EQ(checked(acquire + call("release", "nil", "", "info") + acquire).verdict, Verdict::linearizable);
+    EXPECT_EQ(checked(acquire + acquire).summary,
+        "client 0 acquired the lock at line 1; client 0 then acquired the lock at line 3");
+}
+
+TEST(HistoryFile, NemesisEventsBecomeFaultWindows) {
+    std::string text;
+    for (const char* event : {"start :time 1", "start :time 2", "stop :time 5", "stop :time 6"})
+        text += std::string("{:process :nemesis :type :info :f :") + event + "}";
+    const auto file = read_history(text, "h");
+    ASSERT_EQ(file->faults.size(), 1U);
+    EXPECT_EQ(file->faults[0].begin_ns, 1U);
+    EXPECT_EQ(file->faults[0].end_ns, 5U);
+}
+
+// histories/README.md has a table with the file, model and verdict in columns 1, 6 and 7.
+TEST(HistoryFile, PublicHistoriesGetTheirPublishedVerdicts) {
+    const auto data = environment_value("PROMTACT_TEST_DATA");
+    const auto folder = std::filesystem::path(data.value_or("")) / "histories";
+    std::ifstream index(folder / "README.md");
+    if (!data || !index) GTEST_SKIP() << "PROMTACT_TEST_DATA has no histories/README.md";
+    std::size_t files = 0;
+    for (std::string line; std::getline(index, line);) {
+        std::vector<std::string> cells;
+        std::istringstream row(line);
+        for (std::string cell; std::getline(row, cell, '|');)
+            cells.emplace_back(strings::trimmed(cell));
+        if (cells.size() < 10) continue;
+        const std::string model = cells[6].substr(0, cells[6].find_first_of(" ,"));
+        if (model != "cas-register" && model != "kv" && model != "mutex") continue;
+        auto file = read_history(*read_text_file(folder / cells[1], Bytes{1U << 26U}), cells[1]);
+        ASSERT_TRUE(file) << file.error().context;
+        EXPECT_EQ(to_string(file->history.model), model) << cells[1];
+        // Knossos and Porcupine have no verdict for a vacuous history.
+        const Analysis analysis = check_file(*file, {.answered_min = 0});
+        EXPECT_EQ(analysis.verdict, cells[7] == "valid" ? Verdict::linearizable : Verdict::violation) << cells[1];
+        EXPECT_LE(analysis.conflict.size(), 12U) << cells[1];
+        ++files;
+    }
+    EXPECT_GT(files, 0U);
+}
+
+} // namespace read_test
+} // namespace promtact::history
