@@ -5,6 +5,7 @@
 
 #include <fmt/core.h>
 
+#include <promtact/base/history.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/harness/word.hpp>
 
@@ -74,10 +75,12 @@ Result<void> visit_log_line(std::string_view text, std::uint64_t line, const Eve
     do {
         words = {words[1], words[2], take_word(text)};
         if (words[2].empty()) return {};
-    } while (!words[2].starts_with(':') || !strings::trimmed(words[1], "0123456789").empty() ||
+    } while ((!words[2].starts_with(':') && !history_phase_from(words[2])) ||
+             !strings::trimmed(words[1], "0123456789").empty() ||
              std::string_view("-:]").find(words[0].back()) == std::string_view::npos);
     const std::string_view function = take_word(text);
-    if (!function.starts_with(':')) return error_at(line, "expected PROCESS :TYPE :F VALUE");
+    if (!words[2].starts_with(':') || !function.starts_with(':'))
+        return error_at(line, "expected PROCESS :TYPE :F VALUE");
     const Form process{Form::Kind::atom, words[1]};
     const Form type{Form::Kind::atom, words[2].substr(1)};
     const Form f{Form::Kind::atom, function.substr(1)};

@@ -26,8 +26,9 @@ Analysis checked(std::string text, const ReadOptions& options = {}) {
 }
 
 /// An invocation by process 0 and its completion, as two lines of EDN.
-std::string
-call(const std::string& f, const std::string& argument, const std::string& result = "", const std::string& type = "ok") {
+std::string call(
+    const std::string& f, const std::string& argument, const std::string& result = "",
+    const std::string& type = "ok") {
     const std::string start = "{:process 0 :f :" + f + " :type :";
     return start + "invoke :value " + argument + "}\n" + start + type + " :value " +
            (result.empty() ? argument : result) + "}\n";
@@ -47,7 +48,8 @@ TEST(HistoryFile, AllFormatsAndEncodingsGiveTheSameOperation) {
              "{:process :nemesis :type :info :f :start :value {\"n1\" #{\"n2\"}}}" + edn,
              "0\t:invoke\t:cas\t[1 2]\r\n0\t:ok\t:cas\t[1 2]",
              "INFO jepsen.core - Worker 0 starting\nINFO  jepsen.util - 0   :invoke :cas  [1 2]\n"
-             "2020-01-01 10:00:00,123{GMT}\tINFO\t[jepsen worker 0] jepsen.util: 0\t:ok\t:cas\t[1 2]"}) {
+             "2020-01-01 10:00:00,123{GMT}\tINFO\t[jepsen worker 0] jepsen.util: 0\t:ok\t:cas\t[1 "
+             "2]"}) {
         const auto file = read_history(text, "h");
         ASSERT_TRUE(file) << text << file.error().context;
         ASSERT_EQ(file->history.operations.size(), 1U) << text;
@@ -88,7 +90,8 @@ TEST(HistoryFile, ErrorsNameTheLineAndTheCause) {
 }
 
 TEST(HistoryFile, WithoutACompletedOperationItIsVacuous) {
-    for (const std::string& text : {std::string(), std::string("[]"), call("write", "1", "", "fail")})
+    for (const std::string& text :
+         {std::string(), std::string("[]"), call("write", "1", "", "fail")})
         EXPECT_EQ(checked(text).verdict, Verdict::vacuous) << text;
 }
 
@@ -97,14 +100,17 @@ TEST(HistoryFile, KnossosConventionsNeverHideALostWriteSilently) {
     EXPECT_EQ(checked(lost).verdict, Verdict::linearizable);
     EXPECT_THAT(checked(lost).warning, HasSubstr("then read nil at line 3"));
     EXPECT_EQ(checked(lost, {.nil_reads_match_any = false}).verdict, Verdict::violation);
-    EXPECT_EQ(checked(call("write", "1 :key 1") + call("read", "nil :key 1")).verdict, Verdict::violation);
+    EXPECT_EQ(
+        checked(call("write", "1 :key 1") + call("read", "nil :key 1")).verdict,
+        Verdict::violation);
     EXPECT_EQ(checked(call("read", "nil", "0")).verdict, Verdict::linearizable);
     EXPECT_EQ(checked(call("read", "nil", "0"), {.initial = "nil"}).verdict, Verdict::violation);
     EXPECT_EQ(checked(call("read", "nil", "7"), {.initial = "7"}).verdict, Verdict::linearizable);
 }
 
 TEST(HistoryFile, AFailedCasIsAnObservationOnlyWhereTheFormatSaysSo) {
-    const std::string log = "0 :invoke :write 1\n0 :ok :write 1\n0 :invoke :cas [1 2]\n0 :fail :cas ";
+    const std::string log =
+        "0 :invoke :write 1\n0 :ok :write 1\n0 :invoke :cas [1 2]\n0 :fail :cas ";
     EXPECT_EQ(checked(log + "[1 2]").verdict, Verdict::violation);
     EXPECT_EQ(checked(log + "[1 2] :no-leader").verdict, Verdict::linearizable);
     EXPECT_EQ(checked(log + ":timed-out").verdict, Verdict::linearizable);
@@ -114,7 +120,8 @@ TEST(HistoryFile, AFailedCasIsAnObservationOnlyWhereTheFormatSaysSo) {
 }
 
 TEST(HistoryFile, IndependentTuplesAreKeys) {
-    const std::string start = call("write", "[:x 1]") + call("write", "[:y 2]") + call("cas", "[:x [1 3]]");
+    const std::string start =
+        call("write", "[:x 1]") + call("write", "[:y 2]") + call("cas", "[:x [1 3]]");
     EXPECT_EQ(checked(start + call("read", "[:y nil]", "[:y 2]")).verdict, Verdict::linearizable);
     EXPECT_EQ(checked(start + call("read", "[:y nil]", "[:y 3]")).key, "y");
 }
@@ -126,13 +133,18 @@ TEST(HistoryFile, EqualValuesMayBeSpelledDifferently) {
 }
 
 TEST(HistoryFile, ALostAppendAndASecondLockHolderAreExplained) {
-    const std::string appends = call("get", "nil", "\"\"") + call("append", "a") + call("append", "b");
+    const std::string appends =
+        call("get", "nil", "\"\"") + call("append", "a") + call("append", "b");
     EXPECT_EQ(checked(appends + call("get", "nil", "ab")).verdict, Verdict::linearizable);
-    EXPECT_EQ(checked(appends + call("get", "nil", "a")).summary,
+    EXPECT_EQ(
+        checked(appends + call("get", "nil", "a")).summary,
         "client 0 appended b to the register at line 5; client 0 then read a at line 7");
     const std::string acquire = call("acquire", "nil");
-    EXPECT_EQ(checked(acquire + call("release", "nil", "", "info") + acquire).verdict, Verdict::linearizable);
-    EXPECT_EQ(checked(acquire + acquire).summary,
+    EXPECT_EQ(
+        checked(acquire + call("release", "nil", "", "info") + acquire).verdict,
+        Verdict::linearizable);
+    EXPECT_EQ(
+        checked(acquire + acquire).summary,
         "client 0 acquired the lock at line 1; client 0 then acquired the lock at line 3");
 }
 
@@ -166,7 +178,9 @@ TEST(HistoryFile, PublicHistoriesGetTheirPublishedVerdicts) {
         EXPECT_EQ(to_string(file->history.model), model) << cells[1];
         // Knossos and Porcupine have no verdict for a vacuous history.
         const Analysis analysis = check_file(*file, {.answered_min = 0});
-        EXPECT_EQ(analysis.verdict, cells[7] == "valid" ? Verdict::linearizable : Verdict::violation) << cells[1];
+        EXPECT_EQ(
+            analysis.verdict, cells[7] == "valid" ? Verdict::linearizable : Verdict::violation)
+            << cells[1];
         EXPECT_LE(analysis.conflict.size(), 12U) << cells[1];
         ++files;
     }

@@ -76,7 +76,8 @@ std::string verdict_section(const History& history, const Analysis& analysis, co
     std::string html = fmt::format("<div class='verdict {}'>{}", style, element("strong", verdict));
     if (!run.reason.empty()) html += element("p", run.reason);
     if (run.reason.find(analysis.summary) == std::string::npos) {
-        const std::string prefix = verdict == checked ? "" : fmt::format("History: {}; ", checked);
+        const std::string prefix =
+            verdict == checked ? "" : fmt::format("History check ({}): ", checked);
         html += element("p", prefix + analysis.summary);
     }
     if (!analysis.warning.empty()) html += element("p", "Warning: " + analysis.warning);

@@ -13,9 +13,15 @@ namespace report_test {
 using ::testing::HasSubstr;
 using ::testing::Not;
 
-Operation at_second(std::uint64_t second, std::uint64_t client, Function function, std::string value) {
-    return {.client = client, .function = function, .outcome = Outcome::ok, .key = "k1",
-        .value = std::move(value), .begin_ns = second * 1'000'000'000,
+Operation
+at_second(std::uint64_t second, std::uint64_t client, Function function, std::string value) {
+    return {
+        .client = client,
+        .function = function,
+        .outcome = Outcome::ok,
+        .key = "k1",
+        .value = std::move(value),
+        .begin_ns = second * 1'000'000'000,
         .end_ns = second * 1'000'000'000 + 1000};
 }
 
@@ -28,13 +34,15 @@ std::vector<Operation> stale_read() {
 }
 
 TEST(RecordedHistory, AViolationNamesClientKeyValueAndTime) {
-    EXPECT_EQ(check(recorded(stale_read())).summary,
+    EXPECT_EQ(
+        check(recorded(stale_read())).summary,
         "client 1 wrote k1 = 0 at 1.000000 s; client 2 then read k1 = 2 at 3.000000 s; "
         "client 3 then read k1 = 0 at 4.000000 s");
 }
 
 TEST(RecordedHistory, EqualTimesOrderOnlyTheOperationsOfOneClient) {
-    std::vector operations{at_second(1, 1, Function::write, "1"), at_second(2, 2, Function::read, "")};
+    std::vector operations{
+        at_second(1, 1, Function::write, "1"), at_second(2, 2, Function::read, "")};
     operations[1].value.reset();
     operations[0].end_ns = operations[1].begin_ns;
     EXPECT_EQ(check(recorded(operations)).verdict, lin::Verdict::linearizable);
@@ -81,10 +89,12 @@ TEST(HistoryEdn, RandomHistoriesSurviveARoundTrip) {
 
 TEST(HistoryReport, ShowsFaultsLeadersAndTheConflict) {
     const History history = recorded(stale_read());
-    const std::string page = to_html(history, check(history),
+    const std::string page = to_html(
+        history, check(history),
         {.faults = {{"split", 1'000'000'000, 3'000'000'000}}, .leaders = {{2'000'000'000, "n2"}}});
     // The axis is 1000 pixels for 4 s and starts at 70.
-    EXPECT_THAT(page, ::testing::ContainsRegex("class='shade' x='320.0' y='[0-9.]+' width='500.0'"));
+    EXPECT_THAT(
+        page, ::testing::ContainsRegex("class='shade' x='320.0' y='[0-9.]+' width='500.0'"));
     EXPECT_THAT(page, HasSubstr("class='election' d='M570.0 "));
     EXPECT_THAT(page, HasSubstr(">client 3</text>"));
     EXPECT_THAT(page, HasSubstr(">read k1 = 0</text>"));
@@ -99,7 +109,8 @@ TEST(HistoryReport, TextStaysText) {
     }
     const History history = recorded(operations);
     const Analysis analysis = check(history);
-    const std::string page = to_html(history, analysis,
+    const std::string page = to_html(
+        history, analysis,
         {text, text, text, {{text, text}}, {{text, 0, 1, text}}, {{0, text}}, {{text, text}}});
     EXPECT_THAT(page, Not(HasSubstr("<img")));
     EXPECT_THAT(page, HasSubstr("&lt;img src=x&gt;"));
