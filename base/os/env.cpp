@@ -46,6 +46,7 @@ constexpr std::array known{
         "PROMTACT_RUST_ADAPTER", EnvStatus::refused,
         "there is no Rust adapter: implement the C++ interfaces of promtact::engine"},
     EnvVariable{"PROMTACT_SEEDS", EnvStatus::reserved, "number of seeds for campaigns"},
+    EnvVariable{"PROMTACT_TEST_DATA", EnvStatus::reserved, "folder of public data for the tests"},
     EnvVariable{
         "PROMTACT_URING_INTEGRATION", EnvStatus::accepted,
         "the io_uring tests run anyway, and say so when the kernel refuses"},

@@ -299,9 +299,10 @@ Analysis check_file(HistoryFile& file, const lin::CheckOptions& options) {
     history.nil_reads_match_any = true;
     Analysis lenient = check(history, options);
     if (lenient.verdict == lin::Verdict::violation) {
+        // This conflict holds with or without the conventions.
         history.initial.reset();
         history.nil_reads_match_any = false;
-        return strict;
+        return lenient;
     }
     lenient.warning = "this verdict relies on Knossos' conventions; with --nil-reads absent it "
                       "is a violation: " +
