@@ -56,6 +56,11 @@ lin::OperationView as_register(const History& history, const Operation& operatio
     return view;
 }
 
+void include(std::vector<std::size_t>& conflict, std::size_t index) {
+    const auto place = std::lower_bound(conflict.begin(), conflict.end(), index);
+    if (place == conflict.end() || *place != index) conflict.insert(place, index);
+}
+
 /// The last operation of a conflict usually saw a value that was overwritten or never written.
 /// Adds the write of that value to the conflict, or returns a remark if there is none.
 std::string add_origin(const History& history, std::vector<std::size_t>& conflict) {
@@ -84,9 +89,26 @@ std::string add_origin(const History& history, std::vector<std::size_t>& conflic
         const bool unexplained = !initial && (!appends || conflict.size() == 1);
         return unexplained ? "; no earlier or concurrent writes produce that value" : "";
     }
-    const auto place = std::lower_bound(conflict.begin(), conflict.end(), *origin);
-    if (place == conflict.end() || *place != *origin) conflict.insert(place, *origin);
+    include(conflict, *origin);
     return {};
+}
+
+/// Two reads that overlap conflict only because an update had completed before one of them began.
+/// Adds the last update behind the result of each.
+void add_updates_of_overlapping_reads(const History& history, std::vector<std::size_t>& conflict) {
+    const std::vector<Operation>& all = history.operations;
+    if (conflict.size() != 2 || all[conflict[0]].end < all[conflict[1]].begin) return;
+    for (const Operation* read : {&all[conflict[0]], &all[conflict[1]]}) {
+        if (read->function != Function::read || !read->value) continue;
+        const auto update = std::find_if(all.rbegin(), all.rend(), [read](const Operation& one) {
+            if (one.function == Function::read || one.outcome != Outcome::ok) return false;
+            if (one.key != read->key || one.begin > read->end || !one.value) return false;
+            return one.function == Function::append ? read->value->ends_with(*one.value)
+                                                    : read->value == one.value;
+        });
+        if (update != all.rend())
+            include(conflict, static_cast<std::size_t>(&*update - all.data()));
+    }
 }
 
 std::string narrate(const History& history, const std::vector<std::size_t>& conflict) {
@@ -135,6 +157,7 @@ Analysis check(const History& history, const lin::CheckOptions& options) {
         analysis.summary = subject + " is undecided: too many operations overlap or timed out; "
                                      "write unique values, or use more keys or fewer clients";
     } else if (decision.isolated) {
+        add_updates_of_overlapping_reads(history, analysis.conflict);
         const std::string remark = add_origin(history, analysis.conflict);
         analysis.summary = narrate(history, analysis.conflict) + remark;
     } else {

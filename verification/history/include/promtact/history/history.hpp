@@ -47,6 +47,7 @@ struct Operation {
     }
 };
 
+/// The data type of each key. In `kv`, an absent key equals an empty one.
 enum class Model : std::uint8_t { cas_register, kv, mutex };
 std::string_view to_string(Model model) noexcept;
 
@@ -71,6 +72,7 @@ struct Counts {
     std::uint64_t clients = 0;
     std::uint64_t keys = 0;
 };
+/// Counts operations by outcome, and distinct clients and keys.
 Counts count(const History& history);
 
 } // namespace promtact::history

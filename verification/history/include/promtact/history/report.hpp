@@ -27,6 +27,7 @@ struct LeaderChange {
     std::uint64_t term = 0; // 0 if unknown
 };
 
+/// A row of a table, or a section with its heading.
 struct NamedText {
     std::string name{};
     std::string text{};
