@@ -10,6 +10,8 @@ HOST ?=
 OUT ?= results/hosts
 CLASS ?= quick
 GATE ?=
+DIRECTORY ?=
+MAX_P99 ?=
 LABEL ?=
 FILTER ?=
 SEEDS ?=
@@ -61,8 +63,9 @@ mutants: ## build the Raft and WAL mutants and run their tests
 test: build ## run the tests of the build, without campaigns (LABEL=unit|kernel|campaign|slow, FILTER=regex, SEEDS=n)
 	@$(CTEST) --test-dir build/$(PRESET)
 
-gates: binary ## qualify this host and record it (CLASS=quick|full, GATE=id, HOST=name, OUT=folder)
-	@$(PROMTACT) gates run $(GATE) --class $(CLASS) $(if $(HOST),--host '$(HOST)') --out '$(OUT)'
+gates: binary ## qualify this host and record it (DIRECTORY=/data, MAX_P99=10ms, CLASS=quick|full, GATE=id, HOST=name, OUT=folder)
+	@$(PROMTACT) gates run $(GATE) --class $(CLASS) $(if $(HOST),--host '$(HOST)') --out '$(OUT)' \
+	  $(if $(DIRECTORY),--directory "$$DIRECTORY") $(if $(MAX_P99),--max-p99 "$$MAX_P99")
 
 bench: release ## micro-benchmarks and the storage ladder; JSON in build/bench
 	@verification/run_bench.sh

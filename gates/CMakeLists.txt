@@ -13,12 +13,18 @@ if(PROMTACT_KERNEL)
   target_include_directories(promtact_gate_catalog PRIVATE "${CMAKE_CURRENT_SOURCE_DIR}" "${examples}")
   target_sources(promtact_gate_catalog PRIVATE
     storage_support/direct_target.cpp storage_support/durable_write.cpp storage_support/flush_evidence.cpp
-    storage_support/guarded_path.cpp
+    storage_support/guarded_path.cpp storage_support/sync_writer.cpp
     $<TARGET_OBJECTS:example_paxos>)
   add_dependencies(promtact_gate_catalog example_paxos)
   promtact_test(gate_storage FILES storage_support/guarded_path_test.cpp storage_support/support_test.cpp
     DEPENDS promtact::gate_catalog promtact::uring)
   promtact_test(catalog FILES catalog_test.cpp DEPENDS promtact::gate_catalog)
+
+  foreach(case IN ITEMS SummaryOutsideACheckout DroppedFlushes Overlays Btrfs WithoutDirectIo TightLimits
+                        ChangingAddresses)
+    promtact_script_test(GateHosts.${case} KERNEL LABELS kernel
+                         COMMAND gates/testing/hosts_test.sh $<TARGET_FILE:promtact> ${case})
+  endforeach()
 
   # The gates of one group are compiled together.
   set(group storage_support)
@@ -28,7 +34,7 @@ if(PROMTACT_KERNEL)
   promtact_gate(storage_faults SLOW KilledAtEachPoint SOURCES storage_faults/session.cpp
                 DEPENDS promtact::wal_uring promtact::uring)
   promtact_gate(crash_images KIND unit DEPENDS promtact::wal_crash)
-  promtact_gate(wal_throughput SLOW KilledAtEachPoint SOURCES wal_throughput/ceiling.cpp
+  promtact_gate(wal_throughput SLOW KilledAtEachPoint SOURCES wal_throughput/ceiling.cpp wal_throughput/interval.cpp
                 DEPENDS promtact::wal_uring promtact::uring)
   promtact_gate(durable_write_file DEPENDS promtact::uring)
   promtact_gate(durable_write_block DEPENDS promtact::uring)

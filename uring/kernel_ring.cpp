@@ -7,6 +7,7 @@
 #include <thread>
 #include <vector>
 
+#include <sys/resource.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
@@ -68,9 +69,11 @@ class LibRing final : public RingBackend {
     }
 
     int open(std::uint32_t entries, std::uint32_t flags) noexcept {
-        io_uring_params params{};
-        params.flags = flags;
-        const int rc = ::io_uring_queue_init_params(entries, &ring_, &params);
+        const int rc = retry_locking(entries * sizeof(io_uring_sqe), [&] {
+            io_uring_params params{};
+            params.flags = flags;
+            return ::io_uring_queue_init_params(entries, &ring_, &params);
+        });
         open_ = rc == 0;
         return rc;
     }
@@ -190,12 +193,32 @@ std::uint32_t LibRing::reap(std::span<Completion> out) noexcept {
 int LibRing::register_buffers(std::span<const std::span<std::byte>> buffers) noexcept {
     std::vector<iovec> list;
     list.reserve(buffers.size());
-    for (const std::span<std::byte> buffer : buffers)
+    std::uint64_t bytes = 0;
+    for (const std::span<std::byte> buffer : buffers) {
         list.push_back({.iov_base = buffer.data(), .iov_len = buffer.size()});
-    return ::io_uring_register_buffers(&ring_, list.data(), static_cast<unsigned>(list.size()));
+        bytes += buffer.size();
+    }
+    const auto call = [&] {
+        return ::io_uring_register_buffers(&ring_, list.data(), static_cast<unsigned>(list.size()));
+    };
+    // A log works without registering its large arena and should not wait for that.
+    constexpr std::uint64_t small_bytes = 64U << 10;
+    return bytes <= small_bytes ? retry_locking(bytes, call) : call();
 }
 
 } // namespace
+
+int retry_locking(std::uint64_t bytes, const std::function<int()>& call) {
+    int rc = call();
+    rlimit limit{};
+    if (rc != -ENOMEM || ::getrlimit(RLIMIT_MEMLOCK, &limit) != 0 || bytes >= limit.rlim_cur)
+        return rc;
+    for (int attempt = 0; attempt < 200 && rc == -ENOMEM; ++attempt) {
+        std::this_thread::sleep_for(std::chrono::milliseconds{5});
+        rc = call();
+    }
+    return rc;
+}
 
 void encode_sqe(const Operation& operation, std::uint64_t user_data, io_uring_sqe& out) noexcept {
     std::memset(&out, 0, sizeof out);

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 
 #include <promtact/uring/backend.hpp>
@@ -24,5 +25,10 @@ struct KernelRing {
 
 /// Sets up one ring with exactly these IORING_SETUP_* flags.
 KernelRing open_kernel_ring(std::uint32_t entries, std::uint32_t flags);
+
+/// Runs a call that locks memory and returns its result, a negative errno on failure. The kernel
+/// frees closed rings in the background and charges them to RLIMIT_MEMLOCK until then, so ENOMEM is
+/// retried for up to a second if the call needs at least `bytes` and that fits the limit.
+int retry_locking(std::uint64_t bytes, const std::function<int()>& call);
 
 } // namespace promtact::uring

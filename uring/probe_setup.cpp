@@ -16,6 +16,7 @@
 #include <promtact/uring/refusal.hpp>
 
 #include "kernel_constants_internal.hpp"
+#include "kernel_ring_internal.hpp"
 #include "probe_internal.hpp"
 
 namespace promtact::uring {
@@ -150,7 +151,8 @@ struct Attempt {
 
 Attempt attempt(io_uring_params params) {
     Attempt result{.sys_errno = 0, .params = params};
-    const int rc = ::io_uring_setup(entries, &result.params);
+    const int rc =
+        retry_locking(block_bytes, [&] { return ::io_uring_setup(entries, &result.params); });
     if (rc < 0) {
         result.sys_errno = -rc;
     } else if ((params.flags & setup_registered_fd_only) == 0) {
@@ -187,7 +189,7 @@ int attempt_in_own_memory(std::uint32_t flags) {
     params.flags = flags;
     set_user_address(&params.sq_off, memory->slot(0));
     set_user_address(&params.cq_off, memory->slot(1));
-    const int rc = ::io_uring_setup(entries, &params);
+    const int rc = retry_locking(block_bytes, [&] { return ::io_uring_setup(entries, &params); });
     if (rc < 0) return -rc;
     if ((flags & setup_registered_fd_only) != 0) {
         forget_registered_ring(static_cast<unsigned>(rc));

@@ -1,8 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <promtact/base/disk_watch.hpp>
+#include <promtact/base/list_directory.hpp>
 
 namespace promtact {
+namespace {
+
+// With native NVMe multipath, requests to nvme0n1 are counted on one hidden disk per controller:
+// nvme0c0n1, nvme0c1n1 and so on. These are not among its slaves and have no device number.
+std::vector<std::string> counting_disks(const std::string& disk, const SystemRoots& roots) {
+    const std::size_t split = disk.rfind('n');
+    if (!disk.starts_with("nvme") || split == 0) return {disk};
+    std::vector<std::string> paths = list_directory(roots.sys + "/block").value_or({});
+    std::erase_if(paths, [&](const std::string& name) {
+        return !name.starts_with(disk.substr(0, split) + "c") ||
+               !name.ends_with(disk.substr(split));
+    });
+    if (paths.empty()) return {disk};
+    return paths;
+}
+
+} // namespace
 
 DiskTraffic& DiskTraffic::operator+=(const DiskTraffic& other) noexcept {
     flushes += other.flushes;
@@ -52,11 +70,13 @@ bool DiskWatch::expects_flushes() const noexcept {
 Result<DiskTraffic> DiskWatch::read() const {
     DiskTraffic sum;
     for (const BlockDeviceFacts& disk : disks_) {
-        PROMTACT_TRY_ASSIGN(const BlockCounters now, read_block_counters(disk.name, roots_));
-        sum +=
-            {.flushes = now.flushes.value_or(0),
-             .writes = now.writes,
-             .write_bytes = now.write_bytes};
+        for (const std::string& name : counting_disks(disk.name, roots_)) {
+            PROMTACT_TRY_ASSIGN(const BlockCounters now, read_block_counters(name, roots_));
+            sum +=
+                {.flushes = now.flushes.value_or(0),
+                 .writes = now.writes,
+                 .write_bytes = now.write_bytes};
+        }
     }
     return sum;
 }

@@ -78,5 +78,19 @@ TEST(DiskTraffic, NeverGoesBackwards) {
     EXPECT_EQ((DiskTraffic{} - DiskTraffic{.flushes = 5}).flushes, 0U);
 }
 
+TEST(MultipathNvme, SumsTheHiddenPathsOfItsOwnNamespace) {
+    const testing::FakeSystem system;
+    system.disk("nvme1n1", "259:0", 1 << 20);
+    counters(system, "nvme1n1", 2, 0);
+    for (const std::string path : {"nvme1c1n1", "nvme1c2n1", "nvme1c1n11", "nvme11c3n1"})
+        system.write("sys/block/" + path + "/stat", "0 0 0 0 1 0 8 0 0 0 0 0 0 0 0 5 0\n");
+
+    const auto watch =
+        DiskWatch::below(*find_block_device("nvme1n1", system.roots()), system.roots());
+
+    ASSERT_TRUE(watch);
+    EXPECT_EQ(*watch->read(), (DiskTraffic{.flushes = 10, .writes = 2, .write_bytes = 8192}));
+}
+
 } // namespace disk_watch_test
 } // namespace promtact

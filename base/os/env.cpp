@@ -15,6 +15,7 @@ namespace {
 
 constexpr std::array known{
     EnvVariable{"COLUMNS", EnvStatus::read, "width of the terminal for progress lines"},
+    EnvVariable{"HOME", EnvStatus::read, "XDG_STATE_HOME defaults to $HOME/.local/state"},
     EnvVariable{
         "JEPSEN_TIME_LIMIT", EnvStatus::reserved, "seconds a Jepsen workload runs (verification/)"},
     EnvVariable{"NO_COLOR", EnvStatus::read, "any value turns colour off"},
@@ -53,6 +54,7 @@ constexpr std::array known{
     EnvVariable{"TERM", EnvStatus::read, "\"dumb\" turns redrawn lines off"},
     EnvVariable{"TLA_TOOLS_JAR", EnvStatus::reserved, "path of tla2tools.jar for the model check"},
     EnvVariable{"VERSION", EnvStatus::reserved, "version `make dist` packs"},
+    EnvVariable{"XDG_STATE_HOME", EnvStatus::read, "where gate results go outside a checkout"},
 };
 static_assert(std::is_sorted(known.begin(), known.end(), [](const auto& a, const auto& b) {
     return a.name < b.name;

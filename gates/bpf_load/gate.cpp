@@ -12,6 +12,7 @@
 #include <thread>
 
 #include <promtact/ebpf/fault_program.hpp>
+#include <promtact/gates/runner.hpp>
 
 namespace promtact::gates {
 namespace {
@@ -166,6 +167,13 @@ GateReport report_of(Finding finding, std::uint64_t rounds, Round round) {
     return report;
 }
 
+// Capabilities are not enough: a user namespace, seccomp or a security module may refuse bpf(2).
+Result<void> bpf_load_preflight(const GateOptions&) {
+    const auto program = ebpf::FaultProgram::load();
+    if (!program && is_grey(verdict_of(program.error()))) return program.error();
+    return {};
+}
+
 } // namespace
 
 const GateInfo bpf_load_info{
@@ -173,7 +181,7 @@ const GateInfo bpf_load_info{
     .revision = 1,
     .tier = Tier::network,
     .gate_class = GateClass::quick,
-    .title = "the kernel verifies, compiles and obeys the fault programs",
+    .title = "BPF: the fault programs load, JIT-compile and match their model",
     .qualifies = bpf_load_qualified,
     .requires_gates = {},
     .needs = bpf_load_needs,
@@ -188,7 +196,8 @@ const GateInfo bpf_load_info{
         "the object also holds a program that reads behind the end of a packet, which "
         "the verifier must refuse",
     .remedy = "sysctl net.core.bpf_jit_enable=1; a kernel with CONFIG_BPF_SYSCALL, CONFIG_BPF_JIT "
-              "and CONFIG_NET_CLS_BPF, Linux 5.12 or newer"};
+              "and CONFIG_NET_CLS_BPF, Linux 5.12 or newer",
+    .preflight = &bpf_load_preflight};
 
 Result<GateReport> run_bpf_load(const GateContext& context) {
     const std::uint64_t rounds = context.quick() ? 5 : 50;

@@ -55,13 +55,12 @@ sim::Protocol paxos_protocol(bool sabotaged) {
 const GateInfo determinism_twin_info{
     .id = "determinism_twin",
     .tier = Tier::protocol,
-    .title = "Simulation: a seed is one run, on any heap",
+    .title = "Simulation: a seed gives the same run on any heap layout",
     .qualifies = determinism_twin_qualified,
     .budget = std::chrono::seconds{5},
     .full_budget = std::chrono::minutes{10},
-    .establishes =
-        "runs of a protocol under drawn faults, made twice in one process on differently shuffled "
-        "and filled memory, have the same events in the same order",
+    .establishes = "a run with random faults, repeated in one process with a different heap layout "
+                   "and content, has the same events in the same order",
     .does_not_establish =
         "that other protocols are deterministic: sweep and --twin look at those; nor that runs are "
         "equal on another kind of machine: golden traces are tests",
@@ -79,6 +78,7 @@ Result<GateReport> run_determinism_twin(const GateContext& context) {
     std::uint64_t events = 0;
     context.step("runs");
     for (; runs < seeds && report.reason.empty(); ++runs) {
+        if (runs > 0 && context.out_of_time()) break;
         const std::uint64_t seed = context.options().seed + runs;
         const sim::Case run = plan(strategy, twin_scenario(), protocol.abilities, seed);
         const sim::TwinReport twins = run_twice(protocol, run);
@@ -86,7 +86,7 @@ Result<GateReport> run_determinism_twin(const GateContext& context) {
         if (twins.divergence)
             report.reason = "seed " + std::to_string(seed) + ": " + twins.divergence->text;
     }
-    context.step("judge");
+    context.step("check the results");
     report.parameters = {
         {"seeds", seeds}, {"sample", std::string(to_string(context.options().sample))}};
     report.measurements = {

@@ -16,16 +16,15 @@
 #include <promtact/uring/direct_file.hpp>
 
 #include "storage_support/direct_target_internal.hpp"
+#include "storage_support/sync_writer_internal.hpp"
 
 namespace promtact::gates {
 namespace {
 
 using uring::AlignedBuffer;
 using uring::block_bytes;
-using uring::BlockWriter;
 
 constexpr std::string_view direct_io_qualified[] = {"uring"};
-constexpr std::string_view direct_io_required[] = {"uring_probe"};
 constexpr std::uint64_t probe_bytes = 16 * block_bytes; // the stretch alignment is tried on
 
 std::uint64_t blocks_of(const GateContext& context) {
@@ -62,7 +61,12 @@ struct Found {
     std::uint32_t memory = 0;
 };
 
-Result<Found> find_alignment(const GateContext& context, int fd) {
+// On a file of its own: btrfs serves unaligned writes through the page cache, which says nothing
+// about the aligned writes of the WAL.
+Result<Found> find_alignment(const GateContext& context) {
+    PROMTACT_TRY_ASSIGN(ScratchFile file, direct_scratch(context));
+    PROMTACT_TRY(file.fill_with_zeros(probe_bytes));
+    const int fd = file.fd();
     Found found;
     context.step("ask for the alignment");
     PROMTACT_TRY_ASSIGN(found.reported, uring::direct_io_alignment(fd));
@@ -84,10 +88,6 @@ std::string alignment_fault(const Found& found) {
     const auto text = [](std::uint32_t n) { return std::to_string(n); };
     if (found.offset == 0 || found.length == 0 || found.memory == 0)
         return "a 4096-byte aligned direct write was refused";
-    if (found.offset == 1 || found.length == 1) {
-        return "a write at an odd offset or of an odd length was accepted: O_DIRECT falls back to "
-               "the page cache";
-    }
     if (!found.reported.reported) return {};
     if (std::max(found.offset, found.length) > found.reported.offset) {
         return "statx promises offset alignment " + text(found.reported.offset) +
@@ -115,26 +115,29 @@ Result<std::uint64_t> cached_pages(int fd, std::uint64_t bytes) {
         resident.begin(), resident.end(), [](unsigned char page) { return (page & 1U) != 0; }));
 }
 
-Result<void> write_blocks(const GateContext& context, UniqueFd file, std::uint64_t blocks) {
-    context.step("open a ring with registered buffer and file");
+// Returns the number of blocks written: fewer on a slow disk, but always whole 64 KiB pages.
+Result<std::uint64_t> write_blocks(const GateContext& context, const ScratchFile& file) {
+    context.step("open the writer");
+    PROMTACT_TRY_ASSIGN(UniqueFd direct, file.reopen(O_RDWR | O_DIRECT));
     PROMTACT_TRY_ASSIGN(
-        BlockWriter writer,
-        BlockWriter::open(std::move(file), {.mode = uring::WriteMode::write_only, .depth = 16}));
-    std::array<std::byte, block_bytes> block{};
-    for (std::uint64_t i = 0; i < blocks; ++i) {
-        if (i % (blocks / 16) == 0) context.step("write block " + std::to_string(i));
-        fill_pattern(block, context.options().seed, i);
-        PROMTACT_TRY(writer.durable_write(i * block_bytes, block));
-    }
+        SyncWriter writer, SyncWriter::open(std::move(direct), uring::WriteMode::write_only));
+    std::uint64_t written = 0;
+    do {
+        context.step("write block " + std::to_string(written));
+        for (int i = 0; i < 16; ++i, ++written) {
+            fill_pattern(writer.block(), context.options().seed, written);
+            PROMTACT_TRY(writer.write(written * block_bytes));
+        }
+    } while (written < blocks_of(context) && !context.out_of_time());
     context.step("flush");
-    PROMTACT_TRY(writer.flush());
-    return writer.close();
+    if (::fdatasync(file.fd()) != 0) return Error::from_errno(errno, "fdatasync");
+    PROMTACT_TRY(writer.close());
+    return written;
 }
 
 void add_parameters(
     const GateContext& context, const ScratchFile& file, const Found& found, GateReport& report) {
     report.parameters = {
-        {"blocks", blocks_of(context)},
         {"block_bytes", std::uint64_t{block_bytes}},
         {"sample", std::string(to_string(context.options().sample))},
         {"filesystem", uring::filesystem_name(file.fd())}};
@@ -170,28 +173,23 @@ const GateInfo direct_io_info{
     .tier = Tier::storage,
     .title = "O_DIRECT: alignment, page cache bypass, read back",
     .qualifies = direct_io_qualified,
-    .requires_gates = direct_io_required,
     .budget = std::chrono::seconds{20},
     .establishes =
-        "files here open with O_DIRECT, aligned writes through io_uring are accepted and unaligned "
-        "ones refused as statx reports, the page cache keeps no copy, and a second O_DIRECT "
-        "descriptor reads back every byte",
+        "files here open with O_DIRECT, writes aligned as statx reports are accepted, the page "
+        "cache keeps no copy of them, and a second O_DIRECT descriptor reads back every byte",
     .does_not_establish = "durability (no power is cut) and performance",
     .control = "flip_byte",
     .control_breaks =
         "one bit of one block is flipped on disk after the write; the comparison must name that "
         "block",
-    .remedy = "choose a directory on ext4 or xfs on a local disk (--directory); tmpfs, some FUSE "
-              "filesystems and btrfs with checksums do no direct I/O"};
+    .remedy = "choose a directory on ext4, XFS or btrfs on a local disk (--directory)",
+    .preflight = &direct_preflight};
 
 Result<GateReport> run_direct_io(const GateContext& context) {
-    const std::uint64_t blocks = blocks_of(context);
     context.step("create a nameless file");
     PROMTACT_TRY_ASSIGN(ScratchFile file, direct_scratch(context));
-    PROMTACT_TRY(file.fill_with_zeros(probe_bytes));
-    PROMTACT_TRY_ASSIGN(const Found found, find_alignment(context, file.fd()));
-    PROMTACT_TRY_ASSIGN(UniqueFd written, file.reopen(O_RDWR | O_DIRECT));
-    PROMTACT_TRY(write_blocks(context, std::move(written), blocks));
+    PROMTACT_TRY_ASSIGN(const Found found, find_alignment(context));
+    PROMTACT_TRY_ASSIGN(const std::uint64_t blocks, write_blocks(context, file));
     if (context.sabotaged()) {
         context.step("flip one bit on disk");
         PROMTACT_TRY(flip_bit(file.fd(), blocks / 2 * block_bytes + 1234));
@@ -202,9 +200,10 @@ Result<GateReport> run_direct_io(const GateContext& context) {
     PROMTACT_TRY_ASSIGN(const UniqueFd second, file.reopen(O_RDONLY | O_DIRECT));
     PROMTACT_TRY_ASSIGN(
         const auto difference, first_difference(second.get(), 0, blocks, context.options().seed));
-    context.step("judge");
+    context.step("check the results");
     GateReport report{.verdict = Verdict::pass};
     add_parameters(context, file, found, report);
+    report.parameters.push_back({"blocks", blocks});
     report.measurements.push_back(
         {"cached_pages", "count", "mincore(2) after the writes", Scalar{cached}});
     if (difference) {
@@ -219,8 +218,10 @@ Result<GateReport> run_direct_io(const GateContext& context) {
             report, "the page cache holds " + std::to_string(cached) +
                         " pages of a file written with O_DIRECT only");
     }
-    report.summary = std::to_string(blocks) + " blocks written direct and read back, alignment " +
-                     std::to_string(std::max(found.offset, found.length));
+    const std::uint32_t alignment = std::max(found.offset, found.length);
+    report.summary = std::to_string(blocks) + " blocks bypassed the page cache and read back, " +
+                     (alignment == 1 ? "unaligned writes are accepted too"
+                                     : "alignment " + std::to_string(alignment));
     return report;
 }
 

@@ -18,7 +18,6 @@ namespace promtact::gates {
 namespace {
 
 constexpr std::string_view durable_write_block_qualified[] = {"uring"};
-constexpr std::string_view durable_write_block_required[] = {"direct_wal"};
 constexpr std::uint64_t first_block = 256; // leaves a partition table and labels alone
 
 // A second way to the same device; it must not be another one that took the name meanwhile.
@@ -55,6 +54,7 @@ Result<Place> named_device(const GateContext& context) {
     place.target.first_byte = claimed.first_byte;
     place.target.device = std::move(claimed.facts);
     place.target.kind = "block device";
+    place.target.max_p99 = options.max_p99;
     return place;
 }
 
@@ -69,11 +69,22 @@ Result<Place> loop_device(const GateContext& context) {
     context.step("open a writer and a reader");
     PROMTACT_TRY_ASSIGN(place.target.writer, loop.open(O_RDWR | O_DIRECT | O_EXCL));
     PROMTACT_TRY_ASSIGN(place.target.device, find_block_device(loop.name()));
-    PROMTACT_TRY_ASSIGN(place.target.reader, open_reader(loop.path(), place.target.device.number));
+    PROMTACT_TRY_ASSIGN(place.target.reader, open_reader(loop.path(), place.target.device->number));
     place.target.first_byte = first_block * uring::block_bytes;
     place.target.kind = "loop device";
     place.loop.emplace(std::move(loop));
     return place;
+}
+
+Result<void> durable_write_block_preflight(const GateOptions& options) {
+    if (!options.device.empty()) return {};
+    const GateContext context(options, false, {});
+    PROMTACT_TRY(require_durable_space(context));
+    PROMTACT_TRY_ASSIGN(
+        LoopDevice loop,
+        LoopDevice::create(
+            {.directory = target_directory(context), .size_bytes = uring::block_bytes}));
+    return loop.remove();
 }
 
 } // namespace
@@ -83,10 +94,10 @@ const GateInfo durable_write_block_info{
     .tier = Tier::storage,
     .title = "Durable 4 KiB writes to a block device, each flushed to it",
     .qualifies = durable_write_block_qualified,
-    .requires_gates = durable_write_block_required,
     .budget = std::chrono::seconds{30},
+    .full_budget = std::chrono::minutes{3},
     .establishes =
-        "each 4 KiB write to the block device through a registered buffer and file was followed by "
+        "each 4 KiB write to the block device was followed by "
         "a flush that reached it before it was reported durable, and reads back exactly through a "
         "second O_DIRECT descriptor",
     .does_not_establish =
@@ -97,7 +108,8 @@ const GateInfo durable_write_block_info{
         "every write is reported durable without its flush; the device's flush counter must give "
         "it away",
     .remedy = "run as root for the loop device, or name an unused disk: --device D "
-              "--confirm-destroy ERASE:D --expected-size BYTES"};
+              "--confirm-destroy ERASE:D --expected-size BYTES",
+    .preflight = &durable_write_block_preflight};
 
 Result<GateReport> run_durable_write_block(const GateContext& context) {
     PROMTACT_TRY_ASSIGN(
@@ -110,6 +122,7 @@ Result<GateReport> run_durable_write_block(const GateContext& context) {
     PROMTACT_TRY_ASSIGN(
         GateReport report, run_durable_writes(context, std::move(place.target), mode));
     if (!place.loop) return report;
+    report.summary = "scratch loop device, not your disk: " + report.summary;
     report.parameters.push_back({"loop_direct_io", place.loop->direct_io()});
     report.notes.push_back(
         "the device is a loop device made for this run: it shows that the block path is correct, "

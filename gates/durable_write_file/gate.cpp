@@ -4,6 +4,8 @@
 
 #include <fcntl.h>
 
+#include <promtact/gates/storage_stack.hpp>
+
 #include "storage_support/direct_target_internal.hpp"
 #include "storage_support/durable_write_internal.hpp"
 
@@ -11,7 +13,22 @@ namespace promtact::gates {
 namespace {
 
 constexpr std::string_view durable_write_file_qualified[] = {"uring"};
-constexpr std::string_view durable_write_file_required[] = {"direct_wal"};
+
+// Like the WAL, uses the page cache where there is no direct I/O.
+Result<ScratchFile> durable_scratch(const GateContext& context) {
+    Result<ScratchFile> direct = direct_scratch(context);
+    if (direct || direct.error().code != Errc::unsupported) return direct;
+    const StorageStack stack = inspect_storage(target_directory(context));
+    if (!stack.device && !stack.not_durable.empty())
+        return Error{Errc::unsupported, 0, stack.not_durable};
+    return ScratchFile::create(target_directory(context));
+}
+
+Result<void> durable_write_file_preflight(const GateOptions& options) {
+    const GateContext context(options, false, {});
+    PROMTACT_TRY(durable_scratch(context));
+    return require_durable_space(context);
+}
 
 } // namespace
 
@@ -20,42 +37,47 @@ const GateInfo durable_write_file_info{
     .tier = Tier::storage,
     .title = "Durable 4 KiB writes to a file, each flushed to the disk",
     .qualifies = durable_write_file_qualified,
-    .requires_gates = durable_write_file_required,
     .budget = std::chrono::seconds{30},
+    .full_budget = std::chrono::minutes{3},
     .establishes =
-        "each 4 KiB write to existing blocks through a registered buffer and file was followed "
+        "each 4 KiB write to existing blocks on the I/O path that the WAL would use here was "
+        "followed "
         "by a flush that reached the block device before it was reported durable, and reads "
-        "back exactly through a second O_DIRECT descriptor",
+        "back exactly through a second descriptor",
     .does_not_establish =
         "that the device keeps flushed data when power is lost, that a hypervisor below passes "
-        "the flush on, behaviour of growing files, or any minimum speed",
+        "the flush on, behaviour of growing files, or any minimum speed unless --max-p99 is given",
     .control = "skip_flush",
     .control_breaks =
         "every write is reported durable without its flush; the disk's flush counter must give "
         "it away",
     .remedy = "choose a directory on a local filesystem mounted with barriers; a filesystem or "
-              "disk that drops flushes cannot carry the log"};
+              "disk that drops flushes cannot carry the log",
+    .preflight = &durable_write_file_preflight};
 
 Result<GateReport> run_durable_write_file(const GateContext& context) {
     const std::uint64_t bytes = durable_plan(context).operations() * uring::block_bytes;
     context.step("create a nameless file");
-    PROMTACT_TRY_ASSIGN(ScratchFile file, direct_scratch(context));
+    PROMTACT_TRY_ASSIGN(ScratchFile file, durable_scratch(context));
+    const int direct = ::fcntl(file.fd(), F_GETFL) & O_DIRECT;
     context.step("find the disk below it");
-    PROMTACT_TRY_ASSIGN(FileLocation location, locate(file.fd()));
+    const StorageStack stack = inspect_storage(target_directory(context));
     context.step("write zeros over all its blocks");
     PROMTACT_TRY(file.fill_with_zeros(bytes));
     DurableTarget target;
     context.step("open a writer and a reader");
-    PROMTACT_TRY_ASSIGN(target.writer, file.reopen(O_RDWR | O_DIRECT));
-    PROMTACT_TRY_ASSIGN(target.reader, file.reopen(O_RDONLY | O_DIRECT));
-    target.device = std::move(location.device);
+    PROMTACT_TRY_ASSIGN(target.writer, file.reopen(O_RDWR | direct));
+    PROMTACT_TRY_ASSIGN(target.reader, file.reopen(O_RDONLY | direct));
+    target.device = stack.device;
+    target.not_durable = stack.not_durable;
+    target.max_p99 = context.options().max_p99;
     target.kind = "file";
-    target.filesystem = location.mount.filesystem;
+    target.filesystem = stack.mount.filesystem;
     // The sabotage: no flush, everything else alike.
     const auto mode =
         context.sabotaged() ? uring::WriteMode::write_only : uring::WriteMode::separate;
     PROMTACT_TRY_ASSIGN(GateReport report, run_durable_writes(context, std::move(target), mode));
-    report.parameters.push_back({"mount_options", location.mount.options});
+    report.parameters.push_back({"mount_options", stack.mount.options});
     return report;
 }
 

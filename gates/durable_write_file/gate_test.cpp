@@ -2,6 +2,7 @@
 // Copyright the Promtact authors
 #include <gmock/gmock.h>
 
+#include "confined.hpp"
 #include "durable_write_file/gate.hpp"
 #include "storage_support/storage_gate_test_internal.hpp"
 
@@ -50,7 +51,7 @@ TEST_F(DurableWriteFileGate, RunsUnprivileged) {
     if (child == 0) {
         if (::setgid(65534) != 0 || ::setuid(65534) != 0) ::_exit(3);
         const auto report = run(&run_durable_write_file, false);
-        if (report) ::_exit(report->verdict == Verdict::pass ? 0 : 1);
+        if (report) ::_exit(exit_code(report->verdict));
         std::fprintf(stderr, "%s\n", describe(report.error()).c_str());
         ::_exit(report.error().code == Errc::unsupported ? 77 : 2);
     }
@@ -58,6 +59,29 @@ TEST_F(DurableWriteFileGate, RunsUnprivileged) {
     ASSERT_EQ(::waitpid(child, &status, 0), child);
     if (WEXITSTATUS(status) == 77) GTEST_SKIP() << "needs a disk quiet enough to count flushes";
     EXPECT_EQ(WEXITSTATUS(status), 0);
+}
+
+TEST_F(DurableWriteFileGate, TakesFewerSamplesWhenTimeIsShort) {
+    PROMTACT_NEEDS_REPORT(run(&run_durable_write_file, false));
+    const auto report =
+        run_durable_write_file(GateContext(options_, false, {}, std::chrono::nanoseconds{1}));
+
+    ASSERT_TRUE(report) << describe(report.error());
+    EXPECT_EQ(std::get<Histogram>(report->measurements.front().value).count(), 1U);
+}
+
+TEST_F(DurableWriteFileGate, MeasuresPlainSystemCallsWhereSeccompBlocksIoUring) {
+    PROMTACT_NEEDS_REPORT(run(&run_durable_write_file, false));
+    const std::string path = test_support::in_child([&]() -> std::string {
+        if (!test_support::forbid_io_uring(EPERM)) return "no filter";
+        const auto report = run(&run_durable_write_file, false);
+        if (!report) return describe(report.error());
+        if (report->verdict == Verdict::fail) return report->reason;
+        return std::get<std::string>(
+            std::ranges::find(report->parameters, "io_path", &Parameter::name)->value);
+    });
+
+    EXPECT_THAT(path, HasSubstr("pwrite and fdatasync"));
 }
 
 } // namespace

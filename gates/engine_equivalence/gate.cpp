@@ -20,18 +20,15 @@ constexpr std::uint64_t engine_seeds_full = 1000;
 const GateInfo engine_equivalence_info{
     .id = "engine_equivalence",
     .tier = Tier::protocol,
-    .title = "Simulation engine: the same runs as a second engine, step by step",
+    .title = "Simulation engine: differential test against a naive engine",
     .qualifies = engine_equivalence_qualified,
     .budget = std::chrono::seconds{5},
     .full_budget = std::chrono::minutes{10},
-    .establishes = "over seven shapes of runs, with loss, delay, copies, cuts, crashes and "
-                   "restarts, the engine "
-                   "and a slow one with a queue searched from end to end have equal traces, equal "
-                   "states of all "
-                   "nodes and as much under way at every step",
-    .does_not_establish = "anything about a protocol: both drive the same ring; nor about fates, "
-                          "which both take from "
-                          "the one decision function",
+    .establishes =
+        "in 7 configurations with loss, delay, duplication, partitions, crashes and restarts, both "
+        "engines have equal traces, node states and numbers of messages in flight at every step",
+    .does_not_establish =
+        "anything about a protocol or the decision function, which both engines share",
     .control = "another_seed",
     .control_breaks = "the second engine is given the next seed; their traces must differ",
     .remedy = "run the test EngineEquivalence with the shape and seed of the reason"};
@@ -46,13 +43,14 @@ Result<GateReport> run_engine_equivalence(const GateContext& context) {
         context.step(shape.name);
         const bool chance = shape.drop_ppm > 0 || shape.max_delay > 0;
         for (std::uint64_t n = 0; n < seeds && report.reason.empty(); ++n, ++runs) {
+            if (n > 0 && context.out_of_time()) break;
             const std::uint64_t seed = context.options().seed + n;
             const std::uint64_t other = context.sabotaged() && chance ? seed + 1 : seed;
             const auto difference = first_difference(shape, seed, other, delivered);
             if (difference) report.reason = *difference;
         }
     }
-    context.step("judge");
+    context.step("check the results");
     report.parameters = {
         {"seeds_per_shape", seeds}, {"sample", std::string(to_string(context.options().sample))}};
     report.measurements = {

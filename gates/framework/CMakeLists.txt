@@ -10,6 +10,7 @@ promtact_library(gates SOURCES record/gate.cpp evidence/text_table.cpp evidence/
   evidence/evidence_host.cpp evidence/evidence_pages.cpp evidence/evidence_section.cpp evidence/evidence_scores.cpp
   evidence/scoreboard.cpp evidence/scoreboard_catalogue.cpp evidence/scoreboard_check.cpp evidence/figure_lint.cpp
   evidence/svg_chart.cpp evidence/evidence_readme.cpp
+  report/html_report.cpp report/storage_stack.cpp report/summary.cpp
   DEPENDS promtact::base PRIVATE nlohmann_json::nlohmann_json ZLIB::ZLIB)
 promtact_library_versions(promtact_gates)
 

@@ -59,7 +59,7 @@ const GateInfo hot_path_allocations_info{
     .does_not_establish = "anything about elections, snapshots and changes of the members, nor "
                           "about a store or a network",
     .control = "fresh_outputs",
-    .control_breaks = "the owner makes a new Output for every turn, whose lists take memory",
+    .control_breaks = "the caller creates a new Output every time, so its lists allocate",
     .remedy = "run the test RaftAllocations under a debugger with a breakpoint at operator new"};
 
 Result<GateReport> run_hot_path_allocations(const GateContext& context) {
@@ -87,7 +87,7 @@ Result<GateReport> run_hot_path_allocations(const GateContext& context) {
             refused += group.leader().propose(command).accepted() ? 0 : 1;
         group.settle();
     });
-    context.step("judge");
+    context.step("check the results");
     const std::uint64_t blocks = rounds * commands_per_round * command_bytes / block_bytes + 1;
 
     GateReport report{.verdict = Verdict::fail};

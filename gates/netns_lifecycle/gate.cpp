@@ -15,6 +15,8 @@
 #include <promtact/netns/link.hpp>
 #include <promtact/netns/udp_socket.hpp>
 
+#include "network_support/ipv6_internal.hpp"
+
 namespace promtact::gates {
 namespace {
 
@@ -73,17 +75,23 @@ Result<Stage> make_stage(const GateContext& context, Latencies& latencies) {
     PROMTACT_TRY_ASSIGN(const auto inner_v6, address(true, true));
     PROMTACT_TRY_ASSIGN(const auto witness_v4, address(false, false));
     PROMTACT_TRY_ASSIGN(const auto witness_v6, address(true, false));
+    std::vector inner_addresses{inner_v4};
+    std::vector witness_addresses{witness_v4};
+    if (has_ipv6(inner)) {
+        inner_addresses.push_back(inner_v6);
+        witness_addresses.push_back(witness_v6);
+    }
     const auto pair_start = Clock::now();
     PROMTACT_TRY_ASSIGN(
         netns::VethPair pair, netns::VethPair::create(
                                   {.where = inner,
                                    .name = inner_name,
                                    .mac = netns::fixed_mac(1),
-                                   .addresses = {inner_v4, inner_v6}},
+                                   .addresses = inner_addresses},
                                   {.where = witness,
                                    .name = witness_name,
                                    .mac = netns::fixed_mac(2),
-                                   .addresses = {witness_v4, witness_v6}}));
+                                   .addresses = witness_addresses}));
     latencies.make_pair.record(elapsed_ns(pair_start));
     context.step("link made");
     return Stage{std::move(inner), std::move(witness), std::move(pair)};
@@ -117,7 +125,10 @@ Result<Finding> use_stage(Stage& stage, Counts& counts) {
         if (!state.up || state.alias != netns::run_alias() || state.group != netns::link_group)
             return Finding{"a link end is not up or does not carry our mark"};
     }
+    std::uint64_t least = 0;
     for (const bool v6 : {false, true}) {
+        if (v6 && !has_ipv6(stage.inner)) continue;
+        least += datagrams;
         PROMTACT_TRY_ASSIGN(const auto here, address(v6, true));
         PROMTACT_TRY_ASSIGN(const auto there, address(v6, false));
         PROMTACT_TRY(send_one_way(stage.inner, here, stage.witness, there, counts));
@@ -125,7 +136,6 @@ Result<Finding> use_stage(Stage& stage, Counts& counts) {
     }
     if (counts.sent != counts.received) return Finding{"datagrams were lost on an untouched link"};
     PROMTACT_TRY_ASSIGN(const netns::LinkState used, stage.pair.right().state());
-    const std::uint64_t least = 2 * datagrams;
     if (used.counters.rx_packets < least || used.counters.tx_packets < least)
         return Finding{"the link's own counters show fewer packets than were exchanged"};
     return Finding{};
@@ -183,7 +193,7 @@ report_of(Finding finding, std::uint64_t lives, const Counts& counts, Latencies 
     report.reason = std::move(finding);
     report.summary = std::to_string(lives) + " namespaces created, used and removed; " +
                      std::to_string(counts.received) + " of " + std::to_string(counts.sent) +
-                     " datagrams; host unchanged";
+                     " datagrams; nothing leaked";
     if (report.verdict == Verdict::fail) report.summary = report.reason;
     report.parameters = {
         {"lives", lives},
@@ -201,30 +211,10 @@ report_of(Finding finding, std::uint64_t lives, const Counts& counts, Latencies 
     return report;
 }
 
-} // namespace
-
-const GateInfo netns_lifecycle_info{
-    .id = "netns_lifecycle",
-    .revision = 2,
-    .tier = Tier::network,
-    .gate_class = GateClass::quick,
-    .title = "network namespaces come, carry traffic and go without a trace",
-    .qualifies = netns_lifecycle_qualified,
-    .requires_gates = {},
-    .needs = netns_lifecycle_needs,
-    .budget = 20s,
-    .establishes = "a namespace with a veth pair can be made, used over IPv4 and IPv6 and taken "
-                   "away by removing the link or by closing the namespace, within two seconds, "
-                   "leaving links, addresses, routes, qdiscs and programs of the host as they were",
-    .does_not_establish = "throughput, behaviour with many namespaces, named namespaces",
-    .control = "leave_one_namespace",
-    .control_breaks = "the last namespace is still alive when everything is expected to be gone",
-    .remedy =
-        "look for `unregister_netdevice` in the kernel log; a process may hold the namespace"};
-
-Result<GateReport> run_netns_lifecycle(const GateContext& context) {
+Result<GateReport> cycle_namespaces(const GateContext& context) {
+    constexpr netns::Parts audited = netns::interface_parts | netns::Part::held;
     const std::uint64_t lives = context.quick() ? 6 : 60;
-    PROMTACT_TRY_ASSIGN(const netns::Inventory before, netns::take_inventory(netns::network_parts));
+    PROMTACT_TRY_ASSIGN(const netns::Inventory before, netns::take_inventory(audited));
     context.step("inventory before");
     Latencies latencies;
     Counts counts;
@@ -239,11 +229,52 @@ Result<GateReport> run_netns_lifecycle(const GateContext& context) {
     }
     PROMTACT_TRY_ASSIGN(
         const netns::InventoryDifference left,
-        netns::wait_until_equal(before, netns::network_parts, gone_within));
+        netns::wait_until_equal(before, audited, gone_within));
     context.step("inventory after");
     Finding finding;
-    if (!left.empty()) finding = "left behind or changed on the host: " + left.text();
+    if (!left.empty()) finding = "left behind or changed: " + left.text();
     return report_of(std::move(finding), lives, counts, std::move(latencies));
+}
+
+Result<void> netns_lifecycle_preflight(const GateOptions& options) {
+    Latencies unused;
+    PROMTACT_TRY(make_stage(GateContext(options, false, {}), unused));
+    return {};
+}
+
+} // namespace
+
+const GateInfo netns_lifecycle_info{
+    .id = "netns_lifecycle",
+    .revision = 2,
+    .tier = Tier::network,
+    .gate_class = GateClass::quick,
+    .title = "Network namespaces: create, carry traffic, remove without leaks",
+    .qualifies = netns_lifecycle_qualified,
+    .requires_gates = {},
+    .needs = netns_lifecycle_needs,
+    .budget = 20s,
+    .establishes =
+        "a namespace with a veth pair can be made, used over IPv4 and (if enabled) IPv6 and taken "
+        "away by removing the link or by closing the namespace, within two seconds, "
+        "leaving links, addresses, routes, qdiscs and programs of the caller's namespace as they "
+        "were",
+    .does_not_establish = "throughput, behaviour with many namespaces, named namespaces",
+    .control = "leave_one_namespace",
+    .control_breaks = "the last namespace is still alive when everything is expected to be gone",
+    .remedy = "look for `unregister_netdevice` in the kernel log; a process may hold the namespace",
+    .preflight = &netns_lifecycle_preflight};
+
+// Other programs change the host's addresses and routes at any time. The gate therefore works from
+// a private namespace, where every change is its own.
+Result<GateReport> run_netns_lifecycle(const GateContext& context) {
+    PROMTACT_TRY_ASSIGN(const netns::Namespace home, netns::Namespace::create());
+    PROMTACT_TRY_ASSIGN(
+        GateReport report, netns::run_inside(home, [&] { return cycle_namespaces(context); }));
+    const bool ipv6 = has_ipv6(home);
+    report.parameters.push_back({"ipv6", ipv6});
+    if (!ipv6 && report.verdict == Verdict::pass) report.summary += "; IPv4 only, IPv6 is disabled";
+    return report;
 }
 
 } // namespace promtact::gates

@@ -4,6 +4,7 @@
 #include <cstring>
 
 #include "flow_internal.hpp"
+#include "network_support/ipv6_internal.hpp"
 
 namespace promtact::gates::packet_fault {
 namespace {
@@ -33,19 +34,20 @@ struct PairSpec {
     std::vector<const char*> right_addresses;
 };
 
-Result<std::vector<netns::TestAddress>> parse_all(const std::vector<const char*>& texts) {
+Result<std::vector<netns::TestAddress>>
+parse_all(const std::vector<const char*>& texts, bool ipv6) {
     std::vector<netns::TestAddress> out;
     for (const char* text : texts) {
         PROMTACT_TRY_ASSIGN(const netns::TestAddress address, netns::TestAddress::parse(text));
-        out.push_back(address);
+        if (ipv6 || !address.is_v6()) out.push_back(address);
     }
     return out;
 }
 
 Result<netns::VethPair>
 make_pair(const netns::Namespace& left, const netns::Namespace& right, const PairSpec& spec) {
-    PROMTACT_TRY_ASSIGN(auto left_addresses, parse_all(spec.left_addresses));
-    PROMTACT_TRY_ASSIGN(auto right_addresses, parse_all(spec.right_addresses));
+    PROMTACT_TRY_ASSIGN(auto left_addresses, parse_all(spec.left_addresses, has_ipv6(left)));
+    PROMTACT_TRY_ASSIGN(auto right_addresses, parse_all(spec.right_addresses, has_ipv6(right)));
     return netns::VethPair::create(
         {.where = left,
          .name = spec.left,
@@ -168,7 +170,11 @@ Result<Testbed> Testbed::build() {
                                      {sender_other},
                                      {receiver_other}}));
     PROMTACT_TRY_ASSIGN(Lane v4, make_lane(sender, sender_v4, receiver, receiver_v4));
-    PROMTACT_TRY_ASSIGN(Lane v6, make_lane(sender, sender_v6, receiver, receiver_v6));
+    std::optional<Lane> v6;
+    if (has_ipv6(sender)) {
+        PROMTACT_TRY_ASSIGN(Lane lane, make_lane(sender, sender_v6, receiver, receiver_v6));
+        v6.emplace(std::move(lane));
+    }
     PROMTACT_TRY_ASSIGN(Lane other, make_lane(sender, sender_other, receiver, receiver_other));
     return Testbed{std::move(sender), std::move(receiver), std::move(faulty), std::move(beside),
                    std::move(v4),     std::move(v6),       std::move(other)};
@@ -213,7 +219,7 @@ Prediction predict(const Phase& phase, std::uint32_t number) {
 
 Result<Observation>
 run_flow(Testbed& testbed, ebpf::FaultProgram& program, const Phase& phase, std::uint32_t number) {
-    Lane& lane = phase.v6 ? testbed.v6 : testbed.v4;
+    Lane& lane = phase.v6 && testbed.v6 ? *testbed.v6 : testbed.v4;
     Observation observation;
     observation.arrivals.reserve(phase.packets);
     PROMTACT_TRY_ASSIGN(const netns::UdpCounters before, netns::udp_counters(testbed.receiver));

@@ -37,8 +37,8 @@ struct Testbed {
     netns::VethPair faulty; // left end in sender, right end in receiver
     netns::VethPair beside; // the same, without any program
     Lane v4;
-    Lane v6;
-    Lane other; // over beside
+    std::optional<Lane> v6; // nothing where IPv6 is disabled
+    Lane other;             // over beside
 
     static Result<Testbed> build();
 };

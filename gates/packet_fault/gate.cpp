@@ -158,8 +158,13 @@ GateReport report_of(std::string finding, std::uint64_t many, Totals totals) {
 
 Result<GateReport> run(const GateContext& context) {
     const std::uint64_t many = context.quick() ? 5'000 : 20'000;
-    PROMTACT_TRY_ASSIGN(const std::vector<Phase> phases, all_phases(context.options().seed, many));
+    PROMTACT_TRY_ASSIGN(std::vector<Phase> phases, all_phases(context.options().seed, many));
     PROMTACT_TRY_ASSIGN(Testbed testbed, Testbed::build());
+    // Without IPv6, its loss and corruption phases run over IPv4 and its partitions are left out.
+    std::erase_if(phases, [&](const Phase& phase) {
+        return !testbed.v6 && phase.v6 &&
+               (phase.policy.blocked_source || phase.policy.blocked_destination);
+    });
     context.step("links made");
     PROMTACT_TRY_ASSIGN(ebpf::FaultProgram program, ebpf::FaultProgram::load());
     context.step("programs loaded");
@@ -185,6 +190,8 @@ Result<GateReport> run(const GateContext& context) {
     PROMTACT_TRY(program.detach());
     context.step("detached");
     GateReport report = report_of({}, many, std::move(totals));
+    if (!testbed.v6) report.summary += "; IPv4 only, IPv6 is disabled";
+    report.parameters.push_back({"ipv6", testbed.v6.has_value()});
     report.parameters.push_back({"tc_mechanism", mechanism});
     report.parameters.push_back({"xdp_mode", std::string{to_string(ebpf::XdpMode::native)}});
     return report;
@@ -200,17 +207,15 @@ const GateInfo packet_fault_info{
     .revision = 2,
     .tier = Tier::network,
     .gate_class = GateClass::quick,
-    .title = "XDP and TC faults hit exactly the packets they should",
+    .title = "XDP and TC faults affect exactly the predicted packets",
     .qualifies = packet_fault::qualified,
     .requires_gates = packet_fault::required,
     .needs = packet_fault::needs,
     .budget = std::chrono::seconds{20},
-    .establishes =
-        "ten percent configured loss at XDP and at TC lies inside the binomial interval "
-        "and hits exactly the packets the decision function names; all means all; "
-        "partitions hold for IPv4 and IPv6; damage is discarded by checksums or, when "
-        "asked, delivered with one flipped bit; both hooks obey one policy with rates of "
-        "their own; other links lose nothing; every packet is accounted for",
+    .establishes = "10 % loss at XDP and at TC is within the binomial interval and drops exactly "
+                   "the predicted packets; 100 % drops all; partitions hold for IPv4 and, if "
+                   "enabled, IPv6; corrupted packets fail their checksum or, on request, arrive "
+                   "with one flipped bit; other links lose nothing",
     .does_not_establish = "TCP behaviour under loss, packet rates, delay, native XDP on hardware",
     .control = "write_zero_instead_of_ten_percent",
     .control_breaks = "the policy of the XDP phase is written with rate 0",

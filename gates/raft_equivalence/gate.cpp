@@ -29,7 +29,7 @@ void add(raft_sim::Agreement& sum, const raft_sim::Agreement& one) {
 const GateInfo raft_equivalence_info{
     .id = "raft_equivalence",
     .tier = Tier::protocol,
-    .title = "Raft: the same runs by the engine and by a second engine, step by step",
+    .title = "Raft: differential test on two simulation engines",
     .qualifies = raft_equivalence_qualified,
     .budget = std::chrono::seconds{8},
     .full_budget = std::chrono::minutes{20},
@@ -37,8 +37,8 @@ const GateInfo raft_equivalence_info{
         "over seven campaigns of 3, 5 and 7 members, with loss, delay, restarts, compaction and "
         "changes of the members, Raft driven by the engine and by a slow second engine has equal "
         "traces, equal cores, equal logs and equal replicated maps at every step",
-    .does_not_establish = "anything about Raft itself: both drive the same code, so that a mistake "
-                          "in it is made twice; see raft_sweep",
+    .does_not_establish =
+        "anything about Raft itself: both engines run the same code; see raft_sweep",
     .control = "another_seed",
     .control_breaks = "the second engine is given the next seed; the traces must differ",
     .remedy = "run the test RaftEquivalence with the campaign and seed of the reason"};
@@ -53,6 +53,7 @@ Result<GateReport> run_raft_equivalence(const GateContext& context) {
         const bool chance = campaign.shape.max_delay > 0;
         raft_sim::Agreement agreement;
         for (std::uint64_t n = 0; n < seeds && report.reason.empty(); ++n) {
+            if (n > 0 && context.out_of_time() && vacuous(campaign, agreement).empty()) break;
             const std::uint64_t seed = context.options().seed + n;
             const std::uint64_t other = context.sabotaged() && chance ? seed + 1 : seed;
             report.reason = first_difference(campaign, seed, other, agreement).value_or("");
@@ -61,7 +62,7 @@ Result<GateReport> run_raft_equivalence(const GateContext& context) {
         add(sum, agreement);
         if (!report.reason.empty()) break;
     }
-    context.step("judge");
+    context.step("check the results");
     report.parameters = {
         {"seeds_per_campaign", seeds},
         {"sample", std::string(to_string(context.options().sample))}};

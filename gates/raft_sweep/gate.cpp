@@ -11,6 +11,7 @@
 #include <promtact/sim/sweep.hpp>
 
 #include "scalar_internal.hpp"
+#include "sweep_support/timed_sweep_internal.hpp"
 
 namespace promtact::gates {
 namespace {
@@ -37,20 +38,19 @@ Scenario raft_sweep_scenario() {
 const GateInfo raft_sweep_info{
     .id = "raft_sweep",
     .tier = Tier::protocol,
-    .title = "Raft: many seeds on all cores break no property",
+    .title = "Raft: a seed sweep violates no property",
     .qualifies = raft_sweep_qualified,
     .budget = std::chrono::seconds{10},
     .full_budget = std::chrono::minutes{60},
-    .establishes =
-        "five members with slow disks, under loss, delay, copies and drawn cuts, crashes, pauses "
-        "and clocks, break no property of safety, serve their clients linearizably, and get on "
-        "after the faults end, for every seed of the sweep",
+    .establishes = "for every seed run, 5 members with slow disks, message loss, delay, "
+                   "duplication, partitions, crashes, pauses and clock faults are safe and "
+                   "linearizable, and make progress after the faults end",
     .does_not_establish = "anything about schedules that no seed of the sweep leads to, nor about "
                           "the store on a real log: the disks are a model",
     .control = "disks_forget",
-    .control_breaks = "a crash takes the newest batch although it was called durable; the sweep "
-                      "must find it",
-    .remedy = "run promtact sweep with the seed of the reason, which makes the failure small"};
+    .control_breaks =
+        "a crash loses the newest batch although it was reported durable; the sweep must find it",
+    .remedy = "run promtact sweep with the seed of the reason, which shrinks the failure"};
 
 Result<GateReport> run_raft_sweep(const GateContext& context) {
     const std::uint64_t seeds = context.quick() ? raft_sweep_seeds_quick : raft_sweep_seeds_full;
@@ -58,13 +58,13 @@ Result<GateReport> run_raft_sweep(const GateContext& context) {
     context.step("sweep");
     PROMTACT_TRY_ASSIGN(
         const sim::SweepReport found,
-        sim::sweep(
-            protocol, raft_sweep_scenario(),
+        timed_sweep(
+            context, protocol, raft_sweep_scenario(),
             {.strategy = {.kind = sim::StrategyKind::swarm, .faults = 3},
              .first = context.options().seed,
              .seeds = seeds,
              .jobs = std::max(1U, std::thread::hardware_concurrency())}));
-    context.step("judge");
+    context.step("check the results");
     GateReport report{.verdict = Verdict::pass};
     report.parameters = {
         {"seeds", seeds}, {"sample", std::string(to_string(context.options().sample))}};

@@ -9,6 +9,7 @@
 #include <promtact/sim/sweep.hpp>
 
 #include "scalar_internal.hpp"
+#include "sweep_support/timed_sweep_internal.hpp"
 
 #include <paxos/protocol.hpp>
 
@@ -34,17 +35,16 @@ Scenario paxos_scenario() {
 const GateInfo seed_sweep_info{
     .id = "seed_sweep",
     .tier = Tier::protocol,
-    .title = "Simulation: many seeds on all cores break no property",
+    .title = "Simulation: a Paxos seed sweep violates no property",
     .qualifies = seed_sweep_qualified,
     .budget = std::chrono::seconds{10},
     .full_budget = std::chrono::minutes{20},
-    .establishes =
-        "Paxos with competing proposers keeps its promises, chooses one value and gets on after "
-        "faults end, for every seed of the sweep, each with faults drawn for it",
+    .establishes = "for every seed run, Paxos with competing proposers and random faults keeps its "
+                   "promises, chooses one value and makes progress after the faults end",
     .does_not_establish = "anything about schedules that no seed of the sweep leads to",
     .control = "promise_not_durable",
     .control_breaks = "acceptors forget their promises in a crash; the sweep must find it",
-    .remedy = "run promtact sweep with the seed of the reason, which makes the failure small"};
+    .remedy = "run promtact sweep with the seed of the reason, which shrinks the failure"};
 
 Result<GateReport> run_seed_sweep(const GateContext& context) {
     const std::uint64_t seeds = context.quick() ? paxos_seeds_quick : paxos_seeds_full;
@@ -52,13 +52,13 @@ Result<GateReport> run_seed_sweep(const GateContext& context) {
     context.step("sweep");
     PROMTACT_TRY_ASSIGN(
         const sim::SweepReport found,
-        sim::sweep(
-            protocol, paxos_scenario(),
+        timed_sweep(
+            context, protocol, paxos_scenario(),
             {.strategy = {.kind = sim::StrategyKind::swarm, .faults = 4},
              .first = context.options().seed,
              .seeds = seeds,
              .jobs = std::max(1U, std::thread::hardware_concurrency())}));
-    context.step("judge");
+    context.step("check the results");
     GateReport report{.verdict = Verdict::pass};
     report.parameters = {
         {"seeds", seeds}, {"sample", std::string(to_string(context.options().sample))}};

@@ -25,7 +25,7 @@ using wal::LogCore;
 using wal::StorageFault;
 
 constexpr std::string_view storage_faults_qualified[] = {"wal", "uring"};
-constexpr std::string_view storage_faults_required[] = {"direct_io"};
+constexpr std::string_view storage_faults_required[] = {"uring_probe", "direct_io"};
 constexpr std::uint32_t records_before = 8;
 constexpr std::uint32_t records_struck = 40;    // no segment is full by then
 constexpr std::uint32_t records_rotating = 500; // three are
@@ -46,7 +46,11 @@ struct Case {
     std::array<std::uint64_t, 3> positions{0, 2, 17}; // matching requests that pass before
 };
 
+// A slow disk gets through only the first rows, so the control's row leads and long rows come last.
 const Case cases[] = {
+    {"write is short",
+     {.kind = IoKind::write, .fault = StorageFault::short_count, .amount = wal::block_bytes},
+     Answer::goes_on},
     {"write fails", {.kind = IoKind::write, .sys_errno = EIO}, Answer::poisoned},
     {"write fails although it happened",
      {.kind = IoKind::write, .fault = StorageFault::fail_done, .sys_errno = EIO},
@@ -59,9 +63,6 @@ const Case cases[] = {
      {.kind = IoKind::sync_data, .sys_errno = ENOSPC},
      Answer::poisoned},
     {"write is to be tried again", {.kind = IoKind::write, .sys_errno = EAGAIN}, Answer::goes_on},
-    {"write is short",
-     {.kind = IoKind::write, .fault = StorageFault::short_count, .amount = wal::block_bytes},
-     Answer::goes_on},
     {"write stays short",
      {.kind = IoKind::write,
       .count = 8,
@@ -69,11 +70,6 @@ const Case cases[] = {
       .sys_errno = 0,
       .amount = wal::block_bytes},
      Answer::poisoned},
-    {"no room for a new segment",
-     {.kind = IoKind::allocate, .sys_errno = ENOSPC},
-     Answer::goes_on,
-     records_rotating,
-     {0, 1, 1}},
     {"completions come in another order",
      {.count = 10, .fault = StorageFault::reordered},
      Answer::goes_on},
@@ -98,6 +94,11 @@ const Case cases[] = {
      {.kind = IoKind::read, .sys_errno = EIO},
      Answer::open_fails,
      records_struck,
+     {0, 1, 1}},
+    {"no room for a new segment",
+     {.kind = IoKind::allocate, .sys_errno = ENOSPC},
+     Answer::goes_on,
+     records_rotating,
      {0, 1, 1}},
     {"read gives zeros at opening",
      {.kind = IoKind::read, .fault = StorageFault::phantom},
@@ -202,19 +203,20 @@ Result<std::string> run_case(
 const GateInfo storage_faults_info{
     .id = "storage_faults",
     .tier = Tier::storage,
-    .title = "Write-ahead log on io_uring: what it does when storage fails or lies",
+    .title = "Write-ahead log on io_uring: I/O errors and silent corruption",
     .qualifies = storage_faults_qualified,
     .requires_gates = storage_faults_required,
     .budget = std::chrono::seconds{40},
-    .establishes =
-        "on this host's files the log goes on after what may be repeated, stops for ever after a "
-        "failed write or flush, keeps what it acknowledged, and notices at the next opening when "
-        "storage lost, tore or changed what it had called written",
+    .full_budget = std::chrono::minutes{10},
+    .establishes = "for each fault run on this host's files, the log retries transient errors, "
+                   "stops after a failed write or flush, keeps what it acknowledged, and detects "
+                   "lost, torn or corrupted writes at the next open",
     .does_not_establish = "how often this host's devices fail or lie; the faults are injected "
                           "between the log and io_uring",
     .control = "hardlink",
-    .control_breaks = "a short write is answered as whole, as whoever chains the flush with "
-                      "IOSQE_IO_HARDLINK sees it; an acknowledged record must be missing",
+    .control_breaks =
+        "a short write is reported as complete, as when only the result of a flush chained with "
+        "IOSQE_IO_HARDLINK is checked; an acknowledged record must be missing",
     .remedy = "the reason names the fault and its position: keep the directory and report a bug"};
 
 Result<GateReport> run_storage_faults(const GateContext& context) {
@@ -222,7 +224,10 @@ Result<GateReport> run_storage_faults(const GateContext& context) {
     const std::string stem = "promtact-storage-faults-" + std::to_string(::getpid()) + "-";
     GateReport report{.verdict = Verdict::pass};
     std::uint64_t tried = 0;
+    std::uint64_t faults = 0;
     for (const Case& row : cases) {
+        if (!report.reason.empty() || (faults > 0 && context.out_of_time())) break;
+        ++faults;
         for (std::size_t i = 0; i < row.positions.size() && report.reason.empty(); ++i) {
             if (context.quick() && i > 0) break;
             const std::uint64_t position = row.positions[i];
@@ -243,9 +248,9 @@ Result<GateReport> run_storage_faults(const GateContext& context) {
             }
         }
     }
-    context.step("judge");
+    context.step("check the results");
     report.parameters = {
-        {"faults", std::uint64_t{std::size(cases)}},
+        {"faults", faults},
         {"sample", std::string(to_string(context.options().sample))},
         {"filesystem", uring::filesystem_name(place.fd())}};
     report.measurements = {
@@ -255,8 +260,8 @@ Result<GateReport> run_storage_faults(const GateContext& context) {
         report.verdict = Verdict::fail;
         return report;
     }
-    report.summary = std::to_string(std::size(cases)) + " faults, " + std::to_string(tried) +
-                     " runs: no acknowledged record lost";
+    report.summary = std::to_string(faults) + " of " + std::to_string(std::size(cases)) +
+                     " faults, " + std::to_string(tried) + " runs: no acknowledged record lost";
     return report;
 }
 

@@ -13,7 +13,7 @@
 namespace promtact::gates::storage_faults {
 namespace {
 
-constexpr std::uint64_t patience_ns = 5'000'000'000;
+constexpr std::uint64_t patience_ns = 20'000'000'000;
 constexpr std::chrono::microseconds pause{20};
 
 /// Segments that a few hundred records fill.

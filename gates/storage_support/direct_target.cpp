@@ -6,9 +6,14 @@
 #include <cstring>
 
 #include <fcntl.h>
+#include <sys/ioctl.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
+#include <linux/fs.h>
+
 #include <promtact/base/choice.h>
+#include <promtact/uring/direct_file.hpp>
 
 #include "storage_support/direct_target_internal.hpp"
 
@@ -40,7 +45,48 @@ std::filesystem::path target_directory(const GateContext& context) {
 }
 
 Result<ScratchFile> direct_scratch(const GateContext& context) {
-    return ScratchFile::create(target_directory(context), O_DIRECT);
+    PROMTACT_TRY_ASSIGN(ScratchFile file, ScratchFile::create(target_directory(context), O_DIRECT));
+    int flags = 0;
+    if (uring::filesystem_name(file.fd()) == "btrfs" &&
+        ::ioctl(file.fd(), FS_IOC_GETFLAGS, &flags) == 0) {
+        flags |= FS_NOCOW_FL;
+        static_cast<void>(::ioctl(file.fd(), FS_IOC_SETFLAGS, &flags));
+    }
+    // ext4 with data=journal accepts the flag and ignores it.
+    PROMTACT_TRY(uring::direct_io_alignment(file.fd()));
+    return file;
+}
+
+std::uint64_t free_bytes(const GateContext& context) {
+    std::error_code unknown;
+    const std::filesystem::space_info space =
+        std::filesystem::space(target_directory(context), unknown);
+    // Some FUSE filesystems report no size at all.
+    return unknown || space.capacity == 0 ? UINT64_MAX : space.available;
+}
+
+Result<void>
+require_space(const GateContext& context, std::uint64_t total_bytes, std::uint64_t file_bytes) {
+    const auto mib = [](std::uint64_t bytes) { return std::to_string(bytes >> 20) + " MiB"; };
+    if (const std::uint64_t available = free_bytes(context); available < total_bytes) {
+        return Error{
+            Errc::unsupported, 0,
+            "needs " + mib(total_bytes) + " of free space, found " + mib(available)};
+    }
+    rlimit limit{};
+    if (::getrlimit(RLIMIT_FSIZE, &limit) == 0 && limit.rlim_cur < file_bytes) {
+        return Error{
+            Errc::unsupported, 0,
+            "needs files of " + mib(file_bytes) + "; raise RLIMIT_FSIZE (ulimit -f)"};
+    }
+    return {};
+}
+
+Result<void> direct_preflight(const GateOptions& options) {
+    const GateContext context(options, false, {});
+    PROMTACT_TRY(direct_scratch(context));
+    return context.quick() ? require_space(context, 16 << 20, 1 << 20)
+                           : require_space(context, 48 << 20, 16 << 20);
 }
 
 void fill_pattern(std::span<std::byte> block, std::uint64_t seed, std::uint64_t number) noexcept {

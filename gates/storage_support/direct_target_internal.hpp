@@ -21,7 +21,17 @@ namespace promtact::gates {
 /// GateOptions::directory, or the current directory when none was given.
 std::filesystem::path target_directory(const GateContext& context);
 
-/// A nameless O_DIRECT file in target_directory().
+/// Bytes that this user may still write to the filesystem of target_directory().
+std::uint64_t free_bytes(const GateContext& context);
+
+/// Errors: unsupported, naming the shortfall, if free space or RLIMIT_FSIZE is too small.
+Result<void>
+require_space(const GateContext& context, std::uint64_t total_bytes, std::uint64_t file_bytes);
+
+/// The preflight of gates that need O_DIRECT files of modest size.
+Result<void> direct_preflight(const GateOptions& options);
+
+/// A nameless O_DIRECT file in target_directory(). Like a WAL segment, it is not copy-on-write.
 /// Errors: unsupported for filesystems that keep files in memory (tmpfs) or refuse O_DIRECT.
 Result<ScratchFile> direct_scratch(const GateContext& context);
 

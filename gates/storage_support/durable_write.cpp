@@ -1,23 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
-#include <array>
 #include <chrono>
 #include <thread>
 #include <utility>
 #include <vector>
 
+#include <promtact/gates/format.hpp>
 #include <promtact/uring/block_writer.hpp>
 
 #include "storage_support/direct_target_internal.hpp"
 #include "storage_support/durable_write_internal.hpp"
 #include "storage_support/flush_evidence_internal.hpp"
+#include "storage_support/sync_writer_internal.hpp"
 
 namespace promtact::gates {
 namespace {
 
 using Clock = std::chrono::steady_clock;
-using uring::BlockWriter;
 using uring::WriteMode;
 
 constexpr std::uint32_t written_bytes = uring::block_bytes;
@@ -35,6 +35,19 @@ struct Tally {
     std::uint64_t busy_ns = 0;
 };
 
+// The counters of the disks below the target, or why there are none.
+using Watch = Result<DiskWatch>;
+
+Watch watch_below(const DurableTarget& target) {
+    if (target.device) return DiskWatch::below(*target.device);
+    return Error{Errc::unsupported, 0, "no block device is visible below " + target.filesystem};
+}
+
+Result<DiskTraffic> traffic_of(const Watch& watch) {
+    if (!watch) return DiskTraffic{};
+    return watch->read();
+}
+
 // Others are watched as long as the last stretch of ours took, within bounds that keep a slow disk
 // inside the budget and a fast one measurable.
 Result<void> watch_idle(const DiskWatch& watch, std::uint64_t like_ns, FlushSegment& segment) {
@@ -48,66 +61,64 @@ Result<void> watch_idle(const DiskWatch& watch, std::uint64_t like_ns, FlushSegm
     return {};
 }
 
+// On a slow disk, a segment ends when its share of the sampling time is over.
 Result<void> write_segment(
-    BlockWriter& writer, const DiskWatch& watch, const DurableTarget& target, std::uint64_t seed,
-    std::uint64_t first_operation, FlushSegment& segment, Tally& tally) {
-    std::array<std::byte, written_bytes> block{};
-    PROMTACT_TRY_ASSIGN(const DiskTraffic before, watch.read());
+    const GateContext& context, SyncWriter& writer, const Watch& watch, std::uint64_t first_byte,
+    FlushSegment& segment, Tally& tally) {
+    const DurablePlan plan = durable_plan(context);
+    PROMTACT_TRY_ASSIGN(const DiskTraffic before, traffic_of(watch));
     const auto start = Clock::now();
-    for (std::uint64_t i = 0; i < segment.operations; ++i) {
-        const std::uint64_t number = first_operation + i;
-        fill_pattern(block, seed, number);
+    const auto end = start + context.sampling_time() / static_cast<std::int64_t>(plan.segments);
+    do {
+        const std::uint64_t number = tally.latency.count();
+        fill_pattern(writer.block(), context.options().seed, number);
         const auto begin = Clock::now();
-        PROMTACT_TRY(writer.durable_write(target.first_byte + number * written_bytes, block));
+        PROMTACT_TRY(writer.write(first_byte + number * written_bytes));
         const std::uint64_t took = elapsed_ns(begin);
         tally.latency.record(took);
         tally.busy_ns += took;
-    }
+    } while (++segment.operations < plan.operations_per_segment && Clock::now() < end);
     segment.active_ns = elapsed_ns(start);
-    PROMTACT_TRY_ASSIGN(const DiskTraffic after, watch.read());
+    PROMTACT_TRY_ASSIGN(const DiskTraffic after, traffic_of(watch));
     segment.active_flushes = (after - before).flushes;
     tally.traffic += after - before;
     return {};
 }
 
 Result<Tally> write_all(
-    const GateContext& context, BlockWriter& writer, const DiskWatch& watch,
+    const GateContext& context, SyncWriter& writer, const Watch& watch,
     const DurableTarget& target) {
     const DurablePlan plan = durable_plan(context);
     Tally tally;
     std::uint64_t like_ns = 0;
     for (std::uint64_t s = 0; s < plan.segments; ++s) {
         const std::string of = std::to_string(s + 1) + "/" + std::to_string(plan.segments);
-        FlushSegment segment{.operations = plan.operations_per_segment};
-        context.step("watch the disk idle " + of);
-        PROMTACT_TRY(watch_idle(watch, like_ns, segment));
+        FlushSegment segment;
+        context.step("count background flushes " + of);
+        if (watch) PROMTACT_TRY(watch_idle(*watch, like_ns, segment));
         context.step("durable writes " + of);
-        PROMTACT_TRY(write_segment(
-            writer, watch, target, context.options().seed, s * plan.operations_per_segment, segment,
-            tally));
+        PROMTACT_TRY(write_segment(context, writer, watch, target.first_byte, segment, tally));
         like_ns = segment.active_ns;
         tally.segments.push_back(segment);
+        if (context.out_of_time()) break;
     }
     return tally;
 }
 
-void add_parameters(
-    const GateContext& context, const DurableTarget& target, const DiskWatch& watch,
-    const BlockWriter& writer, WriteMode mode, GateReport& report) {
-    const DurablePlan plan = durable_plan(context);
-    const BlockDeviceFacts& disk = watch.disks().front();
-    report.parameters = {
-        {"operations", plan.operations()},
-        {"segments", plan.segments},
-        {"sample", std::string(to_string(context.options().sample))},
+std::vector<Parameter> parameters_of(
+    const DurableTarget& target, const Watch& watch, const SyncWriter& writer, const Tally& tally) {
+    const BlockDeviceFacts disk = watch ? watch->disks().front() : BlockDeviceFacts{};
+    return {
+        {"operations", tally.latency.count()},
+        {"segments", std::uint64_t{tally.segments.size()}},
         {"block_bytes", std::uint64_t{written_bytes}},
         {"queue_depth", std::uint64_t{1}},
-        {"write_mode", std::string(uring::to_string(mode))},
-        {"ring_mode", std::string(uring::to_string(writer.ring_setup().mode))},
+        {"io_path", writer.io_path()},
+        {"ring_mode", writer.ring_mode()},
         {"target", target.kind},
         {"filesystem", target.filesystem},
-        {"device", target.device.name},
-        {"disks", watch.names()},
+        {"device", target.device ? target.device->name : "unknown"},
+        {"disks", watch ? watch->names() : "unknown"},
         {"write_cache", disk.write_cache.empty() ? "unknown" : disk.write_cache},
         {"fua", disk.fua ? (*disk.fua ? "yes" : "no") : std::string("unknown")},
         {"logical_sector_bytes", std::uint64_t{disk.logical_sector_bytes}},
@@ -115,7 +126,7 @@ void add_parameters(
         {"scheduler", disk.scheduler.empty() ? "unknown" : disk.scheduler}};
 }
 
-void add_measurements(const Tally& tally, GateReport& report) {
+void add_measurements(const Tally& tally, bool counted, GateReport& report) {
     const std::uint64_t operations = tally.latency.count();
     const std::uint64_t ns = std::max<std::uint64_t>(1, tally.busy_ns);
     report.measurements = {
@@ -127,49 +138,69 @@ void add_measurements(const Tally& tally, GateReport& report) {
          Ratio{tally.traffic.flushes, operations}},
         {"device_bytes_per_operation", "bytes", "write sectors of /sys/block/*/stat while writing",
          Ratio{tally.traffic.write_bytes, operations}}};
+    if (!counted) report.measurements.resize(2);
 }
 
-Error undeterminable(const DiskWatch& watch, const FlushJudgement& judgement) {
-    return Error{
-        Errc::unsupported, 0,
-        "tell our flushes of " + watch.names() + " from those of other writers: they sent " +
-            std::to_string(judgement.background) +
-            " during each stretch of ours; run on a quieter disk (--directory)"};
+GateReport unverified(const std::string& why, std::string remedy) {
+    return {
+        .verdict = Verdict::unsupported,
+        .reason = "flushes cannot be counted: " + why,
+        .remedy = std::move(remedy),
+        .summary = "not verified"};
+}
+
+GateReport dropped(std::string why) {
+    return {
+        .verdict = Verdict::fail,
+        .reason = std::move(why),
+        .summary = "DO NOT reach stable storage"};
 }
 
 // A disk with a volatile cache must have counted our flushes; one without gets none from the
-// kernel, so there the completed FSYNC requests are the evidence.
-Result<void> judge_durability(
-    const DiskWatch& watch, const Tally& tally, std::uint64_t flushes_completed,
-    GateReport& report) {
-    const std::uint64_t operations = tally.latency.count();
-    if (!watch.expects_flushes()) {
-        report.notes.push_back(
-            "the write cache of " + watch.names() +
-            " is write through: the kernel sends it no flush, so the completed FSYNC requests were "
-            "counted instead of flushes at the disk");
-        if (flushes_completed >= operations) return {};
-        report.verdict = Verdict::fail;
-        report.reason = std::to_string(flushes_completed) + " FSYNC requests completed for " +
-                        std::to_string(operations) + " writes reported durable";
-        return {};
+// kernel, so there the completed syncs are the evidence. The summary continues "flushes ...".
+GateReport check_flushes(
+    const DurableTarget& target, const Watch& watch, const Tally& tally, std::uint64_t syncs) {
+    if (!target.not_durable.empty()) return dropped(target.not_durable);
+    if (!watch) {
+        return unverified(
+            watch.error().context, "test a directory on a local disk; in a container, a volume");
+    }
+    const std::string disks = watch->names();
+    const std::string writes = grouped(tally.latency.count()) + " writes reported durable";
+    if (!watch->expects_flushes()) {
+        if (syncs < tally.latency.count())
+            return dropped(grouped(syncs) + " syncs completed for " + writes);
+        return {
+            .verdict = Verdict::pass,
+            .summary = "not needed: " + disks + " reports no volatile cache"};
     }
     const FlushJudgement judgement = judge_flushes(tally.segments);
-    if (judgement.evidence == FlushEvidence::undeterminable)
-        return undeterminable(watch, judgement);
+    if (judgement.evidence == FlushEvidence::undeterminable) {
+        return unverified(
+            "other programs flush " + disks + " too often", "run it again when the disk is idle");
+    }
+    if (judgement.evidence == FlushEvidence::missing) {
+        return dropped(
+            disks + " has a write-back cache, but only " + grouped(tally.traffic.flushes) +
+            " flushes reached it for " + writes);
+    }
+    GateReport report{.verdict = Verdict::pass, .summary = "reach " + disks};
     if (judgement.background > 0) {
         report.notes.push_back(
-            "other writers flushed " + watch.names() + " too: " +
-            std::to_string(judgement.background) + " flushes per stretch were not counted as ours");
+            grouped(judgement.background) +
+            " flushes per segment came from other programs and were subtracted");
     }
-    if (judgement.evidence == FlushEvidence::seen) return {};
+    return report;
+}
+
+void check_latency(std::uint64_t p99, std::chrono::nanoseconds max_p99, GateReport& report) {
+    const auto limit = static_cast<std::uint64_t>(max_p99.count());
+    if (limit == 0) return;
+    report.parameters.push_back({"max_p99_ns", limit});
+    if (p99 <= limit || report.verdict == Verdict::fail) return;
     report.verdict = Verdict::fail;
-    report.reason = "the write cache of " + watch.names() + " is volatile, yet only " +
-                    std::to_string(tally.traffic.flushes) + " flushes reached it for " +
-                    std::to_string(operations) + " writes reported durable";
-    report.remedy = "look for nobarrier among the mount options, and for a layer below (RAID "
-                    "controller, hypervisor) that ignores flushes";
-    return {};
+    report.reason = "p99 " + duration_text(p99) + " exceeds --max-p99 " + duration_text(limit);
+    report.remedy = "use a faster disk, or one that other programs do not write to";
 }
 
 } // namespace
@@ -178,38 +209,42 @@ DurablePlan durable_plan(const GateContext& context) noexcept {
     return {.segments = 10, .operations_per_segment = context.quick() ? 40U : 1000U};
 }
 
+Result<void> require_durable_space(const GateContext& context) {
+    const std::uint64_t bytes = durable_plan(context).operations() * written_bytes + (2U << 20);
+    return require_space(context, bytes, bytes);
+}
+
 Result<GateReport>
 run_durable_writes(const GateContext& context, DurableTarget target, WriteMode mode) {
-    const DurablePlan plan = durable_plan(context);
-    PROMTACT_TRY_ASSIGN(const DiskWatch watch, DiskWatch::below(target.device));
-    context.step("open a ring with registered buffer and file");
+    const Watch watch = watch_below(target);
+    context.step("open the writer");
     PROMTACT_TRY_ASSIGN(
-        BlockWriter writer,
-        BlockWriter::open(std::exchange(target.writer, {}), {.mode = mode, .depth = 1}));
-    GateReport report{.verdict = Verdict::pass};
-    add_parameters(context, target, watch, writer, mode, report);
+        SyncWriter writer, SyncWriter::open(std::exchange(target.writer, {}), mode));
     PROMTACT_TRY_ASSIGN(const Tally tally, write_all(context, writer, watch, target));
-    const std::uint64_t flushes_completed = writer.stats().flushes;
+    GateReport report = check_flushes(target, watch, tally, writer.syncs());
+    report.parameters = parameters_of(target, watch, writer, tally);
+    report.parameters.push_back({"sample", std::string(to_string(context.options().sample))});
+    report.parameters.push_back({"write_mode", std::string(to_string(mode))});
+    report.parameters.push_back({"flushes", report.summary});
+    report.summary = grouped(tally.latency.count()) + " writes, p99 " +
+                     duration_text(tally.latency.p99()) + ", flushes " + report.summary;
+    add_measurements(tally, watch.has_value(), report);
     context.step("close the writer");
     PROMTACT_TRY(writer.close());
-    add_measurements(tally, report);
     context.step("read back through a second descriptor");
     PROMTACT_TRY_ASSIGN(
         const auto difference,
         first_difference(
-            target.reader.get(), target.first_byte, plan.operations(), context.options().seed));
-    context.step("judge");
+            target.reader.get(), target.first_byte, tally.latency.count(), context.options().seed));
     if (difference) {
         report.verdict = Verdict::fail;
         report.reason = "block " + std::to_string(*difference) +
-                        " read back through a second O_DIRECT descriptor differs from what was "
-                        "reported durable";
-        return report;
+                        " reads back differently from what was reported durable";
+        report.remedy = "check the kernel log and the health of the device";
+        report.summary.clear();
     }
-    PROMTACT_TRY(judge_durability(watch, tally, flushes_completed, report));
-    report.summary = std::to_string(plan.operations()) + " durable writes, read back, " +
-                     (watch.expects_flushes() ? "flushes seen at " : "write through at ") +
-                     watch.names();
+    // The control must fail for its missing flushes, not for its speed.
+    if (!context.sabotaged()) check_latency(tally.latency.p99(), target.max_p99, report);
     return report;
 }
 

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -19,12 +20,14 @@ namespace promtact::gates {
 
 /// Where to write: blocks that exist already, so that a write changes no metadata.
 struct DurableTarget {
-    UniqueFd writer{}; // O_RDWR | O_DIRECT
-    UniqueFd reader{}; // another O_DIRECT descriptor of the same target
+    UniqueFd writer{}; // O_RDWR, with O_DIRECT where the filesystem has it
+    UniqueFd reader{}; // another descriptor of the same target
     std::uint64_t first_byte = 0;
-    BlockDeviceFacts device{};
-    std::string kind{};       // "file", "loop device", "block device"
-    std::string filesystem{}; // "ext4"; "none" for a block device
+    std::optional<BlockDeviceFacts> device{};
+    std::string kind{};                 // "file", "loop device", "block device"
+    std::string filesystem{};           // "ext4"; "none" for a block device
+    std::string not_durable{};          // see StorageStack
+    std::chrono::nanoseconds max_p99{}; // zero: no limit
 };
 
 struct DurablePlan {
@@ -35,10 +38,12 @@ struct DurablePlan {
     }
 };
 DurablePlan durable_plan(const GateContext& context) noexcept;
+/// Errors: as require_space(), for a file or loop device that holds the plan.
+Result<void> require_durable_space(const GateContext& context);
 
 /// Writes by the given mode and asks for the evidence of a flush per write, whatever the mode.
-/// Errors: of the ring and the device; unsupported when flushes cannot be seen or told apart from
-/// those of others.
+/// Where flushes cannot be counted, the verdict is unsupported and the latency is still reported.
+/// Errors: of the ring and the device.
 Result<GateReport>
 run_durable_writes(const GateContext& context, DurableTarget target, uring::WriteMode mode);
 

@@ -159,6 +159,7 @@ class StorageGate : public ::testing::Test {
             GTEST_SKIP() << "needs " << describe(needed.error());                                  \
         }                                                                                          \
         ASSERT_TRUE(needed) << describe(needed.error());                                           \
+        if (is_grey(needed->verdict)) GTEST_SKIP() << "needs " << needed->reason;                  \
     } while (false)
 
 } // namespace promtact::gates::testing

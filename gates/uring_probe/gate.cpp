@@ -153,6 +153,17 @@ Error refusal(const uring::FeatureReport& found) {
         found.sys_errno, found.reason};
 }
 
+Result<void> uring_probe_preflight(const GateOptions& options) {
+    PROMTACT_TRY_ASSIGN(const AlignedBuffer buffer, AlignedBuffer::allocate(1, block_bytes));
+    PROMTACT_TRY_ASSIGN(
+        Ring ring, Ring::open({.entries = 8, .only = RingMode::plain, .register_ring = false}));
+    const std::array buffers{buffer.all()};
+    PROMTACT_TRY(ring.register_buffers(buffers));
+    const GateContext context(options, false, {});
+    PROMTACT_TRY(ScratchFile::create(target_directory(context)));
+    return require_space(context, 1 << 20, 1 << 20);
+}
+
 } // namespace
 
 const GateInfo uring_probe_info{
@@ -171,7 +182,8 @@ const GateInfo uring_probe_info{
         "the write names a buffer that was never registered; the kernel must refuse it and the "
         "refusal must be seen",
     .remedy = "see the reason: usually kernel.io_uring_disabled, a container's seccomp filter, or "
-              "RLIMIT_MEMLOCK"};
+              "RLIMIT_MEMLOCK",
+    .preflight = &uring_probe_preflight};
 
 Result<GateReport> run_uring_probe(const GateContext& context) {
     context.step("attempt every feature");
@@ -189,7 +201,7 @@ Result<GateReport> run_uring_probe(const GateContext& context) {
         report.reason = std::move(fault);
         return report;
     }
-    context.step("judge");
+    context.step("check the results");
     report.summary = "every operation the WAL needs works in every available ring mode";
     return report;
 }

@@ -23,18 +23,18 @@ Result<std::unique_ptr<Ceiling>> Ceiling::open(const ScratchFile& file) {
     std::fill(buffer.all().begin(), buffer.all().end(), std::byte{0x5a});
     PROMTACT_TRY_ASSIGN(auto ring, uring::Ring::open({.entries = 8}));
     const std::array buffers{buffer.all()};
-    PROMTACT_TRY(ring.register_buffers(buffers));
+    const bool registered = ring.register_buffers(buffers).has_value();
     const std::array files{direct.get()};
     PROMTACT_TRY(ring.register_files(files));
     auto ceiling = std::make_unique<Ceiling>(std::move(direct), std::move(buffer), std::move(ring));
-    for (std::uint64_t at = 0; at < region_bytes; at += write_bytes_max)
-        PROMTACT_TRY(ceiling->commit(write_bytes_max, at));
+    ceiling->registered_ = registered;
+    PROMTACT_TRY(fill_with_zeros(file.fd(), region_bytes, "the baseline's file"));
     return ceiling;
 }
 
 Result<void> Ceiling::commit(std::uint64_t bytes, std::uint64_t offset) {
     PROMTACT_TRY(ring_.prepare(
-        {.kind = uring::OpKind::write_fixed,
+        {.kind = registered_ ? uring::OpKind::write_fixed : uring::OpKind::write,
          .registered_file = true,
          .file = 0,
          .offset = offset,
@@ -50,9 +50,11 @@ Result<std::uint64_t> Ceiling::run(std::uint64_t bytes, std::uint64_t count) {
     PROMTACT_ASSERT(bytes > 0 && bytes <= write_bytes_max);
     const MonotonicClock clock;
     const std::uint64_t begin = clock.now_ns();
-    const std::uint64_t places = region_bytes / bytes;
-    for (std::uint64_t i = 0; i < count; ++i)
-        PROMTACT_TRY(commit(bytes, i % places * bytes));
+    for (std::uint64_t i = 0; i < count; ++i) {
+        if (next_ + bytes > region_bytes) next_ = 0;
+        PROMTACT_TRY(commit(bytes, next_));
+        next_ += bytes;
+    }
     return clock.now_ns() - begin;
 }
 

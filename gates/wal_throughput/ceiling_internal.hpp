@@ -19,10 +19,11 @@ namespace promtact::gates::wal_throughput {
 /// that was written before. Owned and driven by one thread.
 class Ceiling {
   public:
-    static constexpr std::uint64_t region_bytes = std::uint64_t{64} << 20;
-    static constexpr std::uint32_t write_bytes_max = 1U << 20;
+    static constexpr std::uint64_t region_bytes = std::uint64_t{32} << 20;
+    static constexpr std::uint32_t write_bytes_max = 128U << 10;
 
-    /// Fills the region. Errors: of the ring, and of writing.
+    /// Fills the region. Works without a registered buffer where locked memory is short.
+    /// Errors: of the ring, and of writing.
     static Result<std::unique_ptr<Ceiling>> open(const ScratchFile& file);
 
     Ceiling(UniqueFd file, uring::AlignedBuffer buffer, uring::Ring ring);
@@ -36,6 +37,8 @@ class Ceiling {
     UniqueFd file_;
     uring::AlignedBuffer buffer_;
     uring::Ring ring_;
+    bool registered_ = false;
+    std::uint64_t next_ = 0; // like the log, each run continues where the last one ended
 };
 
 } // namespace promtact::gates::wal_throughput

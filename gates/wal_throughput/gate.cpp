@@ -4,35 +4,41 @@
 
 #include <algorithm>
 #include <array>
+#include <bit>
 #include <condition_variable>
 #include <memory>
 #include <mutex>
 #include <optional>
 #include <string>
-#include <thread>
 #include <vector>
 
+#include <sched.h>
 #include <unistd.h>
 
 #include <promtact/base/clock.hpp>
+#include <promtact/gates/format.hpp>
 #include <promtact/uring/direct_file.hpp>
 #include <promtact/wal/log.hpp>
 
 #include "storage_support/direct_target_internal.hpp"
 #include "storage_support/guarded_path_internal.hpp"
 #include "wal_throughput/ceiling_internal.hpp"
+#include "wal_throughput/interval_internal.hpp"
 
 namespace promtact::gates {
 namespace {
 
 using wal::Log;
 using wal_throughput::Ceiling;
+using wal_throughput::median_interval;
 
 constexpr std::string_view wal_throughput_qualified[] = {"wal", "uring"};
-constexpr std::string_view wal_throughput_required[] = {"direct_io"};
+constexpr std::string_view wal_throughput_required[] = {"uring_probe", "direct_io"};
 constexpr std::uint64_t ppm = 1'000'000;
-constexpr std::uint32_t rounds_min = 5;
-constexpr std::uint32_t rounds_max = 15; // while the median is below its limit
+constexpr std::size_t pairs_min = 64;
+constexpr std::size_t pairs_max = 512;
+// With its spares, the log cycles through about as many bytes as the ceiling does.
+constexpr std::uint64_t throughput_segment_bytes = Ceiling::region_bytes / 4;
 
 struct Row {
     std::string_view name{};
@@ -55,21 +61,26 @@ class Writers {
 
     /// Nanoseconds from the first append to the last acknowledgement.
     Result<std::uint64_t> run() {
-        const MonotonicClock clock;
-        const std::uint64_t begin = clock.now_ns();
-        for (std::uint32_t i = 0; i < writers_; ++i)
-            append();
+        // The writers start from a callback, on the log's thread. Started from here, the first
+        // would be committed alone, and they could stay split into two groups for the whole run.
+        started_ = 1;
+        PROMTACT_TRY(log_->append(payload_, {}, [this](wal::Lsn, Log::Outcome) {
+            begin_ns_ = clock_.now_ns();
+            for (std::uint32_t i = 0; i < writers_; ++i)
+                append();
+            end(std::nullopt);
+        }));
         std::unique_lock lock(mutex_);
         wake_.wait(lock, [this] { return ended_ == started_; });
         if (failure_) return *failure_;
-        return clock.now_ns() - begin;
+        return end_ns_ - begin_ns_;
     }
 
   private:
     void append() {
         {
             const std::lock_guard lock(mutex_);
-            if (started_ == records_ || failure_) return;
+            if (started_ > records_ || failure_) return;
             ++started_;
         }
         const auto lsn = log_->append(payload_, {}, [this](wal::Lsn, Log::Outcome outcome) {
@@ -84,13 +95,18 @@ class Writers {
         const std::lock_guard lock(mutex_);
         ++ended_;
         if (failure && !failure_) failure_ = std::move(failure);
-        if (ended_ == started_) wake_.notify_one();
+        if (ended_ != started_) return;
+        end_ns_ = clock_.now_ns();
+        wake_.notify_one();
     }
 
     Log* log_;
     std::uint32_t writers_;
     std::uint64_t records_;
     std::vector<std::byte> payload_;
+    MonotonicClock clock_{};
+    std::uint64_t begin_ns_ = 0;
+    std::uint64_t end_ns_ = 0;
     std::mutex mutex_{}; // guards what follows
     std::condition_variable wake_{};
     std::uint64_t started_ = 0;
@@ -98,100 +114,147 @@ class Writers {
     std::optional<Error> failure_{};
 };
 
-struct Figures {
-    std::uint64_t log_per_second = 0; // medians
-    std::uint64_t ceiling_per_second = 0;
-    std::uint64_t ratio_ppm = 0;
-    std::uint32_t rounds = 0;
+/// Keeps this thread, and those it starts, on one CPU. The cost of a write depends on whether the
+/// disk interrupts the writer's CPU, so both sides of a pair must run on the same one.
+class SameCpu {
+  public:
+    SameCpu() {
+        const int cpu = ::sched_getcpu();
+        if (cpu < 0 || ::sched_getaffinity(0, sizeof before_, &before_) != 0) return;
+        cpu_set_t one{};
+        CPU_SET(static_cast<std::size_t>(cpu), &one);
+        pinned_ = ::sched_setaffinity(0, sizeof one, &one) == 0;
+    }
+    SameCpu(const SameCpu&) = delete;
+    SameCpu& operator=(const SameCpu&) = delete;
+    ~SameCpu() {
+        if (pinned_) static_cast<void>(::sched_setaffinity(0, sizeof before_, &before_));
+    }
+
+  private:
+    cpu_set_t before_{};
+    bool pinned_ = false;
 };
 
-std::uint64_t median(std::vector<std::uint64_t> values) {
-    const auto middle = values.begin() + static_cast<std::ptrdiff_t>((values.size() - 1) / 2);
-    std::nth_element(values.begin(), middle, values.end());
-    return *middle;
-}
+struct Pairs {
+    std::vector<std::uint64_t> log_per_second{};
+    std::vector<std::uint64_t> ceiling_per_second{};
+    std::vector<std::uint64_t> ratios_ppm{};
+};
 
-/// Rounds of both, one after the other, so that both see the same neighbours.
-Result<Figures> measure(const GateContext& context, Log& log, Ceiling& ceiling, const Row& row) {
-    const std::uint64_t groups = context.quick() ? 200 : 1000;
+/// One short run of each side, so that both see the same background load. They take turns to start.
+Result<void>
+run_pair(const GateContext& context, Log& log, Ceiling& ceiling, const Row& row, Pairs& pairs) {
+    constexpr std::uint64_t groups = 16;
     // The control commits every record alone, as a log without group commit does.
     const std::uint32_t writers = context.sabotaged() ? 1 : row.writers;
-    const std::uint64_t records = groups * writers;
     const std::uint64_t bytes = std::uint64_t{wal::blocks_for_body(
                                     wal::record_body_bytes(row.record_bytes) * row.writers)} *
                                 wal::block_bytes;
-    std::vector<std::uint64_t> ours;
-    std::vector<std::uint64_t> theirs;
-    std::vector<std::uint64_t> ratios;
-    Figures figures;
-    do {
-        context.step(std::string(row.name) + ", round " + std::to_string(ratios.size() + 1));
-        PROMTACT_TRY_ASSIGN(const std::uint64_t raw_ns, ceiling.run(bytes, groups));
-        PROMTACT_TRY_ASSIGN(
-            const std::uint64_t log_ns, Writers(log, writers, row.record_bytes, records).run());
-        PROMTACT_TRY(log.release_prefix(log.durable()));
-        ours.push_back(records * 1'000'000'000 / log_ns);
-        theirs.push_back(groups * row.writers * 1'000'000'000 / raw_ns);
-        ratios.push_back(ours.back() * ppm / theirs.back());
-        figures.ratio_ppm = median(ratios);
-    } while (ratios.size() < rounds_min ||
-             (figures.ratio_ppm < row.limit_ppm && ratios.size() < rounds_max));
-    figures.log_per_second = median(ours);
-    figures.ceiling_per_second = median(theirs);
-    figures.rounds = static_cast<std::uint32_t>(ratios.size());
-    return figures;
-}
-
-void note(GateReport& report, const Row& row, const Figures& figures) {
-    const std::string name(row.name);
-    report.measurements.push_back(
-        {name + "_ratio", "ppm", "median of rounds: the log's records per second to the ceiling's",
-         Scalar{figures.ratio_ppm}});
-    report.measurements.push_back(
-        {name + "_log", "operations_per_second", "median, records acknowledged",
-         Scalar{figures.log_per_second}});
-    report.measurements.push_back(
-        {name + "_ceiling", "operations_per_second",
-         "median, records that as many bare writes and flushes of their size would carry",
-         Scalar{figures.ceiling_per_second}});
-    report.parameters.push_back({name + "_rounds", std::uint64_t{figures.rounds}});
-    report.parameters.push_back({name + "_limit_ppm", row.limit_ppm});
-    if (figures.ratio_ppm >= row.limit_ppm || !report.reason.empty()) return;
-    report.reason = name + ": " + std::to_string(figures.ratio_ppm) + " ppm of the ceiling, " +
-                    std::to_string(row.limit_ppm) + " wanted";
-}
-
-/// Until the segments kept ready are made, and the one that the first record takes is made again:
-/// that work would be measured otherwise.
-Result<void> settle(Log& log, std::uint32_t spares) {
-    PROMTACT_TRY(log.append_durable({}));
-    while (log.stats().spares_made <= spares && !log.poison())
-        std::this_thread::sleep_for(std::chrono::milliseconds{1});
+    std::uint64_t raw_ns = 0;
+    std::uint64_t log_ns = 0;
+    for (std::size_t turn = 0; turn < 2; ++turn) {
+        if (turn == pairs.ratios_ppm.size() % 2) {
+            PROMTACT_TRY(ceiling.run(bytes, 1)); // the log's first commit is not timed either
+            PROMTACT_TRY_ASSIGN(raw_ns, ceiling.run(bytes, groups));
+        } else {
+            PROMTACT_TRY(log.release_prefix(log.durable()));
+            PROMTACT_TRY_ASSIGN(
+                log_ns, Writers(log, writers, row.record_bytes, groups * writers).run());
+        }
+    }
+    pairs.log_per_second.push_back(groups * writers * 1'000'000'000 / log_ns);
+    pairs.ceiling_per_second.push_back(groups * row.writers * 1'000'000'000 / raw_ns);
+    pairs.ratios_ppm.push_back(raw_ns * writers * ppm / (log_ns * row.writers));
     return {};
+}
+
+/// Doubles the sample until the interval decides. Looking after every pair would inflate the error.
+Result<Pairs> measure(const GateContext& context, Log& log, Ceiling& ceiling, const Row& row) {
+    const MonotonicClock clock;
+    const auto end = clock.now() + context.sampling_time() / std::ssize(rows);
+    Pairs pairs;
+    for (std::size_t n = 1;; ++n) {
+        if (n % 16 == 1) context.step(std::string(row.name) + ", pair " + std::to_string(n));
+        PROMTACT_TRY(run_pair(context, log, ceiling, row, pairs));
+        if (n == pairs_max || clock.now() > end) return pairs;
+        if (n >= pairs_min && std::has_single_bit(n) &&
+            !is_grey(median_interval(pairs.ratios_ppm).against(row.limit_ppm)))
+            return pairs;
+    }
+}
+
+void note(GateReport& report, const Row& row, const Pairs& pairs) {
+    const std::string name(row.name);
+    const auto ratio = median_interval(pairs.ratios_ppm);
+    const std::string bounds = ratio.confident ? "99.9 % confidence interval" : "range";
+    const auto add = [&](const char* suffix, const char* unit, const std::string& method,
+                         std::uint64_t value) {
+        report.measurements.push_back({name + suffix, unit, method, Scalar{value}});
+    };
+    add("_ratio", "ppm", "median of paired runs: the log's rate to the ceiling's", ratio.median);
+    add("_ratio_low", "ppm", bounds, ratio.low);
+    add("_ratio_high", "ppm", bounds, ratio.high);
+    add("_log", "operations_per_second", "median, records acknowledged",
+        median_interval(pairs.log_per_second).median);
+    add("_ceiling", "operations_per_second", "median, records that bare writes would carry",
+        median_interval(pairs.ceiling_per_second).median);
+    report.parameters.push_back({name + "_rounds", std::uint64_t{pairs.ratios_ppm.size()}});
+    report.parameters.push_back({name + "_limit_ppm", row.limit_ppm});
+    const auto percent = [](std::uint64_t value) { return value_text(value, "ppm"); };
+    report.summary += (report.summary.empty() ? "" : ", ") + percent(ratio.median);
+    const Verdict verdict = ratio.against(row.limit_ppm);
+    if (verdict == Verdict::pass || report.verdict == Verdict::fail) return;
+    report.verdict = verdict;
+    report.reason = (is_grey(verdict) ? "inconclusive: " : "") + name + ": " +
+                    percent(ratio.median) + " of the ceiling (" + bounds + " " +
+                    percent(ratio.low) + " to " + percent(ratio.high) + "), " +
+                    percent(row.limit_ppm) + " required";
+    report.remedy = wal_throughput_info.remedy;
+}
+
+/// Writes once through both files. A new log zeroes spare segments until it has some to recycle,
+/// and a thinly provisioned disk allocates blocks at their first write.
+Result<void> warm_up(const GateContext& context, Log& log, Ceiling& ceiling) {
+    const std::vector<std::byte> record(Ceiling::write_bytes_max, std::byte{0x5a});
+    for (std::uint64_t done = 0; done < Ceiling::region_bytes && !context.out_of_time();
+         done += record.size()) {
+        PROMTACT_TRY(ceiling.run(record.size(), 1));
+        PROMTACT_TRY_ASSIGN(const wal::Lsn lsn, log.append_durable(record));
+        PROMTACT_TRY(log.release_prefix(lsn));
+    }
+    return {};
+}
+
+Result<void> wal_throughput_preflight(const GateOptions& options) {
+    return require_space(
+        GateContext(options, false, {}), 3 * Ceiling::region_bytes, Ceiling::region_bytes);
 }
 
 } // namespace
 
 const GateInfo wal_throughput_info{
     .id = "wal_throughput",
+    .revision = 2,
     .tier = Tier::storage,
     .gate_class = GateClass::full,
-    .title = "Write-ahead log: durable appends per second, to the ceiling of this host's storage",
+    .title = "Write-ahead log: throughput relative to bare synced writes",
     .qualifies = wal_throughput_qualified,
     .requires_gates = wal_throughput_required,
     .budget = std::chrono::minutes{5},
     .establishes =
-        "with its checksums, rotation and group commit the log makes records durable at the stated "
-        "share of the rate at which bare io_uring writes of the same size, each flushed, are done "
-        "in the same run",
-    .does_not_establish = "latency, or the rate next to other programs of this host",
+        "with checksums and group commit, the log's median commit rate reaches the stated share of "
+        "bare io_uring writes of the same size, each flushed, with 99.9 % confidence",
+    .does_not_establish = "latency, or the cost of rare events such as segment rotation; promtact "
+                          "wal bench includes them",
     .control = "commit_alone",
     .control_breaks =
         "every record is committed alone, as by a log without group commit; the share "
         "at many writers must be missed",
     .remedy =
         "run it on an idle machine; if the ratio stays low, run promtact wal bench and report "
-        "both"};
+        "both",
+    .preflight = &wal_throughput_preflight};
 
 Result<GateReport> run_wal_throughput(const GateContext& context) {
     context.step("guard the log's directory");
@@ -200,36 +263,34 @@ Result<GateReport> run_wal_throughput(const GateContext& context) {
         GuardedPath::watch(
             target_directory(context) / ("promtact-wal-throughput-" + std::to_string(::getpid())),
             GuardedPath::Kind::directory));
+    const SameCpu same_cpu;
     context.step("prepare the ceiling's file");
     PROMTACT_TRY_ASSIGN(const ScratchFile file, direct_scratch(context));
     PROMTACT_TRY_ASSIGN(const auto ceiling, Ceiling::open(file));
     context.step("create the log");
     wal::LogConfig config;
     config.log.open = wal::LogOptions::Open::create;
+    config.log.segment_bytes = throughput_segment_bytes;
+    // The log idles during the ceiling's turn, and a watermark written then would slow the ceiling.
+    config.log.watermark_delay_ns = 60'000'000'000;
     config.only = wal::Engine::inline_sync;
     PROMTACT_TRY_ASSIGN(const auto log, Log::open(directory.path(), config));
-    PROMTACT_TRY(settle(*log, config.log.spares));
+    context.step("warm up");
+    PROMTACT_TRY(warm_up(context, *log, *ceiling));
 
     GateReport report{.verdict = Verdict::pass};
     report.parameters = {
         {"sample", std::string(to_string(context.options().sample))},
         {"segment_bytes", config.log.segment_bytes},
         {"filesystem", uring::filesystem_name(file.fd())}};
-    std::uint64_t lowest = ~std::uint64_t{0};
     for (const Row& row : rows) {
-        PROMTACT_TRY_ASSIGN(const Figures figures, measure(context, *log, *ceiling, row));
-        note(report, row, figures);
-        lowest = std::min(lowest, figures.ratio_ppm * ppm / row.limit_ppm);
+        if (context.sabotaged() && row.writers == 1) continue; // has no group commit to lose
+        PROMTACT_TRY_ASSIGN(const Pairs pairs, measure(context, *log, *ceiling, row));
+        note(report, row, pairs);
     }
     context.step("close the log");
     PROMTACT_TRY(log->close());
-    context.step("judge");
-    if (!report.reason.empty()) {
-        report.verdict = Verdict::fail;
-        return report;
-    }
-    report.summary = "every row above its share of the ceiling, the closest by " +
-                     std::to_string(lowest / 10'000 - 100) + " %";
+    report.summary += " of bare synced writes with 1, 8 and 64 writers";
     return report;
 }
 

@@ -3,10 +3,13 @@
 //
 // Whether the share is reached here and now is for the gate to say, on a machine that does nothing
 // else; a test run shares it.
+#include <numeric>
+
 #include <gmock/gmock.h>
 
 #include "storage_support/storage_gate_test_internal.hpp"
 #include "wal_throughput/gate.hpp"
+#include "wal_throughput/interval_internal.hpp"
 
 namespace promtact::gates {
 namespace {
@@ -19,7 +22,7 @@ TEST_F(WalThroughputGate, MeasuresEveryRowAndLeavesNothing) {
     const auto report = run(&run_wal_throughput, false);
 
     PROMTACT_NEEDS_REPORT(report);
-    EXPECT_EQ(report->measurements.size(), 9U);
+    EXPECT_EQ(report->measurements.size(), 15U);
     EXPECT_EQ(report->verdict == Verdict::pass, report->reason.empty());
     EXPECT_TRUE(nothing_is_left());
 }
@@ -36,6 +39,21 @@ TEST_F(WalThroughputGate, ItsControlFailsForTheInjectedReason) {
 TEST_F(WalThroughputGate, LeavesNothingWhenKilledAtEachPoint) {
     PROMTACT_NEEDS_REPORT(run(&run_wal_throughput, false));
     kill_at_each_point(&run_wal_throughput);
+}
+
+TEST(MedianInterval, DecidesOnlyOutsideTheSignTestsBounds) {
+    std::vector<std::uint64_t> values(100);
+    std::iota(values.rbegin(), values.rend(), 1U);
+
+    // For Binomial(100, 1/2), P(X <= 33) = 0.00044 and P(X <= 34) = 0.00089.
+    const auto interval = wal_throughput::median_interval(values);
+
+    EXPECT_EQ(interval.against(34), Verdict::pass);
+    EXPECT_EQ(interval.against(35), Verdict::unsupported);
+    EXPECT_EQ(interval.against(67), Verdict::unsupported);
+    EXPECT_EQ(interval.against(68), Verdict::fail);
+    values.resize(10);
+    EXPECT_EQ(wal_throughput::median_interval(values).against(1), Verdict::unsupported);
 }
 
 } // namespace

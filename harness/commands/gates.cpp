@@ -4,6 +4,7 @@
 // promtact gates: parse, hand to the framework, print.
 #include <algorithm>
 #include <cstdio>
+#include <cstdlib>
 #include <optional>
 #include <string>
 #include <system_error>
@@ -12,6 +13,7 @@
 #include <promtact/base/build_info.hpp>
 #include <promtact/base/clock.hpp>
 #include <promtact/base/destroy_guard.hpp>
+#include <promtact/base/durations.hpp>
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/list_directory.hpp>
 #include <promtact/base/numbers.hpp>
@@ -33,14 +35,15 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr std::string_view default_hosts = "results/hosts";
+constexpr std::string_view latency_gate = "durable_write_file";
 
 constexpr std::string_view gates_usage =
-    R"(Asks this host what it can be trusted with, and writes the answers down.
+    R"(Tests this host's kernel, storage and network, and records the results.
 
 usage:
   promtact gates [run] [GATE…] [flags]   run a campaign, or the named gates and what they require
   promtact gates list [--json]           the gates in run order
-  promtact gates explain GATE            what a gate asks, proves, breaks in its control, and needs
+  promtact gates explain GATE            what a gate checks, its negative control and its needs
   promtact gates compare A B [--json]    two campaign directories side by side
   promtact gates reap                    remove what killed runs left behind
 
@@ -59,12 +62,14 @@ exit codes:
 )";
 
 constexpr std::string_view run_footer =
-    R"(A whole campaign exits 0 when nothing failed, greys or not; with --strict greys exit 77.
-Named gates exit 77 when one of them is grey. What a named gate requires runs first.
+    R"(A gate that could not decide is grey: unsupported, denied or blocked. A grey gate makes the
+run exit 77 only if it was named or with --strict. The gates that a named gate requires run first.
+Results and report.html go to results/hosts if ./results exists, else to
+~/.local/state/promtact/hosts.
 
 examples:
   promtact gates
-  promtact gates run direct_wal
+  promtact gates run durable_write_file --directory /var/lib/data --max-p99 10ms
   promtact gates run --host my-server --class full --directory /var/lib/data
 
 exit codes:
@@ -86,7 +91,8 @@ constexpr std::chrono::hours full_campaign_max{24};
 
 struct RunOptions {
     std::string host{};
-    std::string out{default_hosts};
+    std::string out{};
+    std::string max_p99{};
     std::string gate_class = "quick";
     std::string directory{};
     std::string device{};
@@ -117,7 +123,11 @@ void add_run_flags(FlagSet& flags, RunOptions& options) {
     flags.flag("strict", options.strict, "exit 77 when a gate of a whole campaign is grey");
     flags.flag("json", options.json, "print one JSON object instead of lines");
     flags.text(
-        "directory", options.directory, "where storage gates put their files; default: below -out");
+        "directory", options.directory,
+        "directory whose storage to test; default: -out if given, else the current one");
+    flags.text(
+        "max-p99", options.max_p99,
+        "fail if the p99 latency of durable writes exceeds this, e.g. 10ms");
     flags.text("device", options.device, "block device for durable_write_block; ERASES IT");
     flags.text("confirm-destroy", options.confirm_destroy, "\"ERASE:<canonical path of -device>\"");
     flags.number("expected-size", options.expected_size, 0, UINT64_MAX, "size of -device in bytes");
@@ -142,9 +152,13 @@ std::optional<std::string> contradiction(const RunOptions& options) {
     }
     if (!options.directory.empty() && file_kind(options.directory) != FileKind::directory)
         return "-directory: " + options.directory + " is not a directory";
-    if (options.out.empty()) return "-out is empty";
+    if (!options.max_p99.empty()) {
+        const auto limit = parse_duration(options.max_p99);
+        if (!limit) return "-max-p99: " + limit.error().context;
+        if (limit->count() == 0) return "-max-p99 must be greater than 0";
+    }
     const FileKind out = file_kind(options.out);
-    if (out != FileKind::directory && out != FileKind::absent)
+    if (!options.out.empty() && out != FileKind::directory && out != FileKind::absent)
         return "-out: " + options.out + " is not a directory";
     if (options.device.empty()) return std::nullopt;
     // Refused before anything runs; the gate asks again.
@@ -207,8 +221,9 @@ int exit_code_of(const RunOptions& options, const std::vector<gates::GateRecord>
     for (const gates::GateRecord& record : records) {
         const bool named =
             std::find(options.gates.begin(), options.gates.end(), record.id) != options.gates.end();
+        const bool limited = !options.max_p99.empty() && record.id == latency_gate;
         if (gates::exit_code(record.verdict) == 1) return 1;
-        grey = grey || (gates::is_grey(record.verdict) && (named || options.strict));
+        grey = grey || (gates::is_grey(record.verdict) && (named || limited || options.strict));
     }
     return grey ? 77 : 0;
 }
@@ -227,10 +242,36 @@ config_of(const RunOptions& options, std::span<const std::string> arguments) {
     config.options.sample = config.gate_class;
     if (config.gate_class == gates::GateClass::full) config.limit = full_campaign_max;
     PROMTACT_TRY_ASSIGN(config.options.seed, parse_seed(options.seed));
+    if (!options.max_p99.empty()) {
+        PROMTACT_TRY_ASSIGN(config.options.max_p99, parse_duration(options.max_p99));
+        // A limit that nothing measures would always be met.
+        if (!config.selected.empty()) config.selected.emplace_back(latency_gate);
+    }
+    config.html_report = true;
     config.hosts = options.out;
     config.host = options.host;
     config.run = run_record(arguments);
     return config;
+}
+
+// Without -out, a run must work from any directory, also for a user without a home.
+Result<void> choose_default_folders(gates::RunnerConfig& config) {
+    const auto writable = [](const fs::path& folder) {
+        return !folder.empty() && gates::TempDirectory::create(folder).has_value();
+    };
+    std::error_code ignored;
+    if (config.options.directory.empty() && writable("."))
+        config.options.directory = fs::current_path(ignored);
+    config.hosts = default_hosts;
+    if (writable(config.hosts) || writable(config.hosts.parent_path())) return {};
+    config.hosts = gates::user_results_folder();
+    fs::create_directories(config.hosts, ignored);
+    if (writable(config.hosts)) return {};
+    std::string folder = "/var/tmp/promtact-results-XXXXXX";
+    if (::mkdtemp(folder.data()) == nullptr)
+        return Error::from_errno(errno, "find a writable folder for results; name one with -out");
+    config.hosts = folder;
+    return {};
 }
 
 int run_command(std::span<const std::string> arguments) {
@@ -241,10 +282,14 @@ int run_command(std::span<const std::string> arguments) {
     if (!words.empty() && words.front() == "run") words = words.subspan(1);
     if (const std::optional<int> code = flags.parse(words); code.has_value()) return *code;
     if (const auto wrong = contradiction(options); wrong.has_value()) return fail("run", *wrong, 2);
-    const Result<gates::RunnerConfig> config = config_of(options, arguments);
+    Result<gates::RunnerConfig> config = config_of(options, arguments);
     if (!config) return fail("run", "-seed: " + describe(config.error()), 2);
     const auto plan = gates::plan_gates(config->catalog, config->selected, config->gate_class);
     if (!plan) return fail("run", plan.error().context, 2);
+    if (options.out.empty()) {
+        if (const Result<void> chosen = choose_default_folders(*config); !chosen)
+            return fail("run", describe(chosen.error()), 1);
+    }
 
     Printer printer(plan->size(), longest_id(*plan), !options.json);
     const Result<gates::RunOutcome> outcome = gates::run_gates(*config, printer);
@@ -336,13 +381,16 @@ int reap_namespaces() {
 
 int reap_command(std::span<const std::string> arguments) {
     std::string out{default_hosts};
-    std::string directory;
+    std::string directory = ".";
     FlagSet flags("promtact gates reap", "Removes what killed runs left behind, and only that.");
     flags.text("out", out, "folder that holds one folder of campaigns per host");
-    flags.text("directory", directory, "the -directory of the killed run, when it had one");
+    flags.text("directory", directory, "the -directory of the killed run");
     flags.footer(
         "examples:\n  promtact gates reap --directory /var/lib/data\n\n" + std::string(look_exits));
     if (const std::optional<int> code = flags.parse(arguments); code.has_value()) return *code;
+    if (!flags.given("out") && file_kind(out) == FileKind::absent &&
+        file_kind(gates::user_results_folder()) == FileKind::directory)
+        out = gates::user_results_folder();
     for (const std::string& folder : {out, directory}) {
         const FileKind kind = file_kind(folder);
         const bool fine = folder.empty() || kind == FileKind::directory ||

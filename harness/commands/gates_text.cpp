@@ -8,7 +8,9 @@
 #include <promtact/base/json_writer.hpp>
 #include <promtact/base/terminal.hpp>
 #include <promtact/gates/format.hpp>
+#include <promtact/gates/report.hpp>
 #include <promtact/gates/text_table.hpp>
+#include <promtact/harness/word.hpp>
 
 namespace promtact::harness {
 namespace {
@@ -95,6 +97,25 @@ std::string budget_text(const GateInfo& info) {
     return format_duration(info.budget);
 }
 
+void add_storage_summary(JsonWriter& json, const gates::StorageSummary& summary) {
+    json.object_item();
+    json.field("target", summary.target);
+    json.field("filesystem", summary.filesystem);
+    json.field("device", summary.device);
+    json.field("suitable", !summary.suitable ? "unknown" : *summary.suitable ? "yes" : "no");
+    json.field("reason", summary.reason);
+    json.field("samples", summary.latency.count());
+    if (summary.latency.count() > 0) {
+        json.field("io_path", summary.io_path);
+        json.field("flushes", summary.flushes);
+        json.field("writes_per_second", summary.writes_per_second);
+        json.field("p50_ns", summary.latency.p50());
+        json.field("p99_ns", summary.latency.p99());
+        json.field("max_ns", summary.latency.max());
+    }
+    json.end();
+}
+
 } // namespace
 
 std::size_t longest_id(const std::vector<const gates::GateEntry*>& plan) {
@@ -111,7 +132,8 @@ std::string gate_line(const GateRecord& record, std::size_t id_width, bool colou
     // A summary that is the reason comes on the next line anyway; what never ran took no time.
     const bool said = record.summary.empty() || record.summary == record.reason;
     if (!said) line += "  " + record.summary;
-    if (record.control.has_value()) line += "  " + gates::duration_text(record.run.duration_ns);
+    if (record.control.has_value())
+        line += "  (" + gates::duration_text(record.run.duration_ns) + ")";
     line.erase(line.find_last_not_of(' ') + 1);
     line += "\n";
     if (record.verdict == gates::Verdict::pass) return line;
@@ -122,14 +144,20 @@ std::string gate_line(const GateRecord& record, std::size_t id_width, bool colou
 
 std::string outcome_summary(const gates::RunOutcome& outcome, bool dirty) {
     const Counts counts = count(outcome.records);
-    std::string text = "\n" + std::to_string(counts.passed) + " passed, " +
-                       std::to_string(counts.failed) + " failed, " +
-                       (counts.errors > 0 ? std::to_string(counts.errors) + " in error, " : "") +
-                       std::to_string(counts.grey) + " grey" + counts.grey_names +
-                       "\nresults: " + outcome.campaign.string() + "\n";
+    std::string text =
+        "\n" + std::to_string(counts.passed) + " passed, " + std::to_string(counts.failed) +
+        " failed, " + (counts.errors > 0 ? std::to_string(counts.errors) + " in error, " : "") +
+        std::to_string(counts.grey) + " grey" + counts.grey_names +
+        "\nresults: " + printable(outcome.campaign.string()) +
+        "\nreport:  " + printable((outcome.campaign / "report.html").string()) + "\n";
     if (dirty) {
         text += "note: this build does not match a commit, so the results cannot be accepted as "
                 "evidence\n";
+    }
+    for (const gates::StorageSummary& summary : gates::summarize_storage(outcome)) {
+        text += "\nStorage\n";
+        for (const gates::NamedFact& line : summary.lines())
+            text += "  " + padded(line.name, 15) + printable(line.value) + "\n";
     }
     return text;
 }
@@ -146,6 +174,11 @@ std::string outcome_json(const gates::RunOutcome& outcome, bool dirty, int exit_
     json.field("errors", counts.errors);
     json.field("grey", counts.grey);
     json.field("exit_code", static_cast<std::uint64_t>(exit_code));
+    json.field("report", (outcome.campaign / "report.html").string());
+    json.array("storage");
+    for (const gates::StorageSummary& summary : gates::summarize_storage(outcome))
+        add_storage_summary(json, summary);
+    json.end();
     json.array("gates");
     for (const GateRecord& record : outcome.records) {
         json.object_item();

@@ -57,24 +57,21 @@ std::string setup_error(std::uint64_t entries) {
 }
 
 /// What each gate would say before it starts.
-void add_gates(probe::Report& report) {
+void add_gates(probe::Report& report, const std::filesystem::path& directory) {
     probe::Section section(report, "gates");
+    std::vector<gates::GateRecord> earlier;
     for (const gates::GateEntry& gate : gates::catalog()) {
-        const std::vector<gates::MissingNeed> missing = gates::missing_needs(*gate.info);
-        if (missing.empty()) {
-            section.yes(gate.info->id, "all it needs is here");
-            continue;
+        const std::string id(gate.info->id);
+        const auto obstacle = gates::find_obstacle(*gate.info, {.directory = directory}, earlier);
+        earlier.push_back(
+            {.id = id, .verdict = obstacle ? obstacle->verdict : gates::Verdict::pass});
+        if (obstacle) {
+            section.no(
+                id, fmt::format("{}, {}", to_string(obstacle->verdict), obstacle->reason),
+                obstacle->remedy);
+        } else {
+            section.yes(id, "can start");
         }
-        std::string why;
-        std::string remedy;
-        for (const gates::MissingNeed& need : missing) {
-            why += fmt::format(
-                "{}{}, {}", why.empty() ? "" : "; ",
-                need.error.code == Errc::denied ? "denied" : "unsupported", need.error.context);
-            if (remedy.find(need.remedy) == std::string::npos)
-                remedy += (remedy.empty() ? "" : "; ") + need.remedy;
-        }
-        section.no(gate.info->id, why, remedy);
     }
 }
 
@@ -88,7 +85,7 @@ void collect(probe::Report& report, const std::filesystem::path& directory) {
     probe::add_bpf(report);
     probe::add_devices(report, roots);
     probe::add_cgroups(report, roots);
-    add_gates(report);
+    add_gates(report, directory);
 }
 
 void print_verdict(const probe::Report& report) {

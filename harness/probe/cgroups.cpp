@@ -4,6 +4,7 @@
 // Source: cgroups(7), Documentation/admin-guide/cgroup-v2.rst, /cgroup-v1/memory.rst, and
 // Documentation/scheduler/sched-bwc.rst.
 #include <algorithm>
+#include <limits>
 #include <optional>
 #include <vector>
 
@@ -51,6 +52,16 @@ std::vector<Membership> parse_memberships(std::string_view text) {
     return out;
 }
 
+/// Orders limits written as "amount" or "quota period". "max" and "-1" mean none.
+double magnitude(std::string_view text) {
+    const std::size_t space = text.find(' ');
+    const auto amount = parse_u64(text.substr(0, space));
+    if (!amount) return std::numeric_limits<double>::infinity();
+    const std::uint64_t period =
+        space == std::string_view::npos ? 1 : parse_u64(text.substr(space + 1)).value_or(1);
+    return static_cast<double>(*amount) / static_cast<double>(period);
+}
+
 /// Reads this process's limits; knows where each hierarchy is mounted.
 class Groups {
   public:
@@ -84,19 +95,31 @@ class Groups {
         return mount->mount_point;
     }
 
-    /// The first of a version 2 and a version 1 limit file that can be read.
+    /// The text of the limit in force, from version 2 or else version 1.
     [[nodiscard]] std::optional<std::string>
     limit(std::string_view file, std::string_view controller, std::string_view legacy_file) const {
-        if (const auto own = directory("")) {
-            if (const auto text = read_line(fmt::format("{}/{}", *own, file))) return *text;
-        }
-        if (const auto own = directory(controller)) {
-            if (const auto text = read_line(fmt::format("{}/{}", *own, legacy_file))) return *text;
-        }
-        return std::nullopt;
+        if (auto text = tightest("", file)) return text;
+        return tightest(controller, legacy_file);
     }
 
   private:
+    /// The limits of all ancestors apply too.
+    [[nodiscard]] std::optional<std::string>
+    tightest(std::string_view controller, std::string_view file) const {
+        const auto own = directory(controller);
+        if (!own) return std::nullopt;
+        const std::string& top = (controller.empty() ? unified() : legacy(controller))->mount_point;
+        std::optional<std::string> lowest;
+        for (std::string group = *own; group.size() >= top.size(); group.erase(group.rfind('/'))) {
+            auto text = read_line(fmt::format("{}/{}", group, file));
+            if (!text) continue;
+            if (file == "cpu.cfs_quota_us" && *text != "-1")
+                *text += " " + read_line(group + "/cpu.cfs_period_us").value_or("100000");
+            if (!lowest || magnitude(*text) < magnitude(*lowest)) lowest = *text;
+        }
+        return lowest;
+    }
+
     std::vector<Membership> memberships_;
     std::vector<Mount> mounts_;
 };

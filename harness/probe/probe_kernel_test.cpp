@@ -109,7 +109,8 @@ TEST(Probe, AsNobodySaysWhatItLacks) {
     EXPECT_EQ(facts.answer("network", "namespace"), "no");
     EXPECT_THAT(facts.of("network", "namespace", "reason"), HasSubstr("CAP_SYS_ADMIN"));
     EXPECT_EQ(facts.answer("network", "veth"), "unknown"); // grey, not green and not red
-    EXPECT_EQ(facts.answer("gates", "uring_probe"), "yes");
+    EXPECT_EQ(facts.answer("gates", "uring_probe"), "no"); // it cannot create its file in /
+    EXPECT_EQ(facts.answer("gates", "crash_images"), "yes");
     EXPECT_EQ(facts.answer("gates", "packet_fault"), "no");
     EXPECT_THAT(facts.of("gates", "packet_fault", "reason"), HasSubstr("denied"));
     EXPECT_EQ(facts.answer("bpf", "program_xdp"), "unknown");

@@ -154,6 +154,22 @@ TEST(ProbeCgroups, ReadVersionTwo) {
     EXPECT_EQ(fact(report, "cgroups", "no_memory_limit").answer, Answer::yes);
 }
 
+TEST(ProbeCgroups, ReportTheTightestLimitOfAnyAncestor) {
+    const FakeHost host;
+    host.put("proc/self/mountinfo", mount_line(host.path("cg"), "cgroup2", "nsdelegate"));
+    host.put("proc/self/cgroup", "0::/pod/app\n");
+    host.put("cg/pod/app/cgroup.procs", "1\n");
+    host.put("cg/pod/app/cpu.max", "20000 10000\n");
+    host.put("cg/pod/app/memory.max", "max\n");
+    host.put("cg/pod/cpu.max", "50000 100000\n");
+    host.put("cg/memory.max", "268435456\n");
+
+    const Report report = ask(add_cgroups, host);
+
+    EXPECT_THAT(fact(report, "cgroups", "no_cpu_limit").reason, HasSubstr("50000 100000"));
+    EXPECT_THAT(fact(report, "cgroups", "no_memory_limit").reason, HasSubstr("268435456"));
+}
+
 TEST(ProbeCgroups, ReadVersionOne) {
     const FakeHost host;
     host.put(

@@ -14,6 +14,7 @@
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/base/scratch_file.hpp>
+#include <promtact/gates/storage_stack.hpp>
 #include <promtact/uring/direct_file.hpp>
 
 #include "probe/sources.hpp"
@@ -109,16 +110,20 @@ void add_file_facts(Section& section, const std::filesystem::path& directory) {
     add_atomic_writes(section, direct->get());
 }
 
-void add_flush_facts(Section& section, const BlockDeviceFacts& device) {
+void add_flush_facts(Section& section, const gates::StorageStack& stack) {
+    const BlockDeviceFacts& device = *stack.device;
     const std::string_view cache = "write_cache";
-    if (device.write_cache.empty()) {
+    if (!stack.not_durable.empty()) {
+        section.no(cache, stack.not_durable, other_directory);
+    } else if (device.write_cache.empty()) {
         section.unknown(cache, "sysfs does not say whether the device has a volatile cache");
     } else {
         section.yes(
-            cache, device.has_volatile_cache()
-                       ? "write back: a flush command is needed and sent"
-                       : "write through: the device declares no volatile cache, so an fsync sends "
-                         "no flush and durability is the device's word");
+            cache,
+            device.has_volatile_cache()
+                ? "write back: needs flushes; the gate durable_write_file checks that they arrive"
+                : "write through: the device declares no volatile cache, so an fsync sends "
+                  "no flush and durability is the device's word");
     }
     if (!device.fua) {
         section.unknown("fua", "sysfs does not say");
@@ -129,15 +134,16 @@ void add_flush_facts(Section& section, const BlockDeviceFacts& device) {
     }
 }
 
-void add_block_device(Section& section, const Roots& roots, int directory) {
-    const auto location = locate(directory, roots);
-    if (!location) {
-        const std::string why = describe(location.error());
+void add_block_device(Section& section, const gates::StorageStack& stack) {
+    if (!stack.device) {
+        const std::string why = "filesystem " + stack.mount.filesystem +
+                                " has no single block device" +
+                                (stack.not_durable.empty() ? "" : "; " + stack.not_durable);
         for (const std::string_view name : {"block_device", "write_cache", "fua"})
             section.unknown(name, why);
         return;
     }
-    const BlockDeviceFacts& device = location->device;
+    const BlockDeviceFacts& device = *stack.device;
     const std::string_view kind = !device.rotational   ? "rotation unknown"
                                   : *device.rotational ? "rotating"
                                                        : "not rotating";
@@ -151,7 +157,7 @@ void add_block_device(Section& section, const Roots& roots, int directory) {
     } else {
         section.yes("block_device", value);
     }
-    add_flush_facts(section, device);
+    add_flush_facts(section, stack);
 }
 
 } // namespace
@@ -167,7 +173,7 @@ void add_storage(Report& report, const Roots& roots, const std::filesystem::path
     add_filesystem(section, mount_of(fd.get(), roots));
     add_file_facts(section, directory);
     add_space(section, fd.get());
-    add_block_device(section, roots, fd.get());
+    add_block_device(section, gates::inspect_storage(directory, roots));
 }
 
 } // namespace promtact::harness::probe

@@ -51,24 +51,6 @@ class Axis {
     std::uint64_t high_ = 0;
 };
 
-std::string escaped(std::string_view text) {
-    std::string out;
-    for (const char c : text) {
-        if (c == '<') {
-            out += "&lt;";
-        } else if (c == '>') {
-            out += "&gt;";
-        } else if (c == '&') {
-            out += "&amp;";
-        } else if (c == '"') {
-            out += "&quot;";
-        } else {
-            out += c;
-        }
-    }
-    return out;
-}
-
 std::string attribute(std::string_view name, std::uint64_t value) {
     return " " + std::string(name) + "=\"" + std::to_string(value) + "\"";
 }
@@ -76,7 +58,7 @@ std::string attribute(std::string_view name, std::uint64_t value) {
 std::string
 text_at(std::uint64_t x, std::uint64_t y, std::string_view anchor, std::string_view text) {
     return "<text" + attribute("x", x) + attribute("y", y) + " text-anchor=\"" +
-           std::string(anchor) + "\">" + escaped(text) + "</text>\n";
+           std::string(anchor) + "\">" + xml_escaped(text) + "</text>\n";
 }
 
 std::string line_between(
@@ -90,9 +72,9 @@ std::string head(std::string_view title) {
     return "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 " + std::to_string(width) +
            " " + std::to_string(height) +
            "\" role=\"img\" font-family=\"sans-serif\" font-size=\"11\">\n" + "<title>" +
-           escaped(title) + "</title>\n<rect width=\"100%\" height=\"100%\" " +
+           xml_escaped(title) + "</title>\n<rect width=\"100%\" height=\"100%\" " +
            "fill=\"#ffffff\"/>\n<text x=\"" + std::to_string(left) +
-           "\" y=\"20\" font-size=\"14\">" + escaped(title) + "</text>\n";
+           "\" y=\"20\" font-size=\"14\">" + xml_escaped(title) + "</text>\n";
 }
 
 // Labels at 1, 2 and 5 times each power of ten, thinned until they do not touch.
@@ -224,9 +206,27 @@ cdf_svg(const std::vector<Curve>& curves, std::string_view title, std::string_vi
         const std::uint64_t y = bottom - 10 - (curves.size() - 1 - i) * 14;
         out += "<text" + attribute("x", right - 4) + attribute("y", y) +
                " text-anchor=\"end\" fill=\"" + std::string(colours[colour]) + "\">" +
-               escaped(curves[i].name) + "</text>\n";
+               xml_escaped(curves[i].name) + "</text>\n";
     }
     return out + "</svg>\n";
+}
+
+std::string xml_escaped(std::string_view text) {
+    std::string out;
+    for (const char c : text) {
+        if (c == '<') {
+            out += "&lt;";
+        } else if (c == '>') {
+            out += "&gt;";
+        } else if (c == '&') {
+            out += "&amp;";
+        } else if (c == '"') {
+            out += "&quot;";
+        } else {
+            out += c;
+        }
+    }
+    return out;
 }
 
 } // namespace promtact::gates

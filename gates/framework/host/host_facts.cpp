@@ -183,8 +183,8 @@ MachineFacts collect_machine() {
     const std::string cpuinfo = read_fact("/proc/cpuinfo").value_or("");
     MachineFacts facts;
     facts.distribution = distribution_text();
-    facts.cpu_model = line_value(cpuinfo, "model name", ':').value_or("unknown");
-    facts.cpu_vendor = line_value(cpuinfo, "vendor_id", ':').value_or("unknown");
+    facts.cpu_model = cpu_model_of(cpuinfo);
+    facts.cpu_vendor = cpu_vendor_of(cpuinfo);
     facts.cpus = usable_cpus();
     facts.cpu_governor = fact_or_unknown("/sys/devices/system/cpu/cpu0/cpufreq/scaling_governor");
     facts.memory_bytes = memory_bytes();

@@ -109,5 +109,12 @@ TEST(HostName, DefaultIsMadeOfVirtualisationAndProcessor) {
     EXPECT_TRUE(check_host_name(default_host_name(machine)));
 }
 
+TEST(HostFacts, NameX86AndArm64Processors) {
+    EXPECT_EQ(cpu_model_of("model\t: 17\nmodel name\t: AMD EPYC\n"), "AMD EPYC");
+    EXPECT_EQ(cpu_model_of("CPU implementer\t: 0x41\nCPU part\t: 0xd0c\n"), "ARM Neoverse-N1");
+    EXPECT_EQ(cpu_model_of("CPU implementer\t: 0xc0\nCPU part\t: 0xd0c\n"), "Ampere part 0xd0c");
+    EXPECT_EQ(cpu_vendor_of(""), "unknown");
+}
+
 } // namespace
 } // namespace promtact::gates

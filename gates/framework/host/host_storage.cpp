@@ -146,7 +146,10 @@ StorageFacts collect_storage_facts(const fs::path& directory) {
     std::string number =
         std::to_string(major(status.st_dev)) + ":" + std::to_string(minor(status.st_dev));
     const std::optional<Mount> mount = mount_of(existing, number);
-    if (!mount.has_value()) return facts;
+    if (!mount.has_value()) { // the root of a chroot
+        if (const fs::path disk = disk_folder(number); !disk.empty()) describe_disk(disk, facts);
+        return facts;
+    }
     facts.filesystem = mount->type;
     facts.mount_options = mount->options + "," + mount->super_options;
     // Btrfs and overlay have numbers of their own; Btrfs names its device as the source.

@@ -25,4 +25,8 @@ std::string chosen_word(std::string_view text);
 /// The value of "key : value" or "key=value" on the first line that starts with key.
 std::optional<std::string> line_value(std::string_view text, std::string_view key, char separator);
 
+/// From the text of /proc/cpuinfo on x86 or arm64; "unknown" otherwise.
+std::string cpu_vendor_of(std::string_view cpuinfo);
+std::string cpu_model_of(std::string_view cpuinfo);
+
 } // namespace promtact::gates

@@ -133,11 +133,23 @@ Qualification qualify(const QualificationQuestion& question, std::span<const fs:
     return answer;
 }
 
+fs::path user_results_folder() {
+    fs::path state = environment_value("XDG_STATE_HOME").value_or("");
+    if (!state.is_absolute())
+        state = fs::path(environment_value("HOME").value_or("")) / ".local/state";
+    return state.is_absolute() ? state / "promtact/hosts" : fs::path();
+}
+
 std::vector<fs::path> result_folders(std::string_view named) {
     std::string text(named);
     if (text.empty()) text = environment_value("PROMTACT_RESULTS").value_or("");
-    if (text.empty()) text = default_folder;
     std::vector<fs::path> folders;
+    if (text.empty()) {
+        folders.emplace_back(default_folder);
+        std::error_code absent;
+        if (fs::is_directory(user_results_folder(), absent))
+            folders.push_back(user_results_folder());
+    }
     for (std::size_t at = 0; at < text.size();) {
         const std::size_t end = std::min(text.find(':', at), text.size());
         const fs::path folder = text.substr(at, end - at);

@@ -56,9 +56,8 @@ void send_frame(int fd, char kind, std::string_view text) {
     if (null) static_cast<void>(::dup2(null.get(), STDIN_FILENO));
     static_cast<void>(::dup2(STDERR_FILENO, STDOUT_FILENO));
 
-    const GateContext context(*run.options, run.sabotaged, [pipe](std::string_view what) {
-        send_frame(pipe, step_frame, what);
-    });
+    const auto on_step = [pipe](std::string_view what) { send_frame(pipe, step_frame, what); };
+    const GateContext context(*run.options, run.sabotaged, on_step, run.budget);
     send_frame(pipe, report_frame, report_to_json(run.entry->body(context)));
     std::fflush(nullptr);
     if (__gcov_dump != nullptr) __gcov_dump();

@@ -5,6 +5,7 @@
 
 #include <unistd.h>
 
+#include <promtact/base/error_text.hpp>
 #include <promtact/gates/host_facts.hpp>
 #include <promtact/gates/runner.hpp>
 
@@ -49,6 +50,41 @@ std::vector<MissingNeed> missing_needs(const GateInfo& info) {
             missing.push_back({std::move(met).error(), std::string(need.remedy)});
     }
     return missing;
+}
+
+Verdict verdict_of(const Error& error) noexcept {
+    if (error.code == Errc::unsupported) return Verdict::unsupported;
+    return error.code == Errc::denied ? Verdict::denied : Verdict::error;
+}
+
+std::optional<GateReport> find_obstacle(
+    const GateInfo& info, const GateOptions& options, std::span<const GateRecord> earlier) {
+    // What the gate itself lacks says more than that another did not pass.
+    if (const std::vector<MissingNeed> missing = missing_needs(info); !missing.empty()) {
+        GateReport report{.verdict = verdict_of(missing.front().error)};
+        for (const MissingNeed& one : missing) {
+            report.reason += (report.reason.empty() ? "" : "; ") + one.error.context;
+            if (report.remedy.find(one.remedy) == std::string::npos)
+                report.remedy += (report.remedy.empty() ? "" : "; ") + one.remedy;
+        }
+        return report;
+    }
+    for (const std::string_view needed : info.requires_gates) {
+        const auto past = std::find_if(earlier.begin(), earlier.end(), [&](const GateRecord& one) {
+            return one.id == needed;
+        });
+        PROMTACT_ASSERT(past != earlier.end());
+        if (past->verdict == Verdict::pass) continue;
+        return GateReport{
+            .verdict = Verdict::blocked,
+            .reason = "requires " + past->id + ", which ended in " +
+                      std::string(to_string(past->verdict)),
+            .remedy = "make the required gate pass first"};
+    }
+    if (info.preflight == nullptr) return std::nullopt;
+    const Result<void> ready = info.preflight(options);
+    if (ready) return std::nullopt;
+    return GateReport{.verdict = verdict_of(ready.error()), .reason = describe(ready.error())};
 }
 
 } // namespace promtact::gates

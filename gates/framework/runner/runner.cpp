@@ -11,6 +11,7 @@
 #include <promtact/base/numbers.hpp>
 #include <promtact/gates/campaign.hpp>
 #include <promtact/gates/isolated.hpp>
+#include <promtact/gates/report.hpp>
 #include <promtact/gates/runner.hpp>
 
 namespace promtact::gates {
@@ -90,20 +91,15 @@ class Run {
         if (record.remedy.empty() && record.verdict == Verdict::fail)
             record.remedy = entry.info->remedy;
         if (record.remedy.empty() && record.verdict == Verdict::error)
-            record.remedy = "remove what the reason names, quieten the machine, and run " +
+            record.remedy = "fix the cause above, or wait until the machine is idle, and run " +
                             record.id + " again";
         PROMTACT_TRY(writer_.add(record));
-        verdicts_.push_back({record.id, record.verdict});
+        verdicts_.push_back({.id = record.id, .verdict = record.verdict});
         ++done_;
         return record;
     }
 
   private:
-    struct Past {
-        std::string id{};
-        Verdict verdict = Verdict::error;
-    };
-
     // Of the campaign's time.
     [[nodiscard]] std::chrono::nanoseconds left() const {
         return config_.limit - (clock_.now() - begun_);
@@ -112,20 +108,6 @@ class Run {
     static void end(GateRecord& record, Verdict verdict, std::string reason) {
         record.verdict = verdict;
         record.reason = std::move(reason);
-    }
-
-    // The reason why a gate may not run because of an earlier one, if there is any.
-    std::optional<std::string> blocker(const GateInfo& info) const {
-        for (const std::string_view needed : info.requires_gates) {
-            const auto past = std::find_if(
-                verdicts_.begin(), verdicts_.end(), [&](const Past& p) { return p.id == needed; });
-            PROMTACT_ASSERT(past != verdicts_.end());
-            if (past->verdict != Verdict::pass) {
-                return "requires " + past->id + ", which ended in " +
-                       std::string(to_string(past->verdict));
-            }
-        }
-        return std::nullopt;
     }
 
     Result<GateOutcome> isolated(const GateEntry& entry, bool sabotaged) {
@@ -161,6 +143,9 @@ class Run {
         const auto forget = [&](std::string& text) {
             for (auto at = text.find(folder); at != std::string::npos; at = text.find(folder, at))
                 text.erase(at, folder.size());
+            if (const auto at = text.find(place_.path.string());
+                at != std::string::npos && place_.temporary)
+                text.replace(at, place_.path.string().size(), config_.options.directory.string());
             // Whatever a device or program called itself must not act on a terminal.
             std::ranges::replace_if(
                 text,
@@ -177,10 +162,7 @@ class Run {
     static void settle(GateOutcome& outcome) {
         GateReport& report = outcome.report;
         if (outcome.error.has_value()) {
-            const Errc code = outcome.error->code;
-            report.verdict = code == Errc::unsupported ? Verdict::unsupported
-                             : code == Errc::denied    ? Verdict::denied
-                                                       : Verdict::error;
+            report.verdict = verdict_of(*outcome.error);
             report.reason = describe(*outcome.error);
         } else if (report.verdict == Verdict::blocked) {
             report.verdict = Verdict::error;
@@ -225,21 +207,9 @@ class Run {
 
     Result<void> answer(const GateEntry& entry, GateRecord& record) {
         const GateInfo& info = *entry.info;
-        // What the gate itself lacks says more than that another did not pass.
-        if (const std::vector<MissingNeed> missing = missing_needs(info); !missing.empty()) {
-            const bool denied = missing.front().error.code == Errc::denied;
-            std::string reason;
-            for (const MissingNeed& one : missing) {
-                reason += (reason.empty() ? "" : "; ") + one.error.context;
-                if (record.remedy.find(one.remedy) == std::string::npos)
-                    record.remedy += (record.remedy.empty() ? "" : "; ") + one.remedy;
-            }
-            end(record, denied ? Verdict::denied : Verdict::unsupported, std::move(reason));
-            return {};
-        }
-        if (std::optional<std::string> reason = blocker(info); reason.has_value()) {
-            end(record, Verdict::blocked, std::move(*reason));
-            record.remedy = "make the required gate pass first";
+        if (std::optional<GateReport> obstacle = find_obstacle(info, options_, verdicts_)) {
+            forget_place(*obstacle);
+            take(record, *obstacle);
             return {};
         }
         if (left().count() <= 0) {
@@ -248,9 +218,17 @@ class Run {
             return {};
         }
         PROMTACT_TRY_ASSIGN(GateOutcome control, isolated(entry, true));
-        if (!control_failed(info, record, control.report)) return {};
+        const bool controlled = control_failed(info, record, control.report);
+        // After an inconclusive control the body cannot pass, but it can still measure and fail.
+        const bool inconclusive =
+            is_grey(control.report.verdict) && !control.report.measurements.empty();
+        if (!controlled && !inconclusive) return {};
         PROMTACT_TRY_ASSIGN(GateOutcome body, isolated(entry, false));
         take(record, body.report);
+        if (!controlled && record.verdict == Verdict::pass) {
+            end(record, control.report.verdict, "negative control: " + control.report.reason);
+            record.remedy = control.report.remedy;
+        }
         return {};
     }
 
@@ -259,7 +237,7 @@ class Run {
     CampaignWriter& writer_;
     WorkPlace& place_;
     GateOptions options_{};
-    std::vector<Past> verdicts_{};
+    std::vector<GateRecord> verdicts_{};
     std::size_t done_ = 0;
     std::size_t total_ = 0;
     MonotonicClock clock_{};
@@ -326,6 +304,10 @@ Result<RunOutcome> run_gates(const RunnerConfig& config, RunnerObserver& observe
     const HostFacts facts = collect_host_facts(config.host, target.empty() ? config.hosts : target);
     RunOutcome outcome;
     outcome.host = facts.name;
+    outcome.facts = facts;
+    std::error_code ignored;
+    outcome.directory = fs::weakly_canonical(
+        fs::absolute(target.empty() ? config.hosts : target, ignored), ignored);
     PROMTACT_TRY_ASSIGN(CampaignWriter writer, CampaignWriter::open(config.hosts, facts.name));
     PROMTACT_TRY(writer.write_host(facts));
     PROMTACT_TRY_ASSIGN(WorkPlace place, open_work_place(target, writer));
@@ -340,6 +322,7 @@ Result<RunOutcome> run_gates(const RunnerConfig& config, RunnerObserver& observe
         observer.finished(*record);
         outcome.records.push_back(std::move(*record));
     }
+    if (config.html_report) PROMTACT_TRY(writer.add_report(html_report(outcome)));
     PROMTACT_TRY_ASSIGN(outcome.campaign, writer.finish(started, config.run.commit));
     return outcome;
 }

@@ -43,6 +43,9 @@ class CampaignWriter {
     /// Returns the campaign's directory. Durable: yes.
     Result<std::filesystem::path> finish(std::int64_t started, std::string_view commit);
 
+    /// Adds report.html. Errors: those of writing.
+    Result<void> add_report(std::string_view html) { return write("report.html", html); }
+
     /// A folder inside the hidden directory for files that gates write; gone after finish().
     Result<std::filesystem::path> work_directory();
     /// For a child process; see TempDirectory.

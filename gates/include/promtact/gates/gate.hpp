@@ -37,6 +37,8 @@ struct Need {
     std::string_view remedy{}; // what the operator can do about it
 };
 
+struct GateOptions;
+
 /// The static facts of a gate. All texts are shown to people and stored in results.
 struct GateInfo {
     std::string_view id{}; // folder name under gates/
@@ -55,6 +57,9 @@ struct GateInfo {
     std::string_view control{};        // name of the injected sabotage, snake_case
     std::string_view control_breaks{}; // what it breaks, one sentence
     std::string_view remedy{};         // what to do when the gate fails
+    /// Optional. Briefly tries what `needs` cannot express and leaves nothing behind. The runner
+    /// and `promtact probe` both call it; an error becomes the verdict, as a body's would.
+    Result<void> (*preflight)(const GateOptions& options) = nullptr;
 };
 
 /// What a run with that sample may take.
@@ -73,6 +78,7 @@ struct GateOptions {
     std::uint64_t expected_size = 0; // bytes; must match when device is set
     std::uint64_t seed = 0x4A2C;
     GateClass sample = GateClass::quick;
+    std::chrono::nanoseconds max_p99{}; // slower durable writes fail; zero: no limit
 };
 
 /// Given to a body by the runner.
@@ -80,8 +86,11 @@ class GateContext {
   public:
     using StepFunction = std::function<void(std::string_view)>;
 
-    GateContext(const GateOptions& options, bool sabotaged, StepFunction on_step)
-        : options_(options), sabotaged_(sabotaged), on_step_(std::move(on_step)) {}
+    GateContext(
+        const GateOptions& options, bool sabotaged, StepFunction on_step,
+        std::chrono::nanoseconds budget = std::chrono::hours{24})
+        : options_(options), sabotaged_(sabotaged), on_step_(std::move(on_step)),
+          sampling_time_(budget / 3) {}
 
     const GateOptions& options() const noexcept { return options_; }
     /// True in the negative-control run: the body must then inject the sabotage named by
@@ -90,11 +99,19 @@ class GateContext {
     bool quick() const noexcept { return options_.sample == GateClass::quick; }
     /// Announces a step: live progress, and a kill point.
     void step(std::string_view what) const;
+    /// How long to take samples. The rest of the budget is for the last sample and the checks.
+    std::chrono::nanoseconds sampling_time() const noexcept { return sampling_time_; }
+    /// True after sampling_time(): the body should stop and report how many samples it took.
+    bool out_of_time() const noexcept {
+        return std::chrono::steady_clock::now() - started_ >= sampling_time_;
+    }
 
   private:
     const GateOptions& options_;
     bool sabotaged_;
     StepFunction on_step_;
+    std::chrono::nanoseconds sampling_time_;
+    std::chrono::steady_clock::time_point started_ = std::chrono::steady_clock::now();
 };
 
 /// What a body found. A body that returns an Error instead gets unsupported (Errc::unsupported),

@@ -41,8 +41,12 @@ struct Qualification {
 Qualification
 qualify(const QualificationQuestion& question, std::span<const std::filesystem::path> folders);
 
+/// Where results go outside a checkout: $XDG_STATE_HOME/promtact/hosts, by default below
+/// ~/.local/state. Empty if the environment names neither.
+std::filesystem::path user_results_folder();
+
 /// Where results are looked for: `named` (folders with colons between), else PROMTACT_RESULTS, else
-/// results/hosts. A folder that has a hosts/ inside stands for that.
+/// results/hosts and user_results_folder(). A folder that has a hosts/ inside stands for that.
 std::vector<std::filesystem::path> result_folders(std::string_view named);
 
 } // namespace promtact::gates

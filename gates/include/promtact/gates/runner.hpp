@@ -8,6 +8,7 @@
 #include <chrono>
 #include <cstdint>
 #include <filesystem>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -15,6 +16,7 @@
 
 #include <promtact/base/result.hpp>
 #include <promtact/gates/gate.hpp>
+#include <promtact/gates/host_facts.hpp>
 #include <promtact/gates/record.hpp>
 
 namespace promtact::gates {
@@ -47,6 +49,7 @@ struct RunnerConfig {
     std::filesystem::path hosts{}; // results/hosts
     std::string host{};            // empty: default_host_name()
     RunRecord run{};               // commit, dirty, command and build; the rest is filled in
+    bool html_report = false;      // also write report.html into the campaign
 };
 
 struct RunOutcome {
@@ -54,6 +57,8 @@ struct RunOutcome {
     std::string host{};
     std::vector<GateRecord> records{}; // in run order
     int stopped_by = 0;                // signal that ended the run early; then nothing was written
+    HostFacts facts{};
+    std::filesystem::path directory{}; // that the storage gates tested
 };
 
 /// The gates to run, in order. Errors: invalid_argument for a name the catalog lacks (lists those
@@ -74,5 +79,13 @@ struct MissingNeed {
 
 /// Empty when all is there. An unknown Kconfig value is not held against the host.
 std::vector<MissingNeed> missing_needs(const GateInfo& info);
+
+/// The verdict of a gate that ended with this error: unsupported, denied or error.
+Verdict verdict_of(const Error& error) noexcept;
+
+/// Why a gate cannot start, as its verdict, reason and remedy; nothing if it can. The runner and
+/// `promtact probe` share this decision. Requires: `earlier` has the gates that `info` requires
+std::optional<GateReport> find_obstacle(
+    const GateInfo& info, const GateOptions& options, std::span<const GateRecord> earlier);
 
 } // namespace promtact::gates

@@ -51,7 +51,7 @@ constexpr bool is_grey(Verdict verdict) noexcept {
            verdict == Verdict::blocked;
 }
 
-/// DESIGN exit codes: 0 pass, 1 fail or gate error, 77 grey.
+/// Exit codes: 0 pass, 1 fail or gate error, 77 grey.
 constexpr int exit_code(Verdict verdict) noexcept {
     if (verdict == Verdict::pass) return 0;
     return is_grey(verdict) ? 77 : 1;

@@ -1,0 +1,96 @@
+#!/bin/bash
+# SPDX-License-Identifier: Apache-2.0
+# Copyright the Promtact authors
+#
+# The gates and the probe on real mounts and under real limits. usage: hosts_test.sh PROMTACT CASE
+set -euo pipefail
+skip() { echo "needs $1"; exit 77; }
+if [[ ${3-} != private ]]; then
+  unshare --mount --net true 2>/dev/null || skip "root, for namespaces and mounts"
+  exec unshare --mount --net "$0" "$(realpath "$1")" "$2" private
+fi
+work=$(mktemp -d)
+trap 'cd /; umount -l "$work"; rmdir "$work"' EXIT
+mount -t tmpfs none "$work"
+cd "$work"
+cp "$1" promtact # where an ordinary user can reach it
+export PATH=$work:$PATH:/usr/sbin XDG_STATE_HOME=$work/state
+
+# disk FILESYSTEM OPTIONS: a disk that nothing else writes to, mounted on ./disk
+disk() {
+  truncate -s 320M image
+  mkdir disk
+  { "mkfs.$1" -q image && mount -o "loop,$2" image disk; } >/dev/null || skip "$1 on a loop device"
+  chmod 777 disk
+}
+
+# expect STATUS PATTERN COMMAND...
+expect() {
+  local status=0 output
+  output=$("${@:3}" 2>&1) || status=$?
+  [[ $status == "$1" && $output =~ $2 ]] && return
+  echo "${*:3}: expected exit $1 and /$2/, got exit $status: $output"
+  exit 1
+}
+durable=(promtact gates run durable_write_file)
+nobody=(setpriv --reuid 65534 --regid 65534 --clear-groups)
+
+case $2 in
+  SummaryOutsideACheckout)
+    disk ext4 rw
+    mkdir 'disk/<b>' && cd 'disk/<b>'
+    expect 0 'tested +/.*<b>.*ext4.*flushes +reach loop.*p50.*p99.*max.*suitable' "${durable[@]}"
+    expect 0 '^$' ls -A
+    expect 0 'disk/&lt;b&gt;.*<svg' cat "$work"/state/promtact/hosts/*/*/report.html
+    expect 0 'control observed +fail' promtact gates explain durable_write_file
+    expect 0 'scratch loop device' promtact gates run durable_write_block
+    expect 0 '"p99_ns": [1-9]' "${durable[@]}" --max-p99 1m --json
+    expect 1 'NOT suitable: p99 .* exceeds' promtact gates run direct_io --max-p99 1ns
+    ;;
+  DroppedFlushes)
+    disk ext4 nobarrier
+    expect 1 'NOT suitable: ext4 is mounted with nobarrier' "${durable[@]}" --directory disk
+    expect 0 'no +write_cache' promtact probe --directory disk
+    expect 77 'NOT suitable: tmpfs' "${durable[@]}"
+    expect 0 'no +direct_wal +blocked.*no +durable_write_file +unsupported' promtact probe
+    ;;
+  Overlays)
+    disk ext4 rw
+    mkdir disk/{lower,upper,work} over
+    layers=lowerdir=disk/lower,upperdir=disk/upper,workdir=disk/work
+    mount -t overlay -o $layers,volatile none over || skip overlayfs
+    expect 1 'NOT suitable: .* volatile option' "${durable[@]}" --directory over
+    umount -l over
+    mkdir disk/{upper,work}2
+    mount -t overlay -o lowerdir=disk/lower,upperdir=disk/upper2,workdir=disk/work2 none over
+    expect 0 'flushes +reach loop' "${durable[@]}" --directory over
+    umount -l disk
+    expect 77 'flushes +not verified.*p99' "${durable[@]}" --directory over
+    ;;
+  Btrfs)
+    disk btrfs rw
+    expect 0 'flushes +reach loop' "${durable[@]}" direct_wal --directory disk
+    ;;
+  WithoutDirectIo)
+    disk ext4 data=journal
+    expect 0 'page cache.*flushes +reach loop' "${durable[@]}" --directory disk
+    ;;
+  TightLimits)
+    disk ext4 rw
+    for _ in 1 2 3; do
+      expect 0 '4 passed' prlimit --memlock=65536 "${nobody[@]}" "${durable[@]}" uring_probe direct_wal --out disk
+    done
+    expect 0 '3 passed' prlimit --memlock=0 "${nobody[@]}" "${durable[@]}" direct_wal --out disk
+    fallocate -l 220M disk/ballast
+    expect 77 'MiB of free space' promtact gates run wal_throughput --directory disk
+    ;;
+  ChangingAddresses)
+    expect 0 'nothing leaked' promtact gates run netns_lifecycle &
+    for ((n = 0; $(jobs -r | wc -l) > 0; n++)); do
+      ip address add "198.18.$((n / 256)).$((n % 256))/32" dev lo
+      sleep 0.05
+    done
+    wait $!
+    ;;
+  *) echo "unknown case $2"; exit 2 ;;
+esac
