@@ -5,7 +5,9 @@
 # A line `verb: … ## text` is what `make` alone lists.
 
 PRESET ?= dev
-JOBS ?= $(shell nproc)
+# One job per CPU, but no more than fit in memory at 1.5 GiB per compiler.
+JOBS ?= $(shell awk -v cpus="$$(nproc)" \
+  '/^MemTotal/ { fit = int($$2 / 1572864); print (fit < 1 ? 1 : fit < cpus ? fit : cpus) }' /proc/meminfo)
 HOST ?=
 OUT ?= results/hosts
 CLASS ?= quick
