@@ -38,6 +38,10 @@ TEST(HistoryFile, AllFormatsAndEncodingsGiveTheSameOperation) {
     const std::string edn = call("cas", "[1 2]");
     const std::string json = R"({"process":0,"type":"invoke","f":"cas","value":[1,2]},
         {"process": 0, "type": "ok", "f": "cas", "value": [1, 2], "x": {"y": null}})";
+    const std::string log =
+        "INFO jepsen.core - Worker 0 starting\n"
+        "INFO  jepsen.util - 0   :invoke :cas  [1 2]\n"
+        "2020-01-01 10:00:00,123{GMT}\tINFO\t[jepsen worker 0] jepsen.util: 0\t:ok\t:cas\t[1 2]";
     std::string utf16 = "\xFF\xFE";
     for (const char c : edn)
         utf16 += {c, '\0'};
@@ -46,10 +50,7 @@ TEST(HistoryFile, AllFormatsAndEncodingsGiveTheSameOperation) {
              "[" + json + "]", "#jepsen.history.Op" + edn + "#_{:process 1}",
              call("cas", "[1N #_3 2] :at #inst \"2020\" :set #{\\} ##Inf}"),
              "{:process :nemesis :type :info :f :start :value {\"n1\" #{\"n2\"}}}" + edn,
-             "0\t:invoke\t:cas\t[1 2]\r\n0\t:ok\t:cas\t[1 2]",
-             "INFO jepsen.core - Worker 0 starting\nINFO  jepsen.util - 0   :invoke :cas  [1 2]\n"
-             "2020-01-01 10:00:00,123{GMT}\tINFO\t[jepsen worker 0] jepsen.util: 0\t:ok\t:cas\t[1 "
-             "2]"}) {
+             "0\t:invoke\t:cas\t[1 2]\r\n0\t:ok\t:cas\t[1 2]", log}) {
         const auto file = read_history(text, "h");
         ASSERT_TRUE(file) << text << file.error().context;
         ASSERT_EQ(file->history.operations.size(), 1U) << text;
