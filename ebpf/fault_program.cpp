@@ -18,6 +18,7 @@
 #include <promtact/ebpf/verifier_log.hpp>
 
 #include "fault.skel.h"
+#include "load_error_internal.hpp"
 
 namespace promtact::ebpf {
 namespace {
@@ -32,22 +33,6 @@ struct SkeletonDeleter {
     void operator()(::fault* skeleton) const noexcept { ::fault::destroy(skeleton); }
 };
 using Skeleton = std::unique_ptr<::fault, SkeletonDeleter>;
-
-Error load_error(int sys_errno, const VerifierLog& log) {
-    const std::string what = "load the fault programs";
-    const std::string refusal = log.refusal();
-    // EACCES and EINVAL with statistics in the log are the verifier's word, not a missing right.
-    if (!refusal.empty())
-        return Error{Errc::refused, sys_errno, what + ": the verifier refused: " + refusal};
-    if (sys_errno == EPERM || sys_errno == EACCES) {
-        return Error::from_errno(
-            sys_errno, what + ": needs CAP_BPF and CAP_NET_ADMIN in the initial user namespace "
-                              "(run as root)");
-    }
-    if (sys_errno == ENOSYS)
-        return Error{Errc::unsupported, sys_errno, what + ": the kernel lacks CONFIG_BPF_SYSCALL"};
-    return Error::from_errno(sys_errno, what);
-}
 
 Result<ProgramFacts> read_facts(const bpf_program& program) {
     std::array<std::uint32_t, maps_max> maps{};

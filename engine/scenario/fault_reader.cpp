@@ -6,6 +6,7 @@
 
 #include <promtact/base/durations.hpp>
 #include <promtact/base/numbers.hpp>
+#include <promtact/scenario/roles.hpp>
 
 #include "fault_fields_internal.hpp"
 
@@ -70,7 +71,7 @@ class FaultReader {
                 if (std::find(fault_.b.begin(), fault_.b.end(), node) != fault_.b.end()) {
                     object_.complain(
                         "b",
-                        "has node " + std::to_string(node.value()) + ", which is on both sides");
+                        "has node " + node_name(node) + ", which is on both sides");
                 }
             }
         }

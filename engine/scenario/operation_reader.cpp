@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <string>
 
+#include <promtact/scenario/roles.hpp>
+
 #include "fault_fields_internal.hpp"
 
 namespace promtact::scenario {
@@ -16,6 +18,18 @@ void add_node(
     const JsonValue& item, const FaultContext& context, std::vector<NodeId>& nodes,
     JsonProblems& problems) {
     const std::uint64_t limit = context.nodes > 0 ? context.nodes : nodes_max;
+    if (const auto role = role_from(item.text)) {
+        if (!context.roles) {
+            return problems.add(
+                item.at, "\"" + item.text + "\" works only in the faults of `promtact chaos`; "
+                "give a node id here");
+        }
+        if (std::find(nodes.begin(), nodes.end(), *role) != nodes.end())
+            return problems.add(item.at, "\"" + item.text + "\" is named twice");
+        return nodes.push_back(*role);
+    }
+    if (context.roles && item.kind == JsonKind::text)
+        return problems.add(item.at, R"(a node is a number, "leader", "follower" or "others")");
     if (item.kind != JsonKind::integer) {
         return problems.add(
             item.at, "a node is a whole number, not " + std::string(to_string(item.kind)));

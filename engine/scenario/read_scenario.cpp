@@ -5,6 +5,7 @@
 #include <promtact/base/durations.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/scenario/read_scenario.hpp>
+#include <promtact/scenario/roles.hpp>
 
 #include "fault_fields_internal.hpp"
 
@@ -19,8 +20,8 @@ constexpr std::size_t file_max = std::size_t{4} << 20;
 
 class ScenarioReader {
   public:
-    ScenarioReader(const JsonValue& value, JsonProblems& problems)
-        : problems_(problems), object_(value, problems) {}
+    ScenarioReader(const JsonValue& value, JsonProblems& problems, bool roles)
+        : problems_(problems), object_(value, problems), roles_(roles) {}
 
     Scenario run() {
         scenario_.name = object_.optional_string("name").value_or("");
@@ -43,6 +44,7 @@ class ScenarioReader {
         read_operations();
         read_faults();
         read_expectation();
+        object_.optional_object("cluster"); // real processes: read by the chaos runner alone
         object_.finish();
         return std::move(scenario_);
     }
@@ -155,7 +157,7 @@ class ScenarioReader {
         if (value->children.size() > faults_max) {
             return problems_.add(value->at, "more than " + std::to_string(faults_max) + " faults");
         }
-        const FaultContext context{.nodes = scenario_.nodes, .steps = scenario_.steps};
+        const FaultContext context{.nodes = scenario_.nodes, .steps = scenario_.steps, .roles = roles_};
         for (const JsonValue& item : value->children) {
             if (item.kind != JsonKind::object) {
                 problems_.add(
@@ -184,19 +186,28 @@ class ScenarioReader {
 
     JsonProblems& problems_;
     ObjectReader object_;
+    bool roles_;
     Scenario scenario_{};
 };
 
-} // namespace
-
-Scenario read_scenario(const JsonValue& value, JsonProblems& problems) {
+Scenario read_root(const JsonValue& value, JsonProblems& problems, bool roles) {
     if (value.kind != JsonKind::object) {
         problems.add(
             value.at, "a scenario is an object, not " + std::string(to_string(value.kind)));
         return {};
     }
     require_printable(value, problems);
-    return ScenarioReader(value, problems).run();
+    return ScenarioReader(value, problems, roles).run();
+}
+
+} // namespace
+
+Scenario read_scenario(const JsonValue& value, JsonProblems& problems) {
+    return read_root(value, problems, false);
+}
+
+Scenario read_scenario_with_roles(const JsonValue& value, JsonProblems& problems) {
+    return read_root(value, problems, true);
 }
 
 Result<Scenario> read_scenario(std::string_view text, std::string_view source) {

@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// Per-link faults for up to 64 nodes on one bridge. Rules are prepared in slots and then switched
+// on and off together. Nothing is pinned.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <vector>
+
+#include <promtact/ebpf/attachment.hpp>
+#include <promtact/ebpf/port_shared.h>
+
+struct promtact_ports; // the generated skeleton
+
+namespace promtact::ebpf {
+
+/// The loaded program and its attachments. Counters may be read from any thread.
+class PortProgram {
+  public:
+    /// Errors: denied naming CAP_BPF; refused with the verifier's reason; unsupported.
+    static Result<PortProgram> load();
+
+    /// `port` is the bridge port that leads to `node`, whose MAC address must end in its id.
+    Result<void> attach(const AttachTarget& port, std::uint32_t node);
+    /// Where relay rules send frames: an interface in the namespace of the ports.
+    void divert_to(std::uint32_t interface_index) noexcept;
+
+    /// Fills a slot and resets its counter. Requires: the slot is not active
+    void prepare(std::uint32_t slot, const promtact_rule& rule) noexcept;
+    /// Makes exactly these slots active. A packet sees the old set or the new one, never a mixture.
+    void activate(std::uint64_t slots) noexcept;
+
+    [[nodiscard]] std::uint64_t fired(std::uint32_t slot) const noexcept;
+    [[nodiscard]] std::uint64_t packets(std::uint32_t from, std::uint32_t to) const noexcept;
+    [[nodiscard]] std::uint64_t diverted() const noexcept;
+    [[nodiscard]] std::uint64_t errors() const noexcept;
+
+  private:
+    struct Unload {
+        void operator()(promtact_ports* skeleton) const noexcept;
+    };
+    PortProgram() = default;
+    [[nodiscard]] promtact_port_table& table() const noexcept;
+    void catch_up_bursts(std::uint32_t slot) noexcept;
+
+    std::unique_ptr<promtact_ports, Unload> skeleton_;
+    std::vector<Attachment> attachments_;
+};
+
+} // namespace promtact::ebpf

@@ -1,0 +1,191 @@
+/* SPDX-License-Identifier: GPL-2.0-only */
+/* Copyright the Promtact authors */
+/*
+ * Per-link faults at the TC egress of a bridge port. There the packet has left its sender, so TCP
+ * sees a real loss, and a broadcast is decided once per receiver.
+ *
+ * The functions without `static` are verified once instead of once per loop iteration.
+ */
+#include <linux/bpf.h>
+
+#include <promtact/ebpf/port_shared.h>
+
+#include "skb.bpf.h"
+
+#define CATCH_UP_MAX 256
+#define TCP_FLAGS_OFFSET 13
+#define TCP_SYN 0x02
+#define TCP_ACK 0x10
+#define KIND(name) table.of_kind[PROMTACT_RULE_##name]
+#define ONCE(word) (*(volatile __u64*)&(word))
+
+struct promtact_port_table table;
+
+/* Interface index of a port -> node id. The clients' port is absent. */
+struct {
+    __uint(type, BPF_MAP_TYPE_HASH);
+    __uint(max_entries, PROMTACT_PORT_NODES);
+    __type(key, __u32);
+    __type(value, __u32);
+} promtact_nodes SEC(".maps");
+
+static __always_inline __u32 node_at(__u32 interface) {
+    const __u32* node = bpf_map_lookup_elem(&promtact_nodes, &interface);
+    return node ? *node : 0;
+}
+
+static __always_inline __u64
+stream_of(const struct promtact_rule* rule, __u32 purpose, __u64 link) {
+    return promtact_choose_stream(
+        rule->seed, purpose,
+        promtact_link(link / PROMTACT_PORT_NODES + 1, link % PROMTACT_PORT_NODES + 1));
+}
+
+static __always_inline int
+chance(const struct promtact_rule* rule, __u32 purpose, __u64 link, __u64 index, __u32 ppm) {
+    return promtact_chance(promtact_choose_at(stream_of(rule, purpose, link), index), ppm);
+}
+
+__noinline __u64 burst_next(__u64 chain, __u64 stream, __u32 enter_ppm, __u32 leave_ppm) {
+    return promtact_burst_next(chain, stream, enter_ppm, leave_ppm);
+}
+
+__noinline int in_bad_state(__u64 slot, __u64 link, __u64 index) {
+    const struct promtact_rule* rule = &table.rules[slot % PROMTACT_PORT_RULES];
+    __u64* stored = &table.bursts[slot % PROMTACT_PORT_RULES][link % PROMTACT_PORT_LINKS];
+    const __u64 stream = stream_of(rule, PROMTACT_PURPOSE_BURST_STATE, link);
+    __u64 chain = ONCE(*stored);
+    for (int i = 0; i < CATCH_UP_MAX && chain >> PROMTACT_BURST_HISTORY <= index; ++i)
+        chain = burst_next(chain, stream, rule->enter_ppm, rule->leave_ppm);
+    ONCE(*stored) = chain;
+    const __u64 age = (chain >> PROMTACT_BURST_HISTORY) - 1 - index;
+    if (age < PROMTACT_BURST_HISTORY) return chain >> age & 1;
+    __sync_fetch_and_add(&table.errors, 1);
+    return chain & 1;
+}
+
+__noinline int is_syn(struct __sk_buff* skb) {
+    struct packet packet = {};
+    __u8 flags = 0;
+    pull_headers(skb);
+    parse((void*)(long)skb->data, (void*)(long)skb->data_end, &packet);
+    if (packet.protocol != IPPROTO_TCP || packet.is_later_fragment) return 0;
+    if (bpf_skb_load_bytes(skb, packet.transport + TCP_FLAGS_OFFSET, &flags, 1)) return 0;
+    return (flags & (TCP_SYN | TCP_ACK)) == TCP_SYN;
+}
+
+__noinline int rule_hits(struct __sk_buff* skb, __u64 rules, __u64 slot, __u64 link, __u64 index) {
+    const struct promtact_rule* rule = &table.rules[slot % PROMTACT_PORT_RULES];
+    const __u64 receivers = rule->receivers[link / PROMTACT_PORT_NODES % PROMTACT_PORT_NODES];
+    if (!(rules >> slot & 1) || !(receivers >> link % PROMTACT_PORT_NODES & 1)) return 0;
+    switch (rule->kind) {
+    case PROMTACT_RULE_FLAP:
+        return (bpf_ktime_get_ns() - rule->origin_ns) % rule->cycle_ns >= rule->up_ns;
+    case PROMTACT_RULE_LOSS:
+        return chance(rule, PROMTACT_PURPOSE_LOSS, link, index, rule->ppm);
+    case PROMTACT_RULE_BURST:
+        return chance(
+            rule, PROMTACT_PURPOSE_BURST_LOSS, link, index,
+            in_bad_state(slot, link, index) ? rule->bad_ppm : rule->ppm);
+    case PROMTACT_RULE_SYN:
+        return is_syn(skb) && chance(rule, PROMTACT_PURPOSE_LOSS, link, index, rule->ppm);
+    case PROMTACT_RULE_MTU:
+        return skb->len - ETH_HLEN > rule->largest;
+    case PROMTACT_RULE_DUPLICATE:
+        return chance(rule, PROMTACT_PURPOSE_DUPLICATE, link, index, rule->ppm);
+    case PROMTACT_RULE_CORRUPT:
+        return chance(rule, PROMTACT_PURPOSE_CORRUPT, link, index, rule->ppm);
+    default:
+        return 1;
+    }
+}
+
+__noinline __u64 hits_among(struct __sk_buff* skb, __u64 rules, __u64 link, __u64 index) {
+    __u64 hits = 0;
+    for (__u64 slot = 0; slot < PROMTACT_PORT_RULES && rules >> slot; ++slot)
+        hits |= (__u64)(rule_hits(skb, rules, slot, link, index) & 1) << slot;
+    return hits;
+}
+
+static __always_inline __u64 lowest_slot(__u64 rules) {
+    return __builtin_popcountll(~rules & (rules - 1)) % PROMTACT_PORT_RULES;
+}
+
+/* Returns whether there was any rule to count. */
+__noinline int count_fired(__u64 rules) {
+    const int any = rules != 0;
+    for (int i = 0; i < PROMTACT_PORT_RULES && rules; ++i, rules &= rules - 1)
+        __sync_fetch_and_add(&table.fired[lowest_slot(rules)], 1);
+    return any;
+}
+
+/* Returns whether to drop: detected damage to a packet without payload is damage to its header. */
+__noinline int corrupt(struct __sk_buff* skb, __u64 rules, __u64 link, __u64 index) {
+    const struct promtact_rule* rule = &table.rules[lowest_slot(rules)];
+    const __u64 stream = stream_of(rule, PROMTACT_PURPOSE_CORRUPT_BIT, link);
+    struct packet packet = {};
+    pull_headers(skb);
+    parse((void*)(long)skb->data, (void*)(long)skb->data_end, &packet);
+    const int flipped =
+        flip_bit(skb, &packet, promtact_choose_at(stream, index), rule->repair_checksum);
+    if (!flipped && rule->repair_checksum) return 0;
+    count_fired(rules);
+    return !flipped;
+}
+
+static __always_inline void duplicate(struct __sk_buff* skb, __u64 rules, __u32 from) {
+    skb->mark = from;
+    if (bpf_clone_redirect(skb, skb->ifindex, 0) < 0) {
+        __sync_fetch_and_add(&table.errors, 1);
+    } else {
+        count_fired(rules);
+    }
+    skb->mark = 0;
+}
+
+static __always_inline int divert(struct __sk_buff* skb, struct promtact_relay_trailer* trailer) {
+    const __u32 length = skb->len;
+    if (bpf_skb_change_tail(skb, length + sizeof *trailer, 0) ||
+        bpf_skb_store_bytes(skb, length, trailer, sizeof *trailer, 0)) {
+        __sync_fetch_and_add(&table.errors, 1);
+        return TC_ACT_SHOT;
+    }
+    __sync_fetch_and_add(&table.diverted, 1);
+    return bpf_redirect(table.tap_index, 0);
+}
+
+/* A bridge floods unicast frames until it has learnt their address. Node n's address ends in n. */
+static __always_inline int is_for_another_node(struct __sk_buff* skb, __u32 node) {
+    __u8 address[ETH_ALEN] = {};
+    bpf_skb_load_bytes(skb, 0, address, ETH_ALEN);
+    return !(address[0] & 1) && address[ETH_ALEN - 1] != node;
+}
+
+SEC("tc")
+int promtact_port(struct __sk_buff* skb) {
+    /* Copies and relayed frames carry their sender as the mark. veth clears a node's own marks. */
+    const __u32 mark = skb->mark;
+    const __u32 from = mark ? mark : node_at(skb->ingress_ifindex);
+    const __u32 to = node_at(skb->ifindex);
+    if (!from || !to) return NO_OPINION;
+    if (is_for_another_node(skb, to)) return TC_ACT_SHOT;
+
+    const __u64 link = ((from - 1) * PROMTACT_PORT_NODES + to - 1) % PROMTACT_PORT_LINKS;
+    const __u64 active = ONCE(table.active);
+    if (mark) {
+        /* Already decided, but a partition also stops what is in flight. */
+        const __u64 partitions = active & (KIND(BLOCK) | KIND(FLAP));
+        return count_fired(hits_among(skb, partitions, link, 0)) ? TC_ACT_SHOT : NO_OPINION;
+    }
+    const __u64 index = __sync_fetch_and_add(&table.packets[link], 1);
+    const __u64 hits = hits_among(skb, active, link, index);
+    if (count_fired(hits & ~(KIND(DUPLICATE) | KIND(CORRUPT) | KIND(RELAY)))) return TC_ACT_SHOT;
+    if (hits & KIND(DUPLICATE)) duplicate(skb, hits & KIND(DUPLICATE), from);
+    if (hits & KIND(CORRUPT) && corrupt(skb, hits & KIND(CORRUPT), link, index)) return TC_ACT_SHOT;
+    if (!(hits & KIND(RELAY))) return NO_OPINION;
+    struct promtact_relay_trailer trailer = {
+        hits & KIND(RELAY), index, bpf_ktime_get_ns(), from, to};
+    return divert(skb, &trailer);
+}
+
+char promtact_license[] SEC("license") = "GPL";

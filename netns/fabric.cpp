@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <cerrno>
+#include <cstring>
+
+#include <fcntl.h>
+#include <net/if.h>
+#include <sys/ioctl.h>
+
+#include <linux/if_link.h>
+#include <linux/if_tun.h>
+#include <linux/rtnetlink.h>
+
+#include <promtact/base/kill_point.hpp>
+#include <promtact/netns/fabric.hpp>
+
+#include "message_internal.hpp"
+
+namespace promtact::netns {
+namespace {
+
+constexpr std::uint32_t loopback_index = 1;
+constexpr std::uint32_t bridge_index = 900; // above fallback tunnels, below our veth devices
+constexpr std::uint32_t port_mac_base = 0x100;
+constexpr std::uint32_t tap_queue_frames = 65'536;
+
+Message link_up(std::uint32_t index, int flags = 0) {
+    ifinfomsg header{};
+    header.ifi_index = static_cast<int>(index);
+    header.ifi_change = IFF_UP;
+    header.ifi_flags = IFF_UP;
+    return {RTM_NEWLINK, flags, header};
+}
+
+Result<void> add_bridge(NetlinkSocket& hub) {
+    Message message = link_up(bridge_index, NLM_F_CREATE | NLM_F_EXCL);
+    message.put_text(IFLA_IFNAME, "promtact-bridge");
+    message.put_u32(IFLA_GROUP, link_group);
+    message.nest(IFLA_LINKINFO, [&] {
+        message.put_text(IFLA_INFO_KIND, "bridge");
+        message.nest(IFLA_INFO_DATA, [&] {
+            const std::uint8_t off = 0;
+            message.put_bytes(IFLA_BR_MCAST_SNOOPING, {&off, 1});
+        });
+    });
+    Result<void> made = hub.request(message.get(), "create a bridge");
+    if (!made && made.error().sys_errno == EOPNOTSUPP)
+        return Error{Errc::unsupported, EOPNOTSUPP, "create a bridge: needs CONFIG_BRIDGE"};
+    return made;
+}
+
+// Keeps the device from soliciting IPv6 routers, which its reader would take for traffic.
+Result<void> silence(NetlinkSocket& hub, std::uint32_t index) {
+    ifinfomsg header{};
+    header.ifi_index = static_cast<int>(index);
+    Message message{RTM_NEWLINK, 0, header};
+    message.put_u32(IFLA_MTU, 1279); // IPv6 stays off below 1280; redirected frames ignore the MTU
+    return hub.request(message.get(), "set the MTU of the TAP device");
+}
+
+} // namespace
+
+TestAddress Fabric::address(std::uint32_t host) {
+    PROMTACT_ASSERT(host <= nodes_max);
+    return *TestAddress::parse("192.0.2." + std::to_string(host == clients ? 254 : host) + "/24");
+}
+
+Result<Fabric> Fabric::create(std::uint32_t nodes) {
+    if (nodes < 1 || nodes > nodes_max)
+        return Error{Errc::invalid_argument, 0, "a fabric has 1 to 64 nodes"};
+    PROMTACT_TRY_ASSIGN(Namespace where, Namespace::create());
+    PROMTACT_TRY_ASSIGN(NetlinkSocket hub, NetlinkSocket::open(where));
+    PROMTACT_TRY(add_bridge(hub));
+    Fabric fabric{std::move(where)};
+    for (std::uint32_t host = 0; host <= nodes; ++host)
+        PROMTACT_TRY(fabric.add_host(hub, nodes));
+    return fabric;
+}
+
+Result<void> Fabric::add_host(NetlinkSocket& hub, std::uint32_t nodes) {
+    const auto id = static_cast<std::uint32_t>(hosts_.size());
+    PROMTACT_TRY_ASSIGN(Namespace where, Namespace::create());
+    PROMTACT_TRY_ASSIGN(const auto name, InterfaceName::parse("promtact-p" + std::to_string(id)));
+    const VethEnd outer{.where = hub_, .name = name, .mac = fixed_mac(port_mac_base + id)};
+    const VethEnd inner{
+        .where = where,
+        .name = InterfaceName::literal("promtact-eth"),
+        .mac = fixed_mac(id),
+        .addresses = {address(id)}};
+    PROMTACT_TRY_ASSIGN(VethPair pair, VethPair::create(outer, inner));
+    pair.leave();
+    // Without permanent entries, failed ARP would make a partition outlast its window.
+    for (std::uint32_t other = 0; other <= nodes; ++other)
+        if (other != id) PROMTACT_TRY(pair.right().add_neighbour(address(other), fixed_mac(other)));
+
+    Message enslave = link_up(pair.left().index());
+    enslave.put_u32(IFLA_MASTER, bridge_index);
+    PROMTACT_TRY(hub.request(enslave.get(), "add a port to the bridge"));
+    PROMTACT_TRY_ASSIGN(NetlinkSocket inside, NetlinkSocket::open(where));
+    PROMTACT_TRY(inside.request(link_up(loopback_index).get(), "set up lo"));
+    hosts_.push_back({std::move(where), pair.right().index(), pair.left().index()});
+    return {};
+}
+
+Result<Tap> Fabric::add_tap() const {
+    return run_inside(hub_, []() -> Result<Tap> {
+        Tap tap{.fd = UniqueFd{::open("/dev/net/tun", O_RDWR | O_NONBLOCK | O_CLOEXEC)}};
+        if (!tap.fd && (errno == ENOENT || errno == ENODEV))
+            return Error{Errc::unsupported, errno, "open /dev/net/tun: delay needs CONFIG_TUN"};
+        if (!tap.fd) return Error::from_errno(errno, "open /dev/net/tun");
+        ifreq request{};
+        std::string_view("promtact-tap").copy(request.ifr_name, IFNAMSIZ - 1);
+        request.ifr_flags = IFF_TAP | IFF_NO_PI;
+        if (::ioctl(tap.fd.get(), TUNSETIFF, &request) != 0)
+            return Error::from_errno(errno, "create a TAP device");
+        tap.index = ::if_nametoindex(request.ifr_name);
+        PROMTACT_TRY_ASSIGN(NetlinkSocket hub, NetlinkSocket::open_here());
+        PROMTACT_TRY(silence(hub, tap.index));
+        Message message = link_up(tap.index);
+        message.put_u32(IFLA_TXQLEN, tap_queue_frames);
+        PROMTACT_TRY(hub.request(message.get(), "set up the TAP device"));
+        kill_point();
+        return tap;
+    });
+}
+
+} // namespace promtact::netns

@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// An isolated Ethernet segment: one namespace per node, one for clients, and a hub namespace with
+// the bridge between them. All are anonymous, so they vanish with the last process that uses them.
+#pragma once
+
+#include <cstdint>
+#include <vector>
+
+#include <promtact/netns/link.hpp>
+
+namespace promtact::netns {
+
+/// A TAP device, which exists as long as `fd` is open. Reads do not block.
+struct Tap {
+    UniqueFd fd{};
+    std::uint32_t index = 0;
+};
+
+/// Hosts are numbered: 1 to nodes() are the nodes, and 0 is the clients' host.
+class Fabric {
+  public:
+    static constexpr std::uint32_t clients = 0;
+    static constexpr std::uint32_t nodes_max = 64;
+
+    /// Errors: invalid_argument; denied naming a capability; unsupported naming a kernel option.
+    static Result<Fabric> create(std::uint32_t nodes);
+
+    /// 192.0.2.<host>/24; the clients have 192.0.2.254.
+    static TestAddress address(std::uint32_t host);
+
+    [[nodiscard]] std::uint32_t nodes() const noexcept {
+        return static_cast<std::uint32_t>(hosts_.size() - 1);
+    }
+    [[nodiscard]] const Namespace& hub() const noexcept { return hub_; }
+    [[nodiscard]] const Namespace& host(std::uint32_t host) const { return at(host).where; }
+    /// The index of the host's interface, promtact-eth, in its own namespace.
+    [[nodiscard]] std::uint32_t interface(std::uint32_t host) const { return at(host).interface; }
+    /// The index of the host's bridge port in the hub.
+    [[nodiscard]] std::uint32_t port(std::uint32_t host) const { return at(host).port; }
+
+    /// Adds a TAP device to the hub, outside the bridge. Errors: unsupported naming CONFIG_TUN.
+    Result<Tap> add_tap() const;
+
+  private:
+    struct Host {
+        Namespace where;
+        std::uint32_t interface = 0;
+        std::uint32_t port = 0;
+    };
+    explicit Fabric(Namespace hub) noexcept : hub_(std::move(hub)) {}
+    Result<void> add_host(NetlinkSocket& hub, std::uint32_t nodes);
+    [[nodiscard]] const Host& at(std::uint32_t host) const {
+        PROMTACT_ASSERT(host < hosts_.size());
+        return hosts_[host];
+    }
+
+    Namespace hub_;
+    std::vector<Host> hosts_{};
+};
+
+} // namespace promtact::netns

@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// Scenario faults on a real network. Packet i of a link gets the fate that the simulator gives
+// message i under "key": "index". Traffic to and from the clients' host is never touched.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+
+#include <promtact/base/fault.hpp>
+#include <promtact/base/histogram.hpp>
+#include <promtact/netns/fabric.hpp>
+
+namespace promtact::chaos {
+
+/// Whether the kind acts on processes instead of packets.
+constexpr bool is_process_fault(FaultKind kind) noexcept {
+    return kind == FaultKind::crash || kind == FaultKind::restart || kind == FaultKind::pause;
+}
+
+/// Whether the kind holds packets back, which takes the TAP relay.
+constexpr bool needs_relay(FaultKind kind) noexcept {
+    return kind == FaultKind::delay || kind == FaultKind::reorder || kind == FaultKind::rate;
+}
+
+/// Raises the calling thread to SCHED_FIFO, so that it wakes on time on a busy host.
+/// Returns false if that is not permitted.
+bool use_realtime_priority() noexcept;
+
+struct NetworkOptions {
+    std::uint32_t nodes = 0;
+    std::uint64_t seed = 0;
+    std::uint64_t tick_ns = 1'000'000; // for durations given in steps
+    bool relay = false;                // required by faults for which needs_relay() holds
+};
+
+struct NetworkStatistics {
+    std::uint64_t packets = 0;     // between nodes
+    std::uint64_t unaccounted = 0; // lost or mishandled by the injector itself
+    Histogram relay_lateness_ns{}; // how long after its due time each packet was released
+    bool relay_realtime = false;
+};
+
+/// A fabric with its fault injectors. Not thread-safe.
+class Network {
+  public:
+    static constexpr std::uint32_t active_max = 32;
+    /// Ids from here on are a scenario's top-level rates, which draw from its seed directly.
+    static constexpr std::uint32_t background_id = 1U << 30;
+
+    /// Errors: denied naming a capability; unsupported naming a kernel option.
+    static Result<Network> create(const NetworkOptions& options);
+    Network(Network&&) noexcept;
+    ~Network();
+
+    [[nodiscard]] const netns::Fabric& fabric() const noexcept;
+
+    /// Starts a fault at the next commit(), ignoring its window. `id` is its index in the scenario.
+    /// Requires: a network fault that read_plan() accepts, without roles; an unused id; at most
+    /// active_max faults active after the commit
+    void start(std::uint32_t id, const Fault& fault);
+    /// Ends a fault at the next commit().
+    void stop(std::uint32_t id);
+    /// Applies every start() and stop() since the last commit in one atomic step.
+    void commit();
+
+    /// The number of packets that the fault has dropped, copied, corrupted or delayed.
+    [[nodiscard]] std::uint64_t fired(std::uint32_t id) const;
+    [[nodiscard]] NetworkStatistics statistics() const;
+
+  private:
+    struct State;
+    explicit Network(std::unique_ptr<State> state) noexcept;
+    std::unique_ptr<State> state_;
+};
+
+} // namespace promtact::chaos

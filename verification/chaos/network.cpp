@@ -1,0 +1,185 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <algorithm>
+#include <deque>
+
+#include <promtact/chaos/network.hpp>
+#include <promtact/ebpf/port_program.hpp>
+
+#include "relay_internal.hpp"
+
+namespace promtact::chaos {
+namespace {
+
+Fault in_wall_time(Fault fault, std::uint64_t tick_ns) {
+    const auto convert = [tick_ns](std::initializer_list<FaultDuration*> durations) {
+        for (FaultDuration* duration : durations) {
+            if (duration->unit == FaultDuration::Unit::steps) duration->count *= tick_ns;
+            duration->unit = FaultDuration::Unit::nanoseconds;
+        }
+    };
+    if (auto* delay = std::get_if<DelayParams>(&fault.params))
+        convert({&delay->base, &delay->jitter});
+    if (auto* reorder = std::get_if<ReorderParams>(&fault.params)) convert({&reorder->hold});
+    if (auto* flap = std::get_if<FlapParams>(&fault.params))
+        convert({&flap->up, &flap->down, &flap->phase});
+    return fault;
+}
+
+// An empty list means every node.
+std::uint64_t mask_of(const std::vector<NodeId>& nodes) {
+    std::uint64_t mask = nodes.empty() ? UINT64_MAX : 0;
+    for (const NodeId node : nodes)
+        mask |= std::uint64_t{1} << (node.value() - 1);
+    return mask;
+}
+
+void select_links(const Fault& fault, promtact_rule& rule) {
+    const std::uint64_t a = mask_of(fault.a);
+    const std::uint64_t b = mask_of(fault.b);
+    const bool both_ways = fault.kind == FaultKind::split || fault.kind == FaultKind::isolate;
+    for (std::uint32_t from = 0; from < PROMTACT_PORT_NODES; ++from) {
+        if ((a >> from & 1) != 0) rule.receivers[from] |= b;
+        if (both_ways && (b >> from & 1) != 0) rule.receivers[from] |= a;
+    }
+}
+
+promtact_rule rule_for(const Fault& fault, std::uint64_t seed) {
+    promtact_rule rule{};
+    rule.seed = seed;
+    select_links(fault, rule);
+    const auto set = [&rule](promtact_rule_kind kind, Ppm probability) {
+        rule.kind = kind;
+        rule.ppm = probability.value;
+    };
+    if (const auto* loss = std::get_if<LossParams>(&fault.params)) {
+        set(PROMTACT_RULE_LOSS, loss->probability);
+    } else if (const auto* burst = std::get_if<BurstParams>(&fault.params)) {
+        set(PROMTACT_RULE_BURST, burst->loss_good);
+        rule.bad_ppm = burst->loss_bad.value;
+        rule.enter_ppm = burst->enter_bad.value;
+        rule.leave_ppm = burst->leave_bad.value;
+    } else if (const auto* duplicate = std::get_if<DuplicateParams>(&fault.params)) {
+        set(PROMTACT_RULE_DUPLICATE, duplicate->probability);
+    } else if (const auto* corrupt = std::get_if<CorruptParams>(&fault.params)) {
+        set(PROMTACT_RULE_CORRUPT, corrupt->probability);
+        rule.repair_checksum = corrupt->detected ? 0 : 1;
+    } else if (const auto* syn = std::get_if<SynParams>(&fault.params)) {
+        set(PROMTACT_RULE_SYN, syn->probability);
+    } else if (const auto* mtu = std::get_if<MtuParams>(&fault.params)) {
+        rule.kind = PROMTACT_RULE_MTU;
+        rule.largest = mtu->largest.value;
+    } else if (const auto* flap = std::get_if<FlapParams>(&fault.params)) {
+        rule.kind = PROMTACT_RULE_FLAP;
+        rule.origin_ns = monotonic_ns() - flap->phase.count;
+        rule.up_ns = flap->up.count;
+        rule.cycle_ns = flap->up.count + flap->down.count;
+    } else if (needs_relay(fault.kind)) {
+        rule.kind = PROMTACT_RULE_RELAY;
+    } else {
+        PROMTACT_ASSERT(fault.kind <= FaultKind::link);
+        rule.kind = PROMTACT_RULE_BLOCK;
+    }
+    return rule;
+}
+
+} // namespace
+
+struct Network::State {
+    struct Started {
+        std::optional<std::uint32_t> slot{}; // until another fault reuses it
+        bool relayed = false;
+        std::uint64_t fired = 0; // once the slot is gone
+    };
+
+    State(const NetworkOptions& wanted, netns::Fabric built, ebpf::PortProgram loaded)
+        : options(wanted), fabric(std::move(built)), program(std::move(loaded)) {
+        for (std::uint32_t slot = 0; slot < PROMTACT_PORT_RULES; ++slot)
+            free_slots.push_back(slot);
+    }
+
+    NetworkOptions options;
+    netns::Fabric fabric;
+    ebpf::PortProgram program;
+    std::optional<Relay> relay{};
+    std::map<std::uint32_t, Started> started{};
+    std::array<std::optional<std::uint32_t>, PROMTACT_PORT_RULES> owners{};
+    // Oldest first. Half of the slots are spare, so none is rewritten in the commit that frees it.
+    std::deque<std::uint32_t> free_slots{};
+    std::uint64_t active = 0;
+};
+
+Network::Network(std::unique_ptr<State> state) noexcept : state_(std::move(state)) {}
+Network::Network(Network&&) noexcept = default;
+Network::~Network() = default;
+
+Result<Network> Network::create(const NetworkOptions& options) {
+    PROMTACT_TRY_ASSIGN(netns::Fabric fabric, netns::Fabric::create(options.nodes));
+    PROMTACT_TRY_ASSIGN(ebpf::PortProgram program, ebpf::PortProgram::load());
+    for (std::uint32_t node = 1; node <= options.nodes; ++node) {
+        PROMTACT_TRY_ASSIGN(
+            const auto port, ebpf::AttachTarget::verify(fabric.hub().fd(), fabric.port(node)));
+        PROMTACT_TRY(program.attach(port, node));
+    }
+    auto state = std::make_unique<State>(options, std::move(fabric), std::move(program));
+    if (options.relay) {
+        PROMTACT_TRY_ASSIGN(const std::uint32_t tap, state->relay.emplace(state->fabric).start());
+        state->program.divert_to(tap);
+    }
+    return Network(std::move(state));
+}
+
+const netns::Fabric& Network::fabric() const noexcept {
+    return state_->fabric;
+}
+
+void Network::start(std::uint32_t id, const Fault& fault) {
+    State& state = *state_;
+    const bool relayed = needs_relay(fault.kind);
+    PROMTACT_ASSERT(!state.free_slots.empty() && !state.started.contains(id));
+    PROMTACT_ASSERT(!relayed || state.relay.has_value());
+    const std::uint32_t slot = state.free_slots.front();
+    state.free_slots.pop_front();
+    if (const auto previous = std::exchange(state.owners[slot], id))
+        state.started[*previous] = {.fired = fired(*previous)};
+    state.started[id] = {.slot = slot, .relayed = relayed};
+
+    const Fault timed = in_wall_time(fault, state.options.tick_ns);
+    const std::uint64_t seed = state.options.seed;
+    const std::uint64_t own_seed = promtact_choose(seed, PROMTACT_PURPOSE_FAULT, id, 0);
+    if (relayed) state.relay->prepare(slot, id, timed, seed);
+    state.program.prepare(slot, rule_for(timed, id >= background_id ? seed : own_seed));
+    state.active |= std::uint64_t{1} << slot;
+}
+
+void Network::stop(std::uint32_t id) {
+    const auto found = state_->started.find(id);
+    if (found == state_->started.end() || !found->second.slot) return;
+    const std::uint64_t bit = std::uint64_t{1} << *found->second.slot;
+    if ((state_->active & bit) != 0) state_->free_slots.push_back(*found->second.slot);
+    state_->active &= ~bit;
+}
+
+void Network::commit() {
+    state_->program.activate(state_->active);
+}
+
+std::uint64_t Network::fired(std::uint32_t id) const {
+    const auto found = state_->started.find(id);
+    if (found == state_->started.end()) return 0;
+    const State::Started& fault = found->second;
+    if (!fault.slot) return fault.fired;
+    return fault.relayed ? state_->relay->fired(*fault.slot) : state_->program.fired(*fault.slot);
+}
+
+NetworkStatistics Network::statistics() const {
+    NetworkStatistics out{.unaccounted = state_->program.errors()};
+    for (std::uint32_t from = 1; from <= state_->options.nodes; ++from) {
+        for (std::uint32_t to = 1; to <= state_->options.nodes; ++to)
+            out.packets += state_->program.packets(from, to);
+    }
+    if (state_->relay) state_->relay->add_statistics(state_->program.diverted(), out);
+    return out;
+}
+
+} // namespace promtact::chaos
