@@ -57,6 +57,10 @@ add_subdirectory(verification/history)
 if(PROMTACT_TOOLS)
   add_subdirectory(examples/paxos) # the protocols that the promtact binary knows
   add_subdirectory(examples/multipaxos)
+  if(PROMTACT_KERNEL)
+    add_subdirectory(verification/workload)
+    add_subdirectory(verification/chaos)
+  endif()
   add_subdirectory(gates)
   add_subdirectory(harness)
   add_subdirectory(harness/mutants)
@@ -68,6 +72,7 @@ endif()
 
 promtact_cold(promtact promtact_cli promtact_gates promtact_harness promtact_scenario raft_interaction_files
               raft_mutants)
+promtact_cold(promtact_chaos promtact_workload)
 promtact_finish_targets()
 promtact_check_registered_tests()
 promtact_install_package()

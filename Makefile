@@ -87,8 +87,10 @@ evidence-update: ## rerun the gates in full, accept and prune results/, regenera
 evidence-check: binary ## fail when a document and the results it shows disagree
 	@$(PROMTACT) evidence check
 
-chaos: ## kernel fault campaign; says so (exit 77) while the build has no chaos runner
-	@verification/run_chaos.sh
+chaos: SCENARIO ?= examples/chaos/smoke.json
+chaos: OUT = build/chaos
+chaos: binary ## run a real cluster under kernel faults and check its history (root; SCENARIO=file, OUT=folder)
+	@$(PROMTACT) chaos -c '$(SCENARIO)' --yes-really --out '$(OUT)'
 
 verify: build ## checks of the checks: parity list, registered tests, lint's own tests
 	@verification/run_verify.sh

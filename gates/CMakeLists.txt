@@ -43,7 +43,7 @@ if(PROMTACT_KERNEL)
   promtact_gate(netns_lifecycle DEPENDS promtact::netns)
   promtact_gate(bpf_load DEPENDS promtact::ebpf)
   promtact_gate(packet_fault SOURCES packet_fault/flow.cpp DEPENDS promtact::ebpf promtact::netns)
-  promtact_gate(link_delay SOURCES link_delay/delay.cpp DEPENDS promtact::netns)
+  promtact_gate(link_delay SLOW NothingRemains SOURCES link_delay/delay.cpp DEPENDS promtact::chaos promtact::netns)
 
   set(group protocol)
   promtact_gate(engine_equivalence KIND unit DEPENDS promtact::engine_reference)

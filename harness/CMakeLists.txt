@@ -30,6 +30,8 @@ if(PROMTACT_KERNEL)
   list(APPEND commands
        commands/bench.cpp
        commands/bench_common.cpp
+       commands/chaos.cpp
+       commands/chaos_link.cpp
        commands/evidence.cpp
        commands/evidence_run.cpp
        commands/gates.cpp
@@ -41,6 +43,7 @@ if(PROMTACT_KERNEL)
        commands/wal_bench.cpp
   )
   list(APPEND links
+       promtact-chaos
        promtact-probe
        promtact-raw-bench
        promtact-uring-bench
@@ -56,7 +59,7 @@ if(PROMTACT_KERNEL)
   list(APPEND sources git_history.cpp)
   add_subdirectory(bench)
   list(APPEND units promtact::ebpf promtact::netns promtact::uring)
-  set(catalog promtact::gate_catalog)
+  set(catalog promtact::gate_catalog promtact::chaos)
   set(bench promtact::harness_bench)
   set(tests probe/report_test.cpp probe/sources_test.cpp)
   set(kernel_tests git_history_test.cpp probe/probe_kernel_test.cpp)

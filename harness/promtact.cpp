@@ -12,11 +12,12 @@
 #include <promtact/raft_sim/protocol.hpp>
 #include <promtact/sim/sim_main.hpp>
 
-#include <multipaxos/protocol.hpp>
-#include <paxos/protocol.hpp>
-
+#include "commands/chaos.hpp"
 #include "commands/check.hpp"
 #include "commands/serve.hpp"
+
+#include <multipaxos/protocol.hpp>
+#include <paxos/protocol.hpp>
 
 namespace promtact::harness {
 
@@ -25,6 +26,8 @@ std::span<const Command> commands() {
         std::vector<Command> rows{
 #ifdef PROMTACT_KERNEL // commands that need a unit which touches the kernel
             {"bench", "run benchmarks on this host", "", run_bench},
+            {"chaos", "run a real cluster under kernel faults and check its history",
+             "promtact-chaos", run_chaos},
             {"evidence", "accept results, generate their pages, or check them", "", run_evidence},
             {"gates", "run the qualification gates and record the results", "", run_gates},
             {"probe", "report this host's kernel features and privileges", "promtact-probe",

@@ -22,18 +22,33 @@ namespace {
 constexpr std::uint32_t loopback_index = 1;
 constexpr std::uint32_t bridge_index = 900; // above fallback tunnels, below our veth devices
 constexpr std::uint32_t port_mac_base = 0x100;
-constexpr std::uint32_t tap_queue_frames = 65'536;
+constexpr std::uint32_t tap_queue_frames = 16'384;
 
-Message link_up(std::uint32_t index, int flags = 0) {
+Message link_message(std::uint32_t index, unsigned set_flags, int request_flags = 0) {
     ifinfomsg header{};
     header.ifi_index = static_cast<int>(index);
-    header.ifi_change = IFF_UP;
-    header.ifi_flags = IFF_UP;
-    return {RTM_NEWLINK, flags, header};
+    header.ifi_change = header.ifi_flags = set_flags;
+    return {RTM_NEWLINK, request_flags, header};
+}
+
+Message link_up(std::uint32_t index) {
+    return link_message(index, IFF_UP);
+}
+
+// Without a link-local IPv6 address, a device of the hub sends no packets of its own.
+Result<void> silence(NetlinkSocket& hub, std::uint32_t index) {
+    Message message = link_message(index, 0);
+    message.nest(IFLA_AF_SPEC, [&] {
+        const std::uint8_t none = IN6_ADDR_GEN_MODE_NONE;
+        message.nest(AF_INET6, [&] { message.put_bytes(IFLA_INET6_ADDR_GEN_MODE, {&none, 1}); });
+    });
+    Result<void> set = hub.request(message.get(), "turn off IPv6 autoconfiguration");
+    const bool no_ipv6 = !set && set.error().code == Errc::unsupported;
+    return no_ipv6 ? Result<void>{} : std::move(set);
 }
 
 Result<void> add_bridge(NetlinkSocket& hub) {
-    Message message = link_up(bridge_index, NLM_F_CREATE | NLM_F_EXCL);
+    Message message = link_message(bridge_index, 0, NLM_F_CREATE | NLM_F_EXCL);
     message.put_text(IFLA_IFNAME, "promtact-bridge");
     message.put_u32(IFLA_GROUP, link_group);
     message.nest(IFLA_LINKINFO, [&] {
@@ -46,16 +61,9 @@ Result<void> add_bridge(NetlinkSocket& hub) {
     Result<void> made = hub.request(message.get(), "create a bridge");
     if (!made && made.error().sys_errno == EOPNOTSUPP)
         return Error{Errc::unsupported, EOPNOTSUPP, "create a bridge: needs CONFIG_BRIDGE"};
-    return made;
-}
-
-// Keeps the device from soliciting IPv6 routers, which its reader would take for traffic.
-Result<void> silence(NetlinkSocket& hub, std::uint32_t index) {
-    ifinfomsg header{};
-    header.ifi_index = static_cast<int>(index);
-    Message message{RTM_NEWLINK, 0, header};
-    message.put_u32(IFLA_MTU, 1279); // IPv6 stays off below 1280; redirected frames ignore the MTU
-    return hub.request(message.get(), "set the MTU of the TAP device");
+    PROMTACT_TRY(made);
+    PROMTACT_TRY(silence(hub, bridge_index));
+    return hub.request(link_up(bridge_index).get(), "set up the bridge");
 }
 
 } // namespace

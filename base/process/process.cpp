@@ -108,12 +108,14 @@ const char* prepare_child(const Options& options, const std::array<int, 3>& stre
     sigset_t none;
     ::sigemptyset(&none);
     ::sigprocmask(SIG_SETMASK, &none, nullptr);
+    const pid_t self = ::getpid();
     errno = options.before_exec ? options.before_exec() : 0;
     if (errno != 0) return "prepare";
     if (!options.detached) {
         // Last, because a change of credentials clears the setting.
         ::prctl(PR_SET_PDEATHSIG, SIGKILL);
-        if (::getppid() != parent) ::_exit(127);
+        // If before_exec has forked, this process has another parent.
+        if (::getpid() == self && ::getppid() != parent) ::_exit(127);
     }
     return nullptr;
 }

@@ -108,7 +108,9 @@ __noinline __u64 hits_among(struct __sk_buff* skb, __u64 rules, __u64 link, __u6
 }
 
 static __always_inline __u64 lowest_slot(__u64 rules) {
-    return __builtin_popcountll(~rules & (rules - 1)) % PROMTACT_PORT_RULES;
+    /* volatile keeps this from becoming a count of trailing zeros, on which clang 14 crashes. */
+    const volatile __u64 below = ~rules & (rules - 1);
+    return (__u64)__builtin_popcountll(below) % PROMTACT_PORT_RULES;
 }
 
 /* Returns whether there was any rule to count. */
@@ -167,7 +169,7 @@ int promtact_port(struct __sk_buff* skb) {
     const __u32 mark = skb->mark;
     const __u32 from = mark ? mark : node_at(skb->ingress_ifindex);
     const __u32 to = node_at(skb->ifindex);
-    if (!from || !to) return NO_OPINION;
+    if (!from || from > PROMTACT_PORT_NODES || !to) return NO_OPINION;
     if (is_for_another_node(skb, to)) return TC_ACT_SHOT;
 
     const __u64 link = ((from - 1) * PROMTACT_PORT_NODES + to - 1) % PROMTACT_PORT_LINKS;

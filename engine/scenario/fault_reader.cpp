@@ -70,8 +70,7 @@ class FaultReader {
             for (const NodeId node : fault_.a) {
                 if (std::find(fault_.b.begin(), fault_.b.end(), node) != fault_.b.end()) {
                     object_.complain(
-                        "b",
-                        "has node " + node_name(node) + ", which is on both sides");
+                        "b", "has node " + node_name(node) + ", which is on both sides");
                 }
             }
         }

@@ -157,7 +157,8 @@ class ScenarioReader {
         if (value->children.size() > faults_max) {
             return problems_.add(value->at, "more than " + std::to_string(faults_max) + " faults");
         }
-        const FaultContext context{.nodes = scenario_.nodes, .steps = scenario_.steps, .roles = roles_};
+        const FaultContext context{
+            .nodes = scenario_.nodes, .steps = scenario_.steps, .roles = roles_};
         for (const JsonValue& item : value->children) {
             if (item.kind != JsonKind::object) {
                 problems_.add(

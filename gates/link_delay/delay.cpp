@@ -47,4 +47,11 @@ std::string judge(const Measured& measured) {
     return judge_plain("after the delay", measured.after, base + tolerance_ns);
 }
 
+std::string judge_tail(const Measured& measured) {
+    const std::uint64_t p99 = measured.delayed.latency_ns.p99();
+    const std::uint64_t limit = measured.delay_ns + tail_tolerance_ns;
+    if (p99 <= limit) return {};
+    return "with the delay: p99 is " + microseconds(p99) + ", more than " + microseconds(limit);
+}
+
 } // namespace promtact::gates::link_delay

@@ -34,4 +34,8 @@ inline constexpr std::uint32_t fastest_ppm = 100'000;
 /// What does not agree, in words; empty when the delay is what was asked for.
 std::string judge(const Measured& measured);
 
+/// The same for p99, which takes the full sample. The round trip itself counts against the limit.
+inline constexpr std::uint64_t tail_tolerance_ns = 1'000'000;
+std::string judge_tail(const Measured& measured);
+
 } // namespace promtact::gates::link_delay

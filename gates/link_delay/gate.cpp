@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// Delays one link by netem and sees the round trip move by that much, on that link and no other.
+// Delays one link and checks that its round trip, and no other, grows by that much. It measures the
+// TAP relay that chaos runs use, and also netem where the kernel has it.
 #include "gate.hpp"
 
 #include <array>
@@ -9,6 +10,9 @@
 #include <cstring>
 #include <optional>
 
+#include <promtact/base/error_text.hpp>
+#include <promtact/base/text.hpp>
+#include <promtact/chaos/network.hpp>
 #include <promtact/netns/link.hpp>
 #include <promtact/netns/shaper.hpp>
 #include <promtact/netns/udp_socket.hpp>
@@ -24,14 +28,11 @@ using Clock = std::chrono::steady_clock;
 constexpr std::array<std::chrono::milliseconds, 2> delays{5ms, 25ms};
 constexpr std::chrono::milliseconds probe_timeout{2000};
 
-constexpr std::array<std::string_view, 1> qualified{"netns"};
+constexpr std::array<std::string_view, 3> qualified{"netns", "ebpf", "verification/chaos"};
 constexpr std::array<std::string_view, 1> required{"netns_lifecycle"};
 constexpr std::array needs{
     Need{Need::Kind::capability, "CAP_SYS_ADMIN", "run as root: namespaces need it"},
-    Need{Need::Kind::capability, "CAP_NET_ADMIN", "run as root: links need it"},
-    Need{
-        Need::Kind::kconfig, "CONFIG_NET_SCH_NETEM",
-        "a kernel with sch_netem; Debian's has it as a module"}};
+    Need{Need::Kind::capability, "CAP_NET_ADMIN", "run as root: links need it"}};
 
 /// Probes go out, answers come back; both ends are ours and driven by one thread.
 struct EchoLane {
@@ -122,32 +123,36 @@ measure(const GateContext& context, EchoLane& lane, std::uint64_t probes, RoundT
     return {};
 }
 
+/// One way to delay a link.
+struct Mechanism {
+    std::string name;
+    EchoLane& delayed;
+    EchoLane& beside;
+    std::function<Result<void>(std::chrono::nanoseconds)> install;
+    std::function<Result<void>()> remove;
+};
+
+std::uint64_t probes_of(const GateContext& context) {
+    return context.quick() ? 30 : 500;
+}
+
 Result<Measured> measure_delay(
-    const GateContext& context, Testbed& testbed, std::chrono::milliseconds delay,
-    std::uint64_t probes) {
+    const GateContext& context, const Mechanism& mechanism, std::chrono::milliseconds delay) {
+    const std::uint64_t probes = probes_of(context);
     Measured measured;
     measured.delay_ns = static_cast<std::uint64_t>(std::chrono::nanoseconds{delay}.count());
-    PROMTACT_TRY(measure(context, testbed.delayed_lane, probes, measured.before));
-    std::optional<netns::Shaper> shaper;
-    if (!context.sabotaged()) {
-        PROMTACT_TRY_ASSIGN(
-            netns::Shaper installed,
-            netns::Shaper::install(
-                testbed.delayed.left(),
-                {.delay = delay, .jitter = 0ns, .loss_ppm = 0, .limit_packets = 10'000}));
-        shaper.emplace(std::move(installed));
-    }
+    PROMTACT_TRY(measure(context, mechanism.delayed, probes, measured.before));
+    if (!context.sabotaged()) PROMTACT_TRY(mechanism.install(delay));
     context.step("delay installed");
-    PROMTACT_TRY(measure(context, testbed.delayed_lane, probes, measured.delayed));
-    PROMTACT_TRY(measure(context, testbed.beside_lane, probes, measured.beside));
-    if (shaper) PROMTACT_TRY(shaper->remove());
+    PROMTACT_TRY(measure(context, mechanism.delayed, probes, measured.delayed));
+    PROMTACT_TRY(measure(context, mechanism.beside, probes, measured.beside));
+    if (!context.sabotaged()) PROMTACT_TRY(mechanism.remove());
     context.step("delay removed");
-    PROMTACT_TRY(measure(context, testbed.delayed_lane, probes, measured.after));
+    PROMTACT_TRY(measure(context, mechanism.delayed, probes, measured.after));
     return measured;
 }
 
-void add(Measured measured, std::chrono::milliseconds delay, GateReport& report) {
-    const std::string name = "round_trip_" + std::to_string(delay.count()) + "ms";
+void add(Measured measured, const std::string& name, GateReport& report) {
     const std::string method = "one probe at a time, send to answer";
     report.measurements.push_back(
         {name + "_before", "ns", method, std::move(measured.before.latency_ns)});
@@ -159,29 +164,94 @@ void add(Measured measured, std::chrono::milliseconds delay, GateReport& report)
         {name + "_after", "ns", method, std::move(measured.after.latency_ns)});
 }
 
-Result<GateReport> run(const GateContext& context) {
-    const std::uint64_t probes = context.quick() ? 30 : 300;
-    PROMTACT_TRY_ASSIGN(Testbed testbed, build());
-    context.step("links made");
-    // Asked first, so that a kernel without netem answers `unsupported` to body and control alike.
-    PROMTACT_TRY(netns::Shaper::probe(testbed.delayed.left()));
-    context.step("netem probed");
-    GateReport report;
-    report.verdict = Verdict::pass;
+Result<void> qualify(const GateContext& context, const Mechanism& mechanism, GateReport& report) {
+    const std::string prefix = report.measurements.empty() ? "" : mechanism.name + "_";
     for (const std::chrono::milliseconds delay : delays) {
-        PROMTACT_TRY_ASSIGN(Measured measured, measure_delay(context, testbed, delay, probes));
+        PROMTACT_TRY_ASSIGN(Measured measured, measure_delay(context, mechanism, delay));
+        const std::string ms = std::to_string(delay.count());
         std::string finding = judge(measured);
-        add(std::move(measured), delay, report);
+        if (finding.empty() && !context.quick() && mechanism.name == "tap_relay")
+            finding = judge_tail(measured);
+        const Histogram& trips = measured.delayed.latency_ns;
+        report.summary = mechanism.name + " at " + ms + " ms: round trips took " +
+                         std::to_string(trips.p50() / 1000) + " us at p50 and " +
+                         std::to_string(trips.p99() / 1000) + " us at p99";
+        add(std::move(measured), prefix + "round_trip_" + ms + "ms", report);
         if (finding.empty()) continue;
         report.verdict = Verdict::fail;
-        report.reason = std::to_string(delay.count()) + " ms: " + finding;
-        report.summary = report.reason;
+        report.summary = report.reason = mechanism.name + " at " + ms + " ms: " + finding;
         break;
     }
-    if (report.verdict == Verdict::pass)
-        report.summary = "round trips moved by the configured delay, the other link did not";
+    return {};
+}
+
+Result<void> qualify_netem(const GateContext& context, GateReport& report) {
+    PROMTACT_TRY_ASSIGN(Testbed testbed, build());
+    // Asked first, so that body and control measure the same mechanisms.
+    PROMTACT_TRY(netns::Shaper::probe(testbed.delayed.left()));
+    context.step("netem probed");
+    std::optional<netns::Shaper> shaper;
+    const auto install = [&](std::chrono::nanoseconds delay) -> Result<void> {
+        PROMTACT_TRY_ASSIGN(auto made, netns::Shaper::install(testbed.delayed.left(), {delay}));
+        shaper.emplace(std::move(made));
+        return {};
+    };
+    const auto remove = [&] { return shaper->remove(); };
+    return qualify(
+        context, {"netem", testbed.delayed_lane, testbed.beside_lane, install, remove}, report);
+}
+
+Result<void> qualify_relay(const GateContext& context, GateReport& report) {
+    PROMTACT_TRY_ASSIGN(auto network, chaos::Network::create({.nodes = 3, .relay = true}));
+    const netns::Fabric& fabric = network.fabric();
+    const auto lane_to = [&fabric](std::uint32_t node, const char* address) {
+        return make_lane(fabric.host(1), "192.0.2.1/24", fabric.host(node), address);
+    };
+    PROMTACT_TRY_ASSIGN(EchoLane delayed, lane_to(2, "192.0.2.2/24"));
+    PROMTACT_TRY_ASSIGN(EchoLane beside, lane_to(3, "192.0.2.3/24"));
+    std::uint32_t id = 0;
+    const auto install = [&](std::chrono::nanoseconds delay) {
+        const DelayParams params{
+            .base = {FaultDuration::Unit::nanoseconds, static_cast<std::uint64_t>(delay.count())}};
+        network.start(
+            ++id, {.kind = FaultKind::delay, .a = {NodeId(1)}, .b = {NodeId(2)}, .params = params});
+        network.commit();
+        return Result<void>{};
+    };
+    const auto remove = [&] {
+        network.stop(id);
+        network.commit();
+        return Result<void>{};
+    };
+    // On a thread of its own, whose priority keeps a busy host's run queue out of the round trips.
+    return netns::run_inside(fabric.host(1), [&] {
+        if (!chaos::use_realtime_priority())
+            report.notes.emplace_back("SCHED_FIFO is not permitted");
+        return qualify(context, {"tap_relay", delayed, beside, install, remove}, report);
+    });
+}
+
+Result<GateReport> run(const GateContext& context) {
+    GateReport report{.verdict = Verdict::pass};
+    std::vector<std::string> backends;
+    Error missing;
+    for (const auto& [name, attempt] :
+         {std::pair{"netem", &qualify_netem}, std::pair{"tap_relay", &qualify_relay}}) {
+        if (report.verdict != Verdict::pass) break;
+        const Result<void> ran = attempt(context, report);
+        if (ran) {
+            backends.emplace_back(name);
+            continue;
+        }
+        missing = ran.error();
+        if (missing.code != Errc::unsupported && missing.code != Errc::denied) return missing;
+        report.notes.push_back(name + (" was not measured: " + describe(missing)));
+    }
+    if (backends.empty()) return missing;
     report.parameters = {
-        {"probes", probes}, {"tolerance_ns", tolerance_ns}, {"backend", std::string{"netem"}}};
+        {"probes", probes_of(context)},
+        {"tolerance_ns", tolerance_ns},
+        {"backend", strings::joined(backends)}};
     return report;
 }
 
@@ -192,19 +262,21 @@ namespace promtact::gates {
 
 const GateInfo link_delay_info{
     .id = "link_delay",
-    .revision = 2,
+    .revision = 3,
     .tier = Tier::network,
     .gate_class = GateClass::quick,
-    .title = "a link can be delayed by netem, and only that link",
+    .title = "a link can be delayed, and only that link",
     .qualifies = link_delay::qualified,
     .requires_gates = link_delay::required,
     .needs = link_delay::needs,
     .budget = std::chrono::seconds{20},
+    .full_budget = std::chrono::seconds{60},
     .establishes = "round trips grow by the configured delay within tolerance (the fastest tenth), "
-                   "never by less, without loss, on the chosen link only, and go back afterwards",
-    .does_not_establish = "accuracy of the tail, jitter, loss and rate limits of netem",
+                   "never by less, without loss, on the chosen link only, and go back afterwards; "
+                   "in the full sample, the TAP relay is at most 1 ms late at p99",
+    .does_not_establish = "accuracy at high packet rates, of jitter, or of the tail of netem",
     .control = "install_no_delay",
-    .control_breaks = "the queueing discipline is never installed",
+    .control_breaks = "the delay is never installed",
     .remedy = "repeat on a quiet host; timers of a busy one are late"};
 
 Result<GateReport> run_link_delay(const GateContext& context) {

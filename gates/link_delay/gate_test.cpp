@@ -58,6 +58,13 @@ TEST(GateLinkDelayJudgement, RefusesEverythingElseAndSaysWhere) {
     }
 }
 
+TEST(GateLinkDelayJudgement, RefusesATailThatIsMoreThanOneMillisecondLate) {
+    link_delay::Measured measured = good();
+    EXPECT_EQ(link_delay::judge_tail(measured), "");
+    measured.delayed.latency_ns.record(26 * ms + 1);
+    EXPECT_NE(link_delay::judge_tail(measured), "");
+}
+
 std::string host() {
     const auto inventory = netns::take_inventory(netns::network_parts);
     return inventory ? inventory->text() : describe(inventory.error());
@@ -82,7 +89,7 @@ TEST_F(GateLinkDelay, PassesOrNamesTheMissingKernelOption) {
 
     if (!report) {
         ASSERT_EQ(report.error().code, Errc::unsupported) << describe(report.error());
-        EXPECT_NE(report.error().context.find("CONFIG_NET_SCH_NETEM"), std::string::npos);
+        EXPECT_NE(report.error().context.find("CONFIG_"), std::string::npos);
         return;
     }
     EXPECT_EQ(report->verdict, Verdict::pass) << report->reason;
@@ -93,7 +100,7 @@ TEST_F(GateLinkDelay, ControlFailsBecauseTheRoundTripDidNotMove) {
 
     if (!report) {
         ASSERT_EQ(report.error().code, Errc::unsupported) << describe(report.error());
-        GTEST_SKIP() << "needs CONFIG_NET_SCH_NETEM";
+        GTEST_SKIP() << "needs CONFIG_TUN or CONFIG_NET_SCH_NETEM";
     }
     EXPECT_EQ(report->verdict, Verdict::fail);
     EXPECT_NE(report->reason.find("less than the configured"), std::string::npos) << report->reason;
@@ -104,7 +111,7 @@ TEST_F(GateLinkDelay, AnOrdinaryUserIsToldTheCapability) {
 }
 
 TEST_F(GateLinkDelay, NothingRemainsWhenKilledAtAnyPoint) {
-    if (!run_body(run_link_delay)) GTEST_SKIP() << "needs CONFIG_NET_SCH_NETEM";
+    if (!run_body(run_link_delay)) GTEST_SKIP() << "needs CONFIG_TUN or CONFIG_NET_SCH_NETEM";
     expect_nothing_left_at_any_kill_point(run_link_delay, host);
 }
 

@@ -1,7 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
 promtact_library(chaos UNIT verification/chaos
-  SOURCES network.cpp relay.cpp
-  DEPENDS promtact::base promtact::netns
-  PRIVATE promtact::ebpf promtact::engine promtact::scenario fmt::fmt Threads::Threads)
-promtact_test(chaos KIND kernel FILES network_test.cpp DEPENDS promtact::chaos promtact::engine promtact::scenario)
+  SOURCES nemesis.cpp network.cpp nodes.cpp output.cpp plan.cpp program_client.cpp relay.cpp report.cpp run.cpp
+          sandbox.cpp
+  DEPENDS promtact::base promtact::history promtact::netns
+  PRIVATE promtact::ebpf promtact::engine promtact::raft_wire promtact::scenario promtact::workload fmt::fmt)
+promtact_test(chaos KIND kernel SLOW "ChaosExample|AtEachStep" FILES command_test.cpp network_test.cpp plan_test.cpp
+  DEPENDS promtact::chaos promtact::engine promtact::scenario promtact::workload)
+promtact_fuzz(chaos chaos_fuzz.cpp DEPENDS promtact::chaos promtact::workload)

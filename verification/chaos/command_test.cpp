@@ -1,0 +1,236 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// `promtact chaos` as a user runs it.
+#include <csignal>
+
+#include <gmock/gmock.h>
+
+#include <promtact/base/atomic_file.hpp>
+#include <promtact/base/list_directory.hpp>
+#include <promtact/base/process.hpp>
+#include <promtact/base/read_file.hpp>
+
+#include "fixture_internal.hpp"
+#include "temporary_directory.hpp"
+#include "test_paths.hpp"
+
+namespace promtact::chaos {
+namespace command_test {
+
+using namespace std::chrono_literals;
+using testing::HasSubstr;
+using Words = std::vector<std::string>;
+
+// A node that leaves a daemon behind in another session, and records its starts and heartbeats.
+constexpr std::string_view node_script = R"sh(
+    setsid sh -c 'while :; do echo >>"$0/beats"; sleep 0.02; done' "$1" &
+    echo "$2 $3" >>"$1/starts"; wait)sh";
+
+// A client that keeps one register in memory. $1 runs before each write.
+constexpr std::string_view client_script = R"sh(
+    value=null
+    while read -r line; do
+      case $line in *write*) value=${line#*'"value": '}; value=${value%%,*}; eval "$1";; esac
+      echo "{\"type\": \"${type:-ok}\", \"value\": $value}"
+    done)sh";
+
+std::string text_of(const std::filesystem::path& file) {
+    return read_text_file(file, Bytes{64U << 20}).value_or("");
+}
+
+class ChaosCommand : public LeavesNothing {
+  protected:
+    void TearDown() override {
+        EXPECT_TRUE(eventually([&] { return processes() == 0; }));
+        LeavesNothing::TearDown();
+    }
+    // Every process of a run inherits the variable that command() sets.
+    int processes() const {
+        int count = 0;
+        const Words names = *list_directory("/proc");
+        for (const std::string& name : names)
+            count += text_of("/proc/" + name + "/environ").find(out) != std::string::npos ? 1 : 0;
+        return count;
+    }
+    process::Options command(Words words) const {
+        words.insert(words.begin(), {test_build_path("bin/promtact-chaos"), "-yes-really"});
+        return {.argv = words, .environment = {"TEST_RUN=" + out}, .log = directory / "log"};
+    }
+    Words scenario(const std::string& faults, const std::string& on_write = ":", int steps = 30) {
+        EXPECT_TRUE(write_file_atomic(directory / "node.sh", node_script));
+        EXPECT_TRUE(write_file_atomic(directory / "client.sh", client_script));
+        const std::string text = R"({"seed": "1", "nodes": 2, "tick": "10ms",
+            "workload": {"clients": 1}, "cluster": {"peer": "{id}@{address}",
+            "command": ["sh", "node.sh", "{data}", "{id}", "{peers}"],
+            "ready": {"command": ["test", "-e", "{data}/beats"], "timeout": "3s"},
+            "client": {"timeout": "500ms", "minOperations": 20, "command": ["sh", "client.sh", ")" +
+                                 on_write + R"("]}}, "faults": [)" + faults + R"(], "steps": )" +
+                                 std::to_string(steps) + "}";
+        EXPECT_TRUE(write_file_atomic(directory / "s.json", text));
+        return {"-c", directory / "s.json", "--out", out};
+    }
+    static Words shell(Words words, const std::string& script) {
+        words.insert(words.end(), {"--", "bash", "-c", script});
+        return words;
+    }
+    Words example(const std::string& name) const {
+        return {"-c", test_source_path("examples/chaos/" + name + ".json"), "--out", out};
+    }
+    void expect(const Words& words, int code, const Words& texts) const {
+        const auto ran = process::run(command(words), {.timeout = 120s});
+        ASSERT_TRUE(ran) << describe(ran.error());
+        EXPECT_EQ(ran->exit_code, code) << ran->out << ran->err;
+        for (const std::string& text : texts)
+            EXPECT_THAT(ran->out + ran->err, HasSubstr(text));
+    }
+    JsonValue report() const { return *read_json(text_of(out + "/report.json"), "report.json"); }
+    int check_history() const {
+        return process::run(
+                   {.argv = {test_build_path("bin/promtact"), "check", out + "/history.edn"}})
+            ->exit_code;
+    }
+
+    test_support::TemporaryDirectory directory;
+    std::string out = directory / "out $(it's) {id}";
+};
+
+TEST_F(ChaosCommand, AFaultThatNeverFiresMakesTheRunVacuous) {
+    expect(
+        scenario(R"({"type": "restart", "nodes": 2})"), 0, {"1 node restarted", "verdict: pass"});
+    expect(scenario(R"({"type": "isolate", "nodes": 2})"), 1, {"\"isolate 2\" never fired"});
+    EXPECT_EQ(report().find("verdict")->text, "vacuous");
+}
+
+TEST_F(ChaosCommand, ALostWriteFailsTheRun) {
+    expect(scenario("", "value=null"), 1, {"verdict: fail", "not linearizable"});
+    EXPECT_EQ(check_history(), 1);
+}
+
+TEST_F(ChaosCommand, ANodeThatExitsFailsTheRunAndItsLogStaysText) {
+    const Words words = scenario("", ":", 6000);
+    ASSERT_TRUE(write_file_atomic(
+        directory / "node.sh", R"(: >"$1/beats"; sleep 0.5; printf '<i>\033c'; exit 0)"));
+    expect(words, 1, {"verdict: fail", "exited with code 0", "<i>\\x1"});
+    EXPECT_THAT(text_of(out + "/report.html"), HasSubstr("&lt;i&gt;"));
+}
+
+TEST_F(ChaosCommand, AClusterThatDoesNotRecoverIsStuck) {
+    expect(scenario("", "type=info"), 1, {"verdict: stuck", "waited 3s for client 0 of node 1"});
+}
+
+TEST_F(ChaosCommand, ABrokenClientIsAnErrorAndAHungOneIsRestarted) {
+    expect(scenario("", "echo oops >&2; exit 3"), 1, {"verdict: error", "code 3", "oops"});
+    expect(scenario("", "echo hello"), 1, {"verdict: error", "printed `hello`"});
+    expect(scenario("", "mkdir once && sleep 600"), 0, {"verdict: pass"});
+    EXPECT_THAT(text_of(out + "/history.edn"), HasSubstr(":info"));
+}
+
+TEST_F(ChaosCommand, CrashAndPauseReachEveryProcessOfANode) {
+    const std::string silent = R"sh(cd "$CHAOS_OUT/data"; sleep 0.2; rm */beats; sleep 0.2
+        until [ -e 2/beats ]; do sleep 0.02; done; [ ! -e 1/beats ])sh";
+    expect(shell(scenario(R"({"type": "crash", "nodes": 1})"), silent), 0, {"1 node killed"});
+    expect(shell(scenario(R"({"type": "pause", "nodes": 1})"), silent), 0, {"1 node stopped"});
+    const std::string back = R"sh(cd "$CHAOS_OUT/data"; rm */beats
+        until [ -e 1/beats -a -e 2/beats -a $(wc -l <1/starts) = 2 ]; do sleep 0.02; done
+        cat 1/starts)sh";
+    const Words both = scenario(R"({"type": "crash", "nodes": 1, "end": 20},
+                                   {"type": "pause", "nodes": 2, "end": 20})");
+    expect(shell(both, back), 0, {"1 1@192.0.2.1,2@192.0.2.2\n1 1@"});
+}
+
+TEST_F(ChaosCommand, ACommandRunsOnTheClientsHostAndGivesItsExitCode) {
+    const Words words = shell(scenario(""), "echo $CHAOS_NODES; cat /proc/net/fib_trie; exit 42");
+    expect(words, 42, {"192.0.2.1 192.0.2.2\n", "192.0.2.254"});
+}
+
+TEST_F(ChaosCommand, LeavesAForeignOutputDirectoryAlone) {
+    std::filesystem::create_directory(out);
+    ASSERT_TRUE(write_file_atomic(out + "/data", "mine"));
+    expect(scenario(""), 3, {"is not empty"});
+    EXPECT_EQ(*list_directory(out), Words{"data"});
+}
+
+TEST_F(ChaosCommand, OneRunEndsWithoutDisturbingAnother) {
+    process::Options first = command(shell(
+        {"-loss", "100"},
+        ": >up; until [ -e go ]; do sleep 0.02; done; echo >/dev/udp/192.0.2.2/9"));
+    first.directory = directory.path();
+    process::Process waiting = *process::Process::start(first);
+    ASSERT_TRUE(eventually([&] { return std::filesystem::exists(directory / "up"); }));
+    expect(shell({}, "echo >/dev/udp/192.0.2.2/9"), 0, {"loss=0"});
+    ASSERT_TRUE(write_file_atomic(directory / "go", ""));
+    EXPECT_EQ(waiting.wait(30s).value().code, 0);
+    EXPECT_THAT(text_of(directory / "log"), HasSubstr("loss=1"));
+}
+
+TEST_F(ChaosCommand, NothingRemainsAfterSigintOrSigkill) {
+    const Words words =
+        scenario(R"({"type": "delay", "base": 1}, {"type": "pause", "nodes": 1})", ":", 6000);
+    for (const int signal : {SIGKILL, SIGINT}) {
+        std::filesystem::remove(directory / "log");
+        process::Process runner = *process::Process::start(command(words));
+        ASSERT_TRUE(eventually([&] { return text_of(directory / "log").ends_with("pause 1\n"); }));
+        EXPECT_GT(processes(), 6);
+        ASSERT_TRUE(runner.signal(signal));
+        EXPECT_EQ(runner.wait(30s).value().code, 128 + signal);
+        EXPECT_TRUE(eventually([&] { return processes() == 0; }));
+    }
+    EXPECT_EQ(report().find("verdict")->text, "invalid");
+}
+
+TEST_F(ChaosCommand, NothingRemainsAfterAKillAtEachStep) {
+    process::Options options = command(
+        scenario(R"({"type": "delay", "base": 1}, {"type": "restart", "nodes": 1})", ":", 1));
+    options.environment.emplace_back();
+    int step = 0;
+    do {
+        options.environment.back() = "PROMTACT_KILL_AT=" + std::to_string(++step);
+    } while (process::run(options)->exit_code == 128 + SIGKILL);
+    EXPECT_GT(step, 20);
+}
+
+TEST_F(ChaosCommand, SingleLinkFlagsActOnPackets) {
+    // The peer answers each datagram to a closed port with one ICMP error.
+    const std::string probe = "for i in 1 2 3; do echo x >/dev/udp/192.0.2.2/9; done; sleep 0.2";
+    for (const Words& flag : std::vector<Words>{
+             {"-xdp-drop", "100"},
+             {"-tc-drop", "100.0"},
+             {"-tc-corrupt", "100"},
+             {"-loss", "100"},
+             {"-delay", "1.5ms"},
+             {"-block-source", "192.0.2.1"},
+             {"-block-destination", "192.0.2.2"}})
+        expect(shell(flag, probe), 0, {flag[0].substr(1) + "=3"});
+    for (const Words& flag : std::vector<Words>{
+             {"-loss", "NaN"},
+             {"-xdp-drop", "100.1"},
+             {"-delay", "61s"},
+             {"-delay", "25"},
+             {"-block-source", "peer"}})
+        expect(flag, 2, {flag[0], flag[1]});
+}
+
+using ChaosExample = ChaosCommand;
+
+TEST_F(ChaosExample, PromtactdPassesTheSmokeScenario) {
+    expect(example("smoke"), 0, {"verdict: pass"});
+    EXPECT_GE(report().find("leader_changes")->integer, 2U);
+    EXPECT_EQ(check_history(), 0);
+}
+
+TEST_F(ChaosExample, EtcdPasses) {
+    if (!process::find_program("etcd")) GTEST_SKIP() << "needs etcd-server";
+    expect(example("etcd"), 0, {"verdict: pass"});
+    EXPECT_GE(report().find("leader_changes")->integer, 1U);
+}
+
+TEST_F(ChaosExample, SerializableReadsOfEtcdAreCaught) {
+    if (!process::find_program("etcd")) GTEST_SKIP() << "needs etcd-server";
+    expect(example("etcd-stale-reads"), 1, {"verdict: fail", "not linearizable"});
+    EXPECT_GT(report().find("faults")->children.at(0).find("fired")->integer, 0U);
+    EXPECT_EQ(check_history(), 1);
+}
+
+} // namespace command_test
+} // namespace promtact::chaos

@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// One chaos run: start the cluster, load it under the plan's faults, heal, read back, and check.
+#pragma once
+
+#include <functional>
+
+#include <promtact/chaos/network.hpp>
+#include <promtact/chaos/plan.hpp>
+#include <promtact/history/report.hpp>
+
+namespace promtact::chaos {
+
+/// In ascending precedence.
+enum class Verdict : std::uint8_t {
+    pass,
+    vacuous,          // a fault never fired, or clients completed too little
+    invalid,          // interrupted, or the injector itself lost packets
+    budget_exhausted, // the checker could not decide
+    stuck,            // the cluster did not serve, at the start or after the faults
+    error,            // a client program or the runner broke
+    fail,             // not linearizable, or a node exited by itself
+};
+std::string_view to_string(Verdict verdict) noexcept;
+int exit_code(Verdict verdict) noexcept;
+
+/// What became of one fault.
+struct FaultReport {
+    Fault fault{}; // with its roles resolved, if it started
+    bool started = false;
+    std::uint64_t begin_ns = 0;
+    std::uint64_t end_ns = 0;
+    std::uint64_t fired = 0; // packets, or nodes for a process fault
+
+    [[nodiscard]] std::string name() const;     // "split 1,2 | 3,4,5"
+    [[nodiscard]] std::string evidence() const; // "412 packets dropped"
+};
+
+struct Report {
+    Verdict verdict = Verdict::pass;
+    std::vector<std::string> reasons{}; // the one that decided the verdict comes first
+    std::uint64_t setup_ns = 0;         // namespaces, links and BPF
+    std::uint64_t duration_ns = 0;
+    std::vector<FaultReport> faults{};
+    std::vector<history::LeaderChange> leaders{};
+    std::uint64_t leader_changes = 0;       // to a different node
+    std::vector<std::uint64_t> completed{}; // by client
+    NetworkStatistics network{};
+    history::History history{};
+    history::Analysis analysis{};
+    std::optional<int> command_exit{};
+
+    /// Records a reason not to pass.
+    void add(Verdict found, std::string reason);
+};
+
+struct RunOptions {
+    /// Receives reports, logs and node data. It must be new, empty, or written by an earlier run.
+    std::filesystem::path out{};
+    std::string server = "promtact"; // the program that serves if the plan has no node command
+    /// Runs on the clients' host instead of the workload. The run lasts until it exits.
+    std::vector<std::string> command{};
+    std::string command_line{}; // shown in reports
+    std::function<void(const std::string&)> progress = [](const std::string&) {};
+    std::function<bool()> interrupted = [] { return false; };
+};
+
+/// Writes report.json, report.html and history.edn, whatever the verdict.
+/// Errors: before anything starts, not_found (a program), invalid_argument (no client), denied,
+/// unsupported, and refused or busy (the directory); afterwards, those of writing the reports
+Result<Report> run(const Plan& plan, const RunOptions& options);
+
+/// The faults with their counters, the history's analysis and the verdict. It can contain text
+/// from clients, which the caller must escape for a terminal.
+std::string to_text(const Report& report);
+
+} // namespace promtact::chaos

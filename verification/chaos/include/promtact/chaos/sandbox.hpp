@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// A program in a network namespace, under a small init in a PID namespace of its own. Signals reach
+// everything the program has started, and all of it dies when we do, even by SIGKILL. This contains
+// processes; it is not a security boundary.
+#pragma once
+
+#include <promtact/base/process.hpp>
+#include <promtact/netns/namespace.hpp>
+
+namespace promtact::chaos {
+
+/// One thread at a time, which need not be the one that started it.
+class Sandbox {
+  public:
+    /// `input`, if given, becomes the program's standard input. A program that inherits ours
+    /// (options.input is empty) also gets our terminal until it ends.
+    /// Errors: those of Process::start()
+    static Result<Sandbox>
+    start(const netns::Namespace& where, process::Options options, int input = -1);
+    Sandbox(Sandbox&&) noexcept = default;
+    ~Sandbox() { kill(); }
+
+    /// The program's exit code, or 128 + n after signal n. Empty while it runs.
+    std::optional<int> exit_code(std::chrono::milliseconds wait = {});
+    /// SIGKILL. Returns once every process is gone, so that files and ports are free again.
+    void kill();
+    /// SIGSTOP. Returns true once the kernel has reported the program as stopped.
+    bool pause();
+    /// SIGCONT.
+    void resume();
+
+  private:
+    Sandbox(process::Process keeper, UniqueFd control, bool terminal) noexcept
+        : keeper_(std::move(keeper)), control_(std::move(control)), terminal_(terminal) {}
+    void signal_all(char number);
+
+    process::Process keeper_;
+    UniqueFd control_;
+    bool terminal_;
+};
+
+/// Options for a user's command: our standard streams and terminal.
+process::Options foreground(std::vector<std::string> argv);
+
+/// "exited with code 3" or "was killed by signal 11".
+std::string describe_exit(int code);
+
+} // namespace promtact::chaos

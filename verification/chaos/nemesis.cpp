@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <algorithm>
+
+#include <fmt/core.h>
+
+#include <promtact/scenario/roles.hpp>
+
+#include "nemesis_internal.hpp"
+
+namespace promtact::chaos {
+
+Nemesis::Nemesis(const Plan& plan, const RunOptions& options, Network& network, Nodes& nodes)
+    : plan_(plan), options_(options), network_(network), nodes_(nodes) {
+    for (const auto& [id, fault] : plan.faults)
+        entries_.push_back({.id = id, .report = {.fault = fault}});
+}
+
+// Empty if a role has no node at the moment.
+std::optional<Fault> Nemesis::resolve(Fault fault, std::uint32_t leader) const {
+    if (leader == 0 && needs_leader(fault)) return std::nullopt;
+    const std::uint32_t count = plan_.scenario.nodes;
+    std::uint32_t follower = 0;
+    for (std::uint32_t distance = 1; distance < count && follower == 0; ++distance) {
+        const std::uint32_t node = (leader + distance - 1) % count + 1;
+        if (nodes_.running(node)) follower = node;
+    }
+    std::vector<NodeId> others;
+    for (std::uint32_t node = 1; node <= count; ++node)
+        others.emplace_back(node);
+    for (std::vector<NodeId>* side : {&fault.a, &fault.b}) {
+        for (NodeId& node : *side) {
+            if (node == scenario::role_leader) node = NodeId(leader);
+            if (node == scenario::role_follower) node = NodeId(follower);
+            if (node.value() == 0) return std::nullopt;
+            std::erase(others, node);
+        }
+    }
+    for (std::vector<NodeId>* side : {&fault.a, &fault.b}) {
+        if (std::erase(*side, scenario::role_others) > 0) {
+            side->insert(side->end(), others.begin(), others.end());
+            if (side->empty()) return std::nullopt;
+        }
+        std::sort(side->begin(), side->end());
+        side->erase(std::unique(side->begin(), side->end()), side->end());
+    }
+    return fault;
+}
+
+Result<void> Nemesis::advance(std::uint64_t now_ns, std::uint32_t leader) {
+    const Step step(now_ns / plan_.scenario.tick_ns);
+    for (Entry& entry : entries_)
+        if (entry.active && !entry.report.fault.active(step)) end(entry, now_ns);
+    std::vector<Entry*> starting;
+    for (Entry& entry : entries_) {
+        if (entry.report.started || !entry.report.fault.active(step)) continue;
+        const std::optional<Fault> fault = resolve(entry.report.fault, leader);
+        if (!fault) continue;
+        entry.report = {.fault = *fault, .started = true, .begin_ns = now_ns};
+        entry.active = true;
+        if (!is_process_fault(fault->kind)) network_.start(entry.id, *fault);
+        starting.push_back(&entry);
+    }
+    // The network first, because killing and starting processes takes milliseconds.
+    network_.commit();
+    PROMTACT_TRY(nodes_.start_missing());
+    for (Entry* entry : starting) {
+        if (is_process_fault(entry->report.fault.kind)) hit_processes(*entry);
+        const double seconds = static_cast<double>(now_ns) / 1e9;
+        options_.progress(fmt::format("{:6.2f} s  {}", seconds, entry->report.name()));
+    }
+    return nodes_.start_missing();
+}
+
+void Nemesis::hit_processes(Entry& entry) {
+    const Fault& fault = entry.report.fault;
+    for (const NodeId node : fault.a) {
+        const std::uint32_t id = node.value();
+        if (fault.kind == FaultKind::pause ? nodes_.pause(id) : nodes_.crash(id))
+            ++entry.report.fired;
+    }
+    if (fault.kind == FaultKind::restart) end(entry, entry.report.begin_ns);
+}
+
+void Nemesis::end(Entry& entry, std::uint64_t now_ns) {
+    const Fault& fault = entry.report.fault;
+    entry.active = false;
+    entry.report.end_ns = now_ns;
+    if (!is_process_fault(fault.kind)) return network_.stop(entry.id);
+    for (const NodeId node : fault.a) {
+        if (fault.kind == FaultKind::pause) {
+            nodes_.end_pause(node.value());
+        } else {
+            nodes_.end_crash(node.value());
+        }
+    }
+}
+
+void Nemesis::heal(std::uint64_t now_ns) {
+    for (Entry& entry : entries_)
+        if (entry.active) end(entry, now_ns);
+    network_.commit();
+}
+
+std::vector<FaultReport> Nemesis::reports() const {
+    std::vector<FaultReport> all;
+    for (const Entry& entry : entries_) {
+        FaultReport& report = all.emplace_back(entry.report);
+        if (!is_process_fault(report.fault.kind)) report.fired = network_.fired(entry.id);
+    }
+    return all;
+}
+
+} // namespace promtact::chaos

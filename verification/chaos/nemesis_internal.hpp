@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// Starts and ends the faults of a plan as their windows open and close.
+#pragma once
+
+#include "nodes_internal.hpp"
+
+namespace promtact::chaos {
+
+class Nemesis {
+  public:
+    Nemesis(const Plan& plan, const RunOptions& options, Network& network, Nodes& nodes);
+
+    /// `leader` is 0 if there is none. A fault that names it waits for one within its window.
+    Result<void> advance(std::uint64_t now_ns, std::uint32_t leader);
+    /// Ends every fault. Nodes that are down stay so until Nodes::start_missing().
+    void heal(std::uint64_t now_ns);
+    [[nodiscard]] std::vector<FaultReport> reports() const;
+
+  private:
+    struct Entry {
+        std::uint32_t id = 0;
+        FaultReport report{};
+        bool active = false;
+    };
+    [[nodiscard]] std::optional<Fault> resolve(Fault fault, std::uint32_t leader) const;
+    void hit_processes(Entry& entry);
+    void end(Entry& entry, std::uint64_t now_ns);
+
+    const Plan& plan_;
+    const RunOptions& options_;
+    Network& network_;
+    Nodes& nodes_;
+    std::vector<Entry> entries_{};
+};
+
+} // namespace promtact::chaos

@@ -1,0 +1,212 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <csignal>
+
+#include <sys/socket.h>
+#include <sys/stat.h>
+
+#include <promtact/base/atomic_file.hpp>
+#include <promtact/base/text.hpp>
+#include <promtact/wire/cluster_file.hpp>
+
+#include "nodes_internal.hpp"
+#include "output_internal.hpp"
+
+namespace promtact::chaos {
+namespace {
+
+using netns::Fabric;
+
+constexpr std::uint16_t service_client_port = 7000;
+constexpr std::uint16_t service_peer_port = 7001;
+constexpr std::uint16_t service_http_port = 7002;
+
+std::string endpoint(std::uint32_t id, std::uint16_t port) {
+    return Fabric::address(id).text() + ":" + std::to_string(port);
+}
+
+// A path is relative to the scenario file; a bare name is looked up in PATH.
+std::string locate(const Plan& plan, const std::string& program) {
+    return program.find('/') == std::string::npos ? program : (plan.directory / program).string();
+}
+
+Result<bool> accepts_connections(const Fabric& fabric, std::uint32_t id, std::uint16_t port) {
+    return netns::run_inside(fabric.host(Fabric::clients), [&]() -> Result<bool> {
+        const UniqueFd fd(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
+        if (!fd) return Error::from_errno(errno, "open a socket");
+        const timeval patience{0, 100'000};
+        ::setsockopt(fd.get(), SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof patience);
+        sockaddr_storage node{};
+        const socklen_t size = Fabric::address(id).socket_address(port, node);
+        return ::connect(fd.get(), reinterpret_cast<sockaddr*>(&node), size) == 0;
+    });
+}
+
+} // namespace
+
+Result<void> check_programs(const Plan& plan, const RunOptions& options) {
+    const auto check = [&](const std::string& field, const auto& words) -> Result<void> {
+        if (words.empty() || !expand(words[0], {})) return {}; // it differs from node to node
+        if (process::find_program(locate(plan, words[0]))) return {};
+        return Error{Errc::not_found, 0, field + ": executable \"" + words[0] + "\""};
+    };
+    PROMTACT_TRY(check("cluster.command", plan.cluster.command));
+    PROMTACT_TRY(check("cluster.ready.command", plan.cluster.ready_command));
+    PROMTACT_TRY(check("cluster.client.command", plan.cluster.client_command));
+    if (!options.command.empty()) PROMTACT_TRY(process::find_program(options.command[0]));
+    return {};
+}
+
+std::filesystem::path Nodes::data(std::uint32_t id) const {
+    return options_.out / "data" / std::to_string(id);
+}
+
+std::vector<std::string> Nodes::addresses() const {
+    std::vector<std::string> all;
+    for (std::uint32_t id = 1; id <= nodes_.size(); ++id)
+        all.push_back(Fabric::address(id).text());
+    return all;
+}
+
+process::Options Nodes::program(
+    const std::vector<std::string>& words, std::uint32_t id, const std::string& log) const {
+    const auto identity = [](std::uint32_t node) {
+        return Placeholders{
+            {"id", std::to_string(node)}, {"address", Fabric::address(node).text()}};
+    };
+    std::vector<std::string> peers;
+    for (std::uint32_t peer = 1; peer <= nodes_.size(); ++peer)
+        peers.push_back(*expand(plan_.cluster.peer, identity(peer)));
+    Placeholders values = identity(id);
+    values["peers"] = strings::joined(peers, ",");
+    values["data"] = data(id).string();
+    process::Options options{
+        .directory = plan_.directory, .log = options_.out / "logs" / (log + ".log")};
+    for (const std::string& word : words)
+        options.argv.push_back(*expand(word, values));
+    if (!words.empty()) options.program = locate(plan_, options.argv[0]);
+    return options;
+}
+
+Result<void> Nodes::prepare() {
+    // Elections take 250 to 500 ms, and snapshots are frequent so that short runs exercise them.
+    wire::ClusterFile file{
+        .name = "chaos",
+        .tick = std::chrono::milliseconds(25),
+        .snapshot_entries = 1000,
+        .segment_bytes = 1U << 20,
+        .insecure = true};
+    for (std::uint32_t id = 1; id <= nodes_.size(); ++id) {
+        std::error_code error;
+        std::filesystem::create_directories(data(id), error);
+        if (error) return Error::from_errno(error.value(), "create " + data(id).string());
+        ::chmod(data(id).c_str(), 0700); // several databases insist on it
+        file.nodes.push_back(
+            {.id = id,
+             .peer = endpoint(id, service_peer_port),
+             .client = endpoint(id, service_client_port),
+             .http = endpoint(id, service_http_port),
+             .data_dir = data(id).string()});
+    }
+    if (!plan_.cluster.command.empty()) return {};
+    return write_file_atomic(options_.out / "cluster.json", wire::to_json(file));
+}
+
+Result<void> Nodes::start_missing() {
+    for (std::uint32_t id = 1; id <= nodes_.size(); ++id) {
+        Node& node = nodes_[id - 1];
+        if (node.process || node.crashes > 0) continue;
+        const std::string number = std::to_string(id);
+        process::Options options = program(plan_.cluster.command, id, "node-" + number);
+        if (options.argv.empty()) {
+            const std::string file = (options_.out / "cluster.json").string();
+            options.argv = {"promtact", "serve", "-config", file, "-id", number};
+            options.program = options_.server;
+        }
+        PROMTACT_TRY_ASSIGN(Sandbox started, Sandbox::start(fabric_.host(id), std::move(options)));
+        node.process.emplace(std::move(started));
+        node.ready = false;
+        if (node.pauses > 0) node.process->pause();
+    }
+    return {};
+}
+
+bool Nodes::crash(std::uint32_t id) {
+    Node& node = nodes_[id - 1];
+    ++node.crashes;
+    if (!node.process || node.process->exit_code()) return false;
+    node.process->kill();
+    // Any other code means that it ended just before; unexpected_exit() then reports it.
+    if (node.process->exit_code() != 128 + SIGKILL) return false;
+    node.process.reset();
+    return true;
+}
+
+bool Nodes::pause(std::uint32_t id) {
+    Node& node = nodes_[id - 1];
+    return ++node.pauses == 1 && node.process && node.process->pause();
+}
+
+void Nodes::end_pause(std::uint32_t id) {
+    Node& node = nodes_[id - 1];
+    if (--node.pauses == 0 && node.process) node.process->resume();
+}
+
+bool Nodes::running(std::uint32_t id) const {
+    return nodes_[id - 1].process && nodes_[id - 1].pauses == 0;
+}
+
+std::string Nodes::unexpected_exit() {
+    for (std::uint32_t id = 1; id <= nodes_.size(); ++id) {
+        std::optional<Sandbox>& sandbox = nodes_[id - 1].process;
+        if (!sandbox || !sandbox->exit_code()) continue;
+        return "node " + std::to_string(id) + " " + describe_exit(*sandbox->exit_code()) +
+               point_to_log(node_log(options_.out, id));
+    }
+    return {};
+}
+
+Result<bool> Nodes::probe(std::uint32_t id) {
+    const Cluster& cluster = plan_.cluster;
+    const bool service = cluster.command.empty() && cluster.ready_port == 0;
+    if (const std::uint16_t port = service ? service_client_port : cluster.ready_port; port != 0) {
+        PROMTACT_TRY_ASSIGN(const bool open, accepts_connections(fabric_, id, port));
+        if (!open) return false;
+    }
+    if (cluster.ready_command.empty()) return true;
+    std::optional<Sandbox>& check = nodes_[id - 1].probe;
+    if (!check) {
+        const auto options = program(cluster.ready_command, id, "ready-" + std::to_string(id));
+        PROMTACT_TRY_ASSIGN(Sandbox fresh, Sandbox::start(fabric_.host(Fabric::clients), options));
+        check.emplace(std::move(fresh));
+    }
+    const std::optional<int> code = check->exit_code();
+    if (code) check.reset();
+    return code == 0;
+}
+
+Result<std::string> Nodes::waiting_for() {
+    for (std::uint32_t id = 1; id <= nodes_.size(); ++id) {
+        if (nodes_[id - 1].ready) continue;
+        PROMTACT_TRY_ASSIGN(nodes_[id - 1].ready, probe(id));
+        if (nodes_[id - 1].ready) continue;
+        return "node " + std::to_string(id) + " to pass its readiness check" +
+               point_to_log(node_log(options_.out, id));
+    }
+    return std::string();
+}
+
+std::unique_ptr<workload::Client> Nodes::client(std::uint32_t id, const std::string& name) const {
+    const Cluster& cluster = plan_.cluster;
+    if (!cluster.client_command.empty()) {
+        return program_client(
+            fabric_.host(Fabric::clients), program(cluster.client_command, id, name), cluster);
+    }
+    workload::ServiceOptions options{
+        .node = id, .timeout = cluster.client_timeout, .stale_reads = cluster.stale_reads};
+    for (std::uint32_t node = 1; node <= nodes_.size(); ++node)
+        options.addresses.push_back(endpoint(node, service_client_port));
+    return workload::service_client(options);
+}
+
+} // namespace promtact::chaos

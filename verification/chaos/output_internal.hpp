@@ -1,0 +1,23 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// The output directory of a run.
+#pragma once
+
+#include <promtact/chaos/run.hpp>
+
+namespace promtact::chaos {
+
+/// Creates and locks the directory, and removes what an earlier run wrote there.
+/// Errors: refused if it has other content; busy if another run uses it
+Result<UniqueFd> claim_output(const std::filesystem::path& out);
+
+std::filesystem::path node_log(const std::filesystem::path& out, std::uint32_t node);
+/// The last few kilobytes of a file; empty if it cannot be read.
+std::string log_tail(const std::filesystem::path& file);
+/// "; see FILE, which ends: LINE", to finish a message with.
+std::string point_to_log(const std::filesystem::path& file);
+
+Result<void> write_reports(const Plan& plan, const RunOptions& options, const Report& report);
+
+} // namespace promtact::chaos

@@ -1,0 +1,283 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <algorithm>
+
+#include <promtact/base/durations.hpp>
+#include <promtact/base/read_file.hpp>
+#include <promtact/chaos/network.hpp>
+#include <promtact/chaos/plan.hpp>
+#include <promtact/scenario/read_scenario.hpp>
+#include <promtact/scenario/roles.hpp>
+
+namespace promtact::chaos {
+namespace {
+
+constexpr std::uint64_t minute_ns = 60'000'000'000;
+constexpr std::uint64_t day_ns = 24 * 60 * minute_ns;
+constexpr std::uint64_t operations_max = 2'000'000;
+constexpr std::uint64_t restarts_max = 10'000;
+constexpr std::uint32_t clients_max = 256;
+constexpr std::string_view simulator_only = "is supported only by the simulator";
+
+class PlanReader {
+  public:
+    PlanReader(const JsonValue& root, JsonProblems& problems, Plan& plan)
+        : root_(root), problems_(problems), fields_(root, problems), plan_(plan),
+          scenario_(plan.scenario), cluster_(plan.cluster) {}
+
+    void read() {
+        if (const JsonValue* cluster = root_.find("cluster")) read_cluster(*cluster);
+        if (!scenario_.workload && scenario_.propose_every.value == 0)
+            scenario_.workload = Workload{.clients = scenario_.nodes, .keys = 4};
+        refuse_simulator_fields();
+        for (const Fault& fault : scenario_.faults)
+            check_fault(fault);
+        if (scenario_.tick_ns == 0)
+            return fields_.complain("tick", "is missing: the length of a step, such as \"10ms\"");
+        if (scenario_.steps > day_ns / scenario_.tick_ns)
+            return fields_.complain("steps", "times \"tick\" exceeds 24 hours");
+        check_workload();
+        add_implied_faults();
+        check_overlap();
+    }
+
+  private:
+    void check_placeholders(const JsonValue& word, const Placeholders& known) {
+        if (const auto text = expand(word.text, known); !text)
+            problems_.add(word.at, text.error().context);
+    }
+    std::vector<std::string> command(ObjectReader& fields) {
+        const JsonValue* words = fields.optional_array("command");
+        if (words == nullptr) return {};
+        if (words->children.empty() || words->children[0].text.empty())
+            fields.complain("command", "must start with a program");
+        for (const JsonValue& word : words->children)
+            check_placeholders(word, {{"id", ""}, {"address", ""}, {"peers", ""}, {"data", ""}});
+        return string_items(*words, problems_);
+    }
+    static void read_timeout(ObjectReader& fields, std::chrono::nanoseconds& timeout) {
+        const auto text = fields.optional_string("timeout");
+        if (!text) return;
+        const auto parsed = parse_duration(*text);
+        if (!parsed) return fields.complain("timeout", "says " + parsed.error().context);
+        timeout = *parsed;
+        if (timeout < std::chrono::milliseconds(1) || timeout > std::chrono::minutes(10))
+            fields.complain("timeout", "must be between 1ms and 10m");
+    }
+    void read_cluster(const JsonValue& value) {
+        ObjectReader fields(value, problems_);
+        cluster_.command = command(fields);
+        cluster_.cas = cluster_.status = cluster_.command.empty();
+        if (const auto peer = fields.optional_string("peer")) {
+            cluster_.peer = *peer;
+            check_placeholders(*value.find("peer"), {{"id", ""}, {"address", ""}});
+        }
+        if (const JsonValue* ready = fields.optional_object("ready")) read_ready(*ready);
+        if (const JsonValue* client = fields.optional_object("client")) read_client(*client);
+        fields.finish();
+    }
+    void read_ready(const JsonValue& value) {
+        ObjectReader fields(value, problems_);
+        cluster_.ready_port =
+            static_cast<std::uint16_t>(fields.optional_u64("port", 1, 65'535).value_or(0));
+        cluster_.ready_command = command(fields);
+        read_timeout(fields, cluster_.ready_timeout);
+        fields.finish();
+    }
+    void read_client(const JsonValue& value) {
+        ObjectReader fields(value, problems_);
+        cluster_.client_command = command(fields);
+        if (!cluster_.has_client())
+            fields.complain("command", "is missing: the built-in client speaks only to promtactd");
+        const bool built_in = cluster_.client_command.empty();
+        read_timeout(fields, cluster_.client_timeout);
+        cluster_.rate = fields.optional_u64("rate", 1, 1'000'000).value_or(cluster_.rate);
+        cluster_.operations_min =
+            fields.optional_u64("minOperations", 0, operations_max).value_or(0);
+        cluster_.cas = fields.optional_bool("cas").value_or(built_in);
+        cluster_.status = fields.optional_bool("status").value_or(built_in);
+        cluster_.stale_reads = fields.optional_bool("staleReads").value_or(false);
+        if (cluster_.stale_reads && !built_in)
+            fields.complain("staleReads", "applies only to the built-in client");
+        fields.finish();
+    }
+
+    void refuse_simulator_fields() {
+        for (const std::string_view name : {"settings", "operations", "expect"}) {
+            const JsonValue* value = root_.find(name);
+            if (value != nullptr && !value->children.empty())
+                fields_.complain(name, simulator_only);
+        }
+        if (root_.find("key") != nullptr && scenario_.key != DecisionKey::index)
+            fields_.complain("key", "must be \"index\": the kernel decides by packet index");
+        if (root_.find("crashLosesSent") != nullptr && scenario_.crash_loses_sent)
+            fields_.complain("crashLosesSent", "must be false: sent packets outlive their sender");
+        if (cluster_.command.empty() && !scenario_.protocol.empty() && scenario_.protocol != "raft")
+            fields_.complain("protocol", "has no built-in server; give \"cluster\" a \"command\"");
+    }
+    void check_workload() {
+        if (scenario_.propose_every.value > scenario_.steps)
+            fields_.complain("proposeEvery", "is longer than the run");
+        if (const JsonValue* value = root_.find("workload")) {
+            ObjectReader fields(*value, problems_);
+            const Workload& load = *scenario_.workload;
+            if (load.repeats != Ppm{}) fields.complain("repeats", simulator_only);
+            if (load.sessions && !cluster_.client_command.empty())
+                fields.complain("sessions", "applies only to the built-in client");
+            if (load.clients > clients_max) fields.complain("clients", "exceeds the limit of 256");
+            if (load.start.value() >= scenario_.steps)
+                fields.complain("start", "is not before the end of the run");
+        }
+        const std::uint64_t run_ms = scenario_.steps * scenario_.tick_ns / 1'000'000;
+        const std::uint64_t each = std::max(cluster_.operations_min, run_ms * cluster_.rate / 1000);
+        std::uint64_t total = scenario_.workload ? each * scenario_.workload->clients : 0;
+        if (scenario_.propose_every.value > 0)
+            total += scenario_.steps / scenario_.propose_every.value;
+        if (total <= operations_max || !cluster_.has_client()) return;
+        fields_.complain(
+            "steps", "allows " + std::to_string(total) +
+                         " operations, and a history holds 2000000; shorten the run or lower "
+                         "cluster.client.rate");
+    }
+    [[nodiscard]] bool exceeds(const FaultDuration& duration, std::uint64_t limit_ns) const {
+        const bool steps = duration.unit == FaultDuration::Unit::steps && scenario_.tick_ns > 0;
+        return duration.count > (steps ? limit_ns / scenario_.tick_ns : limit_ns);
+    }
+    void check_fault(const Fault& fault) {
+        const auto refuse = [&](std::string_view why) {
+            const std::string name(to_string(fault.kind));
+            problems_.add({fault.line, fault.column}, "fault \"" + name + "\" " + std::string(why));
+        };
+        if (fault.kind == FaultKind::clock || fault.kind == FaultKind::disk) refuse(simulator_only);
+        if (fault.kind == FaultKind::reset) refuse("is not supported");
+        if (needs_leader(fault) && !cluster_.status)
+            refuse("must find the leader, which takes a client with \"status\": true");
+        const auto* corrupt = std::get_if<CorruptParams>(&fault.params);
+        if (corrupt != nullptr && corrupt->bits != 1) refuse("supports only \"bits\": 1");
+        const auto* delay = std::get_if<DelayParams>(&fault.params);
+        if (delay != nullptr &&
+            (exceeds(delay->base, minute_ns) || exceeds(delay->jitter, minute_ns)))
+            refuse("has a \"base\" or \"jitter\" above 1m");
+        const auto* reorder = std::get_if<ReorderParams>(&fault.params);
+        if (reorder != nullptr && exceeds(reorder->hold, minute_ns))
+            refuse("has a \"hold\" above 1m");
+        const auto* flap = std::get_if<FlapParams>(&fault.params);
+        if (flap != nullptr && (exceeds(flap->up, day_ns) || exceeds(flap->down, day_ns) ||
+                                exceeds(flap->phase, day_ns)))
+            refuse("has an \"up\", \"down\" or \"phase\" above 24h");
+    }
+
+    void add_implied_faults() {
+        std::uint32_t id = Network::background_id;
+        if (scenario_.drop != Ppm{})
+            plan_.faults[id++] = {.kind = FaultKind::loss, .params = LossParams{scenario_.drop}};
+        if (const Ppm rate = scenario_.duplicate; rate != Ppm{})
+            plan_.faults[id++] = {.kind = FaultKind::duplicate, .params = DuplicateParams{rate}};
+        if (const std::uint64_t steps = scenario_.max_delay.value; steps > 0) {
+            if (exceeds({.count = steps}, minute_ns)) fields_.complain("maxDelay", "is above 1m");
+            const FaultDuration half{
+                FaultDuration::Unit::nanoseconds, steps * scenario_.tick_ns / 2};
+            plan_.faults[id++] = {
+                .kind = FaultKind::delay, .params = DelayParams{half, half, DelayShape::uniform}};
+        }
+        const std::uint64_t every = scenario_.restart_every.value;
+        if (every == 0) return;
+        if (scenario_.steps / every > restarts_max)
+            return fields_.complain("restartEvery", "makes more than 10000 restarts");
+        for (std::uint32_t done = 0; done < scenario_.steps / every; ++done) {
+            plan_.faults[id++] = {
+                .kind = FaultKind::restart,
+                .start = Step((done + 1) * every),
+                .a = {NodeId(done % scenario_.nodes + 1)}};
+        }
+    }
+    void check_overlap() {
+        std::map<Step, std::int64_t> changes;
+        const auto add = [&changes](const Fault& fault) {
+            if (is_process_fault(fault.kind)) return;
+            ++changes[fault.start];
+            --changes[fault.end];
+        };
+        std::ranges::for_each(scenario_.faults, add);
+        for (const auto& entry : plan_.faults)
+            add(entry.second);
+        std::int64_t active = 0;
+        for (const auto& [step, change] : changes) {
+            active += change;
+            if (active <= Network::active_max) continue;
+            return fields_.complain(
+                "faults",
+                "has more than 32 network faults active at step " + std::to_string(step.value()));
+        }
+    }
+
+    const JsonValue& root_;
+    JsonProblems& problems_;
+    ObjectReader fields_;
+    Plan& plan_;
+    Scenario& scenario_;
+    Cluster& cluster_;
+};
+
+// The name in "{name}...", or nothing if the text does not start that way.
+std::string_view placeholder_at(std::string_view text) {
+    if (!text.starts_with('{')) return {};
+    const std::size_t end =
+        text.find_first_not_of("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ_", 1);
+    return end != std::string_view::npos && text[end] == '}' ? text.substr(1, end - 1) : "";
+}
+
+} // namespace
+
+Result<std::string> expand(std::string_view text, const Placeholders& values) {
+    std::string out;
+    for (std::size_t at = 0; at < text.size();) {
+        const std::string_view name = placeholder_at(text.substr(at));
+        const char before = at == 0 ? ' ' : text[at - 1];
+        if (name.empty() || before == '$') {
+            out += text[at++];
+            continue;
+        }
+        at += name.size() + 2;
+        if (before == '{' && text.substr(at).starts_with('}')) {
+            out += name;
+        } else if (const auto found = values.find(name); found != values.end()) {
+            out += found->second;
+        } else {
+            std::string message = "unknown variable {" + std::string(name) + "}; use";
+            for (const auto& entry : values)
+                message += " {" + entry.first + "},";
+            return Error{Errc::invalid_argument, 0, message + " or double the braces to keep them"};
+        }
+    }
+    return out;
+}
+
+bool needs_leader(const Fault& fault) {
+    const auto relative = [](NodeId node) {
+        return node == scenario::role_leader || node == scenario::role_follower;
+    };
+    return std::ranges::any_of(fault.a, relative) || std::ranges::any_of(fault.b, relative);
+}
+
+Result<Plan> read_plan(std::string_view text, const std::filesystem::path& file) {
+    JsonProblems problems;
+    std::error_code ignored;
+    Plan plan{.directory = std::filesystem::absolute(file, ignored).parent_path()};
+    const auto root = parse_json(text, problems);
+    if (root) plan.scenario = scenario::read_scenario_with_roles(*root, problems);
+    if (problems.empty()) PlanReader(*root, problems, plan).read();
+    if (!problems.empty()) return problems.to_error(file.string());
+    PROMTACT_TRY(scenario::load_tables(plan.scenario, file));
+    for (std::uint32_t id = 0; id < plan.scenario.faults.size(); ++id)
+        plan.faults[id] = plan.scenario.faults[id];
+    if (plan.scenario.name.empty()) plan.scenario.name = file.filename().string();
+    return plan;
+}
+
+Result<Plan> load_plan(const std::filesystem::path& file) {
+    PROMTACT_TRY_ASSIGN(const std::string text, read_text_file(file, Bytes{4U << 20}));
+    return read_plan(text, file);
+}
+
+} // namespace promtact::chaos

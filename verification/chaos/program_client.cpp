@@ -1,0 +1,142 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <algorithm>
+#include <array>
+
+#include <fcntl.h>
+#include <poll.h>
+#include <unistd.h>
+
+#include <promtact/base/durations.hpp>
+#include <promtact/base/text.hpp>
+#include <promtact/workload/json_lines.hpp>
+
+#include "nodes_internal.hpp"
+#include "output_internal.hpp"
+
+namespace promtact::chaos {
+namespace {
+
+// Beyond its timeout, so that a client that enforces the timeout itself is not restarted.
+constexpr std::chrono::milliseconds reply_grace{500};
+
+struct Pipe {
+    UniqueFd read{};
+    UniqueFd write{};
+};
+
+Result<Pipe> open_pipe() {
+    std::array<int, 2> ends{};
+    if (::pipe2(ends.data(), O_CLOEXEC) != 0) return Error::from_errno(errno, "create a pipe");
+    return Pipe{UniqueFd(ends[0]), UniqueFd(ends[1])};
+}
+
+class ProgramClient final : public workload::Client {
+  public:
+    ProgramClient(const netns::Namespace& where, process::Options program, const Cluster& cluster)
+        : where_(where), program_(std::move(program)), cluster_(cluster) {}
+
+    Result<void> prepare() override {
+        if (sandbox_) return {};
+        // We keep the reading end of the requests open, so that writing never raises SIGPIPE.
+        PROMTACT_TRY_ASSIGN(requests_, open_pipe());
+        PROMTACT_TRY_ASSIGN(replies_, open_pipe());
+        ::fcntl(requests_.write.get(), F_SETFL, O_NONBLOCK);
+        program_.out = replies_.write.get();
+        PROMTACT_TRY_ASSIGN(Sandbox fresh, Sandbox::start(where_, program_, requests_.read.get()));
+        sandbox_.emplace(std::move(fresh));
+        replies_.write.reset();
+        unread_.clear();
+        PROMTACT_TRY_ASSIGN(const auto reply, call("open", nullptr, cluster_.ready_timeout));
+        if (reply.outcome == history::Outcome::ok) return {};
+        if (sandbox_) return broken("refused \"open\": " + reply.error);
+        return broken(
+            "did not answer \"open\" within " + format_duration(cluster_.ready_timeout) +
+            " (it must flush each line)");
+    }
+
+    Result<void> invoke(history::Operation& operation) override {
+        const bool erase = operation.function == history::Function::erase;
+        const std::string_view function = erase ? "delete" : to_string(operation.function);
+        PROMTACT_TRY_ASSIGN(auto reply, call(function, &operation, cluster_.client_timeout));
+        operation.outcome = reply.outcome;
+        operation.error = std::move(reply.error);
+        if (operation.function == history::Function::read) operation.value = std::move(reply.value);
+        return {};
+    }
+
+    Result<std::optional<std::uint64_t>> leader_term() override {
+        PROMTACT_TRY_ASSIGN(const auto reply, call("status", nullptr, cluster_.client_timeout));
+        return reply.leader_term;
+    }
+
+  private:
+    using Clock = std::chrono::steady_clock;
+
+    [[nodiscard]] Error broken(const std::string& what) const {
+        return {Errc::format, 0, program_.argv[0] + " " + what + point_to_log(program_.log)};
+    }
+
+    Result<workload::Reply> call(
+        std::string_view function, const history::Operation* operation,
+        std::chrono::nanoseconds timeout) {
+        const workload::Request request{
+            ++last_id_, function, operation, std::chrono::ceil<std::chrono::milliseconds>(timeout)};
+        const std::string text = workload::to_line(request);
+        if (::write(requests_.write.get(), text.data(), text.size()) != std::ssize(text))
+            return broken("does not read its standard input");
+        PROMTACT_TRY_ASSIGN(const auto line, read_line(Clock::now() + timeout + reply_grace));
+        if (line.empty()) {
+            sandbox_.reset(); // a late reply must not be taken for that of the next request
+            return workload::Reply{.error = "no reply; the client program was restarted"};
+        }
+        auto reply = workload::parse_reply(line, request);
+        if (!reply)
+            return broken("printed `" + line.substr(0, 200) + "`: " + reply.error().context);
+        if (!strings::trimmed(unread_).empty()) return broken("printed two replies to one request");
+        return reply;
+    }
+
+    // The next line that is not blank; empty at the deadline.
+    Result<std::string> read_line(Clock::time_point deadline) {
+        for (;;) {
+            unread_.erase(0, unread_.find_first_not_of(" \t\r\n"));
+            if (const std::size_t end = unread_.find('\n'); end != std::string::npos) {
+                std::string line = unread_.substr(0, end);
+                unread_.erase(0, end);
+                return line;
+            }
+            if (unread_.size() > workload::reply_bytes_max)
+                return broken("printed a line longer than 64 KiB");
+            const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - Clock::now());
+            if (left.count() <= 0) return std::string();
+            pollfd readable{replies_.read.get(), POLLIN, 0};
+            if (::poll(&readable, 1, static_cast<int>(left.count())) <= 0) continue;
+            std::array<char, 4096> chunk{};
+            const ssize_t got = ::read(readable.fd, chunk.data(), chunk.size());
+            if (got <= 0) {
+                const auto code = sandbox_->exit_code(std::chrono::seconds(5));
+                return broken(code ? describe_exit(*code) : "closed its standard output");
+            }
+            unread_.append(chunk.data(), static_cast<std::size_t>(got));
+        }
+    }
+
+    const netns::Namespace& where_;
+    process::Options program_;
+    const Cluster& cluster_;
+    Pipe requests_{};
+    Pipe replies_{};
+    std::optional<Sandbox> sandbox_{};
+    std::string unread_{};
+    std::uint64_t last_id_ = 0;
+};
+
+} // namespace
+
+std::unique_ptr<workload::Client>
+program_client(const netns::Namespace& where, process::Options program, const Cluster& cluster) {
+    return std::make_unique<ProgramClient>(where, std::move(program), cluster);
+}
+
+} // namespace promtact::chaos

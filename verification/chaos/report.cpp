@@ -1,0 +1,209 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <sys/utsname.h>
+
+#include <fmt/core.h>
+
+#include <promtact/base/atomic_file.hpp>
+#include <promtact/base/durations.hpp>
+#include <promtact/base/text.hpp>
+#include <promtact/history/edn.hpp>
+#include <promtact/scenario/roles.hpp>
+
+#include "output_internal.hpp"
+
+namespace promtact::chaos {
+namespace {
+
+std::string node_list(const std::vector<NodeId>& nodes) {
+    std::string text;
+    for (const NodeId node : nodes)
+        text.append(text.empty() ? "" : ",").append(scenario::node_name(node));
+    return text.empty() ? "all" : text;
+}
+
+// The parameter that tells two faults of a kind apart, after a space.
+std::string strength(const Fault& fault) {
+    if (const auto* loss = std::get_if<LossParams>(&fault.params))
+        return fmt::format(" {:g}%", loss->probability.value / 1e4);
+    const auto* delay = std::get_if<DelayParams>(&fault.params);
+    if (delay == nullptr || delay->shape == DelayShape::table) return {};
+    if (delay->base.unit == FaultDuration::Unit::steps)
+        return fmt::format(" {} steps", delay->base.count);
+    return fmt::format(" {}", format_duration(std::chrono::nanoseconds(delay->base.count)));
+}
+
+std::string_view effect(FaultKind kind) {
+    switch (kind) {
+    case FaultKind::crash:
+        return "killed";
+    case FaultKind::restart:
+        return "restarted";
+    case FaultKind::pause:
+        return "stopped";
+    case FaultKind::duplicate:
+        return "duplicated";
+    case FaultKind::corrupt:
+        return "corrupted";
+    case FaultKind::rate:
+        return "delayed or dropped";
+    default:
+        return needs_relay(kind) ? "delayed" : "dropped";
+    }
+}
+
+std::string_view mechanism(FaultKind kind) {
+    if (is_process_fault(kind)) return kind == FaultKind::pause ? "SIGSTOP" : "SIGKILL";
+    return needs_relay(kind) ? "tap_relay" : "tc";
+}
+
+std::string kernel_release() {
+    utsname name{};
+    ::uname(&name);
+    return name.release;
+}
+
+void write_faults(JsonWriter& json, const Report& report) {
+    json.array("faults");
+    for (const FaultReport& fault : report.faults) {
+        json.object_item();
+        json.field("type", to_string(fault.fault.kind));
+        json.field("name", fault.name());
+        json.field("mechanism", mechanism(fault.fault.kind));
+        json.field_bool("started", fault.started);
+        json.field("begin_ns", fault.begin_ns);
+        json.field("end_ns", fault.end_ns);
+        json.field("fired", fault.fired);
+        json.end();
+    }
+    json.end();
+}
+
+void write_network(JsonWriter& json, const Report& report) {
+    const Histogram& lateness = report.network.relay_lateness_ns;
+    json.object("network");
+    json.field("setup_ns", report.setup_ns);
+    json.field("packets", report.network.packets);
+    json.field("unaccounted", report.network.unaccounted);
+    json.object("relay");
+    json.field_bool("realtime", report.network.relay_realtime);
+    json.field("packets", lateness.count());
+    json.field("lateness_p50_ns", lateness.p50());
+    json.field("lateness_p99_ns", lateness.p99());
+    json.field("lateness_max_ns", lateness.max());
+    json.end();
+    json.end();
+}
+
+std::string report_json(const Plan& plan, const RunOptions& options, const Report& report) {
+    JsonWriter json;
+    json.field("schema", "promtact.chaos/1");
+    json.field("verdict", to_string(report.verdict));
+    json.strings("reasons", report.reasons);
+    json.field("name", plan.scenario.name);
+    json.field("seed", format_seed(plan.scenario.seed));
+    json.field("nodes", plan.scenario.nodes);
+    json.field("kernel", kernel_release());
+    json.field("command", options.command_line);
+    if (report.command_exit) json.field_signed("command_exit", *report.command_exit);
+    json.field("duration_ns", report.duration_ns);
+    write_faults(json, report);
+    write_network(json, report);
+    json.field("leader_changes", report.leader_changes);
+    json.array("leaders");
+    for (const history::LeaderChange& change : report.leaders) {
+        json.object_item();
+        json.field("time_ns", change.time_ns);
+        json.field("node", parse_u64(change.node).value_or(0));
+        json.field("term", change.term);
+        json.end();
+    }
+    json.end();
+    json.numbers("completed_by_client", report.completed);
+    json.object("history");
+    history::write_json(json, report.history, report.analysis);
+    json.end();
+    return json.finish();
+}
+
+std::string report_html(const Plan& plan, const RunOptions& options, const Report& report) {
+    history::Run page{
+        .title = plan.scenario.name,
+        .verdict = std::string(to_string(report.verdict)),
+        .reason = strings::joined(report.reasons, "; "),
+        .facts =
+            {{"Command", options.command_line},
+             {"Seed", format_seed(plan.scenario.seed)},
+             {"Nodes", std::to_string(plan.scenario.nodes)},
+             {"Kernel", kernel_release()},
+             {"Packets between nodes", std::to_string(report.network.packets)}},
+        .leaders = report.leaders};
+    if (const Histogram& lateness = report.network.relay_lateness_ns; lateness.count() > 0)
+        page.facts.push_back({"Delay error, p99", fmt::format("+{} us", lateness.p99() / 1000)});
+    for (const FaultReport& fault : report.faults) {
+        if (fault.started)
+            page.faults.push_back({fault.name(), fault.begin_ns, fault.end_ns, fault.evidence()});
+    }
+    for (std::uint32_t id = 1; id <= plan.scenario.nodes; ++id)
+        page.logs.push_back({fmt::format("Node {}", id), log_tail(node_log(options.out, id))});
+    return history::to_html(report.history, report.analysis, page);
+}
+
+} // namespace
+
+std::string_view to_string(Verdict verdict) noexcept {
+    constexpr std::array<std::string_view, 7> names{
+        "pass", "vacuous", "invalid", "budget_exhausted", "stuck", "error", "fail"};
+    return names[static_cast<std::size_t>(verdict)];
+}
+
+int exit_code(Verdict verdict) noexcept {
+    if (verdict == Verdict::invalid || verdict == Verdict::budget_exhausted) return 5;
+    return verdict == Verdict::pass ? 0 : 1;
+}
+
+void Report::add(Verdict found, std::string reason) {
+    reasons.insert(found > verdict ? reasons.begin() : reasons.end(), std::move(reason));
+    verdict = std::max(verdict, found);
+}
+
+std::string FaultReport::name() const {
+    std::string text = std::string(to_string(fault.kind)) + strength(fault);
+    if (fault.a.empty() && fault.b.empty()) return text;
+    text.append(" ").append(node_list(fault.a));
+    if (is_process_fault(fault.kind) || fault.kind == FaultKind::isolate) return text;
+    return text + (fault.kind == FaultKind::split ? " | " : " -> ") + node_list(fault.b);
+}
+
+std::string FaultReport::evidence() const {
+    if (!started) return "never started";
+    const std::string_view unit = is_process_fault(fault.kind) ? "node" : "packet";
+    return fmt::format("{} {}{} {}", fired, unit, fired == 1 ? "" : "s", effect(fault.kind));
+}
+
+std::string to_text(const Report& report) {
+    std::string text;
+    for (const FaultReport& fault : report.faults) {
+        const std::string window = fmt::format(
+            "{:.2f}-{:.2f} s", static_cast<double>(fault.begin_ns) / 1e9,
+            static_cast<double>(fault.end_ns) / 1e9);
+        text += fmt::format(
+            "{:<24} {:>15}  {}\n", fault.name(), fault.started ? window : "", fault.evidence());
+    }
+    if (!report.leaders.empty()) text += fmt::format("leader changes: {}\n", report.leader_changes);
+    if (!report.history.operations.empty())
+        text += history::to_text(report.history, report.analysis);
+    text += fmt::format("verdict: {}\n", to_string(report.verdict));
+    for (const std::string& reason : report.reasons)
+        text += "  " + reason + "\n";
+    return text;
+}
+
+Result<void> write_reports(const Plan& plan, const RunOptions& options, const Report& report) {
+    PROMTACT_TRY(write_file_atomic(options.out / "history.edn", history::to_edn(report.history)));
+    PROMTACT_TRY(
+        write_file_atomic(options.out / "report.html", report_html(plan, options, report)));
+    return write_file_atomic(options.out / "report.json", report_json(plan, options, report));
+}
+
+} // namespace promtact::chaos

@@ -1,0 +1,256 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <algorithm>
+#include <thread>
+
+#include <fmt/core.h>
+
+#include <promtact/base/durations.hpp>
+#include <promtact/base/error_text.hpp>
+#include <promtact/base/text.hpp>
+#include <promtact/workload/driver.hpp>
+
+#include "nemesis_internal.hpp"
+#include "output_internal.hpp"
+#include "relay_internal.hpp"
+
+namespace promtact::chaos {
+namespace {
+
+std::vector<workload::Mix> mixes_of(const Plan& plan) {
+    const Scenario& scenario = plan.scenario;
+    std::vector<workload::Mix> mixes;
+    if (const auto& load = scenario.workload) {
+        const workload::Mix mix{
+            .keys = load->keys,
+            .reads = load->reads,
+            .deletes = load->deletes,
+            .compare_and_sets = Ppm(plan.cluster.cas ? Ppm::one / 3 : 0),
+            .interval_ns = 1'000'000'000 / plan.cluster.rate,
+            .start_ns = load->start.value() * scenario.tick_ns,
+            .end_ns = std::min(load->end.value(), scenario.steps) * scenario.tick_ns,
+            .completed_min = plan.cluster.operations_min};
+        mixes.assign(load->clients, mix);
+    }
+    if (scenario.propose_every.value > 0)
+        mixes.push_back({.interval_ns = scenario.propose_every.value * scenario.tick_ns});
+    return mixes;
+}
+
+// The live part of a run. Each phase returns false after it has added the reason to the report.
+class LiveRun {
+  public:
+    LiveRun(const Plan& plan, const RunOptions& options, Network& network, Report& report)
+        : plan_(plan), options_(options), report_(report),
+          clients_(network.fabric().host(netns::Fabric::clients)),
+          nodes_(plan, options, network.fabric()), nemesis_(plan, options, network, nodes_),
+          driver_(plan.scenario.seed) {}
+
+    void run() {
+        if (start()) {
+            const bool survived = inject();
+            nemesis_.heal(driver_.now_ns());
+            if (survived && options_.command.empty()) recover();
+            report_.duration_ns = driver_.now_ns();
+        }
+        driver_.stop();
+        if (report_.verdict == Verdict::pass) healthy();
+        report_.faults = nemesis_.reports();
+        report_.history = history::recorded(driver_.take_operations());
+    }
+
+  private:
+    template <class T>
+    bool succeeded(const Result<T>& result) {
+        if (result) return true;
+        const Error& error = result.error();
+        report_.add(Verdict::error, error.sys_errno != 0 ? describe(error) : error.context);
+        return false;
+    }
+
+    bool healthy() {
+        if (std::string exit = nodes_.unexpected_exit(); !exit.empty())
+            report_.add(Verdict::fail, std::move(exit));
+        if (options_.interrupted()) report_.add(Verdict::invalid, "the run was interrupted");
+        return succeeded(driver_.status()) && report_.verdict == Verdict::pass;
+    }
+
+    // `pending` describes what is still missing, or returns an empty string.
+    bool await(std::string_view when, const std::function<Result<std::string>()>& pending) {
+        const auto timeout = plan_.cluster.ready_timeout;
+        const auto deadline = std::chrono::steady_clock::now() + timeout;
+        for (; healthy(); std::this_thread::sleep_for(std::chrono::milliseconds(20))) {
+            track_leader();
+            const Result<std::string> missing = pending();
+            if (!succeeded(missing)) return false;
+            if (missing->empty()) return true;
+            if (std::chrono::steady_clock::now() < deadline) continue;
+            report_.add(
+                Verdict::stuck,
+                fmt::format("{}, waited {} for {}", when, format_duration(timeout), *missing));
+            break;
+        }
+        return false;
+    }
+
+    Result<void> add_clients() {
+        const std::uint32_t count = plan_.scenario.nodes;
+        for (std::uint32_t id = 1; plan_.cluster.status && id <= count; ++id)
+            driver_.add_observer(nodes_.client(id, "status-" + std::to_string(id)), id);
+        if (!options_.command.empty()) return {};
+        std::uint32_t client = 0;
+        for (const workload::Mix& mix : mixes_of(plan_)) {
+            const std::uint32_t id = client % count + 1;
+            driver_.add_client(nodes_.client(id, "client-" + std::to_string(client++)), id, mix);
+        }
+        report_.completed.resize(client);
+        return {};
+    }
+
+    bool start() {
+        const auto clients_and_leader = [this]() -> std::string {
+            std::string client = driver_.waiting_for();
+            return client.empty() && plan_.cluster.status && leader_ == 0 ? "a leader" : client;
+        };
+        return succeeded(nodes_.prepare()) && succeeded(nodes_.start_missing()) &&
+               await("at startup", [this] { return nodes_.waiting_for(); }) &&
+               succeeded(netns::run_inside(clients_, [this] { return add_clients(); })) &&
+               await("at startup", clients_and_leader);
+    }
+
+    bool inject() {
+        options_.progress("the cluster is ready");
+        // Faults that start at step 0 are in force before the first request.
+        const bool started = succeeded(nemesis_.advance(0, leader_));
+        driver_.begin();
+        begun_ = true;
+        if (!started) return false;
+        std::optional<Sandbox> command;
+        if (!options_.command.empty()) {
+            process::Options program = foreground(options_.command);
+            program.environment = {
+                "CHAOS_NODES=" + strings::joined(nodes_.addresses(), " "),
+                "CHAOS_OUT=" + options_.out.string()};
+            auto sandbox = Sandbox::start(clients_, std::move(program));
+            if (!succeeded(sandbox)) return false;
+            command.emplace(*std::move(sandbox));
+        }
+        const std::uint64_t tick = plan_.scenario.tick_ns;
+        while (healthy()) {
+            track_leader();
+            const std::uint64_t now = driver_.now_ns();
+            if (!succeeded(nemesis_.advance(now, leader_))) return false;
+            if (command) report_.command_exit = command->exit_code();
+            if (command ? report_.command_exit.has_value() : now / tick >= plan_.scenario.steps)
+                return true;
+            const std::uint64_t to_next_step = tick - driver_.now_ns() % tick;
+            std::this_thread::sleep_for(std::chrono::nanoseconds(
+                std::clamp<std::uint64_t>(to_next_step, 500'000, 10'000'000)));
+        }
+        return false;
+    }
+
+    void recover() {
+        options_.progress("all faults healed; reading back");
+        constexpr std::string_view when = "after the faults healed";
+        if (!succeeded(nodes_.start_missing())) return;
+        driver_.finish();
+        if (await(when, [this] { return nodes_.waiting_for(); }))
+            await(when, [this] { return driver_.waiting_for(); });
+    }
+
+    // A deposed leader may keep claiming the role, so the highest term wins, then the newest claim.
+    void track_leader() {
+        workload::Claim best;
+        for (const workload::Claim& claim : driver_.claims())
+            if (nodes_.running(claim.node) && claim.term >= latest_.term)
+                best = std::max(best, claim);
+        const bool same = best.node == leader_ && (best.node == 0 || best.term == latest_.term);
+        if (same) return;
+        if (!begun_) report_.leaders.clear();
+        leader_ = best.node;
+        const std::string name = leader_ == 0 ? "" : std::to_string(leader_);
+        report_.leaders.push_back({begun_ ? driver_.now_ns() : 0, name, best.term});
+        if (leader_ == 0) return;
+        if (begun_ && leader_ != latest_.node) ++report_.leader_changes;
+        latest_ = best;
+    }
+
+    const Plan& plan_;
+    const RunOptions& options_;
+    Report& report_;
+    const netns::Namespace& clients_;
+    Nodes nodes_;
+    Nemesis nemesis_;
+    workload::Driver driver_;
+    bool begun_ = false;
+    std::uint32_t leader_ = 0; // now; 0 if there is none
+    workload::Claim latest_{}; // of the last node that led
+};
+
+// `complete`: the run reached its end, so that what it lacks is worth reporting.
+void check_history(const RunOptions& options, bool complete, Report& report) {
+    // After an interrupt, what was recorded is still checked.
+    lin::CheckOptions limits;
+    if (!options.interrupted()) limits.give_up = options.interrupted;
+    report.analysis = history::check(report.history, limits);
+    if (report.analysis.verdict == lin::Verdict::violation)
+        report.add(Verdict::fail, "not linearizable: " + report.analysis.summary);
+    if (report.analysis.verdict == lin::Verdict::budget_exhausted)
+        report.add(Verdict::budget_exhausted, report.analysis.summary);
+    bool wrote = false;
+    for (const history::Operation& operation : report.history.operations) {
+        if (operation.completed()) ++report.completed[operation.client];
+        wrote |= operation.outcome == history::Outcome::ok &&
+                 operation.function != history::Function::read;
+    }
+    if (complete && !wrote) report.add(Verdict::vacuous, "no write succeeded");
+}
+
+void conclude(const RunOptions& options, Report& report) {
+    const bool complete = report.verdict == Verdict::pass;
+    if (options.command.empty()) check_history(options, complete, report);
+    if (report.command_exit.value_or(0) != 0)
+        report.add(Verdict::fail, options.command[0] + " " + describe_exit(*report.command_exit));
+    if (const std::uint64_t lost = report.network.unaccounted; lost > 0)
+        report.add(
+            Verdict::invalid, fmt::format("the injector could not keep up with {} packets", lost));
+    for (const FaultReport& fault : report.faults) {
+        if (complete && fault.fired == 0)
+            report.add(Verdict::vacuous, "fault \"" + fault.name() + "\" never fired");
+    }
+}
+
+} // namespace
+
+Result<Report> run(const Plan& plan, const RunOptions& options) {
+    if (!plan.cluster.has_client() && options.command.empty())
+        return Error{
+            Errc::invalid_argument, 0, "the cluster needs a \"client\", or a command after --"};
+    PROMTACT_TRY(check_programs(plan, options));
+    RunOptions absolute = options;
+    std::error_code ignored;
+    absolute.out = std::filesystem::absolute(options.out, ignored);
+    const Scenario& scenario = plan.scenario;
+    const bool relay = std::ranges::any_of(
+        plan.faults, [](const auto& entry) { return needs_relay(entry.second.kind); });
+
+    const std::uint64_t before = monotonic_ns();
+    PROMTACT_TRY_ASSIGN(
+        Network network, Network::create({scenario.nodes, scenario.seed, scenario.tick_ns, relay}));
+    Report report{.setup_ns = monotonic_ns() - before};
+    PROMTACT_TRY_ASSIGN(const UniqueFd lock, claim_output(absolute.out));
+    options.progress(fmt::format(
+        "{}: network of {} nodes built in {} ms", scenario.name, scenario.nodes,
+        report.setup_ns / 1'000'000));
+
+    LiveRun(plan, absolute, network, report).run();
+    report.network = network.statistics();
+    conclude(options, report);
+    if (report.verdict == Verdict::pass)
+        std::filesystem::remove_all(absolute.out / "data", ignored);
+    PROMTACT_TRY(write_reports(plan, absolute, report));
+    return report;
+}
+
+} // namespace promtact::chaos

@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// What a workload needs from a client of the system under test.
+#pragma once
+
+#include <chrono>
+#include <memory>
+#include <optional>
+
+#include <promtact/base/result.hpp>
+#include <promtact/history/history.hpp>
+
+namespace promtact::workload {
+
+/// A client bound to one node and used by one thread. A failed request is an outcome, not an
+/// error: an Error means that the client itself is broken, and it ends the run.
+class Client {
+  public:
+    virtual ~Client() = default;
+
+    /// Called before every request, outside its measured time.
+    virtual Result<void> prepare() { return {}; }
+    /// Sets `outcome`, `error` and the `value` of a read, within a bounded time.
+    virtual Result<void> invoke(history::Operation& operation) = 0;
+    /// The node's term (0 if it has no such notion) if it claims to be the leader.
+    virtual Result<std::optional<std::uint64_t>> leader_term() = 0;
+};
+
+struct ServiceOptions {
+    std::vector<std::string> addresses{}; // of nodes 1, 2, ...
+    std::uint32_t node = 1;
+    std::chrono::nanoseconds timeout{};
+    bool stale_reads = false;
+};
+
+/// A client of promtactd. Writes follow the leader. Reads always go to the client's own node, so
+/// that followers and deposed leaders are asked too.
+std::unique_ptr<Client> service_client(const ServiceOptions& options);
+
+} // namespace promtact::workload

@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// Runs clients concurrently, one thread each, and records what they observe. Every written value
+// is unique, which keeps the linearizability check fast and its explanations exact.
+#pragma once
+
+#include <atomic>
+#include <condition_variable>
+#include <deque>
+#include <functional>
+#include <map>
+#include <mutex>
+#include <thread>
+
+#include <promtact/base/units.hpp>
+#include <promtact/workload/client.hpp>
+
+namespace promtact::workload {
+
+/// What one client does. Times count from Driver::begin().
+struct Mix {
+    std::uint32_t keys = 1;
+    Ppm reads{};
+    Ppm deletes{};                 // of the writes
+    Ppm compare_and_sets{};        // of the remaining writes
+    std::uint64_t interval_ns = 0; // between the starts of two operations, at least
+    std::uint64_t start_ns = 0;
+    std::uint64_t end_ns = UINT64_MAX;
+    std::uint64_t completed_min = 0; // after finish(), the client continues until it has this many
+};
+
+/// A node that claims to be the leader.
+struct Claim {
+    std::uint64_t term = 0;
+    std::uint64_t order = 0; // higher for a claim that was first seen later
+    std::uint32_t node = 0;
+    friend auto operator<=>(const Claim&, const Claim&) = default;
+};
+
+/// Threads run in the network namespace of the thread that adds them.
+class Driver {
+  public:
+    explicit Driver(std::uint64_t seed) : seed_(seed) {}
+    ~Driver() { stop(); }
+
+    /// The client repeats an unrecorded read until it succeeds, then waits for begin().
+    void add_client(std::unique_ptr<Client> client, std::uint32_t node, const Mix& mix);
+    /// Keeps asking the node whether it leads.
+    void add_observer(std::unique_ptr<Client> client, std::uint32_t node);
+
+    /// Starts the clock and the load.
+    void begin();
+    /// Ends the load. Each client then reads back the keys it used, which exposes lost writes.
+    void finish();
+    /// Joins the threads, after their current requests.
+    void stop();
+
+    /// Describes a client that has not completed its first read or, after finish(), its last.
+    /// Empty if there is none.
+    [[nodiscard]] std::string waiting_for();
+    [[nodiscard]] std::vector<Claim> claims();
+    /// The first error of any client.
+    Result<void> status();
+    [[nodiscard]] std::uint64_t now_ns() const noexcept;
+    /// Requires: stop() was called
+    std::vector<history::Operation> take_operations();
+
+  private:
+    enum class Phase : std::uint8_t { warming_up, running, finishing, stopped };
+    struct Worker {
+        std::unique_ptr<Client> client{};
+        std::uint64_t id = 0;
+        std::uint32_t node = 0;
+        Mix mix{};
+        std::vector<history::Operation> operations{};
+        std::map<std::string, std::optional<std::string>> last_seen{};
+        bool waiting = true;
+        std::string last_error = "no answer";
+    };
+    void spawn(std::string name, std::function<Result<void>()> body);
+    void enter(Phase phase);
+    void sleep(Phase during, std::uint64_t ns);
+    Result<void> work(Worker& worker);
+    Result<void> load(Worker& worker);
+    Result<void> read_until_answered(Worker& worker, const std::string& key);
+    Result<bool> perform(Worker& worker, history::Operation operation);
+    Result<void> observe(Client& client, std::uint32_t node);
+    history::Operation generate(Worker& worker) const;
+
+    std::uint64_t seed_;
+    std::chrono::steady_clock::time_point origin_ = std::chrono::steady_clock::now();
+    std::atomic<Phase> phase_ = Phase::warming_up;
+    std::deque<Worker> workers_{};
+    std::vector<std::unique_ptr<Client>> observers_{};
+    std::vector<std::thread> threads_{};
+    std::mutex mutex_; // guards the members below, and each worker's `waiting` and `last_error`
+    std::condition_variable phase_changed_;
+    std::map<std::uint32_t, Claim> claims_{};
+    std::uint64_t claims_seen_ = 0;
+    Result<void> status_{};
+};
+
+} // namespace promtact::workload

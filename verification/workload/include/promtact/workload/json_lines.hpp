@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// The protocol between the runner and a client program: one JSON request per line on its standard
+// input, one JSON reply per line on its standard output. docs/CHAOS.md specifies it.
+#pragma once
+
+#include <chrono>
+
+#include <promtact/base/result.hpp>
+#include <promtact/history/history.hpp>
+
+namespace promtact::workload {
+
+inline constexpr std::size_t reply_bytes_max = 65'536;
+
+/// A request. `operation` is null for "open" and "status".
+struct Request {
+    std::uint64_t id = 0;
+    std::string_view function{};
+    const history::Operation* operation = nullptr;
+    std::chrono::milliseconds timeout{};
+};
+
+/// `value` is set only for a read, and `leader_term` only for the status of a leader.
+struct Reply {
+    history::Outcome outcome = history::Outcome::info;
+    std::optional<std::string> value{};
+    std::string error{};
+    std::optional<std::uint64_t> leader_term{};
+};
+
+/// One line, with its newline.
+std::string to_line(const Request& request);
+
+/// Errors: format, naming the column and the cause
+Result<Reply> parse_reply(std::string_view line, const Request& request);
+
+} // namespace promtact::workload
