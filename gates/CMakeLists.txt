@@ -55,5 +55,8 @@ if(PROMTACT_KERNEL)
   # Replaces operator new, so it keeps an object file of its own.
   set_source_files_properties(hot_path_allocations/counting_new.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
+  set(group cluster_failover)
+  promtact_gate(cluster_failover DEPENDS promtact::cluster)
+
   promtact_check_gates()
 endif()

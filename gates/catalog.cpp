@@ -8,6 +8,7 @@
 #include <promtact/gates/gate.hpp>
 
 #include "bpf_load/gate.hpp"
+#include "cluster_failover/gate.hpp"
 #include "crash_images/gate.hpp"
 #include "determinism_twin/gate.hpp"
 #include "direct_io/gate.hpp"
@@ -55,6 +56,7 @@ std::span<const GateEntry> catalog() {
         {&raft_sweep_info, &run_raft_sweep},
         {&raft_equivalence_info, &run_raft_equivalence},
         {&hot_path_allocations_info, &run_hot_path_allocations},
+        {&cluster_failover_info, &run_cluster_failover},
     };
     return entries;
 }

@@ -49,14 +49,14 @@ TEST(GateCatalog, QualifiesFoldersThatExist) {
 }
 
 // However slow the host: bodies and controls that all use up their budgets end a quick campaign
-// within ten minutes; what it takes when nothing hangs is asserted by running it.
+// within this bound; what it takes when nothing hangs is asserted by running it.
 TEST(GateCatalog, BoundsAQuickCampaign) {
     std::chrono::milliseconds total{0};
     for (const GateEntry& entry : catalog()) {
         EXPECT_GT(entry.info->budget.count(), 0) << entry.info->id;
         if (entry.info->gate_class == GateClass::quick) total += 2 * entry.info->budget;
     }
-    EXPECT_LE(total, std::chrono::minutes{11});
+    EXPECT_LE(total, std::chrono::minutes{12});
 }
 
 } // namespace

@@ -8,6 +8,12 @@ include(PromtactUmbrella)
 # names the same commands.
 set(commands
     commands/check.cpp
+    commands/client/backup.cpp
+    commands/client/cluster.cpp
+    commands/client/ctl.cpp
+    commands/client/ctl_numeric.cpp
+    commands/client/status.cpp
+    commands/client/target.cpp
     commands/mutants.cpp
     commands/serve.cpp
     commands/version.cpp
@@ -22,6 +28,8 @@ set(commands
     commands/wal_repair.cpp
 )
 set(links
+    promtactctl
+    promtact-backup
     promtact-seeds
     promtact-sim
     promtactd
@@ -32,6 +40,7 @@ if(PROMTACT_KERNEL)
        commands/bench_common.cpp
        commands/chaos.cpp
        commands/chaos_link.cpp
+       commands/client/bench_service.cpp
        commands/evidence.cpp
        commands/evidence_run.cpp
        commands/gates.cpp
@@ -71,7 +80,7 @@ else()
 endif()
 promtact_umbrella(promtact SOURCES promtact.cpp ${commands} LINKS ${links}
                   DEPENDS promtact::harness promtact::history promtact::build_info example_paxos example_multipaxos
-                  promtact::raft_service promtact::raft_sim ${catalog} ${bench} fmt::fmt)
+                  promtact::raft_service promtact::raft_sim promtact::cluster ${catalog} ${bench} fmt::fmt)
 if(tests)
   promtact_test(harness FILES ${tests} DEPENDS promtact::harness)
 endif()

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include <promtact/cluster/local_cluster.hpp>
 #include <promtact/harness/command.hpp>
 #include <promtact/harness/umbrella.hpp>
 #include <promtact/raft_sim/protocol.hpp>
@@ -14,6 +15,7 @@
 
 #include "commands/chaos.hpp"
 #include "commands/check.hpp"
+#include "commands/client/commands.hpp"
 #include "commands/serve.hpp"
 
 #include <multipaxos/protocol.hpp>
@@ -38,6 +40,10 @@ std::span<const Command> commands() {
              run_uring_bench},
 #endif
             {"check", "check a client history for linearizability", "", run_check},
+            {"backup", "create, verify or restore a backup of a cluster", "promtact-backup",
+             run_backup},
+            {"cluster", "start, kill or stop the nodes of a local cluster", "", run_cluster},
+            {"ctl", "read, write and administer a running cluster", "promtactctl", run_ctl},
             {"mutants", "run mutation tests on Raft", "", run_mutants},
             {"serve", "run one member of the replicated key-value service", "promtactd", run_serve},
             {"version", "print the version and build information", "", run_version},
@@ -69,6 +75,7 @@ std::span<const Command> commands() {
 int main(int argc, char** argv) {
     // A limit on file sizes is an error like a full disk, which names the file.
     static_cast<void>(std::signal(SIGXFSZ, SIG_IGN));
+    promtact::cluster::server_program() = promtact::process::this_program();
     const std::vector<std::string> words(argv, argv + argc);
     return promtact::harness::run_umbrella(
         words, {.name = "promtact", .commands = promtact::harness::commands()});

@@ -8,11 +8,14 @@ promtact_library(harness_bench
           report.cpp statistics.cpp store_peer.cpp wal_comparison.cpp wal_loop_run.cpp wal_recovery.cpp
           wal_report.cpp wal_run.cpp
           zero_file.cpp
-  DEPENDS promtact::base promtact::gates promtact::uring promtact::wal_uring PRIVATE ${CMAKE_DL_LIBS})
+          service/comparison.cpp service/etcd_service.cpp service/load.cpp service/promtact_service.cpp
+          service/report.cpp
+  DEPENDS promtact::base promtact::gates promtact::uring promtact::wal_uring promtact::cluster
+  PRIVATE promtact::cli fmt::fmt ${CMAKE_DL_LIBS})
 target_include_directories(promtact_harness_bench PUBLIC "$<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/harness>")
 promtact_test(harness_bench
   FILES block_run_test.cpp fio_test.cpp peer_test.cpp process_test.cpp report_test.cpp statistics_test.cpp
-        store_peer_test.cpp wal_report_test.cpp
+        store_peer_test.cpp wal_report_test.cpp service_report_test.cpp
   DEPENDS promtact::harness_bench)
 promtact_test(harness_bench KIND kernel FILES job_kernel_test.cpp wal_recovery_kernel_test.cpp
               DEPENDS promtact::harness_bench)

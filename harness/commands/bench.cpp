@@ -22,6 +22,7 @@
 #include "bench/picture.hpp"
 #include "bench/report.hpp"
 #include "commands/bench_common.hpp"
+#include "commands/client/commands.hpp"
 #include "commands/started.hpp"
 
 namespace promtact::harness {
@@ -36,6 +37,7 @@ constexpr std::string_view bench_usage =
 usage:
   promtact bench storage [flags]       layouts, flush methods, queue depths, group sizes
   promtact bench compare-fio [flags]   the commit path beside fio on the same file
+  promtact bench service [flags]       the key-value service, alone or beside etcd
 
 `promtact bench storage -h` lists the flags.
 
@@ -295,6 +297,7 @@ int bench_compare_command(std::span<const std::string> words) {
 int run_bench(std::span<const std::string> arguments) {
     const std::string first = arguments.empty() ? "" : arguments.front();
     if (first == "storage") return storage_command(arguments);
+    if (first == "service") return run_bench_service(arguments);
     if (first == "compare-fio") return bench_compare_command(arguments);
     const bool help = first == "-h" || first == "-help" || first == "--help" || first == "help";
     std::fputs(std::string(bench_usage).c_str(), help ? stdout : stderr);

@@ -132,12 +132,15 @@ TEST(Help, EveryLinkAnswersAsItsCommand) {
         const std::string name = entry.path().filename().string();
         const Finish help = ask({name, "-h"});
         EXPECT_EQ(help.exit, 0) << name;
-        EXPECT_THAT(help.out, HasSubstr("usage: promtact " + name.substr(name.find('-') + 1)));
+        std::string command = name.substr(name.find('-') + 1);
+        if (name == "promtactd") command = "serve";
+        if (name == "promtactctl") command = "ctl";
+        EXPECT_THAT(help.out, HasSubstr("usage: promtact " + command));
     }
 #ifdef PROMTACT_KERNEL
     EXPECT_GE(links, 1U);
 #else
-    EXPECT_EQ(links, 3U) << "one for each standalone name, and none to what this build lacks";
+    EXPECT_EQ(links, 5U) << "one for each standalone name, and none to what this build lacks";
 #endif
 }
 

@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// The workloads of `bench service`, its targets, and its report.
+#pragma once
+
+#include <functional>
+#include <optional>
+
+#include <promtact/gates/record.hpp>
+
+#include "bench/service/load.hpp"
+
+namespace promtact::harness::bench {
+
+struct ServiceOptions {
+    std::filesystem::path directory{};
+    bool etcd = false;
+    bool basic = false; // only the workloads that are compared with etcd
+    std::uint64_t clients = 64;
+    std::uint64_t value_bytes = 64;
+    std::uint64_t keys = 1'000'000;
+    std::chrono::milliseconds duration{6000}; // per workload and system
+    std::function<void(const std::string&)> progress = [](const std::string&) {};
+};
+
+struct ServiceRow {
+    std::string name{};
+    Load load{};
+    LoadResult ours{};
+    std::optional<LoadResult> etcd{};
+};
+
+struct ServiceComparison {
+    std::string etcd_version{};
+    std::uint64_t idle_bytes = 0;
+    std::vector<ServiceRow> rows{};
+    std::vector<LoadResult> overload{}; // two consecutive periods, or none
+};
+
+/// Errors: unsupported without etcd; those of run_load()
+Result<ServiceComparison> compare_service(const ServiceOptions& options);
+
+std::string service_text(const ServiceComparison& comparison);
+/// The verdict is fail if a target is missed. The caller fills in `run`.
+gates::GateRecord
+service_record(const ServiceComparison& comparison, const ServiceOptions& options);
+
+} // namespace promtact::harness::bench

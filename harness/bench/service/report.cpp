@@ -1,0 +1,182 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// The targets of `bench service`, as a table and as a result record.
+#include <fmt/core.h>
+
+#include <promtact/base/text.hpp>
+#include <promtact/gates/format.hpp>
+#include <promtact/gates/text_table.hpp>
+
+#include "bench/service/comparison.hpp"
+
+namespace promtact::harness::bench {
+namespace {
+
+using gates::duration_text;
+using gates::grouped;
+using gates::Scalar;
+
+struct Goal {
+    std::string name{};
+    std::string unit{};
+    std::string text{};
+    gates::Ratio ratio{};
+    bool met = false;
+
+    [[nodiscard]] std::string measured() const {
+        return gates::ratio_text(ratio.numerator, ratio.denominator);
+    }
+};
+
+std::vector<Goal> goals_of(const ServiceComparison& comparison) {
+    std::vector<Goal> goals;
+    for (const ServiceRow& row : comparison.rows) {
+        if (!row.etcd) continue;
+        const gates::Ratio rate{row.ours.per_second(), row.etcd->per_second()};
+        const gates::Ratio p50{row.ours.latency.p50(), row.etcd->latency.p50()};
+        const gates::Ratio p99{row.ours.latency.p99(), row.etcd->latency.p99()};
+        if (row.load.clients > 1) {
+            goals.push_back(
+                {row.name + "_rate_ratio", "operations_per_second",
+                 row.name + " throughput / etcd >= 5", rate,
+                 rate.numerator >= 5 * rate.denominator});
+            goals.push_back(
+                {row.name + "_p99_ratio", "ns", row.name + " p99 / etcd < 1", p99,
+                 p99.numerator < p99.denominator});
+        } else if (row.load.write) {
+            goals.push_back(
+                {row.name + "_p50_ratio", "ns", row.name + " p50 / etcd <= 0.7", p50,
+                 10 * p50.numerator <= 7 * p50.denominator});
+        }
+    }
+    const gates::Ratio idle{comparison.idle_bytes, std::uint64_t{50} << 20};
+    goals.push_back(
+        {"idle_memory_ratio", "bytes", "idle memory / 50 MiB < 1", idle,
+         idle.numerator < idle.denominator});
+    if (comparison.overload.empty()) return goals;
+    const LoadResult& last = comparison.overload.back();
+    const gates::Ratio growth{last.resident_peak, comparison.overload.front().resident_peak};
+    goals.push_back(
+        {"overload_memory_ratio", "bytes", "overload memory, second period / first <= 1.2", growth,
+         5 * growth.numerator <= 6 * growth.denominator});
+    // Without rejections the server was not overloaded, and flat memory would prove nothing.
+    goals.push_back(
+        {"overload_rejected_ratio",
+         "count",
+         "overload: 0 < share of rejected requests < 1",
+         {last.overloaded, last.overloaded + last.done},
+         last.overloaded > 0 && last.done > 0});
+    return goals;
+}
+
+std::string mebibytes(std::uint64_t bytes) {
+    return grouped((bytes + (1U << 19U)) >> 20U) + " MiB";
+}
+
+std::uint64_t cpu_per_operation(const LoadResult& result) {
+    return static_cast<std::uint64_t>(result.server_cpu.count()) /
+           std::max<std::uint64_t>(result.done, 1);
+}
+
+void add_result(const std::string& name, const LoadResult& result, gates::GateRecord& record) {
+    auto& all = record.measurements;
+    all.push_back(
+        {name + "_rate", "operations_per_second", "successful requests in a closed loop",
+         Scalar{result.per_second()}});
+    if (result.latency.count() > 0)
+        all.push_back(
+            {name + "_latency", "ns", "from request to response, at the client", result.latency});
+    all.push_back(
+        {name + "_cpu", "ns", "CPU time of all members per successful request",
+         Scalar{cpu_per_operation(result)}});
+    all.push_back(
+        {name + "_memory", "bytes", "peak resident memory of the largest member",
+         Scalar{result.resident_peak}});
+}
+
+std::string summary_of(const ServiceComparison& comparison) {
+    std::vector<std::string> parts;
+    std::uint64_t clients = 0;
+    for (const ServiceRow& row : comparison.rows) {
+        if (row.name != "put" && row.name != "get") continue;
+        clients = row.load.clients;
+        parts.push_back(
+            grouped(row.ours.per_second()) +
+            (row.load.write ? " durable puts/s" : " linearizable gets/s"));
+        if (row.etcd) parts.back() += " (etcd: " + grouped(row.etcd->per_second()) + ")";
+    }
+    return fmt::format(
+        "{} with 3 members and {} clients", strings::joined(parts, " and "), clients);
+}
+
+} // namespace
+
+std::string service_text(const ServiceComparison& comparison) {
+    gates::TextTable table(
+        {"workload", "clients", "keys", "system", "ops/s", "p50", "p99", "max", "CPU/op",
+         "memory"});
+    for (const ServiceRow& row : comparison.rows) {
+        const auto add = [&](const std::string& system, const LoadResult& result) {
+            table.row(
+                {row.name, grouped(row.load.clients), grouped(row.load.keys), system,
+                 grouped(result.per_second()), duration_text(result.latency.p50()),
+                 duration_text(result.latency.p99()), duration_text(result.latency.max()),
+                 duration_text(cpu_per_operation(result)), mebibytes(result.resident_peak)});
+        };
+        add("promtact", row.ours);
+        if (row.etcd) add("etcd " + comparison.etcd_version, *row.etcd);
+    }
+    std::string text = table.plain() + "\nidle: " + mebibytes(comparison.idle_bytes) + "\n";
+    for (const LoadResult& period : comparison.overload)
+        text += fmt::format(
+            "overload: {}, {} puts/s, {} rejected\n", mebibytes(period.resident_peak),
+            grouped(period.per_second()), grouped(period.overloaded));
+    gates::TextTable goals({"target", "measured", "verdict"});
+    for (const Goal& goal : goals_of(comparison))
+        goals.row({goal.text, goal.measured(), goal.met ? "pass" : "fail"});
+    return text + "\n" + goals.plain();
+}
+
+gates::GateRecord
+service_record(const ServiceComparison& comparison, const ServiceOptions& options) {
+    gates::GateRecord record{
+        .kind = gates::RecordKind::benchmark,
+        .id = options.etcd ? "service_vs_etcd" : "service",
+        .tier = "protocol",
+        .qualifies = {"raft", "wal"},
+        .gate_class = "full",
+        .sample = options.basic ? "quick" : "full",
+        .title =
+            options.etcd ? "The key-value service compared with etcd" : "The key-value service",
+        .summary = summary_of(comparison),
+        .parameters =
+            {{"clients", options.clients},
+             {"value_bytes", options.value_bytes},
+             {"large_keys", options.keys},
+             {"workload_ms", static_cast<std::uint64_t>(options.duration.count())}},
+        .establishes = "throughput, latency and memory of three members with default settings on "
+                       "one host and one disk, under the same closed-loop load for each system",
+        .does_not_establish = "performance across a network, latency at a fixed arrival rate, or "
+                              "equal features: etcd also keeps a multi-version store on disk"};
+    if (options.etcd) record.peers = {{"etcd", comparison.etcd_version}};
+    std::vector<std::string> missed;
+    for (const Goal& goal : goals_of(comparison)) {
+        record.measurements.push_back({goal.name, goal.unit, "target: " + goal.text, goal.ratio});
+        if (!goal.met) missed.push_back("missed " + goal.text + " with " + goal.measured());
+    }
+    record.verdict = missed.empty() ? gates::Verdict::pass : gates::Verdict::fail;
+    record.reason = strings::joined(missed, "; ");
+    if (!missed.empty()) record.remedy = "repeat with a release build on an idle host";
+    for (const ServiceRow& row : comparison.rows) {
+        add_result(row.name, row.ours, record);
+        if (row.etcd) add_result("etcd_" + row.name, *row.etcd, record);
+    }
+    if (!comparison.overload.empty()) add_result("overload", comparison.overload.back(), record);
+    record.measurements.push_back(
+        {"idle_memory", "bytes", "resident memory of the largest member before any load",
+         Scalar{comparison.idle_bytes}});
+    return record;
+}
+
+} // namespace promtact::harness::bench

@@ -1,0 +1,148 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// promtact backup: creates, verifies and restores backups of the key-value service.
+#include <filesystem>
+
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <fmt/core.h>
+
+#include <promtact/base/atomic_file.hpp>
+#include <promtact/base/json_writer.hpp>
+#include <promtact/base/text.hpp>
+#include <promtact/service/backup.hpp>
+
+#include "commands/client/commands.hpp"
+
+namespace promtact::harness {
+namespace remote {
+namespace {
+
+constexpr std::string_view backup_footer = R"(modes:
+  create    from a running cluster (-config or -address), or from a stopped node (-data-dir)
+  verify    check the checksum and load the whole state
+  restore   into an empty data directory (-data-dir, or -config with -id); repeat this for every
+            founding member of the new cluster, then start them
+
+examples:
+  promtact backup create -c demo/cluster.json -file demo.backup
+  promtact backup restore -file demo.backup -c new/cluster.json -id 1
+  promtact-backup -mode create -data-dir demo/node-1 -backup-dir saved
+
+exit codes:
+  0   done
+  1   failed; nothing was overwritten
+  2   unknown or malformed flag
+)";
+
+struct BackupCommand {
+    FlagSet flags{"promtact backup", "Creates, verifies and restores backups of a cluster."};
+    Target target{};
+    std::vector<std::string> words{};
+    std::string mode{};
+    std::string file{};
+    std::string backup_dir{};
+    std::string data_dir{};
+    bool stale = false;
+    bool json = false;
+
+    Result<service::BackupInfo> run() {
+        if (!words.empty() && !mode.empty()) return usage_error("give MODE or -mode, not both");
+        if (!words.empty()) mode = words[0];
+        if (mode != "create" && mode != "verify" && mode != "restore")
+            return usage_error("the mode must be create, verify or restore");
+        if (file.empty() == backup_dir.empty())
+            return usage_error("give either -file or -backup-dir");
+        if (file.empty()) file = backup_dir + "/state.backup";
+        if (mode == "create") return backup_dir.empty() ? create() : create_directory();
+        if (mode == "restore") return restore();
+        PROMTACT_TRY(allow("", mode));
+        return service::verify_backup(file);
+    }
+
+    Result<void> allow(std::string_view allowed, std::string_view what) const {
+        return only_flags(
+            flags,
+            {"config", "address", "id", "timeout", "ca", "cert", "tls-key", "stale", "data-dir"},
+            allowed, what);
+    }
+
+    Result<service::BackupInfo> create() {
+        if (!data_dir.empty()) {
+            PROMTACT_TRY(allow("data-dir", "the backup of a stopped node"));
+            return service::backup_data_directory(data_dir, file);
+        }
+        if (target.config.empty() && target.address.empty())
+            return usage_error("create needs -config, -address or -data-dir");
+        PROMTACT_TRY(target.resolve());
+        PROMTACT_TRY(client::Client(target.options).backup(file, stale));
+        return service::verify_backup(file);
+    }
+
+    Result<service::BackupInfo> create_directory() {
+        if (::mkdir(backup_dir.c_str(), 0700) != 0)
+            return Error::from_errno(errno, "create " + backup_dir);
+        PROMTACT_TRY(sync_directory(backup_dir + "/.."));
+        auto info = create();
+        if (!info) ::rmdir(backup_dir.c_str());
+        return info;
+    }
+
+    Result<service::BackupInfo> restore() {
+        PROMTACT_TRY(allow("data-dir config id", mode));
+        PROMTACT_TRY(target.load_file());
+        if (data_dir.empty() ? target.id == 0 : !target.config.empty())
+            return usage_error("restore needs either -data-dir, or -config with -id");
+        if (data_dir.empty()) data_dir = target.file.find(target.id)->data_dir;
+        return service::restore_backup(file, data_dir);
+    }
+
+    void show(const service::BackupInfo& info) const {
+        if (json) {
+            JsonWriter document;
+            document.field("file", file);
+            document.field("cluster", strings::hex(info.cluster));
+            document.field("index", info.index);
+            document.field("term", info.term);
+            document.field("keys", info.keys);
+            document.field("bytes", info.bytes);
+            document.field("digest", info.digest);
+            document.field("sha256", info.sha256);
+            print(document.finish());
+        } else if (!words.empty()) { // scripts that use -mode expect no output
+            print(fmt::format(
+                "{}: verified; keys={} index={} bytes={} digest={}\n", file, info.keys, info.index,
+                info.bytes, info.digest));
+            if (mode == "restore") print("restored into " + data_dir + "\n");
+        }
+    }
+};
+
+} // namespace
+} // namespace remote
+
+int run_backup(std::span<const std::string> arguments) {
+    remote::BackupCommand backup;
+    FlagSet& flags = backup.flags;
+    flags.positionals("MODE", backup.words, 0, 1, "create, verify or restore");
+    flags.text("mode", backup.mode, "the same as MODE, but prints nothing");
+    flags.text("file", backup.file, "the backup file");
+    flags.text("backup-dir", backup.backup_dir, "instead of -file: a directory for state.backup");
+    flags.text("data-dir", backup.data_dir, "the data directory of a stopped node");
+    backup.target.add_flags(flags);
+    flags.flag("stale", backup.stale, "back up one member's state without a quorum");
+    flags.flag("json", backup.json, "print JSON");
+    flags.footer(remote::backup_footer);
+    if (const auto exit = flags.parse(arguments)) return *exit;
+    const auto info = backup.run();
+    if (!info) {
+        remote::report("backup", info.error());
+        return 1;
+    }
+    backup.show(*info);
+    return 0;
+}
+
+} // namespace promtact::harness

@@ -1,0 +1,318 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// promtact ctl: reads, writes and administers a running cluster.
+#include <algorithm>
+#include <charconv>
+#include <fstream>
+
+#include <unistd.h>
+
+#include <fmt/core.h>
+
+#include <promtact/base/json_writer.hpp>
+#include <promtact/base/numbers.hpp>
+#include <promtact/base/text.hpp>
+#include <promtact/harness/word.hpp>
+
+#include "commands/client/commands.hpp"
+#include "commands/client/ctl_numeric.hpp"
+
+namespace promtact::harness {
+namespace remote {
+namespace {
+
+using wire::Op;
+
+struct Verb {
+    std::string_view name{};
+    Op op = Op::status;
+    std::string_view operands{};
+    std::size_t min = 0;
+    std::size_t max = 0;
+    std::string_view flags{};
+    std::string_view summary{};
+};
+
+constexpr Verb verbs[] = {
+    {"put", Op::put, "KEY VALUE", 2, 2, "hex value-file", "set a key"},
+    {"get", Op::get, "KEY", 1, 1, "hex stale raw", "print a value"},
+    {"delete", Op::remove, "KEY", 1, 1, "hex", "remove a key"},
+    {"cas", Op::compare_and_set, "KEY OLD NEW", 3, 3, "hex value-file",
+     "set a key if it holds OLD"},
+    {"create", Op::compare_and_set, "KEY VALUE", 2, 2, "hex value-file", "set a key if absent"},
+    {"range", Op::range, "[FROM [END]]", 0, 2, "hex stale prefix limit", "list keys; excludes END"},
+    {"status", Op::status, "", 0, 0, "", "show the state of every member"},
+    {"member list", Op::status, "", 0, 0, "", "show the membership"},
+    {"member add", Op::member_add, "ID [PEER CLIENT]", 1, 3, "", "add a learner"},
+    {"member promote", Op::member_promote, "ID", 1, 1, "force", "make a learner a voter"},
+    {"member remove", Op::member_remove, "ID", 1, 1, "force", "remove a member"},
+    {"transfer", Op::transfer, "[ID]", 0, 1, "", "transfer leadership"},
+};
+
+constexpr std::string_view ctl_footer = R"(
+Without -config or -address, the address is 127.0.0.1:9201. Put -- before a key or value that
+begins with a dash. Without an operation word, ctl sends one version 1 request to one node; its
+client id is random unless -client or -request is given.
+
+examples:
+  promtact ctl -c demo/cluster.json put greeting hello
+  promtact ctl -c demo/cluster.json range -prefix user/ -json
+  promtactctl -address 127.0.0.1:9201 -operation put -key 10 -value 11
+
+exit codes:
+  0   done
+  1   get: no such key; version 1: transport error
+  2   bad arguments or cluster file
+  3   refused, or the comparison failed; nothing was changed
+  4   no member could be reached; nothing was changed
+  5   no leader, or overloaded; nothing was changed
+  6   unknown outcome: the change may or may not take effect
+)";
+
+Result<std::string> from_hex(const std::string& word) {
+    std::string bytes;
+    for (std::size_t at = 0; at < word.size(); at += 2) {
+        std::uint8_t byte = 0;
+        const char* pair = word.data() + at;
+        if (at + 1 == word.size() || std::from_chars(pair, pair + 2, byte, 16).ptr != pair + 2)
+            return usage_error("-hex: " + shown(word) + " is not pairs of hexadecimal digits");
+        bytes += static_cast<char>(byte);
+    }
+    return bytes;
+}
+
+// Reads one byte beyond the limit, so that the client refuses the value instead of truncating it.
+Result<std::string> read_value(const std::string& path) {
+    std::ifstream file(path == "-" ? "/dev/stdin" : path, std::ios::binary);
+    std::string value(wire::value_bytes_max + 1, '\0');
+    file.read(value.data(), static_cast<std::streamsize>(value.size()));
+    if (!file.is_open() || file.bad()) return Error::from_errno(errno, "-value-file: read " + path);
+    value.resize(static_cast<std::size_t>(file.gcount()));
+    return value;
+}
+
+// The first key after all keys with this prefix; empty if there is none.
+std::string prefix_end(std::string prefix) {
+    prefix.erase(prefix.find_last_not_of('\xff') + 1);
+    if (!prefix.empty()) prefix.back() = static_cast<char>(prefix.back() + 1);
+    return prefix;
+}
+
+class Ctl {
+  public:
+    Result<int> run(std::span<const std::string> arguments) {
+        add_flags();
+        if (const auto exit = flags_.parse(arguments)) return *exit;
+        // The version 1 form has no cluster file, so `ctl -c FILE` alone can show the table.
+        if (words_.empty() && flags_.given("config") && !flags_.given("operation"))
+            words_ = {"status"};
+        Verb verb{.name = "a version 1 request", .flags = "operation client request key value"};
+        const bool numeric = words_.empty();
+        if (numeric) {
+            PROMTACT_TRY(only_flags(flags_, {"json"}, "", verb.name));
+        } else {
+            PROMTACT_TRY_ASSIGN(verb, take_verb());
+        }
+        PROMTACT_TRY(only_flags(
+            flags_,
+            {"hex", "value-file", "stale", "raw", "prefix", "limit", "force", "operation", "client",
+             "request", "key", "value"},
+            verb.flags, verb.name));
+        if (raw_ && (json_ || hex_)) return usage_error("-raw excludes -json and -hex");
+        PROMTACT_TRY(target_.resolve());
+        if (numeric) return numeric_.run(flags_, target_.options);
+        if (verb.op == Op::status) {
+            PROMTACT_TRY(
+                (verb.name == "status" ? print_status : print_members)(target_.options, json_));
+            return 0;
+        }
+        request_.op = verb.op;
+        PROMTACT_TRY(verb.op >= Op::member_add ? take_member() : take_data());
+        return send();
+    }
+
+  private:
+    void add_flags() {
+        flags_.positionals("OPERATION", words_, 0, 5, "an operation and its operands; see below");
+        target_.add_flags(flags_);
+        flags_.flag("json", json_, "print JSON");
+        flags_.flag("hex", hex_, "keys and values are hexadecimal, in arguments and output");
+        flags_.text("value-file", value_file_, "read the new value from this file; - is stdin");
+        flags_.flag("raw", raw_, "get: print the exact bytes, without a newline");
+        flags_.flag("stale", request_.stale, "read without a quorum; not linearizable");
+        flags_.text("prefix", prefix_, "range: only keys that begin with this");
+        flags_.number("limit", limit_, 0, UINT32_MAX, "range: number of keys; 0 is all");
+        flags_.flag("force", request_.force, "skip the safety checks of a membership change");
+        numeric_.add_flags(flags_);
+        std::string footer = "operations:\n";
+        for (const Verb& verb : verbs)
+            footer += fmt::format(
+                "  {:30}{}\n", fmt::format("{} {}", verb.name, verb.operands), verb.summary);
+        flags_.footer(footer.append(ctl_footer));
+    }
+
+    // Leaves the operands in words_.
+    Result<Verb> take_verb() {
+        const bool two = words_[0] == "member" && words_.size() > 1;
+        const std::string name = two ? "member " + words_[1] : words_[0];
+        words_.erase(words_.begin(), words_.begin() + (two ? 2 : 1));
+        const std::size_t operands = words_.size() + (value_file_.empty() ? 0 : 1);
+        std::vector<std::string_view> names;
+        for (const Verb& verb : verbs) {
+            names.push_back(verb.name);
+            if (verb.name != name) continue;
+            if (operands >= verb.min && operands <= verb.max) return verb;
+            return usage_error(fmt::format("expected: {} {}", verb.name, verb.operands));
+        }
+        return usage_error(fmt::format(
+            "unknown operation {}; use one of: {}", shown(name), strings::joined(names)));
+    }
+
+    Result<void> take_member() {
+        if (words_.empty()) return {};
+        request_.member = parse_u64(words_[0]).value_or(0);
+        if (request_.member == 0 || request_.member > wire::member_id_max)
+            return usage_error(fmt::format(
+                "{} is not a member id (1 to {})", shown(words_[0]), wire::member_id_max));
+        if (request_.op != Op::member_add) return {};
+        if (const auto* node = target_.file.find(request_.member);
+            node != nullptr && words_.size() == 1)
+            words_.insert(words_.end(), {node->peer, node->client});
+        if (words_.size() != 3)
+            return usage_error(
+                "give the PEER and CLIENT addresses, or list the node in the cluster file");
+        PROMTACT_TRY(wire::parse_address(words_[1]));
+        PROMTACT_TRY(wire::parse_address(words_[2]));
+        request_.peer_address = words_[1];
+        request_.client_address = words_[2];
+        return {};
+    }
+
+    Result<void> take_data() {
+        if (!prefix_.empty() && !words_.empty())
+            return usage_error("give -prefix or FROM, not both");
+        if (!prefix_.empty()) words_ = {prefix_};
+        for (std::string& word : words_) {
+            PROMTACT_TRY_ASSIGN(word, hex_ ? from_hex(word) : word);
+        }
+        if (!prefix_.empty()) words_.push_back(prefix_end(words_[0]));
+        if (!value_file_.empty()) {
+            PROMTACT_TRY_ASSIGN(words_.emplace_back(), read_value(value_file_));
+        }
+        if (!words_.empty()) request_.key = words_[0];
+        if (words_.size() > 1)
+            (request_.op == Op::range ? request_.end : request_.value) = words_.back();
+        if (words_.size() > 2) request_.expected = words_[1];
+        return {};
+    }
+
+    // Gathers the pages of a range into one reply.
+    client::Reply call(client::Client& client) {
+        std::vector<wire::Item> items;
+        for (;;) {
+            request_.limit = static_cast<std::uint32_t>(limit_ == 0 ? 0 : limit_ - items.size());
+            client::Reply reply = client.call(request_);
+            if (!reply.ok()) return reply;
+            const bool empty = reply.items.empty();
+            std::move(reply.items.begin(), reply.items.end(), std::back_inserter(items));
+            if (empty || !reply.more || items.size() == limit_) {
+                reply.items = std::move(items);
+                return reply;
+            }
+            request_.key = items.back().key + '\0';
+        }
+    }
+
+    Result<int> send() {
+        client::Client client(target_.options);
+        const client::Reply reply = call(client);
+        if (!wire::is_retryable(reply.status)) client.close();
+        if (json_) print(json_of(reply));
+        if (reply.status == wire::Status::mismatch)
+            return Error{
+                Errc::refused, 0,
+                fmt::format(
+                    "mismatch: {} {}", shown(request_.key),
+                    reply.found ? "holds " + shown(reply.value) : "does not exist")};
+        if (!reply.ok()) return reply.error();
+        if (request_.op == Op::get && !reply.found)
+            return Error{Errc::system, 0, "no such key: " + shown(request_.key)};
+        if (json_) return 0;
+        print(text_of(reply));
+        if (reply.more) std::fputs("promtact ctl: more keys follow; -limit 0 lists all\n", stderr);
+        return 0;
+    }
+
+    [[nodiscard]] std::string escaped(std::string_view bytes) const {
+        return hex_ ? strings::hex(std::as_bytes(std::span(bytes))) : printable(bytes);
+    }
+
+    [[nodiscard]] std::string text_of(const client::Reply& reply) const {
+        if (raw_) return reply.value;
+        if (request_.op == Op::get)
+            return (hex_ || ::isatty(STDOUT_FILENO) != 0 ? escaped(reply.value) : reply.value) +
+                   "\n";
+        if (request_.op == Op::remove) return reply.found ? "deleted\n" : "absent\n";
+        if (request_.op == Op::transfer)
+            return fmt::format("node {} is the leader\n", reply.leader);
+        if (request_.op != Op::range) return "OK\n";
+        std::string text;
+        for (const wire::Item& item : reply.items)
+            text += escaped(item.key) + "\t" + escaped(item.value) + "\n";
+        return text;
+    }
+
+    [[nodiscard]] std::string json_of(const client::Reply& reply) const {
+        JsonWriter json;
+        const auto bytes = [&](const std::string& name, std::string_view content) {
+            if (!hex_ && valid_utf8(content)) return json.field(name, content);
+            json.field(name + "_hex", strings::hex(std::as_bytes(std::span(content))));
+        };
+        json.field("outcome", to_string(reply.outcome));
+        json.field("status", to_string(reply.status));
+        if (!reply.message.empty()) json.field("message", reply.message);
+        const bool mismatch = reply.status == wire::Status::mismatch;
+        if (!reply.ok() && !mismatch) return json.finish();
+        json.field("leader", reply.leader);
+        json.field("index", reply.index);
+        if (request_.op == Op::range) {
+            json.field_bool("more", reply.more);
+            json.array("items");
+            for (const wire::Item& item : reply.items) {
+                json.object_item();
+                bytes("key", item.key);
+                bytes("value", item.value);
+                json.end();
+            }
+            json.end();
+        } else if (!request_.key.empty()) {
+            json.field_bool("found", reply.found);
+            if (reply.found && (mismatch || request_.op == Op::get || request_.op == Op::remove))
+                bytes("value", reply.value);
+        }
+        return json.finish();
+    }
+
+    FlagSet flags_{"promtact ctl", "Reads, writes and administers a running cluster."};
+    Target target_{};
+    NumericForm numeric_{};
+    std::vector<std::string> words_{};
+    wire::Request request_{};
+    std::string value_file_{};
+    std::string prefix_{};
+    std::uint64_t limit_ = 1000;
+    bool json_ = false;
+    bool hex_ = false;
+    bool raw_ = false;
+};
+
+} // namespace
+} // namespace remote
+
+int run_ctl(std::span<const std::string> arguments) {
+    const Result<int> exit = remote::Ctl().run(arguments);
+    return exit ? *exit : remote::report("ctl", exit.error());
+}
+
+} // namespace promtact::harness

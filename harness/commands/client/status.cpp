@@ -1,0 +1,139 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// The status and membership tables.
+#include <algorithm>
+#include <tuple>
+
+#include <promtact/base/json_writer.hpp>
+#include <promtact/base/text.hpp>
+#include <promtact/gates/text_table.hpp>
+#include <promtact/harness/word.hpp>
+
+#include "commands/client/commands.hpp"
+
+namespace promtact::harness::remote {
+namespace {
+
+struct Row {
+    std::string address{};
+    wire::NodeStatus node{};
+    std::optional<Error> error{};
+};
+
+struct Survey {
+    std::vector<Row> rows{};
+    wire::NodeStatus best{}; // the most authoritative answer; id 0 if there was none
+
+    static bool leads(const wire::NodeStatus& node) { return node.role == "leader" && node.ready; }
+
+    void ask(const std::string& address, const client::Options& options) {
+        auto node = client::status_of(address, options);
+        if (!node) return rows.push_back({address, {.role = "unreachable"}, node.error()});
+        const auto rank = [](const wire::NodeStatus& of) {
+            return std::tuple(of.id != 0, leads(of), of.term, of.applied);
+        };
+        if (rank(*node) > rank(best)) best = *node;
+        rows.push_back({address, std::move(*node)});
+    }
+
+    Result<void> health() const {
+        if (best.id == 0) return *rows.front().error;
+        if (!best.ready) return Error{Errc::busy, 0, "the cluster has no leader with a quorum"};
+        return {};
+    }
+};
+
+// Asks the given addresses, then the other members that they know of.
+Survey survey(const client::Options& options) {
+    Survey all;
+    for (const std::string& address : options.addresses)
+        all.ask(address, options);
+    for (const wire::Member& member : std::vector(all.best.members)) {
+        if (member.client.empty()) continue;
+        const auto same = [&](const Row& row) {
+            return row.node.id == member.id || row.address == member.client;
+        };
+        if (std::ranges::none_of(all.rows, same)) all.ask(member.client, options);
+        if (Row& row = *std::ranges::find_if(all.rows, same); row.error) row.node.id = member.id;
+    }
+    std::ranges::stable_sort(all.rows, {}, [](const Row& row) { return row.node.id; });
+    return all;
+}
+
+void write_row(const Row& row, JsonWriter& json) {
+    const wire::NodeStatus& node = row.node;
+    json.field("id", node.id);
+    json.field("address", row.address);
+    json.field("role", node.role);
+    json.field_bool("ready", node.ready);
+    if (row.error) return json.field("error", row.error->context);
+    json.field("cluster", strings::hex(node.cluster));
+    json.field("term", node.term);
+    json.field("last_index", node.last_index);
+    json.field("commit", node.commit);
+    json.field("applied", node.applied);
+    json.field("snapshot_index", node.snapshot_index);
+    json.field("keys", node.keys);
+    json.field("sessions", node.sessions);
+    json.field("digest", node.digest);
+    json.field("storage", node.storage);
+    json.field("version", node.version);
+}
+
+} // namespace
+
+Result<void> print_status(const client::Options& options, bool json) {
+    const Survey all = survey(options);
+    gates::TextTable table(
+        {"ID", "ADDRESS", "ROLE", "READY", "TERM", "COMMIT", "APPLIED", "KEYS", "DIGEST",
+         "STORAGE"});
+    JsonWriter document;
+    document.field("leader", all.best.ready ? all.best.leader : 0);
+    document.array("nodes");
+    for (const Row& row : all.rows) {
+        const wire::NodeStatus& node = row.node;
+        const auto number = [&](std::uint64_t value) {
+            return row.error ? "" : std::to_string(value);
+        };
+        table.row(
+            {node.id == 0 ? "?" : std::to_string(node.id), printable(row.address),
+             printable(node.role), node.ready ? "yes" : "no", number(node.term),
+             number(node.commit), number(node.applied), number(node.keys),
+             printable(node.digest.substr(0, 8)), printable(node.storage)});
+        document.object_item();
+        write_row(row, document);
+        document.end();
+    }
+    document.end();
+    print(json ? document.finish() : table.plain());
+    return all.health();
+}
+
+Result<void> print_members(const client::Options& options, bool json) {
+    const Survey all = survey(options);
+    if (all.best.id == 0) return all.health();
+    gates::TextTable table({"ID", "ROLE", "PEER", "CLIENT", "MATCH", "CONNECTED"});
+    JsonWriter document;
+    document.field("reported_by", all.best.id);
+    document.array("members");
+    for (const wire::Member& member : all.best.members) {
+        const char* role = member.learner ? "learner" : "voter";
+        table.row(
+            {std::to_string(member.id), role, printable(member.peer), printable(member.client),
+             std::to_string(member.match), member.connected ? "yes" : "no"});
+        document.object_item();
+        document.field("id", member.id);
+        document.field("role", role);
+        document.field("peer", member.peer);
+        document.field("client", member.client);
+        document.field("match", member.match);
+        document.field_bool("connected", member.connected);
+        document.end();
+    }
+    document.end();
+    print(json ? document.finish() : table.plain());
+    return all.health();
+}
+
+} // namespace promtact::harness::remote

@@ -1,0 +1,181 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// The cluster, ctl, backup and bench service commands, typed into a shell as a user would.
+#include <promtact/base/read_file.hpp>
+
+#include "fixture_internal.hpp"
+
+namespace promtact::cluster {
+namespace commands_test {
+
+class ServiceCommands : public ClusterFixture {
+  protected:
+    ~ServiceCommands() override {
+        for (const char* name : {"demo", "copy"}) {
+            if (auto left = LocalCluster::open(scratch / name))
+                static_cast<void>(left->kill(left->running()));
+        }
+    }
+
+    /// Returns stdout followed by stderr.
+    std::string sh(const std::string& script, int exit = 0) {
+        const process::Output output = shell(script);
+        EXPECT_EQ(output.exit_code, exit) << script << "\n" << output.out << output.err;
+        return output.out + output.err;
+    }
+    process::Output shell(const std::string& script) {
+        return process::run(
+                   {.argv = {"sh", "-ec", "PATH=$0:$PATH\n" + script, test_build_path("bin")},
+                    .directory = scratch.path()},
+                   {.timeout = 150s})
+            .value_or({.exit_code = -1});
+    }
+    std::string ctl(const std::string& words, int exit = 0) {
+        return sh("promtactctl -c cluster/cluster.json -timeout 20s " + words, exit);
+    }
+    Result<void> single_node() {
+        layout.nodes = 1;
+        return up();
+    }
+};
+
+TEST_F(ServiceCommands, TheReadmeDemoRunsAndResumes) {
+    const std::string readme = *read_text_file(test_source_path("README.md"), Bytes{1U << 20U});
+    const std::size_t begin = readme.find("promtact cluster up");
+    const std::size_t end = readme.find('\n', readme.find("promtact cluster down", begin));
+    ASSERT_NE(end, std::string::npos);
+    EXPECT_THAT(
+        sh(readme.substr(begin, end - begin)),
+        ::testing::ContainsRegex("OK\nkilled node .\nhello\nstopped node"));
+    EXPECT_THAT(sh("promtact cluster status --dir demo", 4), HasSubstr("unreachable"));
+    EXPECT_THAT(sh("promtact cluster up --dir demo --nodes 5", 3), HasSubstr("3-node cluster"));
+    sh("promtact cluster up --dir demo");
+    EXPECT_EQ(sh("promtact ctl -c demo/cluster.json get greeting"), "hello\n");
+
+    sh("mkdir copy; cp demo/*.json demo/*.pid copy");
+    EXPECT_EQ(sh("promtact cluster down --dir copy"), "no node is running\n");
+    // The original's nodes answer on the copy's ports, but the copy has not started.
+    EXPECT_THAT(sh("promtact cluster up --dir copy", 1), HasSubstr("in use"));
+    sh("promtact cluster pause --dir demo --node 1");
+    EXPECT_THAT(sh("promtact cluster down --dir demo --json"), HasSubstr("[1, 2, 3]"));
+}
+
+TEST_F(ServiceCommands, CtlReadsAndWrites) {
+    ASSERT_TRUE(ok(single_node()));
+    EXPECT_THAT(ctl("get a/1", 1), HasSubstr("no such key"));
+    ctl("create a/1 one");
+    EXPECT_THAT(ctl("create a/1 again", 3), HasSubstr("holds \"one\""));
+    EXPECT_THAT(ctl("cas a/1 two three -json", 3), HasSubstr("\"value\": \"one\""));
+    ctl("cas a/1 one 'grüß dich'");
+    ctl("put -- a/2 -2");
+    ctl("put b -value-file /dev/null");
+    EXPECT_EQ(ctl("range -prefix a/"), "a/1\tgrüß dich\na/2\t-2\n");
+    EXPECT_EQ(ctl("range a/2"), "a/2\t-2\nb\t\n");
+    EXPECT_THAT(ctl("range -limit 1"), HasSubstr("more keys follow"));
+    EXPECT_EQ(ctl("delete b"), "deleted\n");
+    EXPECT_EQ(ctl("delete b"), "absent\n");
+
+    ctl("-hex put ff00 1b0aff");
+    EXPECT_EQ(ctl("range b"), "\\xff\\x00\t\\x1b\\x0a\\xff\n");
+    EXPECT_EQ(ctl("-hex range -prefix ff"), "ff00\t1b0aff\n");
+    EXPECT_THAT(ctl("range b -json"), HasSubstr("\"value_hex\": \"1b0aff\""));
+    sh("head -c 1048576 /dev/urandom > large");
+    ctl("put " + std::string(wire::key_bytes_max, 'a') + " -value-file large");
+    ctl("put big -value-file - < large");
+    ctl("get big -raw | cmp - large");
+    EXPECT_EQ(ctl("range -hex | wc -l"), "5\n") << "in three pages";
+    EXPECT_THAT(ctl("put big -value-file /dev/zero", 3), HasSubstr("1 MiB"));
+}
+
+TEST_F(ServiceCommands, BadArgumentsAreNamedBeforeAnythingIsSent) {
+    ASSERT_TRUE(ok(create()));
+    const std::pair<const char*, const char*> cases[] = {
+        {"put key", "expected: put KEY VALUE"},
+        {"member", "unknown operation"},
+        {"put k v -stale", "-stale does not apply to put"},
+        {"get -hex abc", "hexadecimal"},
+        {"member remove x", "not a member id"},
+        {"member add 9", "PEER and CLIENT"},
+        {"status -id 9", "has no node 9"},
+        {"status -address nowhere", "-address"},
+        {"status -ca ca.pem", "TLS needs"},
+        {"put k -value-file missing", "missing"},
+        {"-operation scan", "scan"}};
+    for (const auto& [words, message] : cases)
+        EXPECT_THAT(ctl(words, 2), HasSubstr(message));
+    EXPECT_THAT(
+        sh("echo '{\"nodes\": x}' > bad; promtactctl -c bad status", 2), HasSubstr("bad:1:"));
+    EXPECT_THAT(sh("promtact cluster up -dir .", 3), HasSubstr("not empty"));
+    sh("promtact cluster down -dir missing", 2);
+    sh("promtactctl -c cluster/cluster.json -timeout 50ms put k v", 4);
+}
+
+TEST_F(ServiceCommands, Version1FlagsWorkAndDefaultIdsLoseNoWrite) {
+    ASSERT_TRUE(ok(single_node()));
+    const std::string old = "promtactctl -address " + node(1).client + " -key 10 -operation ";
+    EXPECT_THAT(sh(old + "get"), HasSubstr("status=4 leader=1 request=1 value=0 commit="));
+    sh(old + "put -value 11");
+    sh(old + "put -value 12");
+    EXPECT_EQ(ctl("get 10"), "12\n");
+    sh(old + "put -client 8 -request 9 -value 13");
+    sh(old + "put -client 8 -request 9 -value 14");
+    sh(old + "put -client 8 -request 8 -value 15", 3);
+    EXPECT_THAT(sh(old + "delete"), HasSubstr("value=13"));
+    ASSERT_TRUE(local->kill({1}));
+    sh(old + "status", 1);
+}
+
+TEST_F(ServiceCommands, CtlAdministersMembers) {
+    ASSERT_TRUE(ok(up()));
+    const auto spare = *free_addresses(2);
+    ctl("member add 7 " + spare[0] + " " + spare[1]);
+    EXPECT_THAT(ctl("member list"), HasSubstr("learner  " + spare[0]));
+    EXPECT_THAT(ctl("status -id 1"), HasSubstr(spare[1] + "  unreachable"));
+    ctl("member promote 8", 3);
+    ctl("member remove 7");
+    EXPECT_THAT(ctl("member list -json"), ::testing::Not(HasSubstr("learner")));
+    const std::string next = std::to_string(follower);
+    EXPECT_EQ(ctl("transfer " + next), "node " + next + " is the leader\n");
+    ASSERT_TRUE(local->kill({1, 2}));
+    ASSERT_TRUE(eventually([&] { return !local->status(3).value_or({.ready = true}).ready; }));
+    EXPECT_THAT(ctl("status", 5), HasSubstr("no leader"));
+}
+
+TEST_F(ServiceCommands, BackupsAreVerifiedAndOverwriteNothing) {
+    ASSERT_TRUE(ok(single_node()));
+    ctl("put key online");
+    const std::string online = "promtact backup create -c cluster/cluster.json -file saved";
+    EXPECT_THAT(sh(online), HasSubstr("keys=1"));
+    EXPECT_THAT(sh(online, 1), HasSubstr("exists"));
+    sh("head -c -1 saved > short; promtact backup verify -file short", 1);
+    sh("promtact cluster up -dir copy -restore short", 7);
+    sh("test ! -e copy; promtact cluster up -dir copy -nodes 1 -tls -restore saved");
+    EXPECT_EQ(sh("promtact ctl -c copy/cluster.json get key"), "online\n");
+
+    ctl("put key offline");
+    const std::string old = "promtact-backup -data-dir cluster/node-1 -backup-dir old -mode ";
+    sh(old + "create", 1); // the node is running
+    ASSERT_TRUE(local->kill({1}));
+    EXPECT_EQ(sh(old + "create"), "");
+    EXPECT_THAT(sh(old + "restore", 1), HasSubstr("not empty"));
+    sh("rm -r cluster/node-1; " + old + "restore");
+    ASSERT_TRUE(ok(up()));
+    EXPECT_EQ(ctl("get key"), "offline\n");
+}
+
+// Whether the targets are met depends on the machine; the exit code must match the verdict.
+TEST_F(ServiceCommands, TheBenchmarkMeasuresBothSystemsAndCleansUp) {
+    if (sh("promtact help").find("\n  bench ") == std::string::npos)
+        GTEST_SKIP() << "this build has no benchmarks";
+    if (!process::find_program("etcd")) GTEST_SKIP() << "etcd is not installed";
+    const auto output =
+        shell("promtact bench service -peer etcd -seconds 1 -keys 200 -clients 1 -basic -json");
+    EXPECT_THAT(output.out, HasSubstr("\"etcd_get_latency\"")) << output.err;
+    EXPECT_THAT(output.out, HasSubstr("\"put_p50_ratio\""));
+    EXPECT_THAT(output.out, HasSubstr(output.exit_code == 0 ? "\"pass\"" : "\"missed "));
+    EXPECT_THAT(scratch.names(), ::testing::IsEmpty());
+}
+
+} // namespace commands_test
+} // namespace promtact::cluster
