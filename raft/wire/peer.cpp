@@ -17,8 +17,10 @@ void hello_fields(auto& io, auto& h) {
 
 /// The binding stops compiling when raft::Message gains a field, so none is dropped silently.
 void message_scalars(auto& io, auto& message) {
-    auto& [type, reject, transfer, from, to, term, index, log_term, commit, hint, hint_term, context, entries, chunk] =
-        message;
+    // clang-format off
+    auto& [type, reject, transfer, from, to, term, index, log_term, commit, hint, hint_term,
+           context, entries, chunk] = message;
+    // clang-format on
     io(reject, transfer, from, to, term, index, log_term, commit, hint, hint_term, context);
 }
 

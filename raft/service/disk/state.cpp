@@ -59,7 +59,7 @@ Result<kv::Answer> State::apply(const raft::Entry& entry) {
 Result<kv::Answer> State::apply_version1(const raft::Entry& entry) {
     bool put = false;
     std::uint64_t key = 0;
-    LastWrite write{.index = entry.index};
+    LastWrite write{.index = entry.index, .content = digest128(entry.data).low};
     wire::Reader in(entry.data.subspan(1));
     in(put, write.client, write.request, key, write.value);
     PROMTACT_TRY(in.finish("a version 1 log entry"));
@@ -67,7 +67,7 @@ Result<kv::Answer> State::apply_version1(const raft::Entry& entry) {
     const auto last = last_writes_.find(write.client);
     if (last != last_writes_.end() && write.request <= last->second.request) {
         machine.skip_to(entry.index);
-        if (write.request < last->second.request)
+        if (write.content != last->second.content)
             return kv::Answer{.status = kv::Status::stale_request};
         return kv::Answer{.duplicate = true, .value = std::to_string(last->second.value)};
     }
@@ -102,7 +102,7 @@ void State::begin_snapshot() {
         out(id, member.peer, member.client);
     out(static_cast<std::uint32_t>(last_writes_.size()));
     for (const auto& [client, last] : last_writes_)
-        out(client, last.request, last.value, last.index);
+        out(client, last.request, last.value, last.index, last.content);
     store_le<std::uint32_t>(piece_, 0, state_version);
     store_le<std::uint32_t>(piece_, 4, static_cast<std::uint32_t>(piece_.size()));
     head_unread_ = true;
@@ -142,7 +142,7 @@ Result<State> StateLoader::finish() && {
     wire::Reader in(std::span<const std::byte>(head_).subspan(head_fixed_bytes));
     in.list(members, head_bytes_max, [&in](auto& m) { in(m.id, m.peer, m.client); });
     in.list(writes, version1_clients_max, [&in](auto& w) {
-        in(w.client, w.request, w.value, w.index);
+        in(w.client, w.request, w.value, w.index, w.content);
     });
     PROMTACT_TRY(in.finish("the snapshot's head"));
     for (const wire::Member& member : members)

@@ -49,6 +49,7 @@ class State {
         std::uint64_t request = 0;
         std::uint64_t value = 0;
         raft::Index index = 0;
+        std::uint64_t content = 0; // hash of the request, which tells a retry from a reused id
     };
 
     Result<kv::Answer> apply_version1(const raft::Entry& entry);

@@ -10,6 +10,7 @@
 #include <sys/eventfd.h>
 
 #include <promtact/base/file_storage.hpp>
+#include <promtact/base/sys.hpp>
 
 namespace promtact::service {
 namespace {
@@ -18,7 +19,7 @@ class ThreadStorage final : public Storage {
   public:
     ThreadStorage(std::unique_ptr<FileStorage> files, UniqueFd event)
         : files_(std::move(files)), limits_(files_->limits()), event_(std::move(event)),
-          worker_([this] { work(); }) {}
+          worker_([this, calls = sys()] { work(calls); }) {}
 
     ~ThreadStorage() override {
         {
@@ -60,7 +61,8 @@ class ThreadStorage final : public Storage {
     }
 
   private:
-    void work() {
+    void work(const SysCalls& calls) {
+        const ScopedSysCalls inherited(calls); // faults injected into our creator apply here too
         std::unique_lock lock(mutex_);
         while (true) {
             changed_.wait(lock, [this] { return stopping_ || !queued_.empty(); });

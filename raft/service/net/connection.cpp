@@ -47,7 +47,7 @@ void Server::read(const ConnectionRef& c) {
     c->landing.resize(c->is_member() ? member_buffer_bytes : small_buffer_bytes);
     c->socket.async_read_some(
         asio::buffer(c->landing), [this, c](std::error_code error, std::size_t count) {
-            c->reading = false;
+            if (!error && !c->is_member()) return readable_.push_back({c, count});
             if (c->closed) return;
             if (!error) return on_read(c, count);
             if (error != asio::error::eof || c->port != Port::client) return close(c);
@@ -57,6 +57,7 @@ void Server::read(const ConnectionRef& c) {
 }
 
 void Server::on_read(const ConnectionRef& c, std::size_t count) {
+    c->reading = false;
     if (c->member != 0 || (c->input.empty() && !c->blocked && !c->handshaking()))
         c->progress = now_;
     receive(c, std::span(c->landing).first(count));

@@ -42,13 +42,22 @@ Result<void> Server::run() {
     return node_->close();
 }
 
-/// Handles all input that is ready before it lets the node act, so that one batch covers it.
+/// Handles the input that is ready before it lets the node act, so that one batch covers it.
+/// Clients share a time slice of their own: however many are busy, members, the disk and the timer
+/// are served again after it, so overload does not cause elections.
 void Server::run_once() {
+    using Steady = std::chrono::steady_clock;
+    constexpr std::chrono::milliseconds slice{1};
     if (!busy_) io_.run_one();
-    const auto limit = std::chrono::steady_clock::now() + std::chrono::milliseconds(1);
-    while (io_.poll_one() > 0 && std::chrono::steady_clock::now() < limit) {
+    auto limit = Steady::now() + slice;
+    while (io_.poll_one() > 0 && Steady::now() < limit) {
     }
-    busy_ = node_->turn();
+    for (limit = Steady::now() + slice; !readable_.empty() && Steady::now() < limit;) {
+        const auto& [c, count] = readable_.front();
+        if (!c->closed) on_read(c, count);
+        readable_.pop_front();
+    }
+    busy_ = node_->turn() || !readable_.empty();
     flush();
     if (stats_.buffered_bytes > buffer_budget) enforce_budget();
 }

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <chrono>
+#include <deque>
 #include <list>
 #include <map>
 #include <memory>
@@ -156,6 +157,7 @@ class Server final : public Network {
     std::map<Port, std::set<ConnectionId>>
         unproven_{}; // accepted but not established, oldest first
     std::map<std::uint64_t, Link> links_{};
+    std::deque<std::pair<ConnectionRef, std::size_t>> readable_{}; // with the bytes in `landing`
     std::vector<ConnectionRef> to_flush_{};
     wire::Bytes scratch_ = wire::Bytes(64 << 10);
     ConnectionId last_id_ = 0;

@@ -165,9 +165,10 @@ Result<void> Replica::take_output() {
 }
 
 Result<void> Replica::apply_committed() {
+    constexpr std::uint64_t run_cost = 192; // heap memory of a block besides its entries
     for (const raft::Entries& run : output_.apply) {
         growth_.entries += run.size();
-        growth_.bytes += run.bytes() + run.size() * raft::entry_cost;
+        growth_.bytes += run.bytes() + run.size() * raft::entry_cost + run_cost;
         for (const raft::Entry& entry : run) {
             PROMTACT_TRY_ASSIGN(kv::Answer answer, state_.apply(entry));
             if (entry.kind == raft::EntryKind::command) ++committed_;

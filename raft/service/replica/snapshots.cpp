@@ -126,6 +126,9 @@ Result<void> Replica::abandon_snapshot(const Error& why) {
     snapshot_retry_ = now() + std::chrono::seconds(1);
     log_event(LogLevel::warn, "snapshot abandoned", {{"reason", describe(why)}});
     if (backup_needs_snapshot()) backup_->failure = "cannot write a snapshot: " + describe(why);
+    // Starting an empty snapshot deletes the partial one, whose space the WAL needs more.
+    if (const auto meta = core_.snapshot_at(state_.machine.applied()); full && meta)
+        static_cast<void>(store().snapshots().begin(*meta).has_value());
     return {};
 }
 

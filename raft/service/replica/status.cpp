@@ -185,8 +185,7 @@ std::string Replica::metrics() const {
     out.add("promtact_wal_segments", "Live WAL segments.", wal.segments().size());
     out.add("promtact_disk_full", "1 if the WAL cannot grow.", wal.disk_full());
     out.add(
-        "promtact_log_damaged", "1 until a leader has repaired the log.",
-        static_cast<bool>(core_.possible_loss()));
+        "promtact_log_damaged", "1 until a leader has repaired the log.", core_.possible_loss());
     add_process(out, network_.stats());
     return prometheus::TextSerializer().Serialize(out.families);
 }

@@ -100,13 +100,16 @@ enum class Status : std::uint8_t {
 std::string_view to_string(Op op) noexcept;
 std::string_view to_string(Status status) noexcept;
 
+/// The same request may succeed later or at another member.
 constexpr bool is_retryable(Status status) noexcept {
     return status >= Status::not_leader && status <= Status::leadership_lost;
 }
+/// The write may have taken effect, or still may.
 constexpr bool is_outcome_unknown(Status status) noexcept {
     return status == Status::timeout || status == Status::leadership_lost;
 }
 
+/// One result of a range.
 struct Item {
     std::string key{};
     std::string value{};

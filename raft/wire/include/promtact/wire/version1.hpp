@@ -14,8 +14,10 @@
 namespace promtact::wire::v1 {
 
 enum class Op : std::uint8_t { put = 1, remove = 2, get = 3, status = 4 };
+/// `internal` is never sent.
 enum class Status : std::uint16_t { ok, not_leader, busy, invalid, not_found, timeout, internal };
 
+/// A write needs a non-zero client id and a request id above that of its previous write.
 struct Request {
     Op op = Op::status;
     std::uint64_t client = 0;
@@ -25,6 +27,7 @@ struct Request {
     friend bool operator==(const Request&, const Request&) = default;
 };
 
+/// `value` is what was stored, read or deleted.
 struct Response {
     Status status = Status::ok;
     std::uint32_t leader = 0;

@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <promtact/wire/version1.hpp>
+
+#include "fixture_internal.hpp"
+
+namespace promtact::service {
+namespace requests_test {
+
+/// Sends `count` copies at once and counts the responses by status.
+std::map<Status, int> burst(const std::string& address, const wire::Request& request, int count) {
+    auto connection = Service::connect(address);
+    for (int i = 0; i < count; ++i)
+        connection.send(request);
+    std::map<Status, int> counts;
+    for (int i = 0; i < count; ++i)
+        ++counts[connection.receive(patience())->status];
+    return counts;
+}
+
+TEST_F(Service, PipelinedRequestsShareSyncsAndReadRounds) {
+    launch(3);
+    const std::uint64_t leader = status().leader;
+    EXPECT_EQ(burst(node(leader).client, {.op = Op::put, .key = "k"}, 1000)[Status::ok], 1000);
+    EXPECT_LT(metric("promtact_wal_syncs_total", leader), 100);
+    const double rounds = metric("promtact_read_rounds_total", leader);
+    const std::uint64_t follower = leader % 3 + 1;
+    EXPECT_EQ(burst(node(follower).client, {.op = Op::get, .key = "k"}, 1000)[Status::ok], 1000);
+    EXPECT_LT(metric("promtact_read_rounds_total", leader), rounds + 200);
+    EXPECT_EQ(ask({.op = Op::put, .key = "k"}, follower).leader_address, node(leader).client);
+    for (const char* value : {"a", "b", "c", "d"}) {
+        ASSERT_TRUE(user().put("k", value).ok());
+        EXPECT_EQ(ask({.op = Op::get, .key = "k"}, follower).value, value);
+    }
+}
+
+TEST_F(Service, AFullQueueAnswersOverloadedAndAppliesNothingOfThat) {
+    file.queue_capacity = 4;
+    launch();
+    auto counts = burst(node().client, {.op = Op::put, .key = "k"}, 500);
+    EXPECT_GE(counts[Status::ok], 4);
+    EXPECT_GT(counts[Status::overloaded], 0);
+    EXPECT_EQ(metric("promtact_busy_total"), 500 - counts[Status::ok]);
+    EXPECT_EQ(metric("promtact_committed_total"), counts[Status::ok]);
+    EXPECT_EQ(metric("promtact_requests_in_flight"), 0);
+}
+
+TEST_F(Service, TheLargestRequestsReplicateAndRangesAreBounded) {
+    launch(2);
+    auto client = user();
+    const std::string key(wire::key_bytes_max, 'k');
+    const std::string value(wire::value_bytes_max, '\0');
+    ASSERT_TRUE(client.put("a", value.substr(10)).ok()); // one byte short of ending a page
+    ASSERT_TRUE(client.put(key, value).ok());
+    ASSERT_TRUE(client.compare_and_set(key, value, value).ok());
+    ASSERT_TRUE(client.put("z", "").ok());
+    const auto page = client.range("", "");
+    EXPECT_EQ(page.items.size(), 2U);
+    EXPECT_TRUE(page.more);
+    EXPECT_EQ(client.range(key + '\0', "").items, (std::vector<wire::Item>{{"z", ""}}));
+    EXPECT_EQ(client.range("", "", 1).items.size(), 1U);
+    EXPECT_FALSE(client.range("b", "z").more);
+    EXPECT_EQ(ask({.op = Op::put, .key = key + "k"}).status, Status::too_large);
+    EXPECT_EQ(ask({.op = Op::put, .key = "k", .value = value + "v"}).status, Status::too_large);
+}
+
+TEST_F(Service, Version1WritesAreDeduplicatedAcrossSnapshotAndRestart) {
+    namespace v1 = wire::v1;
+    file.snapshot_entries = 1;
+    launch();
+    const auto call = [this](const v1::Request& request) {
+        auto connection = connect(node().client);
+        v1::encode(request, connection.output());
+        EXPECT_TRUE(*connection.flush());
+        ::shutdown(connection.fd(), SHUT_WR);
+        EXPECT_TRUE(is_closed_by_server(connection));
+        return *v1::decode_response(wire::parse_frame(connection.input())->value().payload);
+    };
+    EXPECT_EQ(call({v1::Op::get, 8, 1, 10}).status, v1::Status::not_found);
+    EXPECT_EQ(call({v1::Op::put, 0, 1, 10, 11}).status, v1::Status::invalid);
+    EXPECT_EQ(call({v1::Op::put, 8, 2, 10, 11}).value, 11U);
+    const v1::Response removed = call({v1::Op::remove, 8, 3, 10});
+    EXPECT_EQ(removed.value, 11U);
+    ASSERT_TRUE(user().put("10", "12").ok());
+    ASSERT_TRUE(eventually([&] { return status().snapshot_index >= removed.commit; }));
+    stop(1);
+    launch();
+    EXPECT_EQ(call({v1::Op::remove, 8, 3, 10}).value, 11U);
+    EXPECT_EQ(call({v1::Op::put, 8, 2, 10, 11}).status, v1::Status::invalid);
+    EXPECT_EQ(call({v1::Op::put, 8, 3, 10, 13}).status, v1::Status::invalid) << "a reused id";
+    EXPECT_EQ(call({v1::Op::get, 8, 4, 10}).value, 12U);
+    EXPECT_EQ(call({v1::Op::status}).leader, 1U);
+}
+
+TEST_F(Service, WithoutAQuorumOnlyStaleReadsAndLivenessSucceed) {
+    launch(2);
+    ASSERT_TRUE(user().put("k", "v").ok());
+    ASSERT_EQ(ask({.op = Op::get, .key = "k"}).value, "v");
+    EXPECT_THAT(http("GET /readyz?verbose"), HasSubstr("200 OK"));
+    stop(2);
+    EXPECT_EQ(ask({.op = Op::get, .key = "k"}).status, Status::no_leader);
+    EXPECT_EQ(ask({.op = Op::get, .stale = true, .key = "k"}).value, "v");
+    EXPECT_TRUE(eventually([&] { return http("GET /readyz").starts_with("HTTP/1.1 503"); }));
+    EXPECT_THAT(http("GET /livez"), HasSubstr("200 OK"));
+    start(2);
+    EXPECT_EQ(user().get("k").value, "v");
+}
+
+} // namespace requests_test
+} // namespace promtact::service

@@ -1,0 +1,187 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <fstream>
+
+#include <promtact/base/read_file.hpp>
+#include <promtact/service/backup.hpp>
+
+#include "confined.hpp"
+#include "fixture_internal.hpp"
+
+namespace promtact::service {
+namespace storage_test {
+
+namespace fs = std::filesystem;
+
+std::atomic<bool> faulty = false;
+std::atomic<int> fired = 0;
+
+bool is_snapshot(int fd) {
+    return fs::read_symlink("/proc/self/fd/" + std::to_string(fd)).filename() == "snapshot.tmp";
+}
+
+struct ServiceStorage : Service {
+    void TearDown() override {
+        faulty = false;
+        Service::TearDown();
+        fired = 0;
+    }
+};
+
+TEST_F(ServiceStorage, FallsBackToPwriteWhereIoUringIsBlocked) {
+    on_server_thread = [] { EXPECT_TRUE(test_support::forbid_io_uring()); };
+    launch();
+    EXPECT_TRUE(logs("io_uring is unavailable"));
+    EXPECT_EQ(status().storage, "pwrite");
+    EXPECT_TRUE(user().put("k", "v").ok());
+    stop(1);
+    on_server_thread = [] {};
+    launch();
+    EXPECT_EQ(user().get("k").value, "v");
+}
+
+TEST_F(ServiceStorage, AFailedSyncStopsTheNodeAndIsNeverAcknowledged) {
+    io = IoMode::pwrite;
+    calls.fdatasync = [](int fd) {
+        errno = EIO;
+        return faulty ? -1 : ::fdatasync(fd);
+    };
+    launch();
+    ASSERT_TRUE(user().put("kept", "v").ok());
+    auto connection = connect(node().client);
+    faulty = true;
+    const auto response = connection.call({.op = Op::put, .key = "k"}, patience());
+    EXPECT_TRUE(!response || response->status != Status::ok);
+    EXPECT_EQ(exit_of(1).code, Errc::io);
+    faulty = false;
+    launch();
+    EXPECT_EQ(user().get("kept").value, "v");
+}
+
+TEST_F(ServiceStorage, WritesContinueWhileEverySnapshotSyncHangs) {
+    file.snapshot_entries = 10;
+    calls.fdatasync = [](int fd) {
+        if (faulty && is_snapshot(fd)) ++fired;
+        while (faulty && is_snapshot(fd))
+            std::this_thread::sleep_for(5ms);
+        return ::fdatasync(fd);
+    };
+    launch(3);
+    faulty = true;
+    auto client = user();
+    ASSERT_TRUE(eventually([&] { return client.put("k", "v").ok() && fired == 3; }));
+    for (int i = 0; i < 30; ++i)
+        ASSERT_TRUE(client.put("k", std::to_string(i)).ok());
+    EXPECT_EQ(client.get("k").value, "29");
+    EXPECT_EQ(status().snapshot_index, 0U);
+    faulty = false;
+    EXPECT_TRUE(eventually([&] { return status().snapshot_index > 0; }));
+}
+
+TEST_F(ServiceStorage, ASlowFollowerUnderLoadNeedsOnlyOneSnapshot) {
+    file.snapshot_entries = 5;
+    launch(3);
+    stop(3);
+    auto client = user();
+    ASSERT_TRUE(client.put("large", std::string(900'000, 'v')).ok());
+    const auto write_until = [&](const std::function<bool()>& done) {
+        return eventually([&] { return client.put("k", "v").ok() && done(); });
+    };
+    ASSERT_TRUE(write_until(
+        [&] { return metric("promtact_snapshots_written_total", client.get("k").leader) > 4; }));
+    // The transfer now takes many times as long as the leader needs for its next snapshot.
+    calls.fdatasync = [](int fd) {
+        if (is_snapshot(fd)) std::this_thread::sleep_for(100ms);
+        return ::fdatasync(fd);
+    };
+    start(3);
+    auto caught_up =
+        std::async(std::launch::async, [&] { return eventually([&] { return status(3).ready; }); });
+    EXPECT_TRUE(write_until([&] { return caught_up.wait_for(0s) == std::future_status::ready; }));
+    EXPECT_TRUE(caught_up.get());
+    EXPECT_EQ(status(3).snapshots_installed, 1U);
+}
+
+TEST_F(ServiceStorage, NoRoomForASnapshotFailsTheBackupButNotTheNode) {
+    calls.pwrite = [](int fd, const void* data, size_t size, off_t offset) -> ssize_t {
+        if (!faulty || !is_snapshot(fd)) return ::pwrite(fd, data, size, offset);
+        errno = ENOSPC;
+        return -1;
+    };
+    launch();
+    faulty = true;
+    auto connection = connect(node().client);
+    EXPECT_TRUE(eventually([&] {
+        return connection.call({.op = Op::backup}, patience())->status == Status::unavailable;
+    }));
+    EXPECT_TRUE(user().put("k", "v").ok());
+    faulty = false;
+    EXPECT_TRUE(user().backup(directory / "backup"));
+}
+
+TEST_F(ServiceStorage, ForeignAndPartlyWipedDirectoriesAreRefusedAndKept) {
+    launch();
+    ASSERT_TRUE(user().put("k", "v").ok());
+    EXPECT_EQ(backup_data_directory(node().data_dir, directory / "b").error().code, Errc::busy);
+    stop(1);
+    for (const char* part : {"/member.json", "/wal", "/snapshots"}) {
+        const std::string path = node().data_dir + part;
+        fs::rename(path, directory / "aside");
+        if (fs::is_directory(directory / "aside")) fs::create_directory(path);
+        start(1);
+        EXPECT_EQ(exit_of(1).code, path.ends_with("snapshots") ? Errc::corrupt : Errc::refused);
+        fs::rename(directory / "aside", path);
+    }
+    file.name = "other";
+    start(1);
+    EXPECT_THAT(exit_of(1).context, HasSubstr("belongs to cluster"));
+    file.name = "";
+    launch();
+    EXPECT_EQ(user().get("k").value, "v");
+}
+
+TEST_F(ServiceStorage, ARestoredNodeJoinsOnlyNodesOfTheSameBackup) {
+    launch(2);
+    ASSERT_TRUE(user().put("k", "old").ok());
+    ASSERT_TRUE(user().backup(directory / "backup"));
+    const std::uint64_t later_session = user().call({.op = Op::open_session}).session;
+    ASSERT_TRUE(user().put("k", "new").ok());
+    const auto restore = [&](std::uint64_t id) {
+        stop(id);
+        EXPECT_EQ(
+            restore_backup(directory / "backup", node(id).data_dir).error().code, Errc::refused);
+        fs::remove_all(node(id).data_dir);
+        EXPECT_TRUE(restore_backup(directory / "backup", node(id).data_dir));
+        start(id);
+    };
+    restore(1);
+    EXPECT_TRUE(logs("started from another backup"));
+    EXPECT_EQ(status().digest, verify_backup(directory / "backup")->digest);
+    restore(2);
+    EXPECT_EQ(user().get("k").value, "old");
+    EXPECT_GT(user().call({.op = Op::open_session}).session, later_session + 1000);
+}
+
+TEST_F(ServiceStorage, EveryDamagedOrTruncatedBackupIsRejected) {
+    launch();
+    ASSERT_TRUE(user().put("k", "v").ok());
+    const std::string digest = status().digest;
+    stop(1);
+    ASSERT_EQ(backup_data_directory(node().data_dir, directory / "good")->digest, digest);
+    EXPECT_EQ(
+        backup_data_directory(node().data_dir, directory / "good").error().code, Errc::exists);
+    const std::string good = *read_text_file(directory / "good", Bytes{4096});
+    for (std::size_t at = 0; at < good.size(); ++at) {
+        std::string damaged = good;
+        damaged[at] ^= 0x10;
+        for (const std::string& bytes : {damaged, good.substr(0, at)}) {
+            std::ofstream(directory / "bad") << bytes;
+            ASSERT_FALSE(restore_backup(directory / "bad", directory / "target")) << at;
+            fs::remove(directory / "bad");
+        }
+    }
+    EXPECT_FALSE(fs::exists(directory / "target"));
+}
+
+} // namespace storage_test
+} // namespace promtact::service
