@@ -7,6 +7,7 @@
 #include <future>
 #include <map>
 #include <mutex>
+#include <sstream>
 #include <thread>
 
 #include <netinet/in.h>
@@ -164,7 +165,10 @@ struct Service : ::testing::Test {
     }
     double metric(const std::string& name, std::uint64_t id = 1) {
         const std::string page = http("GET /metrics", id);
-        return std::stod(page.substr(page.find("\n" + name + " ")).substr(name.size() + 2));
+        std::istringstream line(page.substr(page.find("\n" + name + " ")).substr(name.size() + 2));
+        double value = 0;
+        EXPECT_TRUE(line >> value) << name;
+        return value;
     }
     bool logs(const std::string& text) {
         return eventually([&] {
