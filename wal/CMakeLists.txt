@@ -24,10 +24,10 @@ promtact_fuzz(wal snapshot/snapshot_fuzz.cpp DEPENDS promtact::wal)
 # What `promtact wal` is made of: explaining, dumping, repairing, exporting and filling a log through any storage.
 promtact_library(wal_tools UNIT wal SOURCES tools/base64.cpp tools/dump.cpp tools/dump_blocks.cpp tools/explain.cpp
   tools/export.cpp tools/export_reader.cpp tools/export_writer.cpp tools/fill.cpp tools/migrate.cpp tools/repair.cpp
-  tools/repair_run.cpp tools/salvage.cpp
+  tools/repair_run.cpp tools/salvage.cpp tools/intact_records.cpp tools/staged_log.cpp
   DEPENDS promtact::wal PRIVATE fmt::fmt)
 promtact_test(wal_tools FILES tools/dump_test.cpp tools/explain_test.cpp tools/export_gaps_test.cpp
-  tools/export_test.cpp tools/migrate_test.cpp tools/repair_test.cpp
+  tools/export_test.cpp tools/migrate_test.cpp tools/repair_test.cpp tools/intact_records_test.cpp
   DEPENDS promtact::wal_tools allocation_peak TIMEOUT 300)
 promtact_fuzz(wal tests/log_fuzz.cpp DEPENDS promtact::wal_tools allocation_peak)
 promtact_fuzz(wal tools/export_fuzz.cpp DEPENDS promtact::wal_tools)
@@ -43,6 +43,7 @@ promtact_test(wal FILES format/block_test.cpp core/clean_close_test.cpp tests/cr
   tests/crash_images_test.cpp tests/damage_files_test.cpp tests/damage_test.cpp storage/fault_storage_test.cpp
   format/format_test.cpp core/full_disk_test.cpp core/log_begin_test.cpp core/log_core_test.cpp core/log_faults_test.cpp
   format/record_test.cpp legacy/recovery_memory_test.cpp legacy/recovery_test.cpp core/tail_test.cpp
+  core/errno_matrix_test.cpp
   DEPENDS promtact::wal_crash allocation_peak promtact::wal_tools TIMEOUT 600)
 promtact_test(wal KIND campaign FILES tests/crash_campaign.cpp DEPENDS promtact::wal_crash TIMEOUT 3600)
 promtact_fuzz(wal format/record_fuzz.cpp DEPENDS promtact::wal)
@@ -56,6 +57,7 @@ if(PROMTACT_KERNEL)
   promtact_test(wal_uring KIND kernel
     FILES legacy/direct_log_failure_kernel_test.cpp legacy/direct_log_kernel_test.cpp runtime/filesystem_kernel_test.cpp
           runtime/loop_log_kernel_test.cpp runtime/shell_kernel_test.cpp runtime/shell_ladder_kernel_test.cpp
+          runtime/directory_kernel_test.cpp
     DEPENDS promtact::wal_uring promtact::uring_testing)
 
   # A writer process that is killed again and again, and the ledger of what it said.

@@ -15,18 +15,18 @@ namespace promtact::harness {
 namespace {
 
 constexpr std::string_view wal_usage =
-    R"(Makes, looks at, mends, moves and measures write-ahead logs.
+    R"(Creates, inspects, repairs, exports and benchmarks write-ahead logs.
 
 usage:
-  promtact wal create <directory>            makes an empty log
+  promtact wal create <directory>            creates an empty log
   promtact wal append <directory>            adds records, durably, and prints their LSNs
-  promtact wal verify <directory>            says whether the log stands, and if not, why
-  promtact wal stat <directory>              what it consists of
-  promtact wal dump <directory>              its segments, frames and records
-  promtact wal repair <directory>            what would mend it; mends it with the flag of the case
-  promtact wal export <directory>            its records as one JSON object a line
-  promtact wal import <directory>            makes a log of an export
-  promtact wal migrate <file> <directory>    makes a log of a file of an older format
+  promtact wal verify <directory>            checks the log and explains any damage
+  promtact wal stat <directory>              counts segments, frames and records
+  promtact wal dump <directory>              lists segments, frames and records
+  promtact wal repair <directory>            shows a repair plan; applies it with a flag
+  promtact wal export <directory>            writes the records as JSON Lines
+  promtact wal import <directory>            creates a log from an export
+  promtact wal migrate <file> <directory>    converts a file in an older format
 )";
 #ifdef PROMTACT_KERNEL
 constexpr std::string_view usage_bench =
@@ -75,6 +75,7 @@ int wal_exit(Errc code) noexcept {
     case Errc::format:
     case Errc::exists:
     case Errc::out_of_range:
+    case Errc::no_space:
         return 3;
     case Errc::corrupt:
     case Errc::io:
@@ -95,7 +96,9 @@ int wal_fail(const char* verb, const Error& error) {
                                    "exported, not made or changed"
                                  : "";
     std::fprintf(stderr, "promtact wal %s: %s%s\n", verb, describe(error).c_str(), hint);
-    return wal_exit(error.code);
+    // A log that stopped for lack of space is full, not damaged.
+    const bool full = errc_from_errno(error.sys_errno) == Errc::no_space;
+    return wal_exit(full ? Errc::no_space : error.code);
 }
 
 int wal_fail(const char* verb, const Error& error, const WalAccess& access) {

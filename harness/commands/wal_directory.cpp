@@ -2,19 +2,21 @@
 // Copyright the Promtact authors
 #include "commands/wal_directory.hpp"
 
+#include <algorithm>
 #include <cerrno>
 #include <string>
 
 #include <fcntl.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 
 #include <promtact/base/assert.hpp>
 #include <promtact/base/atomic_file.hpp>
+#include <promtact/base/directory_lock.hpp>
 #include <promtact/base/directory_owner.hpp>
 #include <promtact/base/kill_point.hpp>
 #include <promtact/base/list_directory.hpp>
 #include <promtact/base/sys.hpp>
+#include <promtact/harness/word.hpp>
 #include <promtact/wal/format.hpp>
 
 namespace promtact::harness {
@@ -29,34 +31,40 @@ Result<void> check_directory(const fs::path& directory) {
         error != std::errc::not_a_directory)
         return Error::from_errno(error.value(), directory.string());
     if (fs::is_directory(status)) return {};
+    if (!fs::exists(status) && fs::is_symlink(directory, error))
+        return Error{
+            Errc::invalid_argument, 0,
+            directory.string() + " is a symbolic link whose target does not exist"};
     return Error{
         Errc::invalid_argument, 0,
         directory.string() + (fs::exists(status) ? " is not a directory" : " is not there")};
 }
 
-/// The lock; none where nothing is to be changed and there is no LOCK.
-Result<UniqueFd> take_lock(const fs::path& directory, int flags, int operation) {
+/// Locks the directory, and LOCK, which is all that earlier releases lock. Readers do not create
+/// it.
+Result<void> take_locks(const fs::path& directory, LockMode mode, WalDirectory& log) {
     const fs::path path = directory / wal::lock_name;
-    const UniqueFd inside{sys().open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0)};
+    log.directory_lock =
+        UniqueFd{sys().open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0)};
+    const UniqueFd& inside = log.directory_lock;
     if (!inside) return Error::from_errno(errno, "open directory " + directory.string());
+    PROMTACT_TRY(lock_descriptor(inside.get(), mode, {}));
     const std::string name(wal::lock_name);
-    const int all = flags | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC;
-    const bool makes = (flags & O_ACCMODE) == O_RDWR;
+    const bool makes = mode == LockMode::exclusive;
+    const int all = (makes ? O_RDWR : O_RDONLY) | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC;
     const int opened = makes ? open_or_make(inside.get(), name.c_str(), {.flags = all})
                              : sys().openat(inside.get(), name.c_str(), all, 0);
     const int failure = opened >= 0 ? 0 : makes ? -opened : errno;
     UniqueFd fd{opened};
-    if (failure == ENOENT && !makes) return UniqueFd{};
+    if (failure == ENOENT && !makes) return {};
     const bool link = failure == ELOOP;
     if (failure != 0 && !link) return Error::from_errno(failure, "open " + path.string());
     struct stat status {};
     if (link || ::fstat(fd.get(), &status) != 0 || !S_ISREG(status.st_mode))
         return Error{Errc::refused, 0, path.string() + " is not a regular file"};
-    if (sys().flock(fd.get(), operation | LOCK_NB) == 0) return fd;
-    if (errno != EWOULDBLOCK) return Error::from_errno(errno, "lock " + path.string());
-    return Error{
-        Errc::busy, EWOULDBLOCK,
-        "the log in " + directory.string() + " is open in another process; stop it first"};
+    // A hard-linked backup shares LOCK with the original, whose writer may be changing its files.
+    log.lock = std::move(fd);
+    return lock_descriptor(log.lock.get(), mode, {});
 }
 
 /// Whether files here can be opened past the page cache, found without making one.
@@ -82,7 +90,50 @@ Result<void> give_directory(const fs::path& made, const fs::path& above) {
 
 bool is_log_file(const std::string& name) {
     return name == wal::lock_name || name == wal::super_name ||
-           wal::parse_segment_name(name) != 0 || wal::parse_segment_name(name, true) != 0;
+           wal::parse_segment_name(name) != 0 || wal::parse_segment_name(name, true) != 0 ||
+           wal::is_staged_name(name);
+}
+
+bool is_swap_marker(const std::string& name) {
+    return name == wal::super_retire_name || name == wal::super_install_name;
+}
+
+bool belongs_to_a_log(const std::string& name) {
+    return name == wal::super_name || wal::parse_segment_name(name) != 0 || is_swap_marker(name);
+}
+
+/// Errors: exists, unless the directory holds only what an interrupted import may leave
+Result<void> check_vacant(const fs::path& directory) {
+    PROMTACT_TRY_ASSIGN(const std::vector<std::string> names, list_directory(directory));
+    const bool interrupted = std::ranges::count(names, wal::import_marker_name) != 0 &&
+                             std::ranges::any_of(names, is_swap_marker);
+    for (const std::string& name : names) {
+        if (belongs_to_a_log(name) ? interrupted : is_log_file(name) || name == "lost+found")
+            continue;
+        return Error{
+            Errc::exists, 0,
+            directory.string() + " is not an empty directory: it holds " + printable(name)};
+    }
+    return {};
+}
+
+/// Removes an import's files, its markers last so that a second interruption is recognised too.
+Result<void> remove_import(const fs::path& directory) {
+    PROMTACT_TRY_ASSIGN(const std::vector<std::string> names, list_directory(directory));
+    const auto pass_of = [](const std::string& name) {
+        if (name == wal::import_marker_name) return 3;
+        if (is_swap_marker(name)) return 2;
+        return is_log_file(name) && name != wal::lock_name ? 1 : 0;
+    };
+    for (const int pass : {1, 2, 3}) {
+        for (const std::string& name : names) {
+            const fs::path path = directory / name;
+            if (pass_of(name) == pass && sys().unlink(path.c_str()) != 0)
+                return Error::from_errno(errno, "remove " + path.string());
+        }
+        PROMTACT_TRY(sync_directory(directory));
+    }
+    return {};
 }
 
 } // namespace
@@ -90,7 +141,7 @@ bool is_log_file(const std::string& name) {
 Result<WalDirectory> open_wal_to_look(const fs::path& directory) {
     PROMTACT_TRY(check_directory(directory));
     WalDirectory opened;
-    PROMTACT_TRY_ASSIGN(opened.lock, take_lock(directory, O_RDONLY, LOCK_SH));
+    PROMTACT_TRY(take_locks(directory, LockMode::shared, opened));
     PROMTACT_TRY_ASSIGN(const std::vector<std::string> names, list_directory(directory));
     using Direct = FileStorageOptions::Direct;
     PROMTACT_TRY_ASSIGN(
@@ -104,7 +155,8 @@ Result<WalDirectory> open_wal_to_look(const fs::path& directory) {
 Result<WalDirectory> open_wal_to_change(const fs::path& directory) {
     PROMTACT_TRY(check_directory(directory));
     WalDirectory opened;
-    PROMTACT_TRY_ASSIGN(opened.lock, take_lock(directory, O_RDWR, LOCK_EX));
+    PROMTACT_TRY(take_locks(directory, LockMode::exclusive, opened));
+    PROMTACT_TRY(sync_ancestors(opened.directory_lock.get()));
     PROMTACT_TRY_ASSIGN(opened.storage, FileStorage::open(directory, {}));
     return opened;
 }
@@ -114,7 +166,7 @@ Result<WalContent> wal_content(const fs::path& directory) {
     PROMTACT_TRY_ASSIGN(const std::vector<std::string> names, list_directory(directory));
     WalContent content = WalContent::nothing;
     for (const std::string& name : names) {
-        if (name == wal::super_name || wal::parse_segment_name(name) != 0) return WalContent::log;
+        if (belongs_to_a_log(name)) return WalContent::log;
         // A filesystem of its own has lost+found from the start.
         if (!is_log_file(name) && name != "lost+found") content = WalContent::other;
     }
@@ -150,37 +202,49 @@ Result<WalMaking> WalMaking::start(const fs::path& target) {
     making.target_ = target.has_filename() ? target : target.parent_path();
     making.part_ = making.target_.string() + ".part";
     std::error_code error;
-    const fs::file_status status = fs::symlink_status(making.target_, error);
-    if (fs::exists(status) && !(fs::is_directory(status) && fs::is_empty(making.target_, error))) {
-        return Error{
-            Errc::exists, 0,
-            making.target_.string() + " is there already and not an empty directory"};
-    }
+    const bool exists = fs::exists(fs::symlink_status(making.target_, error));
     kill_point();
-    PROMTACT_TRY_ASSIGN(const bool made, make_wal_directory(making.part_));
-    if (made && fs::exists(status)) {
-        PROMTACT_TRY(give_directory(making.part_, making.target_));
-    }
-    PROMTACT_TRY_ASSIGN(const WalDirectory old, open_wal_to_change(making.part_));
-    PROMTACT_TRY_ASSIGN(std::vector<std::string> left, list_directory(making.part_));
-    std::erase(left, wal::lock_name);
-    for (const std::string& name : left) {
-        if (!is_log_file(name)) {
-            return Error{
-                Errc::refused, 0, (making.part_ / name).string() + " is in the way and not ours"};
-        }
-    }
-    for (const std::string& name : left) {
-        if (!fs::remove(making.part_ / name, error) && error)
-            return Error::from_errno(error.value(), "remove " + (making.part_ / name).string());
-    }
-    making.directory_ = {};
-    making.directory_.lock = UniqueFd{::fcntl(old.lock.get(), F_DUPFD_CLOEXEC, 0)};
-    PROMTACT_TRY_ASSIGN(making.directory_.storage, FileStorage::open(making.part_, {}));
+    PROMTACT_TRY(exists ? making.start_inside() : making.start_beside());
     return making;
 }
 
+Result<void> WalMaking::start_inside() {
+    std::error_code error;
+    if (fs::exists(target_, error) && !fs::is_directory(target_, error))
+        return Error{
+            Errc::exists, 0, target_.string() + " is there already and not an empty directory"};
+    PROMTACT_TRY(check_directory(target_));
+    PROMTACT_TRY(check_vacant(target_)); // before LOCK is created
+    PROMTACT_TRY_ASSIGN(directory_, open_wal_to_change(target_));
+    PROMTACT_TRY(check_vacant(target_)); // now that no other process can change it
+    PROMTACT_TRY(remove_import(target_));
+    const std::string marker(wal::import_marker_name);
+    const int made = open_or_make(
+        directory_.directory_lock.get(), marker.c_str(),
+        {.flags = O_RDWR | O_NOFOLLOW | O_CLOEXEC});
+    if (made < 0) return Error::from_errno(-made, "create " + (target_ / marker).string());
+    const UniqueFd closed_on_return{made};
+    staged_ = std::make_unique<wal::StagedStorage>(*directory_.storage);
+    return {};
+}
+
+Result<void> WalMaking::start_beside() {
+    PROMTACT_TRY(make_wal_directory(part_));
+    PROMTACT_TRY_ASSIGN(directory_, open_wal_to_change(part_));
+    PROMTACT_TRY_ASSIGN(const std::vector<std::string> left, list_directory(part_));
+    for (const std::string& name : left) {
+        if (!is_log_file(name))
+            return Error{Errc::refused, 0, (part_ / name).string() + " is in the way and not ours"};
+    }
+    return remove_import(part_);
+}
+
 Result<void> WalMaking::publish() {
+    if (staged_) {
+        staged_->drain();
+        PROMTACT_TRY(wal::install_staged_log(*directory_.storage));
+        return wal::discard_staged_log(*directory_.storage); // the marker
+    }
     kill_point();
     if (sys().renameat(AT_FDCWD, part_.c_str(), AT_FDCWD, target_.c_str()) != 0)
         return Error::from_errno(errno, "rename " + part_.string() + " to " + target_.string());
@@ -191,7 +255,12 @@ Result<void> WalMaking::publish() {
 
 void WalMaking::abandon() noexcept {
     std::error_code ignored;
-    fs::remove_all(part_, ignored);
+    if (staged_) {
+        static_cast<void>(remove_import(target_).has_value());
+        fs::remove(target_ / wal::lock_name, ignored);
+    } else {
+        fs::remove_all(part_, ignored);
+    }
 }
 
 } // namespace promtact::harness

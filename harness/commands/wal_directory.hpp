@@ -9,20 +9,22 @@
 
 #include <promtact/base/file_storage.hpp>
 #include <promtact/base/unique_fd.hpp>
+#include <promtact/wal/staged_log.hpp>
 
 namespace promtact::harness {
 
 struct WalDirectory {
+    UniqueFd directory_lock{};
     UniqueFd lock{}; // none where there is no LOCK
     std::unique_ptr<FileStorage> storage{};
 };
 
-/// Opens nothing for writing. Holds LOCK shared, if there is one: several may look at once, and a
+/// Opens nothing for writing. Takes the locks in shared mode: several may look at once, and a
 /// program that starts meanwhile finds it busy. Reads past the page cache where that is possible.
 /// Errors: invalid_argument (no directory); busy; refused (LOCK is no file of its own); by errno.
 Result<WalDirectory> open_wal_to_look(const std::filesystem::path& directory);
 
-/// Holds LOCK alone, making it if need be. Errors: as above.
+/// Locks the directory and LOCK exclusively, making LOCK if need be. Errors: as above.
 Result<WalDirectory> open_wal_to_change(const std::filesystem::path& directory);
 
 /// What a directory holds, found without making LOCK in it.
@@ -41,25 +43,31 @@ Error no_wal(const std::filesystem::path& directory, WalContent content);
 /// made it; false when it was there. Errors: by errno
 Result<bool> make_wal_directory(const std::filesystem::path& directory);
 
-/// A new directory beside `target` that becomes it when all is done, so that a log is there whole
-/// or not at all. It belongs to the owner of the one above, or of the empty one it takes the place
-/// of.
+/// A new log that appears whole or not at all. A missing target is built as `<target>.part` and
+/// renamed. An existing one may be a mount point or a link, so the log is staged inside it.
 class WalMaking {
   public:
     /// What an earlier one that was killed left is removed.
     /// Errors: exists (the target holds something); busy; refused (what is in the way is not ours).
     static Result<WalMaking> start(const std::filesystem::path& target);
 
-    [[nodiscard]] FileStorage& storage() const noexcept { return *directory_.storage; }
+    [[nodiscard]] Storage& storage() const noexcept {
+        if (staged_) return *staged_;
+        return *directory_.storage;
+    }
     /// Durable: the name, and everything in it that was synced.
     Result<void> publish();
     /// Removes what was made.
     void abandon() noexcept;
 
   private:
+    Result<void> start_inside();
+    Result<void> start_beside();
+
     std::filesystem::path target_{};
     std::filesystem::path part_{};
     WalDirectory directory_{};
+    std::unique_ptr<wal::StagedStorage> staged_{};
 };
 
 } // namespace promtact::harness

@@ -5,10 +5,12 @@
 #include <fmt/format.h>
 
 #include <promtact/base/json_writer.hpp>
+#include <promtact/base/list_directory.hpp>
 #include <promtact/harness/flags.hpp>
 #include <promtact/harness/word.hpp>
 #include <promtact/wal/dump.hpp>
 #include <promtact/wal/explain.hpp>
+#include <promtact/wal/repair.hpp>
 
 #include "commands/wal_directory.hpp"
 #include "commands/wal_verbs.hpp"
@@ -48,8 +50,42 @@ Explanation explain_at(const ScanReport& report, const std::string& directory) {
     return words;
 }
 
-std::string as_text(const ScanReport& report, const std::string& directory) {
-    const Explanation words = explain_at(report, directory);
+struct WalFindings {
+    Explanation words{};
+    wal::Lsn lost_first = 0;
+    wal::Lsn lost_last = 0;
+    std::vector<std::string> hard_linked{};
+};
+
+/// Reads a damaged log again, so that the advice is what `repair` will do.
+WalFindings
+examine_wal(const ScanReport& report, Storage& storage, const std::string& directory, bool strict) {
+    WalFindings found{.words = explain_at(report, directory), .lost_last = report.lost_last};
+    if (report.verdict == Verdict::refuse) found.lost_first = report.end.next_lsn;
+    if (const auto files = list_directory(directory)) {
+        for (const std::string& name : *files) {
+            if (name != wal::super_name && wal::parse_segment_name(name) == 0) continue;
+            std::error_code failed;
+            const auto path = std::filesystem::path(directory) / name;
+            if (std::filesystem::is_regular_file(path, failed) &&
+                std::filesystem::hard_link_count(path, failed) > 1)
+                found.hard_linked.push_back(name);
+        }
+    }
+    if (found.words.repair == wal::RepairCase::none || found.words.code != Errc::corrupt)
+        return found;
+    const auto plan = wal::plan_repair(storage, strict);
+    if (!plan) return found;
+    found.words = wal::explain_plan(*plan);
+    if (plan->rewrite_before != 0 || !plan->reframed.empty()) {
+        found.lost_first = plan->lost_first;
+        found.lost_last = plan->lost_last;
+    }
+    return found;
+}
+
+std::string as_text(const ScanReport& report, const WalFindings& found) {
+    const Explanation& words = found.words;
     std::string text = line("verdict", words.verdict) + line("where", words.where) +
                        line("rule", words.rule) + line("found", words.why) +
                        line("stands", words.stands) + line("lost", words.lost) +
@@ -57,13 +93,18 @@ std::string as_text(const ScanReport& report, const std::string& directory) {
     if (report.slots_damaged > 0)
         text += line("note", fmt::format("{} slots of SUPER are damaged", report.slots_damaged));
     if (report.oversize) text += line("note", "a segment's file is longer than the segment");
+    if (report.undersize) text += line("note", "a segment's file is shorter than the segment");
+    if (!found.hard_linked.empty())
+        text += line(
+            "note",
+            "read-only until these files have no second hard link: " + names(found.hard_linked));
     if (report.read_only) text += line("note", "a newer version's log: may be read, not written");
     return text + line("leftover", names(report.leftovers)) +
            line("ignored", names(report.ignored));
 }
 
-void add_report(JsonWriter& json, const ScanReport& report, const std::string& directory) {
-    const Explanation words = explain_at(report, directory);
+void add_report(JsonWriter& json, const ScanReport& report, const WalFindings& found) {
+    const Explanation& words = found.words;
     json.field("verdict", to_string(report.verdict));
     json.field("refusal", to_string(report.refusal));
     json.field("rule", report.rule);
@@ -73,14 +114,16 @@ void add_report(JsonWriter& json, const ScanReport& report, const std::string& d
     json.field("found", words.why);
     json.field("stands", words.stands);
     json.field("lost", words.lost);
-    json.field("lost_first", report.verdict == Verdict::refuse ? report.end.next_lsn : 0);
-    json.field("lost_last", report.lost_last);
+    json.field("lost_first", found.lost_first);
+    json.field("lost_last", found.lost_last);
     json.field("helps", words.helps);
     json.field("repair", to_string(words.repair));
     json.field("errno", static_cast<std::uint64_t>(report.sys_errno));
     json.field_bool("ambiguous_tail", report.ambiguous_tail);
     json.field_bool("read_only", report.read_only);
     json.field_bool("oversize", report.oversize);
+    json.field_bool("undersize", report.undersize);
+    json.strings("hard_linked", found.hard_linked);
     json.field("first_live_lsn", report.first_live_lsn);
     json.field("next_lsn", report.end.next_lsn);
     json.field("slots_damaged", std::uint64_t{report.slots_damaged});
@@ -101,8 +144,8 @@ void add_common(FlagSet& flags, Common& common, std::string_view example) {
     flags.footer(wal_footer(example));
 }
 
-std::string figures_text(const wal::LogFigures& figures, const std::string& directory) {
-    std::string text = as_text(figures.report, directory);
+std::string figures_text(const wal::LogFigures& figures, const WalFindings& found) {
+    std::string text = as_text(figures.report, found);
     const wal::SegmentFigures sum = figures.sum();
     text += fmt::format(
         "segments  {} live, {} spare\nframes    {} ({} bytes with padding)\nrecords   {} ({} "
@@ -123,10 +166,10 @@ std::string figures_text(const wal::LogFigures& figures, const std::string& dire
     return text;
 }
 
-std::string figures_json(const wal::LogFigures& figures, const std::string& directory) {
+std::string figures_json(const wal::LogFigures& figures, const WalFindings& found) {
     JsonWriter json;
     json.field("schema", "promtact.wal-stat/1");
-    add_report(json, figures.report, directory);
+    add_report(json, figures.report, found);
     const wal::SegmentFigures sum = figures.sum();
     json.field("frames", sum.frames);
     json.field("frame_bytes", sum.frame_bytes);
@@ -178,7 +221,7 @@ Result<int> dump(const Common& common, const wal::DumpOptions& options, std::uin
 
 int wal_verify(std::span<const std::string> words) {
     Common common;
-    FlagSet flags("promtact wal verify", "Says whether a log stands, and if not, why.");
+    FlagSet flags("promtact wal verify", "Checks a log and explains any damage.");
     add_common(flags, common, "verify /data/log");
     if (const auto exit = flags.parse(words)) return *exit;
     const auto log = open_wal_to_look(common.paths.front());
@@ -187,28 +230,31 @@ int wal_verify(std::span<const std::string> words) {
     wal::LogScan scan(
         *log->storage, {.strict = common.strict, .index_stride_blocks = ~std::uint32_t{0}});
     scan.run();
+    const WalFindings found =
+        examine_wal(scan.report(), *log->storage, common.paths.front(), common.strict);
     if (common.json) {
         JsonWriter json;
         json.field("schema", "promtact.wal-verify/1");
-        add_report(json, scan.report(), common.paths.front());
+        add_report(json, scan.report(), found);
         std::fputs(json.finish().c_str(), stdout);
     } else {
-        std::fputs(as_text(scan.report(), common.paths.front()).c_str(), stdout);
+        std::fputs(as_text(scan.report(), found).c_str(), stdout);
     }
     return exit_of(scan.report());
 }
 
 int wal_stat(std::span<const std::string> words) {
     Common common;
-    FlagSet flags("promtact wal stat", "Says what a log consists of.");
+    FlagSet flags("promtact wal stat", "Counts a log's segments, frames and records.");
     add_common(flags, common, "stat /data/log --json");
     if (const auto exit = flags.parse(words)) return *exit;
     const auto log = open_wal_to_look(common.paths.front());
     if (!log) return wal_fail("stat", log.error(), {.directory = common.paths.front()});
     const wal::LogFigures figures = wal::survey_log(*log->storage, common.strict);
-    const std::string& directory = common.paths.front();
+    const WalFindings found =
+        examine_wal(figures.report, *log->storage, common.paths.front(), common.strict);
     const std::string text =
-        common.json ? figures_json(figures, directory) : figures_text(figures, directory);
+        common.json ? figures_json(figures, found) : figures_text(figures, found);
     std::fputs(text.c_str(), stdout);
     return exit_of(figures.report);
 }
@@ -218,7 +264,7 @@ int wal_dump(std::span<const std::string> words) {
     wal::DumpOptions options;
     std::uint64_t segment = 0;
     FlagSet flags(
-        "promtact wal dump", "Shows a log's segments and frames, up to where it can be believed.");
+        "promtact wal dump", "Shows a log's segments and frames, up to the first damage.");
     add_common(flags, common, "dump /data/log --json");
     flags.flag("records", options.records, "show each record too");
     flags.flag("payload", options.payload, "with its payload in hexadecimal");
@@ -226,7 +272,7 @@ int wal_dump(std::span<const std::string> words) {
     flags.number("through", options.through, 0, UINT64_MAX, "last LSN to show");
     flags.number(
         "segment", segment, 1, UINT64_MAX,
-        "show every block of this segment by itself instead, believed or not");
+        "show every block of this segment by itself instead, valid or not");
     if (const auto exit = flags.parse(words)) return *exit;
     options.records = options.records || options.payload;
     options.json = common.json;

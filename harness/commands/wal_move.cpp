@@ -121,6 +121,9 @@ Result<void> import(const WalInput& input, wal::LogImport& import, WalMaking& ma
 
 /// A new directory needs its rights on the one it is made in.
 WalAccess above(const std::string& target) {
+    std::error_code ignored;
+    if (std::filesystem::is_directory(target, ignored))
+        return {.directory = target, .changes = true};
     const std::filesystem::path directory = std::filesystem::path(target).parent_path();
     return {.directory = directory.empty() ? "." : directory, .changes = true};
 }
@@ -143,13 +146,25 @@ int wal_export(std::span<const std::string> words) {
     if (!log) return wal_fail("export", log.error(), {.directory = paths.front()});
     const auto tally = wal::export_log(*log->storage, options, wal_stdout());
     if (!tally) return wal_fail("export", tally.error(), {.directory = paths.front()});
+    if (std::fflush(stdout) != 0) {
+        const Error error = Error::from_errno(errno, "write to standard output");
+        return wal_fail("export", error);
+    }
     std::fprintf(
         stderr, "promtact wal export: %llu records, LSN %llu to %llu; unread %llu\n",
         static_cast<unsigned long long>(tally->records),
         static_cast<unsigned long long>(tally->first_lsn),
         static_cast<unsigned long long>(tally->next_lsn - 1),
         static_cast<unsigned long long>(tally->unread));
-    return tally->unread == 0 ? 0 : wal_exit(Errc::corrupt);
+    if (tally->conflicts > 0) {
+        std::fprintf(
+            stderr,
+            "promtact wal export: %llu frames conflict with the rest of the log, as after two "
+            "concurrent writers; records may be missing from the export (see `promtact wal dump "
+            "-segment`)\n",
+            static_cast<unsigned long long>(tally->conflicts));
+    }
+    return tally->unread == 0 && tally->conflicts == 0 ? 0 : wal_exit(Errc::corrupt);
 }
 
 int wal_import(std::span<const std::string> words) {

@@ -26,7 +26,7 @@ struct Shown {
 };
 
 wal::Explanation explain_for_repair(const wal::RepairPlan& plan, const std::string& directory) {
-    wal::Explanation words = wal::explain(plan.report);
+    wal::Explanation words = wal::explain_plan(plan);
     const std::string place = wal::place_of(plan.report);
     if (plan.report.refusal == wal::Refusal::denied)
         words.helps = wal_denied_words({.directory = directory, .file = place});
@@ -101,14 +101,17 @@ int wal_repair(std::span<const std::string> words) {
     wal::RepairConsent consent;
     std::uint64_t lsn = 0;
     bool json = false;
-    FlagSet flags("promtact wal repair", "Says what would mend a log, and mends it if told to.");
+    FlagSet flags(
+        "promtact wal repair", "Shows a repair plan, and applies it if its flag is given.");
     flags.positionals("directory", paths, 1, 1, "of the log");
     flags.flag("drop-tail", consent.drop_tail, "cut the newest segment where its tail is damaged");
     flags.number(
         "truncate-at", lsn, 1, wal::lsn_last,
         "give up every record from this LSN on; exactly the one that verify names");
-    flags.flag("rebuild-super", consent.rebuild_super, "write SUPER anew from the segments");
-    flags.flag("strict", consent.strict, "judge as verify -strict");
+    flags.flag("rebuild-super", consent.rebuild_super, "rebuild SUPER from the segments");
+    flags.flag(
+        "rewrite", consent.rewrite, "copy all records to new files when only metadata is damaged");
+    flags.flag("strict", consent.strict, "check as verify -strict");
     flags.flag("json", json, "print JSON");
     flags.footer(std::string(repair_footer) + "\n" + wal_footer("repair /data/log --drop-tail"));
     if (const auto exit = flags.parse(words)) return *exit;

@@ -38,11 +38,11 @@ wal::TextSink wal_stdout();
 
 inline constexpr std::string_view wal_exits = R"(
 exit codes:
-  0   done; for verify and dump: the log stands
+  0   done; for verify and dump: the log is valid
   1   an error, or there is no log here
   2   bad flag or path
-  3   refused: busy, of another version, not ours, full, or the flag of the case is missing
-  7   damaged, or an I/O error; for export -salvage: records are missing in what it wrote
+  3   refused: busy, disk full, unsupported version, foreign files, or wrong repair flag
+  7   damaged, or an I/O error; for export -salvage: records are missing or in conflict
   77  denied: a permission is missing
 )";
 

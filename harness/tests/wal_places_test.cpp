@@ -5,6 +5,8 @@
 // full and a read-only filesystem, a directory that holds no log.
 #include <optional>
 
+#include <fcntl.h>
+#include <sys/file.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -168,6 +170,58 @@ TEST_F(WalPlaces, ARepairWhereThereIsNoLogMakesNothing) {
     EXPECT_THAT(sound.out, HasSubstr("verdict   ok\nnothing to do\n"));
 }
 
+TEST_F(WalPlaces, ALockedDirectoryIsBusyWithoutALockFile) {
+    const std::string log = make_small(path("log"));
+    fs::remove(log + "/LOCK");
+    const UniqueFd held{::open(log.c_str(), O_RDONLY | O_CLOEXEC)};
+    ASSERT_EQ(::flock(held.get(), LOCK_EX), 0);
+    for (const char* verb : {"verify", "stat", "dump", "repair", "export", "create", "append"})
+        EXPECT_THAT(wal({verb, log}).err, HasSubstr("is open in another process")) << verb;
+}
+
+TEST_F(WalPlaces, AHardLinkedBackupCanBeReadButNotWritten) {
+    const std::string lines = wal({"export", make_small(path("log"))}).out;
+    fs::copy(
+        path("log"), path("backup"),
+        fs::copy_options::recursive | fs::copy_options::create_hard_links);
+    EXPECT_EQ(wal({"export", path("backup")}).out, lines);
+    EXPECT_THAT(wal({"verify", path("backup")}).out, HasSubstr("hard link: SUPER"));
+    const Finish append = wal({"append", path("backup")});
+    EXPECT_EQ(append.exit, 3);
+    EXPECT_THAT(append.err, HasSubstr("SUPER has a second hard link"));
+}
+
+TEST_F(WalPlaces, VerifyAdvisesTheRepairThatKeepsEveryRecord) {
+    const std::string log = make_small(path("log"));
+    const std::string lines = wal({"export", log}).out;
+    flip(segment(log, 1), 40);
+    EXPECT_EQ(line_of(wal({"verify", log}), "helps"), "`promtact wal repair -rewrite`");
+    EXPECT_EQ(wal({"repair", log, "-truncate-at", "1"}).exit, 3);
+    EXPECT_EQ(wal({"repair", log, "-rewrite"}).exit, 0);
+    EXPECT_EQ(wal({"export", log}).out, lines);
+}
+
+TEST_F(WalPlaces, AnImportThroughALinkKilledAtAnyStepIsCompleteOrRepeatable) {
+    ASSERT_EQ(wal({"create", path("log"), "-segment-bytes", "16384"}).exit, 0);
+    write(path("two"), "a\nb\n");
+    ASSERT_EQ(wal_as({.standard_input = path("two")}, {"append", path("log")}).exit, 0);
+    write(path("lines"), wal({"export", path("log")}).out);
+    fs::create_directory_symlink(path("target"), path("link"));
+    const std::vector<std::string> words{"import", path("link"), "-from", path("lines")};
+    EXPECT_THAT(wal(words).err, HasSubstr("whose target does not exist"));
+    int step = 0;
+    for (int exit = sigkill_exit; exit == sigkill_exit;) {
+        fs::remove_all(path("target"));
+        fs::create_directory(path("target"));
+        exit = wal(words, {"PROMTACT_KILL_AT=" + std::to_string(++step)}).exit;
+        if (wal({"verify", path("link")}).exit != 0) {
+            ASSERT_EQ(wal(words).exit, 0) << step;
+        }
+        ASSERT_EQ(wal({"export", path("target")}).out, read(path("lines"))) << step;
+    }
+    EXPECT_GT(step, 15);
+}
+
 /// A small ext4 of its own, with a damaged log on it.
 class WalSmallFilesystem : public WalPlaces {
   protected:
@@ -196,18 +250,55 @@ TEST_F(WalSmallFilesystem, ARepairOnAFullOneChangesNothingAndSaysWhatItNeeds) {
 
         const Finish full = wal({"repair", log, "-truncate-at", lsn});
 
-        EXPECT_EQ(full.exit, 1) << full.out << full.err;
+        EXPECT_EQ(full.exit, 3) << full.out << full.err;
         EXPECT_THAT(full.err, HasSubstr("ENOSPC"));
         EXPECT_THAT(full.err, HasSubstr("needs about 16809984 bytes beside the log"));
         EXPECT_EQ(state_of(log), before) << "no copy is left behind";
         EXPECT_EQ(wal({"verify", log}).out, verdict) << "looking needs no room";
         const std::string fresh = path("mounted") + "/fresh";
-        EXPECT_EQ(wal({"create", fresh}).exit, 1);
+        EXPECT_EQ(wal({"create", fresh}).exit, 3);
         EXPECT_FALSE(fs::exists(fresh)) << "nothing of a log that could not be made";
         fs::remove(path("mounted") + "/ballast");
     }
     EXPECT_EQ(wal({"repair", log, "-truncate-at", lsn}).exit, 0);
     EXPECT_EQ(wal({"verify", log}).exit, 0);
+}
+
+TEST_F(WalSmallFilesystem, ImportWorksOnTheMountPointOnceThereIsSpace) {
+    write(path("lines"), wal({"export", log}).out);
+    const std::vector<std::string> words{"import", path("mounted"), "-from", path("lines")};
+    EXPECT_THAT(wal(words).err, HasSubstr("it holds log"));
+    fs::remove_all(log);
+    ASSERT_TRUE(filesystem->leave(0));
+    fs::rename(path("mounted/ballast"), path("mounted/lost+found/ballast"));
+    const std::string before = state_of(path("mounted"));
+    const Finish full = wal(words);
+    EXPECT_EQ(full.exit, 3);
+    EXPECT_THAT(full.err, HasSubstr("no space"));
+    EXPECT_EQ(state_of(path("mounted")), before);
+    fs::remove(path("mounted/lost+found/ballast"));
+    EXPECT_EQ(wal(words).exit, 0);
+    EXPECT_EQ(wal({"export", path("mounted")}).out, read(path("lines")));
+}
+
+TEST_F(WalSmallFilesystem, ASparseCopyGetsItsReservationBack) {
+    constexpr std::uint64_t segment_bytes = 8U << 20U;
+    for (const std::uint64_t id : {1U, 2U, 3U}) {
+        if (id > 1) write(segment(log, id), "");
+        fs::resize_file(segment(log, id), 1U << 20U);
+        fs::resize_file(segment(log, id), segment_bytes);
+    }
+    ASSERT_TRUE(filesystem->leave(0));
+    const Finish full = wal({"append", log});
+    EXPECT_EQ(full.exit, 3);
+    EXPECT_THAT(full.err, HasSubstr("space reservation"));
+    fs::remove(path("mounted/ballast"));
+    ASSERT_EQ(wal({"append", log}).exit, 0);
+    for (const std::uint64_t id : {1U, 2U, 3U}) {
+        struct stat status {};
+        ASSERT_EQ(::stat(segment(log, id).c_str(), &status), 0);
+        EXPECT_GE(status.st_blocks * 512, status.st_size) << id;
+    }
 }
 
 TEST_F(WalSmallFilesystem, AReadOnlyOneCanBeLookedAtAndNotChanged) {

@@ -129,6 +129,8 @@ void LogCore::continue_last() {
 /// frees the disk.
 void LogCore::open_segment() {
     if (super_dirty_ || super_step_ != SuperStep::idle) return;
+    // Reserve every spare first, or the disk could fill up with no room left for a release.
+    if (storage_->limits().sparse && ready_spares() < spares_.size() && !disk_full_) return;
     if (current_.segment == 0) {
         const std::size_t wanted = last_has_room() ? 2 : 1;
         if (spares_.size() < wanted || spares_.front().file == 0) {

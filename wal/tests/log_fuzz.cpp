@@ -271,7 +271,7 @@ void mend(disk::Pool& pool, const disk::Image& image, std::uint8_t options) {
     const auto plan = plan_repair(memory, (options & strict) != 0);
     if (!plan) return;
     RepairConsent consent{
-        .drop_tail = true, .truncate_at = plan->lost_first, .rebuild_super = true};
+        .drop_tail = true, .truncate_at = plan->lost_first, .rebuild_super = true, .rewrite = true};
     const auto done = repair(memory, *plan, consent);
     if (!done) {
         PROMTACT_ASSERT(!done.error().context.empty());
@@ -284,7 +284,7 @@ void mend(disk::Pool& pool, const disk::Image& image, std::uint8_t options) {
         return;
     }
     PROMTACT_ASSERT(after.report.verdict != Verdict::refuse);
-    PROMTACT_ASSERT(after.report.end.next_lsn == plan->lost_first);
+    PROMTACT_ASSERT(after.report.end.next_lsn == std::max(plan->lost_first, plan->rewrite_before));
 }
 
 void show(disk::Pool& pool, const disk::Image& image) {

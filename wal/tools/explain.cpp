@@ -3,6 +3,7 @@
 #include <promtact/base/assert.hpp>
 #include <promtact/base/error_text.hpp>
 #include <promtact/wal/explain.hpp>
+#include <promtact/wal/repair.hpp>
 
 namespace promtact::wal {
 namespace {
@@ -32,7 +33,7 @@ bool is_at_start(const ScanReport& report) noexcept {
 RepairCase repair_of(const ScanReport& report) noexcept {
     switch (report.refusal) {
     case Refusal::super_lost:
-        return RepairCase::rebuild_super;
+        return report.replacing ? RepairCase::rewrite : RepairCase::rebuild_super;
     case Refusal::corrupt_tail:
         return RepairCase::drop_tail;
     case Refusal::missing_segment:
@@ -67,6 +68,7 @@ std::string stands_words(const ScanReport& report) {
 
 std::string lost_words(const ScanReport& report) {
     if (report.verdict == Verdict::ok || report.verdict == Verdict::fresh) return "nothing";
+    if (report.replacing) return "nothing: the new files are complete";
     const Lsn from = std::max<Lsn>(1, report.end.next_lsn);
     if (report.verdict == Verdict::prefix) {
         const bool named = report.lost_last >= from;
@@ -111,6 +113,8 @@ std::string helps_words(const ScanReport& report, RepairCase which) {
                number(report.end.next_lsn) + "`, after `promtact wal export -salvage`";
     case RepairCase::rebuild_super:
         return "`promtact wal repair -rebuild-super`";
+    case RepairCase::rewrite:
+        return "`promtact wal repair -rewrite`";
     case RepairCase::salvage:
         return "restore from a replica or backup; `promtact wal export -salvage` saves every "
                "record that can be read";
@@ -151,6 +155,8 @@ std::string_view to_string(RepairCase which) noexcept {
         return "rebuild-super";
     case RepairCase::salvage:
         return "salvage";
+    case RepairCase::rewrite:
+        return "rewrite";
     }
     return "unknown";
 }
@@ -195,6 +201,27 @@ Explanation explain(const ScanReport& report) {
     if (report.ambiguous_tail)
         words.why += "; this device tears blocks, so rot in the newest records would look the same";
     words.helps = helps_words(report, words.repair);
+    return words;
+}
+
+Explanation explain_plan(const RepairPlan& plan) {
+    Explanation words = explain(plan.report);
+    if (plan.rewrite_before != 0 || !plan.reframed.empty()) {
+        ScanReport kept = plan.report;
+        kept.end.next_lsn = plan.lost_first;
+        kept.lost_last = plan.lost_last;
+        words.repair = plan.which;
+        words.helps = helps_words(kept, plan.which);
+        words.lost =
+            plan.which == RepairCase::rewrite
+                ? "no known record: all are intact through LSN " + number(plan.rewrite_before - 1)
+                : lost_words(kept);
+    }
+    if (plan.stranded > 0) {
+        words.helps += "; to keep the " + number(plan.stranded) +
+                       " intact records after the damage, load the salvage with `promtact wal "
+                       "import -accept-gaps`";
+    }
     return words;
 }
 

@@ -106,8 +106,8 @@ missing_from(const std::string& page, const std::vector<std::string>& words) {
     return missing;
 }
 
-TEST(WalExplain, EveryWordOfTheJsonOutputsIsInTheReadme) {
-    const auto page = read_text_file(test_source_path("wal/README.md"), Bytes{1U << 16U});
+TEST(WalExplain, EveryWordOfTheJsonOutputsIsDocumented) {
+    const auto page = read_text_file(test_source_path("wal/OPERATIONS.md"), Bytes{1U << 16U});
     ASSERT_TRUE(page.has_value());
     const auto section = [&](const std::string& field) {
         const std::size_t begin = page->find("| `" + field + "` | ");
@@ -117,7 +117,7 @@ TEST(WalExplain, EveryWordOfTheJsonOutputsIsInTheReadme) {
     using Words = std::vector<std::string>;
     EXPECT_EQ(words_of<Verdict>().size(), 4U);
     EXPECT_EQ(words_of<Refusal>().size(), 15U);
-    EXPECT_EQ(words_of<RepairCase>().size(), 5U);
+    EXPECT_EQ(words_of<RepairCase>().size(), 6U);
     EXPECT_EQ(missing_from(section("verdict"), words_of<Verdict>()), Words{});
     EXPECT_EQ(missing_from(section("refusal"), words_of<Refusal>()), Words{});
     EXPECT_EQ(missing_from(section("repair`, `case"), words_of<RepairCase>()), Words{});

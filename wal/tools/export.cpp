@@ -7,6 +7,7 @@
 #include "salvage_internal.hpp"
 
 namespace promtact::wal {
+namespace {
 
 Result<void> write_frame(
     ExportWriter& writer, const FrameHeader& frame, std::span<const std::byte> bytes,
@@ -21,6 +22,8 @@ Result<void> write_frame(
     return {};
 }
 
+} // namespace
+
 Result<ExportTally>
 export_log(Storage& storage, const ExportOptions& options, const TextSink& sink) {
     ScanOptions scan_options{.strict = options.strict, .index_stride_blocks = ~std::uint32_t{0}};
@@ -29,8 +32,10 @@ export_log(Storage& storage, const ExportOptions& options, const TextSink& sink)
     const ScanReport& report = first.report();
     ExportWriter writer(sink);
     if (options.salvage) {
-        PROMTACT_TRY(salvage_log(storage, report, writer));
-        return writer.tally();
+        PROMTACT_TRY_ASSIGN(const Salvaged saved, salvage_log(storage, report, writer, {}));
+        ExportTally tally = writer.tally();
+        tally.conflicts = saved.conflicts;
+        return tally;
     }
     if (report.verdict == Verdict::refuse) {
         const Explanation words = explain(report);

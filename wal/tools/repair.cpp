@@ -6,8 +6,10 @@
 
 #include <promtact/base/assert.hpp>
 #include <promtact/wal/repair.hpp>
+#include <promtact/wal/staged_log.hpp>
 
 #include "repair_internal.hpp"
+#include "salvage_internal.hpp"
 
 namespace promtact::wal {
 namespace {
@@ -24,6 +26,8 @@ struct Survey {
     std::uint32_t end_block = 1;
     Lsn first_lsn = 0; // of the first live segment that is there
     ControlBody fence{};
+    std::uint64_t salt = 0;
+    bool sealed = false;
 };
 
 Survey survey(Storage& storage, ScanOptions options) {
@@ -35,9 +39,12 @@ Survey survey(Storage& storage, ScanOptions options) {
         if (found.segment == 0) found.first_lsn = header.first_lsn;
         found.segment = header.segment;
         found.end_block = 1;
+        found.salt = header.salt;
+        found.sealed = false;
     };
     options.on_frame = [&](const FrameHeader& frame, std::span<const std::byte> bytes) {
         found.end_block = frame.block_no + frame.blocks;
+        found.sealed = FrameKind{frame.kind} == FrameKind::seal;
         if (FrameKind{frame.kind} != FrameKind::fence) return;
         const ControlBody body = control_body(bytes, frame, layout);
         found.fence.a = std::max(found.fence.a, body.a);
@@ -90,6 +97,62 @@ Result<void> plan_cut(SnapshotPump& pump, const Survey& found, RepairPlan& plan)
     plan.super.first_live_lsn = live;
     plan.super.highest_opened = plan.segment;
     plan.super.end = report.end;
+    return {};
+}
+
+/// Bytes that one more frame may take after the cut. The last block is for the seal.
+std::size_t room_after_cut(const Survey& found, const RepairPlan& plan) {
+    const std::uint64_t blocks = plan.super.segment_bytes / block_bytes;
+    if (!plan.refusal.empty() || found.sealed || blocks <= plan.end_block + 1) return 0;
+    return std::min<std::uint64_t>(frame_blocks_max, blocks - plan.end_block - 1) * block_bytes;
+}
+
+/// The scan stops at the first damaged byte, which need not be part of a record. Extends the plan
+/// to keep everything up to the first record that is really lost.
+Result<void> keep_intact_records(Storage& storage, const Survey& found, RepairPlan& plan) {
+    const ScanReport& report = found.report;
+    const Lsn verified_end = report.end.next_lsn;
+    std::vector<std::byte> frame(room_after_cut(found, plan));
+    FrameBuilder builder;
+    if (!frame.empty()) builder.start(frame, report.super->layout, verified_end);
+    const auto reframe = [&](const RecordView& record, std::uint64_t segment) {
+        if (!frame.empty() && segment == plan.segment &&
+            record.lsn == verified_end + builder.records())
+            builder.append(record.payload, record.tag);
+    };
+    ExportWriter counter([](std::string_view) { return Result<void>{}; });
+    const Result<Salvaged> saved = salvage_log(storage, report, counter, {.on_prefix = reframe});
+    if (!saved) return saved.error().code == Errc::not_found ? Result<void>{} : saved.error();
+    const Lsn end = saved->prefix_end;
+    plan.stranded = saved->stranded;
+    // The size in SUPER may be the damage, and a rewrite would create files of that size.
+    const bool plausible = saved->largest_file_bytes >= report.super->segment_bytes / 2;
+    if (end <= std::max(verified_end, counter.tally().first_lsn)) return {};
+
+    const Lsn last = std::max(report.lost_last, counter.tally().next_lsn - 1);
+    const bool lossless = end > last && saved->newest_found && plausible;
+    if (!lossless && end == verified_end + builder.records()) {
+        const FrameBuilder::Closed closed = builder.finish(
+            {.salt = found.salt,
+             .prev_chain = report.end.chain,
+             .durable_lsn = verified_end - 1,
+             .block_no = plan.end_block});
+        frame.resize(std::size_t{closed.blocks} * block_bytes);
+        plan.reframed = std::move(frame);
+        plan.super.end = {plan.segment, end, closed.chain};
+    } else if (plausible) {
+        plan = {
+            .which = lossless ? RepairCase::rewrite : RepairCase::truncate_at,
+            .report = report,
+            .debris = plan.debris,
+            .rewrite_before = end,
+            .stranded = saved->stranded};
+    } else {
+        plan.refusal =
+            "every segment is less than half its size; use `promtact wal export -salvage`";
+    }
+    plan.lost_first = lossless ? 0 : end;
+    plan.lost_last = lossless ? 0 : last;
     return {};
 }
 
@@ -159,7 +222,8 @@ Result<void> plan_super(Storage& storage, SnapshotPump& pump, bool strict, Repai
 }
 
 bool is_debris(std::string_view name) noexcept {
-    return name == super_repair_name || name.ends_with(quarantine_part_suffix);
+    return name == super_repair_name || name.ends_with(quarantine_part_suffix) ||
+           is_staged_name(name);
 }
 
 } // namespace
@@ -186,7 +250,7 @@ Result<RepairPlan> plan_repair(Storage& storage, bool strict) {
     plan.report = found.report;
     PROMTACT_TRY_ASSIGN(const auto entries, pump.list());
     for (const SnapshotPump::Entry& entry : entries)
-        if (is_debris(entry.name)) plan.debris.push_back(entry.name);
+        if (is_debris(entry.name) && !plan.report.replacing) plan.debris.push_back(entry.name);
     plan.which = explain(plan.report).repair;
     if (plan.report.read_only) {
         plan.refusal = "the log uses a feature this version can read but not write";
@@ -206,7 +270,12 @@ Result<RepairPlan> plan_repair(Storage& storage, bool strict) {
     case RepairCase::rebuild_super:
         PROMTACT_TRY(plan_super(storage, pump, strict, plan));
         break;
+    case RepairCase::rewrite: // the staged files only have to be installed
+        break;
     }
+    const bool damaged = plan.which != RepairCase::none && plan.report.refusal != Refusal::io;
+    if (damaged && plan.report.super && plan.report.rule != "R1")
+        PROMTACT_TRY(keep_intact_records(storage, found, plan));
     return plan;
 }
 
@@ -224,8 +293,22 @@ std::vector<std::string> RepairPlan::steps() const {
             std::to_string(super.highest_opened));
         return words;
     }
+    if (which != RepairCase::rewrite)
+        words.push_back("give up " + lsn_words(lost_first, lost_last));
+    if (stranded > 0) {
+        words.push_back(
+            "leave " + std::to_string(stranded) +
+            " intact records after the damage in quarantine only; `promtact wal export -salvage` "
+            "before the repair saves them");
+    }
+    if (rewrite_before != 0)
+        words.push_back(
+            "copy all records through LSN " + std::to_string(rewrite_before - 1) + " to new files");
+    if (rewrite_before != 0 || report.replacing) {
+        words.push_back("rename the old files to *" + suffix + " and install the new ones");
+        return words;
+    }
     const std::string name = segment_name(segment);
-    words.push_back("give up " + lsn_words(lost_first, lost_last));
     if (cut) words.push_back("keep a copy of " + name + " as " + name + suffix);
     words.push_back("keep a copy of SUPER as SUPER" + suffix);
     for (auto file = removed.rbegin(); file != removed.rend(); ++file)
@@ -233,7 +316,8 @@ std::vector<std::string> RepairPlan::steps() const {
     if (cut) {
         words.push_back(
             "replace " + name + " by its first " + std::to_string(end_block) +
-            " blocks and zeros behind them");
+            (reframed.empty() ? " blocks and zeros behind them"
+                              : " blocks and the intact records that follow them"));
     }
     words.push_back("write SUPER: the log ends before LSN " + std::to_string(lost_first));
     return words;

@@ -20,6 +20,10 @@ inline constexpr std::size_t copy_chunk_bytes = 256U << 10;
 inline constexpr std::string_view super_repair_name = "SUPER.repair";
 inline constexpr std::string_view quarantine_part_suffix = ".quarantine-part";
 
+Result<std::vector<std::string>> list_names(SnapshotPump& pump);
+/// A quarantine name that is not among `names`: evidence is never overwritten.
+std::string quarantine_name(const std::string& of, const std::vector<std::string>& names);
+
 /// Whether [from, to) of a file holds anything but zeros, or is not all there.
 Result<bool>
 has_content(SnapshotPump& pump, std::string_view name, std::uint64_t from, std::uint64_t to);

@@ -8,15 +8,20 @@
 #include <cstring>
 
 #include <promtact/base/assert.hpp>
+#include <promtact/base/split_storage.hpp>
+#include <promtact/wal/fill.hpp>
 #include <promtact/wal/repair.hpp>
+#include <promtact/wal/staged_log.hpp>
 
 #include "repair_internal.hpp"
+#include "salvage_internal.hpp"
 
 namespace promtact::wal {
 namespace {
 
 constexpr std::uint32_t source_file = 2;
 constexpr std::uint32_t target_file = 3;
+constexpr std::uint32_t salvage_file = 15; // LogCore keeps it for reads, and an import makes none
 
 class Repairer {
   public:
@@ -38,27 +43,25 @@ class Repairer {
 
   private:
     Result<void> run_steps() {
-        PROMTACT_TRY(look());
+        PROMTACT_TRY_ASSIGN(names_, list_names(pump_));
         for (const std::string& name : plan_.debris)
             PROMTACT_TRY(pump_.unlink(name));
         PROMTACT_TRY(pump_.sync_dir());
-        if (plan_.which == RepairCase::none) return {};
+        if (plan_.which == RepairCase::none || plan_.rewrite_before != 0) return {};
         if (plan_.cut) PROMTACT_TRY(keep_copy(segment_name(plan_.segment)));
         if (is_there(super_name)) PROMTACT_TRY(keep_copy(std::string(super_name)));
         if (plan_.cut) PROMTACT_TRY(make_cut());
         PROMTACT_TRY(make_super());
         PROMTACT_TRY(pump_.sync_dir());
         originals_moved_ = true;
+        // Planning again could not prove the reframed records once the next segment is gone.
+        if (!plan_.reframed.empty()) PROMTACT_TRY(install_cut());
         // From the newest down, so that what remains never has a hole.
         for (auto name = plan_.removed.rbegin(); name != plan_.removed.rend(); ++name) {
-            PROMTACT_TRY(pump_.rename(*name, free_name(*name)));
+            PROMTACT_TRY(pump_.rename(*name, quarantine_name(*name, names_)));
             PROMTACT_TRY(pump_.sync_dir());
         }
-        if (plan_.cut) {
-            PROMTACT_TRY(
-                pump_.rename(segment_name(plan_.segment, true), segment_name(plan_.segment)));
-            PROMTACT_TRY(pump_.sync_dir());
-        }
+        if (plan_.cut && plan_.reframed.empty()) PROMTACT_TRY(install_cut());
         PROMTACT_TRY(pump_.rename(super_repair_name, super_name));
         return pump_.sync_dir();
     }
@@ -68,22 +71,12 @@ class Repairer {
                     (plan_.cut ? plan_.super.segment_bytes : 0));
     }
 
-    Result<void> look() {
-        PROMTACT_TRY_ASSIGN(const auto entries, pump_.list());
-        for (const SnapshotPump::Entry& entry : entries)
-            names_.push_back(entry.name);
-        return {};
+    Result<void> install_cut() {
+        PROMTACT_TRY(pump_.rename(segment_name(plan_.segment, true), segment_name(plan_.segment)));
+        return pump_.sync_dir();
     }
     [[nodiscard]] bool is_there(std::string_view name) const {
         return std::find(names_.begin(), names_.end(), name) != names_.end();
-    }
-    /// A name for the quarantine that nothing has: evidence is never overwritten.
-    std::string free_name(const std::string& of) {
-        std::string name = of + std::string(quarantine_suffix);
-        for (std::uint64_t n = 2; is_there(name); ++n)
-            name = of + std::string(quarantine_suffix) + "." + std::to_string(n);
-        names_.push_back(name);
-        return name;
     }
 
     /// An empty file of that name, whatever was there.
@@ -123,7 +116,7 @@ class Repairer {
         PROMTACT_TRY_ASSIGN(const std::uint64_t size, pump_.open(source_file, name));
         PROMTACT_TRY(start(part));
         PROMTACT_TRY(copy(name, part, size, size));
-        const std::string kept = free_name(name);
+        const std::string kept = quarantine_name(name, names_);
         PROMTACT_TRY(pump_.rename(part, kept));
         made_.push_back(kept);
         return pump_.sync_dir();
@@ -134,8 +127,13 @@ class Repairer {
         const std::string made = segment_name(plan_.segment, true);
         PROMTACT_TRY(pump_.open(source_file, name));
         PROMTACT_TRY(start(made));
-        return copy(
-            name, made, std::uint64_t{plan_.end_block} * block_bytes, plan_.super.segment_bytes);
+        const std::uint64_t kept = std::uint64_t{plan_.end_block} * block_bytes;
+        PROMTACT_TRY(copy(name, made, kept, plan_.super.segment_bytes));
+        if (plan_.reframed.empty()) return {};
+        PumpBuffer frame(plan_.reframed.size(), pump_.limits().align_memory);
+        std::ranges::copy(plan_.reframed, frame.span().begin());
+        PROMTACT_TRY(pump_.write(target_file, kept, frame.span(), made));
+        return pump_.sync_data(target_file, made);
     }
 
     /// All slots say the same: no older one remains that knows of what was given up.
@@ -164,13 +162,60 @@ Error refused(std::string why) {
     return Error{Errc::refused, 0, std::move(why)};
 }
 
+/// Pipes a salvage into an import. They share the storage; each gets its own completions.
+Result<void> stage_records(Storage& storage, const RepairPlan& plan) {
+    SplitStorage split(storage);
+    StagedStorage staged(split.second());
+    // The new files start zeroed, so their salts need only differ from those of the old log.
+    const Super& super = *plan.report.super;
+    LogImport import(
+        staged, {.entropy = super.end.chain + plan.report.end.chain + super.generation});
+    ExportWriter writer(
+        [&](std::string_view line) { return import.line(line.substr(0, line.size() - 1)); });
+    const auto saved = salvage_log(
+        split.first(), plan.report, writer, {.file = salvage_file, .stop_at = plan.rewrite_before});
+    Result<void> done = saved ? import.finish() : Result<void>(saved.error());
+    staged.drain();
+    if (done && import.next_lsn() != plan.rewrite_before)
+        return Error{Errc::io, 0, "records that were readable a moment ago no longer are"};
+    return done;
+}
+
+Result<void> rewrite_log(Storage& storage, const RepairPlan& plan) {
+    Result<void> staged = stage_records(storage, plan);
+    if (staged) return install_staged_log(storage);
+    static_cast<void>(discard_staged_log(storage).has_value()); // the next repair tries again
+    Error error = std::move(staged).error();
+    if (error.code == Errc::no_space)
+        error.context += "; this repair needs space for a second copy of the log";
+    error.context += "; nothing was changed";
+    return error;
+}
+
 } // namespace
+
+Result<std::vector<std::string>> list_names(SnapshotPump& pump) {
+    PROMTACT_TRY_ASSIGN(const auto entries, pump.list());
+    std::vector<std::string> names;
+    names.reserve(entries.size());
+    for (const SnapshotPump::Entry& entry : entries)
+        names.push_back(entry.name);
+    return names;
+}
+
+std::string quarantine_name(const std::string& of, const std::vector<std::string>& names) {
+    std::string name = of + std::string(quarantine_suffix);
+    for (std::uint64_t n = 2; std::ranges::count(names, name) != 0; ++n)
+        name = of + std::string(quarantine_suffix) + "." + std::to_string(n);
+    return name;
+}
 
 Result<void> repair(Storage& storage, const RepairPlan& plan, const RepairConsent& consent) {
     if (!consent.any()) return refused("nothing is repaired without the flag of its case");
     if (plan.which == RepairCase::none && plan.refusal.empty())
         return Repairer(storage, plan).run(); // only the debris
     if (!plan.refusal.empty()) return refused(plan.refusal);
+    if (plan.report.replacing) return install_staged_log(storage); // consent was given before
     const std::string flag = "-" + std::string(to_string(plan.which));
     switch (plan.which) {
     case RepairCase::drop_tail:
@@ -178,6 +223,11 @@ Result<void> repair(Storage& storage, const RepairPlan& plan, const RepairConsen
         break;
     case RepairCase::rebuild_super:
         if (!consent.rebuild_super) return refused("this damage needs " + flag);
+        break;
+    case RepairCase::rewrite: // gives up nothing, so the consent to drop the tail covers it
+        if (!consent.rewrite &&
+            !(consent.drop_tail && plan.report.refusal == Refusal::corrupt_tail))
+            return refused("this damage needs " + flag + ", which keeps every record");
         break;
     case RepairCase::truncate_at:
         if (!consent.truncate_at || *consent.truncate_at != plan.lost_first) {
@@ -190,7 +240,8 @@ Result<void> repair(Storage& storage, const RepairPlan& plan, const RepairConsen
     case RepairCase::salvage:
         PROMTACT_UNREACHABLE();
     }
-    return Repairer(storage, plan).run();
+    PROMTACT_TRY(Repairer(storage, plan).run());
+    return plan.rewrite_before != 0 ? rewrite_log(storage, plan) : Result<void>{};
 }
 
 } // namespace promtact::wal

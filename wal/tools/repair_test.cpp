@@ -25,15 +25,15 @@ std::vector<Mending> mendings() {
     using Case = RepairCase;
     return {
         {"a bit in F(2)", [](Image& i) { i.flip(newest, at(2) + 1, 77); }, Case::truncate_at, 5},
-        {"the newest segment's header", [](Image& i) { i.zero(newest, 0); }, Case::truncate_at, 6},
+        {"the newest segment's header", [](Image& i) { i.zero(newest, 0); }, Case::rewrite, 0},
         {"the newest segment gone", [](Image& i) { i.remove(segment_name(newest)); },
          Case::truncate_at, 6},
-        {"a frame of segment 8", [](Image& i) { i.flip(8, at(4), 3); }, Case::truncate_at, 13},
+        {"a frame of segment 8", [](Image& i) { i.flip(8, at(4), 300); }, Case::truncate_at, 13},
         {"segment 8 cut short", [](Image& i) { i.segment(8).set_size(28 * block_bytes, *i.pool); },
          Case::truncate_at, 7},
         {"an old segment as the spare", [](Image& i) { i.segment(10) = i.segment(7); },
          Case::truncate_at, 0},
-        {"the last frame, no watermark", [](Image& i) { i.flip(newest, at(6), 0); },
+        {"the last frame, no watermark", [](Image& i) { i.flip(newest, at(6), 300); },
          Case::drop_tail, 1, From::just_acked},
         {"SUPER gone", [](Image& i) { i.remove("SUPER"); }, Case::rebuild_super, 0},
         {"every slot of SUPER",
@@ -57,6 +57,7 @@ disk::Image damaged(DamageBase& base, const Mending& mending) {
 RepairConsent consent_to(const RepairPlan& plan) {
     RepairConsent consent;
     consent.drop_tail = plan.which == RepairCase::drop_tail;
+    consent.rewrite = plan.which == RepairCase::rewrite;
     consent.rebuild_super = plan.which == RepairCase::rebuild_super;
     if (plan.which == RepairCase::truncate_at) consent.truncate_at = plan.lost_first;
     return consent;
@@ -98,7 +99,7 @@ TEST(WalRepair, EveryCaseMendsWithItsFlagAndKeepsTheEvidence) {
         ASSERT_EQ(to_string(plan->which), to_string(mending.which)) << plan->report.text;
         ASSERT_EQ(plan->refusal, "");
         EXPECT_FALSE(plan->steps().empty());
-        if (mending.which != RepairCase::rebuild_super) {
+        if (mending.which != RepairCase::rebuild_super && mending.which != RepairCase::rewrite) {
             EXPECT_EQ(plan->lost_first, base.lsn_next - mending.given_up);
         }
 
@@ -152,6 +153,7 @@ TEST(WalRepair, ACrashAtAnyStepLeavesALogThatTheSameRepairMends) {
     std::uint64_t mended = 0;
     for (const Mending& mending : mendings()) {
         SCOPED_TRACE(mending.name);
+        if (mending.which == RepairCase::rewrite) continue; // on a smaller log in WalIntactRecords
         DamageBase& base = damage_base(4096);
         const Lsn last = base.lsn_next - 1 - mending.given_up;
         const disk::Image start = damaged(base, mending);
@@ -206,7 +208,7 @@ TEST(WalRepair, WhatNoRepairMendsIsRefusedInWords) {
         std::function<void(Image&)> damage{};
     };
     const std::vector<Hopeless> rows{
-        {"nothing in place can be mended", [](Image& i) { i.flip(7, 0, 100); }},
+        {"nothing in place can be mended", [](Image& i) { i.remove(segment_name(7)); }},
         {"use the version",
          [](Image& i) {
              i.edit_header(

@@ -1,11 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
+#include <cerrno>
+#include <cstring>
+#include <set>
 
 #include <promtact/base/assert.hpp>
 #include <promtact/wal/explain.hpp>
 #include <promtact/wal/log_core.hpp>
 
+#include "intact_records_internal.hpp"
 #include "salvage_internal.hpp"
 #include "snapshot/snapshot_pump_internal.hpp"
 
@@ -17,46 +21,45 @@ constexpr std::size_t window_bytes = std::size_t{2} * frame_blocks_max * block_b
 /// One segment's blocks, read as they are needed; what cannot be read is zero.
 class Window {
   public:
-    explicit Window(SnapshotPump& pump) : pump_(pump), buffer_(0, 64) {}
+    Window(SnapshotPump& pump, std::uint32_t file) : pump_(pump), file_(file), buffer_(0, 64) {}
 
     /// How many blocks the file has.
     Result<std::uint64_t> open(const std::string& name) {
         name_ = name;
         first_ = count_ = 0;
-        PROMTACT_TRY_ASSIGN(const std::uint64_t bytes, pump_.open(LogScan::segment_file, name));
-        blocks_ = bytes / block_bytes;
-        const auto room =
-            static_cast<std::size_t>(std::min<std::uint64_t>(window_bytes, blocks_ * block_bytes));
-        if (buffer_.span().size() < room)
-            buffer_ = PumpBuffer(room, std::max(pump_.limits().align_memory, 64U));
+        PROMTACT_TRY_ASSIGN(const std::uint64_t bytes, pump_.open(file_, name));
+        blocks_ = (bytes + block_bytes - 1) / block_bytes;
         return blocks_;
     }
-    /// `count` blocks from `at`. Requires: they are within the file; count <= frame_blocks_max
+    /// `count` blocks from `at`, zero beyond the file's end. Requires: count <= frame_blocks_max
     std::span<const std::byte> blocks(std::uint64_t at, std::uint64_t count) {
-        PROMTACT_ASSERT(at + count <= blocks_);
         PROMTACT_ASSERT(count <= frame_blocks_max);
-        if (at < first_ || at + count > first_ + count_) fill(at);
+        if (at < first_ || at + count > first_ + count_) fill(at, count);
         const auto skip = static_cast<std::size_t>((at - first_) * block_bytes);
         return buffer_.span().subspan(skip, static_cast<std::size_t>(count) * block_bytes);
     }
 
   private:
-    void fill(std::uint64_t at) {
+    void fill(std::uint64_t at, std::uint64_t count) {
         first_ = at;
-        count_ = std::min<std::uint64_t>(window_bytes / block_bytes, blocks_ - at);
+        count_ = std::clamp<std::uint64_t>(
+            blocks_ - std::min(at, blocks_), count, window_bytes / block_bytes);
+        if (buffer_.span().size() < count_ * block_bytes)
+            buffer_ = PumpBuffer(count_ * block_bytes, std::max(pump_.limits().align_memory, 64U));
         const auto all =
             buffer_.span().first(static_cast<std::size_t>(count_) * std::size_t{block_bytes});
-        const auto read = pump_.read(LogScan::segment_file, at * block_bytes, all, name_);
+        const auto read = pump_.read(file_, at * block_bytes, all, name_);
         if (read && *read == all.size()) return;
         for (std::uint64_t i = 0; i < count_; ++i) { // a bad block must not take others with it
             const auto one = all.subspan(static_cast<std::size_t>(i) * block_bytes, block_bytes);
-            const auto piece =
-                pump_.read(LogScan::segment_file, (at + i) * block_bytes, one, name_);
-            if (!piece || *piece != one.size()) std::fill(one.begin(), one.end(), std::byte{0});
+            const auto piece = pump_.read(file_, (at + i) * block_bytes, one, name_);
+            const std::size_t got = piece ? *piece : 0;
+            std::memset(one.data() + got, 0, one.size() - got);
         }
     }
 
     SnapshotPump& pump_;
+    std::uint32_t file_;
     PumpBuffer buffer_;
     std::string name_{};
     std::uint64_t blocks_ = 0;
@@ -66,58 +69,111 @@ class Window {
 
 class Salvage {
   public:
-    Salvage(Storage& storage, ExportWriter& writer)
-        : pump_(storage), window_(pump_), writer_(writer) {}
+    Salvage(Storage& storage, ExportWriter& writer, const SalvageOptions& options)
+        : pump_(storage), window_(pump_, options.file), writer_(writer), options_(options) {}
 
-    Result<void> run(const ScanReport& report) {
+    Result<Salvaged> run(const ScanReport& report) {
         PROMTACT_TRY(look(report));
         PROMTACT_TRY(writer_.begin(header_));
         for (const Segment& segment : segments_)
             PROMTACT_TRY(read_segment(segment));
-        PROMTACT_TRY(writer_.skip_to(known_end_));
-        return writer_.end();
+        end_prefix();
+        PROMTACT_TRY(writer_.skip_to(std::min(known_end_, options_.stop_at)));
+        PROMTACT_TRY(writer_.end());
+        return result_;
     }
 
   private:
     struct Segment {
-        std::uint64_t id = 0;
+        std::uint64_t id = 0;    // in the file's name
+        std::uint64_t place = 0; // in the log; differs if the file was renamed
         SegmentHeader header{};
-        bool held = false; // the header holds, and is this file's
+        bool decoded = false; // the header's checksum is valid
+        bool held = false;    // and it describes this file
+        Lsn first_lsn = 0;    // 0: unknown
+        /// False: a damaged frame here may be a torn one, whose LSNs a lost segment used again.
+        bool limit_exact = false;
         /// Where the next segment goes on, or the log ends. What this one holds from there on was
         /// torn by a crash and is void, whether it can be read or not.
         Lsn limit = 0;
+    };
+
+    /// The position after the last frame whose header was valid.
+    struct Cursor {
+        std::uint64_t place = 0;
+        std::uint64_t block = 1;
+        Lsn lsn = 0;
+        std::optional<Chain> chain{};
+        bool sealed = false;
+        bool unbroken = true; // no damage in this segment so far
     };
 
     /// Which files there are, which log they are of, and how far it is known to have reached.
     Result<void> look(const ScanReport& report) {
         if (report.refusal == Refusal::denied)
             return Error{Errc::denied, report.sys_errno, place_of(report) + ": " + report.text};
+        if (report.replacing)
+            return Error{Errc::refused, 0, report.text + "; " + explain(report).helps};
         PROMTACT_TRY_ASSIGN(const auto entries, pump_.list());
         for (const SnapshotPump::Entry& entry : entries) {
             if (const std::uint64_t segment = parse_segment_name(entry.name);
                 segment != 0 && entry.regular) {
-                segments_.push_back({.id = segment});
+                segments_.push_back({.id = segment, .place = segment});
             }
         }
+        if (segments_.empty() && report.refusal == Refusal::not_regular)
+            return Error{Errc::refused, 0, report.text};
         if (segments_.empty()) return Error{Errc::not_found, 0, "there is no log here"};
         for (Segment& segment : segments_) {
-            PROMTACT_TRY_ASSIGN(segment.held, read_header(segment.id, segment.header));
+            PROMTACT_TRY_ASSIGN(segment.decoded, read_header(segment.id, segment.header));
         }
         PROMTACT_TRY(find_header(report));
         if (report.super) know(report.super->end.next_lsn);
         if (report.end.segment != 0) know(report.end.next_lsn);
-        for (Segment& segment : segments_) {
-            segment.held = segment.held && segment.header.uuid == header_.uuid &&
-                           segment.header.segment == segment.id;
-            if (segment.held) know(segment.header.first_lsn);
+        make_plausible();
+        order_segments();
+        return set_limits(report);
+    }
+    /// A misnamed file takes the place that its header states, unless another file has it.
+    void order_segments() {
+        std::set<std::uint64_t> taken;
+        for (const bool named_right : {true, false}) {
+            for (Segment& segment : segments_) {
+                if (!segment.decoded || segment.header.uuid != header_.uuid) continue;
+                if ((segment.header.segment == segment.id) != named_right) continue;
+                if (!taken.insert(segment.header.segment).second) continue;
+                segment.held = true;
+                segment.place = segment.header.segment;
+                segment.first_lsn = segment.header.first_lsn;
+                know(segment.first_lsn);
+            }
         }
-        const bool stands = stands_whole(report);
-        Lsn limit = stands ? report.end.next_lsn : ~Lsn{0};
+        std::ranges::sort(
+            segments_, {}, [](const Segment& one) { return std::pair(one.place, one.id); });
+    }
+    Result<void> set_limits(const ScanReport& report) {
+        std::uint64_t newest = report.super ? report.super->highest_opened : 0;
+        Lsn floor = report.end.next_lsn; // frames from a file's earlier use lie below
+        for (Segment& segment : segments_) {
+            if (segment.held) newest = std::max(newest, segment.place);
+            if (!segment.decoded && segment.id <= newest) {
+                PROMTACT_TRY_ASSIGN(const std::uint64_t blocks, open_segment(segment.id));
+                const auto first = blocks > 1 ? frame_at(1) : std::nullopt;
+                if (first && first->block_no == 1 && first->first_lsn >= floor)
+                    segment.first_lsn = first->first_lsn;
+            }
+            floor = std::max(floor, segment.first_lsn);
+        }
+        Lsn limit = stands_whole(report) ? report.end.next_lsn : ~Lsn{0};
+        std::uint64_t limit_of = newest;
         for (auto segment = segments_.rbegin(); segment != segments_.rend(); ++segment) {
             segment->limit = limit;
-            if (segment->held) limit = segment->header.first_lsn;
+            segment->limit_exact = segment->place == limit_of;
+            if (segment->first_lsn == 0) continue;
+            if (segment->place == newest) result_.newest_found = true;
+            limit = segment->first_lsn;
+            limit_of = segment->place - 1;
         }
-        make_plausible();
         return {};
     }
     /// Otherwise what the report says of the log's start may itself be the damage.
@@ -145,7 +201,7 @@ class Salvage {
             return {};
         }
         for (const Segment& segment : segments_) {
-            if (!segment.held) continue;
+            if (!segment.decoded) continue;
             const SegmentHeader& header = segment.header;
             header_ = {
                 .uuid = header.uuid,
@@ -164,41 +220,128 @@ class Salvage {
             header_.segment_bytes = LogOptions{}.segment_bytes;
         if (header_.layout != Layout::fixed) header_.layout = Layout::variable;
     }
-    /// Errors: denied, since then nothing is damaged and nothing need be given up.
+    /// The file's blocks; 0 if the medium cannot deliver it. Errors such as EACCES or EMFILE are
+    /// passed on, since nothing is damaged then and nothing need be given up.
+    Result<std::uint64_t> open_segment(std::uint64_t segment) {
+        Result<std::uint64_t> blocks = window_.open(segment_name(segment));
+        const int why = blocks ? 0 : blocks.error().sys_errno;
+        if (why == EIO || why == EUCLEAN || why == EBADMSG || why == ENOENT)
+            return std::uint64_t{0};
+        return blocks;
+    }
     Result<bool> read_header(std::uint64_t segment, SegmentHeader& header) {
-        const auto blocks = window_.open(segment_name(segment));
-        if (!blocks && blocks.error().code == Errc::denied) return blocks.error();
-        if (!blocks || *blocks == 0) return false;
+        PROMTACT_TRY_ASSIGN(const std::uint64_t blocks, open_segment(segment));
+        if (blocks == 0) return false;
         return decode(window_.blocks(0, 1).first<block_bytes>(), header) == BlockContent::valid;
     }
 
+    std::optional<FrameHeader> frame_at(std::uint64_t at) {
+        FrameHeader frame;
+        const auto block = window_.blocks(at, 1).first<block_bytes>();
+        if (decode_frame(block, header_.layout, frame) != BlockContent::valid) return std::nullopt;
+        return frame;
+    }
+
     Result<void> read_segment(const Segment& segment) {
-        SegmentHeader header;
-        PROMTACT_TRY_ASSIGN(const bool held, read_header(segment.id, header));
-        if (held && header.uuid != header_.uuid) return {}; // another log's
-        const auto blocks = window_.open(segment_name(segment.id));
-        if (!blocks) return {};
-        const std::uint64_t salt = held ? header.salt : newest_salt(*blocks);
-        for (std::uint64_t at = 1; at < *blocks;) {
-            FrameHeader frame;
-            const auto first = window_.blocks(at, 1).first<block_bytes>();
-            const bool ours = decode_frame(first, header_.layout, frame) == BlockContent::valid &&
-                              frame.salt == salt && frame.block_no == at &&
-                              frame.first_lsn < segment.limit;
-            if (ours) know(frame);
-            if (!ours || check_frame_fields(frame, header_.layout, *blocks - at) != nullptr) {
-                ++at;
-                continue;
+        PROMTACT_TRY_ASSIGN(const std::uint64_t blocks, open_segment(segment.id));
+        result_.largest_file_bytes = std::max(result_.largest_file_bytes, blocks * block_bytes);
+        const SegmentHeader& header = segment.header;
+        const std::uint64_t salt = segment.held ? header.salt : newest_salt(blocks);
+        const bool stray = segment.decoded && !segment.held; // a duplicate, or another log's
+        if (stray && (salt == header.salt || header.uuid != header_.uuid)) return {};
+        if (segment.held && (header.major != format_major || header.features.incompat != 0 ||
+                             header.features.ro_compat != 0))
+            end_prefix();
+        const bool continues =
+            cursor_.sealed && cursor_.place + 1 == segment.place && segment.first_lsn != 0;
+        cursor_ = {
+            .place = segment.place,
+            .lsn = segment.first_lsn != 0 ? segment.first_lsn : writer_.tally().next_lsn,
+            .chain = continues ? cursor_.chain : std::nullopt,
+            .unbroken = segment.first_lsn != 0};
+        for (std::uint64_t at = 1; at < blocks;) {
+            const std::optional<FrameHeader> frame = frame_at(at);
+            bool intact = false;
+            if (frame && frame->salt == salt && frame->block_no == at) {
+                PROMTACT_TRY_ASSIGN(intact, read_frame(segment, *frame));
             }
-            const auto bytes = window_.blocks(at, frame.blocks);
-            if (!stands(frame, bytes)) {
-                ++at;
-                continue;
-            }
-            PROMTACT_TRY(write_frame(writer_, frame, bytes, header_.layout));
-            at += frame.blocks;
+            at += intact ? frame->blocks : 1;
         }
+        if (cursor_.sealed) return {};
+        return read_headless(segment, blocks, std::min(segment.limit, known_end_));
+    }
+    /// Returns whether the frame is intact.
+    Result<bool> read_frame(const Segment& segment, const FrameHeader& frame) {
+        if (frame.first_lsn < segment.limit) know(frame);
+        if (check_frame_fields(frame, header_.layout, frame_blocks_max) != nullptr) return false;
+        const bool adjacent = frame.block_no == cursor_.block;
+        if (!adjacent) PROMTACT_TRY(read_headless(segment, frame.block_no, frame.first_lsn));
+        const auto bytes = window_.blocks(frame.block_no, frame.blocks);
+        const bool intact = stands(frame, bytes);
+        const Lsn end = frame.first_lsn + frame.records;
+        const FrameKind kind{frame.kind};
+        cursor_.unbroken = cursor_.unbroken && adjacent && intact;
+        // Recovery keeps every frame of an unbroken run, so no crash lets a segment overlap one.
+        const bool overlaps = cursor_.unbroken && frame.records > 0 && end > segment.limit;
+        const bool forks = adjacent && cursor_.chain && *cursor_.chain != frame.prev_chain &&
+                           frame.first_lsn < segment.limit;
+        if ((overlaps || forks) && end > header_.first_lsn) {
+            ++result_.conflicts;
+            end_prefix();
+        }
+        if (kind > FrameKind::watermark)
+            end_prefix(); // a later version's, which a rewrite would drop
+        cursor_.block = std::uint64_t{frame.block_no} + frame.blocks;
+        cursor_.lsn = end;
+        cursor_.chain = frame.chain;
+        cursor_.sealed = kind == FrameKind::seal && cursor_.unbroken;
+        if (!intact) {
+            PROMTACT_TRY(read_damaged(segment, bytes, frame.first_lsn, end));
+        } else if (kind != FrameKind::trunc_suffix) {
+            RecordCursor records(bytes, frame, header_.layout);
+            for (RecordView record; records.next(record);)
+                PROMTACT_TRY(write_record(segment, record));
+        } else if (admit(segment, frame.first_lsn)) {
+            PROMTACT_TRY(
+                writer_.truncation(frame.first_lsn, control_body(bytes, frame, header_.layout).a));
+        }
+        return intact;
+    }
+    /// The blocks from the cursor to `to`, in which no frame of this segment has a valid header.
+    Result<void> read_headless(const Segment& segment, std::uint64_t to, Lsn end) {
+        // Record checksums are not salted, so stop at a frame that belongs somewhere else.
+        std::uint64_t count = 0;
+        while (count < frame_blocks_max && cursor_.block + count < to &&
+               !frame_at(cursor_.block + count))
+            ++count;
+        if (count == 0) return {};
+        return read_damaged(segment, window_.blocks(cursor_.block, count), cursor_.lsn, end);
+    }
+    Result<void>
+    read_damaged(const Segment& segment, std::span<const std::byte> bytes, Lsn first, Lsn end) {
+        if (first >= segment.limit || !segment.limit_exact) return {};
+        for (const RecordView& record : intact_records(bytes, header_.layout, first, end))
+            PROMTACT_TRY(write_record(segment, record));
         return {};
+    }
+    Result<void> write_record(const Segment& segment, const RecordView& record) {
+        if (!admit(segment, record.lsn)) return {};
+        if (record.lsn >= result_.prefix_end) {
+            ++result_.stranded;
+        } else if (options_.on_prefix) {
+            options_.on_prefix(record, segment.id);
+        }
+        return writer_.record(record);
+    }
+    /// Whether the LSN is to be written. Ends the prefix at a gap, or at what may be a torn tail.
+    bool admit(const Segment& segment, Lsn lsn) {
+        const Lsn next = writer_.tally().next_lsn;
+        if (lsn < next || lsn >= segment.limit || lsn >= options_.stop_at) return false;
+        if (lsn > next || (!cursor_.unbroken && !segment.limit_exact)) end_prefix();
+        return true;
+    }
+    void end_prefix() noexcept {
+        result_.prefix_end = std::min(result_.prefix_end, writer_.tally().next_lsn);
     }
     [[nodiscard]] bool stands(const FrameHeader& frame, std::span<const std::byte> bytes) const {
         for (std::uint32_t i = 0; i < frame.blocks; ++i) {
@@ -229,6 +372,9 @@ class Salvage {
     SnapshotPump pump_;
     Window window_;
     ExportWriter& writer_;
+    const SalvageOptions& options_;
+    Salvaged result_{};
+    Cursor cursor_{};
     std::vector<Segment> segments_{};
     ExportHeader header_{};
     Lsn known_end_ = 0;
@@ -236,8 +382,10 @@ class Salvage {
 
 } // namespace
 
-Result<void> salvage_log(Storage& storage, const ScanReport& report, ExportWriter& writer) {
-    return Salvage(storage, writer).run(report);
+Result<Salvaged> salvage_log(
+    Storage& storage, const ScanReport& report, ExportWriter& writer,
+    const SalvageOptions& options) {
+    return Salvage(storage, writer, options).run(report);
 }
 
 } // namespace promtact::wal

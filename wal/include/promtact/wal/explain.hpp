@@ -21,6 +21,7 @@ enum class RepairCase : std::uint8_t {
     truncate_at,   // give up every record from an LSN on
     rebuild_super, // write SUPER anew from the segments
     salvage,       // no repair in place: export what can be read
+    rewrite,       // only metadata is damaged: write all records to new files
 };
 std::string_view to_string(RepairCase which) noexcept;
 
@@ -37,6 +38,7 @@ struct Explanation {
     Errc code = Errc::corrupt; // of an error that says this; only when refused
 };
 
+/// A scan stops at the first damage. explain_plan() also knows what is intact after it.
 /// Requires: the report of a finished scan
 Explanation explain(const ScanReport& report);
 

@@ -59,6 +59,8 @@ struct ExportTally {
     std::uint64_t unread = 0; // records known to exist but not read: LSNs in gaps
     Lsn first_lsn = 1;
     Lsn next_lsn = 1;
+    /// Salvage: intact frames that contradict the rest of the log, as two writers leave them.
+    std::uint64_t conflicts = 0;
 };
 
 /// Writes the lines in order; LSNs that are skipped become gaps.
@@ -113,7 +115,7 @@ class ExportReader {
 
 struct ExportOptions {
     bool strict = false;
-    /// Every frame that can be read, whatever the verdict; what cannot is a gap, also at the end,
+    /// Every record that can be read, whatever the verdict; what cannot is a gap, also at the end,
     /// as far as anything of the log says that records were acknowledged. Nothing of it is vouched
     /// for but its own checksums.
     bool salvage = false;

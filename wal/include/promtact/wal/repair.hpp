@@ -21,12 +21,15 @@ namespace promtact::wal {
 /// What the operator agrees to. Nothing is mended without the flag of its case.
 struct RepairConsent {
     bool drop_tail = false;
-    /// The first LSN to be given up, exactly as the verdict names it.
+    /// The first LSN to be given up, exactly as the plan names it.
     std::optional<Lsn> truncate_at{};
     bool rebuild_super = false;
     bool strict = false; // judge as ScanOptions::strict
+    bool rewrite = false;
 
-    [[nodiscard]] bool any() const noexcept { return drop_tail || truncate_at || rebuild_super; }
+    [[nodiscard]] bool any() const noexcept {
+        return drop_tail || truncate_at || rebuild_super || rewrite;
+    }
 };
 
 /// What a repair would do, or did.
@@ -42,6 +45,10 @@ struct RepairPlan {
     std::vector<std::string> removed{}; // files set aside whole
     Super super{};                      // as it will be
     std::vector<std::string> debris{};  // of an earlier repair that was cut off
+    /// The intact leading records of the damaged frame, encoded again to go at end_block.
+    std::vector<std::byte> reframed{};
+    Lsn rewrite_before = 0;     // if not 0: all records below it go to new files, instead of a cut
+    std::uint64_t stranded = 0; // intact records after lost_first, which only a salvage keeps
 
     /// Each step in words, in order.
     [[nodiscard]] std::vector<std::string> steps() const;
@@ -50,6 +57,9 @@ struct RepairPlan {
 /// Judges the log and says what would mend it. Writes nothing.
 /// Errors: io; those of the storage. A log that needs no repair is a plan with which == none.
 Result<RepairPlan> plan_repair(Storage& storage, bool strict);
+
+/// explain() of the plan's report, with the loss and the advice of the plan.
+Explanation explain_plan(const RepairPlan& plan);
 
 /// Carries out a plan. Requires: nothing else has the log open
 /// Durable: yes
