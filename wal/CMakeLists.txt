@@ -26,8 +26,13 @@ promtact_library(wal_tools UNIT wal SOURCES tools/base64.cpp tools/dump.cpp tool
   tools/export.cpp tools/export_reader.cpp tools/export_writer.cpp tools/fill.cpp tools/migrate.cpp tools/repair.cpp
   tools/repair_run.cpp tools/salvage.cpp tools/intact_records.cpp tools/staged_log.cpp
   DEPENDS promtact::wal PRIVATE fmt::fmt)
+if(PROMTACT_TESTS)
+  file(ARCHIVE_EXTRACT INPUT "${CMAKE_CURRENT_SOURCE_DIR}/testdata/6b73aed.tar.gz"
+       DESTINATION "${CMAKE_CURRENT_BINARY_DIR}/6b73aed")
+endif()
 promtact_test(wal_tools FILES tools/dump_test.cpp tools/explain_test.cpp tools/export_gaps_test.cpp
   tools/export_test.cpp tools/migrate_test.cpp tools/repair_test.cpp tools/intact_records_test.cpp
+  tools/compatibility_test.cpp
   DEPENDS promtact::wal_tools allocation_peak TIMEOUT 300)
 promtact_fuzz(wal tests/log_fuzz.cpp DEPENDS promtact::wal_tools allocation_peak)
 promtact_fuzz(wal tools/export_fuzz.cpp DEPENDS promtact::wal_tools)

@@ -11,3 +11,8 @@ promtact_fuzz(raft raft_record_fuzz.cpp DEPENDS promtact::raft_store)
 if(PROMTACT_KERNEL)
   promtact_test(raft_store KIND kernel FILES wal_store_kernel_test.cpp DEPENDS promtact::raft_store promtact::uring)
 endif()
+if(PROMTACT_TESTS)
+  file(ARCHIVE_EXTRACT INPUT "${CMAKE_CURRENT_SOURCE_DIR}/testdata/6b73aed.tar.gz"
+       DESTINATION "${CMAKE_CURRENT_BINARY_DIR}/6b73aed")
+endif()
+promtact_test(raft_store_files FILES files_test.cpp DEPENDS promtact::raft_store promtact::raft_kv)

@@ -23,7 +23,8 @@ constexpr int short_max = 1;
 
 Error failed(std::int64_t result, std::string_view what, std::string_view name) {
     PROMTACT_ASSERT(result < 0);
-    return storage_error(static_cast<int>(-result), std::string(what) + " " + std::string(name));
+    return Error::from_errno(
+        static_cast<int>(-result), std::string(what) + " " + std::string(name));
 }
 
 } // namespace

@@ -71,6 +71,10 @@ Result<void> LogHand::settle() {
     return pump_until([this] { return core_->durable() == core_->last(); });
 }
 
+Result<void> LogHand::wait_idle() {
+    return pump_until([this] { return core_->idle(); });
+}
+
 Result<void> LogHand::close() {
     core_->close();
     return pump_until([this] { return core_->state() == wal::LogCore::State::closed; });

@@ -36,6 +36,7 @@ class LogHand {
     Result<wal::Lsn> append(std::span<const std::byte> payload);
     /// Pumps until everything appended is durable. Errors: poisoned, timeout.
     Result<void> settle();
+    Result<void> wait_idle();
     Result<void> close();
     /// Payloads of records `from` to `through`.
     Result<std::vector<std::vector<std::byte>>> read(wal::Lsn from, wal::Lsn through);

@@ -95,6 +95,10 @@ Result<Struck> run_with_fault(StorageSession& session, const FaultRule& rule) {
         if (!settled) result.stopped = settled.error();
     }
     if (!opened) result.stopped = opened.error();
+    // The fault may have hit a spare's write, whose completion the log has not seen yet.
+    if (!result.stopped) {
+        if (const Result<void> idle = log.wait_idle(); !idle) result.stopped = idle.error();
+    }
     result.struck = faults.struck(0) > 0;
     result.acknowledged = log.core().durable();
     session.end(End::crashed); // the log is told nothing
