@@ -88,3 +88,5 @@ promtact_test(harness KIND kernel FILES tests/cli_table_test.cpp tests/help_test
   tests/wal_damage_tools_test.cpp tests/wal_places_test.cpp tests/wal_tools_test.cpp ${kernel_tests}
   testing/cli_table.cpp testing/process.cpp
   DEPENDS promtact::harness fmt::fmt)
+promtact_script_test(Harness.ReleasedCasesReplay
+  COMMAND sh harness/tests/released_cases_test.sh $<TARGET_FILE:promtact> LABELS unit harness)

@@ -76,7 +76,7 @@ Result<void> sync_ancestors(int directory) {
 
 Result<void> claim_directory(int directory, DirectoryLocks& held) {
     PROMTACT_TRY_ASSIGN(const InodeId id, inode_id(directory));
-    for (const std::shared_ptr<UniqueFd>& lock : held) {
+    for (const auto& lock : held) {
         PROMTACT_TRY_ASSIGN(const InodeId locked, inode_id(lock->get()));
         if (locked == id) return {};
     }

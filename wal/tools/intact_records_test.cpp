@@ -196,6 +196,18 @@ TEST_P(WalIntactRecords, SurviveACrashDuringTheRepair) {
     }
 }
 
+TEST_P(WalIntactRecords, ARewriteKeepsTheNoteAndClaimsNoCleanClose) {
+    Image image(pool, closed);
+    image.edit_super([](std::size_t, Super& super) { super.note = {1, 2, 3, 4}; });
+    image.flip(2, 0, 40);
+    MemoryStorage memory(pool, image.image, {});
+    ASSERT_TRUE(follow_advice(memory));
+    const ScanReport report = scan_image(pool, memory.model().durable());
+    EXPECT_EQ(report.super->note, (LogNote{1, 2, 3, 4}));
+    EXPECT_FALSE(report.super->clean);
+    EXPECT_EQ(report.super->end, report.end);
+}
+
 TEST_P(WalIntactRecords, ARewriteWithoutSpaceChangesNothing) {
     Image image(pool, closed);
     image.flip(2, 0, 40);

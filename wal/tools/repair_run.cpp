@@ -181,8 +181,29 @@ Result<void> stage_records(Storage& storage, const RepairPlan& plan) {
     return done;
 }
 
+/// As after a cut, SUPER keeps the application's note and does not claim a clean close. Raft
+/// relies on both to keep its vote and to notice that entries may be lost.
+Result<void> mark_staged_as_repaired(Storage& storage, const LogNote& note) {
+    SnapshotPump pump(storage);
+    PumpBuffer slots(super_slots * block_bytes, pump.limits().align_memory);
+    const std::string name = std::string(super_name).append(staged_suffix);
+    PROMTACT_TRY(pump.open(target_file, name));
+    PROMTACT_TRY(pump.read(target_file, 0, slots.span(), name));
+    for (std::size_t slot = 0; slot < super_slots; ++slot) {
+        const auto block = slots.span().subspan(slot * block_bytes).first<block_bytes>();
+        Super super;
+        if (decode(block, super) != BlockContent::valid) continue;
+        super.note = note;
+        super.clean = false;
+        encode(super, block);
+    }
+    PROMTACT_TRY(pump.write(target_file, 0, slots.span(), name));
+    return pump.sync_data(target_file, name);
+}
+
 Result<void> rewrite_log(Storage& storage, const RepairPlan& plan) {
     Result<void> staged = stage_records(storage, plan);
+    if (staged) staged = mark_staged_as_repaired(storage, plan.report.super->note);
     if (staged) return install_staged_log(storage);
     static_cast<void>(discard_staged_log(storage).has_value()); // the next repair tries again
     Error error = std::move(staged).error();

@@ -1,0 +1,15 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+# Copyright the Promtact authors
+#
+# Replays simulator cases recorded by commit 6b73aed. usage: released_cases_test.sh PROMTACT
+set -eu
+cases=$(mktemp -d)
+trap 'rm -rf "$cases"' EXIT
+tar -xzf harness/testdata/6b73aed.tar.gz -C "$cases"
+for name in paxos-chaos multipaxos raft-leader-partition; do
+    "$1" replay "$cases/$name.json"
+done
+# The Raft store now also writes term and vote to SUPER, which shifts the simulated disk's timing.
+# This case therefore takes another path, but it must still load and pass.
+"$1" replay "$cases/raft-wal-crashes-and-slow-disks.json" | grep '^verdict  *pass$'
