@@ -31,10 +31,11 @@ Result<void> check_directory(const fs::path& directory) {
         error != std::errc::not_a_directory)
         return Error::from_errno(error.value(), directory.string());
     if (fs::is_directory(status)) return {};
-    if (!fs::exists(status) && fs::is_symlink(directory, error))
+    if (!fs::exists(status) && fs::is_symlink(directory, error)) {
         return Error{
             Errc::invalid_argument, 0,
             directory.string() + " is a symbolic link whose target does not exist"};
+    }
     return Error{
         Errc::invalid_argument, 0,
         directory.string() + (fs::exists(status) ? " is not a directory" : " is not there")};
@@ -210,9 +211,10 @@ Result<WalMaking> WalMaking::start(const fs::path& target) {
 
 Result<void> WalMaking::start_inside() {
     std::error_code error;
-    if (fs::exists(target_, error) && !fs::is_directory(target_, error))
+    if (fs::exists(target_, error) && !fs::is_directory(target_, error)) {
         return Error{
             Errc::exists, 0, target_.string() + " is there already and not an empty directory"};
+    }
     PROMTACT_TRY(check_directory(target_));
     PROMTACT_TRY(check_vacant(target_)); // before LOCK is created
     PROMTACT_TRY_ASSIGN(directory_, open_wal_to_change(target_));

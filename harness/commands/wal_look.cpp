@@ -94,10 +94,11 @@ std::string as_text(const ScanReport& report, const WalFindings& found) {
         text += line("note", fmt::format("{} slots of SUPER are damaged", report.slots_damaged));
     if (report.oversize) text += line("note", "a segment's file is longer than the segment");
     if (report.undersize) text += line("note", "a segment's file is shorter than the segment");
-    if (!found.hard_linked.empty())
+    if (!found.hard_linked.empty()) {
         text += line(
             "note",
             "read-only until these files have no second hard link: " + names(found.hard_linked));
+    }
     if (report.read_only) text += line("note", "a newer version's log: may be read, not written");
     return text + line("leftover", names(report.leftovers)) +
            line("ignored", names(report.ignored));

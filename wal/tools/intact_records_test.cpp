@@ -62,10 +62,11 @@ class WalIntactRecords : public ::testing::TestWithParam<Layout> {
     }
     static std::vector<std::byte> bytes_at(Image& image, const Place& place) {
         std::vector<std::byte> bytes(2 * block_bytes);
-        for (const std::size_t i : {0U, 1U})
+        for (const std::size_t i : {0U, 1U}) {
             std::memcpy(
                 &bytes[i * block_bytes],
                 image.block(place.segment, place.offset / block_bytes + i).data(), block_bytes);
+        }
         const auto record = std::span(bytes).subspan(place.offset % block_bytes, place.bytes);
         return {record.begin(), record.end()};
     }
@@ -77,12 +78,13 @@ class WalIntactRecords : public ::testing::TestWithParam<Layout> {
         std::size_t equal = 0;
         const auto compare = [&](const FrameHeader& frame, std::span<const std::byte> bytes) {
             RecordCursor cursor(bytes, frame, GetParam());
-            for (RecordView record; cursor.next(record) && record.lsn <= count;)
+            for (RecordView record; cursor.next(record) && record.lsn <= count;) {
                 equal +=
                     std::memcmp(
                         record.payload.data(), payloads[record.lsn - 1].data(), payload_bytes) == 0
                         ? 1
                         : 0;
+            }
         };
         EXPECT_EQ(driver.commit(payload_bytes), count + 1);
         const ScanReport report = scan_image(pool, driver.crash(), {.on_frame = compare});
@@ -187,9 +189,10 @@ TEST_P(WalIntactRecords, SurviveACrashDuringTheRepair) {
             expect_records(again.model().durable(), kept);
         };
         memory.observe([&](MemoryStorage::Moment, const MemoryStorage::Request& request) {
-            if (request.kind == IoKind::sync_dir)
+            if (request.kind == IoKind::sync_dir) {
                 disk::crash_images(
                     memory.model(), {.exhaustive_max = 3, .pairs_max = 0, .random = 4}, check);
+            }
         });
         ASSERT_TRUE(follow_advice(memory));
         EXPECT_GT(seen.size(), 10U);

@@ -301,9 +301,10 @@ std::vector<std::string> RepairPlan::steps() const {
             " intact records after the damage in quarantine only; `promtact wal export -salvage` "
             "before the repair saves them");
     }
-    if (rewrite_before != 0)
+    if (rewrite_before != 0) {
         words.push_back(
             "copy all records through LSN " + std::to_string(rewrite_before - 1) + " to new files");
+    }
     if (rewrite_before != 0 || report.replacing) {
         words.push_back("rename the old files to *" + suffix + " and install the new ones");
         return words;

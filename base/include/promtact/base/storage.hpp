@@ -101,7 +101,7 @@ struct StorageLimits {
 };
 
 class UniqueFd;
-/// Locked directories. Destroying or clearing the list unlocks them.
+/// Locked directories, unlocked with the list. shared_ptr lets pure code hold the incomplete type.
 using DirectoryLocks = std::vector<std::shared_ptr<UniqueFd>>;
 
 /// Asynchronous storage, owned and driven by one thread.
