@@ -107,6 +107,7 @@ TEST_F(ServiceCommands, BadArgumentsAreNamedBeforeAnythingIsSent) {
     EXPECT_THAT(
         sh("echo '{\"nodes\": x}' > bad; promtactctl -c bad status", 2), HasSubstr("bad:1:"));
     EXPECT_THAT(sh("promtact cluster up -dir .", 3), HasSubstr("not empty"));
+    EXPECT_THAT(sh("promtactd -config cluster/cluster.json -id 9", 1), HasSubstr("9"));
     sh("promtact cluster down -dir missing", 2);
     sh("promtactctl -c cluster/cluster.json -timeout 50ms put k v", 4);
 }
@@ -119,7 +120,8 @@ TEST_F(ServiceCommands, Version1FlagsWorkAndDefaultIdsLoseNoWrite) {
     sh(old + "put -value 12");
     EXPECT_EQ(ctl("get 10"), "12\n");
     sh(old + "put -client 8 -request 9 -value 13");
-    sh(old + "put -client 8 -request 9 -value 14");
+    sh(old + "put -client 8 -request 9 -value 13");
+    sh(old + "put -client 8 -request 9 -value 14", 3);
     sh(old + "put -client 8 -request 8 -value 15", 3);
     EXPECT_THAT(sh(old + "delete"), HasSubstr("value=13"));
     ASSERT_TRUE(local->kill({1}));
