@@ -189,6 +189,23 @@ TEST(WalLogFaults, AnEarlierSyncsFailureIsNotHiddenByALaterSuccess) {
     EXPECT_EQ(driver.log->durable(), 1U);
 }
 
+TEST(WalLogFaults, AReleaseWhileSuperIsBeingWrittenDoesNotBlockLaterOnes) {
+    disk::Pool pool(4096);
+    LogDriver driver(pool);
+    ASSERT_TRUE(driver.open());
+    driver.faults.add(
+        {.kind = IoKind::sync_data,
+         .file = LogScan::super_file,
+         .count = 1000,
+         .fault = StorageFault::slow,
+         .amount = 10});
+    for (int i = 0; i < 100; ++i)
+        ASSERT_TRUE(driver.log->release_prefix(driver.commit()));
+    driver.rest();
+    EXPECT_GE(driver.log->stats().segments_released, 6U);
+    EXPECT_LE(driver.log->segments().size(), 2U);
+}
+
 // Group A: one test for each public report that concerns the core.
 
 TEST(WalReports, A1NothingIsEverAppendedBehindWhatDidNotVerify) {

@@ -94,6 +94,8 @@ void LogCore::fence_work() {
     const Lsn wanted = fence_wanted_;
     const std::uint64_t segment = first_needed(wanted);
     if (segment == live_.front().segment) return; // no whole segment to let go
+    // live_ lags until SUPER is durable. A second fence for the same segment would never complete.
+    if (segment <= super_.first_live_segment) return;
     if (!push_control(FrameKind::fence, wanted, segment, true)) return;
     fence_pushed_ = wanted;
 }
