@@ -37,7 +37,7 @@ raft::Message random_message(std::uint64_t seed) {
         *field = draw();
     }
     raft::EntriesBuilder entries(1 + draw() % 1000, 4, 400);
-    for (std::uint8_t i = 0; i < seed % 4; ++i)
+    for (std::uint8_t i = 0; i < static_cast<std::uint8_t>(seed % 4); ++i)
         entries.push(i + 1U, raft::EntryKind{i}, Bytes(draw() % 100, std::byte{i}));
     if (seed % 4 != 0) m.entries = entries.build();
     const raft::SnapshotMeta meta{draw(), draw(), raft::make_configuration({1, 2}, {3}), draw()};
@@ -86,9 +86,10 @@ TEST(WireFrame, TheProtocolPageShowsTheRealBytes) {
     std::istringstream page(
         *read_text_file(test_source_path("docs/PROTOCOL.md"), promtact::Bytes{1U << 20}));
     std::string shown;
-    for (std::string line; std::getline(page, line);)
+    for (std::string line; std::getline(page, line);) {
         if (const auto note = line.find("  # "); note != std::string::npos)
             shown += line.substr(0, note);
+    }
     std::erase(shown, ' ');
     Bytes real = framed(Request{
         .id = 7,

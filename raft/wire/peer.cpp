@@ -101,9 +101,10 @@ Result<raft::Message> decode_message(std::span<const std::byte> payload) {
 
     if (!entries.empty()) {
         raft::EntriesBuilder builder(first, entries.size(), bytes);
-        for (const EntryView& entry : entries)
+        for (const EntryView& entry : entries) {
             builder.push(
                 entry.term, static_cast<raft::EntryKind>(entry.kind), bytes_of(entry.data));
+        }
         message.entries = builder.build();
     }
     if (!has_chunk) return message;

@@ -136,9 +136,10 @@ Result<void> DataDirectory::adopt(const ServerOptions& options) {
 Result<void> DataDirectory::initialise(const ServerOptions& options) {
     const bool joins = options.cluster.find(options.id)->join;
     const bool restores = is_present(restore_path());
-    if (joins && restores)
+    if (joins && restores) {
         return Error{
             Errc::refused, 0, path_ + " holds a backup, but a joining member starts empty"};
+    }
     if (!is_present(path_ + marker_name)) {
         PROMTACT_TRY(require_empty(true));
         PROMTACT_TRY(write_file_atomic(path_ + marker_name, std::string_view()));

@@ -135,9 +135,10 @@ void Server::unlink(const ConnectionRef& c) {
     Link& link = links_.at(c->member);
     if (link.dialled == c) link.dialled.reset();
     if (link.accepted == c) link.accepted.reset();
-    if (c->established && !connected(c->member))
+    if (c->established && !connected(c->member)) {
         log_event(
             LogLevel::warn, "peer disconnected", {{"node", options_.id}, {"peer", c->member}});
+    }
 }
 
 } // namespace promtact::service

@@ -109,9 +109,11 @@ Result<void> Server::listen(Port port, const std::string& text) {
         Tcp::resolver::numeric_service, error);
     for (const auto& entry : found) {
         const Tcp::endpoint endpoint = entry.endpoint();
-        if (port != Port::http && !tls_ && !cluster_.insecure && !endpoint.address().is_loopback())
+        if (port != Port::http && !tls_ && !cluster_.insecure &&
+            !endpoint.address().is_loopback()) {
             return bad_option(
                 "listening on " + text + " beyond loopback needs TLS or \"insecure\"");
+        }
         asio::basic_socket_acceptor<Tcp, Executor> acceptor(io_);
         acceptor.open(endpoint.protocol(), error);
         if (!error) acceptor.set_option(Socket::reuse_address(true), error);

@@ -61,18 +61,20 @@ Result<void> Replica::start(const raft::Recovered& recovered) {
          {"storage", disk_->backend()},
          {"term", core_.term()},
          {"last_index", core_.log().last()}});
-    if (core_.possible_loss())
+    if (core_.possible_loss()) {
         log_event(
             LogLevel::warn, "the end of the log was damaged; waiting for a leader to repair it");
+    }
     if (core_.configuration().voters == std::vector{self.id}) core_.campaign();
     return {};
 }
 
 Result<void> Replica::on_message(std::uint64_t member, const wire::Frame& frame) {
     PROMTACT_TRY_ASSIGN(raft::Message message, wire::decode_message(frame.payload));
-    if (message.from != member)
+    if (message.from != member) {
         return Error{
             Errc::denied, 0, "a message claims to be from member " + std::to_string(message.from)};
+    }
     if (message.chunk) {
         chunk_to_receive_ = std::move(message);
     } else {
