@@ -57,6 +57,7 @@ if(PROMTACT_KERNEL)
 
   set(group cluster_failover)
   promtact_gate(cluster_failover DEPENDS promtact::cluster)
+  promtact_gate(linearizability SLOW PassesLive DEPENDS promtact::chaos promtact::cluster)
 
   promtact_check_gates()
 endif()

@@ -17,6 +17,7 @@
 #include "durable_write_file/gate.hpp"
 #include "engine_equivalence/gate.hpp"
 #include "hot_path_allocations/gate.hpp"
+#include "linearizability/gate.hpp"
 #include "link_delay/gate.hpp"
 #include "netns_lifecycle/gate.hpp"
 #include "packet_fault/gate.hpp"
@@ -57,6 +58,7 @@ std::span<const GateEntry> catalog() {
         {&raft_equivalence_info, &run_raft_equivalence},
         {&hot_path_allocations_info, &run_hot_path_allocations},
         {&cluster_failover_info, &run_cluster_failover},
+        {&linearizability_info, &run_linearizability},
     };
     return entries;
 }

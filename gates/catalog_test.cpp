@@ -56,7 +56,7 @@ TEST(GateCatalog, BoundsAQuickCampaign) {
         EXPECT_GT(entry.info->budget.count(), 0) << entry.info->id;
         if (entry.info->gate_class == GateClass::quick) total += 2 * entry.info->budget;
     }
-    EXPECT_LE(total, std::chrono::minutes{12});
+    EXPECT_LE(total, std::chrono::minutes{13});
 }
 
 } // namespace

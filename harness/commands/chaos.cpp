@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <cstdio>
 
-#include <fmt/core.h>
+#include <sys/resource.h>
 
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/numbers.hpp>
@@ -80,6 +80,11 @@ std::string command_line(std::span<const std::string> arguments) {
 }
 
 Result<int> run_scenario(const chaos::Plan& plan, chaos::RunOptions options, bool json) {
+    // Each client program takes five descriptors, so the usual limit of 1024 can be too low.
+    if (rlimit files{}; ::getrlimit(RLIMIT_NOFILE, &files) == 0) {
+        files.rlim_cur = std::clamp<rlim_t>(8192, files.rlim_cur, files.rlim_max);
+        ::setrlimit(RLIMIT_NOFILE, &files);
+    }
     options.server = process::this_program().string();
     options.progress = [](const std::string& line) { print_lines(stderr, line); };
     options.interrupted = InterruptGuard::seen;

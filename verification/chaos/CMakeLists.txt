@@ -5,6 +5,7 @@ promtact_library(chaos UNIT verification/chaos
           sandbox.cpp
   DEPENDS promtact::base promtact::history promtact::netns
   PRIVATE promtact::ebpf promtact::engine promtact::raft_wire promtact::scenario promtact::workload fmt::fmt)
-promtact_test(chaos KIND kernel SLOW "ChaosExample|AtEachStep" FILES command_test.cpp network_test.cpp plan_test.cpp
+promtact_test(chaos KIND kernel SLOW "ChaosExample|AtEachStep|IsStuck"
+  FILES command_test.cpp network_test.cpp plan_test.cpp
   DEPENDS promtact::chaos promtact::engine promtact::scenario promtact::workload)
 promtact_fuzz(chaos chaos_fuzz.cpp DEPENDS promtact::chaos promtact::workload)

@@ -63,7 +63,8 @@ class ChaosCommand : public LeavesNothing {
         const std::string text = R"({"seed": "1", "nodes": 2, "tick": "10ms",
             "workload": {"clients": 1}, "cluster": {"peer": "{id}@{address}",
             "command": ["sh", "node.sh", "{data}", "{id}", "{peers}"],
-            "ready": {"command": ["test", "-e", "{data}/beats"], "timeout": "3s"},
+            "ready": {"command": ["test", "-e", "{data}/beats"], "timeout": ")" +
+                                 patience + R"("},
             "client": {"timeout": "500ms", "minOperations": 20, "command": ["sh", "client.sh", ")" +
                                  on_write + R"("]}}, "faults": [)" + faults + R"(], "steps": )" +
                                  std::to_string(steps) + "}";
@@ -91,6 +92,7 @@ class ChaosCommand : public LeavesNothing {
             ->exit_code;
     }
 
+    std::string patience = "30s";
     test_support::TemporaryDirectory directory;
     std::string out = directory / "out $(it's) {id}";
 };
@@ -116,6 +118,7 @@ TEST_F(ChaosCommand, ANodeThatExitsFailsTheRunAndItsLogStaysText) {
 }
 
 TEST_F(ChaosCommand, AClusterThatDoesNotRecoverIsStuck) {
+    patience = "3s";
     expect(scenario("", "type=info"), 1, {"verdict: stuck", "waited 3s for client 0 of node 1"});
 }
 

@@ -191,8 +191,12 @@ std::string to_text(const Report& report) {
             "{:<24} {:>15}  {}\n", fault.name(), fault.started ? window : "", fault.evidence());
     }
     if (!report.leaders.empty()) text += fmt::format("leader changes: {}\n", report.leader_changes);
-    if (!report.history.operations.empty())
-        text += history::to_text(report.history, report.analysis);
+    if (!report.history.operations.empty()) {
+        // The history is only one part of the run's verdict.
+        std::string analysis = history::to_text(report.history, report.analysis);
+        if (analysis.starts_with("verdict")) analysis.replace(0, 7, "history");
+        text += "\n" + analysis + "\n";
+    }
     text += fmt::format("verdict: {}\n", to_string(report.verdict));
     for (const std::string& reason : report.reasons)
         text += "  " + reason + "\n";

@@ -54,7 +54,8 @@ class LiveRun {
             report_.duration_ns = driver_.now_ns();
         }
         driver_.stop();
-        if (report_.verdict == Verdict::pass) healthy();
+        // A client may have broken in its last request, which can be the cause of being stuck.
+        if (report_.verdict == Verdict::pass || report_.verdict == Verdict::stuck) healthy();
         report_.faults = nemesis_.reports();
         report_.history = history::recorded(driver_.take_operations());
     }
@@ -78,12 +79,18 @@ class LiveRun {
     // `pending` describes what is still missing, or returns an empty string.
     bool await(std::string_view when, const std::function<Result<std::string>()>& pending) {
         const auto timeout = plan_.cluster.ready_timeout;
-        const auto deadline = std::chrono::steady_clock::now() + timeout;
+        auto deadline = std::chrono::steady_clock::now() + timeout;
+        std::uint64_t completed = driver_.completed();
         for (; healthy(); std::this_thread::sleep_for(std::chrono::milliseconds(20))) {
             track_leader();
             const Result<std::string> missing = pending();
             if (!succeeded(missing)) return false;
             if (missing->empty()) return true;
+            // A slow cluster is not stuck. The clients' remaining work is finite.
+            if (completed != driver_.completed()) {
+                completed = driver_.completed();
+                deadline = std::chrono::steady_clock::now() + timeout;
+            }
             if (std::chrono::steady_clock::now() < deadline) continue;
             report_.add(
                 Verdict::stuck,

@@ -129,17 +129,17 @@ Result<void> Driver::work(Worker& worker) {
 
 Result<void> Driver::load(Worker& worker) {
     const Mix& mix = worker.mix;
-    std::uint64_t completed = 0;
+    std::uint64_t answers = 0;
     std::uint64_t next_ns = mix.start_ns;
     for (Phase phase = phase_; phase != Phase::stopped; phase = phase_) {
         const std::uint64_t now = now_ns();
-        if (phase == Phase::finishing && completed >= mix.completed_min) break;
+        if (phase == Phase::finishing && answers >= mix.completed_min) break;
         if (now < next_ns || (phase == Phase::running && now >= mix.end_ns)) {
             sleep(phase, now < next_ns ? next_ns - now : idle_ns);
             continue;
         }
         PROMTACT_TRY_ASSIGN(const bool answered, perform(worker, generate(worker)));
-        completed += answered ? 1 : 0;
+        answers += answered ? 1 : 0;
         // A dead node refuses at once, and must not fill the history with failures.
         next_ns = now + std::max(mix.interval_ns, answered ? 0 : retry_pause_ns);
     }
@@ -174,6 +174,7 @@ Result<bool> Driver::perform(Worker& worker, Operation operation) {
     // Recorded even if the client broke: its write may have taken effect.
     const Operation& recorded = worker.operations.emplace_back(std::move(operation));
     PROMTACT_TRY(invoked);
+    if (recorded.completed()) ++completed_;
     if (recorded.outcome == history::Outcome::ok) worker.last_seen[recorded.key] = recorded.value;
     const std::lock_guard lock(mutex_);
     worker.last_error = recorded.error;

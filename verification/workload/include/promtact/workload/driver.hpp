@@ -59,6 +59,8 @@ class Driver {
     /// Describes a client that has not completed its first read or, after finish(), its last.
     /// Empty if there is none.
     [[nodiscard]] std::string waiting_for();
+    /// The number of operations that have had a definite result.
+    [[nodiscard]] std::uint64_t completed() const noexcept { return completed_; }
     [[nodiscard]] std::vector<Claim> claims();
     /// The first error of any client.
     Result<void> status();
@@ -91,6 +93,7 @@ class Driver {
     std::uint64_t seed_;
     std::chrono::steady_clock::time_point origin_ = std::chrono::steady_clock::now();
     std::atomic<Phase> phase_ = Phase::warming_up;
+    std::atomic<std::uint64_t> completed_ = 0;
     std::deque<Worker> workers_{};
     std::vector<std::unique_ptr<Client>> observers_{};
     std::vector<std::thread> threads_{};
