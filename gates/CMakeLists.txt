@@ -52,6 +52,7 @@ if(PROMTACT_KERNEL)
   promtact_gate(raft_sweep KIND slow DEPENDS promtact::raft_sim promtact::sim_main)
   promtact_gate(raft_equivalence KIND unit DEPENDS promtact::raft_equivalence)
   promtact_gate(hot_path_allocations KIND unit SOURCES hot_path_allocations/counting_new.cpp DEPENDS promtact::raft)
+  promtact_gate(tla_model KIND slow DEPENDS promtact::model)
   # Replaces operator new, so it keeps an object file of its own.
   set_source_files_properties(hot_path_allocations/counting_new.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 

@@ -25,6 +25,7 @@
 #include "raft_sweep/gate.hpp"
 #include "seed_sweep/gate.hpp"
 #include "storage_faults/gate.hpp"
+#include "tla_model/gate.hpp"
 #include "uring_probe/gate.hpp"
 #include "wal_throughput/gate.hpp"
 
@@ -59,6 +60,9 @@ std::span<const GateEntry> catalog() {
         {&hot_path_allocations_info, &run_hot_path_allocations},
         {&cluster_failover_info, &run_cluster_failover},
         {&linearizability_info, &run_linearizability},
+
+        // model
+        {&tla_model_info, &run_tla_model},
     };
     return entries;
 }

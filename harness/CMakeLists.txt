@@ -16,6 +16,7 @@ set(commands
     commands/client/target.cpp
     commands/mutants.cpp
     commands/serve.cpp
+    commands/verify.cpp
     commands/version.cpp
     commands/wal.cpp
     commands/wal_append.cpp
@@ -80,7 +81,7 @@ else()
 endif()
 promtact_umbrella(promtact SOURCES promtact.cpp ${commands} LINKS ${links}
                   DEPENDS promtact::harness promtact::history promtact::build_info example_paxos example_multipaxos
-                  promtact::raft_service promtact::raft_sim promtact::cluster ${catalog} ${bench} fmt::fmt)
+                  promtact::raft_service promtact::raft_sim promtact::cluster promtact::model ${catalog} ${bench} fmt::fmt)
 if(tests)
   promtact_test(harness FILES ${tests} DEPENDS promtact::harness)
 endif()

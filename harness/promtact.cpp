@@ -17,6 +17,7 @@
 #include "commands/check.hpp"
 #include "commands/client/commands.hpp"
 #include "commands/serve.hpp"
+#include "commands/verify.hpp"
 
 #include <multipaxos/protocol.hpp>
 #include <paxos/protocol.hpp>
@@ -46,6 +47,7 @@ std::span<const Command> commands() {
             {"ctl", "read, write and administer a running cluster", "promtactctl", run_ctl},
             {"mutants", "run mutation tests on Raft", "", run_mutants},
             {"serve", "run one member of the replicated key-value service", "promtactd", run_serve},
+            {"verify", "check the TLA+ model of Raft with TLC", "", run_verify},
             {"version", "print the version and build information", "", run_version},
             {"wal", "inspect, repair, migrate or benchmark a write-ahead log", "", run_wal},
         };

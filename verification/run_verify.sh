@@ -11,3 +11,8 @@ cd "$(dirname "$0")/.."
 python3 verification/tidy.py parity registered gate pure-list
 python3 verification/tidy_test.py
 ctest --test-dir build/dev --output-on-failure --no-tests=error -R '^Choice'
+if [[ -n ${TLA2TOOLS_JAR:-${TLA_TOOLS_JAR:-}} ]]; then
+  build/dev/bin/promtact verify --model smoke
+else
+  echo "TLA+ smoke model skipped: TLA2TOOLS_JAR is not set (see docs/SPEC.md)"
+fi

@@ -52,7 +52,8 @@ constexpr std::array known{
         "PROMTACT_URING_INTEGRATION", EnvStatus::accepted,
         "the io_uring tests run anyway, and say so when the kernel refuses"},
     EnvVariable{"TERM", EnvStatus::read, "\"dumb\" turns redrawn lines off"},
-    EnvVariable{"TLA_TOOLS_JAR", EnvStatus::reserved, "path of tla2tools.jar for the model check"},
+    EnvVariable{"TLA2TOOLS_JAR", EnvStatus::read, "path of tla2tools.jar for the model check"},
+    EnvVariable{"TLA_TOOLS_JAR", EnvStatus::read, "used when TLA2TOOLS_JAR is not set"},
     EnvVariable{"VERSION", EnvStatus::reserved, "version `make dist` packs"},
     EnvVariable{"XDG_STATE_HOME", EnvStatus::read, "where gate results go outside a checkout"},
 };

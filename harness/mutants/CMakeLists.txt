@@ -47,6 +47,14 @@ if(PROMTACT_TESTS)
   add_custom_target(raft_mutated_sources ALL DEPENDS ${generated})
 endif()
 
+# The trace exporter over the mutated core. These objects define every symbol of promtact::raft, so the linker takes
+# nothing from that library.
+list(FILTER generated INCLUDE REGEX "/(raft_core_[^/]*|mutants[.]cpp)$")
+promtact_executable(raft_mutant_traces SOURCES traces_main.cpp ${generated} DEPENDS promtact::model promtact::raft)
+set_target_properties(raft_mutant_traces PROPERTIES EXCLUDE_FROM_ALL TRUE
+                      RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/bin")
+promtact_cold(raft_mutant_traces)
+
 if(PROMTACT_TESTS)
   promtact_script_test(RaftMutants.TheGeneratorRefusesWhatDoesNotFit
     COMMAND python3 "${CMAKE_CURRENT_SOURCE_DIR}/generate_test.py" LABELS unit raft)

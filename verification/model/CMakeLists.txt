@@ -1,0 +1,21 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright the Promtact authors
+
+# The specification is compiled in, so that an installed promtact can check it.
+set(tla "${PROJECT_SOURCE_DIR}/verification/tla")
+file(GLOB files RELATIVE "${tla}" CONFIGURE_DEPENDS "${tla}/Raft*.tla" "${tla}/*.cfg" "${tla}/*/*.cfg")
+set(table "")
+foreach(file IN LISTS files)
+  file(READ "${tla}/${file}" text)
+  string(APPEND table "{\"${file}\", R\"tla(${text})tla\"},\n")
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${tla}/${file}")
+endforeach()
+file(CONFIGURE OUTPUT specification.inc CONTENT "@table@" @ONLY)
+
+promtact_library(model UNIT verification/model
+  SOURCES checks.cpp report.cpp runner.cpp tlc_output.cpp trace/recorder.cpp trace/traces.cpp
+  DEPENDS promtact::base PRIVATE promtact::engine promtact::raft fmt::fmt)
+target_include_directories(promtact_model PRIVATE "${CMAKE_CURRENT_BINARY_DIR}")
+promtact_cold(promtact_model)
+promtact_test(model FILES model_test.cpp DEPENDS promtact::model)
+promtact_fuzz(model tlc_output_fuzz.cpp DEPENDS promtact::model)

@@ -1,0 +1,176 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// These tests need no TLC. They use its recorded output, which is also the fuzzer's corpus.
+#include <filesystem>
+#include <fstream>
+#include <string>
+
+#include <unistd.h>
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <promtact/base/json_reader.hpp>
+#include <promtact/base/read_file.hpp>
+#include <promtact/model/report.hpp>
+#include <promtact/model/traces.hpp>
+
+#include "test_paths.hpp"
+
+namespace promtact::model {
+namespace model_test {
+
+namespace fs = std::filesystem;
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
+
+std::string recorded_path(const std::string& name) {
+    return test_source_path("verification/model/corpus/tlc_output_fuzz/" + name + ".txt");
+}
+std::string recorded(const std::string& name) {
+    return read_text_file(recorded_path(name), Bytes{1U << 20}).value();
+}
+std::string replaced(std::string text, const std::string& from, const std::string& to) {
+    return text.replace(text.find(from), from.size(), to);
+}
+Outcome outcome_of(const std::string& output, Group group = Group::models, int exit_code = 0) {
+    return assess({.name = "m", .group = group}, parse_tlc(output).value(), exit_code);
+}
+
+TEST(TlcOutput, ReadsACompletedRun) {
+    const Outcome outcome = outcome_of(recorded("completed"));
+    EXPECT_EQ(
+        report_text(outcome),
+        "model=m verdict=pass states_generated=45145 distinct=14210 left_on_queue=0 depth=24 "
+        "violations=0 collision_optimistic=2.4E-11 duration=\"03s\"\n");
+    EXPECT_EQ(outcome.report.reached.size(), 3U);
+}
+
+TEST(TlcOutput, ReadsAViolation) {
+    const Outcome outcome = outcome_of(recorded("violation"));
+    EXPECT_EQ(outcome.reason, "violated ElectionSafety");
+    EXPECT_THAT(outcome.report.counterexample, HasSubstr("elected = <<{1, 2}>>"));
+}
+
+TEST(TlcOutput, ReadsADeadlockAsARejectedTrace) {
+    const Outcome outcome = outcome_of(recorded("deadlock"), Group::traces);
+    EXPECT_THAT(outcome.report.violations, ElementsAre("deadlock"));
+    EXPECT_THAT(outcome.reason, ::testing::ContainsRegex("at seed [0-9]+ event [0-9]+ Send node"));
+}
+
+TEST(TlcOutput, ReportsEachViolationOnce) {
+    const auto report =
+        parse_tlc(recorded("violation") + recorded("deadlock") + recorded("violation"));
+    EXPECT_THAT(report.value().violations, ElementsAre("ElectionSafety", "deadlock"));
+}
+
+TEST(TlcOutput, RefusesUnreadableOutput) {
+    const std::string whole = recorded("completed");
+    for (std::size_t size = 0; size < whole.rfind("queue.") + 6; ++size)
+        EXPECT_FALSE(parse_tlc(whole.substr(0, size))) << size;
+    EXPECT_FALSE(parse_tlc(replaced(whole, "45145", "99999999999999999999")));
+    EXPECT_FALSE(parse_tlc(recorded("killed"))) << "progress lines are not a result";
+    const auto failed = parse_tlc("Error: Java ran out of memory.\n" + whole);
+    EXPECT_THAT(failed.error().context, HasSubstr("out of memory"));
+}
+
+TEST(TlcVerdict, AViolationOverridesTheCompletionBanner) {
+    const Outcome outcome = outcome_of(recorded("violation") + recorded("completed"));
+    EXPECT_FALSE(outcome.report.completed);
+    EXPECT_FALSE(outcome.passed());
+}
+
+TEST(TlcVerdict, AnIncompleteRunFails) {
+    const std::string whole = recorded("completed");
+    EXPECT_FALSE(outcome_of(replaced(whole, " 0 states left", " 7 states left")).passed());
+    EXPECT_FALSE(outcome_of(replaced(whole, "Model checking completed", "")).passed());
+    EXPECT_FALSE(outcome_of(whole, Group::models, 137).passed());
+}
+
+TEST(TlcVerdict, AMissedGoalIsVacuous) {
+    const Outcome outcome =
+        outcome_of(replaced(recorded("completed"), R"(<<"reached", "two_leaders">>)", ""));
+    EXPECT_EQ(outcome.verdict, "vacuous");
+    EXPECT_EQ(outcome.reason, "never reached two_leaders");
+}
+
+TEST(TlcVerdict, AMutantPassesOnlyIfRejected) {
+    EXPECT_TRUE(outcome_of(recorded("violation"), Group::mutants, 12).passed());
+    EXPECT_FALSE(outcome_of(recorded("completed"), Group::mutants).passed());
+    EXPECT_FALSE(outcome_of(recorded("completed"), Group::core_mutants).passed());
+}
+
+TEST(TlcReport, SumsModelsAndListsOnlyUnexpectedViolations) {
+    std::vector outcomes(2, outcome_of(recorded("completed")));
+    outcomes.push_back(outcome_of(recorded("violation"), Group::mutants));
+    const JsonValue good = read_json(report_json(outcomes, {}, {}), "report").value();
+    EXPECT_EQ(good.find("distinctStates")->integer, 2 * 14210U);
+    EXPECT_EQ(good.find("violations")->kind, JsonKind::null);
+    EXPECT_TRUE(good.find("completed")->truth);
+
+    outcomes.push_back(outcome_of(recorded("violation")));
+    const JsonValue bad = read_json(report_json(outcomes, {}, {}), "report").value();
+    EXPECT_EQ(bad.find("verdict")->text, "fail");
+    EXPECT_EQ(bad.find("violations")->children.at(0).text, "ElectionSafety");
+    EXPECT_FALSE(bad.find("completed")->truth);
+}
+
+/// Runs the smoke check with a shell script in place of java.
+Result<Outcome> run_with(const std::string& script, RunOptions options = {}) {
+    const fs::path root = test_build_path("tlc runner " + std::to_string(::getpid()));
+    options.scratch = root / "scratch";
+    fs::create_directories(options.scratch);
+    std::ofstream(root / "java") << "#!/bin/sh\nset -e\n" << script << '\n';
+    fs::permissions(root / "java", fs::perms::owner_all);
+    const Specification files = builtin_specification();
+    auto outcome =
+        run_check({.java = root / "java"}, files, select_checks(files, "smoke")->front(), options);
+    EXPECT_TRUE(fs::is_empty(options.scratch));
+    fs::remove_all(root);
+    return outcome;
+}
+
+TEST(TlcRunner, ProvidesTheModelAndTurnsStatisticsOff) {
+    const auto outcome = run_with(
+        "grep -qx NO_STATISTICS \"${1#-Duser.home=}/.tlaplus/esc.txt\"\n"
+        "ls Raft.tla RaftModels.tla model.cfg\ncat '" +
+        recorded_path("completed") + "'");
+    ASSERT_TRUE(outcome) << outcome.error().context;
+    EXPECT_TRUE(outcome->passed());
+}
+
+TEST(TlcRunner, ATimeoutIsAnError) {
+    const auto outcome = run_with("sleep 50", {.timeout = std::chrono::milliseconds{1}});
+    EXPECT_EQ(outcome.error().code, Errc::timeout);
+}
+
+TEST(TlcRunner, ReportsProgressWhileRunningAndCanBeCancelled) {
+    std::string progress;
+    const auto outcome = run_with(
+        "sleep 0.3; cat '" + recorded_path("killed") + "'; sleep 50",
+        {.on_progress = [&](std::string_view line) { progress = line; },
+         .cancelled = [&] { return !progress.empty(); }});
+    EXPECT_EQ(outcome.error().code, Errc::cancelled);
+    EXPECT_THAT(progress, HasSubstr("distinct states found"));
+}
+
+TEST(TlaChecks, AreSelectedByNameOrGroup) {
+    const Specification files = builtin_specification();
+    EXPECT_EQ(select_checks(files, "smoke, traces,smoke")->size(), 2U);
+    EXPECT_GE(select_checks(files, "mutants")->size(), 6U);
+    EXPECT_THAT(select_checks(files, "smoke,smok").error().context, HasSubstr("\"smok\""));
+    EXPECT_FALSE(select_checks(files, ""));
+}
+
+TEST(TlaTraces, AreReproducibleJsonWithFaultsAndMembershipChanges) {
+    const std::string lines = export_traces(1, 10).value();
+    const std::string last = export_traces(10, 1).value();
+    EXPECT_TRUE(lines.ends_with(last));
+    EXPECT_TRUE(read_json(last, "trace"));
+    for (const char* event : {"Restart", "Install", "Reconfigure", "ServeRead"})
+        EXPECT_NE(lines.find(event), std::string::npos) << event;
+}
+
+} // namespace model_test
+} // namespace promtact::model
