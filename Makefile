@@ -123,6 +123,14 @@ tsan: ## tests under g++ with the thread sanitizer
 install: release ## install the release build (PREFIX=/usr/local, DESTDIR=)
 	@cmake --install build/release --prefix '$(PREFIX)'
 
+.PHONY: deb test-kernels
+deb: release ## build the Debian packages promtact and promtact-dev into dist/
+	@cd build/release && umask 022 && cpack
+	@mkdir -p dist && mv build/release/promtact*.deb dist/ && ls dist/*.deb
+
+test-kernels: binary ## run the host gates on Debian's stock kernels under QEMU; writes docs/KERNELS.md
+	@verification/kernels/run.sh $(PROMTACT) docs/KERNELS.md
+
 dist: ## source archive of the last commit with its checksum, in dist/
 	@verification/run_dist.sh
 

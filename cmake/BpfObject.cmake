@@ -5,7 +5,9 @@
 include_guard()
 
 find_program(PROMTACT_BPF_CLANG NAMES clang-14 clang clang-15 clang-16 clang-17 clang-18 clang-19)
-find_program(PROMTACT_BPFTOOL NAMES bpftool PATHS /usr/sbin /sbin)
+# Ubuntu's /usr/sbin/bpftool is a wrapper that fails unless linux-tools matches the running kernel.
+file(GLOB linux_tools /usr/lib/linux-tools/*)
+find_program(PROMTACT_BPFTOOL NAMES bpftool HINTS ${linux_tools} PATHS /usr/sbin /sbin)
 find_program(PROMTACT_LLVM_STRIP NAMES llvm-strip-14 llvm-strip llvm-strip-15 llvm-strip-16 llvm-strip-17 llvm-strip-18
                                        llvm-strip-19)
 

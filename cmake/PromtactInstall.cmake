@@ -5,6 +5,9 @@
 # per library. A dependency is looked up in the consumer only for the components it asks for.
 include_guard()
 include(CMakePackageConfigHelpers)
+if(PROJECT_IS_TOP_LEVEL)
+  set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME runtime)
+endif()
 
 # The pkg-config file of one library: its archive, our libraries it uses, and the third-party modules.
 function(promtact_write_pkg_config name links)
@@ -53,6 +56,12 @@ function(promtact_install_package)
   if(NOT PROMTACT_INSTALL)
     return()
   endif()
+  install(FILES "${PROJECT_SOURCE_DIR}/LICENSE" "${PROJECT_SOURCE_DIR}/NOTICE"
+          DESTINATION "${CMAKE_INSTALL_DATADIR}/doc/promtact")
+  if(PROJECT_IS_TOP_LEVEL)
+    include(PromtactPackage)
+    set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME dev)
+  endif()
   get_property(libraries GLOBAL PROPERTY PROMTACT_LIBRARIES)
   get_property(header_dirs GLOBAL PROPERTY PROMTACT_HEADER_DIRS)
   list(REMOVE_DUPLICATES header_dirs)
@@ -79,6 +88,4 @@ function(promtact_install_package)
   write_basic_package_version_file("${PROJECT_BINARY_DIR}/promtactConfigVersion.cmake" COMPATIBILITY SameMinorVersion)
   install(FILES "${PROJECT_BINARY_DIR}/promtactConfig.cmake" "${PROJECT_BINARY_DIR}/promtactConfigVersion.cmake"
                 "${PROJECT_SOURCE_DIR}/cmake/PromtactDependencies.cmake" DESTINATION "${destination}")
-  install(FILES "${PROJECT_SOURCE_DIR}/LICENSE" "${PROJECT_SOURCE_DIR}/NOTICE"
-          DESTINATION "${CMAKE_INSTALL_DATADIR}/doc/promtact")
 endfunction()

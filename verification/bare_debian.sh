@@ -2,13 +2,14 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
 #
-# Proves that a bare Debian 12 is enough: a minimal system with git, make and apt in a chroot, a
-# clone of the last commit, then `make setup`, `make build` and the targets given as arguments
-# (for example: gates test). A machine that has built before hides a missing package; this does not.
+# Runs make targets on a clone of the last commit in a minimal Debian chroot. A machine that has
+# built before hides a missing package; this does not. An argument that ends in .deb is installed
+# with apt instead, and `promtact gates` then runs outside the clone.
 #
-#   verification/bare_debian.sh [target ...]
+#   verification/bare_debian.sh [target or package ...]      for example: gates test
 #
 # Environment: MIRROR (default: the first http(s) Debian mirror of this machine's apt sources),
+# SUITE (bookworm, the default, is Debian 12; trixie is Debian 13),
 # CHROOT (default: a temporary folder that is removed), KEEP=1 keeps it.
 # Exits 0 when everything worked, 1 when not, 77 when this machine cannot do it.
 set -euo pipefail
@@ -32,30 +33,37 @@ root=${CHROOT:-$(mktemp -d /var/tmp/promtact-bare.XXXXXX)}
 cleanup() { [[ -n ${KEEP-} ]] || rm -rf --one-file-system "$root"; }
 trap cleanup EXIT
 
+suite=${SUITE:-bookworm}
 began=$SECONDS
 if [[ ! -x $root/usr/bin/apt-get ]]; then
-  debootstrap --variant=minbase --include=git,make,ca-certificates bookworm "$root" "$mirror"
+  debootstrap --variant=minbase --include=git,make,ca-certificates "$suite" "$root" "$mirror"
 fi
-echo "deb $mirror bookworm main" >"$root/etc/apt/sources.list"
+echo "deb $mirror $suite main" >"$root/etc/apt/sources.list"
 # Proxies and clock tolerance of this machine's apt, which the chroot shares.
 apt-config dump | grep -E '^Acquire::(http|https|Check)' >"$root/etc/apt/apt.conf.d/90host" || true
 cp /etc/resolv.conf "$root/etc/resolv.conf"
 cp /etc/hosts "$root/etc/hosts"
 rm -rf "$root/src"
 git clone --quiet --no-local "$repository" "$root/src"
+mkdir "$root/src/dist"
+for target in "$@"; do
+  if [[ $target == *.deb ]]; then cp "$target" "$root/src/dist"; fi
+done
+# Packages must not start servers: the chroot shares this machine's network.
+printf '#!/bin/sh\nexit 101\n' | install /dev/stdin "$root/usr/sbin/policy-rc.d"
 echo "bare_debian: base system and clone after $((SECONDS - began)) s"
 
 cat >"$root/run.sh" <<'INSIDE'
 set -euo pipefail
 export HOME=/root PATH=/usr/sbin:/usr/bin:/sbin:/bin LC_ALL=C.UTF-8
 cd /src
-before=$SECONDS
-make setup
-echo "bare_debian: make setup took $((SECONDS - before)) s"
-before=$SECONDS
-make setup
-echo "bare_debian: make setup again took $((SECONDS - before)) s"
+if compgen -G 'dist/*.deb' >/dev/null; then
+  apt-get update -q
+  DEBIAN_FRONTEND=noninteractive apt-get install -qy --no-install-recommends ./dist/*.deb
+  (cd /srv && promtact gates)
+fi
 for target in "$@"; do
+  [[ $target != *.deb ]] || continue
   before=$SECONDS
   # shellcheck disable=SC2086 # a target may carry variables: 'build PRESET=pure'
   make $target
@@ -68,6 +76,7 @@ unshare --mount --pid --fork --kill-child --propagation private bash -c '
   set -e
   root=$1
   shift
+  mount --bind "$root" "$root" # tests look for / in the mount table
   mount -t proc proc "$root/proc"
   mount --rbind /sys "$root/sys"
   mount --rbind /dev "$root/dev"

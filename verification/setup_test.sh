@@ -6,7 +6,8 @@
 set -euo pipefail
 command -v apt-get >/dev/null || { echo "needs apt"; exit 77; }
 list=$(mktemp)
-trap 'rm -f "$list"' EXIT
+tools=$(mktemp -d)
+trap 'rm -rf "$list" "$tools"' EXIT
 cat >"$list" <<'ROWS'
 promtact-absent|bash 1    build required the second alternative is installed
 promtact-extra       0    build optional not in any release
@@ -26,6 +27,11 @@ expect 0 '^$' --for build
 expect 1 'apt-get install --no-install-recommends promtact-needed$' --for test
 expect 1 'missing: dpkg 9999 or later' --for lint
 expect 2 'takes build, test or lint' --for gates
+
+# A host with dnf instead of apt, whose rpm finds nothing installed.
+for tool in awk dirname grep id; do ln -s "$(command -v $tool)" "$tools"; done
+for tool in dnf rpm; do ln -s /bin/false "$tools/$tool"; done
+PATH=$tools list=.ci/packages.txt expect 1 "dnf install 'gcc-c.*'cmake'.*'liburing-devel'" --for build
 
 if awk '$3 == "build" { print $1 }' .ci/packages.txt | grep -E 'tidy|format|chromium|fio|etcd'; then
   echo "make gates must install no linter, browser or benchmark peer"

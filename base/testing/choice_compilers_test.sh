@@ -11,6 +11,7 @@ trap 'rm -rf "$work"' EXIT
 flags="-Wall -Wextra -Wpedantic -Wconversion -Wshadow -Werror -O2 -I base/include"
 vectors=base/testdata/choice_vectors.txt
 ran=0
+clang=$(command -v clang || echo clang-14)
 check() { # compiler, standard, further flags
   command -v "$1" > /dev/null || return 0
   # shellcheck disable=SC2086 # flags are words
@@ -23,9 +24,9 @@ check() { # compiler, standard, further flags
   ran=$((ran + 1))
 }
 check gcc c11 ""
-check clang-14 c11 ""
+check "$clang" c11 ""
 check g++ c++20 "-x c++ -Wold-style-cast"
-check clang++-14 c++20 "-x c++ -Wold-style-cast"
+check "$(command -v clang++ || echo clang++-14)" c++20 "-x c++ -Wold-style-cast"
 # The control: one wrong digit in the vectors is noticed.
 if [ "$ran" -gt 0 ]; then
   sed 's/-> 0x1957a7604e215178/-> 0x1957a7604e215179/' "$vectors" > "$work/bad"
@@ -34,9 +35,9 @@ if [ "$ran" -gt 0 ]; then
     exit 1
   fi
 fi
-if command -v clang-14 > /dev/null; then
+if command -v "$clang" > /dev/null; then
   # shellcheck disable=SC2086
-  clang-14 -target bpf -mcpu=v3 -std=c11 $flags -c base/testdata/choice_bpf.c -o "$work/choice.o"
+  "$clang" -target bpf -mcpu=v3 -std=c11 $flags -c base/testdata/choice_bpf.c -o "$work/choice.o"
   undefined=$(readelf -sW "$work/choice.o" | awk '$7 == "UND" && $8 != ""' | wc -l)
   if [ "$undefined" -ne 0 ]; then
     echo "the BPF object needs outside symbols" >&2

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <promtact/base/json_reader.hpp>
 #include <promtact/base/numbers.hpp>

@@ -37,7 +37,7 @@ compile() {
 }
 
 ran=0
-for compiler in g++ clang++-14; do
+for compiler in g++ "$(command -v clang++ || echo clang++-14)"; do
   command -v "$compiler" >/dev/null || continue
   ran=$((ran + 1))
   compile "$compiler" nothing || { cat "$work/log"; exit 1; }
@@ -53,5 +53,5 @@ for compiler in g++ clang++-14; do
     }
   done
 done
-[ "$ran" -gt 0 ] || { echo "needs g++ or clang++-14" >&2; exit 77; }
+[ "$ran" -gt 0 ] || { echo "needs g++ or clang++" >&2; exit 77; }
 echo "six missing functions are named by $ran compilers"

@@ -7,7 +7,7 @@
 set -eu
 source=raft/testdata/forged_durable.cpp
 ran=0
-for compiler in g++ clang++-14; do
+for compiler in g++ "$(command -v clang++ || echo clang++-14)"; do
   command -v "$compiler" > /dev/null || continue
   ran=$((ran + 1))
   flags="-std=c++20 -fsyntax-only -I base/include -I raft/include"
@@ -29,5 +29,5 @@ for compiler in g++ clang++-14; do
     esac
   done
 done
-[ "$ran" -gt 0 ] || { echo "needs g++ or clang++-14" >&2; exit 77; }
+[ "$ran" -gt 0 ] || { echo "needs g++ or clang++" >&2; exit 77; }
 echo "forged proofs are refused by $ran compilers"

@@ -59,7 +59,7 @@ TEST_F(DirectLogTest, LockOfAKilledWriterIsFreeWithinTheWait) {
     if (child == 0) {
         auto log = DirectLog::create(path, {});
         if (!log || !log->append(make(1)) || !log->sync()) ::_exit(1);
-        static_cast<void>(::write(writer.get(), "x", 1));
+        static_cast<void>(::write(writer.get(), "x", 1) == 1);
         for (std::uint64_t n = 2;; ++n) // killed with writes in flight
             if (!log->append(make(n)) || !log->sync()) ::_exit(1);
     }
