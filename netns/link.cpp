@@ -19,7 +19,10 @@
 #include <linux/neighbour.h>
 #include <linux/rtnetlink.h>
 #include <linux/sockios.h>
-#include <linux/veth.h>
+#include <netlink/route/addr.h>
+#include <netlink/route/link.h>
+#include <netlink/route/link/veth.h>
+#include <netlink/route/neighbour.h>
 
 #include <promtact/base/kill_point.hpp>
 #include <promtact/netns/link.hpp>
@@ -59,6 +62,37 @@ ifinfomsg link_header(std::uint32_t index) {
     header.ifi_family = AF_UNSPEC;
     header.ifi_index = static_cast<int>(index);
     return header;
+}
+
+/// Owns a libnl object. libnl returns null only when memory runs out.
+template <class Object>
+auto owned(Object* object, void (*release)(Object*)) {
+    PROMTACT_ASSERT(object != nullptr);
+    return std::unique_ptr<Object, void (*)(Object*)>(object, release);
+}
+
+auto link_object(std::uint32_t index) {
+    auto link = owned(rtnl_link_alloc(), &rtnl_link_put);
+    rtnl_link_set_ifindex(link.get(), static_cast<int>(index));
+    return link;
+}
+
+auto address_object(const MacAddress& mac) {
+    return owned(nl_addr_build(AF_LLC, mac.data(), mac.size()), &nl_addr_put);
+}
+
+auto address_object(const TestAddress& ip) {
+    return owned(nl_addr_build(ip.family(), ip.bytes().data(), ip.byte_count()), &nl_addr_put);
+}
+
+/// libnl-route builds the request and our socket sends it, since libnl would lose the errno.
+template <class Build, class... Arguments>
+Result<void>
+send_built(NetlinkSocket& socket, const std::string& what, Build build, Arguments... arguments) {
+    nl_msg* message = nullptr;
+    if (const int status = build(arguments..., &message); status < 0)
+        return Error{Errc::system, 0, what + ": netlink: " + nl_geterror(status)};
+    return socket.request(*owned(message, &nlmsg_free), what);
 }
 
 std::string attempt(const char* what, const InterfaceName& name) {
@@ -121,12 +155,12 @@ const std::string& run_alias() {
 }
 
 Result<void> Link::set_up(bool up) {
-    ifinfomsg header = link_header(index_);
-    header.ifi_change = IFF_UP;
-    if (up) header.ifi_flags = IFF_UP;
-    Message message{RTM_NEWLINK, 0, header};
-    message.put_text(IFLA_IFALIAS, run_alias().c_str());
-    return socket_.request(message.get(), attempt(up ? "set up" : "set down", name_));
+    const auto link = link_object(index_);
+    (up ? rtnl_link_set_flags : rtnl_link_unset_flags)(link.get(), IFF_UP);
+    rtnl_link_set_ifalias(link.get(), run_alias().c_str());
+    return send_built(
+        socket_, attempt(up ? "set up" : "set down", name_), &rtnl_link_build_add_request,
+        link.get(), 0);
 }
 
 /// No link-local IPv6 address: it would come some time later, with router solicitations among the
@@ -139,36 +173,33 @@ Result<void> Link::refuse_automatic_addresses() {
             message.put_bytes(IFLA_INET6_ADDR_GEN_MODE, {&none, 1});
         });
     });
-    Result<void> set = socket_.request(message.get(), attempt("quieten", name_));
+    Result<void> set =
+        socket_.request(message.get(), attempt("disable IPv6 autoconfiguration of", name_));
     // A kernel without IPv6 makes no such addresses.
     const bool no_ipv6 = !set && set.error().code == Errc::unsupported;
     return no_ipv6 ? Result<void>{} : std::move(set);
 }
 
 Result<void> Link::add_address(const TestAddress& address) {
-    ifaddrmsg header{};
-    header.ifa_family = static_cast<std::uint8_t>(address.family());
-    header.ifa_prefixlen = address.prefix_length();
-    if (address.is_v6()) header.ifa_flags = IFA_F_NODAD;
-    header.ifa_index = index_;
-    Message message{RTM_NEWADDR, NLM_F_CREATE | NLM_F_EXCL, header};
-    const std::span<const std::uint8_t> bytes{address.bytes().data(), address.byte_count()};
-    message.put_bytes(IFA_LOCAL, bytes);
-    message.put_bytes(IFA_ADDRESS, bytes);
-    return socket_.request(
-        message.get(), attempt(("add " + address.text() + " to").c_str(), name_));
+    const auto entry = owned(rtnl_addr_alloc(), &rtnl_addr_put);
+    rtnl_addr_set_ifindex(entry.get(), static_cast<int>(index_));
+    rtnl_addr_set_local(entry.get(), address_object(address).get());
+    rtnl_addr_set_prefixlen(entry.get(), address.prefix_length());
+    if (address.is_v6()) rtnl_addr_set_flags(entry.get(), IFA_F_NODAD);
+    return send_built(
+        socket_, attempt(("add " + address.text() + " to").c_str(), name_),
+        &rtnl_addr_build_add_request, entry.get(), NLM_F_EXCL);
 }
 
 Result<void> Link::add_neighbour(const TestAddress& address, const MacAddress& mac) {
-    ndmsg header{};
-    header.ndm_family = static_cast<std::uint8_t>(address.family());
-    header.ndm_ifindex = static_cast<int>(index_);
-    header.ndm_state = NUD_PERMANENT;
-    Message message{RTM_NEWNEIGH, NLM_F_CREATE | NLM_F_REPLACE, header};
-    message.put_bytes(NDA_DST, {address.bytes().data(), address.byte_count()});
-    message.put_bytes(NDA_LLADDR, mac);
-    return socket_.request(
-        message.get(), attempt(("add neighbour " + address.text() + " to").c_str(), name_));
+    const auto entry = owned(rtnl_neigh_alloc(), &rtnl_neigh_put);
+    rtnl_neigh_set_ifindex(entry.get(), static_cast<int>(index_));
+    rtnl_neigh_set_state(entry.get(), NUD_PERMANENT);
+    rtnl_neigh_set_dst(entry.get(), address_object(address).get());
+    rtnl_neigh_set_lladdr(entry.get(), address_object(mac).get());
+    return send_built(
+        socket_, attempt(("add neighbour " + address.text() + " to").c_str(), name_),
+        &rtnl_neigh_build_add_request, entry.get(), NLM_F_CREATE | NLM_F_REPLACE);
 }
 
 Result<void> Link::use_software_checksums() {
@@ -187,42 +218,45 @@ Result<void> Link::use_software_checksums() {
 }
 
 Result<LinkState> Link::state() {
-    Message message{RTM_GETLINK, 0, link_header(0)};
-    LinkState state;
-    PROMTACT_TRY(socket_.dump(message.get(), attempt("read", name_), [&](nlmsghdr& header) {
-        const Attributes<IFLA_MAX, ifinfomsg> attributes{header};
-        if (attributes.valid() && attributes.text(IFLA_IFNAME) == name_.view())
-            state = parse_state(header);
-    }));
-    if (state.index == 0) return Error{Errc::not_found, ENODEV, attempt("read", name_)};
-    return state;
+    constexpr int dumps_max = 16;
+    for (int dumps = 1;; ++dumps) {
+        Message message{RTM_GETLINK, 0, link_header(0)};
+        LinkState state;
+        const Result<void> read =
+            socket_.dump(message.get(), attempt("read", name_), [&](nlmsghdr& header) {
+                const Attributes<IFLA_MAX, ifinfomsg> attributes{header};
+                if (attributes.valid() && attributes.text(IFLA_IFNAME) == name_.view())
+                    state = parse_state(header);
+            });
+        // Another link appeared or vanished during the dump.
+        if (!read && read.error().code == Errc::busy && dumps < dumps_max) continue;
+        if (!read) return read.error();
+        if (state.index == 0) return Error{Errc::not_found, ENODEV, attempt("read", name_)};
+        return state;
+    }
 }
 
 Result<void> Link::remove() {
-    Message message{RTM_DELLINK, 0, link_header(index_)};
-    return socket_.request(message.get(), attempt("remove", name_));
+    return send_built(
+        socket_, attempt("remove", name_), &rtnl_link_build_delete_request,
+        link_object(index_).get());
 }
 
 Result<void> VethPair::make(const Namespace& right_namespace) {
     left_.index_ = next_index();
     right_.index_ = next_index();
-    Message message{RTM_NEWLINK, NLM_F_CREATE | NLM_F_EXCL, link_header(left_.index_)};
-    message.put_text(IFLA_IFNAME, left_.name_.c_str());
-    message.put_bytes(IFLA_ADDRESS, left_.mac_);
-    message.put_u32(IFLA_GROUP, link_group);
-    message.nest(IFLA_LINKINFO, [&] {
-        message.put_text(IFLA_INFO_KIND, "veth");
-        message.nest(IFLA_INFO_DATA, [&] {
-            message.nest(VETH_INFO_PEER, [&] {
-                message.append(link_header(right_.index_));
-                message.put_text(IFLA_IFNAME, right_.name_.c_str());
-                message.put_bytes(IFLA_ADDRESS, right_.mac_);
-                message.put_u32(IFLA_GROUP, link_group);
-                message.put_u32(IFLA_NET_NS_FD, static_cast<std::uint32_t>(right_namespace.fd()));
-            });
-        });
-    });
-    Result<void> made = left_.socket_.request(message.get(), attempt("make veth", left_.name_));
+    const auto veth = owned(rtnl_link_veth_alloc(), &rtnl_link_put);
+    const auto peer = owned(rtnl_link_veth_get_peer(veth.get()), &rtnl_link_put);
+    for (const auto& [object, end] : {std::pair{veth.get(), &left_}, {peer.get(), &right_}}) {
+        rtnl_link_set_ifindex(object, static_cast<int>(end->index_));
+        rtnl_link_set_name(object, end->name_.c_str());
+        rtnl_link_set_addr(object, address_object(end->mac_).get());
+        rtnl_link_set_group(object, link_group);
+    }
+    rtnl_link_set_ns_fd(peer.get(), right_namespace.fd());
+    Result<void> made = send_built(
+        left_.socket_, attempt("make veth", left_.name_), &rtnl_link_build_add_request, veth.get(),
+        NLM_F_CREATE | NLM_F_EXCL);
     if (!made && made.error().sys_errno == EOPNOTSUPP)
         return Error{Errc::unsupported, EOPNOTSUPP, "make veth: the kernel lacks CONFIG_VETH"};
     PROMTACT_TRY(std::move(made));

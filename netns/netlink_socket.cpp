@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <cerrno>
+#include <cstring>
 #include <string>
 
 #include <sys/socket.h>
@@ -33,8 +34,16 @@ int on_error(sockaddr_nl*, nlmsgerr* error, void* argument) {
     return NL_STOP;
 }
 
-int on_done(nl_msg*, void* argument) {
-    static_cast<Exchange*>(argument)->finished = true;
+// A dump that fails part way still ends with NLMSG_DONE, which then carries the error.
+int on_done(nl_msg* message, void* argument) {
+    Exchange& exchange = *static_cast<Exchange*>(argument);
+    const nlmsghdr* header = nlmsg_hdr(message);
+    int status = 0;
+    if (header->nlmsg_type == NLMSG_DONE &&
+        nlmsg_datalen(header) >= static_cast<int>(sizeof status))
+        std::memcpy(&status, nlmsg_data(header), sizeof status);
+    if (status < 0) exchange.sys_errno = -status;
+    exchange.finished = true;
     return NL_STOP;
 }
 

@@ -106,6 +106,8 @@ Result<void> check(const Shape& shape) {
         return wrong("delay of the link must lie between 0 and 1 minute");
     if (shape.jitter < nanoseconds{0} || shape.jitter > shape.delay)
         return wrong("jitter of the link must lie between 0 and its delay");
+    if (shape.jitter > nanoseconds{INT32_MAX})
+        return wrong("jitter of the link must be at most 2147 ms, the limit of netem");
     if (shape.loss_ppm > ppm_max)
         return wrong("loss of the link must lie between 0 and 1000000 ppm");
     if (shape.limit_packets == 0) return wrong("queue limit of the link must be at least 1 packet");

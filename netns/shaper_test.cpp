@@ -11,7 +11,8 @@ using namespace std::chrono_literals;
 
 TEST(Shape, TakesEveryValueInsideItsBoundsZeroIncluded) {
     EXPECT_TRUE(check(Shape{}));
-    EXPECT_TRUE(check({.delay = 60s, .jitter = 60s, .loss_ppm = 1'000'000, .limit_packets = 1}));
+    EXPECT_TRUE(check(
+        {.delay = 60s, .jitter = 2'147'483'647ns, .loss_ppm = 1'000'000, .limit_packets = 1}));
     EXPECT_TRUE(check({.delay = 1ns, .jitter = 0ns, .loss_ppm = 1, .limit_packets = ~0U}));
 }
 
@@ -22,7 +23,7 @@ TEST(Shape, RefusesEveryFieldOutsideItsBoundsAndNamesIt) {
     };
     for (const Row& row :
          {Row{"delay", {.delay = -1ns}}, Row{"delay", {.delay = 60s + 1ns}},
-          Row{"jitter", {.delay = 5ms, .jitter = 6ms}},
+          Row{"jitter", {.delay = 5ms, .jitter = 6ms}}, Row{"jitter", {.delay = 5s, .jitter = 3s}},
           Row{"jitter", {.delay = 5ms, .jitter = -1ns}}, Row{"loss", {.loss_ppm = 1'000'001}},
           Row{"limit", {.limit_packets = 0}}}) {
         const auto checked = check(row.shape);

@@ -15,7 +15,7 @@ namespace promtact::netns {
 /// Integers only: there is no text form to misread and no NaN.
 struct Shape {
     std::chrono::nanoseconds delay{0};  // 0 to one minute
-    std::chrono::nanoseconds jitter{0}; // at most delay
+    std::chrono::nanoseconds jitter{0}; // at most delay and 2^31 - 1 ns
     std::uint32_t loss_ppm = 0;         // 0 to 1'000'000
     /// Packets waiting at most; more are lost without being asked for. At least delay times the
     /// packet rate.
