@@ -34,7 +34,8 @@ if(PROMTACT_KERNEL)
   promtact_gate(storage_faults SLOW KilledAtEachPoint SOURCES storage_faults/session.cpp
                 DEPENDS promtact::wal_uring promtact::uring)
   promtact_gate(crash_images KIND unit DEPENDS promtact::wal_crash)
-  promtact_gate(wal_throughput SLOW KilledAtEachPoint SOURCES wal_throughput/ceiling.cpp wal_throughput/interval.cpp
+  promtact_gate(wal_throughput SLOW KilledAtEachPoint
+                SOURCES wal_throughput/ceiling.cpp wal_throughput/interval.cpp wal_throughput/same_cpu.cpp
                 DEPENDS promtact::wal_uring promtact::uring)
   promtact_gate(durable_write_file DEPENDS promtact::uring)
   promtact_gate(durable_write_block DEPENDS promtact::uring)

@@ -83,7 +83,8 @@ promtact_umbrella(promtact SOURCES promtact.cpp ${commands} LINKS ${links}
                   DEPENDS promtact::harness promtact::history promtact::build_info example_paxos example_multipaxos
                   promtact::raft_service promtact::raft_sim promtact::cluster promtact::model ${catalog} ${bench} fmt::fmt)
 if(tests)
-  promtact_script_test(Manuals.FollowTheHelp LABELS unit COMMAND harness/testing/manuals_test.sh $<TARGET_FILE:promtact>)
+  promtact_script_test(Manuals.FollowTheHelp LABELS unit
+                       COMMAND harness/testing/manuals_test.sh $<TARGET_FILE:promtact>)
   promtact_test(harness FILES ${tests} DEPENDS promtact::harness)
 endif()
 promtact_test(harness KIND kernel FILES tests/cli_table_test.cpp tests/help_test.cpp tests/wal_append_test.cpp

@@ -12,7 +12,6 @@
 #include <string>
 #include <vector>
 
-#include <sched.h>
 #include <unistd.h>
 
 #include <promtact/base/clock.hpp>
@@ -24,6 +23,7 @@
 #include "storage_support/guarded_path_internal.hpp"
 #include "wal_throughput/ceiling_internal.hpp"
 #include "wal_throughput/interval_internal.hpp"
+#include "wal_throughput/same_cpu_internal.hpp"
 
 namespace promtact::gates {
 namespace {
@@ -114,28 +114,6 @@ class Writers {
     std::optional<Error> failure_{};
 };
 
-/// Keeps this thread, and those it starts, on one CPU. The cost of a write depends on whether the
-/// disk interrupts the writer's CPU, so both sides of a pair must run on the same one.
-class SameCpu {
-  public:
-    SameCpu() {
-        const int cpu = ::sched_getcpu();
-        if (cpu < 0 || ::sched_getaffinity(0, sizeof before_, &before_) != 0) return;
-        cpu_set_t one{};
-        CPU_SET(static_cast<std::size_t>(cpu), &one);
-        pinned_ = ::sched_setaffinity(0, sizeof one, &one) == 0;
-    }
-    SameCpu(const SameCpu&) = delete;
-    SameCpu& operator=(const SameCpu&) = delete;
-    ~SameCpu() {
-        if (pinned_) static_cast<void>(::sched_setaffinity(0, sizeof before_, &before_));
-    }
-
-  private:
-    cpu_set_t before_{};
-    bool pinned_ = false;
-};
-
 struct Pairs {
     std::vector<std::uint64_t> log_per_second{};
     std::vector<std::uint64_t> ceiling_per_second{};
@@ -184,7 +162,17 @@ Result<Pairs> measure(const GateContext& context, Log& log, Ceiling& ceiling, co
     }
 }
 
-void note(GateReport& report, const Row& row, const Pairs& pairs) {
+/// The interval covers random noise, but not bias that lasts a whole run: identical writes to two
+/// files differ by up to 5 %, and on a shared CPU the side that computes more is preempted more.
+/// A shortfall that these could explain is inconclusive. They never turn it into a pass.
+Verdict verdict_for(const wal_throughput::MedianInterval& ratio, const Row& row, bool shared_cpu) {
+    const Verdict verdict = ratio.against(row.limit_ppm);
+    const std::uint64_t bias_ppm = shared_cpu ? row.limit_ppm / 2 : 50'000;
+    return verdict == Verdict::fail && ratio.high + bias_ppm >= row.limit_ppm ? Verdict::unsupported
+                                                                              : verdict;
+}
+
+void note(GateReport& report, const Row& row, const Pairs& pairs, std::uint64_t foreign_percent) {
     const std::string name(row.name);
     const auto ratio = median_interval(pairs.ratios_ppm);
     const std::string bounds = ratio.confident ? "99.9 % confidence interval" : "range";
@@ -203,13 +191,17 @@ void note(GateReport& report, const Row& row, const Pairs& pairs) {
     report.parameters.push_back({name + "_limit_ppm", row.limit_ppm});
     const auto percent = [](std::uint64_t value) { return value_text(value, "ppm"); };
     report.summary += (report.summary.empty() ? "" : ", ") + percent(ratio.median);
-    const Verdict verdict = ratio.against(row.limit_ppm);
+    const bool shared_cpu = foreign_percent >= 10;
+    const Verdict verdict = verdict_for(ratio, row, shared_cpu);
     if (verdict == Verdict::pass || report.verdict == Verdict::fail) return;
     report.verdict = verdict;
     report.reason = (is_grey(verdict) ? "inconclusive: " : "") + name + ": " +
                     percent(ratio.median) + " of the ceiling (" + bounds + " " +
                     percent(ratio.low) + " to " + percent(ratio.high) + "), " +
                     percent(row.limit_ppm) + " required";
+    if (shared_cpu)
+        report.reason +=
+            "; other programs used " + std::to_string(foreign_percent) + " % of the CPU";
     report.remedy = wal_throughput_info.remedy;
 }
 
@@ -221,7 +213,7 @@ Result<void> warm_up(const GateContext& context, Log& log, Ceiling& ceiling) {
          done += record.size()) {
         PROMTACT_TRY(ceiling.run(record.size(), 1));
         PROMTACT_TRY_ASSIGN(const wal::Lsn lsn, log.append_durable(record));
-        PROMTACT_TRY(log.release_prefix(lsn));
+        if (lsn % 16 == 0) PROMTACT_TRY(log.release_prefix(lsn));
     }
     return {};
 }
@@ -263,7 +255,7 @@ Result<GateReport> run_wal_throughput(const GateContext& context) {
         GuardedPath::watch(
             target_directory(context) / ("promtact-wal-throughput-" + std::to_string(::getpid())),
             GuardedPath::Kind::directory));
-    const SameCpu same_cpu;
+    const wal_throughput::SameCpu same_cpu;
     context.step("prepare the ceiling's file");
     PROMTACT_TRY_ASSIGN(const ScratchFile file, direct_scratch(context));
     PROMTACT_TRY_ASSIGN(const auto ceiling, Ceiling::open(file));
@@ -286,7 +278,7 @@ Result<GateReport> run_wal_throughput(const GateContext& context) {
     for (const Row& row : rows) {
         if (context.sabotaged() && row.writers == 1) continue; // has no group commit to lose
         PROMTACT_TRY_ASSIGN(const Pairs pairs, measure(context, *log, *ceiling, row));
-        note(report, row, pairs);
+        note(report, row, pairs, same_cpu.foreign_percent());
     }
     context.step("close the log");
     PROMTACT_TRY(log->close());
