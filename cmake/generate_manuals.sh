@@ -9,13 +9,14 @@ program=$1 out=$2 version=$3
 shift 3
 mkdir -p "$out"/{man1,completions}
 
-help_of() { env -i "$program" "$@" -h </dev/null; }
+# `version -h` exits 2 for compatibility.
+help_of() { env -i "$program" "$@" -h </dev/null || [[ $* == version ]]; }
 
 # verbs_of COMMAND_LINE: the words that may follow it, from the help on stdin.
 verbs_of() {
   awk -v prefix="$1 " '
     /^[^ ]/ { section = $1 }
-    section ~ /^(commands|verbs|operations):$/ && /^  [a-z]/ && $1 != "promtact" { print $1 }
+    section ~ /^(commands|verbs|operations|actions|modes):$/ && /^  [a-z]/ && $1 != "promtact" { print $1 }
     section == "usage:" && (at = index($0, prefix)) {
       split(substr($0, at + length(prefix)), words, " ")
       gsub(/[][]/, "", words[1])

@@ -157,6 +157,7 @@ const std::string& run_alias() {
 Result<void> Link::set_up(bool up) {
     const auto link = link_object(index_);
     (up ? rtnl_link_set_flags : rtnl_link_unset_flags)(link.get(), IFF_UP);
+    rtnl_link_set_group(link.get(), link_group); // libnl omits it when creating a veth peer
     rtnl_link_set_ifalias(link.get(), run_alias().c_str());
     return send_built(
         socket_, attempt(up ? "set up" : "set down", name_), &rtnl_link_build_add_request,
@@ -251,7 +252,6 @@ Result<void> VethPair::make(const Namespace& right_namespace) {
         rtnl_link_set_ifindex(object, static_cast<int>(end->index_));
         rtnl_link_set_name(object, end->name_.c_str());
         rtnl_link_set_addr(object, address_object(end->mac_).get());
-        rtnl_link_set_group(object, link_group);
     }
     rtnl_link_set_ns_fd(peer.get(), right_namespace.fd());
     Result<void> made = send_built(
