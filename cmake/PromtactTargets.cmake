@@ -4,6 +4,9 @@
 # The few functions every unit's CMakeLists.txt is written in. A unit states what it is made of and what it may
 # see; include directories, warnings, aliases, install rules and test registration follow from that.
 include_guard()
+if(POLICY CMP0174) # CMake 3.31 otherwise warns about every keyword with an empty value
+  cmake_policy(SET CMP0174 NEW)
+endif()
 include(GNUInstallDirs)
 include(PromtactDependencies)
 
