@@ -9,19 +9,17 @@
 
 #include <fcntl.h>
 #include <grp.h>
-#include <poll.h>
 #include <sched.h>
 #include <sys/mount.h>
 #include <sys/prctl.h>
-#include <sys/resource.h>
 #include <sys/syscall.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <fmt/format.h>
 #include <linux/filter.h>
 #include <linux/seccomp.h>
 
+#include <promtact/base/process.hpp>
 #include <promtact/base/unique_fd.hpp>
 
 #include "test_paths.hpp"
@@ -86,15 +84,6 @@ void become_nobody() {
     expect_zero(::setresuid(nobody, nobody, nobody), "setresuid");
 }
 
-std::vector<char*> pointers(std::vector<std::string>& words) {
-    std::vector<char*> out;
-    out.reserve(words.size() + 1);
-    for (std::string& word : words)
-        out.push_back(word.data());
-    out.push_back(nullptr);
-    return out;
-}
-
 std::vector<std::string> environment_of(const Launch& launch) {
     std::vector<std::string> out{"PATH=/usr/sbin:/usr/bin:/sbin:/bin"};
     for (const char* name : {"ASAN_OPTIONS", "UBSAN_OPTIONS", "TSAN_OPTIONS", "LSAN_OPTIONS"})
@@ -103,63 +92,19 @@ std::vector<std::string> environment_of(const Launch& launch) {
     return out;
 }
 
-[[noreturn]] void become_program(const Launch& launch, int program, int out, int err) {
-    std::vector<std::string> words = launch.argv;
-    std::vector<std::string> environment = environment_of(launch);
-    expect_zero(::chdir(launch.directory.c_str()), "chdir");
+/// Runs in the child, in its working directory.
+int confine(const Launch& launch) {
     cover_all(launch);
-    if (::dup2(err, STDERR_FILENO) < 0) fail_child("dup2");
     const UniqueFd in(::open(launch.standard_input.c_str(), O_RDONLY | O_CLOEXEC));
     if (::dup2(in.get(), STDIN_FILENO) < 0) fail_child("dup2");
-    if (launch.standard_output == Stdout::full_device) out = ::open("/dev/full", O_WRONLY);
-    if (::dup2(out, STDOUT_FILENO) < 0) fail_child("dup2");
+    if (launch.standard_output == Stdout::full_device) {
+        const UniqueFd full(::open("/dev/full", O_WRONLY));
+        if (::dup2(full.get(), STDOUT_FILENO) < 0) fail_child("dup2");
+    }
     if (launch.standard_output == Stdout::closed) ::close(STDOUT_FILENO);
     if (launch.as_nobody) become_nobody();
     if (launch.io_uring_errno) refuse_io_uring(*launch.io_uring_errno);
-    // By descriptor: the build tree need not be readable for nobody.
-    ::syscall(
-        SYS_execveat, program, "", pointers(words).data(), pointers(environment).data(),
-        AT_EMPTY_PATH);
-    fail_child("execveat");
-}
-
-struct Pipe {
-    UniqueFd read{};
-    UniqueFd write{};
-};
-
-Result<Pipe> make_pipe() {
-    int ends[2] = {};
-    if (::pipe2(ends, O_CLOEXEC) != 0) return Error::from_errno(errno, "pipe2");
-    return Pipe{UniqueFd(ends[0]), UniqueFd(ends[1])};
-}
-
-/// Reads both pipes to their ends. False: the limit passed first.
-bool collect(const Pipe& out, const Pipe& err, Finish& finish, std::chrono::seconds limit) {
-    using Clock = std::chrono::steady_clock;
-    const auto end = Clock::now() + limit;
-    std::array<pollfd, 2> open{
-        pollfd{out.read.get(), POLLIN, 0}, pollfd{err.read.get(), POLLIN, 0}};
-    const std::array<std::string*, 2> texts{&finish.out, &finish.err};
-    while (open[0].fd >= 0 || open[1].fd >= 0) {
-        const auto left = std::chrono::ceil<std::chrono::milliseconds>(end - Clock::now());
-        if (left.count() <= 0) return false;
-        if (::poll(open.data(), open.size(), static_cast<int>(left.count())) < 0) continue;
-        for (std::size_t i = 0; i < open.size(); ++i) {
-            if (open[i].fd < 0 || open[i].revents == 0) continue;
-            std::array<char, 4096> chunk{};
-            const ssize_t got = ::read(open[i].fd, chunk.data(), chunk.size());
-            if (got > 0) {
-                texts[i]->append(chunk.data(), static_cast<std::size_t>(got));
-            } else
-                open[i].fd = -1;
-        }
-    }
-    return true;
-}
-
-std::chrono::microseconds duration_of(const timeval& time) {
-    return std::chrono::seconds(time.tv_sec) + std::chrono::microseconds(time.tv_usec);
+    return 0;
 }
 
 } // namespace
@@ -167,25 +112,17 @@ std::chrono::microseconds duration_of(const timeval& time) {
 Result<Finish> run(const Launch& launch) {
     const UniqueFd program(::open(launch.program.c_str(), O_PATH | O_CLOEXEC));
     if (!program) return Error::from_errno(errno, "open " + launch.program);
-    PROMTACT_TRY_ASSIGN(Pipe out, make_pipe());
-    PROMTACT_TRY_ASSIGN(Pipe err, make_pipe());
-    std::fflush(nullptr);
-    const pid_t child = ::fork();
-    if (child < 0) return Error::from_errno(errno, "fork");
-    if (child == 0) become_program(launch, program.get(), out.write.get(), err.write.get());
-    out.write.reset();
-    err.write.reset();
-    Finish finish;
-    const bool in_time = collect(out, err, finish, launch.limit);
-    if (!in_time) ::kill(child, SIGKILL);
-    int status = 0;
-    rusage usage{};
-    while (::wait4(child, &status, 0, &usage) < 0)
-        if (errno != EINTR) return Error::from_errno(errno, "wait4");
-    finish.cpu = duration_of(usage.ru_utime) + duration_of(usage.ru_stime);
-    if (!in_time) return Error{Errc::timeout, 0, "run " + launch.argv.at(0)};
-    finish.exit = WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
-    return finish;
+    auto ran = process::run(
+        {.argv = launch.argv,
+         // By descriptor: the build tree need not be readable for nobody.
+         .program = fmt::format("/proc/self/fd/{}", program.get()),
+         .environment = environment_of(launch),
+         .inherit_environment = false,
+         .directory = launch.directory,
+         .before_exec = [&launch] { return confine(launch); }},
+        {.timeout = launch.limit, .output_max = SIZE_MAX});
+    if (!ran) return ran.error();
+    return Finish{ran->exit_code, std::move(ran->out), std::move(ran->err), ran->cpu};
 }
 
 std::string built(const std::string& name) {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
+#include <set>
 #include <system_error>
 #include <thread>
 
@@ -149,6 +150,7 @@ Reply Client::retry(wire::Request& request, Deadline deadline) {
     Reply reply = rejected(Status::unavailable, "no time was left to send the request");
     request.cluster = options_.cluster;
     std::chrono::nanoseconds patience = options_.attempt_timeout;
+    std::set<std::string> silent;
     std::size_t refusals = 0; // by a member of another cluster, or by TLS
     while (!expired(deadline) && refusals < options_.addresses.size()) {
         ++reply.attempts;
@@ -161,7 +163,9 @@ Reply Client::retry(wire::Request& request, Deadline deadline) {
             response ? wire::is_outcome_unknown(response->status) : connected.has_value();
         if (in_doubt && has_effect(request.op)) reply.outcome = Outcome::unknown;
         if (!response) {
-            if (response.error().code == Errc::timeout) patience *= 2;
+            // A member that we keep returning to may be slow rather than dead.
+            if (response.error().code == Errc::timeout && !silent.insert(address_).second)
+                patience *= 2;
             if (response.error().code == Errc::denied) ++refusals;
             if (!reply.answered) reply.message = transport_text(response.error());
             prefer("");

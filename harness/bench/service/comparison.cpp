@@ -89,6 +89,9 @@ class Comparer {
         Load load = fill_of(options_, small_keys);
         load.depth = 128;
         load.duration = options_.duration;
+        // Memory rises with the log until a snapshot compacts it, every 16 MiB. Peaks are only
+        // comparable if each period spans several of those cycles.
+        load.done_min = (std::uint64_t{48} << 20) / (load.value_bytes + 64);
         for (int period = 0; period < 2; ++period) {
             PROMTACT_TRY_ASSIGN(result_.overload.emplace_back(), run_load(*ours_, load));
         }

@@ -30,12 +30,11 @@ class Generator {
 
     Result<LoadResult> run() {
         const auto cpu_before = service_.usage().cpu;
-        const auto start = steady_clock::now();
-        end_ = start + load_.duration;
+        start_ = steady_clock::now();
         for (std::size_t index = 0; index < slots_.size(); ++index)
             PROMTACT_TRY(refill(index, load_.depth));
         std::array<epoll_event, 256> events{};
-        for (auto sample = start; result_.done + result_.overloaded < issued_;) {
+        for (auto sample = start_; result_.done + result_.overloaded < issued_;) {
             const int ready = ::epoll_wait(epoll_.get(), events.data(), events.size(), 30'000);
             if (InterruptGuard::seen()) return Error{Errc::cancelled, 0, "interrupted"};
             if (ready == 0) return Error{Errc::timeout, 0, "no response for 30 s"};
@@ -46,7 +45,7 @@ class Generator {
                 std::max(result_.resident_peak, service_.usage().resident_bytes);
             sample = client::after(std::chrono::milliseconds(100));
         }
-        result_.elapsed = steady_clock::now() - start;
+        result_.elapsed = steady_clock::now() - start_;
         result_.server_cpu = service_.usage().cpu - cpu_before;
         return result_;
     }
@@ -78,11 +77,15 @@ class Generator {
         return refill(index, answers.done + answers.overloaded);
     }
 
+    [[nodiscard]] bool wants_more(steady_clock::time_point now) const {
+        if (load_.duration.count() == 0) return issued_ < load_.keys;
+        return now < start_ + load_.duration * (result_.done < load_.done_min ? 20 : 1);
+    }
+
     Result<void> refill(std::size_t index, std::uint64_t count) {
         Slot& slot = slots_[index];
         const auto now = steady_clock::now();
-        for (; count > 0 && (load_.duration.count() > 0 ? now < end_ : issued_ < load_.keys);
-             --count) {
+        for (; count > 0 && wants_more(now); --count) {
             // Multiplying by a prime above the key count permutes the keys.
             const std::uint64_t key = issued_++ % load_.keys * 2'654'435'761 % load_.keys;
             slot.channel->send(load_.write, "key" + std::to_string(100'000'000 + key), value_);
@@ -98,7 +101,7 @@ class Generator {
     std::string value_;
     UniqueFd epoll_{::epoll_create1(EPOLL_CLOEXEC)};
     std::vector<Slot> slots_{};
-    steady_clock::time_point end_{};
+    steady_clock::time_point start_{};
     std::uint64_t issued_ = 0;
     LoadResult result_{};
 };

@@ -60,6 +60,7 @@ struct Load {
     std::uint64_t value_bytes = 64;
     std::chrono::nanoseconds duration{}; // zero: one cycle
     std::uint64_t depth = 1;             // requests in flight per client; above 1, no latencies
+    std::uint64_t done_min = 0;          // extends the duration, at most 20-fold, until reached
 };
 
 struct LoadResult {

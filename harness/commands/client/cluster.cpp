@@ -163,7 +163,7 @@ struct ClusterCommand {
 int run_cluster(std::span<const std::string> arguments) {
     remote::ClusterCommand command;
     FlagSet& flags = command.flags;
-    flags.positionals("ACTION", command.words, 1, 1, "see below");
+    flags.positionals("ACTION", command.words, 1, 1, "up, status, kill, pause, start, add or down");
     flags.text("dir", command.directory, "directory for the cluster file, data and logs");
     flags.number("nodes", command.layout.nodes, 1, wire::members_max, "up: size of a new cluster");
     flags.flag("tls", command.layout.tls, "up: generate certificates and use mutual TLS");

@@ -142,7 +142,7 @@ class Ctl {
         flags_.flag("raw", raw_, "get: print the exact bytes, without a newline");
         flags_.flag("stale", request_.stale, "read without a quorum; not linearizable");
         flags_.text("prefix", prefix_, "range: only keys that begin with this");
-        flags_.number("limit", limit_, 0, UINT32_MAX, "range: number of keys; 0 is all");
+        flags_.number("limit", limit_, 0, UINT32_MAX, "range: number of keys (0: all)");
         flags_.flag("force", request_.force, "skip the safety checks of a membership change");
         numeric_.add_flags(flags_);
         std::string footer = "operations:\n";

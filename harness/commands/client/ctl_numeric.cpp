@@ -37,7 +37,7 @@ int NumericForm::run(const FlagSet& flags, const client::Options& options) {
     if (operation == "put") request.op = v1::Op::put;
     if (operation == "delete") request.op = v1::Op::remove;
     if (operation == "get") request.op = v1::Op::get;
-    // With fixed default ids, a second put would be dropped as a retry of the first.
+    // With fixed default ids, a second put would be taken for a retry of the first.
     if (!flags.given("client") && !flags.given("request")) {
         std::random_device random;
         request.client = std::uniform_int_distribution<std::uint64_t>(UINT32_MAX)(random);

@@ -34,8 +34,8 @@ class Relay {
         thread_.join();
     }
 
-    [[nodiscard]] Client connect() const {
-        return Client({.addresses = {address_}, .timeout = 20s, .attempt_timeout = 20s});
+    [[nodiscard]] Client connect(std::chrono::milliseconds attempt = 20s) const {
+        return Client({.addresses = {address_}, .timeout = 20s, .attempt_timeout = attempt});
     }
 
   private:
@@ -83,6 +83,16 @@ TEST_F(ServiceClient, RetriesALostResponseWithoutApplyingTheWriteAgain) {
     EXPECT_TRUE(ok(reply));
     EXPECT_TRUE(reply.duplicate);
     EXPECT_EQ(reply.attempts, 3U);
+}
+
+TEST_F(ServiceClient, WaitsLongerForAMemberThatIsSlow) {
+    const Relay relay(options, [](auto&, auto&) {
+        std::this_thread::sleep_for(30ms);
+        return true;
+    });
+    const client::Reply reply = relay.connect(10ms).put("key", "value");
+    EXPECT_TRUE(ok(reply));
+    EXPECT_FALSE(reply.found);
 }
 
 TEST_F(ServiceClient, ReplacesAnExpiredSessionWhenNothingIsInDoubt) {

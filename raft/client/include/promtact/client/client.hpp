@@ -24,7 +24,7 @@ struct Options {
     std::optional<wire::TlsContext> tls{};
     /// For one call, with all its retries.
     std::chrono::nanoseconds timeout = std::chrono::seconds(5);
-    /// Silence after which the next member is tried. It doubles each time it expires in a call.
+    /// Silence after which the next member is tried. Doubles if a member is silent again.
     std::chrono::nanoseconds attempt_timeout = std::chrono::seconds(1);
     /// False: ignore redirects and only ever talk to `addresses`.
     bool follow_leader = true;
