@@ -26,6 +26,10 @@ sim::Protocol protocol(unsigned number, Until until) {
         choose(number);
         return start(scenario, bounds);
     };
+    one.nemesis = [number, add = std::move(one.nemesis)](sim::Case& run, std::uint64_t incidents) {
+        choose(number);
+        add(run, incidents);
+    };
     return one;
 }
 

@@ -61,14 +61,6 @@ bool is_calm(const engine::RunConfig& config, const Settings& settings) {
            2 * (longest_way(config) + options.heartbeat_ticks) < options.election_ticks;
 }
 
-/// Whether what is stored may be wrong afterwards: whoever finds that out stays away.
-bool damages(const Fault& fault) noexcept {
-    const auto* disk = std::get_if<DiskParams>(&fault.params);
-    if (disk == nullptr) return false;
-    return disk->fault == DiskFault::lost || disk->fault == DiskFault::misdirected ||
-           disk->fault == DiskFault::bitrot;
-}
-
 /// Whether the node begins anew once the fault is over.
 bool starts_after(const engine::RunConfig& config, NodeId node, const Fault& fault) {
     return std::any_of(config.faults.begin(), config.faults.end(), [&](const Fault& other) {
@@ -83,7 +75,7 @@ bool starts_after(const engine::RunConfig& config, NodeId node, const Fault& fau
 /// An error of its disk stops a member for good: progress is owed when all of them start again.
 bool all_start_again(const engine::RunConfig& config) {
     return std::all_of(config.faults.begin(), config.faults.end(), [&config](const Fault& fault) {
-        if (damages(fault)) return false;
+        if (damages(fault)) return true; // see has_failed()
         if (!fails(fault) || fault.end == end_of_run) return true;
         return std::all_of(fault.a.begin(), fault.a.end(), [&](NodeId node) {
             return starts_after(config, node, fault);
@@ -103,14 +95,28 @@ std::uint64_t kept_for_paused(const engine::RunConfig& config, Step now, std::si
     return kept;
 }
 
+/// A member that detects corruption which it cannot repair stops, and counts as lost for good.
+bool has_failed(const Member& member, const Settings& settings) {
+    return member.core().fault() == raft::Fault::storage &&
+           settings.corrupted.contains(member.core().id());
+}
+
 } // namespace
 
 /// A change that is under way may need somebody who is gone, and nobody can take it back then.
 bool is_quorum_in(const engine::HealedCore& core, const Cluster& cluster) {
-    const auto decides = [&core](const raft::Configuration& configuration) {
-        return is_quorum(configuration, [&core](raft::NodeId voter) {
-            return core.contains(NodeId(static_cast<std::uint32_t>(voter)));
-        });
+    const auto present = [&](raft::NodeId voter) {
+        const NodeId id(static_cast<std::uint32_t>(voter));
+        return core.contains(id) && !has_failed(cluster.at(id), cluster.settings());
+    };
+    const auto intact = [&](raft::NodeId voter) {
+        return present(voter) && !cluster.members()[voter - 1].core().possible_loss();
+    };
+    const auto elects = [&](const std::vector<raft::NodeId>& voters) {
+        return is_majority(voters, intact) || std::ranges::all_of(voters, present);
+    };
+    const auto decides = [&](const raft::Configuration& configuration) {
+        return elects(configuration.voters) && elects(configuration.outgoing);
     };
     const raft::Index committed = cluster.ghost().configuration_index();
     return decides(cluster.ghost().configuration()) &&
@@ -187,10 +193,9 @@ std::optional<engine::Broken> Bounds::check() {
         joint_since_ = engine_.now();
     }
     if (!timely_ || !healed_ || engine_.now() < healed_->from + within_) return std::nullopt;
-    if (is_quorum_in(*healed_, cluster_)) {
-        if (auto found = look_at_requests()) return found;
-        if (auto found = look_at_change()) return found;
-    }
+    if (!is_quorum_in(*healed_, cluster_)) return std::nullopt;
+    if (auto found = look_at_requests()) return found;
+    if (auto found = look_at_change()) return found;
     return look_at_terms();
 }
 
@@ -386,7 +391,8 @@ bool Recovery::converged() {
     });
     return led && std::all_of(members.begin(), members.end(), [this](const Member& member) {
                return !cluster_.ghost().configuration().contains(member.core().id()) ||
-                      member.core().applied() >= *goal_;
+                      has_failed(member, cluster_.settings()) ||
+                      (member.core().applied() >= *goal_ && !member.core().possible_loss());
            });
 }
 

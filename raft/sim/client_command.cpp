@@ -41,11 +41,11 @@ std::vector<std::byte> encoded(const kv::Command& command) {
     return bytes;
 }
 
-std::vector<std::byte> command_of(const ClientOperation& operation) {
+std::vector<std::byte> command_of(const ClientOperation& operation, kv::LogTime time) {
     const std::string key = key_of(operation);
     const std::string value = std::to_string(operation.value);
     const std::string expected = std::to_string(operation.expected.value_or(0));
-    kv::Command command{.operation = operation_of(operation.command)};
+    kv::Command command{.operation = operation_of(operation.command), .time = time};
     if (command.operation != kv::Operation::open_session) command.key = key;
     if (command.operation == kv::Operation::put ||
         command.operation == kv::Operation::compare_and_set)

@@ -16,6 +16,6 @@ namespace promtact::raft_sim {
 std::string key_of(const engine::ClientOperation& operation);
 std::vector<std::byte> encoded(const kv::Command& command);
 /// Requires: it is no read
-std::vector<std::byte> command_of(const engine::ClientOperation& operation);
+std::vector<std::byte> command_of(const engine::ClientOperation& operation, kv::LogTime time = 0);
 
 } // namespace promtact::raft_sim

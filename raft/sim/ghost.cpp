@@ -73,6 +73,17 @@ void Ghost::on_trouble(raft::NodeId member, std::string_view what) {
     if (!found_) found_ = Found{joined(noted_), {.text = std::string(what), .key = "all"}};
 }
 
+void Ghost::on_possible_loss(raft::NodeId member, const raft::Image& before) {
+    before_loss_[member].push_back(before);
+}
+
+/// An acknowledgement was true even if injected corruption took the entry afterwards.
+bool Ghost::stored(raft::NodeId member, raft::Index index, raft::Term term) const {
+    const auto has = [index, term](const raft::Image& disk) { return holds(disk, index, term); };
+    if (has(disk_of(member))) return true;
+    return before_loss_.contains(member) && std::ranges::any_of(before_loss_.at(member), has);
+}
+
 /// S2, S11, S18: what was promised is still known.
 void Ghost::on_open(const raft::Core& core) {
     const raft::NodeId id = core.id();
@@ -221,7 +232,7 @@ void Ghost::look_at_match(
     // Who has moved on to a newer term no longer keeps what this leader counts.
     const raft::Image& disk = disk_of(follower.id);
     if (known <= core.log().base() || disk.hard.term > core.term()) return;
-    if (holds(disk, known, core.log().term(known).value_or(0))) return;
+    if (stored(follower.id, known, core.log().term(known).value_or(0))) return;
     breaks(
         "progress is true",
         pair(core.id(), follower.id) + " is taken to have entry " + number(known) +
@@ -256,7 +267,7 @@ void Ghost::look_at_disks(
     raft::Term term) {
     const bool leads = core.role() == raft::Role::leader;
     const bool quorum = is_quorum(configuration, [&](raft::NodeId voter) {
-        return is_known(voter) && holds(disk_of(voter), index, term);
+        return is_known(voter) && stored(voter, index, term);
     });
     if (quorum) return;
     breaks(

@@ -33,6 +33,7 @@ class Ghost final : public Witness {
 
     // What members tell.
     void on_open(const raft::Core& core) override;
+    void on_possible_loss(raft::NodeId member, const raft::Image& before) override;
     void on_state(const raft::Core& core) override;
     void on_entries(const raft::Core& core, const raft::Entries& entries) override;
     void on_installed(const raft::Core& core, const raft::SnapshotMeta& meta) override;
@@ -155,6 +156,7 @@ class Ghost final : public Witness {
     [[nodiscard]] Applied& applied_at(raft::Index index);
 
     // ghost.cpp
+    [[nodiscard]] bool stored(raft::NodeId member, raft::Index index, raft::Term term) const;
     void on_leader(const raft::Core& core);
     void look_at_progress(const raft::Core& core, Life& life);
     void look_at_match(const raft::Core& core, const raft::Progress& follower, raft::Index& known);
@@ -191,6 +193,7 @@ class Ghost final : public Witness {
     std::vector<Life> lives_;
 
     // History.
+    std::map<raft::NodeId, std::vector<raft::Image>> before_loss_{}; // disks before corruption
     std::map<raft::Term, raft::NodeId> leaders_{};
     std::map<std::pair<raft::NodeId, raft::Term>, raft::NodeId> votes_{};
     std::vector<raft::Term> durable_terms_;                         // by member

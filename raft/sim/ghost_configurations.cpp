@@ -85,7 +85,7 @@ void Ghost::look_at_who_is_ready(const raft::Core& core, const raft::Configurati
     const raft::Configuration& after = core.configuration();
     const Life& mine = life(core.id());
     for (const raft::NodeId id : after.voters) {
-        if (!before.is_learner(id) || !is_known(id)) continue;
+        if (!before.is_learner(id) || !is_known(id) || before_loss_.contains(id)) continue;
         if (disk_of(id).hard.term > core.term()) continue; // another leader may have cut its log
         const raft::Index has = last_on(disk_of(id));
         if (has + settings_.raft.promotion_lag_max + 1 >= core.log().last()) continue;
@@ -175,9 +175,10 @@ bool Ghost::can_act(const raft::Core& core) const {
     if (core.configuration().voters.empty()) return false;
     const bool leads = core.role() == raft::Role::leader;
     return is_quorum(core.configuration(), [&](raft::NodeId voter) {
-        if (voter == core.id()) return true;
         if (!is_known(voter)) return false;
         const raft::Image& disk = disk_of(voter);
+        if (disk.hard.possible_loss && before_loss_.contains(voter)) return false; // a weak vote
+        if (voter == core.id()) return true;
         if (leads && disk.hard.term <= core.term()) return true;
         const raft::Term last_term = last_term_on(disk);
         if (core.log().last_term() != last_term) return core.log().last_term() > last_term;

@@ -54,6 +54,10 @@ void Ghost::before_step(const raft::Core& core, const raft::Message& message) {
                          message.type == Type::heartbeat_reply ||
                          message.type == Type::snapshot_reply;
     mine.next_before = 0;
+    if (message.type == Type::pre_vote || message.type == Type::read) { // may restart a notice
+        for (raft::NodeId id = 1; id <= members_->size(); ++id)
+            if (core.progress(id) == nullptr) mine.unanswered[id] = 0;
+    }
     if (answers && core.role() == raft::Role::leader && message.term == core.term() &&
         is_known(message.from)) {
         mine.replied_at[message.from] = mine.ticks;

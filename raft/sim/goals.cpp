@@ -97,6 +97,12 @@ const std::vector<GoalRow>& goal_rows() {
         {.sentence = "a message that waits is overtaken by a term",
          .counter = &Counters::held_dropped},
         {.sentence = "a repeated request is answered from memory", .tally = &Tally::repeated},
+        {.sentence = "a session expires", .tally = &Tally::sessions_expired},
+        {.sentence = "a member starts without durable entries", .tally = &Tally::logs_shortened},
+        {.sentence = "a possible loss is repaired", .counter = &Counters::repairs},
+        {.sentence = "an election needs every voter", .counter = &Counters::unanimous_elections},
+        {.sentence = "a non-voter is elected", .counter = &Counters::non_voter_elections},
+        {.sentence = "a removed member is notified late", .counter = &Counters::removal_notices},
     };
     return all;
 }

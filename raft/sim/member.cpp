@@ -75,13 +75,18 @@ void Member::crash(Witness& witness) {
 
 /// Of the model nothing is new; the real store shows only now what the disk has kept.
 void Member::restart(Witness& witness) {
-    if (!settings_.wal) return;
-    const SimStore::Start start = store_.start();
+    const StartFaults faults = std::exchange(next_start_, {});
+    if (!settings_.wal && !faults.tear && !faults.corrupt) return;
+    const bool corrupted = settings_.corrupted.contains(id_);
+    const raft::Image known = corrupted ? disk() : raft::Image{};
+    const SimStore::Start start = store_.start(faults);
     if (!start.opened) { // it stays as the crash left it
-        if (!settings_.disks_fail) witness.on_trouble(id_, "its store does not open");
+        if (!settings_.disks_fail && !corrupted) witness.on_trouble(id_, "its store does not open");
         return;
     }
-    if (start.lost) {
+    if (corrupted && disk().hard.possible_loss) witness.on_possible_loss(id_, known);
+    tally_.logs_shortened += start.shortened ? 1 : 0;
+    if (start.lost || (!corrupted && (start.shortened || start.lost_snapshot))) {
         witness.on_trouble(
             id_, "its disk has lost what it had called durable, which no store can make up for");
     }
@@ -203,7 +208,9 @@ void Member::apply(Witness& witness, const raft::Entry& entry) {
         machine_.skip_to(entry.index);
         requests_.applied(entry, nullptr);
     } else {
+        const std::size_t sessions = machine_.sessions().size();
         const auto answer = machine_.apply(entry.index, entry.data);
+        tally_.sessions_expired += machine_.sessions().size() < sessions ? 1 : 0;
         PROMTACT_ASSERT(answer.has_value());
         const bool carried_out = !answer->duplicate && (answer->status == kv::Status::ok ||
                                                         answer->status == kv::Status::mismatch);
@@ -307,7 +314,8 @@ raft::ProposeResult Member::change(const raft::ConfigurationChange& change) {
 
 void Member::submit(const ClientOperation& operation, const Witness& witness) {
     if (operation.command != ClientCommand::read) {
-        const std::vector<std::byte> command = command_of(operation);
+        const std::vector<std::byte> command =
+            command_of(operation, settings_.timed_commands ? now_ : 0);
         const raft::ProposeResult result = propose(command);
         note(result, operation);
         // Of what was refused the client knows that it will never happen.

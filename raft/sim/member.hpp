@@ -38,6 +38,7 @@ class Member {
     void crash(Witness& witness);
     /// It begins anew: with the real store only now, on what the disk really holds.
     void restart(Witness& witness);
+    [[nodiscard]] StartFaults& next_start() noexcept { return next_start_; }
 
     /// A put of this number, when the core takes itself for the leader. Of keys of no client.
     void propose(std::uint64_t number);
@@ -72,8 +73,10 @@ class Member {
     /// What happened to it that no counter of its core tells, over all lives.
     struct Tally {
         std::uint64_t transfers_timed_out = 0;
-        std::uint64_t read_batches = 0;     // of more than one
-        std::uint64_t repeated = 0;         // requests answered from memory
+        std::uint64_t read_batches = 0; // of more than one
+        std::uint64_t repeated = 0;     // requests answered from memory
+        std::uint64_t sessions_expired = 0;
+        std::uint64_t logs_shortened = 0;   // starts without entries that were durable
         std::uint64_t overloaded = 0;       // proposals refused
         std::uint64_t changes_refused = 0;  // for want of a quorum
         std::uint64_t leaderships_lost = 0; // with proposals under way
@@ -102,6 +105,7 @@ class Member {
     Settings settings_;
     raft::NodeId id_;
     SimStore store_;
+    StartFaults next_start_{};
     std::uint32_t incarnation_ = 0;
 
     // In memory.

@@ -30,8 +30,8 @@ bool names(const std::vector<NodeId>& nodes, raft::NodeId id) {
 
 const std::vector<std::string>& operator_words() {
     static const std::vector<std::string> words{
-        "transfer",         "change", "add",      "learner",  "remove", "replace",
-        "replace_explicit", "leave",  "campaign", "snapshot", "forge"};
+        "transfer", "change",   "add",      "learner", "remove", "replace", "replace_explicit",
+        "leave",    "campaign", "snapshot", "forge",   "tear",   "corrupt", "interrupt"};
     return words;
 }
 
@@ -71,6 +71,8 @@ Tried Operator::try_out(const Operation& operation, std::uint64_t times) {
     if (word == "replace_explicit") return replace(operation, Transition::joint_explicit);
     if (word == "leave") return change({});
     if (word == "forge") return forge(operation, times);
+    if (word == "tear" || word == "corrupt" || word == "interrupt")
+        return spoil_start(operation, times);
     PROMTACT_ASSERT(word == "campaign" || word == "snapshot");
     Tried tried = Tried::not_now;
     for (const NodeId id : whom(operation, times, cluster_.nodes())) {
@@ -84,6 +86,24 @@ Tried Operator::try_out(const Operation& operation, std::uint64_t times) {
         cluster_.at(id).campaign();
     }
     return tried;
+}
+
+/// Corruption of half of the voters or more is refused: no protocol survives it, and the shrinker
+/// must not turn a real failure into that one.
+Tried Operator::spoil_start(const Operation& operation, std::uint64_t times) {
+    const bool minority =
+        2 * cluster_.settings().corrupted.size() < cluster_.ghost().configuration().voters.size();
+    if (operation.word == "corrupt" && (operation.nodes.empty() || !minority))
+        return Tried::refused;
+    if (operation.word == (cluster_.settings().wal ? "tear" : "interrupt")) return Tried::refused;
+    for (const NodeId id : whom(operation, times, cluster_.nodes())) {
+        StartFaults& faults = cluster_.at(id).next_start();
+        const std::uint64_t bits = draw(operation, times, 1, 1U << 31) + id.value();
+        if (operation.word == "tear") faults.tear = true;
+        if (operation.word == "corrupt") faults.corrupt = bits;
+        if (operation.word == "interrupt") faults.interrupt = bits >> 4;
+    }
+    return Tried::taken;
 }
 
 /// Those the operation names, else one that is drawn of `all`. Requires: one or the other is there
@@ -161,7 +181,7 @@ Tried Operator::replace(const Operation& operation, Transition transition) {
 }
 
 /// Who is outside comes in, who learns is promoted, a voter is demoted or leaves, or two at once
-/// change places. Two voters stay at least.
+/// change places. At least Settings::voters_min voters stay.
 Tried Operator::drawn_change(const Operation& operation, std::uint64_t times) {
     Member* at = leader();
     if (at == nullptr) return Tried::not_now;
@@ -176,7 +196,7 @@ Tried Operator::drawn_change(const Operation& operation, std::uint64_t times) {
     if (!now.is_voter(first)) {
         const bool learner = kind == 0 && !now.is_learner(first);
         wanted.steps.push_back({learner ? StepKind::add_learner : StepKind::add_voter, first});
-    } else if (now.voters.size() > 2) {
+    } else if (now.voters.size() > cluster_.settings().voters_min) {
         wanted.steps.push_back({kind < 2 ? StepKind::remove : StepKind::add_learner, first});
     }
     const raft::NodeId second = member(1);

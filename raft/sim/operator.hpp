@@ -17,7 +17,7 @@
 namespace promtact::raft_sim {
 
 /// transfer, change, add, learner, remove, replace, replace_explicit, leave, campaign, snapshot,
-/// forge: docs are in raft/sim/README.md.
+/// forge, tear, corrupt, interrupt: docs are in raft/sim/README.md.
 const std::vector<std::string>& operator_words();
 
 class Operator {
@@ -43,6 +43,7 @@ class Operator {
     Tried drawn_change(const Operation& operation, std::uint64_t times);
     Tried steps(const Operation& operation, std::uint64_t times, raft::StepKind kind);
     Tried replace(const Operation& operation, raft::Transition transition);
+    Tried spoil_start(const Operation& operation, std::uint64_t times);
     Tried forge(const Operation& operation, std::uint64_t times);
 
     Cluster& cluster_;

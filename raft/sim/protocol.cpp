@@ -11,6 +11,7 @@
 #include "cluster.hpp"
 #include "ghost_internal.hpp"
 #include "goals.hpp"
+#include "nemesis.hpp"
 #include "operator.hpp"
 #include "search.hpp"
 
@@ -50,6 +51,10 @@ class Run final : public Companion {
             {.name = std::string(convergence),
              .within = Bounds::within(cluster.settings(), engine.config()),
              .holds = [this] { return recovery_.converged(); },
+             .expected =
+                 [this] {
+                     return !recovery_.healed() || is_quorum_in(*recovery_.healed(), cluster_);
+                 },
              .explain =
                  [this] { return "up to entry " + std::to_string(cluster_.ghost().committed()); }});
         if (!recovery_.healed()) return;
@@ -134,9 +139,22 @@ Parts parts_of(bool disks_forget, bool to_the_end) {
     return parts;
 }
 
+/// Without the probes of Recovery: they begin when faults end, and more faults are to follow.
+void rehearse(const sim::Case& run, const RehearsalWatch& watch) {
+    bool more = true;
+    Parts parts = parts_of(false, false);
+    parts.after_step = [&](Engine& engine, Cluster& cluster) { more = watch(engine, cluster); };
+    const auto session = sim::protocol<Cluster>("raft", std::move(parts)).start(run);
+    while (more && session->step())
+        continue;
+}
+
 sim::Protocol made_of(Parts parts) {
     sim::Protocol protocol = sim::protocol<Cluster>("raft", std::move(parts));
     protocol.search = searching();
+    protocol.nemesis = [](sim::Case& run, std::uint64_t most) {
+        add_incidents(run, most, rehearse);
+    };
     return protocol;
 }
 

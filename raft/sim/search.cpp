@@ -16,11 +16,16 @@ namespace {
 class Search final : public sim::SearchSession {
   public:
     Search(const Scenario& scenario, const engine::ExploreBounds& bounds)
-        : explorer_(ids(scenario), nodes(scenario, bounds), SearchHistory{}, bounds) {
+        : explorer_(ids(scenario), nodes(scenario, bounds), history(scenario), bounds) {
         explorer_.goal(
             "a leader is elected", [](const SearchHistory& past) { return past.elected(); });
         explorer_.goal(
             "a command is committed", [](const SearchHistory& past) { return past.committed(); });
+        if (!settings_of(scenario).search_promotion) return;
+        explorer_.goal(
+            "a non-voter is elected", [learner = scenario.nodes](const SearchHistory& past) {
+                return past.has_led(learner);
+            });
     }
     engine::ExploreReport run(const sim::SearchGoOn& go_on) override {
         return explorer_.run(go_on);
@@ -30,6 +35,11 @@ class Search final : public sim::SearchSession {
     }
 
   private:
+    /// With one configuration and intact logs, the most up-to-date member can always win.
+    static SearchHistory history(const Scenario& scenario) {
+        const Settings settings = settings_of(scenario);
+        return SearchHistory(settings.search_promotion || settings.search_damage != 0);
+    }
     static std::vector<NodeId> ids(const Scenario& scenario) {
         std::vector<NodeId> ids;
         for (std::uint32_t id = 1; id <= scenario.nodes; ++id)
@@ -42,7 +52,8 @@ class Search final : public sim::SearchSession {
         std::vector<SearchNode> nodes;
         nodes.reserve(scenario.nodes);
         for (std::uint32_t id = 1; id <= scenario.nodes; ++id)
-            nodes.emplace_back(settings, id, SearchLimits{bounds.terms, bounds.log});
+            nodes.emplace_back(
+                settings, id, SearchLimits{bounds.terms, bounds.log, settings.search_damage});
         return nodes;
     }
 

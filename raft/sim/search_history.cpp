@@ -6,6 +6,7 @@
 
 #include "ghost_internal.hpp"
 #include "quorums.hpp"
+#include "search_election.hpp"
 
 namespace promtact::raft_sim {
 namespace {
@@ -50,6 +51,9 @@ SearchHistory::look(Nodes nodes, std::size_t changed, const SearchNode& before) 
     const bool anew = !leads(before.core()) || before.core().term() != core.term();
     if (leads(core) && anew) {
         if (auto found = look_at_leader(core)) return found;
+    }
+    if (checks_elections_) {
+        if (auto found = find_election_deadlock(nodes)) return found;
     }
     if (core.commit() <= before.core().commit()) return std::nullopt;
     if (auto found = look_at_commit(nodes, now)) return found;
@@ -140,7 +144,9 @@ std::optional<Finding> SearchHistory::look_at_quorum(Nodes nodes, const raft::Co
             "old term");
     }
     const bool quorum = is_quorum(core.configuration(), [&](raft::NodeId voter) {
-        return voter <= nodes.size() && holds(nodes[voter - 1]->disk(), index, term);
+        if (voter > nodes.size()) return false;
+        // An acknowledgement may arrive after injected corruption has taken its entry.
+        return nodes[voter - 1]->corrupted() || holds(nodes[voter - 1]->disk(), index, term);
     });
     if (quorum) return std::nullopt;
     return finding(

@@ -5,6 +5,7 @@
 // are those of docs/decisions/0071-oracles-of-raft.md.
 #pragma once
 
+#include <algorithm>
 #include <map>
 #include <optional>
 #include <span>
@@ -20,11 +21,18 @@ class SearchHistory {
   public:
     using Nodes = std::span<const SearchNode* const>;
 
+    SearchHistory() = default;
+    explicit SearchHistory(bool checks_elections) : checks_elections_(checks_elections) {}
+
     /// The first property that the change breaks.
     std::optional<engine::Finding> look(Nodes nodes, std::size_t changed, const SearchNode& before);
     [[nodiscard]] Digest128 fingerprint() const;
 
     [[nodiscard]] bool elected() const noexcept { return !leaders_.empty(); }
+    [[nodiscard]] bool has_led(raft::NodeId member) const noexcept {
+        return std::ranges::any_of(
+            leaders_, [member](const auto& one) { return one.second == member; });
+    }
     /// Beyond the no-op of the first leader.
     [[nodiscard]] bool committed() const noexcept { return committed_.size() > 1; }
 
@@ -39,6 +47,7 @@ class SearchHistory {
     std::optional<engine::Finding> look_at_commit(Nodes nodes, const SearchNode& now);
     std::optional<engine::Finding> look_at_quorum(Nodes nodes, const raft::Core& core);
 
+    bool checks_elections_ = false;
     std::map<raft::Term, raft::NodeId> leaders_{}; // ever
     std::vector<Committed> committed_{};           // by anybody, from index 1
 };

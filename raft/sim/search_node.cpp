@@ -4,6 +4,8 @@
 
 #include <utility>
 
+#include <promtact/raft/configuration_entry.hpp>
+
 #include "ghost_internal.hpp"
 #include "promises.hpp"
 
@@ -29,10 +31,30 @@ raft::Core open(const raft::Options& options, const raft::Image& image) {
     return std::move(core).value();
 }
 
+/// searchPromotion skips two terms, which no search could exhaust along with the next two. Member 1
+/// led term 1, and alone has the entry that promotes the learner. Member 2 won term 2 without it,
+/// and its no-op reached only the learner.
+raft::Image search_image(const Settings& settings, raft::NodeId id) {
+    if (!settings.search_promotion) return first_image(settings, id);
+    const raft::NodeId learner = settings.nodes;
+    raft::Image image = first_image(settings, 1);
+    raft::Configuration promoted = image.snapshot.configuration;
+    promoted.voters.push_back(learner);
+    image.snapshot.configuration.learners = {learner};
+    image.hard = {.term = 2, .vote = id == 1 || id == learner ? raft::no_node : 2, .commit = 1};
+    image.entries[1] = {.term = 1};
+    if (id == 2 || id == learner) image.entries[2] = {.term = 2};
+    if (id == 1) {
+        image.entries[2] = {.term = 1, .kind = raft::EntryKind::configuration};
+        raft::encode_configuration_entry(promoted, {}, image.entries[2].data);
+    }
+    return image;
+}
+
 } // namespace
 
 SearchNode::SearchNode(const Settings& settings, raft::NodeId id, const SearchLimits& limits)
-    : limits_(limits), store_(first_image(settings, id)),
+    : limits_(limits), store_(search_image(settings, id)),
       core_(open(options_of(settings, id), store_.image())) {
     PROMTACT_ASSERT(id <= settings.nodes);
 }
@@ -59,10 +81,25 @@ bool SearchNode::command() {
     return core_.propose(bytes).accepted();
 }
 
-/// Nothing of an earlier life is told apart by incarnations here: reads are not asked, and batches
-/// are never under way.
+void SearchNode::restart_unbounded() {
+    limits_ = {.terms = ~std::uint32_t{0}};
+    store_.image().hard.commit = core_.commit(); // which view() covers
+    restart();
+}
+
+/// Only a repair needs a new incarnation here: there are no reads, and no batches in flight.
 void SearchNode::restart() {
-    core_ = open(core_.options(), disk());
+    raft::Options options = core_.options();
+    raft::Image& image = store_.image();
+    if (limits_.damage != 0 && image.hard.term != 0) {
+        ++options.incarnation;
+        image.hard.possible_loss = true;
+        if (options.id <= limits_.damage && !image.entries.empty()) {
+            image.entries.erase(std::prev(image.entries.end()));
+            image.hard.commit = std::min(image.hard.commit, last_on(image));
+        }
+    }
+    core_ = open(options, disk());
     PROMTACT_ASSERT(core_.term() >= disk().hard.term);
     PROMTACT_ASSERT(core_.role() == raft::Role::follower);
 }
@@ -103,6 +140,7 @@ Digest128 SearchNode::view() const {
     hash.add<6>(
         {{core_.term(), core_.vote(), static_cast<std::uint64_t>(core_.role()), core_.commit(),
           static_cast<std::uint64_t>(core_.fault()), unkept_ ? 1U : 0U}});
+    hash.add<2>({{core_.possible_loss() ? 1U : 0U, corrupted() ? 1U : 0U}});
     for (raft::Index index = core_.log().base() + 1; index <= core_.log().last(); ++index) {
         const raft::Entry entry = core_.log().at(index);
         const Digest128 content = content_of(entry);

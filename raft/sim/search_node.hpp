@@ -20,8 +20,9 @@ namespace promtact::raft_sim {
 
 /// How far a member goes in a search.
 struct SearchLimits {
-    std::uint32_t terms = 2; // it stands for none above
-    std::uint32_t log = 1;   // commands in the log of a leader; no-ops are not counted
+    std::uint32_t terms = 2;  // it stands for none above
+    std::uint32_t log = 1;    // commands in the log of a leader; no-ops are not counted
+    std::uint32_t damage = 0; // if not 0: restarts find a damaged tail; ids up to it lose an entry
 };
 
 class SearchNode {
@@ -41,6 +42,8 @@ class SearchNode {
     bool expire();
     bool command();
     void restart();
+    /// Without damage, and without a limit on terms afterwards.
+    void restart_unbounded();
     void drain(engine::Outbox<Message>& outbox);
 
     [[nodiscard]] Digest128 fingerprint() const;
@@ -55,6 +58,10 @@ class SearchNode {
 
     [[nodiscard]] const raft::Core& core() const noexcept { return core_; }
     [[nodiscard]] const raft::Image& disk() const noexcept { return store_.image(); }
+    /// Whether it has lost a durable entry.
+    [[nodiscard]] bool corrupted() const noexcept {
+        return core_.id() <= limits_.damage && core_.options().incarnation > 1;
+    }
     /// The first message that promised what its disk does not hold.
     [[nodiscard]] const std::optional<engine::Broken>& unkept() const noexcept { return unkept_; }
 

@@ -57,6 +57,16 @@ const std::vector<Row>& rows() {
         {"trailingEntries", 0, 1'000'000,
          [](Settings& s, Value v) { s.raft.trailing_entries = v; }},
         {"promotionLag", 0, 1'000'000, [](Settings& s, Value v) { s.raft.promotion_lag_max = v; }},
+        {"votersMin", 1, 64, [](Settings& s, Value v) { s.voters_min = narrow(v); }},
+        {"sessionTicks", 1, 1'000'000,
+         [](Settings& s, Value v) {
+             s.limits.session_timeout = v;
+             s.timed_commands = true;
+         }},
+        {"suspectCrashes", 0, 1, [](Settings& s, Value v) { s.suspect_crashes = v == 1; }},
+        {"nemesis", 0, 32, [](Settings&, Value) {}}, // read by sim::plan()
+        {"searchDamage", 0, 7, [](Settings& s, Value v) { s.search_damage = narrow(v); }, true},
+        {"searchPromotion", 0, 1, [](Settings& s, Value v) { s.search_promotion = v == 1; }},
     };
     return all;
 }
@@ -88,8 +98,11 @@ std::optional<sim::Objection> refusal(const Scenario& scenario) {
     const std::string why = valid ? "" : valid.error().context;
     if (!valid)
         return sim::Objection{"settings", in_words_of_settings(why.substr(why.find(": ") + 2))};
+    const Settings settings = settings_of(scenario);
+    if (settings.search_promotion && (settings.voters < 3 || settings.voters + 1 != settings.nodes))
+        return sim::Objection{"settings", "searchPromotion needs 3 or more voters and 1 more node"};
     const auto disk = std::ranges::find(scenario.faults, FaultKind::disk, &Fault::kind);
-    if (disk == scenario.faults.end() || settings_of(scenario).wal) return std::nullopt;
+    if (disk == scenario.faults.end() || settings.wal) return std::nullopt;
     return sim::Objection{
         "faults." + std::to_string(disk - scenario.faults.begin()),
         "disk faults strike the real store only: settings need \"store\": 1"};
@@ -100,6 +113,13 @@ bool fails(const Fault& fault) noexcept {
     return disk != nullptr && disk->fault != DiskFault::slow && disk->fault != DiskFault::torn;
 }
 
+bool damages(const Fault& fault) noexcept {
+    const auto* disk = std::get_if<DiskParams>(&fault.params);
+    if (disk == nullptr) return false;
+    return disk->fault == DiskFault::lost || disk->fault == DiskFault::misdirected ||
+           disk->fault == DiskFault::bitrot;
+}
+
 Settings settings_of(const Scenario& scenario) {
     Settings settings{.nodes = scenario.nodes, .seed = scenario.seed};
     for (const Setting& setting : scenario.settings) {
@@ -107,6 +127,14 @@ Settings settings_of(const Scenario& scenario) {
             if (row.name == setting.name) row.set(settings, setting.value);
     }
     settings.disks_fail = std::any_of(scenario.faults.begin(), scenario.faults.end(), fails);
+    const auto corrupts = [&settings](const std::vector<NodeId>& nodes) {
+        for (const NodeId node : nodes)
+            settings.corrupted.insert(node.value());
+    };
+    for (const Fault& fault : scenario.faults)
+        if (damages(fault)) corrupts(fault.a);
+    for (const Operation& operation : scenario.operations)
+        if (operation.word == "corrupt") corrupts(operation.nodes);
     if (settings.voters == 0 || settings.voters > settings.nodes) settings.voters = settings.nodes;
     return settings;
 }

@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -29,6 +30,14 @@ struct Settings {
     bool disks_forget = false;     // a crash takes the newest batch although it was called durable
     bool to_the_end = false;       // what is broken is noted, and the run goes on
     std::uint64_t value_bytes = 0; // values of proposeEvery are filled up to so many
+    std::uint32_t voters_min = 2;  // that a drawn membership change leaves
+    bool timed_commands = false;   // clients' commands carry the tick count of their member
+    bool suspect_crashes = false;  // StoreOptions::suspect_every_crash
+    /// Members whose stored data the scenario corrupts. They may refuse to start.
+    std::set<raft::NodeId> corrupted{};
+    // Of the exhaustive search; see README.md.
+    std::uint32_t search_damage = 0;
+    bool search_promotion = false;
     kv::Limits limits{};
     raft::Options raft{
         .snapshot_chunk_bytes = 256,
@@ -44,6 +53,8 @@ std::optional<sim::Objection> refusal(const Scenario& scenario);
 Settings settings_of(const Scenario& scenario);
 /// Whether requests to a disk fail: a crash or a long wait is none of that.
 bool fails(const Fault& fault) noexcept;
+/// Whether stored data may be wrong afterwards.
+bool damages(const Fault& fault) noexcept;
 /// What the disk of a member holds at first: one of the first voters knows the cluster, the others
 /// join later.
 raft::Image first_image(const Settings& settings, raft::NodeId id);

@@ -37,19 +37,37 @@ bool has_lost(const raft::Image& known, const raft::Image& found) {
     const raft::HardState& after = found.hard;
     const bool vote =
         after.term == before.term && before.vote != raft::no_node && after.vote != before.vote;
-    return after.term < before.term || vote || end_of(found) < end_of(known) ||
-           found.snapshot.index < known.snapshot.index;
+    return after.term < before.term || vote ||
+           (end_of(found) < end_of(known) && !after.possible_loss);
 }
 
 } // namespace
 
-SimStore::Start SimStore::start() {
-    if (!wal_) return {};
+SimStore::Start SimStore::start_model(const StartFaults& faults) {
+    if (!faults.tear && !faults.corrupt) return {};
+    raft::Image& disk = store_->image();
+    const auto before = end_of(disk);
+    for (std::uint64_t n = faults.corrupt ? 1 + *faults.corrupt % 4 : 0; n > 0; --n) {
+        if (disk.entries.empty() || disk.entries.rbegin()->first <= disk.snapshot.index) break;
+        disk.hard.commit = std::min(disk.hard.commit, disk.entries.rbegin()->first - 1);
+        disk.entries.erase(std::prev(disk.entries.end()));
+    }
+    disk.hard.possible_loss = true;
+    return {.shortened = end_of(disk) < before};
+}
+
+SimStore::Start SimStore::start(const StartFaults& faults) {
+    if (!wal_) return start_model(faults);
+    if (faults.corrupt) wal_->corrupt_tail(*faults.corrupt);
+    if (faults.interrupt) wal_->open_and_crash(*faults.interrupt);
     const auto found = wal_->open();
     if (!found) return {.opened = false};
     raft::Image image = image_of(*found);
     const Start start{
-        .lost = has_lost(this->image(), image), .incarnation = wal_->store().incarnation()};
+        .lost = has_lost(this->image(), image),
+        .shortened = end_of(image) < end_of(this->image()),
+        .lost_snapshot = image.snapshot.index < this->image().snapshot.index,
+        .incarnation = wal_->store().incarnation()};
     reopen(std::move(image));
     return start;
 }

@@ -24,6 +24,13 @@
 
 namespace promtact::raft_sim {
 
+/// What happens to a store at its next start. The numbers are random bits that choose how.
+struct StartFaults {
+    bool tear = false; // the model store reports a possible loss, and has lost nothing
+    std::optional<std::uint64_t> corrupt{};   // the end of the log has decayed
+    std::optional<std::uint64_t> interrupt{}; // power fails again during recovery
+};
+
 class SimStore {
   public:
     SimStore(const Settings& settings, raft::NodeId id, raft::Image image)
@@ -48,11 +55,13 @@ class SimStore {
     /// What a process that starts finds.
     struct Start {
         bool opened = true;
-        /// The disk took back what it had called durable.
+        /// A durable term or vote is gone, or entries are gone and the store does not report it.
         bool lost = false;
+        bool shortened = false;                     // durable entries are gone
+        bool lost_snapshot = false;                 // an older one has taken its place
         std::optional<std::uint32_t> incarnation{}; // as the store counts them
     };
-    Start start();
+    Start start(const StartFaults& faults = {});
 
     void begin(const raft::Output& out) {
         const auto begun = store_->begin(out);
@@ -133,6 +142,7 @@ class SimStore {
         raft::SnapshotMeta meta{};
         std::vector<std::byte> state{};
     };
+    Start start_model(const StartFaults& faults);
     std::optional<raft::Durable> next_of_wal();
 
     void reopen(raft::Image image) {

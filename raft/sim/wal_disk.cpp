@@ -2,12 +2,14 @@
 // Copyright the Promtact authors
 #include "wal_disk.hpp"
 
+#include <algorithm>
 #include <utility>
 
 namespace promtact::raft_sim {
 namespace {
 
 constexpr std::uint64_t tick_ns = 1'000'000;
+constexpr int open_rounds_max = 10'000; // each ends all that is in flight
 
 /// Writes tear between sectors.
 StorageLimits limits() {
@@ -49,16 +51,50 @@ WalDisk::WalDisk(const Settings& settings, raft::NodeId id, const raft::Configur
                   .limits = limits(),
                   .max_delay = settings.sync_ticks_max / 2, // a batch is a write and a sync
                   .tick_ns = tick_ns}),
-      options_(options_of(id, first)) {}
+      options_(options_of(id, first)) {
+    options_.suspect_every_crash = settings.suspect_crashes;
+}
 
-std::optional<raft::Recovered> WalDisk::open() {
-    constexpr int rounds_max = 10'000; // each ends all that is in flight
+void WalDisk::kill() noexcept {
+    if (!stopped()) {
+        tail_segment_ = store_->log().segments().back().segment;
+        tail_block_ = store_->log().segments().back().end_block;
+    }
+    store_.reset();
+}
+
+void WalDisk::corrupt_tail(std::uint64_t draw) {
+    constexpr std::uint64_t block_bits = 8 * std::uint64_t{wal::block_bytes};
+    const std::uint64_t blocks = std::min(tail_block_, 1 + draw % 3);
+    const std::uint64_t bit = (draw >> 8) % ((draw & 4) != 0 ? 1024 : block_bits); // or the header
+    for (std::uint64_t block = tail_block_ - blocks; block < tail_block_; ++block)
+        disk_.flip(wal::segment_name(tail_segment_), block * block_bits + bit);
+}
+
+void WalDisk::open_and_crash(std::uint64_t draw) {
+    begin_open();
+    std::uint64_t writes = draw % 12;
+    for (int i = 0; i < open_rounds_max && store_->state() == raft_store::WalStore::State::opening;
+         ++i) {
+        disk_.hurry();
+        pump();
+        if (!disk_.model().pending().empty() && writes-- == 0) break;
+    }
+    disk_.crash();
+    kill();
+}
+
+void WalDisk::begin_open() {
     store_.reset();
     split_.emplace(disk_);
     arena_.assign(raft_store::WalStore::arena_bytes(options_), std::byte{0});
     ++options_.log.entropy;
     store_.emplace(split_->first(), split_->second(), options_, arena_);
-    for (int i = 0; i < rounds_max && store_->state() == raft_store::WalStore::State::opening;
+}
+
+std::optional<raft::Recovered> WalDisk::open() {
+    begin_open();
+    for (int i = 0; i < open_rounds_max && store_->state() == raft_store::WalStore::State::opening;
          ++i) {
         disk_.hurry();
         pump();

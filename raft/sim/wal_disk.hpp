@@ -26,8 +26,12 @@ class WalDisk {
     /// Begins a life on what the disk holds; that takes no time. Nothing when the store does not
     /// open: it is stopped then.
     std::optional<raft::Recovered> open();
+    /// Begins to open the store, and cuts the power after a number of writes that `draw` chooses.
+    void open_and_crash(std::uint64_t draw);
+    /// Flips a bit in the last blocks of the log as it was at the last crash. Requires: killed
+    void corrupt_tail(std::uint64_t draw);
     /// The process is gone; the engine crashes the disk.
-    void kill() noexcept { store_.reset(); }
+    void kill() noexcept;
     /// Requires: open() gave something
     [[nodiscard]] raft_store::WalStore& store() noexcept { return *store_; }
     /// An error stopped it, or it never opened.
@@ -52,6 +56,8 @@ class WalDisk {
     [[nodiscard]] const engine::SimDisk& disk() const noexcept { return disk_; }
 
   private:
+    void begin_open();
+
     disk::Pool pool_{512};
     engine::SimDisk disk_;
     raft_store::StoreOptions options_;
@@ -59,6 +65,8 @@ class WalDisk {
     std::optional<SplitStorage> split_{};
     std::optional<raft_store::WalStore> store_{};
     std::uint64_t now_ = 0;
+    std::uint64_t tail_segment_ = 0; // where the log ended at the last crash
+    std::uint64_t tail_block_ = 0;
 };
 
 } // namespace promtact::raft_sim

@@ -9,6 +9,7 @@
 #include <promtact/base/trace_hash.hpp>
 #include <promtact/kv/command.hpp>
 #include <promtact/raft/core.hpp>
+#include <promtact/raft/memory_store.hpp>
 
 namespace promtact::raft_sim {
 
@@ -29,6 +30,8 @@ class Witness {
 
     /// The member has begun a life.
     virtual void on_open(const raft::Core& core) = 0;
+    /// The scenario corrupts this member's disk, which held `before`, and its store has noticed.
+    virtual void on_possible_loss(raft::NodeId member, const raft::Image& before) = 0;
     /// After every input and every take().
     virtual void on_state(const raft::Core& core) = 0;
     /// Entries that a batch brings, and whether it begins with a snapshot.
