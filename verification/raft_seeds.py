@@ -67,6 +67,10 @@ SHAPES = {
              "workload": CLIENTS},
     "forged": {"nodes": 5, "maxDelay": 3, "dropPermille": 20, "settings": SNAPSHOTS,
                "workload": CLIENTS, "operations": [again("forge", 40, [1, 2, 3, 4, 5])]},
+    "nemesis": {"nodes": 5, "maxDelay": 2,
+                "settings": {**SNAPSHOTS, "nemesis": 5, "voters": 3, "votersMin": 3,
+                             "sessionTicks": 30},
+                "workload": {**CLIENTS, "sessions": True}, "operations": [again("change", 30)]},
 }
 # A lease is promised while clocks keep to clockDrift: none beyond that is drawn.
 WEIGHTS = {"lease": "crash=6,split=6,isolate=4,link=4,pause=3,delay=3,restart=2,reorder=2,"

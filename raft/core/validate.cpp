@@ -98,7 +98,7 @@ bool Core::hears_leader() const noexcept {
 }
 
 /// Who is outside of the configuration may still lead or stand: this member's configuration may be
-/// an old one (docs/decisions/0052). But not while a leader is heard, and never answer.
+/// an old one (raft/DESIGN.md). But not while a leader is heard, and never answer.
 bool Core::is_stranger(const Message& m) const noexcept {
     if (m.from == leader_ || configuration().contains(m.from)) return false;
     if (is_request(m.type)) return hears_leader();

@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 //
 // What must hold of Raft, seen with the history of all members and with what their disks really
-// hold. Names S1 to S17 and L4 are those of docs/decisions/0071-oracles-of-raft.md. Everything is
+// hold. Names S1 to S17 and L4 are those of raft/sim/README.md. Everything is
 // judged when it happens and costs what changed: nothing looks at whole logs.
 #pragma once
 

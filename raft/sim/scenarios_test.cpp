@@ -5,6 +5,7 @@
 // and reaches what it expects, and twenty seeds of it break nothing.
 #include <algorithm>
 #include <filesystem>
+#include <set>
 #include <vector>
 
 #include <gtest/gtest.h>
@@ -13,6 +14,7 @@
 #include <promtact/scenario/read_scenario.hpp>
 #include <promtact/sim/check_scenario.hpp>
 #include <promtact/sim/run.hpp>
+#include <promtact/sim/strategy.hpp>
 
 #include "test_paths.hpp"
 
@@ -96,6 +98,37 @@ TEST(RaftScenarios, WhatMembersRefuseIsSaidInWordsOfTheFile) {
     ASSERT_EQ(problems.size(), 1U);
     EXPECT_EQ(problems[0].member, "settings");
     EXPECT_EQ(problems[0].text.find("raft: leaseReads needs checkQuorum"), 0U) << problems[0].text;
+}
+
+TEST(RaftScenarios, APromotionThatReachedNobodyDoesNotBlockElections) {
+    auto scenario =
+        scenario::load_scenario(test_source_path("raft/sim/testdata/promotion-deadlock.json"));
+    ASSERT_TRUE(scenario.has_value());
+    scenario->expect.goals = {"a non-voter is elected"};
+    const sim::RunReport report = run_case(protocol(), {.scenario = *scenario});
+    EXPECT_EQ(report.verdict, engine::Verdict::pass) << report.text;
+}
+
+TEST(RaftScenarios, TheNemesisReachesRecoveryAndBreaksNothing) {
+    const sim::StrategyOptions swarm{.kind = sim::StrategyKind::swarm, .delay_max = 4};
+    for (const std::string name : {"swarm", "wal-swarm", "wal-swarm-lost-writes"}) {
+        const auto scenario =
+            scenario::load_scenario(test_source_path("examples/scenarios/raft-" + name + ".json"));
+        ASSERT_TRUE(scenario.has_value());
+        std::set<std::string> reached;
+        for (std::uint64_t seed = 1; seed <= 40; ++seed) {
+            const sim::RunReport report =
+                run_case(protocol(), sim::plan(swarm, *scenario, protocol(), seed));
+            EXPECT_TRUE(
+                report.verdict == engine::Verdict::pass ||
+                report.verdict == engine::Verdict::vacuous)
+                << name << ", seed " << seed << ": " << report.text;
+            for (const auto& goal : report.goals)
+                if (goal.times > 0) reached.insert(goal.sentence);
+        }
+        EXPECT_TRUE(reached.contains("a member starts without durable entries")) << name;
+        EXPECT_TRUE(reached.contains("a possible loss is repaired")) << name;
+    }
 }
 
 TEST(RaftScenarios, PassAndBreakNothingWithOtherSeeds) {

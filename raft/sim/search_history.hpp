@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 //
 // What must hold of Raft in a search, with what of the past is needed to judge it. Names S1 to S11
-// are those of docs/decisions/0071-oracles-of-raft.md.
+// are those of raft/sim/README.md.
 #pragma once
 
 #include <algorithm>

@@ -31,7 +31,7 @@ raft::Core open(const raft::Options& options, const raft::Image& image) {
     return std::move(core).value();
 }
 
-/// searchPromotion skips two terms, which no search could exhaust along with the next two. Member 1
+/// searchPromotion skips two terms, which keeps the search small enough to finish. Member 1
 /// led term 1, and alone has the entry that promotes the learner. Member 2 won term 2 without it,
 /// and its no-op reached only the learner.
 raft::Image search_image(const Settings& settings, raft::NodeId id) {
@@ -41,10 +41,11 @@ raft::Image search_image(const Settings& settings, raft::NodeId id) {
     raft::Configuration promoted = image.snapshot.configuration;
     promoted.voters.push_back(learner);
     image.snapshot.configuration.learners = {learner};
-    image.hard = {.term = 2, .vote = id == 1 || id == learner ? raft::no_node : 2, .commit = 1};
+    image.hard = {.term = 2, .vote = id == learner ? raft::no_node : 2, .commit = 1};
     image.entries[1] = {.term = 1};
     if (id == 2 || id == learner) image.entries[2] = {.term = 2};
     if (id == 1) {
+        image.hard = {.term = 1, .vote = 1, .commit = 1};
         image.entries[2] = {.term = 1, .kind = raft::EntryKind::configuration};
         raft::encode_configuration_entry(promoted, {}, image.entries[2].data);
     }

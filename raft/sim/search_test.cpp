@@ -31,6 +31,20 @@ TEST(RaftSearch, ASmallSpaceIsExhausted) {
     EXPECT_EQ(more->found.verdict, Verdict::budget_exhausted);
 }
 
+TEST(RaftSearch, CorruptionOfAMinorityIsSafeAndOfAMajorityIsNot) {
+    const auto search = [](std::uint64_t corrupt, std::uint32_t crashes) {
+        Scenario scenario = three();
+        scenario.settings = {{"searchDamage", corrupt}};
+        return sim::search(
+                   protocol(), scenario,
+                   {.states = 3'000'000, .crashes = crashes, .terms = 2, .log = 0})
+            .value()
+            .found;
+    };
+    EXPECT_EQ(search(1, 1).verdict, Verdict::pass);
+    EXPECT_EQ(search(2, 2).verdict, Verdict::fail);
+}
+
 TEST(RaftSearch, OnlyBoundsThatMeanSomethingAreTaken) {
     const auto bounds = sim::parse_bounds("nodes=3,terms=2,drops=1", protocol().search);
     ASSERT_FALSE(bounds.has_value());
