@@ -17,6 +17,8 @@ Scenario searched(const Scenario& scenario) {
         .nodes = scenario.nodes,
         .steps = scenario.steps};
     kept.expect.goals = scenario.expect.goals;
+    for (const Setting& setting : scenario.settings) // the others describe timed runs
+        if (setting.name.starts_with("search")) kept.settings.push_back(setting);
     return kept;
 }
 

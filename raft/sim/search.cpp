@@ -24,7 +24,7 @@ class Search final : public sim::SearchSession {
         if (!settings_of(scenario).search_promotion) return;
         explorer_.goal(
             "a non-voter is elected", [learner = scenario.nodes](const SearchHistory& past) {
-                return past.has_led(learner);
+                return learner >= 4 && past.has_led(learner);
             });
     }
     engine::ExploreReport run(const sim::SearchGoOn& go_on) override {

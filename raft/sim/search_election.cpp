@@ -40,10 +40,14 @@ bool elects_leader(std::span<const SearchNode* const> nodes, raft::NodeId down) 
     copies.reserve(nodes.size());
     for (const SearchNode* node : nodes)
         copies.emplace_back(*node).restart_unbounded();
-    constexpr int rounds = 3; // to agree on the term, to ask a non-voter, and to win
-    for (int round = 0; round < rounds; ++round) {
-        for (SearchNode& candidate : copies)
-            if (wins_campaign(copies, candidate, down)) return true;
+    // Timeouts are random, so any member may follow any other. The first round settles the term.
+    for (int round = 0; round < 2; ++round) {
+        for (SearchNode& first : copies) {
+            for (SearchNode& second : copies) {
+                if (wins_campaign(copies, first, down) || wins_campaign(copies, second, down))
+                    return true;
+            }
+        }
     }
     return false;
 }

@@ -35,11 +35,11 @@ raft::Core open(const raft::Options& options, const raft::Image& image) {
 /// led term 1, and alone has the entry that promotes the learner. Member 2 won term 2 without it,
 /// and its no-op reached only the learner.
 raft::Image search_image(const Settings& settings, raft::NodeId id) {
-    if (!settings.search_promotion) return first_image(settings, id);
+    if (!settings.search_promotion || settings.nodes < 4) return first_image(settings, id);
     const raft::NodeId learner = settings.nodes;
     raft::Image image = first_image(settings, 1);
-    raft::Configuration promoted = image.snapshot.configuration;
-    promoted.voters.push_back(learner);
+    const raft::Configuration promoted = image.snapshot.configuration;
+    std::erase(image.snapshot.configuration.voters, learner);
     image.snapshot.configuration.learners = {learner};
     image.hard = {.term = 2, .vote = id == learner ? raft::no_node : 2, .commit = 1};
     image.entries[1] = {.term = 1};

@@ -45,6 +45,15 @@ TEST(RaftSearch, CorruptionOfAMinorityIsSafeAndOfAMajorityIsNot) {
     EXPECT_EQ(search(2, 2).verdict, Verdict::fail);
 }
 
+TEST(RaftSearch, AnUncommittedPromotionLeavesAnElectableMember) {
+    Scenario scenario = three();
+    scenario.nodes = 4;
+    scenario.settings = {{"searchPromotion", 1}};
+    const auto report = sim::search(protocol(), scenario, {.terms = 3, .log = 0});
+    ASSERT_TRUE(report.has_value());
+    EXPECT_EQ(report->found.verdict, Verdict::pass) << report->found.text;
+}
+
 TEST(RaftSearch, OnlyBoundsThatMeanSomethingAreTaken) {
     const auto bounds = sim::parse_bounds("nodes=3,terms=2,drops=1", protocol().search);
     ASSERT_FALSE(bounds.has_value());

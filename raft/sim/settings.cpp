@@ -99,8 +99,8 @@ std::optional<sim::Objection> refusal(const Scenario& scenario) {
     if (!valid)
         return sim::Objection{"settings", in_words_of_settings(why.substr(why.find(": ") + 2))};
     const Settings settings = settings_of(scenario);
-    if (settings.search_promotion && (settings.voters < 3 || settings.voters + 1 != settings.nodes))
-        return sim::Objection{"settings", "searchPromotion needs 3 or more voters and 1 more node"};
+    if (settings.search_promotion && settings.nodes < 4)
+        return sim::Objection{"settings", "searchPromotion needs at least 4 nodes"};
     const auto disk = std::ranges::find(scenario.faults, FaultKind::disk, &Fault::kind);
     if (disk == scenario.faults.end() || settings.wal) return std::nullopt;
     return sim::Objection{

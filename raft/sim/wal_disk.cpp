@@ -73,7 +73,7 @@ void WalDisk::corrupt_tail(std::uint64_t draw) {
 
 void WalDisk::open_and_crash(std::uint64_t draw) {
     begin_open();
-    std::uint64_t writes = draw % 12;
+    std::uint64_t writes = draw / 2 % (draw % 2 == 0 ? 4 : 12); // the first few cover the old tail
     for (int i = 0; i < open_rounds_max && store_->state() == raft_store::WalStore::State::opening;
          ++i) {
         disk_.hurry();
