@@ -143,9 +143,10 @@ int run(std::span<const std::string> arguments) {
         return misuse(*link_flag + " cannot be combined with a scenario; add a fault to the file");
     if (config.empty() && (json || flags.given("out")))
         return misuse("--out and --json need a scenario (-c FILE)");
-    if (!confirmed)
+    if (!confirmed) {
         return misuse("this creates network namespaces, loads BPF programs and runs commands as "
                       "root; confirm with --yes-really");
+    }
 
     const InterruptGuard guard;
     const Result<int> code = config.empty() ? link.run(*seed, options.command)

@@ -169,9 +169,10 @@ class LiveRun {
     // A deposed leader may keep claiming the role, so the highest term wins, then the newest claim.
     void track_leader() {
         workload::Claim best;
-        for (const workload::Claim& claim : driver_.claims())
+        for (const workload::Claim& claim : driver_.claims()) {
             if (nodes_.running(claim.node) && claim.term >= latest_.term)
                 best = std::max(best, claim);
+        }
         const bool same = best.node == leader_ && (best.node == 0 || best.term == latest_.term);
         if (same) return;
         if (!begun_) report_.leaders.clear();
@@ -219,9 +220,10 @@ void conclude(const RunOptions& options, Report& report) {
     if (options.command.empty()) check_history(options, complete, report);
     if (report.command_exit.value_or(0) != 0)
         report.add(Verdict::fail, options.command[0] + " " + describe_exit(*report.command_exit));
-    if (const std::uint64_t lost = report.network.unaccounted; lost > 0)
+    if (const std::uint64_t lost = report.network.unaccounted; lost > 0) {
         report.add(
             Verdict::invalid, fmt::format("the injector could not keep up with {} packets", lost));
+    }
     for (const FaultReport& fault : report.faults) {
         if (complete && fault.fired == 0)
             report.add(Verdict::vacuous, "fault \"" + fault.name() + "\" never fired");
@@ -231,9 +233,10 @@ void conclude(const RunOptions& options, Report& report) {
 } // namespace
 
 Result<Report> run(const Plan& plan, const RunOptions& options) {
-    if (!plan.cluster.has_client() && options.command.empty())
+    if (!plan.cluster.has_client() && options.command.empty()) {
         return Error{
             Errc::invalid_argument, 0, "the cluster needs a \"client\", or a command after --"};
+    }
     PROMTACT_TRY(check_programs(plan, options));
     RunOptions absolute = options;
     std::error_code ignored;
