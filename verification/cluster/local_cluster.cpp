@@ -69,10 +69,11 @@ LocalCluster::create(const fs::path& directory, const Layout& layout, Launch lau
     const bool created = fs::create_directories(directory, error);
     if (error) return Error::from_errno(error.value(), "create " + directory.string());
     PROMTACT_TRY_ASSIGN(LocalCluster cluster, lock(directory, std::move(launch)));
-    if (!fs::is_empty(directory, error))
+    if (!fs::is_empty(directory, error)) {
         return Error{
             Errc::refused, 0,
             "a new cluster needs an empty directory, and " + directory.string() + " is not empty"};
+    }
     const Result<void> populated = cluster.populate(layout);
     if (populated) return cluster;
     // A half-restored cluster must not be resumed as an empty one.
@@ -156,11 +157,12 @@ process::Process* LocalCluster::process(std::uint64_t id) {
 Result<void> LocalCluster::start(std::uint64_t id) {
     if (auto* node = process(id); node != nullptr && node->running()) return node->signal(SIGCONT);
     // Otherwise that other process would be mistaken for the new node.
-    if (status(id))
+    if (status(id)) {
         return Error{
             Errc::exists, 0,
             file_.find(id)->client + " is in use by a node that was not started from " +
                 directory_.string()};
+    }
     process::Options options{
         .argv = {"promtact", "serve", "-config", config_path(), "-id", std::to_string(id)},
         .program = server_program(),
@@ -217,10 +219,11 @@ Result<std::uint64_t> LocalCluster::up() {
         };
         return elected != 0 && std::ranges::all_of(seen[elected].members, follows);
     };
-    if (!eventually(settled, launch_.timeout))
+    if (!eventually(settled, launch_.timeout)) {
         return Error{
             Errc::busy, 0,
             "the cluster did not become ready; see the logs in " + directory_.string()};
+    }
     PROMTACT_TRY(check_alive());
     return elected;
 }

@@ -69,9 +69,10 @@ class Generator {
         Slot& slot = slots_[index];
         PROMTACT_TRY(slot.channel->connection.read());
         PROMTACT_TRY_ASSIGN(const Answers answers, slot.channel->collect());
-        if (answers.done > 0 && load_.depth == 1)
+        if (answers.done > 0 && load_.depth == 1) {
             result_.latency.record(
                 static_cast<std::uint64_t>((steady_clock::now() - slot.sent).count()));
+        }
         result_.done += answers.done;
         result_.overloaded += answers.overloaded;
         return refill(index, answers.done + answers.overloaded);

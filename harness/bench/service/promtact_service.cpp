@@ -31,10 +31,11 @@ class PromtactChannel final : public Channel {
                 ++answers.overloaded;
                 continue;
             }
-            if (response->status != wire::Status::ok)
+            if (response->status != wire::Status::ok) {
                 return Error{
                     Errc::refused, 0,
                     "promtact answered " + std::string(to_string(response->status))};
+            }
             if (response->duplicate ||
                 (request_.op == wire::Op::get && response->value != request_.value))
                 return Error{Errc::corrupt, 0, "promtact gave a wrong answer for " + request_.key};

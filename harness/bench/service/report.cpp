@@ -84,9 +84,10 @@ void add_result(const std::string& name, const LoadResult& result, gates::GateRe
     all.push_back(
         {name + "_rate", "operations_per_second", "successful requests in a closed loop",
          Scalar{result.per_second()}});
-    if (result.latency.count() > 0)
+    if (result.latency.count() > 0) {
         all.push_back(
             {name + "_latency", "ns", "from request to response, at the client", result.latency});
+    }
     all.push_back(
         {name + "_cpu", "ns", "CPU time of all members per successful request",
          Scalar{cpu_per_operation(result)}});
@@ -128,10 +129,11 @@ std::string service_text(const ServiceComparison& comparison) {
         if (row.etcd) add("etcd " + comparison.etcd_version, *row.etcd);
     }
     std::string text = table.plain() + "\nidle: " + mebibytes(comparison.idle_bytes) + "\n";
-    for (const LoadResult& period : comparison.overload)
+    for (const LoadResult& period : comparison.overload) {
         text += fmt::format(
             "overload: {}, {} puts/s, {} rejected\n", mebibytes(period.resident_peak),
             grouped(period.per_second()), grouped(period.overloaded));
+    }
     gates::TextTable goals({"target", "measured", "verdict"});
     for (const Goal& goal : goals_of(comparison))
         goals.row({goal.text, goal.measured(), goal.met ? "pass" : "fail"});

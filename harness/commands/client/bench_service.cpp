@@ -64,10 +64,11 @@ int run_bench_service(std::span<const std::string> arguments) {
     const InterruptGuard interrupt; // so that the data directories are removed
     const Started started;
     const auto comparison = bench::compare_service(options);
-    if (!comparison)
+    if (!comparison) {
         return bench_fail(
             name, describe(comparison.error()),
             InterruptGuard::seen() ? exit_interrupted : bench_exit_of(comparison.error()));
+    }
     std::vector<gates::GateRecord> records{bench::service_record(*comparison, options)};
     records[0].run = started.finish("bench", arguments, common.seed_value);
     const int code = bench_exit_code(records);

@@ -115,12 +115,13 @@ struct ClusterCommand {
         PROMTACT_TRY_ASSIGN(LocalCluster local, LocalCluster::open(directory, launch));
         const wire::ClusterFile& file = local.file();
         if ((flags.given("nodes") && layout.nodes != file.nodes.size()) ||
-            (flags.given("tls") && layout.tls != file.tls.has_value()))
+            (flags.given("tls") && layout.tls != file.tls.has_value())) {
             return Error{
                 Errc::refused, 0,
                 fmt::format(
                     "{} holds a {}-node cluster {} TLS; omit -nodes and -tls to resume it",
                     directory, file.nodes.size(), file.tls ? "with" : "without")};
+        }
         return local;
     }
 

@@ -146,9 +146,10 @@ class Ctl {
         flags_.flag("force", request_.force, "skip the safety checks of a membership change");
         numeric_.add_flags(flags_);
         std::string footer = "operations:\n";
-        for (const Verb& verb : verbs)
+        for (const Verb& verb : verbs) {
             footer += fmt::format(
                 "  {:30}{}\n", fmt::format("{} {}", verb.name, verb.operands), verb.summary);
+        }
         flags_.footer(footer.append(ctl_footer));
     }
 
@@ -172,16 +173,18 @@ class Ctl {
     Result<void> take_member() {
         if (words_.empty()) return {};
         request_.member = parse_u64(words_[0]).value_or(0);
-        if (request_.member == 0 || request_.member > wire::member_id_max)
+        if (request_.member == 0 || request_.member > wire::member_id_max) {
             return usage_error(fmt::format(
                 "{} is not a member id (1 to {})", shown(words_[0]), wire::member_id_max));
+        }
         if (request_.op != Op::member_add) return {};
         if (const auto* node = target_.file.find(request_.member);
             node != nullptr && words_.size() == 1)
             words_.insert(words_.end(), {node->peer, node->client});
-        if (words_.size() != 3)
+        if (words_.size() != 3) {
             return usage_error(
                 "give the PEER and CLIENT addresses, or list the node in the cluster file");
+        }
         PROMTACT_TRY(wire::parse_address(words_[1]));
         PROMTACT_TRY(wire::parse_address(words_[2]));
         request_.peer_address = words_[1];
@@ -229,12 +232,13 @@ class Ctl {
         const client::Reply reply = call(client);
         if (!wire::is_retryable(reply.status)) client.close();
         if (json_) print(json_of(reply));
-        if (reply.status == wire::Status::mismatch)
+        if (reply.status == wire::Status::mismatch) {
             return Error{
                 Errc::refused, 0,
                 fmt::format(
                     "mismatch: {} {}", shown(request_.key),
                     reply.found ? "holds " + shown(reply.value) : "does not exist")};
+        }
         if (!reply.ok()) return reply.error();
         if (request_.op == Op::get && !reply.found)
             return Error{Errc::system, 0, "no such key: " + shown(request_.key)};
@@ -250,9 +254,10 @@ class Ctl {
 
     [[nodiscard]] std::string text_of(const client::Reply& reply) const {
         if (raw_) return reply.value;
-        if (request_.op == Op::get)
+        if (request_.op == Op::get) {
             return (hex_ || ::isatty(STDOUT_FILENO) != 0 ? escaped(reply.value) : reply.value) +
                    "\n";
+        }
         if (request_.op == Op::remove) return reply.found ? "deleted\n" : "absent\n";
         if (request_.op == Op::transfer)
             return fmt::format("node {} is the leader\n", reply.leader);
