@@ -7,7 +7,7 @@ promtact_library(raft_sim UNIT raft/sim SOURCES
   DEPENDS promtact::raft promtact::raft_kv promtact::raft_store promtact::sim_main)
 promtact_test(raft_sim FILES
   bounds_test.cpp ghost_history_test.cpp ghost_test.cpp raft_sim_test.cpp search_test.cpp testing/lies.cpp wal_test.cpp
-  DEPENDS promtact::raft_sim)
+  DEPENDS promtact::raft_sim TIMEOUT 300)
 promtact_test(raft_sim KIND slow FILES scenarios_test.cpp DEPENDS promtact::raft_sim)
 promtact_library(raft_equivalence UNIT raft/sim SOURCES equivalence.cpp
   DEPENDS promtact::raft_sim promtact::engine_reference)

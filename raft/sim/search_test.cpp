@@ -32,8 +32,9 @@ TEST(RaftSearch, ASmallSpaceIsExhausted) {
 }
 
 TEST(RaftSearch, CorruptionOfAMinorityIsSafeAndOfAMajorityIsNot) {
-    const auto search = [](std::uint64_t corrupt, std::uint32_t crashes) {
+    const auto search = [](std::uint32_t nodes, std::uint64_t corrupt, std::uint32_t crashes) {
         Scenario scenario = three();
+        scenario.nodes = nodes;
         scenario.settings = {{"searchDamage", corrupt}};
         return sim::search(
                    protocol(), scenario,
@@ -41,8 +42,8 @@ TEST(RaftSearch, CorruptionOfAMinorityIsSafeAndOfAMajorityIsNot) {
             .value()
             .found;
     };
-    EXPECT_EQ(search(1, 1).verdict, Verdict::pass);
-    EXPECT_EQ(search(2, 2).verdict, Verdict::fail);
+    EXPECT_EQ(search(3, 1, 1).verdict, Verdict::pass);
+    EXPECT_EQ(search(2, 2, 2).verdict, Verdict::fail);
 }
 
 TEST(RaftSearch, AnUncommittedPromotionLeavesAnElectableMember) {
