@@ -172,5 +172,25 @@ TEST(TlaTraces, AreReproducibleJsonWithFaultsAndMembershipChanges) {
         EXPECT_NE(lines.find(event), std::string::npos) << event;
 }
 
+TEST(TlaResults, EveryCheckPassedOnTheCurrentSpecification) {
+    const Specification files = load_specification(test_source_path("verification/tla")).value();
+    EXPECT_TRUE(files == builtin_specification());
+    const std::vector<Check> checks = select_checks(files, "all").value();
+    std::uint64_t distinct = 0;
+    for (const Check& check : checks) {
+        SCOPED_TRACE("promtact verify --record results/tla --model " + check.name);
+        const std::string path = test_source_path("results/tla/" + check.name + ".json");
+        const auto text = read_text_file(path, Bytes{1U << 20});
+        ASSERT_TRUE(text) << path;
+        const JsonValue result = read_json(*text, path).value().find("checks")->children.at(0);
+        EXPECT_EQ(result.find("specificationSha256")->text, specification_hash(files, check));
+        EXPECT_EQ(result.find("verdict")->text, "pass");
+        if (check.group != Group::models) continue;
+        EXPECT_FALSE(result.find("reached")->children.empty());
+        distinct += result.find("distinctStates")->integer;
+    }
+    EXPECT_GT(distinct, 6'200'000U);
+}
+
 } // namespace model_test
 } // namespace promtact::model

@@ -81,7 +81,9 @@ class TracedCluster {
         const raft::HardState before = store.image().hard;
         store.complete_in_part(below(3));
         // The hard state is written last, so if it changed the whole batch is there.
-        if (store.image().hard != before) recorder_.synced(id.value());
+        const raft::HardState& after = store.image().hard;
+        if (after != before || after.possible_loss != before.possible_loss)
+            recorder_.synced(id.value());
     }
     void restart(NodeId id) {
         const raft::Recovered recovered = open(id);
