@@ -53,6 +53,9 @@ def _check_target(tree, row, tests):
         if not any(path.startswith(f"docs/decisions/{decision.group(1)}-") for path in tree.paths):
             yield Finding(PARITY, number, "parity",
                           f"{name}: no docs/decisions/{decision.group(1)}-*")
+    elif target.startswith("see "):
+        if not tree.exists(target[4:]):
+            yield Finding(PARITY, number, "parity", f"{name}: no page {target[4:]}")
     elif not target:
         yield Finding(PARITY, number, "parity", f"{name} leads nowhere: tests, 'decision NNNN' or "
                       "'later TOPIC'")
