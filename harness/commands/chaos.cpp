@@ -28,8 +28,15 @@ A command after -- runs in the client namespace instead of the workload, and its
 returned. Without a scenario there is one link, from host 192.0.2.1 to peer 192.0.2.2.
 Guide: docs/CHAOS.md
 
-exit: 0 pass; 1 fail, vacuous, stuck or error; 2 usage or scenario; 3 output directory refused;
-5 invalid or budget_exhausted; 77 unsupported or denied; 130 interrupted)";
+exit codes:
+  0    pass
+  1    fail, vacuous, stuck or error
+  2    bad usage or scenario
+  3    output directory refused
+  5    invalid or budget_exhausted
+  77   unsupported or denied
+  130  interrupted
+)";
 
 // Text from nodes and clients must not act on the terminal.
 void print_lines(std::FILE* stream, std::string_view text) {
