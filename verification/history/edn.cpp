@@ -67,17 +67,16 @@ std::string to_edn(const History& history) {
 
     std::unordered_map<std::uint64_t, std::uint64_t> processes; // by client
     std::string text;
-    const auto out = std::back_inserter(text);
     for (std::size_t index = 0; index < events.size(); ++index) {
         const Operation& one = history.operations[events[index].second];
         const bool completion = events[index].first == one.end;
         std::uint64_t& process = processes.try_emplace(one.client, one.client).first->second;
-        fmt::format_to(
-            out, "{{:index {}, :process {}, {}", index, process,
+        text += fmt::format(
+            "{{:index {}, :process {}, {}", index, process,
             edn_action(one, completion, history.model));
         if (history.timed)
-            fmt::format_to(out, ", :time {}", completion ? one.end_ns : one.begin_ns);
-        if (process != one.client) fmt::format_to(out, ", :client {}", one.client);
+            text += fmt::format(", :time {}", completion ? one.end_ns : one.begin_ns);
+        if (process != one.client) text += fmt::format(", :client {}", one.client);
         if (completion) {
             if (!one.node.empty()) text += ", :node " + edn_string(one.node);
             if (one.outcome == Outcome::mismatch) {

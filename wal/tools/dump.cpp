@@ -59,7 +59,7 @@ class Dumper {
   private:
     template <class... Args>
     void put(std::string_view format, const Args&... args) {
-        fmt::format_to(std::back_inserter(text_), fmt::runtime(format), args...);
+        text_ += fmt::format(fmt::runtime(format), args...);
     }
 
     void record(const RecordView& view) {
