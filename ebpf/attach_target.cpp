@@ -54,7 +54,7 @@ Result<void> refuse_foreign_namespace(int fd) {
     if (::fstatfs(fd, &filesystem) != 0 || ::fstat(fd, &status) != 0)
         return Error::from_errno(errno, "stat the namespace descriptor");
     if (filesystem.f_type != NSFS_MAGIC || ::ioctl(fd, NS_GET_NSTYPE) != CLONE_NEWNET)
-        return Error{Errc::refused, 0, "the descriptor is no network namespace"};
+        return Error{Errc::refused, 0, "the descriptor is not a network namespace"};
     for (const char* path : {"/proc/1/ns/net", "/proc/self/ns/net", "/proc/thread-self/ns/net"}) {
         if (same_as(status, path)) {
             return Error{

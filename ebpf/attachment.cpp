@@ -21,7 +21,7 @@ Error attach_error(int sys_errno, const char* what, const AttachTarget& target) 
     std::string context = std::string{what} + " to " + target.name();
     if (sys_errno == EPERM || sys_errno == EACCES)
         context += ": needs CAP_NET_ADMIN and CAP_BPF (run as root)";
-    if (sys_errno == EBUSY) context += ": another program sits there and is left alone";
+    if (sys_errno == EBUSY) context += ": another program is attached and is left alone";
     return Error::from_errno(sys_errno, std::move(context));
 }
 

@@ -50,14 +50,13 @@ Result<IpAddress> IpAddress::parse(std::string_view text) {
     const int parsed =
         ::inet_pton(v4 ? AF_INET : AF_INET6, shown.c_str(), mapped.data() + (v4 ? 12 : 0));
     if (parsed != 1 || text.size() > address_text_max)
-        return Error{Errc::invalid_argument, 0, "\"" + shown + "\" is no IP address"};
+        return Error{Errc::invalid_argument, 0, "\"" + shown + "\" is not an IP address"};
     return from_bytes(mapped);
 }
 
 Result<IpAddress> IpAddress::from_bytes(const std::array<std::uint8_t, 16>& mapped) {
     if (unspecified(mapped)) {
-        return Error{
-            Errc::invalid_argument, 0, "the unspecified address belongs to nobody to be blocked"};
+        return Error{Errc::invalid_argument, 0, "the unspecified address cannot be blocked"};
     }
     return IpAddress{mapped};
 }

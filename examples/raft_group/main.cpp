@@ -65,7 +65,7 @@ class Group {
     Result<void> until(Done done) {
         const auto end = clock_.now() + 60s;
         while (!done()) {
-            if (clock_.now() > end) return Error{Errc::timeout, 0, "the group gets nowhere"};
+            if (clock_.now() > end) return Error{Errc::timeout, 0, "the group makes no progress"};
             PROMTACT_TRY(work());
         }
         return {};

@@ -69,12 +69,10 @@ judge_decisions(ebpf::FaultProgram& program, const ebpf::FaultPolicy& policy, Ro
         PROMTACT_TRY_ASSIGN(const ebpf::FrameVerdict tc, program.run_tc(frame));
         round.decided += 2;
         if (xdp.passed == ebpf::xdp_drops(policy, index)) {
-            return Finding{"XDP decided otherwise than the model about packet "} +
-                   std::to_string(index);
+            return Finding{"XDP disagrees with the model on packet "} + std::to_string(index);
         }
         if (tc.passed == ebpf::tc_drops(policy, index)) {
-            return Finding{"TC decided otherwise than the model about packet "} +
-                   std::to_string(index);
+            return Finding{"TC disagrees with the model on packet "} + std::to_string(index);
         }
     }
     return Finding{};
@@ -192,9 +190,8 @@ const GateInfo bpf_load_info{
         "packet; unloading leaves no program",
     .does_not_establish = "that a program can be attached to a link, and what it does to traffic",
     .control = "load_an_unsafe_program",
-    .control_breaks =
-        "the object also holds a program that reads behind the end of a packet, which "
-        "the verifier must refuse",
+    .control_breaks = "the object also holds a program that reads past the end of a packet, which "
+                      "the verifier must refuse",
     .remedy = "sysctl net.core.bpf_jit_enable=1; a kernel with CONFIG_BPF_SYSCALL, CONFIG_BPF_JIT "
               "and CONFIG_NET_CLS_BPF, Linux 5.12 or newer",
     .preflight = &bpf_load_preflight};

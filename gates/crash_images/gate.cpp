@@ -69,9 +69,9 @@ std::string tally_line(const Workload& workload, const CrashTally& tally) {
 /// Something the workloads were meant to bring about and did not; empty: nothing.
 std::string vacuous(const Sum& sum, const GateContext& context) {
     if (sum.tally.torn == 0) return "no image had a torn tail";
-    if (sum.tally.second == 0) return "no image was of a second crash";
+    if (sum.tally.second == 0) return "no image came from a second crash";
     if (sum.tally.rotations == 0) return "no segment was full";
-    if (sum.tally.recycled == 0) return "no segment was used again";
+    if (sum.tally.recycled == 0) return "no segment was recycled";
     if (sum.tally.released == 0) return "no segment was released";
     if (!context.quick() && sum.distinct.size() < images_wanted_full)
         return "only " + std::to_string(sum.distinct.size()) + " images were distinct";
@@ -92,11 +92,13 @@ std::vector<Measurement> measurements_of(const Sum& sum) {
         count("refused", "images the log would not open", tally.refused),
         count("lost", "acknowledged records that were missing", tally.lost),
         count("wrong", "records never appended, or with other content", tally.wrong),
-        count("resurrected", "records back that a recovery had dropped", tally.resurrected),
+        count(
+            "resurrected", "records that reappeared after recovery dropped them",
+            tally.resurrected),
         count("records", "appended by the workloads", tally.records),
         count("rotations", "segments filled", tally.rotations),
-        count("recycled", "segments used again", tally.recycled),
-        count("released", "segments let go", tally.released)};
+        count("recycled", "segments recycled", tally.recycled),
+        count("released", "segments released", tally.released)};
 }
 
 } // namespace
@@ -116,7 +118,7 @@ const GateInfo crash_images_info{
         "that a device keeps the promises of the model: a completed flush is durable, an aligned "
         "unit is written whole or not at all",
     .control = "skip_directory_sync",
-    .control_breaks = "the storage answers syncs of the directory without carrying them out; some "
+    .control_breaks = "the storage acknowledges directory syncs without performing them; some "
                       "image must be refused or lose an acknowledged record",
     .remedy = "run the workload named in the reason with the test WalCrashCampaign and report the "
               "first failing image"};

@@ -186,7 +186,7 @@ const GateInfo direct_io_info{
     .preflight = &direct_preflight};
 
 Result<GateReport> run_direct_io(const GateContext& context) {
-    context.step("create a nameless file");
+    context.step("create a temporary file");
     PROMTACT_TRY_ASSIGN(ScratchFile file, direct_scratch(context));
     PROMTACT_TRY_ASSIGN(const Found found, find_alignment(context));
     PROMTACT_TRY_ASSIGN(const std::uint64_t blocks, write_blocks(context, file));

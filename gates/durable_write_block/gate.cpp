@@ -104,9 +104,8 @@ const GateInfo durable_write_block_info{
         "that the device keeps flushed data when power is lost, or any minimum speed; on the loop "
         "device of the default run it says nothing about a physical disk",
     .control = "skip_flush",
-    .control_breaks =
-        "every write is reported durable without its flush; the device's flush counter must give "
-        "it away",
+    .control_breaks = "every write is reported durable without its flush; the device's flush "
+                      "counter must reveal it",
     .remedy = "run as root for the loop device, or name an unused disk: --device D "
               "--confirm-destroy ERASE:D --expected-size BYTES",
     .preflight = &durable_write_block_preflight};

@@ -48,16 +48,15 @@ const GateInfo durable_write_file_info{
         "that the device keeps flushed data when power is lost, that a hypervisor below passes "
         "the flush on, behaviour of growing files, or any minimum speed unless --max-p99 is given",
     .control = "skip_flush",
-    .control_breaks =
-        "every write is reported durable without its flush; the disk's flush counter must give "
-        "it away",
+    .control_breaks = "every write is reported durable without its flush; the disk's flush counter "
+                      "must reveal it",
     .remedy = "choose a directory on a local filesystem mounted with barriers; a filesystem or "
               "disk that drops flushes cannot carry the log",
     .preflight = &durable_write_file_preflight};
 
 Result<GateReport> run_durable_write_file(const GateContext& context) {
     const std::uint64_t bytes = durable_plan(context).operations() * uring::block_bytes;
-    context.step("create a nameless file");
+    context.step("create a temporary file");
     PROMTACT_TRY_ASSIGN(ScratchFile file, durable_scratch(context));
     const int direct = ::fcntl(file.fd(), F_GETFL) & O_DIRECT;
     context.step("find the disk below it");

@@ -56,7 +56,7 @@ const GateInfo hot_path_allocations_info{
     .full_budget = std::chrono::minutes{2},
     .establishes = "three cores that exchange heartbeats, and that replicate commands of 128 bytes "
                    "in batches of 64, call operator new for the blocks of payload and nothing else",
-    .does_not_establish = "anything about elections, snapshots and changes of the members, nor "
+    .does_not_establish = "anything about elections, snapshots and membership changes, nor "
                           "about a store or a network",
     .control = "fresh_outputs",
     .control_breaks = "the caller creates a new Output every time, so its lists allocate",
@@ -65,8 +65,7 @@ const GateInfo hot_path_allocations_info{
 Result<GateReport> run_hot_path_allocations(const GateContext& context) {
     if (!allocations()) {
         return Error{
-            Errc::unsupported, 0,
-            "a build without sanitizers, which keep operator new to themselves"};
+            Errc::unsupported, 0, "a build without sanitizers, which replace operator new"};
     }
     const std::uint64_t rounds = context.quick() ? rounds_quick : rounds_full;
     raft::Options options;

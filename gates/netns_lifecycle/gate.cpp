@@ -204,7 +204,7 @@ report_of(Finding finding, std::uint64_t lives, const Counts& counts, Latencies 
          std::move(latencies.make_namespace)},
         {"link_create_latency", "ns", "veth pair with both ends placed, addressed and up",
          std::move(latencies.make_pair)},
-        {"dismantle_latency", "ns", "from giving up until the far end of the link was gone",
+        {"dismantle_latency", "ns", "from teardown until the far end of the link was gone",
          std::move(latencies.dismantle)},
         {"datagrams_sent", "packets", "counted by the sender", Scalar{counts.sent}},
         {"datagrams_received", "packets", "counted by the receiver", Scalar{counts.received}}};

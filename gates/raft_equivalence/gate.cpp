@@ -35,7 +35,7 @@ const GateInfo raft_equivalence_info{
     .full_budget = std::chrono::minutes{20},
     .establishes =
         "over seven campaigns of 3, 5 and 7 members, with loss, delay, restarts, compaction and "
-        "changes of the members, Raft driven by the engine and by a slow second engine has equal "
+        "membership changes, Raft driven by the engine and by a slow second engine has equal "
         "traces, equal cores, equal logs and equal replicated maps at every step",
     .does_not_establish =
         "anything about Raft itself: both engines run the same code; see raft_sweep",
@@ -71,7 +71,7 @@ Result<GateReport> run_raft_equivalence(const GateContext& context) {
         count_measurement("delivered", "messages on which they agreed", sum.delivered),
         count_measurement("leaders", "elected", sum.leaders),
         count_measurement("committed", "entries", sum.committed),
-        count_measurement("compacted", "runs in which a log was", sum.compacted),
+        count_measurement("compacted", "runs with a log compaction", sum.compacted),
         count_measurement("reconfigured", "runs in which the members changed", sum.reconfigured)};
     if (!report.reason.empty()) {
         report.verdict = Verdict::fail;

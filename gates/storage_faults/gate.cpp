@@ -62,7 +62,7 @@ const Case cases[] = {
     {"flush finds the device full",
      {.kind = IoKind::sync_data, .sys_errno = ENOSPC},
      Answer::poisoned},
-    {"write is to be tried again", {.kind = IoKind::write, .sys_errno = EAGAIN}, Answer::goes_on},
+    {"write returns EAGAIN", {.kind = IoKind::write, .sys_errno = EAGAIN}, Answer::goes_on},
     {"write stays short",
      {.kind = IoKind::write,
       .count = 8,
@@ -70,24 +70,22 @@ const Case cases[] = {
       .sys_errno = 0,
       .amount = wal::block_bytes},
      Answer::poisoned},
-    {"completions come in another order",
-     {.count = 10, .fault = StorageFault::reordered},
-     Answer::goes_on},
+    {"completions are reordered", {.count = 10, .fault = StorageFault::reordered}, Answer::goes_on},
     // From then on no answer can be believed.
     {"a completion comes twice",
      {.fault = StorageFault::duplicated, .sys_errno = EPROTO},
      Answer::poisoned},
-    {"a completion of nobody's request",
+    {"an unexpected completion",
      {.fault = StorageFault::stranger, .sys_errno = EPROTO},
      Answer::poisoned},
     {"completions are late",
      {.count = 10, .fault = StorageFault::slow, .amount = 50},
      Answer::goes_on},
-    {"written data rots",
+    {"written data is corrupted",
      {.kind = IoKind::write, .fault = StorageFault::bit_rot, .amount = 801},
      Answer::refuses},
     {"write is lost", {.kind = IoKind::write, .fault = StorageFault::lost}, Answer::refuses},
-    {"write is torn and called whole",
+    {"write is torn but reported complete",
      {.kind = IoKind::write, .fault = StorageFault::torn, .amount = wal::block_bytes},
      Answer::refuses},
     {"read fails at opening",
@@ -122,7 +120,7 @@ bool append(Session& session, std::uint32_t records) {
 // What follows returns what went wrong, in words; empty: nothing.
 
 std::string judge_poison(Session& session, int sys_errno) {
-    if (!session.log().poisoned()) return "the log went on";
+    if (!session.log().poisoned()) return "the log did not stop";
     if (sys_errno != 0 && session.log().poison().sys_errno != sys_errno) {
         return "poisoned with errno " + std::to_string(session.log().poison().sys_errno) +
                " instead of " + std::to_string(sys_errno);
@@ -137,16 +135,15 @@ std::string judge_poison(Session& session, int sys_errno) {
 
 /// The opening after the fault, without any.
 std::string judge_reopened(Session& session, const Case& row, wal::Lsn acknowledged) {
-    if (!session.settle()) return "the next opening does not end";
+    if (!session.settle()) return "reopening hangs";
     LogCore& log = session.log();
-    if (session.wrong() > 0) return "the next opening shows a record with other content";
+    if (session.wrong() > 0) return "a record differs after reopening";
     if (row.answer == Answer::refuses) {
         const bool noticed =
             log.state() == LogCore::State::refused && log.open_error().code != Errc::io;
-        return noticed ? "" : "the next opening does not notice";
+        return noticed ? "" : "reopening does not detect it";
     }
-    if (log.state() != LogCore::State::ready)
-        return "the next opening is refused: " + log.open_error().context;
+    if (log.state() != LogCore::State::ready) return "reopening fails: " + log.open_error().context;
     if (log.last() >= acknowledged) return {};
     return "acknowledged through LSN " + std::to_string(acknowledged) + ", found through " +
            std::to_string(log.last());
@@ -154,20 +151,21 @@ std::string judge_reopened(Session& session, const Case& row, wal::Lsn acknowled
 
 /// An opening with the fault there from the first request on.
 std::string judge_struck_opening(Session& session) {
-    if (!session.settle()) return "the opening does not end";
-    if (session.struck() == 0) return "the fault never came";
+    if (!session.settle()) return "opening hangs";
+    if (session.struck() == 0) return "the fault never fired";
     return session.log().state() == LogCore::State::refused ? "" : "the opening succeeds";
 }
 
 /// Appends without the fault, then with it, unless it belongs to an opening.
 std::string judge_appends(Session& session, const Case& row, const FaultRule& rule) {
     if (!session.settle() || session.log().state() != LogCore::State::ready)
-        return "no log to begin with";
-    if (!append(session, records_before) || !session.rest()) return "no rest before the fault";
+        return "cannot create the log";
+    if (!append(session, records_before) || !session.rest())
+        return "the log did not become idle before the fault";
     const bool struck = row.answer != Answer::open_fails;
     if (struck) session.add(rule);
     if (!append(session, row.records)) return "an append has no outcome";
-    if (struck && session.struck() == 0) return "the fault never came";
+    if (struck && session.struck() == 0) return "the fault never fired";
     if (row.answer == Answer::poisoned) return judge_poison(session, rule.sys_errno);
     if (session.log().poisoned()) return "poisoned: " + describe(session.log().poison());
     if (session.acknowledged() == records_before + row.records) return {};

@@ -28,7 +28,7 @@ TEST_F(StorageFaultsGate, ItsControlFailsForTheInjectedReason) {
     PROMTACT_NEEDS_REPORT(report);
     EXPECT_EQ(report->verdict, Verdict::fail);
     EXPECT_THAT(report->reason, StartsWith("write is short, position 0: "));
-    EXPECT_THAT(report->reason, HasSubstr("the next opening is refused"));
+    EXPECT_THAT(report->reason, HasSubstr("reopening fails"));
     EXPECT_TRUE(nothing_is_left());
 }
 

@@ -191,7 +191,7 @@ Result<GateReport> run_uring_probe(const GateContext& context) {
     if (found.io_uring != uring::Support::yes) return refusal(found);
     GateReport report{.verdict = Verdict::pass};
     record_features(found, report);
-    context.step("create a nameless file");
+    context.step("create a temporary file");
     PROMTACT_TRY_ASSIGN(ScratchFile file, ScratchFile::create(target_directory(context)));
     PROMTACT_TRY(file.fill_with_zeros(4 * block_bytes));
     for (const RingMode mode : {RingMode::deferred, RingMode::cooperative, RingMode::plain}) {

@@ -10,9 +10,9 @@ namespace {
 Section layouts() {
     Section section{
         .name = "layout",
-        .title = "What the write finds",
-        .question = "What does a growing or merely reserved file cost against blocks that were "
-                    "written before?"};
+        .title = "File layout",
+        .question =
+            "What does writing to a growing or preallocated file cost, compared with overwriting?"};
     for (const Layout layout :
          {Layout::append, Layout::keep_size, Layout::unwritten, Layout::overwritten}) {
         for (const Method method : {Method::pwrite_fdatasync, Method::separate}) {
@@ -32,7 +32,7 @@ Section layouts() {
 Section methods() {
     Section section{
         .name = "method",
-        .title = "How it becomes durable",
+        .title = "Flush method",
         .question = "Which way of flushing is cheapest on blocks that exist?"};
     for (const Method method :
          {Method::pwrite_fdatasync, Method::pwrite_fsync, Method::pwrite_dsync, Method::separate,
@@ -47,8 +47,8 @@ Section methods() {
 Section depths() {
     Section section{
         .name = "depth",
-        .title = "How many at once",
-        .question = "How far do overlapping writes, each with its own flush, carry?"};
+        .title = "Queue depth",
+        .question = "How does throughput scale with concurrent writes, each with its own flush?"};
     for (std::uint32_t depth = 1; depth <= 64; depth *= 2) {
         section.jobs.push_back(
             {.name = "depth_" + std::to_string(depth), .method = Method::linked, .depth = depth});
@@ -59,7 +59,7 @@ Section depths() {
 Section rings() {
     Section section{
         .name = "ring",
-        .title = "How the ring is set up",
+        .title = "Ring mode",
         .question = "What do deferred and cooperative task work gain, alone and at depth?"};
     for (const uring::RingMode mode :
          {uring::RingMode::plain, uring::RingMode::cooperative, uring::RingMode::deferred}) {
@@ -74,7 +74,7 @@ Section rings() {
 Section groups() {
     Section section{
         .name = "group",
-        .title = "How many blocks share a flush",
+        .title = "Group commit",
         .question = "What does group commit gain, as one large write or as many small ones?"};
     for (std::uint32_t blocks = 1; blocks <= 64; blocks *= 2) {
         section.jobs.push_back(

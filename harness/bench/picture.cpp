@@ -128,7 +128,7 @@ std::string ladder_page(const std::vector<SectionResult>& results, std::string_v
     std::string page(head);
     page += "<h1>Storage ladder</h1>\n<p>" + html_escaped(subtitle) + "</p>\n";
     page += "<p>Bars are operations per second, median of the rounds; the line spans the slowest "
-            "and the fastest round. Compare rungs within a section only.</p>\n";
+            "and the fastest round. Compare rows within a section only.</p>\n";
     for (const SectionResult& result : results) {
         page += "<h2>" + html_escaped(result.section.title) + "</h2>\n<p>" +
                 html_escaped(result.section.question) + "</p>\n";

@@ -145,7 +145,7 @@ ladder_record(const std::vector<SectionResult>& results, const Circumstances& ci
         "how layout, flush method, queue depth and group size change throughput, latency, flushes "
         "and device bytes of durable writes on this host, in interleaved rounds of one run";
     record.does_not_establish =
-        "survival of a power cut, or figures of another host, filesystem or load";
+        "survival of a power cut, or performance with another host, filesystem or load";
     std::size_t rungs = 0;
     std::size_t failed = 0;
     for (const SectionResult& result : results) {
@@ -178,7 +178,8 @@ gates::GateRecord peer_record(
     const std::string& fio_version, const Circumstances& circumstances) {
     gates::GateRecord record = benchmark_record(circumstances);
     record.id = "commit_path_vs_fio_" + std::string(to_string(sync));
-    record.title = "Commit path beside fio, " + std::string(to_string(sync)) + " after each write";
+    record.title =
+        "Commit path compared with fio, " + std::string(to_string(sync)) + " after each write";
     record.peers = {{"fio", fio_version}};
     record.establishes =
         "throughput and median latency of one 4 KiB write and its flush at a time over existing "
@@ -196,7 +197,7 @@ gates::GateRecord peer_record(
     record.notes.emplace_back(
         "p50 is the sum of the p50 of writes and of syncs on both sides, since fio keeps no "
         "histogram of the pair; fio times a sync from the end of its submission, so its mean time "
-        "outside both is added to its p50 (docs/decisions/0015)");
+        "outside both is added to its p50");
     const std::string found = "ops ratio " + interval_text(comparison.operations) + ", p50 ratio " +
                               interval_text(comparison.p50);
     switch (comparison.verdict) {

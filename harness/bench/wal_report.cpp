@@ -40,7 +40,7 @@ void add_row(const WalRow& row, gates::GateRecord& record) {
     const std::string name = name_of(row.job);
     add_interval(name + "_ratio", row.comparison.operations, record);
     record.measurements.push_back(
-        {name + "_ratio_min", "ppm", "the least that passes",
+        {name + "_ratio_min", "ppm", "minimum to pass",
          gates::Scalar{row.limits.operations_ratio_ppm_min}});
     record.measurements.push_back(
         {name + "_throughput", "operations_per_second", "median of the runs, records",
@@ -67,7 +67,7 @@ void add_store(const StoreRow& row, gates::GateRecord& record) {
     const std::string name = name_of(row);
     add_interval(name + "_ratio", row.comparison.operations, record);
     record.measurements.push_back(
-        {name + "_ratio_min", "ppm", "the least that passes",
+        {name + "_ratio_min", "ppm", "minimum to pass",
          gates::Scalar{row.limits.operations_ratio_ppm_min}});
     record.measurements.push_back(
         {name + "_log", "operations_per_second", "median of the runs, records of the log",
@@ -83,10 +83,10 @@ void add_store(const StoreRow& row, gates::GateRecord& record) {
 void add_recovery(const RecoveryFigures& figures, gates::GateRecord& record) {
     if (figures.scan.empty()) return;
     record.measurements.push_back(
-        {"recovery_scan_per_second", "bytes", "median of the rounds, a log judged at opening",
+        {"recovery_scan_per_second", "bytes", "median of the rounds, opening and verifying a log",
          gates::Scalar{median(figures.scan)}});
     record.measurements.push_back(
-        {"recovery_read_per_second", "bytes", "median of the rounds, its files only read",
+        {"recovery_read_per_second", "bytes", "median of the rounds, only reading its files",
          gates::Scalar{median(figures.read)}});
     record.parameters.push_back({"recovery_log_bytes", figures.log_bytes});
 }
@@ -120,7 +120,7 @@ void conclude(const WalComparison& comparison, gates::GateRecord& record) {
     } else {
         record.verdict = gates::Verdict::pass;
         record.summary = std::to_string(judged) + " of " + std::to_string(judged) +
-                         " kinds of appends keep their ratio to fio";
+                         " append modes reach their target ratio to fio";
     }
 }
 
@@ -177,7 +177,7 @@ gates::GateRecord wal_record(
     const Circumstances& circumstances) {
     gates::GateRecord record = benchmark_record(circumstances);
     record.id = "wal_vs_fio";
-    record.title = "The write-ahead log beside the disk's ceiling";
+    record.title = "The write-ahead log compared with fio";
     record.qualifies = {"wal"};
     record.peers = {{"fio", fio_version}};
     record.establishes =

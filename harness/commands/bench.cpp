@@ -36,8 +36,8 @@ constexpr std::string_view bench_usage =
 
 usage:
   promtact bench storage [flags]       layouts, flush methods, queue depths, group sizes
-  promtact bench compare-fio [flags]   the commit path beside fio on the same file
-  promtact bench service [flags]       the key-value service, alone or beside etcd
+  promtact bench compare-fio [flags]   the commit path compared with fio on the same file
+  promtact bench service [flags]       the key-value service, alone or compared with etcd
 
 `promtact bench storage -h` lists the flags.
 
@@ -50,12 +50,12 @@ exit codes:
   1   failed
   2   bad flag
   5   budget_exhausted: a comparison stayed inconclusive
-  77  unsupported or denied: named
+  77  unsupported or denied
 )";
 
 constexpr std::string_view storage_footer =
-    R"(Every rung runs once per round, round after round, on a file without a name. Compare rungs
-within a section only. Nothing here decides a verdict.
+    R"(Each configuration runs once per round, on a temporary file. Compare rows within a section
+only. The command measures and gives no verdict.
 
 examples:
   promtact bench storage -directory /var/lib/data -picture ladder.html
@@ -64,16 +64,15 @@ exit codes:
   0   measured
   1   failed: no direct I/O or no space in -directory, an I/O error, unwritable output
   2   bad flag
-  77  unsupported or denied: named
+  77  unsupported or denied
 )";
 
 constexpr std::string_view fio_footer =
-    R"(Ours and fio's io_uring engine (registered buffer and file, O_DIRECT, 4 KiB, one at a time)
+    R"(Promtact and fio's io_uring engine (registered buffer and file, O_DIRECT, 4 KiB, depth 1)
 write the same blocks of the same file, in blocks of ABBA. pass: the geometric mean of the paired
 ratios is at least 0.95 for operations per second and at most 1.05 for p50. Otherwise `inconclusive`
 is printed and the round is repeated, up to -rounds; when every round's 95 % interval excludes the
-limits: fail. For context only: the reference reports 1,844 to 2,189 operations per second on a file
-of its host.
+limits: fail.
 
 examples:
   promtact bench compare-fio -sync fdatasync
@@ -159,10 +158,10 @@ int run_storage(
 
 int storage_command(std::span<const std::string> words) {
     StorageOptions options;
-    FlagSet flags("promtact bench storage", "Measures the ladder of durable writes.");
+    FlagSet flags("promtact bench storage", "Compares ways to write durably.");
     add_bench_flags(flags, options.common);
-    flags.number("rounds", options.rounds, 1, 100, "rounds over all rungs");
-    flags.text("duration", options.duration, "time per rung and round, 1ms to 1m");
+    flags.number("rounds", options.rounds, 1, 100, "number of rounds");
+    flags.text("duration", options.duration, "time per row and round, 1ms to 1m");
     flags.text("picture", options.picture, "also write an HTML page with charts to this file");
     flags.footer(storage_footer);
     if (const auto exit = flags.parse(words.subspan(1))) return *exit;
@@ -267,13 +266,14 @@ int bench_compare_command(std::span<const std::string> words) {
     FioOptions options;
     FlagSet flags("promtact bench compare-fio", "Runs the commit path and fio side by side.");
     add_bench_flags(flags, options.common);
-    flags.choice("sync", options.sync, {"both", "fdatasync", "fsync"}, "what follows each write");
+    flags.choice(
+        "sync", options.sync, {"both", "fdatasync", "fsync"}, "sync call after each write");
     flags.choice(
         "ring", options.ring, {"best", "deferred", "cooperative", "plain"},
-        "how our ring is set up; best: the first of these that the kernel offers");
+        "io_uring setup mode; best: the first one that the kernel supports");
     flags.number("operations", options.operations, 100, 1'000'000, "writes per run");
     flags.number("blocks", options.blocks, 3, 100, "blocks of ABBA per round, two pairs each");
-    flags.number("rounds", options.rounds, 1, 10, "rounds at most");
+    flags.number("rounds", options.rounds, 1, 10, "maximum number of rounds");
     flags.footer(fio_footer);
     if (const auto exit = flags.parse(words.subspan(1))) return *exit;
     if (const auto wrong = bench_contradiction(options.common))

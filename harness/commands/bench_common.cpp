@@ -43,7 +43,7 @@ int bench_exit_code(const std::vector<gates::GateRecord>& records) {
 }
 
 void add_bench_flags(FlagSet& flags, BenchCommon& common) {
-    flags.text("dir,directory", common.directory, "where the file is made");
+    flags.text("dir,directory", common.directory, "directory for the test file");
     flags.text("out", common.out, "folder of campaigns to add the result to; default: write none");
     flags.text("host", common.host, "slug that names this host in results; default: derived");
     flags.text("seed", common.seed, "seed of the resampling");

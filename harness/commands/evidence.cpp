@@ -65,7 +65,7 @@ std::optional<int> parse(
         std::string(verb) + R"( --root ../tree
 
 exit codes:
-  0   done; of a check: documents and results agree
+  0   done; check: documents and results agree
   1   a problem, named on stderr
   2   bad flag, or no tree with results
 )");

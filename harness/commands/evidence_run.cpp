@@ -31,13 +31,13 @@ constexpr std::string_view measure_prefix = "measure: ";
 constexpr int grey_exit = 77;
 
 constexpr std::string_view evidence_run_footer =
-    R"(The command's words go to execvp(3) as they are, no shell between. A line of its output
+    R"(The command runs directly, without a shell. An output line of the form
 
     measure: NAME VALUE UNIT
 
 becomes a measurement of the record (a whole number; units: ns, bytes, count, ppm,
-operations_per_second, packets). Its exit decides: 0 pass, 77 unsupported, anything else fail; one
-that is not finished in time is killed: fail. Words that begin with a dash go behind --.
+operations_per_second, packets). Exit code 0 is a pass, 77 is unsupported, and any other code or
+a timeout is a failure. Put -- before a command that has flags.
 
 examples:
   promtact evidence run -id fuzz_json -title 'JSON reader, fuzzed' -qualifies base \
@@ -173,14 +173,14 @@ int evidence_run_command(std::span<const std::string> words) {
     flags.text("id", options.id, "snake_case name of the result");
     flags.choice(
         "tier", options.tier, {"kernel", "storage", "network", "protocol", "model"},
-        "under which heading it is shown");
-    flags.text("title", options.title, "what was tried, in a few words");
-    flags.text("qualifies", options.qualifies, "folders it speaks about, separated by commas");
+        "section of the evidence page");
+    flags.text("title", options.title, "short description of the check");
+    flags.text("qualifies", options.qualifies, "source folders it covers, separated by commas");
     flags.text("out", options.out, "folder of campaigns to add the result to; default: write none");
     flags.text("host", options.host, "slug that names this host in results; default: derived");
-    flags.text("log", options.log, "file for all the command printed");
+    flags.text("log", options.log, "file for the command's output");
     flags.number("minutes", options.minutes, 1, 2880, "time allowed");
-    flags.positionals("command", options.command, 1, 256, "the command and its words");
+    flags.positionals("command", options.command, 1, 256, "the command and its arguments");
     flags.footer(evidence_run_footer);
     if (const auto exit = flags.parse(words.subspan(1))) return *exit;
     if (options.id.empty() || options.title.empty() || options.qualifies.empty())

@@ -55,10 +55,10 @@ examples:
   promtact gates explain direct_wal
 
 exit codes:
-  0    done; of a run: nothing failed
+  0    done; run: no gate failed
   1    a gate failed or broke, or the results could not be written
-  2    bad flag, unknown verb or gate, or a directory that is not there
-  77   of a run: grey with --strict, or a named gate is grey
+  2    bad flag, unknown verb or gate, or a missing directory
+  77   run: a named gate (any with --strict) is unsupported, denied or blocked
 )";
 
 constexpr std::string_view run_footer =
@@ -75,7 +75,7 @@ examples:
 exit codes:
   0    all passed, or grey in a whole campaign without --strict
   1    a gate failed or broke, or the results could not be written
-  2    bad flag, unknown gate, or a directory that is not there
+  2    bad flag, unknown gate, or a missing directory
   77   grey: unsupported, denied or blocked
   128+n  ended by signal n; nothing was written
 )";
@@ -338,7 +338,7 @@ int explain_command(std::span<const std::string> arguments) {
     FlagSet flags("promtact gates explain", "Explains one gate.");
     flags.text(
         "results", results,
-        "folders of results, colons between; default: PROMTACT_RESULTS or "
+        "result folders, separated by colons; default: PROMTACT_RESULTS or "
         "results/hosts");
     flags.positionals("GATE", names, 1, 1, "the gate");
     flags.footer("examples:\n  promtact gates explain direct_wal\n\n" + std::string(look_exits));

@@ -54,7 +54,7 @@ int run_mutants(std::span<const std::string> arguments) {
     if (asks) {
         FlagSet set(
             "promtact mutants",
-            "Puts one mistake after the other into Raft and says which are found.");
+            "Injects one bug at a time into Raft and reports which mutants are killed.");
         set.footer(mutants_footer);
         return set.parse(std::vector<std::string>{"-h"}).value_or(0);
     }

@@ -25,8 +25,8 @@ namespace {
 constexpr std::string_view probe_footer =
     R"(Prints one line with platform, toolchain and entries, one line with PASS (or FAIL, on
 stderr), then what this host offers to the gates: each fact with yes, no or unknown, the evidence,
-and what to do about it. Needs no privilege; what this user cannot see is unknown. Changes nothing:
-files have no name, namespaces end with the process.
+and what to do about it. Needs no privilege; what this user cannot see is unknown. Its temporary
+files and namespaces disappear when it exits.
 
 examples:
   promtact-probe
@@ -114,8 +114,8 @@ std::string toolchain() {
 
 int run_probe(std::span<const std::string> arguments) {
     ProbeFlags options;
-    FlagSet flags("promtact probe", "ask what this host offers to the gates");
-    flags.number("entries", options.entries, 1, 32768, "entries of the ring to make");
+    FlagSet flags("promtact probe", "report this host's kernel features and privileges");
+    flags.number("entries", options.entries, 1, 32768, "size of the test ring");
     flags.text("directory", options.directory, "where storage gates would put their files");
     flags.flag("report", options.report, "print the report after the verdict");
     flags.flag("json", options.json, "print one JSON document instead of text");

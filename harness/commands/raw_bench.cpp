@@ -17,7 +17,7 @@ namespace promtact::harness {
 namespace {
 
 constexpr std::string_view raw_bench_footer =
-    R"(THE CONTENT OF THE DEVICE IS DESTROYED. It is opened only after these refusals, in this
+    R"(THE CONTENT OF THE DEVICE IS DESTROYED. It is refused in these cases, checked in this
 order: the path does not resolve; it is /dev/sda or outside /dev; -confirm-destroy is not exactly
 ERASE:<canonical path>; -expected-size or -operations is missing or out of range; it is not a block
 device; it carries /; it is a partition; it is read-only; its size differs; it, a partition or a

@@ -30,7 +30,7 @@ usage:
 )";
 #ifdef PROMTACT_KERNEL
 constexpr std::string_view usage_bench =
-    R"(  promtact wal bench [flags]                 appends beside fio, as ratios to the disk's ceiling
+    R"(  promtact wal bench [flags]                 compares append throughput with fio
 )";
 #else
 constexpr std::string_view usage_bench = "";
@@ -92,8 +92,8 @@ int wal_exit(Errc code) noexcept {
 
 int wal_fail(const char* verb, const Error& error) {
     const char* const hint = error.sys_errno == EROFS
-                                 ? "; it is mounted read-only: a log there can be looked at and "
-                                   "exported, not made or changed"
+                                 ? "; it is mounted read-only: a log there can be inspected and "
+                                   "exported, but not created or changed"
                                  : "";
     std::fprintf(stderr, "promtact wal %s: %s%s\n", verb, describe(error).c_str(), hint);
     // A log that stopped for lack of space is full, not damaged.

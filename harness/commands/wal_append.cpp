@@ -17,9 +17,9 @@ namespace promtact::harness {
 namespace {
 
 constexpr std::string_view append_footer =
-    R"(Without -file every line of standard input is a record, its bytes as they are but for the newline;
-the last line needs none. What arrives together becomes durable together. When a record is refused,
-those before it stay, and their LSNs were printed.
+    R"(Without -file, each line of standard input becomes a record, without its newline. Lines that
+arrive together share a commit. If a record is rejected, the earlier ones stay in the log and their
+LSNs are printed.
 )";
 
 struct Given {
@@ -48,7 +48,7 @@ Result<std::vector<std::byte>> bytes_of_hex(std::string_view text) {
         if (!high || !low) {
             return Error{
                 Errc::format, 0,
-                "byte " + std::to_string(high ? i + 1 : i) + " of it is no hexadecimal digit"};
+                "byte " + std::to_string(high ? i + 1 : i) + " of it is not a hexadecimal digit"};
         }
         bytes.push_back(static_cast<std::byte>(*high << 4U | *low));
     }
@@ -167,7 +167,7 @@ Result<void> append(const Given& given) {
 int wal_append(std::span<const std::string> words) {
     Given given;
     FlagSet flags("promtact wal append", "Adds records to a log and prints their LSNs.");
-    flags.positionals("directory", given.paths, 1, 1, "of the log");
+    flags.positionals("directory", given.paths, 1, 1, "log directory");
     flags.text("file", given.file, "one record: the content of this file");
     flags.flag("hex", given.hex, "records are given in hexadecimal");
     flags.number("type", given.type, 0, UINT16_MAX, "type of each record");

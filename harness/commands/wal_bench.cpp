@@ -24,13 +24,13 @@ using bench::AppendStyle;
 constexpr const char* command = "wal bench";
 
 constexpr std::string_view wal_bench_footer =
-    R"(The ceiling: fio's io_uring engine (registered buffer and file, O_DIRECT, fdatasync after each
-write) writes the frame that holds one record of every writer, times the records in it. Ours and fio
-run in turns on the same filesystem; the ratio is the geometric mean over the pairs, with its 95 %
-interval. The log has rotation, checksums and durability hints on, and lets go of every 32 MiB, as a
-program does that takes snapshots. A row that does not pass is measured again, up to four times.
+    R"(The baseline is fio's io_uring engine (registered buffer and file, O_DIRECT, fdatasync after
+each write), writing blocks as large as a frame with one record from every writer. The log and fio
+alternate on the same filesystem; the ratio is the geometric mean over the pairs, with its 95 %
+interval. The log has rotation, checksums and durability hints on, and releases its prefix every
+32 MiB, as after a snapshot. A row that does not pass is measured again, up to four times.
 
-RocksDB, LevelDB and SQLite are measured beside the blocked threads when their libraries are there
+RocksDB, LevelDB and SQLite are compared with blocking appends if their libraries are installed
 (librocksdb7.8, libleveldb1d, libsqlite3-0); each is told to make every put durable.
 
 examples:
@@ -38,7 +38,7 @@ examples:
   promtact wal bench --appends callback --pairs 10 --out results/hosts
 
 exit codes:
-  0   every row keeps its limit
+  0   every row meets its target
   1   a row failed, or an error
   2   bad flag
   5   budget_exhausted: a row stayed inconclusive
@@ -118,17 +118,17 @@ int run(const WalBenchOptions& options, std::span<const std::string> words) {
 
 int wal_bench(std::span<const std::string> words) {
     WalBenchOptions options;
-    FlagSet flags("promtact wal bench", "Measures appends beside the disk's ceiling.");
+    FlagSet flags("promtact wal bench", "Compares append throughput with fio.");
     add_bench_flags(flags, options.common);
     flags.choice(
         "engine", options.engine, {"best", "inline_sync", "ring_sync", "pwrite"},
-        "how the log with threads reaches its disk");
+        "I/O engine of the threaded log");
     flags.choice(
         "appends", options.appends, {"all", "callback", "blocking", "loop"},
         "only the rows of this kind");
     flags.number("pairs", options.pairs, 2, 100, "runs of each side per row, two at a time");
     flags.number("scale", options.scale, 1, 10'000, "length of a run");
-    flags.flag("stores", options.stores, "beside other stores, too");
+    flags.flag("stores", options.stores, "also compare with other stores");
     flags.footer(wal_bench_footer);
     if (const auto exit = flags.parse(words)) return *exit;
     if (const auto wrong = bench_contradiction(options.common))

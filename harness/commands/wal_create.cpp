@@ -23,8 +23,8 @@ namespace promtact::harness {
 namespace {
 
 constexpr std::string_view create_footer =
-    R"(The directory may be absent, or there and empty: the log is made in place. What a create that was
-killed left is taken over by the next one. Segments and layout are fixed for good.
+    R"(The directory must be absent or empty. An interrupted create can be repeated. The segment
+size and the layout cannot be changed later.
 )";
 
 /// Takes back what was made of a log. Requires: LOCK is held, and there was no log before
@@ -46,7 +46,7 @@ Result<void> create(const std::string& path, const wal::LogOptions& options) {
     PROMTACT_TRY_ASSIGN(const bool made_directory, make_wal_directory(path));
     PROMTACT_TRY_ASSIGN(const WalContent before, wal_content(path));
     if (before == WalContent::other)
-        return Error{Errc::exists, 0, path + " holds files that are none of a log's"};
+        return Error{Errc::exists, 0, path + " holds files that do not belong to a log"};
     PROMTACT_TRY_ASSIGN(const WalDirectory log, open_wal_to_change(path));
     // Again, now that nobody else can make one: what is taken back must be ours.
     PROMTACT_TRY_ASSIGN(const WalContent content, wal_content(path));
@@ -85,8 +85,8 @@ int wal_create(std::span<const std::string> words) {
     std::string layout = "variable";
     wal::LogOptions options;
     bool json = false;
-    FlagSet flags("promtact wal create", "Makes an empty log.");
-    flags.positionals("directory", paths, 1, 1, "to hold the log");
+    FlagSet flags("promtact wal create", "Creates an empty log.");
+    flags.positionals("directory", paths, 1, 1, "directory for the new log");
     flags.number(
         "segment-bytes", options.segment_bytes, wal::segment_bytes_min, wal::segment_bytes_max,
         "size of each segment, a multiple of 4096");
@@ -101,7 +101,7 @@ int wal_create(std::span<const std::string> words) {
     if (const auto exit = flags.parse(words)) return *exit;
     if (options.segment_bytes % wal::block_bytes != 0) {
         return wal_fail(
-            "create", Error{Errc::invalid_argument, 0, "-segment-bytes is no multiple of 4096"});
+            "create", Error{Errc::invalid_argument, 0, "-segment-bytes is not a multiple of 4096"});
     }
     options.layout = layout == "fixed" ? wal::Layout::fixed : wal::Layout::variable;
     options.entropy = wal_entropy();

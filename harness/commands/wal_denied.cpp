@@ -93,8 +93,8 @@ std::string wal_denied_words(const WalAccess& access) {
     if (access.changes) {
         if (auto words = lacking(directory, write)) return *words;
     }
-    return "no right is missing on " + printable((directory / access.file).string()) +
-           " that can be seen: an immutable file or a security policy forbids it";
+    return "the permissions of " + printable((directory / access.file).string()) +
+           " look sufficient; check for an immutable file or a security policy";
 }
 
 } // namespace promtact::harness

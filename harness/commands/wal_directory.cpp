@@ -213,7 +213,7 @@ Result<void> WalMaking::start_inside() {
     std::error_code error;
     if (fs::exists(target_, error) && !fs::is_directory(target_, error)) {
         return Error{
-            Errc::exists, 0, target_.string() + " is there already and not an empty directory"};
+            Errc::exists, 0, target_.string() + " already exists and is not an empty directory"};
     }
     PROMTACT_TRY(check_directory(target_));
     PROMTACT_TRY(check_vacant(target_)); // before LOCK is created
@@ -236,7 +236,9 @@ Result<void> WalMaking::start_beside() {
     PROMTACT_TRY_ASSIGN(const std::vector<std::string> left, list_directory(part_));
     for (const std::string& name : left) {
         if (!is_log_file(name))
-            return Error{Errc::refused, 0, (part_ / name).string() + " is in the way and not ours"};
+            return Error{
+                Errc::refused, 0,
+                (part_ / name).string() + " is in the way and was not created by promtact"};
     }
     return remove_import(part_);
 }

@@ -139,9 +139,9 @@ struct Common {
 };
 
 void add_common(FlagSet& flags, Common& common, std::string_view example) {
-    flags.positionals("directory", common.paths, 1, 1, "of the log");
+    flags.positionals("directory", common.paths, 1, 1, "log directory");
     flags.flag("json", common.json, "print JSON");
-    flags.flag("strict", common.strict, "refuse a tail that may be torn or rotted");
+    flags.flag("strict", common.strict, "refuse a tail that may be torn or corrupt");
     flags.footer(wal_footer(example));
 }
 

@@ -134,8 +134,8 @@ int wal_export(std::span<const std::string> words) {
     std::vector<std::string> paths;
     wal::ExportOptions options;
     FlagSet flags("promtact wal export", "Writes a log's records, one JSON object a line.");
-    flags.positionals("directory", paths, 1, 1, "of the log");
-    flags.flag("strict", options.strict, "refuse a tail that may be torn or rotted");
+    flags.positionals("directory", paths, 1, 1, "log directory");
+    flags.flag("strict", options.strict, "refuse a tail that may be torn or corrupt");
     flags.flag(
         "salvage", options.salvage,
         "whatever the verdict, write every record that can be read, and gaps for the others; with "
@@ -171,10 +171,12 @@ int wal_import(std::span<const std::string> words) {
     std::vector<std::string> paths;
     std::string from = "-";
     wal::ImportOptions options;
-    FlagSet flags("promtact wal import", "Makes a log of an export: same LSNs, tags and payloads.");
-    flags.positionals("directory", paths, 1, 1, "to be made");
+    FlagSet flags(
+        "promtact wal import",
+        "Creates a log from an export, with the same LSNs, tags and payloads.");
+    flags.positionals("directory", paths, 1, 1, "directory for the new log");
     flags.text("from", from, "file to read the export from; - is standard input");
-    flags.flag("accept-gaps", options.accept_gaps, "records an export lacks become void");
+    flags.flag("accept-gaps", options.accept_gaps, "replace missing records with void records");
     flags.footer(wal_footer("import /data/copy --from log.jsonl"));
     if (const auto exit = flags.parse(words)) return *exit;
     const auto input = open_wal_input(from);
@@ -199,15 +201,16 @@ int wal_import(std::span<const std::string> words) {
 int wal_migrate(std::span<const std::string> words) {
     MigrateFlags given;
     FlagSet flags(
-        "promtact wal migrate", "Makes a log of a file of an older format, which stays as it is.");
+        "promtact wal migrate",
+        "Creates a log from a file in an older format. The file is not changed.");
     flags.positionals(
-        "file directory", given.paths, 2, 2, "the old file, the directory to be made");
+        "file directory", given.paths, 2, 2, "the old file and the new log's directory");
     flags.choice(
         "layout", given.layout, {"guess", "flat", "blocks"},
         "flat: records back to back; blocks: one record in each 4096 bytes, also format 3");
     flags.number(
         "batch", given.batch, 1, 1024, "blocks: records its writer flushed at once; see FORMAT_3");
-    flags.flag("lenient", given.lenient, "accept flags and reserved bytes as the reference does");
+    flags.flag("lenient", given.lenient, "ignore unknown flags and reserved bytes");
     flags.number("segment-mib", given.segment_mib, 1, 1024, "size of the new log's segments");
     flags.footer(wal_footer("migrate old.wal /data/log --layout flat"));
     if (const auto exit = flags.parse(words)) return *exit;

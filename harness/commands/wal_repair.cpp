@@ -13,9 +13,9 @@ namespace promtact::harness {
 namespace {
 
 constexpr std::string_view repair_footer =
-    R"(Without a flag nothing is changed. What a repair takes away is first copied or renamed to a
-name that ends in .quarantine; remove that by hand when it is not needed any more. A repair that was
-killed is begun again with the same flag.
+    R"(Without a flag nothing is changed. Data that a repair removes is first saved in files named
+*.quarantine; delete them when you no longer need them. To resume an interrupted repair, run it
+again with the same flag.
 )";
 
 /// What is shown of a plan: where it was made, and how far it was carried out.
@@ -103,11 +103,11 @@ int wal_repair(std::span<const std::string> words) {
     bool json = false;
     FlagSet flags(
         "promtact wal repair", "Shows a repair plan, and applies it if its flag is given.");
-    flags.positionals("directory", paths, 1, 1, "of the log");
-    flags.flag("drop-tail", consent.drop_tail, "cut the newest segment where its tail is damaged");
+    flags.positionals("directory", paths, 1, 1, "log directory");
+    flags.flag("drop-tail", consent.drop_tail, "truncate the damaged tail of the newest segment");
     flags.number(
         "truncate-at", lsn, 1, wal::lsn_last,
-        "give up every record from this LSN on; exactly the one that verify names");
+        "discard all records from this LSN on; must be the LSN that verify reports");
     flags.flag("rebuild-super", consent.rebuild_super, "rebuild SUPER from the segments");
     flags.flag(
         "rewrite", consent.rewrite, "copy all records to new files when only metadata is damaged");

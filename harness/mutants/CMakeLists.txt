@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
 #
-# Raft built a second time, with the mistakes of catalogue.txt as switches. Nothing that is installed links it.
+# Raft built a second time, with the mutants of catalogue.txt as switches. Nothing that is installed links it.
 if(NOT PROJECT_IS_TOP_LEVEL OR NOT TARGET promtact_raft_sim)
   return()
 endif()
 
-# The copies of Raft whose mistakes are switches, and the program that is made of them.
+# The copies of Raft whose mutants are switches, and the program that is made of them.
 set(sources "")
 foreach(unit IN ITEMS raft raft/kv raft/store raft/sim wal)
   string(REPLACE "/" "_" target "promtact_${unit}")
@@ -29,7 +29,7 @@ list(TRANSFORM sources REPLACE "^${PROJECT_SOURCE_DIR}/" "")
 add_custom_command(OUTPUT ${generated}
   COMMAND python3 "${CMAKE_CURRENT_SOURCE_DIR}/generate.py" "${CMAKE_CURRENT_SOURCE_DIR}/catalogue.txt"
           "${PROJECT_SOURCE_DIR}" "${CMAKE_CURRENT_BINARY_DIR}/generated" ${sources}
-  DEPENDS generate.py catalogue.txt ${inputs} COMMENT "Raft with mistakes")
+  DEPENDS generate.py catalogue.txt ${inputs} COMMENT "Generating the Raft mutants")
 add_library(raft_mutated OBJECT ${generated}) # all of it, before anything of promtact_wal
 promtact_settings(raft_mutated)
 target_include_directories(raft_mutated PUBLIC "${CMAKE_CURRENT_SOURCE_DIR}"
@@ -60,7 +60,7 @@ if(PROMTACT_TESTS)
     COMMAND python3 "${CMAKE_CURRENT_SOURCE_DIR}/generate_test.py" LABELS unit raft)
 endif()
 if(PROMTACT_TESTS AND PROMTACT_KERNEL AND NOT PROMTACT_SANITIZE)
-  promtact_script_test(RaftMutants.WithNoMistakeTheCopiesMakeTheSameRuns
+  promtact_script_test(RaftMutants.WithNoMutantTheCopiesMakeTheSameRuns
     COMMAND sh "${CMAKE_CURRENT_SOURCE_DIR}/same_as_correct_test.sh" "${PROJECT_BINARY_DIR}/bin/promtact"
             "$<TARGET_FILE:raft_mutants>" "${PROJECT_SOURCE_DIR}/examples/scenarios/raft-storm.json"
     LABELS mutants)

@@ -105,17 +105,17 @@ std::string shortcomings(const std::vector<gates::Score>& scores, std::uint64_t 
         if (number) killed[*number] = killed[*number] || score.killed;
     }
     std::string text;
-    if (killed.contains(0) && killed.at(0)) text += "the correct one was found to be wrong\n";
+    if (killed.contains(0) && killed.at(0)) text += "unmodified Raft violated a property\n";
     killed.erase(0);
     std::uint64_t found = 0;
     for (const auto& [number, dead] : killed) {
         found += dead ? 1 : 0;
         const Mutant& mutant = all()[number - 1];
-        if (!dead && mutant.hard) text += fmt::format("{} is hard, and alive\n", mutant.name);
+        if (!dead && mutant.hard) text += fmt::format("{} is marked hard and survived\n", mutant.name);
     }
     if (found * 100 < killed.size() * percent) {
         text +=
-            fmt::format("{} of {} were found, {} % are wanted\n", found, killed.size(), percent);
+            fmt::format("{} of {} were killed, {} % are required\n", found, killed.size(), percent);
     }
     return text;
 }

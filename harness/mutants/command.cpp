@@ -46,31 +46,32 @@ struct Flags {
 };
 
 void define(harness::FlagSet& set, Flags& flags) {
-    set.positionals("id", flags.only, 0, 1000, "mistakes to look for; default: all");
-    set.text("scenarios", flags.scenarios, "a folder: its raft-*.json, in the order of names");
+    set.positionals("id", flags.only, 0, 1000, "mutants to run; default: all");
+    set.text("scenarios", flags.scenarios, "folder with the raft-*.json scenarios");
     set.text("strategies", flags.strategies, "random, swarm, pct, guided; several with commas");
-    set.text("limit", flags.limit, "processor time for one mistake and strategy");
+    set.text("limit", flags.limit, "CPU time limit per mutant and strategy");
     set.text("from", flags.from, "first seed");
     set.number("faults", flags.faults, 0, 1000, "faults drawn for each seed");
     set.number("jobs", flags.jobs, 1, 1024, "processes");
-    set.number("shrink-runs", flags.shrink_runs, 0, 1'000'000, "to make a failure small");
-    set.number("witnesses", flags.witnesses, 0, 1000, "failing runs asked who else sees it");
+    set.number("shrink-runs", flags.shrink_runs, 0, 1'000'000, "run limit for shrinking");
+    set.number("witnesses", flags.witnesses, 0, 1000, "failing runs to check against all oracles");
     set.text(
         "out", flags.out,
-        "keep the scoreboard in this file, or in that of this host in a folder of hosts; what "
-        "stands there is not looked for again, unless named");
+        "scoreboard file, or a folder of hosts; mutants already scored are skipped unless named");
     set.text(
         "again", flags.again,
-        "only mistakes that this scoreboard has from the first seeds of a scenario, each there");
+        "rerun mutants that this scoreboard shows as quickly killed, on the same scenarios");
     set.number("count", flags.count, 1, 1000, "with --again: how many, chosen by --from");
     set.footer("examples:\n"
                "  promtact mutants\n"
                "  promtact mutants R1 Q3 --strategies random,swarm,pct,guided\n"
                "  promtact mutants --out results/hosts\n\n"
                "exit codes:\n"
-               "  0  enough were found, and nothing in the correct one\n  1  not enough, or the "
-               "correct one failed\n  2  usage or a bad file\n  77  unsupported: raft_mutants is "
-               "not built\n  130  interrupted; what was found is printed and kept\n");
+               "  0  enough mutants were killed, and unmodified Raft passed\n"
+               "  1  too many survived, or unmodified Raft failed\n"
+               "  2  usage or a bad file\n"
+               "  77  unsupported: raft_mutants is not built\n"
+               "  130  interrupted; results so far are printed and saved\n");
 }
 
 /// What is wrong with the flags taken together: one of them would be ignored. Empty: nothing.
@@ -91,21 +92,21 @@ int refuse(const std::string& text) {
 /// What an interrupted command says at its end.
 int interrupted(const Flags& flags, const std::filesystem::path& out, std::size_t rows) {
     if (rows == 0) {
-        fmt::print("interrupted before the first row was whole\n");
+        fmt::print("interrupted before the first row was complete\n");
         return harness::exit_interrupted;
     }
-    std::string kept = "not kept: --out FILE does";
+    std::string kept = "not saved; use --out FILE";
     if (!flags.again.empty()) kept = "not kept with --again";
     if (!out.empty()) kept = "kept in " + out.string();
-    if (!out.empty() && flags.only.empty()) kept += ", where the same command goes on";
-    fmt::print("interrupted: the rows until then are whole, and {}\n", kept);
+    if (!out.empty() && flags.only.empty()) kept += ", from which the same command resumes";
+    fmt::print("interrupted: the rows so far are complete, and {}\n", kept);
     return harness::exit_interrupted;
 }
 
 /// scores: of what was looked for; percent of them are to be found.
 int judge(const std::vector<gates::Score>& scores, std::uint64_t percent = killed_percent) {
     const std::string missing = shortcomings(scores, percent);
-    fmt::print("{}", missing.empty() ? "enough were found\n" : missing);
+    fmt::print("{}", missing.empty() ? "enough mutants were killed\n" : missing);
     return missing.empty() ? 0 : 1;
 }
 
@@ -246,7 +247,7 @@ Result<std::vector<gates::Score>> found_soon(const Flags& flags, std::uint64_t f
         return Error{
             Errc::not_found, 0,
             fmt::format(
-                "{} has {} mistakes of today's catalogue that were found soon, {} are wanted: run "
+                "{} has {} quickly killed mutants of the current catalogue, {} are required: run "
                 "promtact mutants --out results/hosts",
                 flags.again, soon.size(), flags.count)};
     }
@@ -284,7 +285,8 @@ Result<std::vector<gates::Score>> look_again(const Flags& flags, const ScoreOpti
 int run_score(std::span<const std::string> arguments) {
     Flags flags;
     harness::FlagSet set(
-        "promtact mutants", "Puts one mistake after the other into Raft and says which are found.");
+        "promtact mutants",
+        "Injects one bug at a time into Raft and reports which mutants are killed.");
     define(set, flags);
     if (const auto exit = set.parse(arguments)) return *exit;
     if (const std::string wrong = together(set, flags); !wrong.empty()) return refuse(wrong);

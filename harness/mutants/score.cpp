@@ -54,12 +54,12 @@ template <class... Arguments>
 Result<std::optional<std::uint64_t>> made_small_apart(const Arguments&... arguments) {
     std::array<int, 2> ends{};
     if (::pipe2(ends.data(), O_CLOEXEC) != 0)
-        return Error::from_errno(errno, "pipe2 to make small");
+        return Error::from_errno(errno, "pipe2 for the shrinker");
     const UniqueFd read_end(ends[0]);
     UniqueFd write_end(ends[1]);
     std::fflush(nullptr); // what is buffered must not be written twice
     const pid_t child = ::fork();
-    if (child < 0) return Error::from_errno(errno, "fork to make small");
+    if (child < 0) return Error::from_errno(errno, "fork the shrinker");
     if (child == 0) {
         const std::uint64_t weight = made_small(arguments...);
         ::_exit(::write(write_end.get(), &weight, sizeof weight) == sizeof weight ? 0 : 1);

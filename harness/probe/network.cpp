@@ -56,8 +56,8 @@ void add_network(Report& report) {
     const auto left = netns::Namespace::create();
     if (!left) {
         add_refused(section, "namespace", left.error());
-        add_untried(section, veth, "there is no namespace of ours");
-        add_untried(section, netem, "there is no namespace of ours");
+        add_untried(section, veth, "no test namespace could be created");
+        add_untried(section, netem, "no test namespace could be created");
         return;
     }
     const auto right = netns::Namespace::create();
@@ -66,9 +66,9 @@ void add_network(Report& report) {
     auto pair = make_pair(*left, *right);
     if (!pair) {
         add_refused(section, "veth", pair.error());
-        return add_untried(section, netem, "there is no link of ours");
+        return add_untried(section, netem, "no test link could be created");
     }
-    section.yes("veth", "a pair between two namespaces of ours");
+    section.yes("veth", "a pair between two test namespaces");
     const Result<void> shaped = netns::Shaper::probe(pair->left());
     if (shaped) {
         section.yes("netem", "installed and removed");

@@ -94,7 +94,7 @@ void add_file_facts(Section& section, const std::filesystem::path& directory) {
         const std::string why = describe(scratch.error());
         section.no("writable", why, "give -directory DIR that this user may write to");
         for (const std::string_view name : {"direct_io", "direct_io_alignment", "atomic_writes"})
-            section.unknown(name, "needs a file of ours in the directory");
+            section.unknown(name, "needs a test file in the directory");
         return;
     }
     section.yes("writable");
@@ -123,7 +123,7 @@ void add_flush_facts(Section& section, const gates::StorageStack& stack) {
             device.has_volatile_cache()
                 ? "write back: needs flushes; the gate durable_write_file checks that they arrive"
                 : "write through: the device declares no volatile cache, so an fsync sends "
-                  "no flush and durability is the device's word");
+                  "no flush and durability depends on that claim");
     }
     if (!device.fua) {
         section.unknown("fua", "sysfs does not say");

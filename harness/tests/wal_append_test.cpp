@@ -109,7 +109,7 @@ TEST_F(WalAppend, ARefusedRecordIsNamedAndThoseBeforeItStay) {
 
     EXPECT_EQ(hex.exit, 3);
     EXPECT_EQ(hex.out, "1\n");
-    EXPECT_THAT(hex.err, HasSubstr("line 2: byte 1 of it is no hexadecimal digit"));
+    EXPECT_THAT(hex.err, HasSubstr("line 2: byte 1 of it is not a hexadecimal digit"));
     EXPECT_EQ(large.exit, 3);
     EXPECT_EQ(large.out, "2\n");
     EXPECT_THAT(large.err, HasSubstr("line 2, which begins at byte 6, is longer than"));

@@ -30,7 +30,7 @@ Result<std::vector<NodeId>> read_ids(const std::vector<std::string>& values) {
     std::vector<NodeId> ids;
     for (const std::string& value : values) {
         PROMTACT_TRY_ASSIGN(const NodeId id, parse_u64(value));
-        if (id == no_node) return bad("member 0 is nobody");
+        if (id == no_node) return bad("0 is not a member id");
         ids.push_back(id);
     }
     return ids;
@@ -149,7 +149,7 @@ Result<void> InteractionRunner::stabilize(const Stanza& stanza) {
     }
     bool moved = true;
     for (std::size_t round = 0; moved; ++round) {
-        if (round == rounds_max) return bad("the nodes do not come to rest");
+        if (round == rounds_max) return bad("the nodes do not stabilize");
         moved = false;
         for (const NodeId id : ids) {
             if (!cluster_.is_ready(id)) continue;
@@ -247,7 +247,7 @@ Result<void> InteractionRunner::run(const Stanza& stanza) {
         PROMTACT_TRY_ASSIGN(const NodeId from, number_of(stanza, "from", 0));
         PROMTACT_TRY_ASSIGN(const NodeId to, number_of(stanza, "to", 0));
         Core* core = cluster_.core(from);
-        if (core == nullptr) return bad("who hands over is not clear");
+        if (core == nullptr) return bad("the leadership transfer names no valid node");
         core->transfer(to);
         return {};
     }

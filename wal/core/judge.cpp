@@ -77,10 +77,10 @@ SegmentJudge::Step SegmentJudge::next_frame(std::uint32_t available, FrameHeader
     if (frame.salt != input_.header.salt) return Step::end;
     // From here on the checksum says that this very log wrote the block in this use of the file.
     if (frame.block_no != at_) {
-        return refuse(Refusal::misdirected, "a frame lies where another belongs");
+        return refuse(Refusal::misdirected, "a frame is at the wrong position");
     }
     if (!known_kind(frame.kind)) {
-        return refuse(Refusal::unsupported_feature, "a frame kind this version lacks");
+        return refuse(Refusal::unsupported_feature, "unsupported frame kind");
     }
     if (const char* why = check_frame_fields(frame, layout, blocks_ - at_); why != nullptr) {
         return refuse(Refusal::corrupt, why);
@@ -92,7 +92,7 @@ SegmentJudge::Step SegmentJudge::next_frame(std::uint32_t available, FrameHeader
         return refuse(Refusal::chain, "a frame does not continue the one before it");
     }
     if (frame.durable_lsn < durable_) {
-        return refuse(Refusal::corrupt, "a frame vouches for less than the one before it");
+        return refuse(Refusal::corrupt, "a frame's durable LSN is below the previous frame's");
     }
     if (at_ + frame.blocks > available) return Step::later;
     for (std::uint32_t i = 0; i < frame.blocks; ++i) {
@@ -112,10 +112,10 @@ SegmentJudge::check_control(const FrameHeader& frame, std::span<const std::byte>
     if (kind != FrameKind::fence && kind != FrameKind::trunc_suffix) return Step::frame;
     const ControlBody body = control_body(bytes, frame, input_.header.layout);
     if (kind == FrameKind::trunc_suffix && body.a >= frame.first_lsn) {
-        return refuse(Refusal::corrupt, "a truncation keeps what is not written yet");
+        return refuse(Refusal::corrupt, "a truncation points past the end of the log");
     }
     if (kind == FrameKind::fence && body.a > frame.first_lsn) {
-        return refuse(Refusal::corrupt, "a fence releases what is not written yet");
+        return refuse(Refusal::corrupt, "a fence points past the end of the log");
     }
     return Step::frame;
 }

@@ -196,7 +196,9 @@ Result<Lsn> LogCore::append(std::span<const std::byte> payload, RecordTag tag, R
     if (next_lsn_ > lsn_last) return full();
     const bool is_last = disk_full_ && ready_spares() == 0 && live_.size() > 1;
     if (is_last && room == Room::ordinary)
-        return Error{Errc::no_space, 0, "device is full, and the rest is for releasing"};
+        return Error{
+            Errc::no_space, 0,
+            "device is full, and the remaining space is reserved for releasing records"};
     if (begins_segment(room)) close_frame();
     if (!open_buffer_) {
         PROMTACT_TRY(open_frame(payload.size(), room));

@@ -280,7 +280,7 @@ void LogCore::on_step(std::int64_t result) {
     if (job_.step != Step::zero) job_.rewrites = 0;
     switch (job_.step) {
     case Step::idle:
-        return fail(EPROTO, "an answer without a question");
+        return fail(EPROTO, "unexpected I/O completion");
     case Step::unlink:
         disk_full_ = false;
         [[fallthrough]];

@@ -270,7 +270,7 @@ void LogCore::on_repair(std::int64_t result) {
     case Repair::super:
     case Repair::segment:
     case Repair::done:
-        return fail(EPROTO, "an answer without a question");
+        return fail(EPROTO, "unexpected I/O completion");
     }
     PROMTACT_UNREACHABLE();
 }

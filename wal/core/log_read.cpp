@@ -15,7 +15,7 @@ Result<void> LogCore::start_read(Lsn from, std::span<std::byte> buffer) {
     if (state_ == State::opening || state_ == State::refused) {
         return Error{Errc::busy, 0, "not open"};
     }
-    if (reading_.step != Reading::Step::idle) return Error{Errc::busy, 0, "a read is under way"};
+    if (reading_.step != Reading::Step::idle) return Error{Errc::busy, 0, "a read is in flight"};
     if (from < first_live_lsn_ || from > durable_) {
         return Error{
             Errc::out_of_range, 0, "LSN " + std::to_string(from) + " is released or not durable"};
@@ -104,7 +104,7 @@ void LogCore::parse_read(std::size_t bytes) {
         if (const char* why = check_frame_fields(header, layout_, ~std::uint64_t{0})) {
             return damaged(place, why);
         }
-        if (header.block_no != place) return damaged(place, "a frame lies where another belongs");
+        if (header.block_no != place) return damaged(place, "a frame is at the wrong position");
         if (header.first_lsn + header.records <= reading_.from) {
             at += header.blocks;
             if (at >= blocks) {
@@ -114,7 +114,7 @@ void LogCore::parse_read(std::size_t bytes) {
             continue;
         }
         if (header.blocks > blocks - at) {
-            if (at == 0) return damaged(place, "the frame leaves the segment");
+            if (at == 0) return damaged(place, "the frame extends past the segment");
             reading_.block = place;
             return;
         }
@@ -123,7 +123,7 @@ void LogCore::parse_read(std::size_t bytes) {
         for (std::uint32_t i = 0; i < header.blocks; ++i) {
             if (!frame_block_matches(
                     block, header, layout_, i, frame.subspan(i * block_bytes, block_bytes))) {
-                return damaged(place + i, "its checksum does not hold");
+                return damaged(place + i, "its checksum does not match");
             }
         }
         if (const char* why = check_body(frame, header, layout_)) return damaged(place, why);

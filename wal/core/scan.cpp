@@ -278,7 +278,7 @@ void LogScan::on_super(std::int64_t bytes) {
 void LogScan::admit_super() {
     const Super& super = *report_.super;
     if ((super.features.incompat & ~known_features.incompat) != 0) {
-        return refuse(Refusal::unsupported_feature, "R1", "SUPER names a feature we lack");
+        return refuse(Refusal::unsupported_feature, "R1", "SUPER names an unsupported feature");
     }
     report_.read_only = (super.features.ro_compat & ~known_features.ro_compat) != 0;
     if (super.segment_bytes % block_bytes != 0 || super.segment_bytes < segment_bytes_min ||
@@ -360,8 +360,7 @@ void LogScan::on_front() {
         if (block == BlockContent::damaged) {
             return refuse(
                 Refusal::corrupt, "R2",
-                "the segment's first block is neither zero nor a header with a checksum that "
-                "holds");
+                "the segment's first block is neither zero nor a header with a valid checksum");
         }
         if (block == BlockContent::valid) begin_live(header);
     }
@@ -397,7 +396,7 @@ bool LogScan::admit(const SegmentHeader& header) {
     };
     if (header.major != format_major) return no(Refusal::unsupported_feature, "a later version");
     if ((header.features.incompat & ~known_features.incompat) != 0) {
-        return no(Refusal::unsupported_feature, "the segment uses a feature we lack");
+        return no(Refusal::unsupported_feature, "the segment uses an unsupported feature");
     }
     if ((header.features.ro_compat & ~known_features.ro_compat) != 0) report_.read_only = true;
     if (header.block_bytes != block_bytes)
@@ -405,7 +404,8 @@ bool LogScan::admit(const SegmentHeader& header) {
     if (header.segment_bytes != super.segment_bytes) {
         return no(Refusal::geometry, "the segment's size is not the log's");
     }
-    if (header.uuid != super.uuid) return no(Refusal::foreign, "the segment is of another log");
+    if (header.uuid != super.uuid)
+        return no(Refusal::foreign, "the segment belongs to another log");
     if (header.segment != present_[cursor_]) {
         return no(
             Refusal::misnamed, "the header says it is segment " + std::to_string(header.segment));
@@ -418,7 +418,7 @@ bool LogScan::admit(const SegmentHeader& header) {
         report_.segment = expected_segment();
         report_.lost_first = report_.end.next_lsn;
         report_.lost_last = header.first_lsn - 1;
-        return no(Refusal::missing_segment, "a live segment's file is not there");
+        return no(Refusal::missing_segment, "a live segment's file is missing");
     }
     if (header.first_lsn != header.previous.next_lsn) {
         return no(Refusal::chain, "the first LSN does not follow the segment before");

@@ -251,7 +251,7 @@ void LogScan::finish() {
     if (tail_acknowledged_ >= next) {
         return refuse(
             Refusal::corrupt, "R5",
-            "a later frame vouches that LSN " + std::to_string(next) + " was acknowledged");
+            "a later frame records that LSN " + std::to_string(next) + " was acknowledged");
     }
     if (super.end.segment == last && super.end.next_lsn > next) {
         return refuse(
@@ -265,8 +265,7 @@ void LogScan::finish() {
         report_.block = tail_misplaced_;
         return refuse(
             Refusal::misdirected, "R5",
-            "a frame of this segment lies where it was not written to, and is missing where it "
-            "was");
+            "a frame of this segment is at the wrong offset (misdirected write)");
     }
     // Before anything more is appended, a slot says that the log is open again.
     report_.closed = super.clean && super.end == report_.end && report_.slots_damaged == 0 &&
@@ -291,7 +290,7 @@ void LogScan::judge_ambiguous() {
     if (options_.strict) {
         return refuse(
             Refusal::corrupt_tail, "R5",
-            "the tail was torn by a crash or rotted; this medium cannot tell which");
+            "the tail was torn by a crash or corrupted; on this device both look the same");
     }
     accept();
 }
@@ -327,7 +326,7 @@ void LogScan::accept() {
         if (report_.lost_last < report_.end.next_lsn) report_.lost_last = 0; // none is named
     } else {
         report_.lost_first = report_.lost_last = 0;
-        report_.text = "everything written stands";
+        report_.text = "all records are intact";
     }
     phase_ = Phase::finished;
 }

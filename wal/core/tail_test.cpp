@@ -129,10 +129,9 @@ TEST(WalTail, WhatAnAmbiguousTailMayHaveLostIsSaid) {
     }));
     ASSERT_TRUE(report.ambiguous_tail);
     EXPECT_EQ(
-        explain(report).lost,
-        "nothing that was acknowledged if a crash tore the tail; if it rotted, "
-        "at most record " +
-            std::to_string(start.lsn_next));
+        explain(report).lost, "nothing that was acknowledged if a crash tore the tail; if it is "
+                              "corrupt, at most record " +
+                                  std::to_string(start.lsn_next));
 }
 
 TEST(WalTail, AnEarlierUseOfTheFileIsNotDamage) {

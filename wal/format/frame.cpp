@@ -13,16 +13,16 @@ namespace {
 const char* check_records(std::span<const std::byte> body, const FrameHeader& header) noexcept {
     std::size_t at = 0;
     for (std::uint32_t i = 0; i < header.records; ++i) {
-        if (body.size() - at < record_header_bytes) return "a record header leaves the body";
+        if (body.size() - at < record_header_bytes) return "a record header extends past the body";
         const auto bytes = body.subspan(at);
         const std::uint32_t payload = load_le<std::uint32_t>(bytes, 0);
-        if (payload > bytes.size() - record_header_bytes) return "a record leaves the body";
+        if (payload > bytes.size() - record_header_bytes) return "a record extends past the body";
         const std::uint64_t whole = record_body_bytes(payload);
-        if (whole > bytes.size()) return "a record leaves the body";
+        if (whole > bytes.size()) return "a record extends past the body";
         const auto content = bytes.subspan(record_header_bytes, payload);
         if (load_le<std::uint32_t>(bytes, 8) !=
             record_crc(header.first_lsn + i, bytes.first(record_header_bytes), content)) {
-            return "a record's checksum does not hold";
+            return "a record's checksum does not match";
         }
         const std::size_t used = record_header_bytes + std::size_t{payload};
         if (!is_zero(bytes.subspan(used, static_cast<std::size_t>(whole) - used))) {
@@ -37,9 +37,9 @@ const char*
 check_fixed_records(std::span<const std::byte> body, const FrameHeader& header) noexcept {
     for (std::uint32_t i = 0; i < header.records; ++i) {
         const auto record = body.subspan(i * record_bytes, record_bytes);
-        if (!checksum_matches(record)) return "a record's checksum does not hold";
+        if (!checksum_matches(record)) return "a record's checksum does not match";
         if (load_le<std::uint64_t>(record, RecordLayout::sequence) != header.first_lsn + i) {
-            return "a record's sequence is not its place";
+            return "a record's sequence does not match its position";
         }
     }
     return nullptr;
@@ -109,11 +109,11 @@ BlockContent decode_frame(
 const char*
 check_frame_fields(const FrameHeader& header, Layout layout, std::uint64_t blocks_left) noexcept {
     if (header.blocks == 0) return "the frame has no blocks";
-    if (header.blocks > blocks_left) return "the frame leaves the segment";
+    if (header.blocks > blocks_left) return "the frame extends past the segment";
     if (header.blocks > frame_blocks_max) return "the frame has too many blocks";
     const std::uint64_t room = std::uint64_t{header.blocks} * block_bytes;
     const std::uint64_t end = body_offset(header, layout) + std::uint64_t{header.body_bytes};
-    if (end > room) return "the body leaves the frame";
+    if (end > room) return "the body extends past the frame";
     const bool data = header.kind == static_cast<std::uint32_t>(FrameKind::data);
     const bool takes_lsn = header.kind == static_cast<std::uint32_t>(FrameKind::trunc_suffix);
     if (!data) {
@@ -133,7 +133,8 @@ check_frame_fields(const FrameHeader& header, Layout layout, std::uint64_t block
     if (layout == Layout::variable && header.table_bytes != table_bytes_for(header.blocks)) {
         return "the table's length is wrong";
     }
-    if (header.durable_lsn >= header.first_lsn) return "it vouches for records not yet written";
+    if (header.durable_lsn >= header.first_lsn)
+        return "its durable LSN is beyond the records written";
     if (header.first_lsn > lsn_last + 1 || header.records > lsn_last + 1 - header.first_lsn)
         return "the LSN is impossible";
     return nullptr;
@@ -159,7 +160,7 @@ check_body(std::span<const std::byte> frame, const FrameHeader& header, Layout l
     if (!is_zero(frame.subspan(begin + header.body_bytes))) return "the padding is not zero";
     if (layout == Layout::variable) {
         const std::size_t used = At::table + 4 * std::size_t{header.blocks};
-        if (!is_zero(frame.subspan(used, begin - used))) return "the table's rest is not zero";
+        if (!is_zero(frame.subspan(used, begin - used))) return "the table's padding is not zero";
     }
     if (header.kind != static_cast<std::uint32_t>(FrameKind::data)) return nullptr;
     const auto body = frame.subspan(begin, header.body_bytes);

@@ -157,7 +157,7 @@ DirectLog::open(const std::filesystem::path& path, const DirectLogOptions& optio
     // Never append behind bytes that did not verify.
     if (recovery.tail == Tail::torn &&
         sys().ftruncate(file.get(), static_cast<off_t>(recovery.valid_bytes)) != 0)
-        return Error::from_errno(errno, "cut the torn tail of " + path.string());
+        return Error::from_errno(errno, "truncate the torn tail of " + path.string());
     kill_point();
     // What was read may exist only in the device's cache if the last writer was killed: it must be
     // durable before anybody builds on it, and so must the cut and the name.

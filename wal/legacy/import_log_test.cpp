@@ -165,7 +165,7 @@ TEST_P(ImportLog, ANumberThatIsAbsurdIsNamedWithWhatHelpsAndNothingIsFilled) {
         EXPECT_THAT(recovery.error().context, HasSubstr(std::to_string(sequence)));
         EXPECT_THAT(
             recovery.error().context,
-            HasSubstr("before byte " + offset + " stand: cut a copy of the file there"));
+            HasSubstr("before byte " + offset + " are intact: truncate a copy of the file there"));
     }
 }
 

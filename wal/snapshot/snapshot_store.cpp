@@ -60,7 +60,7 @@ bool is_damage(const Error& error) noexcept {
 
 Error nothing_believed(const SnapshotVerdict& verdict) {
     PROMTACT_ASSERT(!verdict.passed_over.empty());
-    std::string text = "no snapshot can be believed";
+    std::string text = "no valid snapshot";
     for (const auto& passed : verdict.passed_over)
         text += "; " + passed.why.context;
     return {Errc::corrupt, 0, std::move(text)};
@@ -323,7 +323,7 @@ Result<void> SnapshotStore::may_write(const SnapshotInfo& info) const {
         return Error{
             Errc::invalid_argument, 0, "snapshot: chunk_bytes is above the configured maximum"};
     }
-    if (info.cluster != state_->options.cluster) return refused("it is of another cluster");
+    if (info.cluster != state_->options.cluster) return refused("it belongs to another cluster");
     if (!state_->verdict.newest) return {};
     const SnapshotInfo& newest = *state_->verdict.newest;
     if (info.index < newest.index) {

@@ -69,7 +69,8 @@ Result<void> SnapshotWriterState::begin() {
     if (*created != 0) {
         return fail(
             {Errc::exists, 0,
-             std::string(snapshot_temporary_name) + ": is there although nobody listed it"});
+             std::string(snapshot_temporary_name) +
+                 ": exists but was not in the directory listing"});
     }
     const auto header = frame.span().first(snapshot_header_bytes(info.metadata.size()));
     const std::uint32_t crc = encode_snapshot_header(info, header);

@@ -101,9 +101,9 @@ Finding truncate_cuts(const StoragePlaceFactory& factory) {
     if (got.size() != content.size())
         return Finding::failed("extended by truncate it has another size");
     if (!same(std::span(got).first(kept), std::span(content).first(kept)))
-        return Finding::failed("cutting changed what is in front of the cut");
+        return Finding::failed("truncation changed the remaining bytes");
     if (!all_are(std::span(got).subspan(kept), std::byte{0}))
-        return Finding::failed("what was cut off came back");
+        return Finding::failed("truncated bytes reappeared");
     return {};
 }
 
@@ -143,7 +143,7 @@ Finding write_behind_the_end(const StoragePlaceFactory& factory) {
     if (!all_are(std::span(got).first(3 * suite_block), std::byte{0}))
         return Finding::failed("the hole is not zero");
     if (!same(std::span(got).last(suite_block), content))
-        return Finding::failed("the block behind the hole is another");
+        return Finding::failed("the block after the hole differs");
     return {};
 }
 
@@ -204,17 +204,17 @@ void add_content_properties(std::vector<Property>& out, const StoragePlaceFactor
         out.push_back({name, claim, [factory, property] { return property(factory); }});
     };
     add("SyncCoversWhatCompletedBeforeIt",
-        "whatever was answered before a sync was asked for is there after a crash",
+        "requests completed before a sync was submitted survive a crash",
         sync_covers_what_completed);
     add("ACrashLeavesAtomicUnitsWhole",
         "a crash leaves every unit of atomic_bytes old or new, never mixed",
         crash_leaves_units_whole);
     add("TruncateCutsAndWhatComesBackIsZero",
-        "truncate cuts at the byte, and bytes that come back are zero", truncate_cuts);
+        "truncate is byte-exact, and extends a file with zeros", truncate_cuts);
     add("AllocateExtendsWithZerosAndNeverShortens",
         "allocate makes a file longer with zeros, never shorter", allocate_extends);
     add("AWriteBehindTheEndLeavesZerosBetween",
-        "a write behind the end of a file leaves zeros in between", write_behind_the_end);
+        "a write past the end of a file leaves zeros in between", write_behind_the_end);
     add("ReadsEndWithTheFile", "a read ends where the file does", reads_end_with_the_file);
     add("ASecondNumberSeesWhatTheFirstWrote", "a file opened twice is one file",
         second_number_sees);

@@ -184,18 +184,18 @@ void add_device_properties(std::vector<Property>& out, const DeviceGroundFactory
     add("FreshDeviceIsEmpty", "a fresh device is empty", fresh_is_empty);
     add("AppendAndSyncAreDurable", "what was appended and then synced is there after a crash",
         append_and_sync_are_durable);
-    add("AppendsConcatenateInOrder", "appends stand one behind the other in their order",
+    add("AppendsConcatenateInOrder", "appends are stored contiguously and in order",
         appends_concatenate);
     add("SyncIsIdempotent", "a sync with nothing to do changes nothing", sync_is_idempotent);
     add("EmptyAppendIsHarmless", "appending no bytes changes nothing", empty_append_is_harmless);
     add("ReturnedBytesAreACopy", "what is read is the caller's own copy",
         returned_bytes_are_a_copy);
-    add("TruncateShortens", "cutting leaves exactly the bytes in front", truncate_shortens);
-    add("AppendContinuesAtTheTruncatedEnd", "appends go on at the cut, without a hole",
-        append_continues);
-    add("TruncateToZeroEmpties", "cutting to zero empties the device", truncate_to_zero_empties);
+    add("TruncateShortens", "truncation keeps exactly the prefix", truncate_shortens);
+    add("AppendContinuesAtTheTruncatedEnd",
+        "appends continue at the truncation point, without a hole", append_continues);
+    add("TruncateToZeroEmpties", "truncating to zero empties the device", truncate_to_zero_empties);
     add("TruncateOutOfRangeIsRefusedAndChangesNothing",
-        "cutting behind the end is out_of_range and changes nothing", truncate_out_of_range);
+        "truncating past the end is out_of_range and changes nothing", truncate_out_of_range);
 }
 
 } // namespace promtact::wal_testing

@@ -178,7 +178,7 @@ Finding failure_stops_the_log(const StoragePlaceFactory& factory) {
             const FaultRow row{"EIO", {.kind = kind, .fault = fault, .sys_errno = EIO}};
             Finding finding = at_every_position(factory, row, [](const Struck& struck) -> Finding {
                 if (!struck.struck) return {};
-                if (!struck.stopped) return Finding::failed("the log went on");
+                if (!struck.stopped) return Finding::failed("the log did not stop");
                 if (struck.stopped->sys_errno == EIO) return {};
                 return Finding::failed(
                     "the log stopped with another error: " + describe(*struck.stopped));
@@ -269,7 +269,7 @@ void add_log_properties(std::vector<Property>& out, const StoragePlaceFactory& f
         "a log on it rotates, crashes and opens with every acknowledged record",
         log_keeps_its_word);
     add("ALogGoesOnAfterShortAndRefusedRequests",
-        "EAGAIN and a short write are written again, ENOSPC of a new segment is no end",
+        "EAGAIN and a short write are retried, and ENOSPC on a new segment is not fatal",
         log_goes_on_after);
     add("AFailedWriteOrSyncStopsTheLogAndLosesNothing",
         "after EIO at any write or sync the log stops and has lost nothing acknowledged",

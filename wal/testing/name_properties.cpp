@@ -194,8 +194,7 @@ void add_name_properties(std::vector<Property>& out, const StoragePlaceFactory& 
         out.push_back({name, claim, [factory, property] { return property(factory); }});
     };
     add("NamesAreDurableAfterTheDirectorySync",
-        "a created, renamed or removed name is so after a directory sync and a crash",
-        names_are_durable);
+        "create, rename and unlink survive a crash after a directory sync", names_are_durable);
     add("OpenFindsOnlyWhatIsThere",
         "open never creates, create never empties, and bad names are EINVAL",
         open_finds_only_what_is_there);

@@ -308,7 +308,7 @@ void add_request_properties(std::vector<Property>& out, const StoragePlaceFactor
                          Finding (*property)(const StoragePlaceFactory&)) {
         out.push_back({name, claim, [factory, property] { return property(factory); }});
     };
-    add("AnswersCarryTheIdsOfTheirRequests", "an answer carries all 64 bits of its request's id",
+    add("AnswersCarryTheIdsOfTheirRequests", "a completion carries all 64 bits of its request's id",
         answers_carry_their_ids);
     add("EveryRequestIsAnsweredOnce", "every request is answered exactly once",
         every_request_is_answered_once);
@@ -319,11 +319,11 @@ void add_request_properties(std::vector<Property>& out, const StoragePlaceFactor
         unaligned_is_refused);
     add("SmallestRequestOfTheLimitsIsTaken",
         "the smallest request that limits() allow is carried out", smallest_request_is_taken);
-    add("AnsweredBuffersBelongToTheCaller", "memory is neither read nor written after its answer",
-        buffers_belong_to_the_caller);
+    add("AnsweredBuffersBelongToTheCaller",
+        "memory is neither read nor written after its completion", buffers_belong_to_the_caller);
     add("DestructionDrainsWhatIsInFlight",
         "destroying the storage ends every request, and the file stays sound", destruction_drains);
-    add("EventDescriptorTellsOfAnswers", "event_fd() turns readable when an answer is ready",
+    add("EventDescriptorTellsOfAnswers", "event_fd() turns readable when a completion is ready",
         event_descriptor_tells);
 }
 

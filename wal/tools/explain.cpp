@@ -62,7 +62,7 @@ RepairCase repair_of(const ScanReport& report) noexcept {
 std::string stands_words(const ScanReport& report) {
     if (report.end.segment == 0) return "no record could be verified";
     const Lsn last = report.end.next_lsn - 1;
-    if (last < report.first_live_lsn) return "no live record stands";
+    if (last < report.first_live_lsn) return "no live record is intact";
     return records_words(report.first_live_lsn, last);
 }
 
@@ -74,7 +74,7 @@ std::string lost_words(const ScanReport& report) {
         const bool named = report.lost_last >= from;
         std::string words = "nothing that was acknowledged";
         if (report.ambiguous_tail) {
-            return words + " if a crash tore the tail; if it rotted, at most " +
+            return words + " if a crash tore the tail; if it is corrupt, at most " +
                    (named ? records_words(from, report.lost_last) : "what was written last");
         }
         words += named ? "; " + records_words(from, report.lost_last) + " were begun"
@@ -92,7 +92,7 @@ std::string lost_words(const ScanReport& report) {
     case Refusal::denied:
         return "nothing is known to be lost: what could not be read may be intact";
     case Refusal::foreign:
-        return "what the other log's segment stands in for";
+        return "the records of the segment that was replaced";
     default:
         break;
     }
@@ -163,11 +163,11 @@ std::string_view to_string(RepairCase which) noexcept {
 
 std::string_view rule_words(std::string_view rule) noexcept {
     if (rule == "R0") return "only regular files of the log's own names belong to it";
-    if (rule == "R1") return "a slot of SUPER must hold while a segment exists";
-    if (rule == "R2") return "every live segment is there, whole, and of this log";
+    if (rule == "R1") return "a slot of SUPER must be valid while a segment exists";
+    if (rule == "R2") return "every live segment exists, is complete and belongs to this log";
     if (rule == "R3") return "frames follow one another: place, bounds, LSN, chain and checksums";
     if (rule == "R4") return "a segment that another follows ends exactly where the other says";
-    if (rule == "R5") return "what lies behind the last frame must be what a crash may leave";
+    if (rule == "R5") return "data after the last frame must be explainable by a crash";
     return {};
 }
 
@@ -199,7 +199,8 @@ Explanation explain(const ScanReport& report) {
                        number(std::uint64_t{report.block} * block_bytes) + ")";
     }
     if (report.ambiguous_tail)
-        words.why += "; this device tears blocks, so rot in the newest records would look the same";
+        words.why +=
+            "; this device tears blocks, so corruption in the newest records would look the same";
     words.helps = helps_words(report, words.repair);
     return words;
 }

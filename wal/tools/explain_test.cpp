@@ -34,8 +34,8 @@ TEST(WalExplain, ADamagedBlockIsNamedWithItsRuleAndWhatIsLost) {
 
     EXPECT_EQ(words.verdict, "refused: corrupt");
     EXPECT_EQ(words.where, "wal-0000000000000009.seg, block 4 (byte 16384)");
-    EXPECT_EQ(words.rule, "R5: what lies behind the last frame must be what a crash may leave");
-    EXPECT_EQ(words.why, "a later frame vouches that LSN " + lsn(5) + " was acknowledged");
+    EXPECT_EQ(words.rule, "R5: data after the last frame must be explainable by a crash");
+    EXPECT_EQ(words.why, "a later frame records that LSN " + lsn(5) + " was acknowledged");
     EXPECT_EQ(
         words.lost,
         "every record from " + lsn(5) + " on; the highest of which there is a trace is " + lsn(1));
@@ -48,7 +48,7 @@ TEST(WalExplain, AMissingSegmentIsNamedThoughItIsNotThere) {
 
     EXPECT_EQ(words.verdict, "refused: missing segment");
     EXPECT_EQ(words.where, "wal-0000000000000008.seg");
-    EXPECT_EQ(words.why, "a live segment's file is not there");
+    EXPECT_EQ(words.why, "a live segment's file is missing");
 }
 
 TEST(WalExplain, ATornTailLostNothingThatWasPromised) {
@@ -57,7 +57,8 @@ TEST(WalExplain, ATornTailLostNothingThatWasPromised) {
 
     EXPECT_EQ(words.verdict, "prefix");
     EXPECT_TRUE(words.lost.starts_with("nothing that was acknowledged")) << words.lost;
-    EXPECT_NE(words.why.find("rot in the newest records would look the same"), std::string::npos);
+    EXPECT_NE(
+        words.why.find("corruption in the newest records would look the same"), std::string::npos);
     EXPECT_EQ(words.repair, RepairCase::none);
 }
 

@@ -130,19 +130,19 @@ Result<ExportItem> ExportReader::accept(ExportItem item, std::uint32_t crc) {
     }
     if (item.kind == Kind::end) {
         if (item.last != records_ || crc != digest_)
-            return bad(Errc::corrupt, "the records are not those the end speaks of");
+            return bad(Errc::corrupt, "the records do not match the trailer");
         if (item.unread && *item.unread != unread_)
-            return bad(Errc::corrupt, "the gaps are not those the end speaks of");
+            return bad(Errc::corrupt, "the gaps do not match the trailer");
         ended_ = true;
         return item;
     }
     next_ = (item.kind == Kind::gap ? item.last : item.lsn) + 1;
     if (item.kind == Kind::gap) unread_ += item.last - item.lsn + 1;
     if (item.kind == Kind::truncation && (item.keep >= item.lsn || item.keep + 1 < first_))
-        return bad(Errc::format, "a truncation keeps what is not there");
+        return bad(Errc::format, "a truncation points past the last record");
     if (item.kind != Kind::record) return item;
     if (crc != export_checksum(item.lsn, item.tag, item.payload))
-        return bad(Errc::corrupt, "the record's checksum does not hold");
+        return bad(Errc::corrupt, "the record's checksum does not match");
     std::array<std::byte, 4> bytes{};
     store_le<std::uint32_t>(bytes, 0, crc);
     digest_ = crc32c_extend(digest_, bytes);

@@ -76,7 +76,7 @@ Result<void> plan_cut(SnapshotPump& pump, const Survey& found, RepairPlan& plan)
         return {};
     }
     if (report.end.segment == 0 || report.end.next_lsn < live) {
-        plan.refusal = "no live record stands before the damage, so nothing would remain";
+        plan.refusal = "no live record is intact before the damage, so nothing would remain";
         return {};
     }
     PROMTACT_ASSERT(found.segment == report.end.segment);
@@ -193,7 +193,7 @@ Result<Headers> read_headers(SnapshotPump& pump) {
 Result<void> plan_super(Storage& storage, SnapshotPump& pump, bool strict, RepairPlan& plan) {
     PROMTACT_TRY_ASSIGN(const Headers headers, read_headers(pump));
     if (!headers.newest) {
-        plan.refusal = "no segment has a header that holds, so nothing says what SUPER said";
+        plan.refusal = "no segment has a valid header, so SUPER cannot be rebuilt";
         return {};
     }
     Super super{
@@ -261,7 +261,7 @@ Result<RepairPlan> plan_repair(Storage& storage, bool strict) {
         if (plan.report.verdict == Verdict::refuse) plan.refusal = explain(plan.report).helps;
         break;
     case RepairCase::salvage:
-        plan.refusal = "nothing in place can be mended: " + explain(plan.report).helps;
+        plan.refusal = "cannot be repaired in place: " + explain(plan.report).helps;
         break;
     case RepairCase::drop_tail:
     case RepairCase::truncate_at:
@@ -282,7 +282,7 @@ Result<RepairPlan> plan_repair(Storage& storage, bool strict) {
 std::vector<std::string> RepairPlan::steps() const {
     std::vector<std::string> words;
     for (const std::string& name : debris)
-        words.push_back("remove " + name + ", left by a repair that was cut off");
+        words.push_back("remove " + name + ", left by an interrupted repair");
     if (which == RepairCase::none || !refusal.empty()) return words;
     const std::string suffix(quarantine_suffix);
     if (which == RepairCase::rebuild_super) {

@@ -12,8 +12,8 @@
 namespace promtact::wal::testing {
 namespace {
 
-/// A damaged log, the consent that mends it, and how many records stand afterwards.
-struct Mending {
+/// A damaged log, the consent that repairs it, and how many records stand afterwards.
+struct Repairable {
     const char* name = "";
     std::function<void(Image&)> damage{};
     RepairCase which = RepairCase::truncate_at;
@@ -21,7 +21,7 @@ struct Mending {
     From from = From::quiet;
 };
 
-std::vector<Mending> mendings() {
+std::vector<Repairable> repairables() {
     using Case = RepairCase;
     return {
         {"a bit in F(2)", [](Image& i) { i.flip(newest, at(2) + 1, 77); }, Case::truncate_at, 5},
@@ -48,9 +48,9 @@ std::vector<Mending> mendings() {
     };
 }
 
-disk::Image damaged(DamageBase& base, const Mending& mending) {
-    Image image(base.pool, mending.from == From::quiet ? base.quiet : base.just_acked);
-    mending.damage(image);
+disk::Image damaged(DamageBase& base, const Repairable& row) {
+    Image image(base.pool, row.from == From::quiet ? base.quiet : base.just_acked);
+    row.damage(image);
     return image.image;
 }
 
@@ -76,7 +76,7 @@ std::multiset<std::vector<disk::AtomId>> contents(const disk::Image& image) {
     return all;
 }
 
-void expect_mended(DamageBase& base, const disk::Image& image, Lsn last) {
+void expect_repaired(DamageBase& base, const disk::Image& image, Lsn last) {
     const ScanReport report = scan_image(base.pool, image);
     ASSERT_NE(to_string(report.verdict), to_string(Verdict::refuse)) << report.text;
     ASSERT_EQ(report.end.next_lsn, last + 1);
@@ -88,26 +88,26 @@ void expect_mended(DamageBase& base, const disk::Image& image, Lsn last) {
     EXPECT_EQ(scan_image(base.pool, driver.crash()).end.next_lsn, last + 2);
 }
 
-TEST(WalRepair, EveryCaseMendsWithItsFlagAndKeepsTheEvidence) {
-    for (const Mending& mending : mendings()) {
-        SCOPED_TRACE(mending.name);
+TEST(WalRepair, EveryCaseIsRepairedWithItsFlagAndKeepsTheEvidence) {
+    for (const Repairable& row : repairables()) {
+        SCOPED_TRACE(row.name);
         DamageBase& base = damage_base(4096);
-        const disk::Image start = damaged(base, mending);
+        const disk::Image start = damaged(base, row);
         MemoryStorage memory(base.pool, start, {});
         const auto plan = plan_repair(memory, false);
         ASSERT_TRUE(plan.has_value());
-        ASSERT_EQ(to_string(plan->which), to_string(mending.which)) << plan->report.text;
+        ASSERT_EQ(to_string(plan->which), to_string(row.which)) << plan->report.text;
         ASSERT_EQ(plan->refusal, "");
         EXPECT_FALSE(plan->steps().empty());
-        if (mending.which != RepairCase::rebuild_super && mending.which != RepairCase::rewrite) {
-            EXPECT_EQ(plan->lost_first, base.lsn_next - mending.given_up);
+        if (row.which != RepairCase::rebuild_super && row.which != RepairCase::rewrite) {
+            EXPECT_EQ(plan->lost_first, base.lsn_next - row.given_up);
         }
 
         const auto done = repair(memory, *plan, consent_to(*plan));
 
         ASSERT_TRUE(done.has_value()) << done.error().context;
         const disk::Image& after = memory.model().durable();
-        expect_mended(base, after, base.lsn_next - 1 - mending.given_up);
+        expect_repaired(base, after, base.lsn_next - 1 - row.given_up);
         const auto before_all = contents(start);
         const auto after_all = contents(after);
         for (const auto& content : before_all)
@@ -116,10 +116,10 @@ TEST(WalRepair, EveryCaseMendsWithItsFlagAndKeepsTheEvidence) {
 }
 
 TEST(WalRepair, LookingAndRefusingWriteNothing) {
-    for (const Mending& mending : mendings()) {
-        SCOPED_TRACE(mending.name);
+    for (const Repairable& row : repairables()) {
+        SCOPED_TRACE(row.name);
         DamageBase& base = damage_base(4096);
-        MemoryStorage memory(base.pool, damaged(base, mending), {});
+        MemoryStorage memory(base.pool, damaged(base, row), {});
         std::uint64_t writes = 0;
         memory.observe([&](MemoryStorage::Moment, const MemoryStorage::Request& request) {
             const bool looks = request.kind == IoKind::read || request.kind == IoKind::open ||
@@ -146,17 +146,17 @@ TEST(WalRepair, LookingAndRefusingWriteNothing) {
     }
 }
 
-/// From every image a crash during the repair may leave: refused as before or mended, never opened
-/// with other records; and repairing again with the same consent mends it.
-TEST(WalRepair, ACrashAtAnyStepLeavesALogThatTheSameRepairMends) {
+/// From every image a crash during the repair may leave: refused as before or repaired, never
+/// opened with other records; and repairing again with the same consent repairs it.
+TEST(WalRepair, ACrashAtAnyStepLeavesALogThatTheSameRepairFixes) {
     std::uint64_t images = 0;
-    std::uint64_t mended = 0;
-    for (const Mending& mending : mendings()) {
-        SCOPED_TRACE(mending.name);
-        if (mending.which == RepairCase::rewrite) continue; // on a smaller log in WalIntactRecords
+    std::uint64_t repaired = 0;
+    for (const Repairable& row : repairables()) {
+        SCOPED_TRACE(row.name);
+        if (row.which == RepairCase::rewrite) continue; // on a smaller log in WalIntactRecords
         DamageBase& base = damage_base(4096);
-        const Lsn last = base.lsn_next - 1 - mending.given_up;
-        const disk::Image start = damaged(base, mending);
+        const Lsn last = base.lsn_next - 1 - row.given_up;
+        const disk::Image start = damaged(base, row);
         const auto before_all = contents(start);
         MemoryStorage memory(base.pool, start, {});
         const auto plan = plan_repair(memory, false);
@@ -169,7 +169,7 @@ TEST(WalRepair, ACrashAtAnyStepLeavesALogThatTheSameRepairMends) {
             ++images;
             const ScanReport found = scan_image(base.pool, image);
             if (found.verdict != Verdict::refuse) {
-                ++mended;
+                ++repaired;
                 EXPECT_EQ(found.end.next_lsn, last + 1);
             }
             MemoryStorage again(base.pool, image, {});
@@ -184,7 +184,7 @@ TEST(WalRepair, ACrashAtAnyStepLeavesALogThatTheSameRepairMends) {
             const auto after_all = contents(after);
             for (const auto& content : before_all)
                 EXPECT_TRUE(after_all.contains(content));
-            if (images % 16 == 0) expect_mended(base, after, last);
+            if (images % 16 == 0) expect_repaired(base, after, last);
         };
         bool checking = false;
         memory.observe([&](MemoryStorage::Moment, const MemoryStorage::Request& request) {
@@ -199,16 +199,16 @@ TEST(WalRepair, ACrashAtAnyStepLeavesALogThatTheSameRepairMends) {
         ASSERT_TRUE(repair(memory, *plan, consent).has_value());
     }
     EXPECT_GT(images, 500U);
-    EXPECT_GT(mended, 8U);
+    EXPECT_GT(repaired, 8U);
 }
 
-TEST(WalRepair, WhatNoRepairMendsIsRefusedInWords) {
+TEST(WalRepair, WhatNoRepairFixesIsRefusedInWords) {
     struct Hopeless {
         const char* words = "";
         std::function<void(Image&)> damage{};
     };
     const std::vector<Hopeless> rows{
-        {"nothing in place can be mended", [](Image& i) { i.remove(segment_name(7)); }},
+        {"cannot be repaired in place", [](Image& i) { i.remove(segment_name(7)); }},
         {"use the version",
          [](Image& i) {
              i.edit_header(
@@ -220,7 +220,7 @@ TEST(WalRepair, WhatNoRepairMendsIsRefusedInWords) {
              i.remove(segment_name(7));
              i.remove(segment_name(8));
          }},
-        {"nothing says what SUPER said",
+        {"SUPER cannot be rebuilt",
          [](Image& i) {
              i.remove("SUPER");
              for (const std::uint64_t id : {7U, 8U, 9U})

@@ -25,7 +25,7 @@ void check_origin(const Campaign& campaign, History& history, Findings& findings
         const std::string file = place + "/" + record.id + ".json";
         if (record.run.dirty || record.run.commit == "unknown") {
             findings.problems.push_back(
-                file + ": comes from a tree that is no commit, so it cannot be accepted");
+                file + ": comes from a tree with uncommitted changes, so it cannot be accepted");
             continue;
         }
         if (!seen.insert(record.run.commit).second) continue;
@@ -34,7 +34,7 @@ void check_origin(const Campaign& campaign, History& history, Findings& findings
             break;
         case Ancestry::stranger:
             findings.problems.push_back(
-                file + ": its commit " + record.run.commit + " is no ancestor of this tree");
+                file + ": its commit " + record.run.commit + " is not an ancestor of this tree");
             break;
         case Ancestry::unknown:
             findings.notes.push_back(
@@ -121,7 +121,7 @@ Evidence load_evidence(
             findings.problems.push_back(
                 std::string(accepted_file) +
                 (kind == FileKind::absent ? ": there is no campaign "
-                                          : ": cannot be looked at, or is no folder: ") +
+                                          : ": is unreadable or not a directory: ") +
                 place.string());
             continue;
         }

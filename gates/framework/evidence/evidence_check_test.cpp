@@ -107,7 +107,7 @@ INSTANTIATE_TEST_SUITE_P(
         Sabotage{
             "TheCommitIsNoAncestor",
             [](Tree&, FakeHistory& h, const CampaignName&) { h.relation = Ancestry::stranger; },
-            "is no ancestor"},
+            "is not an ancestor"},
         Sabotage{
             "AcceptedHasAnUnknownField",
             [](Tree& tree, FakeHistory&, const CampaignName&) {
@@ -135,7 +135,7 @@ TEST(EvidenceCheck, RefusesADirtyTreeAndAnUnknownCommit) {
         });
         EXPECT_THAT(
             tree.check(history).problems,
-            Contains(HasSubstr("good.json: comes from a tree that is no commit")));
+            Contains(HasSubstr("good.json: comes from a tree with uncommitted changes")));
     }
 }
 

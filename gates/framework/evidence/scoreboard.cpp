@@ -59,7 +59,7 @@ Score read_score(const JsonValue& item, JsonProblems& problems) {
     score.killed = reader.require_bool("killed");
     score.property = reader.require_string("property");
     if (score.killed == score.property.empty())
-        reader.complain("property", "must be there exactly when the mistake was found");
+        reader.complain("property", "must be present exactly when the mutant was killed");
     score.scenario = reader.require_string("scenario");
     const auto seed = parse_seed(reader.require_string("seed"));
     if (!seed) reader.complain("seed", seed.error().context);
@@ -75,7 +75,7 @@ Score read_score(const JsonValue& item, JsonProblems& problems) {
         for (const JsonValue& one : seen->children) {
             score.seen.push_back(read_sighting(one, problems));
             if (score.seen.back().runs > score.runs)
-                problems.add(one.at, "was broken in more runs than there were");
+                problems.add(one.at, "was violated in more runs than were made");
         }
     }
     reader.finish();

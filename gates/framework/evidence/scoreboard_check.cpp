@@ -103,11 +103,13 @@ class Check {
         std::set<std::string_view> seen;
         for (const Score* score : scores_) {
             if (score->dirty || score->commit == "unknown") {
-                say(scoreboard_file, score->mutant + " comes from a tree that is no commit", true);
+                say(scoreboard_file, score->mutant + " comes from a tree with uncommitted changes",
+                    true);
             } else if (
                 seen.insert(score->commit).second &&
                 history.ancestry(score->commit) == Ancestry::stranger) {
-                say(scoreboard_file, "commit " + score->commit + " is no ancestor of this tree");
+                say(scoreboard_file,
+                    "commit " + score->commit + " is not an ancestor of this tree");
             }
         }
     }

@@ -142,7 +142,7 @@ INSTANTIATE_TEST_SUITE_P(
         Sabotage{
             "ARowComesFromNoCommit",
             [](Scores& scores, std::string&, std::string&) { scores[1].dirty = true; },
-            "A comes from a tree that is no commit"}),
+            "A comes from a tree with uncommitted changes"}),
     [](const testing::TestParamInfo<Sabotage>& row) { return row.param.name; });
 
 TEST(ScoreboardCheck, SaysThatThereIsNone) {

@@ -89,7 +89,7 @@ Qualification judge(const QualificationQuestion& question, const Found& found) {
     answer.reason = question.gate + " ended in " + std::string(to_string(record.verdict)) + " in " +
                     found.campaign.string();
     if (!record.reason.empty()) answer.reason += ": " + record.reason;
-    if (record.run.dirty) answer.reason += " (by a build that is no commit)";
+    if (record.run.dirty) answer.reason += " (by a build with uncommitted changes)";
     return answer;
 }
 
@@ -115,14 +115,14 @@ Qualification qualify(const QualificationQuestion& question, std::span<const fs:
     if (found.fitting.has_value()) return judge(question, *found.fitting);
     Qualification answer;
     if (found.old_revision.has_value()) {
-        answer.reason = gate + " was answered at revision " +
+        answer.reason = gate + " was recorded at revision " +
                         std::to_string(found.old_revision->record.revision) + ", revision " +
                         std::to_string(question.revision) + " is needed";
     } else if (found.other_device.has_value()) {
-        answer.reason = gate + " was answered for device " + found.device_seen +
+        answer.reason = gate + " was recorded for device " + found.device_seen +
                         ", the data is on " + question.device;
     } else if (found.other_kernel.has_value()) {
-        answer.reason = gate + " was answered under kernel " + found.kernel_seen + ", this is " +
+        answer.reason = gate + " was recorded under kernel " + found.kernel_seen + ", this is " +
                         question.kernel + " " + question.kernel_version;
     } else {
         answer.reason = "there is no result of " + gate + " in " + strings::joined(folders);

@@ -32,7 +32,7 @@ Verdict read_verdict(ObjectReader& reader, std::string_view name) {
     if (!verdict.has_value() && !word.empty()) {
         reader.complain(
             name, "\"" + word +
-                      "\" is no verdict (pass, fail, unsupported, denied, "
+                      "\" is not a verdict (pass, fail, unsupported, denied, "
                       "blocked, error)");
     }
     return verdict.value_or(Verdict::error);

@@ -137,7 +137,7 @@ GateOutcome broken(std::string reason) {
 GateOutcome judge(const IsolatedRun& run, Ending ending, int status, const FrameReader& frames) {
     if (ending == Ending::overran)
         return broken("exceeded its budget of " + format_duration(run.budget));
-    if (ending == Ending::nonsense) return broken("sent a report that is no report");
+    if (ending == Ending::nonsense) return broken("sent an invalid report");
     if (WIFSIGNALED(status)) {
         const char* name = ::sigabbrev_np(WTERMSIG(status));
         return broken(
@@ -149,7 +149,7 @@ GateOutcome judge(const IsolatedRun& run, Ending ending, int status, const Frame
             "ended with status " + std::to_string(WEXITSTATUS(status)) + " before it reported");
     }
     Result<GateOutcome> outcome = outcome_from_json(*frames.report());
-    if (!outcome) return broken("sent a report that is no report: " + outcome.error().context);
+    if (!outcome) return broken("sent an invalid report: " + outcome.error().context);
     return std::move(*outcome);
 }
 

@@ -166,7 +166,7 @@ class Run {
             report.reason = describe(*outcome.error);
         } else if (report.verdict == Verdict::blocked) {
             report.verdict = Verdict::error;
-            report.reason = "the body answered blocked, which only the runner may";
+            report.reason = "the gate returned blocked, which is reserved for the runner";
         } else if (report.verdict != Verdict::pass && report.reason.empty()) {
             report.verdict = Verdict::error;
             report.reason = "the body did not pass and gave no reason";

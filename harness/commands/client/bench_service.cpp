@@ -41,7 +41,8 @@ int run_bench_service(std::span<const std::string> arguments) {
     bench::ServiceOptions options;
     std::string peer = "none";
     std::uint64_t seconds = 6;
-    FlagSet flags("promtact " + name, "Measures the key-value service, alone or beside etcd.");
+    FlagSet flags(
+        "promtact " + name, "Measures the key-value service, alone or compared with etcd.");
     add_bench_flags(flags, common);
     flags.choice("peer", peer, {"none", "etcd"}, "system to compare with");
     flags.number("clients", options.clients, 1, 1000, "concurrent clients");
