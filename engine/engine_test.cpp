@@ -51,7 +51,7 @@ TEST(Engine, ASeedIsARun) {
 }
 
 TEST(Engine, T12EverySeedIsARunOfItsOwn) {
-    // W47: seeds that some generators fold together, and neighbours in every bit.
+    // GO47: seeds that some generators fold together, and neighbours in every bit.
     std::set<Digest128> traces;
     std::vector<std::uint64_t> seeds{0, 89482311, 2147483647, 2147483648, ~std::uint64_t{0}};
     for (int bit = 0; bit < 64; ++bit)
@@ -82,7 +82,7 @@ TEST(Engine, TheTraceKnowsWhatMessagesSay) {
     Engine<Shifted> engine(ring, RunConfig{});
     engine.run(50);
     EXPECT_EQ(engine.counts().delivered, plain.engine.counts().delivered);
-    EXPECT_NE(engine.trace(), plain.engine.trace()); // W52
+    EXPECT_NE(engine.trace(), plain.engine.trace()); // GO52
 }
 
 // T3: what is asked for after the faults is asked only when they have ended.
@@ -196,14 +196,14 @@ TEST(Engine, ACutStopsWhatIsUnderWay) {
         return run.ring.node(NodeId(2)).received - before;
     };
     EXPECT_EQ(crossed(true), 0U);
-    EXPECT_GT(crossed(false), 0U) << "W53, when asked for";
+    EXPECT_GT(crossed(false), 0U) << "GO53, when asked for";
 }
 
 TEST(Engine, IdenticalFaultsAreCountedApart) {
     const Fault isolate = fault(FaultKind::isolate, {NodeId(2)});
     Trial run({.faults = {during(10, 20, isolate), during(30, 60, isolate)}});
     run.engine.run(100);
-    EXPECT_EQ(run.engine.fault_counts(), (std::vector<std::uint64_t>{10, 30})); // W63
+    EXPECT_EQ(run.engine.fault_counts(), (std::vector<std::uint64_t>{10, 30})); // GO63
 }
 
 TEST(Engine, InjectorsAreAskedAfterTheDraws) {
@@ -340,14 +340,14 @@ TEST(Engine, AnUnknownNodeIsReportedAsSuch) {
     Misrouting ring({.nodes = 4});
     Engine<Misrouting> engine(ring, RunConfig{});
     EXPECT_FALSE(engine.run(100));
-    EXPECT_EQ(engine.stop()->verdict, Verdict::error); // W58
+    EXPECT_EQ(engine.stop()->verdict, Verdict::error); // GO58
     EXPECT_EQ(engine.stop()->text, "node 1 sent a message from 1 to 77, which is no node");
 }
 
 TEST(Engine, AStepThatDoesNotEndIsStuck) {
     Trial run({.cascade_max = 1000}, {.nodes = 4, .hops = 1'000'000'000});
     EXPECT_FALSE(run.engine.run(100));
-    EXPECT_EQ(run.engine.stop()->verdict, Verdict::stuck); // W58
+    EXPECT_EQ(run.engine.stop()->verdict, Verdict::stuck); // GO58
     EXPECT_EQ(run.engine.stop()->text, "1001 deliveries within one step");
 }
 

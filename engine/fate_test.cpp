@@ -154,7 +154,7 @@ TEST(Fate, T4AFaultThatIsAddedMovesNoOtherFate) {
     without.engine.run(800);
     with_cut.engine.run(800);
     ASSERT_GT(with_cut.engine.counts().cut, 0U);
-    // W54: what both runs sent has one fate.
+    // GO54: what both runs sent has one fate.
     std::size_t both = 0;
     for (const auto& [key, fate] : without.recorder.book()) {
         const auto at = with_cut.recorder.book().find(key);

@@ -96,7 +96,7 @@ struct History {
 };
 
 // Every state of these histories is a good one; only together they are not.
-TEST(Ledger, W51WhatOnlyAHistoryTellsIsSeen) {
+TEST(Ledger, GO51WhatOnlyAHistoryTellsIsSeen) {
     const NodeId one(1);
     const NodeId two(2);
     const std::vector<History> histories{
@@ -129,8 +129,8 @@ TEST(Ledger, AGoodHistoryPasses) {
     EXPECT_EQ(watched.entries.size(), 2U);
 }
 
-// W51, second half: what goes wrong and heals within a step is seen by a look after each delivery.
-TEST(Ledger, W51WhatHealsWithinAStepIsSeenAfterEachDelivery) {
+// GO51, second half: what goes wrong and heals within a step is seen by a look after each delivery.
+TEST(Ledger, GO51WhatHealsWithinAStepIsSeenAfterEachDelivery) {
     for (const bool each_delivery : {false, true}) {
         Scripted cluster;
         cluster.script = {{2, {.term = 7, .leader = NodeId(1)}}};

@@ -356,8 +356,8 @@ bool promise_is_kept(std::uint64_t seed, bool too_early) {
     return cluster.recovered >= promised;
 }
 
-// W48: a crash loses what was not synced, so a promise before the sync is found out.
-TEST(SimDisk, W48APromiseBeforeTheSyncIsFoundOut) {
+// GO48: a crash loses what was not synced, so a promise before the sync is found out.
+TEST(SimDisk, GO48APromiseBeforeTheSyncIsFoundOut) {
     bool broken = false;
     for (std::uint64_t seed = 1; seed <= 50; ++seed) {
         EXPECT_TRUE(promise_is_kept(seed, false)) << seed;
@@ -366,8 +366,8 @@ TEST(SimDisk, W48APromiseBeforeTheSyncIsFoundOut) {
     EXPECT_TRUE(broken);
 }
 
-// W49: disk faults are faults of a run's plan, with counts like all others.
-TEST(SimDisk, W49DiskFaultsArePartOfThePlan) {
+// GO49: disk faults are faults of a run's plan, with counts like all others.
+TEST(SimDisk, GO49DiskFaultsArePartOfThePlan) {
     Counter cluster(3, false);
     RunConfig config{.seed = 3};
     config.faults = {

@@ -20,7 +20,7 @@ using testing::fails;
 using testing::FakeKernel;
 using testing::moves;
 
-// A19: the remainder is resubmitted once, and nothing is flushed before the last byte is complete.
+// The remainder is resubmitted once, and nothing is flushed before the last byte is complete.
 TEST_F(Writer, ShortWriteIsResumedOnceAndFlushedOnlyWhenComplete) {
     for (const WriteMode mode : {WriteMode::separate, WriteMode::linked}) {
         SCOPED_TRACE(to_string(mode));
@@ -76,7 +76,7 @@ TEST_F(Writer, SecondShortWriteStopsTheWriter) {
     EXPECT_EQ(writer.durable_write(0, pattern(4096)).error().code, Errc::poisoned);
 }
 
-// A21: after EAGAIN any part may be written, so the whole write is repeated, never resumed.
+// After EAGAIN any part may be written, so the whole write is repeated, never resumed.
 TEST_F(Writer, EagainRepeatsTheWholeWriteAtTheSameOffset) {
     kernel.replies = {fails(EAGAIN), fails(EINTR)};
     BlockWriter writer = make(WriteMode::separate);

@@ -176,7 +176,7 @@ TEST_F(Writer, CloseReportsAnOutstandingError) {
     EXPECT_EQ(closed.error().code, Errc::io);
 }
 
-// A20: what the kernel reads is what was given, although the caller's memory changed meanwhile.
+// What the kernel reads is what was given, although the caller's memory changed meanwhile.
 TEST_F(Writer, CallerMayReuseItsMemoryAtOnce) {
     BlockWriter writer = make(WriteMode::separate, 2);
     auto data = pattern(4096, 3);

@@ -49,7 +49,7 @@ std::array<std::byte, 64> encoded(const Operation& operation, std::uint64_t user
     return out;
 }
 
-// A23: a flag or address of an earlier request must not leak into the next.
+// A flag or address of an earlier request must not leak into the next.
 TEST(EncodeSqe, SetsAll64BytesWhateverWasThereBefore) {
     std::array<std::byte, 512> data{};
     const auto address = reinterpret_cast<std::uintptr_t>(data.data());

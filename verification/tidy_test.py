@@ -302,22 +302,23 @@ class Parity(unittest.TestCase):
 
     def findings(self, extra="", rows=None):
         text = f"[weaknesses {len(parity.WEAKNESSES)}]\n" + "\n".join(rows or self.rows) + extra
-        write(self.root, {parity.PARITY: text, "docs/decisions/0001-x.md": "# x\n"})
+        write(self.root, {parity.PARITY: text, "docs/x.md": "# x\n"})
         return [str(found) for found in parity.check_parity(tree.Tree(self.root))]
 
     def test_accepts_a_complete_list(self):
-        self.assertEqual(self.findings("\n[raft 1]\nElects -> decision 0001\n"), [])
+        self.assertEqual(self.findings("\n[raft 1]\nElects -> see docs/x.md\n"), [])
 
     def test_refuses_a_missing_weakness(self):
-        self.assertTrue(any("W1 is missing" in text for text in self.findings(rows=self.rows[1:])))
+        found = self.findings(rows=self.rows[1:])
+        self.assertTrue(any("GO01 is missing" in text for text in found))
 
     def test_refuses_a_short_section(self):
         self.assertTrue(any("declares 2 rows and has 1" in text for text in
                             self.findings("\n[raft 2]\nElects -> later raft\n")))
 
-    def test_refuses_unknown_topic_decision_and_emptiness(self):
-        found = self.findings("\n[raft 3]\nA -> later someday\nB -> decision 0099\nC -> \n")
-        for word in ("is no topic", "no docs/decisions/0099", "leads nowhere"):
+    def test_refuses_unknown_topic_page_and_emptiness(self):
+        found = self.findings("\n[raft 3]\nA -> later someday\nB -> see docs/y.md\nC -> \n")
+        for word in ("is no topic", "no page docs/y.md", "leads nowhere"):
             self.assertTrue(any(word in text for text in found), f"{word} not in {found}")
 
     def test_refuses_a_name_ctest_does_not_know(self):

@@ -108,8 +108,8 @@ TEST(ReadScenario, AClockCanBeSetBack) {
     EXPECT_EQ(std::get<ClockParams>(fault.params).jump_ns, -2'000'000'000);
 }
 
-// W62: what the reference lets pass is an error here.
-TEST(ReadScenario, W62StartCountsWithoutEndAndLateWindowsAndStrayFieldsAreErrors) {
+// GO62: what the Go version lets pass is an error here.
+TEST(ReadScenario, GO62StartCountsWithoutEndAndLateWindowsAndStrayFieldsAreErrors) {
     EXPECT_EQ(only_fault(R"({"type": "isolate", "nodes": 1, "start": 300})").start, Step(300));
     EXPECT_THAT(
         refusal(with_faults(R"({"type": "isolate", "nodes": 1, "start": 1300})")),
@@ -124,8 +124,8 @@ TEST(ReadScenario, W62StartCountsWithoutEndAndLateWindowsAndStrayFieldsAreErrors
     EXPECT_EQ(std::count(all.begin(), all.end(), '\n'), 2) << "three problems, one a line: " << all;
 }
 
-// W61: no delay is too long for arithmetic.
-TEST(ReadScenario, W61ADelayBeyondTheLimitIsRefused) {
+// GO61: no delay is too long for arithmetic.
+TEST(ReadScenario, GO61ADelayBeyondTheLimitIsRefused) {
     EXPECT_THAT(
         refusal(R"({"seed": "1", "nodes": 3, "steps": 3, "maxDelay": 9223372036854775807})"),
         HasSubstr("maxDelay"));

@@ -66,7 +66,7 @@ class Commands : public ::testing::Test {
 };
 using Simulate = Commands;
 
-TEST_F(Simulate, W57AFailureCarriesItsSeedItsFaultsItsEventsAndItsNodes) {
+TEST_F(Simulate, GO57AFailureCarriesItsSeedItsFaultsItsEventsAndItsNodes) {
     Scenario scenario = chaos();
     scenario.faults = {
         {.kind = FaultKind::link, .end = Step(60), .a = {NodeId(1)}, .b = {NodeId(2)}}};

@@ -39,7 +39,7 @@ Case noisy(std::uint64_t seed = 7) {
     return run;
 }
 
-// W63: a filter that matches nothing, too.
+// GO63: a filter that matches nothing, too.
 TEST(Run, T1AFaultThatNeverStruckMakesItVacuous) {
     Case run{.scenario = quiet()};
     run.scenario.faults = {
@@ -49,7 +49,7 @@ TEST(Run, T1AFaultThatNeverStruckMakesItVacuous) {
     EXPECT_THAT(report.text, HasSubstr("link [2]->[3]"));
 }
 
-TEST(Run, EqualFaultsHaveCountsOfTheirOwn) { // W63
+TEST(Run, EqualFaultsHaveCountsOfTheirOwn) { // GO63
     Case run{.scenario = quiet()};
     const Fault cut{.kind = FaultKind::link, .end = Step(11), .a = {NodeId(1)}, .b = {NodeId(2)}};
     run.scenario.faults = {cut, cut, cut};

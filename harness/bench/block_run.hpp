@@ -37,7 +37,7 @@ struct BlockRunResult {
 /// file: opened O_RDWR | O_DIRECT. Errors: of the ring and the device.
 Result<BlockRunResult> run_blocks(UniqueFd file, const BlockRun& run);
 
-/// "812ns", "533.815us", "1.382461ms", "2.5s": exact, as the reference prints durations.
+/// "812ns", "533.815us", "1.382461ms", "2.5s": exact, as the Go version prints durations.
 std::string exact_duration(std::uint64_t nanoseconds);
 
 /// "operations=.. block=4096 total=.. ops_per_sec=.. p50=.. p99=.. max=.."
@@ -45,7 +45,7 @@ std::string figures_line(const BlockRunResult& result);
 /// The same as members of the open object, in ns.
 void write_figures(JsonWriter& json, const BlockRunResult& result);
 
-/// A count as the reference's flags take it: any whole number, a negative one as 0. Whether it is
+/// A count as the Go version's flags take it: any whole number, a negative one as 0. Whether it is
 /// in range is asked later, in the order of the other refusals. Errors: invalid_argument (usage).
 Result<std::uint64_t> parse_operations(std::string_view text);
 

@@ -37,8 +37,8 @@ class CommitPath {
 };
 
 /// One operation in two steps that can be timed apart: the write, and the sync after it. fdatasync
-/// is the block writer's `separate` protocol; fsync is the reference's, which the block writer does
-/// not offer, since syncing the metadata too buys nothing on blocks that exist.
+/// is the block writer's `separate` protocol; fsync is the Go version's, which the block writer
+/// does not offer, since syncing the metadata too buys nothing on blocks that exist.
 class TwoStepPath {
   public:
     struct Options {

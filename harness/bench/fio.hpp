@@ -24,7 +24,7 @@ struct FioFigures {
     std::uint64_t write_p50 = 0; // submission to completion of a write
     std::uint64_t sync_p50 = 0;  // of a sync, only from the end of its submission to completion
     /// Mean time of an operation that is in neither: mostly the submission of its sync, which fio
-    /// counts for writes only (docs/decisions/0015).
+    /// counts for writes only (see README.md).
     std::uint64_t unrecorded = 0;
     /// Of a write and its sync; fio keeps no histogram of the pair.
     [[nodiscard]] std::uint64_t operation_p50() const noexcept {

@@ -37,7 +37,7 @@ enum class Method : std::uint8_t {
     pwrite_fsync,
     pwrite_dsync,     // pwritev2 with RWF_DSYNC
     separate,         // WRITE_FIXED, then FSYNC with DATASYNC
-    separate_fsync,   // WRITE_FIXED, then FSYNC: the reference's contract
+    separate_fsync,   // WRITE_FIXED, then FSYNC: the Go version's contract
     linked,           // the two of `separate`, chained
     dsync,            // WRITE_FIXED with RWF_DSYNC
     inline_fdatasync, // WRITE_FIXED, then fdatasync(2)

@@ -98,7 +98,7 @@ Result<bench::BlockRunResult> measure(const UringBenchOptions& options, std::uin
     PROMTACT_TRY_ASSIGN(Target target, open_target(options.path, operations));
     const UniqueFd keeper{::fcntl(target.file.get(), F_DUPFD_CLOEXEC, 0)};
     if (!keeper) return Error::from_errno(errno, "duplicate the descriptor of " + options.path);
-    // Forty-eight zero bytes are the reference's payload, so the block stays all zero.
+    // Forty-eight zero bytes are the Go version's payload, so the block stays all zero.
     PROMTACT_TRY_ASSIGN(
         const bench::BlockRunResult result,
         bench::run_blocks(

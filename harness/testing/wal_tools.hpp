@@ -81,7 +81,7 @@ class WalTools : public ::testing::Test {
     [[nodiscard]] std::string path(const std::string& name) const {
         return (folder_.path() / name).string();
     }
-    /// A log of two segments, made from a flat file of the reference.
+    /// A log of two segments, made from a flat file of the Go version.
     std::string make_log() {
         std::string flat;
         for (std::uint64_t sequence = 1; sequence <= records; ++sequence) {

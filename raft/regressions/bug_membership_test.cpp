@@ -189,7 +189,7 @@ TEST(RaftBug, A40_SD18_WhoComesBackWithAnOlderDiskDoesNotCountForWhatItLost) {
     EXPECT_EQ(net[3].applied, net[1].applied);
 }
 
-TEST(RaftBug, W15_AStrangerNeitherLeadsNorDeposes) {
+TEST(RaftBug, GO15_AStrangerNeitherLeadsNorDeposes) {
     Network net(3);
     net.elect(1);
     net.settle();
@@ -212,7 +212,7 @@ TEST(RaftBug, W15_AStrangerNeitherLeadsNorDeposes) {
     EXPECT_GE(net.core(1).counters().dropped_for(Drop::stranger), 10U);
 }
 
-TEST(RaftBug, W08_AMalformedConfigurationIsNotTakenEvenOverAConflict) {
+TEST(RaftBug, GO08_AMalformedConfigurationIsNotTakenEvenOverAConflict) {
     Network net(std::map<NodeId, Image>{{2, image_of({1, 2, 3}, {1, 1, 1})}});
     Message m = message_of(MessageType::append, 1, 2, 2);
     m.index = 1;

@@ -262,7 +262,7 @@ TEST(RaftBug, R10_ALeaderDoesNotCountItselfBeforeItsOwnDisk) {
     EXPECT_EQ(net.core(1).commit(), index);
 }
 
-/// The reference waited for its disk at every commit index, and twice for each write.
+/// The Go version waited for its disk at every commit index, and twice for each write.
 TEST(RaftBug, SD16_ACommitIsNotWaitedForAndTheFirstAppendOfALeaderFits) {
     Network net(3);
     std::size_t refused = 0;
@@ -294,7 +294,7 @@ TEST(RaftBug, SD16_ACommitIsNotWaitedForAndTheFirstAppendOfALeaderFits) {
     }
 }
 
-TEST(RaftBug, W01_ALongerUncommittedLogIsRepaired) {
+TEST(RaftBug, GO01_ALongerUncommittedLogIsRepaired) {
     Network net(3);
     net.elect(1);
     net.isolate(1);
@@ -310,7 +310,7 @@ TEST(RaftBug, W01_ALongerUncommittedLogIsRepaired) {
     EXPECT_EQ(net.core(1).commit(), net.core(2).commit());
 }
 
-TEST(RaftBug, W07_CommittedEntriesAreNeverTruncatedTheMemberStops) {
+TEST(RaftBug, GO07_CommittedEntriesAreNeverTruncatedTheMemberStops) {
     Network net(3);
     net.elect(1);
     net.propose(1, "a");
@@ -335,7 +335,7 @@ TEST(RaftBug, W07_CommittedEntriesAreNeverTruncatedTheMemberStops) {
     EXPECT_EQ(core.read_index(1), ReadStatus::stopped);
 }
 
-TEST(RaftBug, W18_AStaleRefusalStartsNoPingPong) {
+TEST(RaftBug, GO18_AStaleRefusalStartsNoPingPong) {
     Network net(3);
     net.elect(1);
     for (int i = 0; i < 5; ++i)
@@ -359,7 +359,7 @@ TEST(RaftBug, W18_AStaleRefusalStartsNoPingPong) {
     EXPECT_EQ(net[2].applied.back(), "after");
 }
 
-TEST(RaftBug, W24_CatchingUpTakesMessagesInProportionToBatches) {
+TEST(RaftBug, GO24_CatchingUpTakesMessagesInProportionToBatches) {
     Options options = scripted();
     options.append_entries_max = 64;
     Network net(3, options);

@@ -103,7 +103,7 @@ TEST(RaftBug, A25_TheStateMachineGetsTheSnapshotBeforeAnythingElse) {
     EXPECT_EQ(net[3].applied.size(), 21U);
 }
 
-/// The reference told its state machine of snapshots only when the process started.
+/// The Go version told its state machine of snapshots only when the process started.
 TEST(RaftBug, SD01_AnInstalledStateIsInTheStateMachineBeforeItIsAcknowledgedOrRead) {
     Network net(3, chunked());
     lag(net);
@@ -206,7 +206,7 @@ TEST(RaftBug, SD15_ASnapshotOfAnySizeGoesInBoundedPiecesAndHeartbeatsDoNotRestar
     EXPECT_LE(chunks, 2 * bytes / 10) << "it is not begun again and again";
 }
 
-TEST(RaftBug, W22_AChangeIsPossibleAfterAnInstall) {
+TEST(RaftBug, GO22_AChangeIsPossibleAfterAnInstall) {
     Network net(3, chunked());
     net.elect(1);
     net.isolate(3);

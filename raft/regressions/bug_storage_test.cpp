@@ -137,7 +137,7 @@ TEST(RaftBug, SD14_ImpossibleMessagesAreCountedAndDropped) {
         m.to = 2;
         m.term = 0;
         bad.push_back(m);
-        m.term = ~Term{0}; // W30: would be the last term ever
+        m.term = ~Term{0}; // GO30: would be the last term ever
         bad.push_back(m);
         m.term = 2 + (Term{1} << 40); // no member gets there
         bad.push_back(m);

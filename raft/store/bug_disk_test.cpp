@@ -201,7 +201,7 @@ void expect_kept(disk::Pool& pool, const Bench& bench, raft::Index proven) {
     }
 }
 
-/// nats-io/nats-server#3911, and the reference: a read or a truncation failed, nobody looked, and
+/// nats-io/nats-server#3911, and the Go version: a read or a truncation failed, nobody looked, and
 /// what came next went to a wrong place or the log was taken for an empty one.
 TEST(RaftStoreBugDisk, A35_SD02_AfterAnyFailingRequestNothingIsPromisedAndNothingIsLost) {
     std::uint64_t stopped = 0;

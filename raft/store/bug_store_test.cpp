@@ -34,7 +34,7 @@ class RaftStoreBug : public ::testing::Test {
     const raft::SnapshotMeta far = meta_of(50, 4, 5000);
 };
 
-/// W3, and etcd-io/etcd#10219: the snapshot has its name, and the log does not know it yet.
+/// GO03, and etcd-io/etcd#10219: the snapshot has its name, and the log does not know it yet.
 TEST_F(RaftStoreBug, SD03_ACrashBetweenASnapshotAndItsRecordIsCompletedAtTheNextStart) {
     ASSERT_TRUE(bench.commit(batches.entries(2, 1, 70)));
     receive(far);
@@ -113,7 +113,7 @@ TEST(RaftStoreBugAlone, A22_EntriesInsideASnapshotAreNotAppliedAgain) {
     EXPECT_GT(inside, 3) << "the log still had them";
 }
 
-/// camunda/camunda#14509, and the reference's backup, which copied a running member file by file:
+/// camunda/camunda#14509, and the Go version's backup, which copied a running member file by file:
 /// whoever votes with an older log under the same name votes twice.
 TEST_F(RaftStoreBug, A40_SD18_ACopyIsNoMemberOfAnotherClusterNorOfTwoMoments) {
     const auto snapshot = [this](raft::Index index, raft::Term term) {

@@ -263,7 +263,7 @@ TEST(RaftWalStoreCrash, AnyMomentOfACompactionLeavesAMemberThatOpens) {
     expect_clean(CrashSweep().run(compact_often), 100);
 }
 
-/// SD03, W3, etcd-io/etcd#10219.
+/// SD03, GO03, etcd-io/etcd#10219.
 TEST(RaftWalStoreCrash, AnyMomentOfAnInstallLeavesTheOldOrTheNewState) {
     expect_clean(CrashSweep().run(install), 100);
 }

@@ -70,7 +70,7 @@ class RaftWalStoreKernel : public ::testing::Test {
     std::uint64_t now_ns = 0;
 };
 
-/// The reference had a device for io_uring, and members that used another one.
+/// The Go version had a device for io_uring, and members that used another one.
 TEST_F(RaftWalStoreKernel, SD19_AWholeMemberRunsOnIoUring) {
     constexpr std::uint32_t lives = 3;
     for (std::uint32_t life = 1; life <= lives; ++life) {

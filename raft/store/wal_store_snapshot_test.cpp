@@ -93,7 +93,7 @@ TEST_F(RaftWalStoreSnapshot, AnArrivalThatFindsNoRoomAtAStartIsGivenUp) {
     EXPECT_FALSE(after.recovered.partial);
 }
 
-/// W2: a receiver that is overtaken by the entries themselves.
+/// GO02: a receiver that is overtaken by the entries themselves.
 TEST_F(RaftWalStoreSnapshot, WhatIsMadeHereMakesOlderArrivalsVoid) {
     receive(far, 0, piece);
     const auto busy = bench.store->snapshots().begin(meta_of(50, 3, 10));
@@ -115,7 +115,7 @@ TEST_F(RaftWalStoreSnapshot, AnArrivalEndsTheOneThatIsMadeHere) {
     EXPECT_EQ(written.error().code, Errc::cancelled);
 }
 
-/// W40, SD15: no bound but a chunk, and each receiver where it is. Some at a time: the others ask
+/// GO40, SD15: no bound but a chunk, and each receiver where it is. Some at a time: the others ask
 /// again, and nobody makes the store read what it has sent already.
 TEST_F(RaftWalStoreSnapshot, ManyReceiversEachGetTheirChunks) {
     const raft::SnapshotMeta large = meta_of(7, 1, 40 * piece + 11);

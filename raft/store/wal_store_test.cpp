@@ -99,7 +99,7 @@ TEST_F(RaftWalStore, MoreThanTheLogTakesAtOnceWaits) {
     EXPECT_TRUE(bench.store->has_room());
 }
 
-/// The reference wrote one file for ever, and read it whole at every start: W36.
+/// The Go version wrote one file for ever, and read it whole at every start: GO36.
 TEST_F(RaftWalStore, SD17_ReleasedEntriesGiveTheirFilesBack) {
     Bench bench(pool);
     reopen(bench);
@@ -188,7 +188,7 @@ TEST_F(RaftWalStore, ASnapshotWithoutALogIsNoMember) {
 
 // --- errors --------------------------------------------------------------------------------------
 
-/// W4, W5, SD02: an error of reading is no empty log.
+/// GO04, GO05, SD02: an error of reading is no empty log.
 TEST_F(RaftWalStore, AReadErrorAtTheStartIsAnError) {
     Bench bench(pool);
     reopen(bench);

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
-"""verification/parity.txt: what the reference system tests, and where it is weak, mapped to us."""
+"""verification/parity.txt: the earlier Go implementation's tests and defects, mapped to ours."""
 
 import fnmatch
 import json
@@ -11,7 +11,7 @@ from .tree import Finding
 
 PARITY = "verification/parity.txt"
 TOPICS = ("engine", "wal", "raft", "service", "chaos", "verification")
-WEAKNESSES = [f"W{n}" for n in range(1, 90)] + [f"SD{n:02}" for n in range(1, 20)]
+WEAKNESSES = [f"GO{n:02}" for n in range(1, 90)] + [f"SD{n:02}" for n in range(1, 20)]
 
 
 def read_parity(tree):
@@ -44,20 +44,15 @@ def registered_tests(tree):
 def _check_target(tree, row, tests):
     number, _, name, target = row
     later = re.fullmatch(r"later (\w+)", target)
-    decision = re.fullmatch(r"decision (\d{4})", target)
     if later:
         if later.group(1) not in TOPICS:
             yield Finding(PARITY, number, "parity",
                           f"{name}: '{later.group(1)}' is no topic ({', '.join(TOPICS)})")
-    elif decision:
-        if not any(path.startswith(f"docs/decisions/{decision.group(1)}-") for path in tree.paths):
-            yield Finding(PARITY, number, "parity",
-                          f"{name}: no docs/decisions/{decision.group(1)}-*")
     elif target.startswith("see "):
         if not tree.exists(target[4:]):
             yield Finding(PARITY, number, "parity", f"{name}: no page {target[4:]}")
     elif not target:
-        yield Finding(PARITY, number, "parity", f"{name} leads nowhere: tests, 'decision NNNN' or "
+        yield Finding(PARITY, number, "parity", f"{name} leads nowhere: tests, 'see PAGE.md' or "
                       "'later TOPIC'")
     elif tests is not None:
         for test in re.split(r"[,\s]+", target):

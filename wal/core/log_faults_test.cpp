@@ -132,7 +132,7 @@ TEST(WalLogFaults, AnswersInAnyOrderLateOrTwiceNeverCrashTheLog) {
     }
 }
 
-TEST(WalLogFaults, AFailedSyncIsNeverAskedAgain) { // fsyncgate, W14
+TEST(WalLogFaults, AFailedSyncIsNeverAskedAgain) { // fsyncgate, GO14
     disk::Pool pool(4096);
     LogDriver driver(pool);
     ASSERT_TRUE(driver.open());

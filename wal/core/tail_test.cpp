@@ -169,7 +169,7 @@ TEST(WalTail, ATornRotationKeepsEverythingBefore) {
 }
 
 TEST(WalTail, AReadErrorIsNeverTheEndOfTheLog) {
-    // 55, W5, SD02: at every read of the scan.
+    // 55, GO05, SD02: at every read of the scan.
     DamageBase& start = base(4096);
     for (const IoKind kind : {IoKind::read, IoKind::open, IoKind::list}) {
         for (std::uint64_t n = 0; n < 64; ++n) {

@@ -105,7 +105,7 @@ TEST(WalFormat, ABlockOfOtherIntactRecordsIsNotThisBlock) {
     EXPECT_NE(block_checksum(records[0]), block_checksum(records[1]));
 }
 
-TEST(WalFormat, AChecksumOfZeroIsLikeAnyOther) { // A16, case 41
+TEST(WalFormat, AChecksumOfZeroIsLikeAnyOther) {
     // CRC32C is affine in four bytes that nothing else depends on: solve for zero.
     Block block = example_frame();
     const auto crc_with = [&](std::uint32_t steering) {

@@ -146,7 +146,7 @@ TEST(WalRecord, NamesMagicAndVersion) {
     EXPECT_NE(decode(version).error().context.find("version 4"), std::string::npos);
 }
 
-// W16: what the reference ignores or cuts off, strict mode refuses and names.
+// GO16: what the Go version ignores or cuts off, strict mode refuses and names.
 TEST(WalRecord, StrictModeRefusesEveryReservedByteAndFlag) {
     const std::array<std::array<std::size_t, 2>, 4> extents{
         {{10, 12}, {46, 52}, {70, 72}, {104, 108}}};

@@ -140,7 +140,7 @@ TEST_F(DirectLogTest, EveryFailingCallOfCreateIsAnErrorThatLeavesNoFile) {
     EXPECT_GE(failures, 5U); // flock, pwrite, fsync, open of the directory, its fsync
 }
 
-// W5: a log that cannot be read is an error, never an empty log.
+// GO05: a log that cannot be read is an error, never an empty log.
 TEST_F(DirectLogTest, EveryFailingCallOfOpenIsAnErrorThatLosesNothing) {
     write(3);
     resize(3 * 4096 + 100); // so that the cut of the tail is among the calls

@@ -15,7 +15,7 @@ read_file_entry(const JsonValue& value, const ReferenceBackup& before, JsonProbl
     ObjectReader object(value, problems);
     ReferenceBackupFile file;
     file.name = object.require_string("name");
-    // The reference's sizes are signed.
+    // The Go version's sizes are signed.
     file.size = object.require_u64("size", 0, std::numeric_limits<std::int64_t>::max());
     const std::string digest = object.require_string("sha256");
     object.finish();
