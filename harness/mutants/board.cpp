@@ -111,7 +111,8 @@ std::string shortcomings(const std::vector<gates::Score>& scores, std::uint64_t 
     for (const auto& [number, dead] : killed) {
         found += dead ? 1 : 0;
         const Mutant& mutant = all()[number - 1];
-        if (!dead && mutant.hard) text += fmt::format("{} is marked hard and survived\n", mutant.name);
+        if (!dead && mutant.hard)
+            text += fmt::format("{} is marked hard and survived\n", mutant.name);
     }
     if (found * 100 < killed.size() * percent) {
         text +=
