@@ -4,6 +4,7 @@
 
 #include <promtact/base/assert.hpp>
 #include <promtact/base/json_writer.hpp>
+#include <promtact/base/text.hpp>
 
 namespace promtact {
 namespace {
@@ -116,6 +117,11 @@ void JsonWriter::strings(std::string_view member, std::span<const std::string_vi
 void JsonWriter::numbers(std::string_view member, std::span<const std::uint64_t> items) {
     name(member);
     text_ += list(items);
+}
+
+void JsonWriter::literals(std::string_view member, std::span<const std::string> items) {
+    name(member);
+    text_ += "[" + promtact::strings::joined(items) + "]";
 }
 
 void JsonWriter::numbers_item(std::span<const std::uint64_t> items) {

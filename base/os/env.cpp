@@ -18,7 +18,13 @@ constexpr std::array known{
     EnvVariable{"HOME", EnvStatus::read, "XDG_STATE_HOME defaults to $HOME/.local/state"},
     EnvVariable{
         "JEPSEN_TIME_LIMIT", EnvStatus::reserved, "seconds a Jepsen workload runs (verification/)"},
+    EnvVariable{"JOB_COMPLETIONS", EnvStatus::read, "pod count for sweep --shard auto"},
+    EnvVariable{"JOB_COMPLETION_INDEX", EnvStatus::read, "pod index for sweep --shard auto"},
     EnvVariable{"NO_COLOR", EnvStatus::read, "any value turns colour off"},
+    EnvVariable{
+        "OMPI_COMM_WORLD_LOCAL_SIZE", EnvStatus::read, "ranks on this host for sweep --shard auto"},
+    EnvVariable{"OMPI_COMM_WORLD_RANK", EnvStatus::read, "rank for sweep --shard auto"},
+    EnvVariable{"OMPI_COMM_WORLD_SIZE", EnvStatus::read, "rank count for sweep --shard auto"},
     EnvVariable{"PREFIX", EnvStatus::reserved, "where `make install` puts the programs"},
     EnvVariable{
         "PROMTACT_CLIENTS", EnvStatus::reserved,
@@ -51,6 +57,13 @@ constexpr std::array known{
     EnvVariable{
         "PROMTACT_URING_INTEGRATION", EnvStatus::accepted,
         "the io_uring tests run anyway, and say so when the kernel refuses"},
+    EnvVariable{"SLURM_ARRAY_TASK_COUNT", EnvStatus::read, "task count for sweep --shard auto"},
+    EnvVariable{"SLURM_ARRAY_TASK_ID", EnvStatus::read, "task id for sweep --shard auto"},
+    EnvVariable{"SLURM_ARRAY_TASK_MAX", EnvStatus::read, "last id for sweep --shard auto"},
+    EnvVariable{"SLURM_ARRAY_TASK_MIN", EnvStatus::read, "first id for sweep --shard auto"},
+    EnvVariable{"SLURM_ARRAY_TASK_STEP", EnvStatus::read, "id step for sweep --shard auto"},
+    EnvVariable{"SLURM_PROCID", EnvStatus::read, "srun rank for sweep --shard auto"},
+    EnvVariable{"SLURM_STEP_NUM_TASKS", EnvStatus::read, "rank count for sweep --shard auto"},
     EnvVariable{"TERM", EnvStatus::read, "\"dumb\" turns redrawn lines off"},
     EnvVariable{"TLA2TOOLS_JAR", EnvStatus::read, "path of tla2tools.jar for the model check"},
     EnvVariable{"TLA_TOOLS_JAR", EnvStatus::read, "used when TLA2TOOLS_JAR is not set"},

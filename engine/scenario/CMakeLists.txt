@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
 promtact_library(scenario UNIT engine/scenario
-  SOURCES fault_reader.cpp load_scenario.cpp operation_reader.cpp read_scenario.cpp write_scenario.cpp
+  SOURCES fault_reader.cpp load_scenario.cpp operation_reader.cpp read_scenario.cpp roles.cpp write_scenario.cpp
   DEPENDS promtact::base)
 promtact_test(scenario FILES bad_scenarios_test.cpp read_scenario_test.cpp DEPENDS promtact::scenario)
 promtact_script_test(Scenario.BadFilesFollowTheSchema LABELS unit scenario

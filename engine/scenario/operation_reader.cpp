@@ -21,9 +21,7 @@ void add_node(
     if (const auto role = role_from(item.text)) {
         if (!context.roles) {
             return problems.add(
-                item.at, "\"" + item.text +
-                             "\" works only in the faults of `promtact chaos`; "
-                             "give a node id here");
+                item.at, "\"" + item.text + "\" works only in faults; give a node id here");
         }
         if (std::find(nodes.begin(), nodes.end(), *role) != nodes.end())
             return problems.add(item.at, "\"" + item.text + "\" is named twice");

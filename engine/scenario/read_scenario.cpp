@@ -5,7 +5,6 @@
 #include <promtact/base/durations.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/scenario/read_scenario.hpp>
-#include <promtact/scenario/roles.hpp>
 
 #include "fault_fields_internal.hpp"
 
@@ -20,8 +19,8 @@ constexpr std::size_t file_max = std::size_t{4} << 20;
 
 class ScenarioReader {
   public:
-    ScenarioReader(const JsonValue& value, JsonProblems& problems, bool roles)
-        : problems_(problems), object_(value, problems), roles_(roles) {}
+    ScenarioReader(const JsonValue& value, JsonProblems& problems)
+        : problems_(problems), object_(value, problems) {}
 
     Scenario run() {
         scenario_.name = object_.optional_string("name").value_or("");
@@ -51,13 +50,16 @@ class ScenarioReader {
 
   private:
     void read_seed() {
-        const std::string text = object_.require_string("seed");
-        if (text.empty()) {
-            if (const JsonValue* value = object_.any("seed");
-                value != nullptr && value->kind == JsonKind::text)
-                object_.complain("seed", "is an invalid seed: it is empty");
-            return;
+        const JsonValue* value = object_.any("seed");
+        if (value == nullptr) return static_cast<void>(object_.require_string("seed"));
+        std::string text = value->text;
+        if (value->kind == JsonKind::integer) {
+            text = (value->negative ? "-" : "") + std::to_string(value->integer);
+        } else if (value->kind != JsonKind::text) {
+            return object_.complain(
+                "seed", "must be a 64-bit integer or a string such as \"0x4A2C\"");
         }
+        if (text.empty()) return object_.complain("seed", "is an invalid seed: it is empty");
         const auto seed = parse_seed(text);
         if (seed) {
             scenario_.seed = *seed;
@@ -110,8 +112,10 @@ class ScenarioReader {
         workload.reads = Ppm(static_cast<std::uint32_t>(
             fields.optional_u64("reads", 0, Ppm::one).value_or(workload.reads.value)));
         workload.sessions = fields.optional_bool("sessions").value_or(false);
-        workload.repeats = optional_ppm(fields, "repeats");
-        workload.deletes = optional_ppm(fields, "deletes");
+        workload.repeats = optional_ppm(fields, "repeats").value_or(Ppm{});
+        workload.deletes = optional_ppm(fields, "deletes").value_or(Ppm{});
+        workload.compare_and_sets = optional_ppm(fields, "compareAndSets");
+        workload.expect_seen = optional_ppm(fields, "expectSeen");
         if (workload.repeats != Ppm{} && !workload.sessions)
             fields.complain("repeats", "needs sessions: without, it would be done twice");
         workload.start = Step(fields.optional_u64("start", 0, steps_limit).value_or(0));
@@ -120,8 +124,10 @@ class ScenarioReader {
         fields.finish();
         scenario_.workload = workload;
     }
-    static Ppm optional_ppm(ObjectReader& fields, std::string_view name) {
-        return Ppm(static_cast<std::uint32_t>(fields.optional_u64(name, 0, Ppm::one).value_or(0)));
+    static std::optional<Ppm> optional_ppm(ObjectReader& fields, std::string_view name) {
+        const auto value = fields.optional_u64(name, 0, Ppm::one);
+        if (!value) return std::nullopt;
+        return Ppm(static_cast<std::uint32_t>(*value));
     }
     void read_settings() {
         const JsonValue* value = object_.optional_object("settings");
@@ -158,7 +164,7 @@ class ScenarioReader {
             return problems_.add(value->at, "more than " + std::to_string(faults_max) + " faults");
         }
         const FaultContext context{
-            .nodes = scenario_.nodes, .steps = scenario_.steps, .roles = roles_};
+            .nodes = scenario_.nodes, .steps = scenario_.steps, .roles = true};
         for (const JsonValue& item : value->children) {
             if (item.kind != JsonKind::object) {
                 problems_.add(
@@ -187,28 +193,19 @@ class ScenarioReader {
 
     JsonProblems& problems_;
     ObjectReader object_;
-    bool roles_;
     Scenario scenario_{};
 };
 
-Scenario read_root(const JsonValue& value, JsonProblems& problems, bool roles) {
+} // namespace
+
+Scenario read_scenario(const JsonValue& value, JsonProblems& problems) {
     if (value.kind != JsonKind::object) {
         problems.add(
             value.at, "a scenario is an object, not " + std::string(to_string(value.kind)));
         return {};
     }
     require_printable(value, problems);
-    return ScenarioReader(value, problems, roles).run();
-}
-
-} // namespace
-
-Scenario read_scenario(const JsonValue& value, JsonProblems& problems) {
-    return read_root(value, problems, false);
-}
-
-Scenario read_scenario_with_roles(const JsonValue& value, JsonProblems& problems) {
-    return read_root(value, problems, true);
+    return ScenarioReader(value, problems).run();
 }
 
 Result<Scenario> read_scenario(std::string_view text, std::string_view source) {

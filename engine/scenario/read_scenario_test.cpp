@@ -63,6 +63,32 @@ TEST(ReadScenario, TakesAFileOfTheReferenceUnchanged) {
     EXPECT_EQ(split.column, 14U);
 }
 
+TEST(ReadScenario, AcceptsAnIntegerSeedOf64Bits) {
+    const auto with = [](const std::string& seed) {
+        return read_scenario(R"({"nodes": 1, "steps": 1, "seed": )" + seed + "}", "file");
+    };
+    EXPECT_EQ(with("0")->seed, 0U);
+    EXPECT_EQ(with("42")->seed, 42U);
+    EXPECT_EQ(with("-1")->seed, UINT64_MAX);
+    EXPECT_EQ(with("18446744073709551615")->seed, UINT64_MAX);
+    for (const char* bad : {"18446744073709551616", "1.5", "1e3", "null"})
+        EXPECT_THAT(with(bad).error().context, HasSubstr("64-bit integer")) << bad;
+}
+
+TEST(ReadScenario, RolesAndTheOperationMixSurviveWriting) {
+    const auto first = read_scenario(
+        R"({"seed": 1, "nodes": 5, "steps": 9, "workload": {"compareAndSets": 0, "expectSeen": 7},
+            "faults": [{"type": "split", "a": [2, "leader"], "b": "others"}]})",
+        "file");
+    ASSERT_TRUE(first) << first.error().context;
+    const auto second = read_scenario(write_scenario(*first), "copy");
+    ASSERT_TRUE(second) << second.error().context;
+    EXPECT_EQ(second->workload->compare_and_sets, Ppm(0));
+    EXPECT_EQ(second->workload->expect_seen, Ppm(7));
+    EXPECT_EQ(second->faults[0].a, first->faults[0].a);
+    EXPECT_EQ(second->faults[0].b, first->faults[0].b);
+}
+
 TEST(ReadScenario, EverySpellingOfASeedIsTheSameNumber) {
     for (const char* text :
          {"19000", "0x4A38", "0b100101000111000", "0o45070", "19_000", "+19000"}) {

@@ -7,6 +7,7 @@
 #include <promtact/base/durations.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/scenario/read_scenario.hpp>
+#include <promtact/scenario/roles.hpp>
 
 #include "fault_fields_internal.hpp"
 
@@ -19,11 +20,11 @@ std::string in_words(std::uint64_t nanoseconds) {
 
 void write_nodes(JsonWriter& json, std::string_view name, const std::vector<NodeId>& nodes) {
     if (nodes.empty()) return;
-    std::vector<std::uint64_t> ids;
+    std::vector<std::string> ids;
     ids.reserve(nodes.size());
     for (const NodeId node : nodes)
-        ids.push_back(node.value());
-    json.numbers(name, ids);
+        ids.push_back(is_role(node) ? '"' + node_name(node) + '"' : node_name(node));
+    json.literals(name, ids);
 }
 
 // One fault as an object that is open already.
@@ -149,6 +150,9 @@ void write_workload(JsonWriter& json, const Workload& workload) {
     if (workload.sessions) json.field_bool("sessions", true);
     optional_number(json, "repeats", workload.repeats.value);
     optional_number(json, "deletes", workload.deletes.value);
+    if (workload.compare_and_sets)
+        json.field("compareAndSets", std::uint64_t{workload.compare_and_sets->value});
+    if (workload.expect_seen) json.field("expectSeen", std::uint64_t{workload.expect_seen->value});
     json.field("start", workload.start.value());
     if (workload.end != end_of_run) json.field("end", workload.end.value());
     json.end();

@@ -32,6 +32,7 @@ promtact_library(sim_main UNIT engine/sim SOURCES
   operations.cpp processes.cpp recording.cpp report.cpp run.cpp search.cpp search_bounds.cpp search_file.cpp shrink.cpp
   shrink_near.cpp sim_main.cpp skeleton.cpp step_watch.cpp story.cpp strategy.cpp sweep.cpp sweep_file.cpp
   sweep_worker.cpp twin.cpp viewer.cpp ${embedded}
+  aim.cpp
   DEPENDS promtact::cli promtact::engine promtact::lin promtact::scenario PRIVATE fmt::fmt)
 if(TARGET promtact_sim_main)
   target_include_directories(promtact_sim_main PRIVATE "${CMAKE_CURRENT_SOURCE_DIR}")

@@ -18,6 +18,7 @@ enum Choice : std::uint64_t {
     whether_cas,
     which_expected,
     whether_delete,
+    whether_seen,
 };
 constexpr std::uint64_t choices = 8;
 
@@ -84,6 +85,16 @@ void Clients::hear_one(Client& client, const engine::ClientAnswer& answer, Step 
     note(
         client, answer.done ? HistoryPhase::ok : HistoryPhase::fail, now,
         engine::to_string(command), value);
+    if (workload_.expect_seen && answer.done) {
+        std::optional<std::uint64_t>& seen = seen_[client.operation.key];
+        if (command == ClientCommand::read) {
+            seen = answer.value;
+        } else if (command == ClientCommand::remove) {
+            seen.reset();
+        } else if (command == ClientCommand::write || answer.succeeded) {
+            seen = client.operation.value;
+        }
+    }
     answered_ += answer.done ? 1 : 0;
     client.open = 0;
 }
@@ -118,9 +129,18 @@ Clients::next_operation(const Client& client, std::size_t index, std::uint64_t i
     operation.key = stream.between(at(which_key), 1, workload_.keys);
     if (stream.chance(at(which_command), workload_.reads)) return operation;
     operation.command = engine::ClientCommand::write;
-    if (id > 1 && stream.between(at(whether_cas), 0, 3) == 0) {
+    // The default share has a draw of its own, on which recorded trace hashes depend.
+    constexpr Ppm quarter(Ppm::one / 4);
+    const Ppm share = workload_.compare_and_sets.value_or(quarter);
+    const bool conditional = share == quarter ? stream.between(at(whether_cas), 0, 3) == 0
+                                              : stream.chance(at(whether_cas), share);
+    if (id > 1 && conditional) {
         operation.command = engine::ClientCommand::compare_and_set;
         operation.expected = stream.between(at(which_expected), 1, id - 1);
+        if (workload_.expect_seen && stream.chance(at(whether_seen), *workload_.expect_seen)) {
+            const auto seen = seen_.find(operation.key);
+            operation.expected = seen == seen_.end() ? std::nullopt : seen->second;
+        }
     } else if (stream.chance(at(whether_delete), workload_.deletes)) {
         operation.command = engine::ClientCommand::remove;
     }

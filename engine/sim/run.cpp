@@ -16,7 +16,7 @@ namespace {
 std::string list_of(const std::vector<NodeId>& nodes) {
     std::string text = "[";
     for (const NodeId node : nodes)
-        text += (text.size() > 1 ? " " : "") + std::to_string(node.value());
+        text += (text.size() > 1 ? " " : "") + scenario::node_name(node);
     return text + "]";
 }
 

@@ -4,6 +4,7 @@
 
 #include <promtact/base/choice.hpp>
 #include <promtact/base/numbers.hpp>
+#include <promtact/sim/aim.hpp>
 #include <promtact/sim/strategy.hpp>
 
 namespace promtact::sim {
@@ -310,6 +311,7 @@ Case plan(
     Case run = plan(options, scenario, protocol.abilities, seed);
     if (uses_nemesis(options, scenario, protocol))
         protocol.nemesis(run, setting_of(scenario, "nemesis", 0));
+    aim_faults(protocol, run);
     return run;
 }
 

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include <promtact/base/atomic_file.hpp>
+#include <promtact/sim/aim.hpp>
 #include <promtact/sim/guide.hpp>
 #include <promtact/sim/twin.hpp>
 
@@ -134,6 +135,17 @@ void keep_memory() {
     static_cast<void>(::mallopt(M_TOP_PAD, 1 << 20)); // asked for at once
 }
 
+/// One seed in each block of twin_every, so that merged shards count as many as a whole sweep.
+/// Among shards its place in the block rotates; otherwise shard 0 of 16 would run them all.
+bool runs_twice(const SweepOptions& options, std::uint64_t index) {
+    const std::uint64_t every = options.twin_every;
+    if (every == 0) return false;
+    const std::uint64_t position = seed_at(options, index) - options.first;
+    const std::uint64_t block = position / every;
+    const bool whole = options.seeds == 0 || block < options.seeds / every;
+    return position % every == (options.shard.of > 1 && whole ? block % every : 0);
+}
+
 bool is_failure(engine::Verdict verdict) {
     return verdict != engine::Verdict::pass && verdict != engine::Verdict::vacuous;
 }
@@ -159,9 +171,9 @@ void sweep_worker(
         slot.index = index;
         ::alarm(options.seed_seconds); // a protocol that never comes back is ended by it
         const std::uint64_t seed = seed_at(options, index);
-        const Case run =
-            guide ? guide->next(seed) : plan(options.strategy, scenario, protocol, seed);
-        const bool twin = options.twin_every > 0 && index % options.twin_every == 0;
+        Case run = guide ? guide->next(seed) : plan(options.strategy, scenario, protocol, seed);
+        if (guide) aim_faults(protocol, run);
+        const bool twin = runs_twice(options, index);
         const RunReport report = carry_out(protocol, run, twin, guide ? &*guide : nullptr);
         count_run(run.scenario, report, twin, shared, slot);
         if (report.verdict == engine::Verdict::vacuous && !std::exchange(told_vacuous, true))

@@ -134,6 +134,11 @@ Parts parts_of(bool disks_forget, bool to_the_end) {
     parts.operate = [](Engine&, Cluster& cluster, const Operation& operation, std::uint64_t times) {
         return cluster.companion().operate(operation, times);
     };
+    parts.leader_term = [](const Cluster& cluster, NodeId id) -> std::optional<std::uint64_t> {
+        const raft::Core& core = cluster.at(id).core();
+        if (core.role() != raft::Role::leader) return std::nullopt;
+        return core.term();
+    };
     parts.requests = [](const Cluster& cluster) { return cluster.requests(); };
     parts.after_step = [](Engine&, Cluster& cluster) { cluster.companion().after_step(); };
     return parts;

@@ -18,33 +18,8 @@ Nemesis::Nemesis(const Plan& plan, const RunOptions& options, Network& network, 
 
 // Empty if a role has no node at the moment.
 std::optional<Fault> Nemesis::resolve(Fault fault, std::uint32_t leader) const {
-    if (leader == 0 && needs_leader(fault)) return std::nullopt;
-    const std::uint32_t count = plan_.scenario.nodes;
-    std::uint32_t follower = 0;
-    for (std::uint32_t distance = 1; distance < count && follower == 0; ++distance) {
-        const std::uint32_t node = (leader + distance - 1) % count + 1;
-        if (nodes_.running(node)) follower = node;
-    }
-    std::vector<NodeId> others;
-    for (std::uint32_t node = 1; node <= count; ++node)
-        others.emplace_back(node);
-    for (std::vector<NodeId>* side : {&fault.a, &fault.b}) {
-        for (NodeId& node : *side) {
-            if (node == scenario::role_leader) node = NodeId(leader);
-            if (node == scenario::role_follower) node = NodeId(follower);
-            if (node.value() == 0) return std::nullopt;
-            std::erase(others, node);
-        }
-    }
-    for (std::vector<NodeId>* side : {&fault.a, &fault.b}) {
-        if (std::erase(*side, scenario::role_others) > 0) {
-            side->insert(side->end(), others.begin(), others.end());
-            if (side->empty()) return std::nullopt;
-        }
-        std::sort(side->begin(), side->end());
-        side->erase(std::unique(side->begin(), side->end()), side->end());
-    }
-    return fault;
+    const auto running = [this](std::uint32_t node) { return nodes_.running(node); };
+    return scenario::resolve_roles(std::move(fault), plan_.scenario.nodes, leader, running);
 }
 
 Result<void> Nemesis::advance(std::uint64_t now_ns, std::uint32_t leader) {

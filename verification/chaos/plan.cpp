@@ -122,6 +122,10 @@ class PlanReader {
             ObjectReader fields(*value, problems_);
             const Workload& load = *scenario_.workload;
             if (load.repeats != Ppm{}) fields.complain("repeats", simulator_only);
+            if (load.compare_and_sets.value_or(Ppm{}) != Ppm{} && !cluster_.cas)
+                fields.complain("compareAndSets", "needs a client with \"cas\": true");
+            if (load.expect_seen && *load.expect_seen != Ppm(Ppm::one))
+                fields.complain("expectSeen", "must be 1000000: clients expect what they saw last");
             if (load.sessions && !cluster_.client_command.empty())
                 fields.complain("sessions", "applies only to the built-in client");
             if (load.clients > clients_max) fields.complain("clients", "exceeds the limit of 256");
@@ -150,7 +154,7 @@ class PlanReader {
         };
         if (fault.kind == FaultKind::clock || fault.kind == FaultKind::disk) refuse(simulator_only);
         if (fault.kind == FaultKind::reset) refuse("is not supported");
-        if (needs_leader(fault) && !cluster_.status)
+        if (scenario::needs_leader(fault) && !cluster_.status)
             refuse("must find the leader, which takes a client with \"status\": true");
         const auto* corrupt = std::get_if<CorruptParams>(&fault.params);
         if (corrupt != nullptr && corrupt->bits != 1) refuse("supports only \"bits\": 1");
@@ -253,19 +257,12 @@ Result<std::string> expand(std::string_view text, const Placeholders& values) {
     return out;
 }
 
-bool needs_leader(const Fault& fault) {
-    const auto relative = [](NodeId node) {
-        return node == scenario::role_leader || node == scenario::role_follower;
-    };
-    return std::ranges::any_of(fault.a, relative) || std::ranges::any_of(fault.b, relative);
-}
-
 Result<Plan> read_plan(std::string_view text, const std::filesystem::path& file) {
     JsonProblems problems;
     std::error_code ignored;
     Plan plan{.directory = std::filesystem::absolute(file, ignored).parent_path()};
     const auto root = parse_json(text, problems);
-    if (root) plan.scenario = scenario::read_scenario_with_roles(*root, problems);
+    if (root) plan.scenario = scenario::read_scenario(*root, problems);
     if (problems.empty()) PlanReader(*root, problems, plan).read();
     if (!problems.empty()) return problems.to_error(file.string());
     PROMTACT_TRY(scenario::load_tables(plan.scenario, file));

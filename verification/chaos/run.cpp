@@ -25,7 +25,8 @@ std::vector<workload::Mix> mixes_of(const Plan& plan) {
             .keys = load->keys,
             .reads = load->reads,
             .deletes = load->deletes,
-            .compare_and_sets = Ppm(plan.cluster.cas ? Ppm::one / 3 : 0),
+            .compare_and_sets =
+                load->compare_and_sets.value_or(Ppm(plan.cluster.cas ? Ppm::one / 3 : 0)),
             .interval_ns = 1'000'000'000 / plan.cluster.rate,
             .start_ns = load->start.value() * scenario.tick_ns,
             .end_ns = std::min(load->end.value(), scenario.steps) * scenario.tick_ns,

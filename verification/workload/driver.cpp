@@ -153,11 +153,11 @@ Operation Driver::generate(Worker& worker) const {
     Operation operation{.key = std::to_string(choices.below({4 * number}, mix.keys))};
     operation.key.insert(0, 1, 'k');
     if (choices.chance({4 * number + 1}, mix.reads)) return operation;
-    if (choices.chance({4 * number + 2}, mix.deletes)) {
+    const bool conditional = choices.chance({4 * number + 3}, mix.compare_and_sets);
+    if (!conditional && choices.chance({4 * number + 2}, mix.deletes)) {
         operation.function = Function::erase;
         return operation;
     }
-    const bool conditional = choices.chance({4 * number + 3}, mix.compare_and_sets);
     operation.function = conditional ? Function::cas : Function::write;
     operation.value = std::to_string(number * workers_.size() + worker.id + 1);
     if (conditional) operation.expected = worker.last_seen[operation.key];

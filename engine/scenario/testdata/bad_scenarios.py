@@ -154,7 +154,7 @@ def table(definition):
 
 
 def rendered_tables():
-    parts = ["## The file\n\n" + table(schema)]
+    parts = ["## Top-level fields\n\n" + table(schema)]
     for group in ("workload", "expect"):
         definition = schema["$defs"][group]
         parts.append(f"## {group}\n\n{definition['description']}.\n\n" + table(definition))
@@ -166,7 +166,7 @@ def rendered_tables():
         kind = definition["properties"]["type"]["const"]
         about = definition["description"]
         runners = " and ".join(definition["x-runners"])
-        parts.append(f"### {kind}\n\n{about[0].upper()}{about[1:]}. Honoured by: {runners}.\n\n"
+        parts.append(f"### {kind}\n\n{about[0].upper()}{about[1:]}. Supported by: {runners}.\n\n"
                      + table(definition))
     return "\n\n".join(parts) + "\n"
 

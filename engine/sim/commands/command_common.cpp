@@ -83,7 +83,7 @@ std::string unknown_protocol(const Tool& tool, const std::string& name) {
 
 Result<Scenario> scenario_for(
     const Tool& tool, std::string& name, const std::string& path, const std::string& seed,
-    std::uint64_t step_seconds, LookedFor goals) {
+    std::uint64_t step_seconds, LookedFor goals, Roles roles) {
     PROMTACT_TRY_ASSIGN(Scenario scenario, scenario::load_scenario(path));
     if (name.empty()) {
         name = scenario.protocol.empty() ? tool.protocols.front().name : scenario.protocol;
@@ -103,7 +103,9 @@ Result<Scenario> scenario_for(
     const StepWatch watch(static_cast<unsigned>(step_seconds));
     const std::string problems = scenario_problems(protocol, scenario, path, goals);
     if (!problems.empty()) return Error{Errc::invalid_argument, 0, problems};
-    return scenario;
+    Case run{.scenario = std::move(scenario)};
+    if (roles == Roles::resolve && goals == LookedFor::by_runs) aim_faults(protocol, run);
+    return std::move(run.scenario);
 }
 
 } // namespace promtact::sim

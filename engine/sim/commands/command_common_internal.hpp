@@ -55,13 +55,17 @@ const Protocol* find_protocol(const Tool& tool, const std::string& name);
 /// For messages: that, and which it does know.
 std::string unknown_protocol(const Tool& tool, const std::string& name);
 
+/// A sweep keeps "leader" in its faults, because each seed elects its own.
+enum class Roles : std::uint8_t { resolve, keep };
+
 /// The scenario of a file for a protocol, with another seed when one is given. An empty name
 /// becomes that of the protocol that the scenario is for, or of the first of the program.
 /// Making a cluster of it is a step: one that takes longer than step_seconds ends the process as
 /// stuck. Requires: a name that is not empty is known. Errors: what is wrong with any of them
 Result<Scenario> scenario_for(
     const Tool& tool, std::string& name, const std::string& path, const std::string& seed,
-    std::uint64_t step_seconds = 60, LookedFor goals = LookedFor::by_runs);
+    std::uint64_t step_seconds = 60, LookedFor goals = LookedFor::by_runs,
+    Roles roles = Roles::resolve);
 
 /// Where the first failure is to be kept: made before anything is run, so that nothing is found in
 /// vain. An empty path is none. Errors: naming the path

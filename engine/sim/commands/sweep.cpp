@@ -98,7 +98,9 @@ as_met(const Protocol& protocol, const SweepReport& report, const StrategyOption
     if (!failure.case_text.empty() || strategy.kind == StrategyKind::guided)
         return failure.case_text;
     // Planning it again could end this process, too.
-    if (failure.ended_process && uses_nemesis(strategy, report.scenario, protocol)) return {};
+    const bool rehearses = uses_nemesis(strategy, report.scenario, protocol) ||
+                           std::ranges::any_of(report.scenario.faults, scenario::names_role);
+    if (failure.ended_process && rehearses) return {};
     const Case run = plan(strategy, report.scenario, protocol, failure.seed);
     return write_recording(
         {.protocol = protocol.name, .run = numbered(run), .outcome = failure.outcome});
@@ -266,7 +268,8 @@ int run_sweep(const Tool& tool, std::span<const std::string> arguments) {
     if (!options) return refuse(tool, options.error());
     if (const auto time = parse_duration(flags.shrink_time); !time)
         return refuse(tool, time.error());
-    const Result<Scenario> scenario = scenario_for(tool, flags.protocol, flags.config, "");
+    const Result<Scenario> scenario =
+        scenario_for(tool, flags.protocol, flags.config, "", 60, LookedFor::by_runs, Roles::keep);
     if (!scenario) return refuse(tool, scenario.error());
     const Protocol& protocol = *find_protocol(tool, flags.protocol);
     if (flags.faults > 0 && !can_draw(options->strategy.weights, *scenario, protocol.abilities)) {

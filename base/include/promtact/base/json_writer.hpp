@@ -37,6 +37,8 @@ class JsonWriter {
     void strings(std::string_view name, std::span<const std::string_view> items);
     /// An array of numbers on one line.
     void numbers(std::string_view name, std::span<const std::uint64_t> items);
+    /// An array of mixed types on one line. Requires: each item is valid JSON
+    void literals(std::string_view name, std::span<const std::string> items);
     /// [1, 2, 3] on a line of its own as the next item of the open array.
     void numbers_item(std::span<const std::uint64_t> items);
 

@@ -33,6 +33,10 @@ struct Workload {
     Ppm deletes{};         // that a write removes its key
     Step start{};
     Step end = end_of_run;
+    /// The share of writes that are compare-and-sets. Unset: the runner's default.
+    std::optional<Ppm> compare_and_sets{};
+    /// The share of compare-and-sets that expect the value last seen. Unset: the runner's default.
+    std::optional<Ppm> expect_seen{};
     friend bool operator==(const Workload&, const Workload&) = default;
 };
 

@@ -2,14 +2,14 @@
 // Copyright the Promtact authors
 //
 // Faults aimed at a role instead of a node id. A role is stored as an id above nodes_max, and the
-// chaos runner resolves it when the fault starts. The simulator has no notion of a leader.
+// runner resolves it when the fault starts.
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
 
-#include <promtact/base/json_reader.hpp>
 #include <promtact/base/scenario.hpp>
 
 namespace promtact::scenario {
@@ -19,6 +19,11 @@ inline constexpr NodeId role_leader{nodes_max + 1};
 inline constexpr NodeId role_follower{nodes_max + 2};
 /// Every node that the fault does not otherwise name.
 inline constexpr NodeId role_others{nodes_max + 3};
+
+/// Whether the id stands for a role.
+constexpr bool is_role(NodeId node) noexcept {
+    return node >= role_leader && node <= role_others;
+}
 
 /// A node id or a role as a scenario file spells it.
 inline std::string node_name(NodeId node) {
@@ -33,7 +38,15 @@ inline std::optional<NodeId> role_from(std::string_view word) {
     return std::nullopt;
 }
 
-/// Like read_scenario(), but faults may name roles.
-Scenario read_scenario_with_roles(const JsonValue& value, JsonProblems& problems);
+/// Whether either node list of the fault holds a role.
+bool names_role(const Fault& fault);
+/// Whether the fault names the leader or the follower.
+bool needs_leader(const Fault& fault);
+
+/// The fault with node ids for its roles; empty if a role has no node at the moment.
+/// leader: 0 if there is none. up(id): whether that node can be the follower.
+std::optional<Fault> resolve_roles(
+    Fault fault, std::uint32_t nodes, std::uint32_t leader,
+    const std::function<bool(std::uint32_t)>& up);
 
 } // namespace promtact::scenario

@@ -12,6 +12,7 @@
 #include <promtact/base/scenario.hpp>
 #include <promtact/engine/fate_editors.hpp>
 #include <promtact/engine/run_config.hpp>
+#include <promtact/scenario/roles.hpp>
 
 namespace promtact::sim {
 
@@ -33,6 +34,14 @@ struct Case {
 inline engine::RunConfig config_of(const Case& run) {
     engine::RunConfig config = engine::config_of(run.scenario);
     config.fault_ids = run.fault_ids;
+    // A fault whose roles were not resolved (aim_faults) keeps its window and never fires.
+    for (Fault& fault : config.faults) {
+        if (run.scenario.nodes > nodes_max || !scenario::names_role(fault)) continue;
+        fault.kind = FaultKind::loss;
+        fault.params = LossParams{.probability = Ppm{}};
+        fault.a.clear();
+        fault.b.clear();
+    }
     return config;
 }
 

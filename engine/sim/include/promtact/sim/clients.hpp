@@ -6,6 +6,8 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -84,6 +86,8 @@ class Clients {
     std::uint64_t seed_;
     std::vector<NodeId> nodes_;
     std::vector<Client> clients_;
+    /// By key, the value in the latest successful operation. Kept only for expect_seen.
+    std::map<std::uint64_t, std::optional<std::uint64_t>> seen_{};
     std::uint64_t names_ = 0;
     std::uint64_t count_ = 0;
     std::uint64_t asked_ = 0;

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include <promtact/engine/engine.hpp>
+#include <promtact/sim/aim.hpp>
 #include <promtact/sim/operations.hpp>
 #include <promtact/sim/session.hpp>
 #include <promtact/sim/typed_search.hpp>
@@ -53,6 +54,9 @@ struct Parts {
     /// Properties, goals and commands of a search of every order of events. Without it, or when the
     /// cluster has no fingerprint() or cannot be copied, there is no such search.
     std::function<void(engine::Explorer<C>&)> prepare_search{};
+    /// The term in which a running node considers itself the leader, if it does. Scenarios need it
+    /// to aim faults at "leader" and "follower".
+    std::function<std::optional<std::uint64_t>(const C&, NodeId)> leader_term{};
 };
 
 namespace detail {
@@ -114,6 +118,18 @@ class TypedSession final : public Session, private engine::Observer<typename C::
     }
     [[nodiscard]] std::vector<engine::Goals::Goal> goals() const override {
         return engine_.goals().all();
+    }
+    [[nodiscard]] std::optional<NodeId> leader() const override {
+        std::optional<NodeId> found;
+        std::optional<std::uint64_t> highest;
+        for (const NodeId id : std::as_const(*cluster_).nodes()) {
+            if (!parts_->leader_term || !engine_.runs(id)) continue;
+            const std::optional<std::uint64_t> term = parts_->leader_term(*cluster_, id);
+            if (term <= highest) continue;
+            highest = term;
+            found = id;
+        }
+        return found;
     }
     [[nodiscard]] bool kept(std::string_view bound) const override {
         return engine::is_kept(engine_.bounds(), bound);
@@ -232,8 +248,8 @@ problems_of(const Parts<C>& parts, const std::string& name, const Case& run) {
     if (!problems.empty()) return problems; // no cluster can be made
     const std::optional<engine::Membership> members = members_of(parts, run.scenario);
     if (!members) return problems;
-    const engine::RunConfig config = config_of(run);
-    problems = engine::PlanCheck(config, *members, engine::abilities_of<C>()).run();
+    problems =
+        fault_problems(run, *members, engine::abilities_of<C>(), parts.leader_term != nullptr);
     if (run.scenario.propose_every.value > 0 && !parts.propose)
         say("proposeEvery", " takes no client commands (proposeEvery)");
     if (run.scenario.restart_every.value > 0 && !engine::Crashable<C>)

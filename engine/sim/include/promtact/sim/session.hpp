@@ -86,6 +86,8 @@ class Session {
     [[nodiscard]] virtual std::vector<std::uint64_t> operation_counts() const = 0;
     [[nodiscard]] virtual std::vector<engine::Goals::Goal> goals() const = 0;
     [[nodiscard]] virtual std::vector<NodeState> nodes() const = 0;
+    /// The running node that leads in the highest term; see Parts::leader_term.
+    [[nodiscard]] virtual std::optional<NodeId> leader() const { return std::nullopt; }
     /// Whether the bound on progress of that name was kept: it cannot be broken any more.
     [[nodiscard]] virtual bool kept(std::string_view bound) const = 0;
     /// Client commands and restarts given so far, left out ones too.

@@ -30,6 +30,8 @@ int run_simulate(const Tool& tool, std::span<const std::string> arguments);
 int run_sweep(const Tool& tool, std::span<const std::string> arguments);
 /// Run a recorded case again. Returns: 1 when it went another way
 int run_replay(const Tool& tool, std::span<const std::string> arguments);
+/// Run saved failures as regression tests. Returns: 0 only when none of them fails
+int run_regress(const Tool& tool, std::span<const std::string> arguments);
 /// Make a failing case small. Returns: 1 when it does not fail
 int run_shrink(const Tool& tool, std::span<const std::string> arguments);
 /// Compare two recorded cases. Returns: 1 when they differ

@@ -25,7 +25,7 @@ struct Shard {
     std::uint64_t of = 1;
     /// How many of so many seeds are its own.
     [[nodiscard]] std::uint64_t share_of(std::uint64_t seeds) const noexcept {
-        return (seeds + of - 1 - index) / of;
+        return seeds / of + (index < seeds % of ? 1 : 0);
     }
     friend bool operator==(const Shard&, const Shard&) = default;
 };

@@ -50,7 +50,4 @@ using Placeholders = std::map<std::string, std::string, std::less<>>;
 /// Errors: invalid_argument for an unknown name
 Result<std::string> expand(std::string_view text, const Placeholders& values);
 
-/// Whether the fault names the leader or its follower.
-bool needs_leader(const Fault& fault);
-
 } // namespace promtact::chaos

@@ -22,8 +22,8 @@ namespace promtact::workload {
 struct Mix {
     std::uint32_t keys = 1;
     Ppm reads{};
-    Ppm deletes{};                 // of the writes
-    Ppm compare_and_sets{};        // of the remaining writes
+    Ppm deletes{};                 // of the writes that are not compare-and-sets
+    Ppm compare_and_sets{};        // of the writes
     std::uint64_t interval_ns = 0; // between the starts of two operations, at least
     std::uint64_t start_ns = 0;
     std::uint64_t end_ns = UINT64_MAX;
