@@ -54,6 +54,11 @@ function(promtact_finish_targets)
     target_link_options(${target} PRIVATE ${linker})
     # g++ collects its garbage less often: less CPU time for up to 768 MiB more memory per job.
     target_compile_options(${target} PRIVATE $<$<COMPILE_LANG_AND_ID:CXX,GNU>:--param=ggc-min-heapsize=393216>)
+    # Inside another project, build only the libraries that it links.
+    if(NOT (PROJECT_IS_TOP_LEVEL OR PROMTACT_INSTALL OR PROMTACT_TOOLS OR PROMTACT_TESTS OR PROMTACT_BENCH
+            OR PROMTACT_FUZZ))
+      set_target_properties(${target} PROPERTIES EXCLUDE_FROM_ALL ON)
+    endif()
     if(PROMTACT_UNITY)
       promtact_unity(${target})
     endif()

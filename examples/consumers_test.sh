@@ -72,6 +72,14 @@ case $mode in
     ;;
   fetchcontent)
     configure "$examples/consumer_fetchcontent" "-DFETCHCONTENT_SOURCE_DIR_PROMTACT=$tree"
+    # The default build has only what the project links; the other libraries remain available.
+    ninja -C "$work/build" -t commands all >"$work/commands"
+    grep -q libpromtact_base "$work/commands"
+    if grep -E 'promtact_(raft|wal|sim_main)' "$work/commands"; then
+      echo "the default build compiles libraries that nothing links" >&2
+      exit 1
+    fi
+    quietly ninja -C "$work/build" -t commands promtact_raft_store promtact_wal
     build decide latency ping
     "$work/build/decide"
     "$work/build/latency"

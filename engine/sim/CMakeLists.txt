@@ -5,7 +5,8 @@
 # the sources that hold them.
 set(PROMTACT_SKELETON_ROWS "")
 foreach(file IN ITEMS CMakeLists.txt README.md cluster.hpp main.cpp protocol.hpp protocol_test.cpp run.hpp
-        scenario.json)
+        scenario.json register/CMakeLists.txt register/README.md register/main.cpp register/register.hpp
+        register/scenario.json)
   set(path "${CMAKE_CURRENT_SOURCE_DIR}/skeleton/${file}.in")
   configure_file("${path}" "skeleton/${file}" COPYONLY) # for the tests
   file(READ "${path}" text)
@@ -32,7 +33,7 @@ promtact_library(sim_main UNIT engine/sim SOURCES
   operations.cpp processes.cpp recording.cpp report.cpp run.cpp search.cpp search_bounds.cpp search_file.cpp shrink.cpp
   shrink_near.cpp sim_main.cpp skeleton.cpp step_watch.cpp story.cpp strategy.cpp sweep.cpp sweep_file.cpp
   sweep_worker.cpp twin.cpp viewer.cpp ${embedded}
-  aim.cpp
+  aim.cpp commands/captured.cpp commands/regress.cpp commands/shard.cpp node/cluster.cpp node/files.cpp node/host.cpp
   DEPENDS promtact::cli promtact::engine promtact::lin promtact::scenario PRIVATE fmt::fmt)
 if(TARGET promtact_sim_main)
   target_include_directories(promtact_sim_main PRIVATE "${CMAKE_CURRENT_SOURCE_DIR}")
@@ -42,6 +43,15 @@ promtact_test(sim FILES clients_test.cpp guide_test.cpp recording_test.cpp searc
   DEPENDS promtact::sim_main example_paxos)
 promtact_test(sim KIND slow FILES commands_test.cpp failure_test.cpp sweep_test.cpp
   DEPENDS promtact::sim_main example_paxos)
+promtact_test(sim_node FILES node/node_test.cpp DEPENDS promtact::sim_main)
+if(PROMTACT_TOOLS AND NOT PROMTACT_SANITIZE)
+  foreach(suite IN ITEMS Launchers OpenMpi)
+    promtact_script_test(Shards.${suite} LABELS unit script sim
+      COMMAND python3 engine/sim/shard_test.py "$<TARGET_FILE:promtact>" ${suite})
+  endforeach()
+  promtact_script_test(Tutorial.ItsCommandsWork LABELS consumer slow TIMEOUT 900
+    COMMAND python3 engine/sim/tutorial_test.py "${PROJECT_BINARY_DIR}")
+endif()
 promtact_fuzz(sim recording_fuzz.cpp DEPENDS promtact::sim_main)
 if(TARGET promtact_sim_main AND PROMTACT_TESTS)
   add_executable(sim_page_fixture testing/page_fixture.cpp)

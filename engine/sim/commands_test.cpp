@@ -257,7 +257,7 @@ TEST_F(Commands, WhatAnInterruptedSweepFoundIsNotLost) {
     std::ofstream(out) << write_sweep(*part);
     const Ran anew = run(run_sweep, good_, words);
     EXPECT_EQ(anew.exit, 2);
-    EXPECT_THAT(anew.err, HasSubstr("--resume goes on from there"));
+    EXPECT_THAT(anew.err, HasSubstr("--resume continues it"));
     EXPECT_EQ(load_sweep(out)->done, 10U);
 }
 

@@ -131,7 +131,7 @@ TEST_F(Failure, StaysAndIsCountedOnceWhenTheSweepGoesOn) {
     other.insert(other.end(), {"--faults", "1", "--weights", "pause=1"});
     const Ran refused = swept(fragile({}), file, other);
     EXPECT_EQ(refused.exit, 2);
-    EXPECT_THAT(refused.err, HasSubstr("is of another sweep"));
+    EXPECT_THAT(refused.err, HasSubstr("belongs to another sweep"));
 }
 
 } // namespace

@@ -12,6 +12,7 @@ std::vector<harness::Command> commands(const Tool& tool) {
     };
     return {
         {"diff", "show the first difference between two recorded runs", "", with(run_diff)},
+        {"regress", "run saved failures as regression tests", "", with(run_regress)},
         {"replay", "replay a recorded run and check that it matches", "", with(run_replay)},
         {"shrink", "reduce a failing run to a small test case", "", with(run_shrink)},
         {"simulate", "run a scenario under virtual time", "", with(run_simulate)},

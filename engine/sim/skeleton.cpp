@@ -41,8 +41,8 @@ Error failure(const std::filesystem::path& path, const std::error_code& code) {
 
 } // namespace
 
-Result<std::vector<std::filesystem::path>>
-write_skeleton(const std::filesystem::path& directory, const std::string& project) {
+Result<std::vector<std::filesystem::path>> write_skeleton(
+    const std::filesystem::path& directory, const std::string& project, SkeletonKind kind) {
     if (!is_name(project)) {
         return Error{
             Errc::invalid_argument, 0,
@@ -59,8 +59,8 @@ write_skeleton(const std::filesystem::path& directory, const std::string& projec
     std::filesystem::create_directories(directory, code);
     if (code) return failure(directory, code);
     std::vector<std::filesystem::path> written;
-    for (const SkeletonFile& file : skeleton_files()) {
-        const std::filesystem::path path = directory / file.name;
+    for (const SkeletonFile& file : skeleton_files(kind)) {
+        const std::filesystem::path path = directory / std::filesystem::path(file.name).filename();
         PROMTACT_TRY(write_file_atomic(path, filled(file.text, project)));
         written.push_back(path);
     }

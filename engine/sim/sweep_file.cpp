@@ -3,6 +3,7 @@
 //
 // What a sweep found as a file, and several put together.
 #include <algorithm>
+#include <set>
 
 #include <promtact/base/json_writer.hpp>
 #include <promtact/base/numbers.hpp>
@@ -185,10 +186,12 @@ std::string vacuous_text(const SweepReport& report) {
     const SweepTotals& totals = report.totals;
     if (!report.merged.empty() && report.merged.size() < report.shard.of) {
         return "only " + std::to_string(report.merged.size()) + " of " +
-               std::to_string(report.shard.of) + " shards are there";
+               std::to_string(report.shard.of) +
+               " shards were given; missing: " + report.missing_shards();
     }
     const std::uint64_t due =
         report.merged.empty() ? report.shard.share_of(report.seeds) : report.seeds;
+    if (report.seeds > 0 && due == 0) return {}; // more shards than seeds
     if (report.done < due) {
         return "only " + std::to_string(report.done) + " of " + std::to_string(due) +
                " seeds were run" +
@@ -197,7 +200,7 @@ std::string vacuous_text(const SweepReport& report) {
     }
     for (std::size_t i = 0; i < totals.faults.size(); ++i) {
         if (totals.faults[i] == 0)
-            return "fault never struck: " + name_of(report.scenario.faults[i]);
+            return "fault never fired: " + name_of(report.scenario.faults[i]);
     }
     if (const auto* goal = missed_goal(report))
         return "goal not reached by any seed: " + goal->sentence;
@@ -207,10 +210,10 @@ std::string vacuous_text(const SweepReport& report) {
     const auto passes = totals.verdicts[static_cast<std::size_t>(engine::Verdict::pass)];
     if (passes * 100 >= totals.seeds * passes_least) return {};
     return "only " + std::to_string(passes) + " of " + std::to_string(totals.seeds) +
-           " runs showed what they should, and one in ten must" +
-           (report.vacuous
-                ? "; not seed " + format_seed(report.vacuous->seed) + ": " + report.vacuous->text
-                : "");
+           " runs were not vacuous, and 10 % are required" +
+           (report.vacuous ? "; first vacuous seed " + format_seed(report.vacuous->seed) + ": " +
+                                 report.vacuous->text
+                           : "");
 }
 
 } // namespace
@@ -218,6 +221,21 @@ std::string vacuous_text(const SweepReport& report) {
 engine::Verdict SweepReport::verdict() const {
     if (!failures.empty()) return failures.front().outcome.verdict;
     return vacuous_text(*this).empty() ? engine::Verdict::pass : engine::Verdict::vacuous;
+}
+
+std::string SweepReport::missing_shards() const {
+    if (merged.empty()) return {};
+    std::set<std::uint64_t> present{shard.of}; // closes the last gap
+    for (const Shard& part : merged)
+        present.insert(part.index);
+    std::string gaps;
+    std::uint64_t next = 0;
+    for (const std::uint64_t index : present) {
+        if (index > next) gaps.append(gaps.empty() ? "shard " : ", ").append(std::to_string(next));
+        if (index > next + 1) gaps.append("-").append(std::to_string(index - 1));
+        next = index + 1;
+    }
+    return gaps;
 }
 
 std::string SweepReport::text() const {
@@ -286,7 +304,7 @@ Result<SweepReport> merge(const std::vector<SweepReport>& reports) {
     sum.merged.clear();
     for (std::size_t n = 0; n < reports.size(); ++n) {
         const SweepReport& one = reports[n];
-        if (!one.merged.empty()) return refuse("one is put together already");
+        if (!one.merged.empty()) return refuse("one is already a merged result");
         if (one.protocol != sum.protocol) return refuse("the protocols differ");
         if (scenario::write_scenario(one.scenario) != scenario)
             return refuse("the scenarios differ");
@@ -294,7 +312,7 @@ Result<SweepReport> merge(const std::vector<SweepReport>& reports) {
         if (one.first != sum.first || one.seeds != sum.seeds || one.shard.of != sum.shard.of)
             return refuse("the seeds or shards differ");
         if (std::find(sum.merged.begin(), sum.merged.end(), one.shard) != sum.merged.end())
-            return refuse("shard " + std::to_string(one.shard.index) + " is there twice");
+            return refuse("shard " + std::to_string(one.shard.index) + " is given twice");
         sum.merged.push_back(one.shard);
         if (n == 0) continue;
         const bool sooner = one.vacuous && (!sum.vacuous || one.vacuous->seed - sum.first <
@@ -323,6 +341,7 @@ Result<SweepReport> merge(const std::vector<SweepReport>& reports) {
         [&](const SweepFailure& a, const SweepFailure& b) {
             return a.seed - sum.first < b.seed - sum.first;
         });
+    if (sum.failures.size() > failures_max) sum.failures.resize(failures_max);
     return sum;
 }
 

@@ -159,7 +159,7 @@ TEST(Sweep, ShardsTogetherAreTheWholeSweep) {
     const auto two = merge({parts[0], parts[2]});
     ASSERT_TRUE(two.has_value());
     EXPECT_EQ(two->verdict(), engine::Verdict::vacuous);
-    EXPECT_EQ(two->text(), "only 2 of 3 shards are there");
+    EXPECT_THAT(two->text(), HasSubstr("only 2 of 3 shards were given; missing: shard "));
     std::vector<SweepReport> cut = parts; // one was ended before its time
     cut[1].done -= 5;
     const auto most = merge(cut);
@@ -179,7 +179,7 @@ TEST(Sweep, WhereNearlyAllRunsAreVacuousItIsVacuous) {
     };
     EXPECT_EQ(passes(300), engine::Verdict::pass);
     EXPECT_EQ(passes(15), engine::Verdict::vacuous);
-    EXPECT_EQ(report.text(), "only 15 of 3000 runs showed what they should, and one in ten must");
+    EXPECT_EQ(report.text(), "only 15 of 3000 runs were not vacuous, and 10 % are required");
     report.vacuous = {.seed = 7, .text = "goal not reached: a"};
     EXPECT_THAT(report.text(), ::testing::EndsWith("; not seed 0x7: goal not reached: a"));
 }

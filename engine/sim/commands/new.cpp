@@ -15,13 +15,18 @@ namespace promtact::sim {
 int run_new(const Tool& tool, std::span<const std::string> arguments) {
     std::vector<std::string> directories;
     std::string name;
+    std::string kind = "cluster";
     harness::FlagSet set(
-        tool.program + " new", "Writes a project that tests a protocol of your own.");
-    set.positionals("directory", directories, 1, 1, "not there yet, or empty");
-    set.text("name", name, "of the project; default: the directory's");
+        tool.program + " new", "Creates a CMake project that simulates your own protocol.");
+    set.positionals("directory", directories, 1, 1, "a new or empty directory");
+    set.text("name", name, "project name; default: the directory's name");
+    set.choice(
+        "template", kind, {"cluster", "register"},
+        "register: one node with handlers, files and clients (start here); cluster: a low-level "
+        "adapter");
     set.footer(footer(
-        tool, {"new my_protocol", "new ../quorum-test --name quorum"},
-        "  0  written\n  1  it could not be written\n"
+        tool, {"new abd --template register", "new ../quorum-test --name quorum"},
+        "  0  created\n  1  a file could not be written\n"
         "  2  usage, a bad name, or a directory that is not empty\n"));
     if (const auto exit = set.parse(arguments)) return *exit;
     const std::filesystem::path directory = directories.front();
@@ -29,7 +34,8 @@ int run_new(const Tool& tool, std::span<const std::string> arguments) {
         const std::filesystem::path whole = std::filesystem::absolute(directory).lexically_normal();
         name = (whole.has_filename() ? whole : whole.parent_path()).filename().string();
     }
-    const auto written = write_skeleton(directory, name);
+    const auto written = write_skeleton(
+        directory, name, kind == "register" ? SkeletonKind::abd_register : SkeletonKind::cluster);
     if (!written) {
         const Errc code = written.error().code;
         static_cast<void>(refuse(tool, written.error()));

@@ -21,6 +21,7 @@
 #include "case_edits_internal.hpp"
 #include "command_common_internal.hpp"
 #include "exhaustive_internal.hpp"
+#include "shard_internal.hpp"
 #include "smallest_failure_internal.hpp"
 #include "sweep_flags_internal.hpp"
 #include "sweep_text_internal.hpp"
@@ -55,7 +56,7 @@ resumed(const SweepFlags& flags, const SweepOptions& options, const Scenario& sc
         kept.protocol == flags.protocol && kept.first == options.first &&
         kept.shard == options.shard && kept.draws == text_of(options.strategy) &&
         kept.merged.empty();
-    if (!same) return Error{Errc::invalid_argument, 0, flags.out + " is of another sweep"};
+    if (!same) return Error{Errc::invalid_argument, 0, flags.out + " belongs to another sweep"};
     return kept;
 }
 
@@ -71,8 +72,8 @@ Result<void> may_begin(const SweepFlags& flags) {
     return Error{
         Errc::exists, 0,
         fmt::format(
-            "{} holds {} seeds of a sweep that was interrupted: --resume goes on from there; "
-            "remove it to begin anew",
+            "{} holds {} seeds of an interrupted sweep: --resume continues it; "
+            "remove it to start again",
             flags.out, kept->done)};
 }
 
@@ -164,8 +165,8 @@ int put_together(const Tool& tool, const harness::FlagSet& set, const SweepFlags
     if (const auto other = set.given_besides({"out", "json"})) {
         return refuse(
             tool, fmt::format(
-                      "{} has no meaning with {}: parts of a sweep are put together, nothing is "
-                      "run; only --out and --json go with them",
+                      "{} has no meaning with {}: merging results runs nothing and "
+                      "takes only --out and --json",
                       *other, flags.merged.front()));
     }
     const std::vector<std::filesystem::path> read(flags.merged.begin(), flags.merged.end());
@@ -247,8 +248,7 @@ std::string go_on(const SweepFlags& flags, const SweepReport& report) {
     const std::string next =
         flags.out.empty() ? "--from " + format_seed(report.first + report.done * report.shard.of)
                           : "--resume";
-    return "interrupted: that is what was run until then; the same with " + next +
-           " goes on there\n";
+    return "interrupted: repeat the command with " + next + " to continue\n";
 }
 
 } // namespace
@@ -256,16 +256,18 @@ std::string go_on(const SweepFlags& flags, const SweepReport& report) {
 int run_sweep(const Tool& tool, std::span<const std::string> arguments) {
     SweepFlags flags;
     harness::FlagSet set(
-        tool.program + " sweep",
-        "Runs many seeds of a scenario, and makes the first failure small.");
+        tool.program + " sweep", "Runs many seeds of a scenario and shrinks the first failure.");
     define(set, tool, flags);
     if (const auto exit = set.parse(arguments)) return *exit;
     if (!flags.merged.empty()) return put_together(tool, set, flags);
     if (flags.config.empty()) return refuse(tool, "which scenario? give -c FILE");
     if (flags.strategy == exhaustive_name) return sweep_exhaustively(tool, set, flags);
     if (const std::string wrong = together(set, flags); !wrong.empty()) return refuse(tool, wrong);
+    const bool launched = flags.shard.starts_with("auto");
+    if (launched && !set.given("jobs")) flags.jobs = shard_cores();
     const Result<SweepOptions> options = options_of(flags);
     if (!options) return refuse(tool, options.error());
+    flags.out = shard_path(flags.out, options->shard, launched);
     if (const auto time = parse_duration(flags.shrink_time); !time)
         return refuse(tool, time.error());
     const Result<Scenario> scenario =
@@ -274,9 +276,10 @@ int run_sweep(const Tool& tool, std::span<const std::string> arguments) {
     const Protocol& protocol = *find_protocol(tool, flags.protocol);
     if (flags.faults > 0 && !can_draw(options->strategy.weights, *scenario, protocol.abilities)) {
         return refuse(
-            tool, fmt::format(
-                      "--weights {}: no fault can be drawn, as all that {} can take weigh 0",
-                      flags.weights, protocol.name));
+            tool,
+            fmt::format(
+                "--weights {}: no fault can be drawn: every kind that {} supports has weight 0",
+                flags.weights, protocol.name));
     }
     if (const auto may = may_begin(flags); !may) return refuse(tool, may.error());
     if (const auto made = make_corpus(flags.corpus); !made) return refuse(tool, made.error());
@@ -293,7 +296,14 @@ int run_sweep(const Tool& tool, std::span<const std::string> arguments) {
         if (!kept) return refuse(tool, kept.error());
     }
     if (!saved) return refuse(tool, saved.error());
-    return InterruptGuard::seen() ? exit_interrupted : exit_of(report->verdict());
+    if (InterruptGuard::seen()) return exit_interrupted;
+    if (launched && !flags.out.empty()) {
+        const std::string note = "saved     " + flags.out + "; merge all shards for the verdict\n";
+        if (!flags.json) std::fputs(note.c_str(), stdout);
+        // Another shard may reach what this one missed, and mpirun ends all ranks when one fails.
+        if (report->shard.of > 1 && report->verdict() == engine::Verdict::vacuous) return 0;
+    }
+    return exit_of(report->verdict());
 }
 
 } // namespace promtact::sim

@@ -25,7 +25,7 @@ std::string struck_text(const SweepTotals& totals) {
         text += fmt::format(
             "{}{} {}", text.empty() ? "" : ", ", to_string(all_fault_kinds[i]), totals.struck[i]);
     }
-    return fmt::format("struck    {}\n", text.empty() ? "nothing" : text);
+    return fmt::format("fired     {}\n", text.empty() ? "nothing" : text);
 }
 
 } // namespace
@@ -34,19 +34,21 @@ std::string text_of(const SweepReport& report) {
     const SweepTotals& totals = report.totals;
     const bool by_priorities = report.strategy == to_string(StrategyKind::pct);
     std::string text = fmt::format(
-        "scenario  {}\nprotocol  {}{}\nstrategy  {}, {}{} faults drawn for a seed\n",
+        "scenario  {}\nprotocol  {}{}\nstrategy  {}, {}{} random faults per seed\n",
         report.scenario.name, report.protocol,
         report.store.empty() ? "" : ", store: " + report.store, report.strategy,
-        by_priorities ? "the priorities of messages and " : "", report.strategy_faults);
+        by_priorities ? "link priorities and " : "", report.strategy_faults);
     text += fmt::format(
-        "seeds     {} from {}, {} a second, {} of them run twice\n", totals.seeds,
+        "seeds     {} from {}, {} per second, {} run twice\n", totals.seeds,
         format_seed(report.first), per_second(totals.seeds, report.wall), totals.twins);
     if (report.shard.of > 1 && report.merged.empty())
         text += fmt::format("shard     {} of {}\n", report.shard.index, report.shard.of);
     if (!report.merged.empty())
         text += fmt::format("shards    {} of {}\n", report.merged.size(), report.shard.of);
+    if (const std::string missing = report.missing_shards(); !missing.empty())
+        text += "missing   " + missing + "\n";
     text += fmt::format(
-        "work      {} steps, {} deliveries, {} deliveries a second\n", totals.steps,
+        "work      {} steps, {} deliveries, {} deliveries per second\n", totals.steps,
         totals.deliveries, per_second(totals.deliveries, report.wall));
     for (std::size_t i = 0; i < totals.verdicts.size(); ++i) {
         if (totals.verdicts[i] > 0) {
@@ -72,10 +74,9 @@ std::string text_of(const SweepReport& report) {
         text += fmt::format("          and {} more\n", report.failures.size() - failures_shown);
     std::string why = report.text();
     const auto passes = totals.verdicts[static_cast<std::size_t>(engine::Verdict::pass)];
+    if (why.empty() && totals.seeds == 0) why = "this shard has no seeds";
     if (why.empty() && passes < totals.seeds) {
-        why = fmt::format(
-            "{} of {} runs showed all they should, all runs together everything", passes,
-            totals.seeds);
+        why = fmt::format("{} of {} runs passed and the rest were vacuous", passes, totals.seeds);
     }
     return text +
            fmt::format(

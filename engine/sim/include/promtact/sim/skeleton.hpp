@@ -18,13 +18,16 @@ struct SkeletonFile {
     std::string_view name{};
     std::string_view text{}; // @PROJECT@ stands for the project's name
 };
-/// All of them, with what stands in the build of this program.
-std::span<const SkeletonFile> skeleton_files();
+/// The templates: an adapter for a whole cluster, or a register written with sim::Node.
+enum class SkeletonKind : std::uint8_t { cluster, abd_register };
+/// The files of a template, as built into this program.
+std::span<const SkeletonFile> skeleton_files(SkeletonKind kind = SkeletonKind::cluster);
 
 /// Writes a project into a directory that is not there or empty. Returns the files written.
 /// Errors: invalid_argument, for a name that is no identifier; exists, when the directory holds
 /// something, before anything is written; io
-Result<std::vector<std::filesystem::path>>
-write_skeleton(const std::filesystem::path& directory, const std::string& project);
+Result<std::vector<std::filesystem::path>> write_skeleton(
+    const std::filesystem::path& directory, const std::string& project,
+    SkeletonKind kind = SkeletonKind::cluster);
 
 } // namespace promtact::sim

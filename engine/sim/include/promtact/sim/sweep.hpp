@@ -79,6 +79,8 @@ struct SweepReport {
     /// shards or seeds are missing; else pass.
     [[nodiscard]] engine::Verdict verdict() const;
     [[nodiscard]] std::string text() const;
+    /// The shards that a merged report lacks, as in "shard 2, 5-7"; empty if there are none.
+    [[nodiscard]] std::string missing_shards() const;
 };
 inline constexpr std::size_t failures_max = 100;
 

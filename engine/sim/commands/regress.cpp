@@ -1,0 +1,174 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// regress: runs saved failures against the present protocol and exits by their verdicts.
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include <promtact/base/error_text.hpp>
+#include <promtact/base/list_directory.hpp>
+#include <promtact/base/read_file.hpp>
+
+#include "command_common_internal.hpp"
+#include "processes_internal.hpp"
+
+namespace promtact::sim {
+namespace {
+
+struct RegressFlags {
+    std::vector<std::string> paths{};
+    std::string protocol{};
+    std::uint64_t case_seconds = 60;
+    bool json = false;
+};
+
+struct Regression {
+    engine::Verdict verdict = engine::Verdict::pass;
+    std::string text{};
+    bool unusable = false; // the file, as opposed to the protocol, is at fault
+};
+
+Result<void> collect_cases(const std::filesystem::path& path, std::vector<std::string>& files) {
+    if (file_kind(path) != FileKind::directory) {
+        files.push_back(path.string());
+        return {};
+    }
+    PROMTACT_TRY_ASSIGN(const auto names, list_directory(path));
+    for (const std::string& name : names) {
+        std::error_code ignored;
+        const bool folder =
+            std::filesystem::is_directory(std::filesystem::symlink_status(path / name, ignored));
+        if (name.starts_with('.') || !(folder || name.ends_with(".json"))) continue;
+        PROMTACT_TRY(collect_cases(path / name, files));
+    }
+    return {};
+}
+
+Result<const Protocol*>
+protocol_of_case(const Tool& tool, const RegressFlags& flags, const std::string& saved) {
+    const std::string& name = flags.protocol.empty() ? saved : flags.protocol;
+    if (const Protocol* protocol = find_protocol(tool, name)) return protocol;
+    return Error{Errc::invalid_argument, 0, unknown_protocol(tool, name)};
+}
+
+Result<Regression>
+rerun_search(const Tool& tool, const RegressFlags& flags, const SearchReport& saved) {
+    if (saved.found.verdict != engine::Verdict::fail &&
+        saved.found.verdict != engine::Verdict::error)
+        return Error{Errc::invalid_argument, 0, "this search found no failure to run"};
+    PROMTACT_TRY_ASSIGN(const Protocol* protocol, protocol_of_case(tool, flags, saved.protocol));
+    PROMTACT_TRY_ASSIGN(const engine::Retrace now, retrace(*protocol, saved));
+    if (now.verdict == engine::Verdict::pass) return Regression{.text = now.astray};
+    return Regression{
+        now.verdict, now.property + (now.property.empty() ? "" : ": ") + now.broken.text};
+}
+
+Result<Regression> rerun(const Tool& tool, const RegressFlags& flags, const std::string& path) {
+    if (const auto text = read_text_file(path, Bytes{16U << 20}); text && is_search(*text)) {
+        PROMTACT_TRY_ASSIGN(const SearchReport search, read_search(*text, path));
+        return rerun_search(tool, flags, search);
+    }
+    PROMTACT_TRY_ASSIGN(Recording saved, load_recording(path));
+    PROMTACT_TRY_ASSIGN(const Protocol* protocol, protocol_of_case(tool, flags, saved.protocol));
+    if (const std::string problems = case_problems(*protocol, saved.run, path); !problems.empty())
+        return Error{Errc::invalid_argument, 0, problems};
+    const bool was_failure = saved.outcome.verdict != engine::Verdict::pass &&
+                             saved.outcome.verdict != engine::Verdict::vacuous;
+    if (!saved.outcome.property.empty()) saved.run.scenario.expect.trace.reset();
+    const Outcome now = outcome_of(run_case(*protocol, saved.run));
+    if (now.verdict == engine::Verdict::pass) return Regression{};
+    // A shrunk case ends at its failure, often before the goals of its scenario can be reached.
+    if (now.verdict == engine::Verdict::vacuous && was_failure)
+        return Regression{.text = "no longer fails, but note: " + now.text};
+    return Regression{
+        now.verdict,
+        fmt::format(
+            "step {}: {}{}{}", now.step, now.property, now.property.empty() ? "" : ": ", now.text)};
+}
+
+/// In a child process, because the saved failure may be a crash or an endless loop.
+Result<Regression>
+rerun_apart(const Tool& tool, const RegressFlags& flags, const std::string& path) {
+    const auto work = [&](const Tell& tell) {
+        const Result<Regression> result = rerun(tool, flags, path);
+        const Regression one =
+            result ? *result : Regression{engine::Verdict::error, describe(result.error()), true};
+        tell(
+            std::string{static_cast<char>(one.verdict), static_cast<char>(one.unusable)} +
+            one.text);
+    };
+    using Steady = std::chrono::steady_clock;
+    const auto deadline = Steady::now() + std::chrono::seconds(flags.case_seconds);
+    const auto late = [&] { return flags.case_seconds > 0 && Steady::now() > deadline; };
+    PROMTACT_TRY_ASSIGN(const Apart child, apart(work, late));
+    if (const std::string& told = child.told; !told.empty())
+        return Regression{static_cast<engine::Verdict>(told[0]), told.substr(2), told[1] != 0};
+    if (late()) {
+        return Regression{
+            engine::Verdict::stuck, fmt::format("no result within {} s", flags.case_seconds)};
+    }
+    return Regression{engine::Verdict::error, "the protocol crashed or exited: " + child.ended};
+}
+
+int run_cases(const Tool& tool, const RegressFlags& flags, const std::vector<std::string>& files) {
+    JsonWriter json;
+    json.field("schema", "promtact.regress/1");
+    json.array("cases");
+    engine::Verdict verdict = files.empty() ? engine::Verdict::vacuous : engine::Verdict::pass;
+    std::uint64_t passed = 0;
+    bool unusable = false;
+    for (const std::string& file : files) {
+        const Result<Regression> one = rerun_apart(tool, flags, file);
+        if (!one) return refuse(tool, one.error());
+        unusable = unusable || one->unusable;
+        if (one->verdict == engine::Verdict::pass) {
+            ++passed;
+        } else if (exit_of(verdict) != 1) { // a failure outranks an undecided case
+            verdict = one->verdict;
+        }
+        json.object_item();
+        json.field("file", file);
+        json.field("verdict", to_string(one->verdict));
+        json.field("text", one->text);
+        json.end();
+        if (flags.json) continue;
+        const std::string detail = one->text.empty() ? "" : "\n          " + one->text;
+        std::fputs(
+            fmt::format("{:<9} {}{}\n", to_string(one->verdict), for_shell(file), detail).c_str(),
+            stdout);
+    }
+    json.end();
+    json.field("passed", passed);
+    json.field("verdict", to_string(verdict));
+    const std::string summary = files.empty()
+                                    ? "no .json files found"
+                                    : fmt::format("{} of {} cases passed", passed, files.size());
+    const std::string text = fmt::format("verdict   {}: {}\n", to_string(verdict), summary);
+    std::fputs((flags.json ? json.finish() : text).c_str(), stdout);
+    return unusable ? exit_usage : exit_of(verdict);
+}
+
+} // namespace
+
+int run_regress(const Tool& tool, std::span<const std::string> arguments) {
+    RegressFlags flags;
+    harness::FlagSet set(
+        tool.program + " regress", "Runs saved failures and succeeds only if none of them fails.");
+    set.positionals(
+        "path", flags.paths, 1, 65'536, "a saved case, or a folder to search for *.json");
+    set.text("protocol", flags.protocol, "protocol to run instead of the one each case names");
+    set.number("case-seconds", flags.case_seconds, 0, 86'400, "time limit per case; 0: none");
+    set.flag("json", flags.json, "print JSON");
+    set.footer(footer(tool, {"regress found"}, verdict_exits));
+    if (const auto exit = set.parse(arguments)) return *exit;
+    std::vector<std::string> files;
+    for (const std::string& path : flags.paths) {
+        if (file_kind(path) == FileKind::absent) return refuse(tool, path + " does not exist");
+        if (const auto listed = collect_cases(path, files); !listed)
+            return refuse(tool, listed.error());
+    }
+    return run_cases(tool, flags, files);
+}
+
+} // namespace promtact::sim

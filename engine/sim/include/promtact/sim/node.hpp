@@ -1,0 +1,251 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// Simulate a protocol by writing one node. This is the only header you need to read:
+//
+//     struct Ping { std::string describe() const { return "ping"; } };
+//     class MyNode : public promtact::sim::Node<Ping> { /* the five handlers of Node */ };
+//     int main(int argc, char** argv) {
+//         return promtact::sim::sim_main(argc, argv, {promtact::sim::node_protocol<MyNode>("my")});
+//     }
+//
+// A node behaves like a single-threaded process. A crash destroys the object, its timers and its
+// queued input; a restart constructs a new one, which finds only its files. Handlers must be
+// deterministic: no real clock, thread, global state or order that depends on addresses.
+// Link promtact::sim_main. docs/TUTORIAL.md has a complete example.
+#pragma once
+
+#include <any>
+#include <cstring>
+#include <type_traits>
+#include <variant>
+
+#include <promtact/sim/sim_main.hpp>
+
+namespace promtact::sim {
+
+/// A request from the scenario's workload. Its fields:
+///   id        unique in the run
+///   command   Command::read, write or compare_and_set; remove if the workload has deletes
+///   key       from 1
+///   value     the value to write, unique in the run
+///   expected  for compare_and_set: the old value, or nullopt for an absent key
+using Request = engine::ClientOperation;
+/// What a request asks for.
+using Command = engine::ClientCommand;
+
+/// A node's directory, with POSIX durability: a crash may lose content that was not sync()ed, and
+/// names that were created, renamed or removed since the last sync_directory().
+///
+/// Each sync blocks the node for the setting "syncSteps" (default 1). Whatever the handler does
+/// after it, including sending and replying, takes effect once it completes, and never if the node
+/// crashes first. An I/O error crashes and restarts the node.
+class Files {
+  public:
+    virtual ~Files() = default;
+
+    /// The whole file, or nullopt if it does not exist.
+    [[nodiscard]] virtual std::optional<std::string> read(const std::string& name) const = 0;
+    /// The names of all files, sorted.
+    [[nodiscard]] virtual std::vector<std::string> list() const = 0;
+    /// Creates or truncates the file, then writes.
+    virtual void write(const std::string& name, std::string_view bytes) = 0;
+    /// Creates the file if necessary, then writes at its end.
+    virtual void append(const std::string& name, std::string_view bytes) = 0;
+    /// sync() is fsync. These three fail the run if the file does not exist.
+    virtual void sync(const std::string& name) = 0;
+    virtual void rename(const std::string& name, const std::string& new_name) = 0;
+    virtual void remove(const std::string& name) = 0;
+    virtual void sync_directory() = 0;
+
+    /// Replaces the file atomically and durably.
+    void save(const std::string& name, std::string_view bytes) {
+        const std::string temporary = name + ".tmp";
+        write(temporary, bytes);
+        sync(temporary);
+        rename(temporary, name);
+        sync_directory();
+    }
+};
+
+/// A plain struct as the content of a file.
+template <class T>
+std::string to_bytes(const T& value) {
+    static_assert(std::is_trivially_copyable_v<T>, "encode strings and containers yourself");
+    return {reinterpret_cast<const char*>(&value), sizeof value};
+}
+/// The reverse; nullopt if the file is missing or has another size.
+template <class T>
+std::optional<T> from_bytes(const std::optional<std::string>& bytes) {
+    static_assert(std::is_trivially_copyable_v<T>, "decode strings and containers yourself");
+    if (!bytes || bytes->size() != sizeof(T)) return std::nullopt;
+    T value{};
+    std::memcpy(&value, bytes->data(), sizeof value);
+    return value;
+}
+
+namespace detail {
+class NodeHost;
+} // namespace detail
+
+/// The part of Node that does not depend on the message type. Every handler is pure virtual, so a
+/// misspelt or mistyped one does not compile. Give those that you do not need an empty body.
+class NodeBase {
+  public:
+    NodeBase(const NodeBase&) = delete;
+    NodeBase& operator=(const NodeBase&) = delete;
+    virtual ~NodeBase() = default;
+
+    /// Called first, in step 1 and after each restart. Recover from files() here.
+    virtual void on_start() = 0;
+    virtual void on_timer(std::uint64_t timer) = 0;
+    /// Answer with reply(), reply_cas() or reject(), now or from a later handler of any node.
+    virtual void on_request(const Request& request) = 0;
+    /// The node's state in one line, for reports and the viewer.
+    [[nodiscard]] virtual std::string describe() const = 0;
+
+    /// Ids run from NodeId(1) to NodeId(cluster_size()); value() gives the number.
+    [[nodiscard]] NodeId id() const;
+    [[nodiscard]] std::uint32_t cluster_size() const;
+    [[nodiscard]] std::uint32_t majority() const { return cluster_size() / 2 + 1; }
+
+  protected:
+    /// Requires: the simulator constructs the node, through node_protocol()
+    NodeBase();
+
+    /// This node's clock in ticks: one per step, unless a clock fault skews it.
+    [[nodiscard]] std::uint64_t now() const;
+    /// Calls on_timer(timer) once after `ticks`, at least 1. Replaces a timer of the same number.
+    void set_timer(std::uint64_t timer, std::uint64_t ticks);
+    void cancel_timer(std::uint64_t timer);
+    /// A number from low to high inclusive, determined by the seed.
+    std::uint64_t random(std::uint64_t low, std::uint64_t high);
+    [[nodiscard]] Files& files();
+    [[nodiscard]] const Files& files() const;
+
+    /// The request succeeded. value: what a read found, nullopt for an absent key.
+    /// The replies of a run are checked for linearizability.
+    void reply(const Request& request, std::optional<std::uint64_t> value = std::nullopt);
+    void reply_cas(const Request& request, bool swapped);
+    /// The request had no effect and never will.
+    void reject(const Request& request);
+
+    /// Fails the run, naming the property, unless it holds.
+    void check(bool holds, std::string_view property);
+    /// Counts a goal of NodeOptions::goals as reached.
+    void reach(std::string_view goal);
+    /// The scenario's value for one of NodeOptions::settings.
+    [[nodiscard]] std::uint64_t setting(std::string_view name, std::uint64_t fallback) const;
+    /// Says that this node leads in a term, or no longer does, for faults aimed at "leader".
+    void set_leader_term(std::optional<std::uint64_t> term);
+
+  private:
+    friend class detail::NodeHost;
+    template <class Message>
+    friend class Node;
+    void post_erased(std::optional<NodeId> to, std::any message, std::string text);
+    virtual void receive_erased(NodeId from, const std::any& message) = 0;
+
+    detail::NodeHost& host_;
+};
+
+/// The base class of your node. Message is a copyable type with `std::string describe() const`, or
+/// a std::variant of such types. The text labels the message in traces and enters the trace hash,
+/// so include every field that matters.
+template <class Message>
+class Node : public NodeBase {
+  public:
+    virtual void on_message(NodeId from, const Message& message) = 0;
+
+  protected:
+    /// The network may drop, delay, duplicate and reorder messages, except those to the node
+    /// itself.
+    void send(NodeId to, const Message& message) { post_erased(to, message, label_of(message)); }
+    /// Sends to every node, including this one.
+    void broadcast(const Message& message) { post_erased({}, message, label_of(message)); }
+
+  private:
+    void receive_erased(NodeId from, const std::any& message) final {
+        on_message(from, std::any_cast<const Message&>(message));
+    }
+    template <class T>
+    static std::string label_of(const T& message) {
+        constexpr bool described = requires {
+            std::string(message.describe());
+        };
+        static_assert(described, "a message needs: std::string describe() const");
+        return std::string(message.describe());
+    }
+    template <class... Ts>
+    static std::string label_of(const std::variant<Ts...>& message) {
+        return std::visit([](const auto& one) { return label_of(one); }, message);
+    }
+};
+
+/// Optional properties and parameters of a protocol whose nodes have type N.
+template <class N>
+struct NodeOptions {
+    /// Each run gets its own copy of the predicate, so a mutable lambda can keep history.
+    struct Property {
+        std::string name{};
+        std::function<bool(const std::vector<const N*>&)> holds{};
+    };
+    /// Safety: must hold after every step, for the nodes that are up and not blocked in a sync.
+    std::vector<Property> invariants{};
+    /// Liveness: must hold once for all nodes, at most `within` steps after the last fault ends.
+    std::vector<Property> eventually{};
+    std::uint64_t within = 100;
+    /// Situations that a sweep must reach(), or it is vacuous.
+    std::vector<std::string> goals{};
+    /// What a scenario may give under "settings": {name, lowest, highest}.
+    std::vector<SettingRange> settings{};
+};
+
+namespace detail {
+
+using MakeNode = std::function<std::unique_ptr<NodeBase>()>;
+Protocol erased_protocol(
+    const std::string& name, const MakeNode& make, const NodeOptions<NodeBase>& options);
+
+template <class N>
+auto erased_properties(const std::vector<typename NodeOptions<N>::Property>& properties) {
+    std::vector<NodeOptions<NodeBase>::Property> erased;
+    for (const auto& property : properties) {
+        auto holds = [typed = property.holds, nodes = std::vector<const N*>()](
+                         const std::vector<const NodeBase*>& all) mutable {
+            nodes.clear();
+            for (const NodeBase* node : all)
+                nodes.push_back(static_cast<const N*>(node));
+            return typed(nodes);
+        };
+        erased.push_back({property.name, holds});
+    }
+    return erased;
+}
+
+} // namespace detail
+
+/// The protocol to pass to sim_main(). Each start of a node constructs N(arguments...).
+template <class N, class... Arguments>
+Protocol
+node_protocol(const std::string& name, const NodeOptions<N>& options = {}, Arguments... arguments) {
+    static_assert(std::is_base_of_v<NodeBase, N>, "derive the node from sim::Node<Message>");
+    static_assert(
+        !std::is_abstract_v<N>,
+        "a handler is missing, misspelt or mistyped. A node needs: void on_start(); "
+        "void on_message(NodeId, const Message&); void on_timer(std::uint64_t); "
+        "void on_request(const sim::Request&); std::string describe() const");
+    static_assert(
+        !requires { &N::on_restart; }, "on_restart is never called: use on_start");
+    static_assert(
+        !requires { &N::on_crash; }, "on_crash is never called: a crash destroys the node");
+    return detail::erased_protocol(
+        name, [arguments...] { return std::make_unique<N>(arguments...); },
+        {.invariants = detail::erased_properties<N>(options.invariants),
+         .eventually = detail::erased_properties<N>(options.eventually),
+         .within = options.within,
+         .goals = options.goals,
+         .settings = options.settings});
+}
+
+} // namespace promtact::sim

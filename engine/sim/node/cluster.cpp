@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// A cluster of sim::Node for the engine. The node and message types are erased, so the engine is
+// compiled once here instead of on every edit of a user's protocol.
+#include "host_internal.hpp"
+
+namespace promtact::sim::detail {
+namespace {
+
+class NodeCluster {
+  public:
+    using Message = NodeMessage;
+
+    NodeCluster(
+        const Scenario& scenario, const MakeNode& make, const std::vector<SettingRange>& settings)
+        : world_{.scenario = scenario, .make = make, .settings = settings} {
+        for (std::uint32_t id = 1; id <= scenario.nodes; ++id) {
+            ids_.emplace_back(id);
+            hosts_.push_back(std::make_unique<NodeHost>(world_, NodeId(id)));
+        }
+    }
+    /// The engine is gone by now, and the destructors of nodes may still call check().
+    ~NodeCluster() {
+        world_.violate = [](const std::string&, const std::string&) {};
+    }
+
+    [[nodiscard]] std::span<const NodeId> nodes() const { return ids_; }
+    void tick(NodeId id) { at(id).advance_clock(1); }
+    void resume(NodeId id, std::uint64_t ticks) { at(id).advance_clock(ticks); }
+    void deliver(NodeId id, const Message& message) { at(id).deliver(message); }
+    void drain(NodeId id, engine::Outbox<Message>& outbox) { at(id).run(outbox); }
+    void crash(NodeId id) { at(id).crash(); }
+    void restart(NodeId) {} // the next drain() starts it
+    engine::SimDisk& disk(NodeId id) { return at(id).disk(); }
+    void submit(NodeId id, const Request& request) { at(id).submit(request); }
+    void take_answers(NodeId id, std::vector<engine::ClientAnswer>& answers) {
+        at(id).take_answers(answers);
+    }
+    [[nodiscard]] engine::Route route(const Message& message) const { return message.route; }
+    [[nodiscard]] Digest128 digest(const Message& message) const {
+        return digest128(std::as_bytes(std::span(message.body->text)));
+    }
+    [[nodiscard]] std::string describe(const Message& message) const { return message.body->text; }
+    [[nodiscard]] std::string describe(NodeId id) const {
+        const NodeBase* node = at(id).node();
+        return node == nullptr ? "" : node->describe();
+    }
+
+    NodeWorld& world() { return world_; }
+    [[nodiscard]] NodeHost& at(NodeId id) const { return *hosts_[id.value() - 1]; }
+    /// A blocked node's memory is ahead of what it has done, so properties do not see it.
+    const std::vector<const NodeBase*>& settled() {
+        settled_.clear();
+        for (const auto& host : hosts_)
+            if (host->node() != nullptr && !host->blocked()) settled_.push_back(host->node());
+        return settled_;
+    }
+
+  private:
+    NodeWorld world_;
+    std::vector<NodeId> ids_{};
+    std::vector<std::unique_ptr<NodeHost>> hosts_{};
+    std::vector<const NodeBase*> settled_{};
+};
+
+using NodeEngine = engine::Engine<NodeCluster>;
+
+void watch_properties(NodeEngine& run, NodeCluster& cluster, const NodeOptions<NodeBase>& options) {
+    cluster.world().goals = &run.goals();
+    cluster.world().violate = [&run](const std::string& property, const std::string& text) {
+        run.violate(property.empty() ? "check()" : property, {.text = text});
+    };
+    for (const std::string& goal : options.goals)
+        run.goals().declare(goal);
+    for (const auto& property : options.invariants) {
+        run.watch(
+            property.name, [&cluster, holds = property.holds]() -> std::optional<engine::Broken> {
+                if (holds(cluster.settled())) return std::nullopt;
+                return engine::Broken{.text = "the invariant does not hold"};
+            });
+    }
+    for (const auto& property : options.eventually) {
+        // "All nodes agree" must not come true because some of them are hidden.
+        const auto holds = [&cluster, typed = property.holds] {
+            std::vector<const NodeBase*> all;
+            for (const NodeId id : cluster.nodes())
+                all.push_back(cluster.at(id).node());
+            return std::ranges::find(all, nullptr) == all.end() && typed(all);
+        };
+        run.expect({.name = property.name, .within = options.within, .holds = holds});
+    }
+}
+
+/// Keeps the clocks of crashed nodes going, and restarts the nodes that had an I/O error.
+void supervise(NodeEngine& run, NodeCluster& cluster) {
+    for (const NodeId id : cluster.nodes()) {
+        if (!run.up(id)) cluster.at(id).advance_clock(1);
+        if (!cluster.at(id).io_failed()) continue;
+        run.crash(id);
+        run.restart(id);
+    }
+}
+
+} // namespace
+
+Protocol erased_protocol(
+    const std::string& name, const MakeNode& make, const NodeOptions<NodeBase>& options) {
+    Parts<NodeCluster> parts;
+    parts.settings = options.settings;
+    parts.settings.push_back({std::string(sync_steps_setting), 0, 1'000'000});
+    parts.make = [make, settings = parts.settings](const Scenario& scenario) {
+        return std::make_unique<NodeCluster>(scenario, make, settings);
+    };
+    parts.prepare = [options](NodeEngine& run, NodeCluster& cluster) {
+        watch_properties(run, cluster, options);
+    };
+    parts.after_step = supervise;
+    parts.leader_term = [](const NodeCluster& cluster, NodeId id) {
+        return cluster.at(id).leader_term();
+    };
+    parts.sessions = true; // which also allows deletes
+    parts.refuse = [](const Scenario& scenario) -> std::optional<Objection> {
+        if (!scenario.workload || !scenario.workload->sessions) return std::nullopt;
+        return Objection{"workload.sessions", "sim::Node does not support client sessions"};
+    };
+    return protocol(name, std::move(parts));
+}
+
+} // namespace promtact::sim::detail

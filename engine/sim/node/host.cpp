@@ -1,0 +1,212 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// The event loop of one node, and the calls that the node makes into it.
+#include <algorithm>
+
+#include "host_internal.hpp"
+
+namespace promtact::sim {
+namespace {
+
+constexpr Purpose node_purpose = user_purpose(6);
+constexpr std::uint64_t handlers_per_step_max = 100'000;
+
+/// Passes the host to NodeBase(), so that users' constructors can call id() and forward nothing.
+thread_local detail::NodeHost* starting_host = nullptr;
+
+detail::NodeHost& take_starting_host() {
+    const bool constructed_by_node_protocol = starting_host != nullptr;
+    PROMTACT_ASSERT(constructed_by_node_protocol);
+    return *std::exchange(starting_host, nullptr);
+}
+
+} // namespace
+
+namespace detail {
+
+NodeHost::NodeHost(NodeWorld& world, NodeId id)
+    : world_(world), id_(id), disk_(
+                                  world.pool, {.seed = world.scenario.seed,
+                                               .node = id,
+                                               .limits = {.atomic_bytes = 512},
+                                               .tick_ns = world.scenario.tick_ns}),
+      sync_steps_(setting_of(world.scenario, sync_steps_setting, 1)) {}
+
+void NodeHost::submit(const Request& request) {
+    unanswered_[request.client] = request.id;
+    inbox_.push_back({now_, request});
+}
+
+void NodeHost::take_answers(std::vector<engine::ClientAnswer>& answers) {
+    answers.insert(answers.end(), answers_.begin(), answers_.end());
+    answers_.clear();
+}
+
+void NodeHost::crash() {
+    node_.reset();
+    // Like a connection reset. Clients that waited for their timeout instead would sit out the
+    // steps after a restart, which is when lost data shows.
+    for (const auto& [client, id] : std::exchange(unanswered_, {}))
+        answers_.push_back({.client = client, .id = id, .done = false, .unknown = true});
+    cache_.clear();
+    timers_.clear();
+    inbox_.clear();
+    effects_.clear();
+    leader_term_.reset();
+    io_failed_ = false;
+}
+
+void NodeHost::start() {
+    io_failed_ = !load_files();
+    if (io_failed_) return;
+    starting_host = this;
+    node_ = world_.make();
+    node_->on_start();
+}
+
+void NodeHost::run(engine::Outbox<NodeMessage>& outbox) {
+    if (!node_ && !io_failed_) start();
+    for (std::uint64_t handled = 0; !io_failed_ && flush(outbox) && handle_next(); ++handled)
+        if (handled == handlers_per_step_max) return misuse("endless messages to itself");
+}
+
+/// Carries out effects in order. Returns false while one waits for the disk.
+bool NodeHost::flush(engine::Outbox<NodeMessage>& outbox) {
+    for (; !effects_.empty(); effects_.pop_front()) {
+        auto* effect = &effects_.front();
+        if (auto* request = std::get_if<DiskRequest>(effect)) {
+            if (!complete(*request)) return false;
+        } else if (const auto* answer = std::get_if<engine::ClientAnswer>(effect)) {
+            answers_.push_back(*answer);
+            const auto open = unanswered_.find(answer->client);
+            if (open != unanswered_.end() && open->second == answer->id) unanswered_.erase(open);
+        } else if (auto& message = std::get<NodeMessage>(*effect); message.route.to == id_) {
+            deliver(message);
+        } else {
+            outbox.send(std::move(message));
+        }
+    }
+    return true;
+}
+
+/// Runs the handler of the oldest timer or input, so that neither starves the other.
+bool NodeHost::handle_next() {
+    const auto timer =
+        std::ranges::min_element(timers_, {}, [](const auto& one) { return one.second; });
+    const std::uint64_t oldest = inbox_.empty() ? now_ : inbox_.front().arrived;
+    if (timer != timers_.end() && timer->second <= oldest) {
+        node_->on_timer(timers_.extract(timer).key());
+        return true;
+    }
+    if (inbox_.empty()) return false;
+    const Input input = std::move(inbox_.front());
+    inbox_.pop_front();
+    if (const auto* message = std::get_if<NodeMessage>(&input.what)) {
+        node_->receive_erased(message->route.from, message->body->message);
+    } else {
+        node_->on_request(std::get<Request>(input.what));
+    }
+    return true;
+}
+
+void NodeHost::misuse(const std::string& text) const {
+    world_.violate(
+        "sim::Node is used correctly", "node " + std::to_string(id_.value()) + ": " + text);
+}
+
+} // namespace detail
+
+NodeBase::NodeBase() : host_(take_starting_host()) {}
+
+NodeId NodeBase::id() const {
+    return host_.id_;
+}
+
+std::uint32_t NodeBase::cluster_size() const {
+    return host_.world_.scenario.nodes;
+}
+
+std::uint64_t NodeBase::now() const {
+    return host_.now_;
+}
+
+void NodeBase::set_timer(std::uint64_t timer, std::uint64_t ticks) {
+    host_.timers_[timer] = now() + std::clamp<std::uint64_t>(ticks, 1, UINT64_MAX - now());
+}
+
+void NodeBase::cancel_timer(std::uint64_t timer) {
+    host_.timers_.erase(timer);
+}
+
+std::uint64_t NodeBase::random(std::uint64_t low, std::uint64_t high) {
+    if (low > high) host_.misuse("random(low, high) with low above high");
+    const ChoiceStream stream(host_.world_.scenario.seed, node_purpose, id().value());
+    return stream.between({host_.draws_++}, low, std::max(low, high));
+}
+
+Files& NodeBase::files() {
+    return host_;
+}
+
+const Files& NodeBase::files() const {
+    return host_;
+}
+
+void NodeBase::reply(const Request& request, std::optional<std::uint64_t> value) {
+    if (request.command == Command::compare_and_set) {
+        return host_.misuse("reply() to a compare-and-set: use reply_cas() or reject(), or set "
+                            "\"compareAndSets\": 0 in the workload");
+    }
+    if (request.command != Command::read) value.reset();
+    host_.effects_.emplace_back(
+        engine::ClientAnswer{.client = request.client, .id = request.id, .value = value});
+}
+
+void NodeBase::reply_cas(const Request& request, bool swapped) {
+    if (request.command != Command::compare_and_set)
+        return host_.misuse("reply_cas() to a request that is no compare-and-set");
+    host_.effects_.emplace_back(
+        engine::ClientAnswer{.client = request.client, .id = request.id, .succeeded = swapped});
+}
+
+void NodeBase::reject(const Request& request) {
+    host_.effects_.emplace_back(
+        engine::ClientAnswer{.client = request.client, .id = request.id, .done = false});
+}
+
+void NodeBase::check(bool holds, std::string_view property) {
+    if (holds) return;
+    host_.world_.violate(std::string(property), "violated on node " + std::to_string(id().value()));
+}
+
+void NodeBase::reach(std::string_view goal) {
+    engine::Goals& goals = *host_.world_.goals;
+    if (std::ranges::count(goals.all(), goal, &engine::Goals::Goal::sentence) == 0)
+        return host_.misuse("goal \"" + std::string(goal) + "\" is not in NodeOptions::goals");
+    goals.reach(goal);
+}
+
+std::uint64_t NodeBase::setting(std::string_view name, std::uint64_t fallback) const {
+    if (std::ranges::count(host_.world_.settings, name, &SettingRange::name) == 0)
+        host_.misuse("setting \"" + std::string(name) + "\" is not in NodeOptions::settings");
+    return setting_of(host_.world_.scenario, name, fallback);
+}
+
+void NodeBase::set_leader_term(std::optional<std::uint64_t> term) {
+    host_.leader_term_ = term;
+}
+
+void NodeBase::post_erased(std::optional<NodeId> to, std::any message, std::string text) {
+    using Body = detail::NodeMessage::Body;
+    // The receivers share one body.
+    const auto body = std::make_shared<const Body>(Body{std::move(message), std::move(text)});
+    const auto post = [&](NodeId receiver) {
+        host_.effects_.emplace_back(detail::NodeMessage{{id(), receiver}, body});
+    };
+    if (to) return post(*to);
+    for (std::uint32_t node = 1; node <= cluster_size(); ++node)
+        post(NodeId(node));
+}
+
+} // namespace promtact::sim

@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// The simulated process around one sim::Node.
+//
+// A handler runs to its end at once, against a cache of the node's files. Its disk requests,
+// messages and replies are queued as effects and carried out in order, and the node gets no input
+// until the queue is empty. To the rest of the cluster that is a thread which blocks in fsync and
+// can crash there, without the cost of a stack per node.
+#pragma once
+
+#include <deque>
+#include <map>
+
+#include <promtact/engine/sim_disk.hpp>
+#include <promtact/sim/node.hpp>
+
+namespace promtact::sim::detail {
+
+inline constexpr std::string_view sync_steps_setting = "syncSteps";
+
+struct NodeMessage {
+    struct Body {
+        std::any message{};
+        std::string text{};
+    };
+    engine::Route route{};
+    std::shared_ptr<const Body> body{}; // shared by a broadcast and by duplicates
+};
+
+/// What the nodes of one run have in common.
+struct NodeWorld {
+    Scenario scenario{};
+    MakeNode make{};
+    std::vector<SettingRange> settings{};
+    disk::Pool pool{512};
+    engine::Goals* goals = nullptr;
+    std::function<void(std::string property, std::string text)> violate{};
+};
+
+class NodeHost final : public Files {
+  public:
+    NodeHost(NodeWorld& world, NodeId id);
+    ~NodeHost() override { node_.reset(); } // first, since its destructor may call the host
+
+    void advance_clock(std::uint64_t ticks) { now_ += ticks; }
+    void deliver(const NodeMessage& message) { inbox_.push_back({now_, message}); }
+    void submit(const Request& request);
+    /// Starts the node if necessary and runs handlers until it is idle or waits for the disk.
+    void run(engine::Outbox<NodeMessage>& outbox);
+    void take_answers(std::vector<engine::ClientAnswer>& answers);
+    void crash();
+
+    [[nodiscard]] engine::SimDisk& disk() { return disk_; }
+    [[nodiscard]] const NodeBase* node() const { return node_.get(); }
+    [[nodiscard]] bool blocked() const { return !effects_.empty(); }
+    [[nodiscard]] bool io_failed() const { return io_failed_; }
+    [[nodiscard]] std::optional<std::uint64_t> leader_term() const { return leader_term_; }
+
+    [[nodiscard]] std::optional<std::string> read(const std::string& name) const override;
+    [[nodiscard]] std::vector<std::string> list() const override;
+    void write(const std::string& name, std::string_view bytes) override;
+    void append(const std::string& name, std::string_view bytes) override;
+    void sync(const std::string& name) override;
+    void rename(const std::string& name, const std::string& new_name) override;
+    void remove(const std::string& name) override;
+    void sync_directory() override;
+
+  private:
+    friend class sim::NodeBase;
+
+    struct DiskRequest {
+        IoKind kind = IoKind::read;
+        std::string name{};
+        std::string new_name{};
+        std::uint64_t offset = 0;
+        std::string bytes{};
+        std::optional<std::uint64_t> due{};
+        bool submitted = false;
+    };
+    struct Input {
+        std::uint64_t arrived = 0;
+        std::variant<NodeMessage, Request> what{};
+    };
+
+    void start();
+    bool handle_next();
+    bool flush(engine::Outbox<NodeMessage>& outbox);
+    void misuse(const std::string& text) const;
+
+    bool load_files();
+    bool complete(DiskRequest& request);
+    void queue(DiskRequest request) { effects_.emplace_back(std::move(request)); }
+    [[nodiscard]] bool require_name(const std::string& name) const;
+    [[nodiscard]] bool require_file(const std::string& name, const std::string& call) const;
+
+    NodeWorld& world_;
+    NodeId id_;
+    engine::SimDisk disk_;
+    std::uint64_t sync_steps_;
+    std::uint64_t now_ = 0;
+    std::uint64_t draws_ = 0;
+    std::vector<engine::ClientAnswer> answers_{};
+
+    // Lost in a crash.
+    std::unique_ptr<NodeBase> node_{};
+    std::map<std::string, std::string> cache_{};
+    std::map<std::uint64_t, std::uint64_t> timers_{};     // due time by timer
+    std::map<std::uint64_t, std::uint64_t> unanswered_{}; // request id by client
+    std::deque<Input> inbox_{};
+    std::deque<std::variant<NodeMessage, engine::ClientAnswer, DiskRequest>> effects_{};
+    std::optional<std::uint64_t> leader_term_{};
+    bool io_failed_ = false;
+};
+
+} // namespace promtact::sim::detail

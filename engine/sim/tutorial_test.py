@@ -1,0 +1,78 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright the Promtact authors
+"""Runs the commands of docs/TUTORIAL.md against the libraries of a build tree.
+
+Usage: tutorial_test.py BUILD_TREE
+
+Each line of an `sh` block must exit with 0, or with N if it ends in "# exit N". Each line of a
+`cpp` block must occur in the generated project.
+"""
+import os
+import pathlib
+import re
+import subprocess
+import sys
+import tempfile
+
+PAGE = (pathlib.Path(__file__).parents[2] / "docs/TUTORIAL.md").read_text()
+TREE = pathlib.Path(sys.argv[1]).resolve()
+SOURCE = pathlib.Path("register.hpp")
+
+
+def shell(command: str, code: int = 0) -> str:
+    done = subprocess.run(command, shell=True, text=True, stdout=subprocess.PIPE,
+                          stderr=subprocess.STDOUT)
+    print(f"$ {command}\n{done.stdout}", flush=True)
+    assert done.returncode == code, f"exit {done.returncode}, expected {code}"
+    return done.stdout
+
+
+def lines_of(language: str) -> list[str]:
+    return "".join(re.findall(f"```{language}\n(.*?)```", PAGE, re.DOTALL)).splitlines()
+
+
+def follow_the_page() -> None:
+    for line in lines_of("sh"):
+        if line.startswith("cd "):
+            os.chdir(line[3:])
+        else:
+            shell(line, int(line.partition("# exit ")[2] or 0))
+    assert "linearizable" in pathlib.Path("bug.html").read_text()
+    for line in lines_of("cpp"):
+        assert line.strip() in SOURCE.read_text(), line
+
+
+def a_missing_fsync_is_found(correct: str) -> None:
+    """The page itself removes the directory sync."""
+    SOURCE.write_text(correct.replace('files().sync("tmp");', ""))
+    shell("cmake --build build")
+    output = shell("build/abd sweep -c scenario.json --seeds 200 --shrink-runs 0", 1)
+    assert "verdict   fail" in output
+
+
+def wrong_handlers_do_not_compile(correct: str) -> None:
+    """Even without `override`. All variants share one compilation."""
+    slips = [("on_start", "on_begin"), ("on_timer(std::uint64_t", "on_timer(int"),
+             ("on_request(const", "on_request("), ("on_message", "onMessage"),
+             ("describe() const override", "describe()"),
+             ("  private:", "void on_restart() {} private:")]
+    pathlib.Path("slips.cpp").write_text("".join(
+        correct.replace(*slip).replace(" override", "").replace("abd", f"abd{n}")
+        + f'auto p{n} = promtact::sim::node_protocol<abd{n}::Register>("p");\n'
+        for n, slip in enumerate(slips)))
+    output = shell("c++ -std=c++20 -fsyntax-only -I../prefix/include slips.cpp", 1)
+    assert len(re.findall("error: .*A node needs: void on_start", output)) == len(slips) - 1
+    assert "on_restart is never called" in output
+
+
+with tempfile.TemporaryDirectory() as work:
+    os.chdir(work)
+    subprocess.run(["cmake", "--install", str(TREE), "--component", "dev", "--prefix",
+                    f"{work}/prefix"], check=True, stdout=subprocess.DEVNULL)
+    # "None" compiles without optimisation or debug information, in less than half the time.
+    os.environ.update(PATH=f"{TREE}/bin:{os.environ['PATH']}", CMAKE_PREFIX_PATH=f"{work}/prefix",
+                      CMAKE_BUILD_TYPE="None", LC_ALL="C")
+    follow_the_page()
+    fixed = SOURCE.read_text()
+    a_missing_fsync_is_found(fixed)
+    wrong_handlers_do_not_compile(fixed)
