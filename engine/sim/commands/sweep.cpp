@@ -162,11 +162,11 @@ Result<void> keep_failure(
 }
 
 int put_together(const Tool& tool, const harness::FlagSet& set, const SweepFlags& flags) {
-    if (const auto other = set.given_besides({"out", "json"})) {
+    if (const auto other = set.given_besides({"out", "json", "verbose"})) {
         return refuse(
             tool, fmt::format(
                       "{} has no meaning with {}: merging results runs nothing and "
-                      "takes only --out and --json",
+                      "takes only --out, --json and --verbose",
                       *other, flags.merged.front()));
     }
     const std::vector<std::filesystem::path> read(flags.merged.begin(), flags.merged.end());
@@ -180,7 +180,7 @@ int put_together(const Tool& tool, const harness::FlagSet& set, const SweepFlags
     }
     const Result<SweepReport> sum = merge(parts);
     if (!sum) return refuse(tool, sum.error());
-    std::fputs((flags.json ? write_sweep(*sum) : text_of(*sum)).c_str(), stdout);
+    std::fputs((flags.json ? write_sweep(*sum) : text_of(*sum, flags.verbose)).c_str(), stdout);
     if (!flags.out.empty()) {
         const auto saved = write_file_atomic(flags.out, write_sweep(*sum));
         if (!saved) return refuse(tool, saved.error());
@@ -288,7 +288,8 @@ int run_sweep(const Tool& tool, std::span<const std::string> arguments) {
     if (!report) return refuse(tool, report.error());
     Result<void> saved;
     if (!flags.out.empty()) saved = write_file_atomic(flags.out, write_sweep(*report));
-    std::fputs((flags.json ? write_sweep(*report) : text_of(*report)).c_str(), stdout);
+    std::fputs(
+        (flags.json ? write_sweep(*report) : text_of(*report, flags.verbose)).c_str(), stdout);
     if (InterruptGuard::seen() && !flags.json) std::fputs(go_on(flags, *report).c_str(), stdout);
     std::fflush(stdout);
     if (!report->failures.empty()) {

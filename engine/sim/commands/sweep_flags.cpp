@@ -51,6 +51,7 @@ void define(harness::FlagSet& set, const Tool& tool, SweepFlags& flags) {
         "seed-seconds", flags.seed_seconds, 0, 86'400,
         "time limit per seed, after which the run is stuck; 0: none");
     set.flag("keep-going", flags.keep_going, "continue after a failure");
+    set.flag("verbose", flags.verbose, "also list the goals that the verdict does not depend on");
     set.flag("json", flags.json, "print JSON");
     set.positionals("file", flags.merged, 0, 65'536, "results of shards to merge");
     set.footer(footer(

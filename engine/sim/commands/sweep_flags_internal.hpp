@@ -38,6 +38,7 @@ struct SweepFlags {
     std::string shrink_time = "30s";
     std::uint64_t seed_seconds = 60;
     bool keep_going = false;
+    bool verbose = false;
     bool json = false;
     std::vector<std::string> merged{};
 };

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include <promtact/base/numbers.hpp>
@@ -28,9 +30,20 @@ std::string struck_text(const SweepTotals& totals) {
     return fmt::format("fired     {}\n", text.empty() ? "nothing" : text);
 }
 
+/// Without `verbose`, only the goals that the verdict depends on.
+std::string sweep_goals_text(const SweepReport& report, bool verbose) {
+    std::string text;
+    for (const engine::Goals::Goal& goal : report.totals.goals) {
+        const bool expected = std::ranges::count(report.scenario.expect.goals, goal.sentence) > 0;
+        if (verbose || expected || !goal.seldom)
+            text += fmt::format("goal      {}: reached {} times\n", goal.sentence, goal.times);
+    }
+    return text;
+}
+
 } // namespace
 
-std::string text_of(const SweepReport& report) {
+std::string text_of(const SweepReport& report, bool verbose) {
     const SweepTotals& totals = report.totals;
     const bool by_priorities = report.strategy == to_string(StrategyKind::pct);
     std::string text = fmt::format(
@@ -56,8 +69,7 @@ std::string text_of(const SweepReport& report) {
                 "runs      {} {}\n", to_string(engine::all_verdicts[i]), totals.verdicts[i]);
         }
     }
-    for (const engine::Goals::Goal& goal : totals.goals)
-        text += fmt::format("goal      {}: reached {} times\n", goal.sentence, goal.times);
+    text += sweep_goals_text(report, verbose);
     for (std::size_t i = 0; i < totals.faults.size(); ++i) {
         text +=
             fmt::format("fault     {}: {}\n", name_of(report.scenario.faults[i]), totals.faults[i]);

@@ -9,6 +9,6 @@
 namespace promtact::sim {
 
 /// What a sweep found, for people.
-std::string text_of(const SweepReport& report);
+std::string text_of(const SweepReport& report, bool verbose);
 
 } // namespace promtact::sim

@@ -31,7 +31,7 @@ NodeHost::NodeHost(NodeWorld& world, NodeId id)
                                                .node = id,
                                                .limits = {.atomic_bytes = 512},
                                                .tick_ns = world.scenario.tick_ns}),
-      sync_steps_(setting_of(world.scenario, sync_steps_setting, 1)) {}
+      sync_steps_(setting_of(world.scenario, std::string(sync_steps_setting), 1)) {}
 
 void NodeHost::submit(const Request& request) {
     unanswered_[request.client] = request.id;
@@ -190,7 +190,7 @@ void NodeBase::reach(std::string_view goal) {
 std::uint64_t NodeBase::setting(std::string_view name, std::uint64_t fallback) const {
     if (std::ranges::count(host_.world_.settings, name, &SettingRange::name) == 0)
         host_.misuse("setting \"" + std::string(name) + "\" is not in NodeOptions::settings");
-    return setting_of(host_.world_.scenario, name, fallback);
+    return setting_of(host_.world_.scenario, std::string(name), fallback);
 }
 
 void NodeBase::set_leader_term(std::optional<std::uint64_t> term) {
