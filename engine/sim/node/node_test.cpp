@@ -127,7 +127,7 @@ TEST(Node, SurvivesDiskErrorsButNotADiskThatLies) {
             cell(store_safely),
             case_with(
                 restarts +
-                R"(, "faults": [{"type": "disk", "nodes": 1, "start": 20, "end": 150, "fault": )" +
+                R"(, "faults": [{"type": "disk", "nodes": 1, "end": 150, "fault": )" +
                 fault + "}]"));
     };
     EXPECT_EQ(failures(R"("eio", "probability": 100000)"), 0);
