@@ -126,8 +126,7 @@ TEST(Node, SurvivesDiskErrorsButNotADiskThatLies) {
         return failing_seeds(
             cell(store_safely),
             case_with(
-                restarts +
-                R"(, "faults": [{"type": "disk", "nodes": 1, "end": 150, "fault": )" +
+                restarts + R"(, "faults": [{"type": "disk", "nodes": 1, "end": 150, "fault": )" +
                 fault + "}]"));
     };
     EXPECT_EQ(failures(R"("eio", "probability": 100000)"), 0);
