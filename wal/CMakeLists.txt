@@ -3,8 +3,11 @@
 promtact_library(wal SOURCES format/block.cpp storage/device_journal.cpp storage/device_storage.cpp
   storage/fault_storage.cpp format/format.cpp format/frame.cpp format/frame_builder.cpp core/judge.cpp
   core/log_commit.cpp core/log_core.cpp core/log_maintain.cpp core/log_open.cpp core/log_read.cpp format/record.cpp
-  legacy/recovery.cpp core/scan.cpp core/scan_verdict.cpp
+  legacy/recovery.cpp core/scan.cpp core/scan_verdict.cpp format/checksum_avx2.cpp
   DEPENDS promtact::base)
+if(CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
+  set_source_files_properties(format/checksum_avx2.cpp PROPERTIES COMPILE_OPTIONS "-mavx2;-O3")
+endif()
 
 # Snapshots and importers: the part of promtact::wal that is not the log itself.
 if(TARGET promtact_wal) # left out where a dependency of base is missing

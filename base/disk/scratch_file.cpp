@@ -12,6 +12,7 @@
 
 #include <linux/magic.h>
 
+#include <promtact/base/huge_pages.hpp>
 #include <promtact/base/kill_point.hpp>
 #include <promtact/base/list_directory.hpp>
 #include <promtact/base/scratch_file.hpp>
@@ -116,7 +117,9 @@ Result<void> ScratchFile::fill_with_zeros(std::uint64_t bytes) {
 }
 
 Result<void> fill_with_zeros(int fd, std::uint64_t bytes, const std::string& name) {
-    constexpr std::uint64_t chunk_bytes = 1U << 20;
+    // Zero the file as the WAL zeroes a segment: 512 KiB at a time, from a huge page. On a virtual
+    // disk, the shape of the first write changes the cost of later overwrites by up to 10 %.
+    constexpr std::uint64_t chunk_bytes = 512U << 10;
     PROMTACT_ASSERT(bytes % 4096 == 0); // every direct I/O alignment in use divides it
     const auto attempt = "write zeros to " + name;
     // Not posix_fallocate(3): where the filesystem cannot, it writes single bytes, which O_DIRECT
@@ -125,8 +128,9 @@ Result<void> fill_with_zeros(int fd, std::uint64_t bytes, const std::string& nam
         return Error::from_errno(errno, "reserve " + std::to_string(bytes) + " bytes in " + name);
     kill_point();
     const std::unique_ptr<void, decltype(&std::free)> chunk{
-        std::aligned_alloc(4096, chunk_bytes), &std::free};
+        std::aligned_alloc(huge_page_bytes, huge_page_bytes), &std::free};
     PROMTACT_ASSERT(chunk != nullptr);
+    prefer_huge_pages({static_cast<std::byte*>(chunk.get()), huge_page_bytes});
     std::fill_n(
         static_cast<unsigned char*>(chunk.get()), chunk_bytes, static_cast<unsigned char>(0));
     for (std::uint64_t at = 0; at < bytes;) {

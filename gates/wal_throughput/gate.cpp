@@ -71,18 +71,15 @@ class Writers {
             end(std::nullopt);
         }));
         std::unique_lock lock(mutex_);
-        wake_.wait(lock, [this] { return ended_ == started_; });
+        wake_.wait(lock, [this] { return done_; });
         if (failure_) return *failure_;
         return end_ns_ - begin_ns_;
     }
 
   private:
     void append() {
-        {
-            const std::lock_guard lock(mutex_);
-            if (started_ > records_ || failure_) return;
-            ++started_;
-        }
+        if (started_ > records_ || failure_) return;
+        ++started_;
         const auto lsn = log_->append(payload_, {}, [this](wal::Lsn, Log::Outcome outcome) {
             if (outcome == Log::Outcome::durable) append();
             end(outcome == Log::Outcome::durable
@@ -92,11 +89,12 @@ class Writers {
         if (!lsn) end(lsn.error());
     }
     void end(std::optional<Error> failure) {
-        const std::lock_guard lock(mutex_);
         ++ended_;
         if (failure && !failure_) failure_ = std::move(failure);
         if (ended_ != started_) return;
         end_ns_ = clock_.now_ns();
+        const std::lock_guard lock(mutex_);
+        done_ = true;
         wake_.notify_one();
     }
 
@@ -107,11 +105,12 @@ class Writers {
     MonotonicClock clock_{};
     std::uint64_t begin_ns_ = 0;
     std::uint64_t end_ns_ = 0;
-    std::mutex mutex_{}; // guards what follows
-    std::condition_variable wake_{};
     std::uint64_t started_ = 0;
     std::uint64_t ended_ = 0;
     std::optional<Error> failure_{};
+    std::mutex mutex_{}; // guards done_; until it is set, the rest belongs to the log's thread
+    std::condition_variable wake_{};
+    bool done_ = false;
 };
 
 struct Pairs {

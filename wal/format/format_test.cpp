@@ -7,6 +7,7 @@
 
 #include <promtact/base/bytes.hpp>
 #include <promtact/base/crc32c.hpp>
+#include <promtact/base/trace_hash.hpp>
 #include <promtact/wal/frame.hpp>
 
 #include "test_paths.hpp"
@@ -265,6 +266,17 @@ TEST(WalFormat, FramesOfEverySizeFollowEachOther) {
             if (after < 3950)
                 expect_round_trip(builder, std::span(buffer).first(block_bytes), after);
         }
+    }
+}
+
+TEST(WalBlockChecksum, EqualsThePortableHashAtEveryLength) {
+    Block block{};
+    for (std::size_t i = 0; i < block.size(); ++i)
+        block[i] = static_cast<std::byte>(i * i / 7);
+
+    for (std::size_t bytes = 0; bytes <= block.size(); ++bytes) {
+        const auto part = std::span<const std::byte>(block).last(bytes);
+        ASSERT_EQ(block_checksum(part), static_cast<std::uint32_t>(digest128(part).low)) << bytes;
     }
 }
 

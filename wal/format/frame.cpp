@@ -4,6 +4,7 @@
 
 #include <promtact/base/trace_hash.hpp>
 
+#include "checksum_avx2_internal.hpp"
 #include "frame_internal.hpp"
 
 namespace promtact::wal {
@@ -64,6 +65,9 @@ std::string_view to_string(FrameKind kind) noexcept {
 }
 
 std::uint32_t block_checksum(std::span<const std::byte> bytes) noexcept {
+#if defined(__x86_64__)
+    if (__builtin_cpu_supports("avx2")) return block_checksum_avx2(bytes.data(), bytes.size());
+#endif
     return static_cast<std::uint32_t>(digest128(bytes).low);
 }
 

@@ -104,12 +104,16 @@ void Log::Flusher::run() {
 }
 
 void Log::Flusher::turn(std::unique_lock<std::mutex>& lock) {
-    core_->pump(now_ns(), LogCore::Group::gather);
+    std::uint64_t now = now_ns();
+    if (blocked_ > 0 || released_ > 0) { // only blocked threads are gathered
+        core_->pump(now, LogCore::Group::gather);
+        settle();
+        gather(lock);
+        now = now_ns();
+    }
+    core_->pump(now);
     settle();
-    gather(lock);
-    core_->pump(now_ns());
-    settle();
-    if (mailbox_->take_requests(requests_) > 0) committed_at_ns_ = now_ns();
+    if (mailbox_->take_requests(requests_) > 0) committed_at_ns_ = now;
     if (!calls_.empty() || mailbox_->in_flight() > 0) {
         work(lock);
     } else if (!over()) {
@@ -119,13 +123,14 @@ void Log::Flusher::turn(std::unique_lock<std::mutex>& lock) {
 
 /// Gives every append that has an outcome its outcome.
 void Log::Flusher::settle() {
-    std::array<AppendDone, 64> done{};
+    std::array<AppendDone, 2> done{};
     for (;;) {
         const std::size_t count = core_->take_done(done);
         for (std::size_t i = 0; i < count; ++i) {
             while (!entries_.empty() && entries_.front().lsn <= done[i].last) {
                 Entry& entry = entries_.front();
                 if (entry.blocked != nullptr) {
+                    --blocked_;
                     ++released_;
                     bedrooms_.finished(entry.group);
                     entry.blocked->finish(done[i].outcome);
@@ -163,22 +168,21 @@ void Log::Flusher::gather(std::unique_lock<std::mutex>& lock) {
 }
 
 void Log::Flusher::work(std::unique_lock<std::mutex>& lock) {
-    std::vector<Called> calls = std::exchange(calls_, {});
     const bool in_flight = mailbox_->in_flight() > 0 && !mailbox_->has_mail();
     lock.unlock();
     std::size_t taken = 0;
     while (taken < requests_.size() && opened_.storage->submit(requests_[taken]))
         ++taken;
     requests_.erase(requests_.begin(), requests_.begin() + static_cast<std::ptrdiff_t>(taken));
-    for (Called& call : calls)
+    for (Called& call : calls_)
         call.callback(call.lsn, call.outcome);
-    std::array<IoDone, 64> answers{};
     // A callback may have appended: look at the core before waiting for the disk.
-    const bool waits = in_flight && calls.empty();
+    const bool waits = in_flight && calls_.empty();
+    calls_.clear();
     const std::size_t count =
-        waits ? opened_.storage->wait(answers, storage_wait_ns) : opened_.storage->poll(answers);
+        waits ? opened_.storage->wait(answers_, storage_wait_ns) : opened_.storage->poll(answers_);
     lock.lock();
-    mailbox_->put_answers(std::span(answers).first(count));
+    mailbox_->put_answers(std::span(answers_).first(count));
 }
 
 /// Sleeps until somebody appends, closes or reads, or the core wants to be asked again.

@@ -4,6 +4,7 @@
 // The thread that drives a log core, and the lock that other threads use it under.
 #pragma once
 
+#include <array>
 #include <condition_variable>
 #include <deque>
 #include <memory>
@@ -92,14 +93,17 @@ class Log::Flusher {
     std::optional<Mailbox> mailbox_{};
     std::optional<LogCore> core_{};
     ScanReport report_{};
+    // Used only by the flusher thread, also without the lock.
+    std::vector<Called> calls_{};
+    std::array<IoDone, 64> answers_{};
 
     mutable std::mutex mutex_{};      // guards all below and core_, mailbox_
     std::condition_variable work_{};  // the flusher waits here for something to do
     std::condition_variable event_{}; // others wait here: opened, room, a read, the end
     std::deque<Entry> entries_{};     // in LSN order
-    std::vector<Called> calls_{};     // made by the flusher without the lock
     std::vector<IoOp> requests_{};
     Bedrooms bedrooms_{};
+    std::size_t blocked_ = 0; // entries with a waiting thread
     std::size_t released_ = 0;         // threads given an outcome this turn
     std::size_t arrived_ = 0;          // appends since
     std::size_t gathering_ = 0;        // arrivals the flusher waits for; 0: it does not

@@ -35,6 +35,7 @@ Error Log::Flusher::poison_error() const {
 Result<Lsn>
 Log::Flusher::await(std::unique_lock<std::mutex>& lock, Lsn lsn, BlockedAppend& blocked) {
     const Bedrooms::Word& bed = bedrooms_.of(entries_.back().group);
+    ++blocked_;
     lock.unlock();
     const AppendDone::Outcome outcome = blocked.wait(bed);
     if (outcome == AppendDone::Outcome::durable) return lsn;
@@ -45,7 +46,7 @@ Log::Flusher::await(std::unique_lock<std::mutex>& lock, Lsn lsn, BlockedAppend& 
 Result<Lsn> Log::Flusher::append(
     std::span<const std::byte> payload, RecordTag tag, BlockedAppend* blocked, Callback callback,
     std::chrono::nanoseconds room_timeout) {
-    const auto end = std::chrono::steady_clock::now() + room_timeout;
+    std::optional<std::chrono::steady_clock::time_point> end; // set at the first wait
     std::unique_lock lock(mutex_);
     for (;;) {
         if (stopping_) return Error{Errc::refused, 0, "the log is closing"};
@@ -62,7 +63,8 @@ Result<Lsn> Log::Flusher::append(
         const bool full = lsn.error().code == Errc::busy;
         if (!full || room_timeout.count() <= 0) return lsn;
         if (std::exchange(resting_, false)) work_.notify_one();
-        if (event_.wait_until(lock, end) == std::cv_status::timeout)
+        if (!end) end = std::chrono::steady_clock::now() + room_timeout;
+        if (event_.wait_until(lock, *end) == std::cv_status::timeout)
             return Error{Errc::timeout, 0, "no room in the log within the time given"};
     }
 }
