@@ -104,19 +104,20 @@ void Log::Flusher::run() {
 }
 
 void Log::Flusher::turn(std::unique_lock<std::mutex>& lock) {
-    std::uint64_t now = now_ns();
-    if (blocked_ > 0 || released_ > 0) { // only blocked threads are gathered
-        core_->pump(now, LogCore::Group::gather);
-        settle();
-        gather(lock);
-        now = now_ns();
-    }
-    core_->pump(now);
+    // Only blocked threads are gathered. Without them, one pump usually finds the next work.
+    const bool gathers = blocked_ > 0 || released_ > 0;
+    core_->pump(now_ns(), gathers ? LogCore::Group::gather : LogCore::Group::commit);
     settle();
-    if (mailbox_->take_requests(requests_) > 0) committed_at_ns_ = now;
-    if (!calls_.empty() || mailbox_->in_flight() > 0) {
+    const auto busy = [this] { return !calls_.empty() || mailbox_->in_flight() > 0; };
+    if (gathers || !busy()) {
+        gather(lock);
+        core_->pump(now_ns());
+        settle();
+    }
+    if (mailbox_->take_requests(requests_) > 0 && gathers) committed_at_ns_ = now_ns();
+    if (busy()) {
         work(lock);
-    } else if (!over()) {
+    } else if (started_ && !over()) { // before that, nobody could wake us
         rest(lock);
     }
 }

@@ -103,7 +103,7 @@ class Log::Flusher {
     std::deque<Entry> entries_{};     // in LSN order
     std::vector<IoOp> requests_{};
     Bedrooms bedrooms_{};
-    std::size_t blocked_ = 0; // entries with a waiting thread
+    std::size_t blocked_ = 0;          // entries with a waiting thread
     std::size_t released_ = 0;         // threads given an outcome this turn
     std::size_t arrived_ = 0;          // appends since
     std::size_t gathering_ = 0;        // arrivals the flusher waits for; 0: it does not
