@@ -43,7 +43,7 @@ struct CheckFlags {
     std::vector<std::string> files{};
     std::string model = "auto";
     std::string initial{};
-    std::string nil_reads = "auto";
+    std::string nil_reads = "absent";
     std::string failed_cas = "auto";
     std::string timeout = "60s";
     std::uint64_t max_states = 30'000'000;
@@ -57,7 +57,7 @@ struct CheckFlags {
         for (const Model one : {Model::cas_register, Model::kv, Model::mutex})
             if (model == to_string(one)) options.model = one;
         if (!initial.empty()) options.initial = initial;
-        if (nil_reads != "auto") options.nil_reads_match_any = nil_reads == "any";
+        options.nil_reads_match_any = nil_reads == "any";
         if (failed_cas != "auto") options.failed_cas_is_mismatch = failed_cas == "mismatch";
         return options;
     }
@@ -74,6 +74,8 @@ Result<std::string> load_history_text(const std::string& path) {
         const int cause = errno;
         return Error::from_errno(cause, "open " + path);
     }
+    if (S_ISDIR(status.st_mode))
+        return Error{Errc::invalid_argument, 0, path + " is a directory; name its history.edn"};
     if (static_cast<std::size_t>(status.st_size) > size_max) return too_large;
     std::string text;
     text.reserve(static_cast<std::size_t>(status.st_size));
@@ -133,8 +135,7 @@ int run_check(std::span<const std::string> arguments) {
     set.positionals("file", flags.files, 1, 1, "Jepsen EDN, JSON or log lines; - for stdin");
     set.choice("model", flags.model, {"auto", "cas-register", "kv", "mutex"}, "the data type");
     set.text("initial", flags.initial, "initial value of every key; nil for absent");
-    set.choice(
-        "nil-reads", flags.nil_reads, {"auto", "absent", "any"}, "what a read of nil matches");
+    set.choice("nil-reads", flags.nil_reads, {"absent", "any"}, "what a read of nil matches");
     set.choice(
         "failed-cas", flags.failed_cas, {"auto", "mismatch", "ignore"},
         "meaning of a failed cas that names no error");

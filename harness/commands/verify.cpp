@@ -30,6 +30,7 @@ exit codes:
   0  every search was complete and found no violation, and every mutant was rejected
   1  a violation, an incomplete search, a missed reachability goal or a surviving mutant
   2  bad flag, no jar, no java, a timeout, or TLC gave no result
+  130  interrupted
 )";
 
 struct VerifyRequest {

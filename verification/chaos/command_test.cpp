@@ -122,6 +122,17 @@ TEST_F(ChaosCommand, AClusterThatDoesNotRecoverIsStuck) {
     expect(scenario("", "type=info"), 1, {"verdict: stuck", "waited 3s for client 0 of node 1"});
 }
 
+TEST_F(ChaosCommand, AClusterThatOnlyAnswersReadsIsStuck) {
+    patience = "3s";
+    const Words words = scenario("");
+    ASSERT_TRUE(write_file_atomic(directory / "client.sh", R"sh(
+        while read -r line; do
+          case $line in *write*) type=fail;; *) type=ok;; esac
+          echo "{\"type\": \"$type\", \"value\": null}"
+        done)sh"));
+    expect(words, 1, {"verdict: stuck"});
+}
+
 TEST_F(ChaosCommand, ABrokenClientIsAnErrorAndAHungOneIsRestarted) {
     expect(scenario("", "echo oops >&2; exit 3"), 1, {"verdict: error", "code 3", "oops"});
     expect(scenario("", "echo hello"), 1, {"verdict: error", "printed `hello`"});

@@ -190,8 +190,8 @@ Result<std::string> Nodes::waiting_for() {
         if (nodes_[id - 1].ready) continue;
         PROMTACT_TRY_ASSIGN(nodes_[id - 1].ready, probe(id));
         if (nodes_[id - 1].ready) continue;
-        return "node " + std::to_string(id) + " to pass its readiness check" +
-               point_to_log(node_log(options_.out, id));
+        return "node " + std::to_string(id) + " to pass its readiness check at 192.0.2." +
+               std::to_string(id) + point_to_log(node_log(options_.out, id));
     }
     return std::string();
 }

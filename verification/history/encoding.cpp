@@ -5,6 +5,26 @@
 #include "encoding_internal.hpp"
 
 namespace promtact::history::detail {
+namespace {
+
+/// Removes the colour and erase codes that a terminal capture or `grep --color` leaves.
+void strip_colours(std::string& text) {
+    std::size_t kept = text.find('\x1B');
+    if (kept == std::string::npos) return;
+    for (std::size_t at = kept; at < text.size(); ++at) {
+        const std::size_t end = text.compare(at, 2, "\x1B[") == 0
+                                    ? text.find_first_not_of("0123456789;", at + 2)
+                                    : std::string::npos;
+        if (end != std::string::npos && (text[end] == 'm' || text[end] == 'K')) {
+            at = end;
+        } else {
+            text[kept++] = text[at];
+        }
+    }
+    text.resize(kept);
+}
+
+} // namespace
 
 void append_utf16(std::string& text, std::u16string_view units) {
     for (std::size_t i = 0; i < units.size(); ++i) {
@@ -33,6 +53,7 @@ void normalize_encoding(std::string& text) {
         append_utf16(text, units);
     }
     if (text.starts_with("\xEF\xBB\xBF")) text.erase(0, 3);
+    strip_colours(text);
     if (text.ends_with('\x1A')) text.pop_back();
     for (auto at = text.find('\r'); at != std::string::npos; at = text.find('\r', at + 1))
         if (text[at + 1] != '\n') text[at] = '\n';

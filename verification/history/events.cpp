@@ -67,8 +67,12 @@ std::string_view take_word(std::string_view& text) {
     return word;
 }
 
-/// "[PREFIX] PROCESS :TYPE :F VALUE [ERROR]", where a logger's prefix ends in "-", ":" or "]".
-/// Other lines of a log are skipped.
+bool ends_log_prefix(std::string_view word) {
+    return word.starts_with("jepsen.") || word.ends_with('-') || word.ends_with(':') ||
+           word.ends_with(']');
+}
+
+/// "[PREFIX] PROCESS :TYPE :F VALUE [ERROR]". Other lines of a log are skipped.
 Result<void> visit_log_line(std::string_view text, std::uint64_t line, const EventVisitor& visit) {
     std::array<std::string_view, 3> words{"", "-", take_word(text)}; // prefix, process, type
     if (words[2].starts_with('#') || words[2].starts_with(';')) return {};
@@ -76,8 +80,7 @@ Result<void> visit_log_line(std::string_view text, std::uint64_t line, const Eve
         words = {words[1], words[2], take_word(text)};
         if (words[2].empty()) return {};
     } while ((!words[2].starts_with(':') && !history_phase_from(words[2])) ||
-             !strings::trimmed(words[1], "0123456789").empty() ||
-             std::string_view("-:]").find(words[0].back()) == std::string_view::npos);
+             !strings::trimmed(words[1], "0123456789").empty() || !ends_log_prefix(words[0]));
     const std::string_view function = take_word(text);
     if (!words[2].starts_with(':') || !function.starts_with(':'))
         return error_at(line, "expected PROCESS :TYPE :F VALUE");

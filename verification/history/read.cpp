@@ -133,12 +133,36 @@ class Pairing {
         file_.history.nil_reads_match_any = options_.nil_reads_match_any.value_or(false);
         if (options_.initial != "nil") file_.history.initial = options_.initial;
         file_.may_follow_knossos = (format_ == Format::edn || format_ == Format::json_array) &&
-                                   model_ == Model::cas_register && !keyed_ && !options_.initial &&
-                                   !options_.nil_reads_match_any;
+                                   model_ == Model::cas_register && !keyed_ && !options_.initial;
         return std::move(file_);
     }
 
   private:
+    struct Invocation {
+        std::uint64_t ns = 0;
+        std::uint64_t line = 0;
+    };
+    struct Pending {
+        std::size_t index = 0;
+        Invocation predecessor{}; // the latest one that completed earlier in the file
+    };
+
+    /// Loggers stamp neighbouring events slightly out of order, but one clock cannot put two whole
+    /// operations in the opposite order to the file. Concatenated client logs do.
+    Result<void> check_order(const Operation& operation, Invocation predecessor) {
+        if (file_.history.timed && operation.end_ns < predecessor.ns) {
+            return error_at(
+                operation.line,
+                fmt::format(
+                    "by its time, this operation ended before the one on line {} began; sort the "
+                    "events by time, or remove time if the file's order is right",
+                    predecessor.line));
+        }
+        if (operation.begin_ns > latest_completed_.ns)
+            latest_completed_ = {operation.begin_ns, operation.line};
+        return {};
+    }
+
     std::vector<Operation>& operations() { return file_.history.operations; }
 
     Result<Function> function_of(const Event& event) {
@@ -164,13 +188,14 @@ class Pairing {
     }
 
     Result<void> invoke(const Event& event, std::uint64_t process, Function function) {
-        const auto [entry, added] = pending_.try_emplace(process, operations().size());
+        const auto [entry, added] =
+            pending_.try_emplace(process, Pending{operations().size(), latest_completed_});
         if (!added) {
             return error_at(
                 event.line,
                 fmt::format(
                     "process {} invokes again before its operation of line {} completes", process,
-                    operations()[entry->second].line));
+                    operations()[entry->second.index].line));
         }
         keyed_ |= event.key != &missing;
         Operation& operation = operations().emplace_back();
@@ -200,7 +225,7 @@ class Pairing {
             return error_at(
                 event.line, fmt::format("process {} has no invocation to complete", process));
         }
-        Operation& operation = operations()[entry.mapped()];
+        Operation& operation = operations()[entry.mapped().index];
         const std::optional<std::string> key = value_of(*event.key);
         if (function != operation.function || (key && *key != operation.key)) {
             return error_at(
@@ -212,6 +237,7 @@ class Pairing {
         operation.error = value_of(*event.error).value_or("");
         if (event.node != &missing) operation.node = event.node->text;
         if (phase == HistoryPhase::info) return {};
+        PROMTACT_TRY(check_order(operation, entry.mapped().predecessor));
         operation.outcome = phase == HistoryPhase::ok ? Outcome::ok : Outcome::fail;
         if (function == Function::cas && is_mismatch(event, phase))
             operation.outcome = Outcome::mismatch;
@@ -252,7 +278,8 @@ class Pairing {
     bool tuples_;
     std::optional<Model> model_;
     HistoryFile file_{};
-    std::unordered_map<std::uint64_t, std::size_t> pending_{}; // by process
+    std::unordered_map<std::uint64_t, Pending> pending_{}; // by process
+    Invocation latest_completed_{};
     std::uint64_t position_ = 0;
     std::uint64_t now_ = 0;
     bool keyed_ = false;
@@ -295,19 +322,23 @@ Analysis check_file(HistoryFile& file, const lin::CheckOptions& options) {
     const auto expects_nil = [](const Operation& one) {
         return one.function == Function::cas && !one.expected;
     };
-    if (std::ranges::none_of(history.operations, expects_nil)) history.initial = "0";
-    history.nil_reads_match_any = true;
-    Analysis lenient = check(history, options);
-    if (lenient.verdict == lin::Verdict::violation) {
-        // This conflict holds with or without the conventions.
+    const auto sees_zero = [](const Operation& one) {
+        return one.function == Function::read ? one.value == "0" : one.expected == "0";
+    };
+    if (std::ranges::none_of(history.operations, expects_nil) &&
+        std::ranges::any_of(history.operations, sees_zero)) {
+        history.initial = "0";
+        Analysis from_zero = check(history, options);
+        from_zero.warning = "this verdict assumes that the register starts at 0, as in Knossos; "
+                            "with --initial nil it is a violation: " +
+                            strict.summary;
+        if (from_zero.verdict != lin::Verdict::violation) return from_zero;
         history.initial.reset();
-        history.nil_reads_match_any = false;
-        return lenient;
     }
-    lenient.warning = "this verdict relies on Knossos' conventions; with --nil-reads absent it "
-                      "is a violation: " +
-                      strict.summary;
-    return lenient;
+    if (!history.nil_reads_match_any && strict.summary.find("read nil") != std::string::npos)
+        strict.warning =
+            "Knossos lets a read of nil match any value; --nil-reads any does the same";
+    return strict;
 }
 
 } // namespace promtact::history

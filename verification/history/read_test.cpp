@@ -50,7 +50,9 @@ TEST(HistoryFile, AllFormatsAndEncodingsGiveTheSameOperation) {
              "[" + json + "]", "#jepsen.history.Op" + edn + "#_{:process 1}",
              call("cas", "[1N #_3 2] :at #inst \"2020\" :set #{\\} ##Inf}"),
              "{:process :nemesis :type :info :f :start :value {\"n1\" #{\"n2\"}}}" + edn,
-             "0\t:invoke\t:cas\t[1 2]\r\n0\t:ok\t:cas\t[1 2]", log}) {
+             "0\t:invoke\t:cas\t[1 2]\r\n0\t:ok\t:cas\t[1 2]", log,
+             "\x1B[32mINFO [10:00:00,1] jepsen worker 0 - jepsen.print 0\t:invoke\t:cas\t[1 2]\n"
+             "\x1B[1;32m0\t:ok\x1B[m\x1B[K\t:cas\t[1 2]\x1B[0m"}) {
         const auto file = read_history(text, "h");
         ASSERT_TRUE(file) << text << file.error().context;
         ASSERT_EQ(file->history.operations.size(), 1U) << text;
@@ -78,6 +80,7 @@ TEST(HistoryFile, ErrorsNameTheLineAndTheCause) {
              {call("append", "1") + call("get", "nil", "[1]"), "h:4: append works on strings"},
              {invoke + invoke, "h:2: process 0 invokes again"},
              {invoke + "{:process 0 :type :ok :f :write}", "h:2: f or key differs"},
+             {call("read", "nil :time 3") + call("write", "1 :time 1"), "h:3: by its time"},
              {"{:type :ok}", "h:1: process is missing"},
              {"0 :ok :read 1", "h:1: process 0 has no invocation"},
              {"0 :invoke :read nil\n0 :ok :read", "h:2: a value is missing"},
@@ -96,11 +99,11 @@ TEST(HistoryFile, WithoutACompletedOperationItIsVacuous) {
         EXPECT_EQ(checked(text).verdict, Verdict::vacuous) << text;
 }
 
-TEST(HistoryFile, KnossosConventionsNeverHideALostWriteSilently) {
+TEST(HistoryFile, KnossosConventionsNeverHideALostWrite) {
     const std::string lost = call("write", "1") + call("read", "nil");
-    EXPECT_EQ(checked(lost).verdict, Verdict::linearizable);
-    EXPECT_THAT(checked(lost).warning, HasSubstr("then read nil at line 3"));
-    EXPECT_EQ(checked(lost, {.nil_reads_match_any = false}).verdict, Verdict::violation);
+    EXPECT_EQ(checked(lost).verdict, Verdict::violation);
+    EXPECT_THAT(checked(lost).warning, HasSubstr("--nil-reads any"));
+    EXPECT_EQ(checked(lost, {.nil_reads_match_any = true}).verdict, Verdict::linearizable);
     EXPECT_EQ(
         checked(call("write", "1 :key 1") + call("read", "nil :key 1")).verdict,
         Verdict::violation);

@@ -111,7 +111,7 @@ Result<void> Driver::work(Worker& worker) {
         const std::lock_guard lock(mutex_);
         worker.waiting = false;
     };
-    const Result<void> first = read_until_answered(worker, "k0");
+    const Result<void> first = retry_until_answered(worker, {.key = "k0"});
     worker.operations.clear();
     PROMTACT_TRY(first);
     if (worker.last_seen["k0"])
@@ -122,7 +122,15 @@ Result<void> Driver::work(Worker& worker) {
     PROMTACT_TRY(load(worker));
     std::size_t reads = 0;
     for (const auto& entry : worker.last_seen)
-        if (++reads <= final_reads_max) PROMTACT_TRY(read_until_answered(worker, entry.first));
+        if (++reads <= final_reads_max)
+            PROMTACT_TRY(retry_until_answered(worker, {.key = entry.first}));
+    // A cluster that came back read-only has not recovered. The key is outside the workload, so
+    // that this write cannot cover a lost one before the other clients have read it back.
+    const std::size_t recorded = worker.operations.size();
+    const auto wrote =
+        retry_until_answered(worker, {.function = Function::write, .key = "recovered"});
+    worker.operations.resize(recorded);
+    PROMTACT_TRY(wrote);
     done();
     return {};
 }
@@ -146,6 +154,10 @@ Result<void> Driver::load(Worker& worker) {
     return {};
 }
 
+std::string Driver::unique_value(const Worker& worker) const {
+    return std::to_string(worker.operations.size() * workers_.size() + worker.id + 1);
+}
+
 Operation Driver::generate(Worker& worker) const {
     const ChoiceStream choices(seed_, Purpose::workload, worker.id);
     const std::uint64_t number = worker.operations.size();
@@ -159,7 +171,7 @@ Operation Driver::generate(Worker& worker) const {
         return operation;
     }
     operation.function = conditional ? Function::cas : Function::write;
-    operation.value = std::to_string(number * workers_.size() + worker.id + 1);
+    operation.value = unique_value(worker);
     if (conditional) operation.expected = worker.last_seen[operation.key];
     return operation;
 }
@@ -181,9 +193,10 @@ Result<bool> Driver::perform(Worker& worker, Operation operation) {
     return recorded.completed();
 }
 
-Result<void> Driver::read_until_answered(Worker& worker, const std::string& key) {
+Result<void> Driver::retry_until_answered(Worker& worker, Operation operation) {
     for (Phase phase = phase_; phase != Phase::stopped; phase = phase_) {
-        PROMTACT_TRY_ASSIGN(const bool answered, perform(worker, {.key = key}));
+        if (operation.function == Function::write) operation.value = unique_value(worker);
+        PROMTACT_TRY_ASSIGN(const bool answered, perform(worker, operation));
         if (answered) break;
         sleep(phase, retry_pause_ns);
     }

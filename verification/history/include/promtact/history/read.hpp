@@ -26,7 +26,7 @@ struct ReadOptions {
 struct HistoryFile {
     History history{};
     std::vector<FaultWindow> faults{}; // from the events of the nemesis
-    /// The file is in Knossos' format, and the options say nothing about nil or the initial value.
+    /// The file is in Knossos' format, and the options say nothing about the initial value.
     bool may_follow_knossos = false;
 };
 
@@ -34,9 +34,8 @@ struct HistoryFile {
 Result<HistoryFile>
 read_history(std::string text, std::string_view name, const ReadOptions& options = {});
 
-/// As check(). If a file that may follow Knossos' conventions is linearizable only under them
-/// (the register starts at 0, a read of nil matches any value), applies them to `file.history`
-/// and reports the conflict that they hide as a warning.
+/// As check(). If a file in Knossos' format is linearizable only when the register starts at 0,
+/// sets that initial value in `file.history` and reports the conflict that it hides as a warning.
 Analysis check_file(HistoryFile& file, const lin::CheckOptions& options = {});
 
 } // namespace promtact::history

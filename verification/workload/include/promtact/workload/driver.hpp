@@ -85,7 +85,8 @@ class Driver {
     void sleep(Phase during, std::uint64_t ns);
     Result<void> work(Worker& worker);
     Result<void> load(Worker& worker);
-    Result<void> read_until_answered(Worker& worker, const std::string& key);
+    Result<void> retry_until_answered(Worker& worker, history::Operation operation);
+    [[nodiscard]] std::string unique_value(const Worker& worker) const;
     Result<bool> perform(Worker& worker, history::Operation operation);
     Result<void> observe(Client& client, std::uint32_t node);
     history::Operation generate(Worker& worker) const;
