@@ -242,6 +242,10 @@ bool acceptable(std::string_view text, JsonProblems& problems, const JsonLimits&
         problems.add({}, "starts with a byte order mark");
         return false;
     }
+    if (text.starts_with("\xFF\xFE") || text.starts_with("\xFE\xFF")) {
+        problems.add({}, "is UTF-16; save it as UTF-8");
+        return false;
+    }
     // The lexer takes a zero byte for the end of the input and would ignore what follows.
     if (const auto zero = text.find('\0'); zero != std::string_view::npos) {
         problems.add(position_of(text, zero), "contains a zero byte");

@@ -86,6 +86,8 @@ struct NodeList {
         const std::size_t before = problems.total();
         node.data_dir = in.require_string("dataDir");
         if (node.data_dir.empty() && problems.total() == before) in.complain("dataDir", "is empty");
+        if (node.data_dir.starts_with('~'))
+            in.complain("dataDir", "starts with ~, which only a shell expands; give the full path");
         node.join = in.optional_bool("join").value_or(false);
         node.bind = in.optional_string("bind").value_or("");
         node.cert = in.optional_string("cert").value_or("");

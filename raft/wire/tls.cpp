@@ -85,6 +85,13 @@ Result<TlsContext> TlsContext::load(const TlsFiles& files) {
         SSL_CTX_check_private_key(context) != 1) {
         return openssl_error(Errc::invalid_argument, "private key " + files.key);
     }
+    // Members share one CA file, so every peer would reject this certificate.
+    constexpr long check_chain = SSL_BUILD_CHAIN_FLAG_UNTRUSTED | SSL_BUILD_CHAIN_FLAG_NO_ROOT;
+    if (loaded.member() != 0 && SSL_CTX_build_cert_chain(context, check_chain) != 1) {
+        return openssl_error(
+            Errc::invalid_argument,
+            "certificate " + files.cert + " has expired or was not issued by " + files.ca);
+    }
     return loaded;
 }
 

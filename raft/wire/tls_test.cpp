@@ -23,7 +23,9 @@ struct WireTls : ::testing::Test {
             ASSERT_TRUE(generate_certificates(root + authority, std::vector<std::uint64_t>{1, 27}));
     }
     Result<TlsContext> load(const std::string& cert, const std::string& key) const {
-        return TlsContext::load({root + "ours/ca.pem", root + cert + ".pem", root + key + ".key"});
+        // A member loads only with its own CA. The foreign client trusts ours.
+        const std::string ca = cert.starts_with("other/member") ? "other" : "ours";
+        return TlsContext::load({root + ca + "/ca.pem", root + cert + ".pem", root + key + ".key"});
     }
     Result<void> connect(const std::string& from, const std::string& to) {
         client.emplace(*load(from, from), TlsSession::Side::connect);
@@ -58,6 +60,7 @@ TEST_F(WireTls, RefusesOtherAuthoritiesAndAClientAsServer) {
     EXPECT_THAT(connect("other/client", "ours/member-1").error().context, HasSubstr("TLS"));
     EXPECT_FALSE(server->established());
     EXPECT_FALSE(connect("ours/client", "other/member-1"));
+    EXPECT_FALSE(client->established());
     EXPECT_FALSE(connect("ours/member-1", "ours/client"));
 }
 

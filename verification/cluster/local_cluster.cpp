@@ -19,6 +19,8 @@ namespace {
 
 namespace fs = std::filesystem;
 
+constexpr int exit_refused = 3;
+
 std::string node_name(std::uint64_t id) {
     return "node-" + std::to_string(id);
 }
@@ -203,23 +205,34 @@ Result<std::uint64_t> LocalCluster::up() {
         PROMTACT_TRY(start(node.id));
     std::uint64_t elected = 0;
     const auto settled = [&] {
-        if (!check_alive()) return true;
+        // A node that was refused, for example as wiped, need not keep the others from a quorum.
+        const auto failed = [](auto& entry) {
+            const auto exit = entry.second.wait({});
+            return exit && exit->code != exit_refused;
+        };
+        if (running().empty() || std::ranges::any_of(processes_, failed)) return true;
         std::map<std::uint64_t, wire::NodeStatus> seen;
         elected = 0;
-        for (const wire::NodeConfig& node : file_.nodes) {
-            auto answer = status(node.id);
+        for (const std::uint64_t id : running()) {
+            auto answer = status(id);
             if (!answer) return false;
-            if (answer->role == "leader" && answer->ready) elected = node.id;
-            seen[node.id] = std::move(*answer);
+            if (answer->role == "leader" && answer->ready) elected = id;
+            seen[id] = std::move(*answer);
         }
         // The file also lists removed nodes, which never become ready.
         const auto follows = [&](const wire::Member& member) {
             const auto node = seen.find(member.id);
             return node == seen.end() || (node->second.ready && node->second.leader == elected);
         };
-        return elected != 0 && std::ranges::all_of(seen[elected].members, follows);
+        if (elected == 0 || !std::ranges::all_of(seen[elected].members, follows)) return false;
+        std::erase_if(processes_, [&](auto& entry) {
+            return !seen.contains(entry.first) &&
+                   std::ranges::count(seen[elected].members, entry.first, &wire::Member::id) == 0;
+        });
+        return true;
     };
     if (!eventually(settled, launch_.timeout)) {
+        PROMTACT_TRY(check_alive());
         return Error{
             Errc::busy, 0,
             "the cluster did not become ready; see the logs in " + directory_.string()};

@@ -60,11 +60,18 @@ struct Candidates {
     }
 };
 
+/// `folder` may hold all hosts, or be the one campaign whose path a gate run printed.
+std::vector<fs::path> campaigns_in(const fs::path& folder) {
+    std::vector<fs::path> places{(folder / "").parent_path()};
+    for (const CampaignName& name : list_campaigns(folder))
+        places.push_back(folder / name.host / name.campaign);
+    return places;
+}
+
 Candidates search(const QualificationQuestion& question, std::span<const fs::path> folders) {
     Candidates candidates;
     for (const fs::path& folder : folders) {
-        for (const CampaignName& name : list_campaigns(folder)) {
-            const fs::path place = folder / name.host / name.campaign;
+        for (const fs::path& place : campaigns_in(folder)) {
             std::error_code error;
             if (!fs::exists(place / (question.gate + ".json"), error)) continue;
             const Result<Campaign> campaign = load_campaign(place);
@@ -74,7 +81,7 @@ Candidates search(const QualificationQuestion& question, std::span<const fs::pat
             }
             for (const GateRecord& record : campaign->records) {
                 if (record.id == question.gate && record.kind == RecordKind::gate)
-                    candidates.consider(question, *campaign, {place, name.campaign, record});
+                    candidates.consider(question, *campaign, {place, place.filename(), record});
             }
         }
     }

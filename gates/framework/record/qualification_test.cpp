@@ -69,6 +69,7 @@ TEST(Qualification, IsGivenByAPassForThisKernelDeviceAndRevision) {
     const Qualification answer = ask(scratch.path());
     EXPECT_TRUE(answer.qualified) << answer.reason;
     EXPECT_EQ(answer.campaign, campaign);
+    EXPECT_TRUE(ask(campaign).qualified);
 }
 
 TEST(Qualification, NeedsAResult) {

@@ -113,9 +113,11 @@ struct BackupCommand {
             print(document.finish());
         } else if (!words.empty()) { // scripts that use -mode expect no output
             print(fmt::format(
-                "{}: verified; keys={} index={} bytes={} digest={}\n", file, info.keys, info.index,
-                info.bytes, info.digest));
-            if (mode == "restore") print("restored into " + data_dir + "\n");
+                "{}: verified; keys={} term={} index={} bytes={} digest={}\n", file, info.keys,
+                info.term, info.index, info.bytes, info.digest));
+            if (mode == "restore")
+                print(
+                    "restored into " + data_dir + "; restore every founder before you start any\n");
         }
     }
 };

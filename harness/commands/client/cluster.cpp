@@ -129,7 +129,12 @@ struct ClusterCommand {
         PROMTACT_TRY_ASSIGN(LocalCluster local, create_or_resume());
         const bool was_down = local.running().empty();
         if (const auto elected = local.up(); !elected) {
-            if (was_down) PROMTACT_TRY(local.down());
+            // A quorum stays up, because repairing the failed member may need it.
+            const auto ready = [&](std::uint64_t id) {
+                return local.status(id).value_or({}).ready;
+            };
+            if (was_down && std::ranges::none_of(local.running(), ready))
+                PROMTACT_TRY(local.down());
             return elected.error();
         }
         return print_status(local.client_options(), json);

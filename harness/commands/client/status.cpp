@@ -57,6 +57,13 @@ Survey survey(const client::Options& options) {
         if (std::ranges::none_of(all.rows, same)) all.ask(member.client, options);
         if (Row& row = *std::ranges::find_if(all.rows, same); row.error) row.node.id = member.id;
     }
+    // Removed founders stay in the cluster file, and should not look like an outage.
+    for (Row& row : all.rows) {
+        if (Survey::leads(all.best) && row.node.role != "joining" &&
+            std::ranges::count(all.best.members, row.node.id, &wire::Member::id) == 0) {
+            row.node.role = "not a member";
+        }
+    }
     std::ranges::stable_sort(all.rows, {}, [](const Row& row) { return row.node.id; });
     return all;
 }

@@ -73,7 +73,7 @@ Result<void> Disk::open_wal_files(const std::string& directory, IoMode mode) {
             backend_ = "io_uring";
             return {};
         }
-        if (mode == IoMode::uring) return ring.error();
+        if (mode == IoMode::uring || ring.error().code == Errc::not_found) return ring.error();
         log_event(
             LogLevel::warn, "io_uring is unavailable, using pwrite and fdatasync",
             {{"reason", describe(ring.error())}});

@@ -46,8 +46,17 @@ Result<std::uint64_t> Replica::on_hello(const wire::Frame& frame, std::uint64_t 
     if (hello.cluster != ours.cluster)
         return refusal(sender + " belongs to cluster " + strings::hex(hello.cluster));
     if (ours.origin == 0) ours.origin = hello.origin;
-    if (hello.origin != 0 && hello.origin != ours.origin)
-        return refusal(sender + " started from another backup or with other founding members");
+    if (hello.origin != 0 && hello.origin != ours.origin) {
+        const std::string why =
+            sender + " started from another backup or with other founding members";
+        // Otherwise founders that missed a restore would elect a leader and serve an empty store.
+        if (core_.term() == 0) {
+            stop_on(refusal(
+                why + ", and this member has no data yet; delete " + directory_.path() +
+                " and restore the same backup into it"));
+        }
+        return refusal(why);
+    }
 
     // A member that lost its disk has forgotten its votes and acknowledgements. It cannot know
     // that itself, but every peer that has heard of it remembers its previous instance number.

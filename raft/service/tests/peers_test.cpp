@@ -27,6 +27,9 @@ TEST_F(Service, APeerCertificateIsBoundToItsMemberId) {
         return wire::TlsFiles{keys + "ca.pem", keys + name + ".pem", keys + name + ".key"};
     };
     ASSERT_TRUE(wire::generate_certificates(keys, std::vector<std::uint64_t>{1, 2, 3}));
+    ASSERT_TRUE(wire::generate_certificates(keys + "other", std::vector<std::uint64_t>{1}));
+    EXPECT_THAT(
+        wire::TlsContext::load(named("other/member-1")).error().context, HasSubstr("not issued"));
     declare(3);
     file.tls = named("client");
     node(1).cert = node(2).cert = named("member-1").cert;

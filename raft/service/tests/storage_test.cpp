@@ -162,6 +162,18 @@ TEST_F(ServiceStorage, ARestoredNodeJoinsOnlyNodesOfTheSameBackup) {
     EXPECT_GT(user().call({.op = Op::open_session}).session, later_session + 1000);
 }
 
+TEST_F(ServiceStorage, AFounderThatMissedTheRestoreStops) {
+    launch();
+    ASSERT_TRUE(user().backup(directory / "backup"));
+    stop(1);
+    fs::remove_all(node().data_dir);
+    declare(2);
+    ASSERT_TRUE(restore_backup(directory / "backup", node(1).data_dir));
+    start(1);
+    start(2);
+    EXPECT_THAT(exit_of(2).context, HasSubstr("restore the same backup"));
+}
+
 TEST_F(ServiceStorage, EveryDamagedOrTruncatedBackupIsRejected) {
     launch();
     ASSERT_TRUE(user().put("k", "v").ok());

@@ -61,6 +61,14 @@ TEST_F(ServiceCommands, TheReadmeDemoRunsAndResumes) {
     EXPECT_THAT(sh("promtact cluster down --dir demo --json"), HasSubstr("[1, 2, 3]"));
 }
 
+TEST_F(ServiceCommands, AWipedMemberCanBeRemovedAndTheClusterResumed) {
+    sh("promtact cluster up -dir demo; promtact cluster down -dir demo; rm -r demo/node-3");
+    EXPECT_THAT(sh("promtact cluster up -dir demo", 1), HasSubstr("was wiped"));
+    sh("promtactctl -c demo/cluster.json -timeout 20s member remove 3");
+    sh("promtact cluster down -dir demo");
+    EXPECT_THAT(sh("promtact cluster up -dir demo"), HasSubstr("not a member"));
+}
+
 TEST_F(ServiceCommands, CtlReadsAndWrites) {
     ASSERT_TRUE(ok(single_node()));
     EXPECT_THAT(ctl("get a/1", 1), HasSubstr("no such key"));
