@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <cerrno>
+#include <memory>
 #include <utility>
 
 #include <sys/mman.h>
@@ -24,6 +25,21 @@ Result<void> populate(std::span<std::byte> memory) {
     return {};
 }
 
+/// Whole huge pages are aligned. Otherwise the address would decide, anew in every
+/// process, which part gets huge pages and with them faster direct I/O.
+void* map_aligned(std::size_t bytes) noexcept {
+    const std::size_t slack = bytes % huge_page_bytes == 0 ? huge_page_bytes : 0;
+    std::size_t room = bytes + slack;
+    void* const mapped =
+        ::mmap(nullptr, room, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    if (mapped == MAP_FAILED || slack == 0) return mapped;
+    void* start = mapped;
+    std::align(huge_page_bytes, bytes, start, room);
+    if (start != mapped) ::munmap(mapped, bytes + slack - room);
+    ::munmap(static_cast<std::byte*>(start) + bytes, room - bytes);
+    return start;
+}
+
 } // namespace
 
 Result<AlignedBuffer> AlignedBuffer::allocate(std::uint32_t slots, std::uint32_t slot_bytes) {
@@ -37,8 +53,7 @@ Result<AlignedBuffer> AlignedBuffer::allocate(std::uint32_t slots, std::uint32_t
             std::to_string(slots) + " slots of " + std::to_string(slot_bytes) +
                 " bytes exceed the kernel's limit of 1 GiB for one buffer"};
     }
-    void* memory =
-        ::mmap(nullptr, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    void* memory = map_aligned(bytes);
     if (memory == MAP_FAILED)
         return Error::from_errno(errno, "map " + std::to_string(bytes) + " bytes of buffers");
     AlignedBuffer buffer;

@@ -9,6 +9,16 @@
 namespace promtact::uring {
 namespace {
 
+TEST(AlignedBuffer, WholeHugePagesStartOnAHugePage) {
+    constexpr std::uint32_t huge = 2U << 20;
+    const auto buffer = AlignedBuffer::allocate(2, huge);
+    ASSERT_TRUE(buffer);
+    void* start = buffer->all().data();
+    std::size_t room = buffer->all().size();
+    EXPECT_EQ(std::align(huge, room, start, room), buffer->all().data());
+    EXPECT_EQ(buffer->all().back(), std::byte{0});
+}
+
 TEST(AlignedBuffer, SlotsArePageAlignedZeroedAndDisjoint) {
     auto buffer = AlignedBuffer::allocate(3, 8192);
     ASSERT_TRUE(buffer);

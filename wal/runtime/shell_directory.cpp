@@ -17,6 +17,7 @@
 #include <promtact/base/directory_lock.hpp>
 #include <promtact/base/directory_owner.hpp>
 #include <promtact/base/file_storage.hpp>
+#include <promtact/base/huge_pages.hpp>
 #include <promtact/base/sys.hpp>
 #include <promtact/uring/uring_storage.hpp>
 
@@ -111,8 +112,10 @@ Result<LogOptions> completed(LogOptions options) {
 }
 
 Result<uring::AlignedBuffer> make_arena(const LogOptions& options) {
-    const std::size_t blocks = (LogCore::arena_bytes(options) + block_bytes - 1) / block_bytes;
-    return uring::AlignedBuffer::allocate(1, static_cast<std::uint32_t>(blocks * block_bytes));
+    const std::size_t bytes = LogCore::arena_bytes(options);
+    const std::size_t unit = bytes < huge_page_bytes ? block_bytes : huge_page_bytes;
+    return uring::AlignedBuffer::allocate(
+        1, static_cast<std::uint32_t>((bytes + unit - 1) / unit * unit));
 }
 
 Result<LogLock> enter_directory(
