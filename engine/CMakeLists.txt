@@ -5,7 +5,7 @@ promtact_library(engine_reference INTERFACE UNIT engine/reference DEPENDS promta
 promtact_test(engine FILES
   automaton_test.cpp clock_test.cpp concepts_test.cpp engine_test.cpp equivalence_test.cpp explore_test.cpp
   fate_test.cpp golden_test.cpp healed_core_test.cpp ledger_test.cpp pause_test.cpp schedule_test.cpp
-  sim_disk_test.cpp storm_test.cpp
+  hooks_test.cpp sim_disk_test.cpp storm_test.cpp
   DEPENDS promtact::engine_reference)
 # Apart, since it replaces operator new of its program.
 promtact_test(engine_arena FILES arena_test.cpp DEPENDS promtact::engine)

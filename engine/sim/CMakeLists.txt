@@ -34,6 +34,7 @@ promtact_library(sim_main UNIT engine/sim SOURCES
   shrink_near.cpp sim_main.cpp skeleton.cpp step_watch.cpp story.cpp strategy.cpp sweep.cpp sweep_file.cpp
   sweep_worker.cpp twin.cpp viewer.cpp ${embedded}
   aim.cpp commands/captured.cpp commands/regress.cpp commands/shard.cpp node/cluster.cpp node/files.cpp node/host.cpp
+  crash.cpp crash_handler.cpp crash_probe.cpp disk_recorder.cpp history_report.cpp timeline.cpp
   DEPENDS promtact::cli promtact::engine promtact::lin promtact::scenario PRIVATE fmt::fmt)
 if(TARGET promtact_sim_main)
   target_include_directories(promtact_sim_main PRIVATE "${CMAKE_CURRENT_SOURCE_DIR}")
@@ -52,6 +53,7 @@ if(PROMTACT_TOOLS AND NOT PROMTACT_SANITIZE)
   promtact_script_test(Tutorial.ItsCommandsWork LABELS consumer slow TIMEOUT 900
     COMMAND python3 engine/sim/tutorial_test.py "${PROJECT_BINARY_DIR}")
 endif()
+promtact_test(sim_explain FILES explain_test.cpp DEPENDS promtact::sim_main)
 promtact_fuzz(sim recording_fuzz.cpp DEPENDS promtact::sim_main)
 if(TARGET promtact_sim_main AND PROMTACT_TESTS)
   add_executable(sim_page_fixture testing/page_fixture.cpp)

@@ -45,6 +45,14 @@ void keep_faults(Case& run, const std::function<bool(Fault&)>& keep) {
     run.fault_ids = std::move(ids);
 }
 
+Case truncated(Case run, Step last) {
+    run.scenario.steps = last.value();
+    std::erase_if(
+        run.scenario.operations, [last](const Operation& one) { return one.start > last; });
+    keep_faults(run, [last](const Fault& fault) { return fault.start <= last; });
+    return run;
+}
+
 void add_fault(Case& run, Fault fault) {
     run = numbered(std::move(run));
     const auto last = std::max_element(run.fault_ids.begin(), run.fault_ids.end());

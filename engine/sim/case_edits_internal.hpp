@@ -18,6 +18,9 @@ Case numbered(Case run);
 /// Leaves out the faults for which keep() is false; it may change the others.
 void keep_faults(Case& run, const std::function<bool(Fault&)>& keep);
 
+/// Ends the run at `last`, without the faults and operations that would begin later.
+Case truncated(Case run, Step last);
+
 /// Adds a fault behind the others.
 void add_fault(Case& run, Fault fault);
 

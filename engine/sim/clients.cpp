@@ -4,7 +4,6 @@
 
 #include <promtact/base/assert.hpp>
 #include <promtact/base/choice.hpp>
-#include <promtact/lin/check.hpp>
 #include <promtact/sim/clients.hpp>
 
 namespace promtact::sim {
@@ -99,13 +98,15 @@ void Clients::hear_one(Client& client, const engine::ClientAnswer& answer, Step 
     client.open = 0;
 }
 
-void Clients::hear(std::span<const engine::ClientAnswer> answers, Step now) {
-    for (const engine::ClientAnswer& answer : answers) {
+void Clients::hear(std::span<const engine::ClientAnswer> answers, Step now, std::size_t earlier) {
+    for (std::size_t i = 0; i < answers.size(); ++i) {
+        const engine::ClientAnswer& answer = answers[i];
         const auto client = std::find_if(clients_.begin(), clients_.end(), [&](const Client& one) {
             return one.name == answer.client && one.open == answer.id;
         });
         // Nobody waits for the others any longer.
-        if (client != clients_.end()) hear_one(*client, answer, now);
+        if (client != clients_.end())
+            hear_one(*client, answer, i < earlier ? Step(now.value() - 1) : now);
     }
     for (Client& client : clients_) {
         const std::uint64_t waits = asks_again(client) ? session_patience : patience;
@@ -220,25 +221,6 @@ void Clients::ask_anew(
     if (!up(second)) return;
     ++repeated_;
     calls.push_back({.node = second, .operation = operation});
-}
-
-HistoryReport
-judge_history(std::span<const HistoryEvent> history, const std::function<bool()>& give_up) {
-    using Verdict = HistoryReport::Verdict;
-    const auto operations = lin::operations_of(history);
-    PROMTACT_ASSERT(operations.has_value()); // we wrote it
-    const lin::CheckReport report = lin::check(*operations, {.give_up = give_up});
-    switch (report.verdict) {
-    case lin::Verdict::linearizable:
-        return {.verdict = Verdict::holds};
-    case lin::Verdict::violation:
-        return {.verdict = Verdict::broken, .text = report.text, .key = report.key};
-    case lin::Verdict::vacuous:
-        return {.verdict = Verdict::vacuous, .text = "clients were answered too little"};
-    case lin::Verdict::budget_exhausted:
-        break;
-    }
-    return {.verdict = Verdict::budget_exhausted, .text = report.text};
 }
 
 } // namespace promtact::sim

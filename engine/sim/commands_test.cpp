@@ -268,7 +268,7 @@ TEST_F(Commands, ASweepKeepsItsFirstFailureAndReplayTellsIt) {
         run(run_sweep, bad_, {"-c", file, "--from", "0x10", "--corpus", corpus, "--jobs", "2"});
     EXPECT_EQ(swept.exit, 1);
     EXPECT_THAT(swept.out, HasSubstr("failure   seed 0x1"));
-    EXPECT_THAT(swept.out, HasSubstr("made small:"));
+    EXPECT_THAT(swept.out, HasSubstr("shrunk:"));
     ASSERT_EQ(std::distance(std::filesystem::directory_iterator(corpus), {}), 1);
     const std::string kept = std::filesystem::directory_iterator(corpus)->path().string();
     EXPECT_THAT(swept.out, HasSubstr("again:    tool replay " + kept));

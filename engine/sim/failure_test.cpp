@@ -68,7 +68,7 @@ TEST_F(Failure, IsKeptWhenASmallerRunEndsTheProcess) {
     const Tool tool = fragile({.aborts = true});
     const Ran ran = swept(tool, write("a.json", quiet(100)));
     EXPECT_EQ(ran.exit, 1);
-    EXPECT_THAT(ran.out, HasSubstr("That is how far it got"));
+    EXPECT_THAT(ran.out, HasSubstr("nodes 5 -> 1"));
     ASSERT_EQ(kept().size(), 1U);
     EXPECT_EQ(run(run_replay, tool, {kept().front()}).exit, 0);
     const std::string small = (directory_ / "small.json").string();
@@ -87,7 +87,8 @@ TEST_F(Failure, IsKeptWhenASmallerRunNeverEnds) {
 TEST_F(Failure, ThatEndsItsProcessIsKeptAsItWasMet) {
     const Tool tool = fragile({.aborts = true});
     const std::string file = write("a.json", quiet(100), {});
-    const Ran ran = swept(tool, file, {"--strategy", "random", "--faults", "2"});
+    const Ran ran =
+        swept(tool, file, {"--strategy", "random", "--faults", "2", "--shrink-runs", "0"});
     EXPECT_EQ(ran.exit, 1);
     EXPECT_THAT(ran.out, HasSubstr("again:    tool replay "));
     ASSERT_EQ(kept().size(), 1U);

@@ -61,6 +61,13 @@ std::string how_it_ended(int status) {
     return "exit status " + std::to_string(WEXITSTATUS(status));
 }
 
+int wait_for_exit(int child) {
+    int status = 0;
+    while (::waitpid(child, &status, 0) < 0 && errno == EINTR) {
+    }
+    return status;
+}
+
 bool end_with(int parent) {
     static_cast<void>(::prctl(PR_SET_PDEATHSIG, SIGKILL));
     static_cast<void>(std::signal(SIGINT, SIG_IGN)); // an interrupt is the parent's to answer
@@ -100,11 +107,12 @@ apart(const std::function<void(const Tell& tell)>& work, const std::function<boo
         if (got == 0 || (got < 0 && errno != EINTR)) break;
         if (got > 0) texts.add({buffer.data(), static_cast<std::size_t>(got)});
     }
-    int status = 0;
-    while (::waitpid(pid, &status, 0) < 0 && errno == EINTR) {
-    }
+    const int status = wait_for_exit(pid);
     const bool done = WIFEXITED(status) && WEXITSTATUS(status) == 0;
-    return Apart{.told = texts.take(), .ended = done ? "" : how_it_ended(status)};
+    return Apart{
+        .told = texts.take(),
+        .ended = done ? "" : how_it_ended(status),
+        .timed_out = WIFSIGNALED(status) && WTERMSIG(status) == SIGALRM};
 }
 
 } // namespace promtact::sim

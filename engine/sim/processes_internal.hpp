@@ -15,13 +15,17 @@ namespace promtact::sim {
 /// How a process ended that did not end by itself. status: of waitpid(2)
 std::string how_it_ended(int status);
 
+/// Waits for a child and returns its waitpid(2) status.
+int wait_for_exit(int child);
+
 /// In a forked process: it ends with its parent. False when that has ended already.
 bool end_with(int parent);
 
 /// What a process of its own came to.
 struct Apart {
-    std::string told{};  // what it told last, whole; empty: nothing
-    std::string ended{}; // how_it_ended(), when it was not done
+    std::string told{};     // what it told last, whole; empty: nothing
+    std::string ended{};    // how_it_ended(), when it was not done
+    bool timed_out = false; // by alarm(2)
 };
 using Tell = std::function<void(std::string_view text)>;
 

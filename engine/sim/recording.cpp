@@ -6,6 +6,7 @@
 #include <promtact/base/json_writer.hpp>
 #include <promtact/base/read_file.hpp>
 #include <promtact/scenario/read_scenario.hpp>
+#include <promtact/sim/crash.hpp>
 #include <promtact/sim/event_log.hpp>
 #include <promtact/sim/protocol.hpp>
 #include <promtact/sim/recording.hpp>
@@ -48,7 +49,10 @@ void write_events(JsonWriter& json, const std::vector<engine::Event>& events) {
 /// What a protocol says may be no UTF-8, which a file cannot hold: only what it holds is compared.
 std::string as_written(Outcome outcome) {
     // The checker's text depends on its search order, which may differ between versions.
-    if (outcome.property == history_property) outcome.text.clear();
+    // That of a crash has a line number, which changes with unrelated edits.
+    const bool by_checker = outcome.property == history_property ||
+                            outcome.verdict == engine::Verdict::budget_exhausted;
+    if (by_checker || is_crash(outcome)) outcome.text.clear();
     JsonWriter json;
     write_outcome_fields(json, outcome);
     return json.finish();
@@ -267,7 +271,7 @@ Result<Recording> load_recording(const std::filesystem::path& path) {
 std::optional<std::string> first_difference(const Recording& a, const Recording& b) {
     const std::size_t both = std::min(a.events.size(), b.events.size());
     const auto words = [](const Recording& recording, std::size_t at) {
-        return at < recording.events.size() ? line_of({recording.events[at], {}})
+        return at < recording.events.size() ? line_of(ToldEvent{recording.events[at], {}})
                                             : std::string("nothing");
     };
     for (std::size_t i = 0; i <= both; ++i) {

@@ -31,14 +31,29 @@ std::string requests_line(const RequestsReport& requests) {
         requests.answered, failed, reasons.empty() ? "" : " (" + reasons + ")", requests.open);
 }
 
-std::string nodes_text(const std::vector<NodeState>& nodes) {
-    std::string text;
-    for (const NodeState& node : nodes) {
-        text += fmt::format(
-            "  node {}{}{}{}\n", node.id.value(), node.up ? "" : " (down)",
-            node.words.empty() ? "" : ": ", node.words);
-    }
+std::string counters_text(const Scenario& scenario, const RunReport& report) {
+    const engine::RunCounts& counts = report.counts;
+    std::string text = fmt::format(
+        "nodes     {}\nsteps     {} of {}\n", scenario.nodes, report.end.step.value(),
+        scenario.steps);
+    text += fmt::format(
+        "messages  {} sent, {} delivered, {} lost, {} partitioned, {} duplicated, {} corrupted, {} "
+        "lost to crashes\n",
+        counts.sent, counts.delivered, counts.lost, counts.cut, counts.copied, counts.corrupted,
+        counts.purged);
+    text += fmt::format(
+        "chance    {} lost, {} delayed, {} duplicated\n", report.chance.lost, report.chance.delayed,
+        report.chance.copied);
+    if (report.commands > 0) text += fmt::format("commands  {}\n", report.commands);
     return text;
+}
+
+std::vector<std::string> last_events(const Timeline& timeline, bool verbose) {
+    const std::size_t count = std::min<std::size_t>(verbose ? 40 : 12, timeline.failure_end);
+    std::vector<std::string> lines;
+    for (std::size_t i = timeline.failure_end - count; i < timeline.failure_end; ++i)
+        lines.push_back(line_of(timeline.moments[i]));
+    return lines;
 }
 
 } // namespace
@@ -67,20 +82,13 @@ std::string for_shell(const std::string& word) {
     return quoted + "'";
 }
 
-std::string text_of(const std::string& protocol, const Case& run, const RunReport& report) {
+std::string
+text_of(const std::string& protocol, const Case& run, const RunReport& report, bool verbose) {
     const Scenario& scenario = run.scenario;
     std::string text = fmt::format(
-        "scenario  {}\nprotocol  {}\nseed      {}\nnodes     {}\nsteps     {} of {}\n",
-        scenario.name, protocol, format_seed(scenario.seed), scenario.nodes,
-        report.end.step.value(), scenario.steps);
-    const engine::RunCounts& counts = report.counts;
-    text += fmt::format(
-        "messages  {} sent, {} delivered, {} lost, {} cut, {} copied, {} damaged, {} purged\n",
-        counts.sent, counts.delivered, counts.lost, counts.cut, counts.copied, counts.corrupted,
-        counts.purged);
-    text += fmt::format(
-        "chance    {} lost, {} delayed, {} copied\n", report.chance.lost, report.chance.delayed,
-        report.chance.copied);
+        "scenario  {}\nprotocol  {}\nseed      {}\n", scenario.name, protocol,
+        format_seed(scenario.seed));
+    if (verbose) text += counters_text(scenario, report);
     if (report.clients.operations > 0) {
         text += fmt::format(
             "clients   {} operations, {} answered{}\n", report.clients.operations,
@@ -89,10 +97,11 @@ std::string text_of(const std::string& protocol, const Case& run, const RunRepor
                                                                             : "");
     }
     text += requests_line(report.requests);
-    if (report.commands > 0) text += fmt::format("commands  {}\n", report.commands);
     if (report.restarts > 0) text += fmt::format("restarts  {}\n", report.restarts);
-    for (const engine::Goals::Goal& goal : report.goals)
-        text += goal_line(goal);
+    for (const engine::Goals::Goal& goal : report.goals) {
+        if (verbose || std::ranges::count(scenario.expect.goals, goal.sentence) > 0)
+            text += goal_line(goal);
+    }
     for (std::size_t i = 0; i < scenario.faults.size(); ++i) {
         text += fmt::format(
             "fault     {}: {}\n", name_of(scenario.faults[i]),
@@ -108,19 +117,37 @@ std::string text_of(const std::string& protocol, const Case& run, const RunRepor
                       report.text.empty() ? "" : ": ", report.text);
 }
 
+std::string nodes_text(const RunReport& report) {
+    std::string text;
+    for (const NodeState& node : report.nodes) {
+        if (node.up && node.words.empty()) continue;
+        text += fmt::format(
+            "  node {}{}{}{}\n", node.id.value(), node.up ? "" : " (down)",
+            node.words.empty() ? "" : ": ", node.words);
+    }
+    if (text.empty()) return text;
+    return (failure_step(report) < report.end.step ? "\nnodes at the end of the run:\n"
+                                                   : "\nnodes:\n") +
+           text;
+}
+
+std::string commands_text(const std::string& command) {
+    return fmt::format("\nview:     {0} --html failure.html\nagain:    {0}\n", command);
+}
+
 std::string failure_text(
-    const RunReport& report, const std::deque<ToldEvent>& events, const std::string& command) {
+    const RunReport& report, const Timeline& timeline, const std::string& command, bool verbose) {
     std::string text;
     if (report.stop && report.stop->violation)
         text += fmt::format("property  {}\n", report.stop->violation->property);
-    text += fmt::format(
-        "place     seed {}, step {}, after event {}\n", format_seed(report.end.seed),
-        report.end.step.value(), report.end.event);
-    if (!events.empty()) text += "\nlast events:\n";
-    for (const ToldEvent& told : events)
-        text += "  " + line_of(told) + "\n";
-    if (!report.nodes.empty()) text += "\nnodes:\n" + nodes_text(report.nodes);
-    return text + "\nagain:    " + command + "\n";
+    const Step step = failure_step(report);
+    text += fmt::format("place     seed {}, step {}", format_seed(report.end.seed), step.value());
+    text += step == report.end.step ? fmt::format(", after event {}\n", report.end.event) : "\n";
+    text += causes_text(timeline);
+    if (timeline.failure_end > 0) text += "\nlast events:\n";
+    for (const std::string& line : last_events(timeline, verbose))
+        text += "  " + line + "\n";
+    return text + nodes_text(report) + commands_text(command);
 }
 
 bool is_of_schema(
@@ -201,7 +228,7 @@ void write_report(
 }
 
 void write_failure(
-    JsonWriter& json, const RunReport& report, const std::deque<ToldEvent>& events,
+    JsonWriter& json, const RunReport& report, const Timeline& timeline,
     const std::string& command) {
     json.object("failure");
     const bool violated = report.stop && report.stop->violation;
@@ -209,11 +236,12 @@ void write_failure(
     json.field("key", violated ? report.stop->violation->broken.key : std::string());
     json.field("step", report.end.step.value());
     json.field("event", report.end.event);
-    std::vector<std::string> lines;
-    lines.reserve(events.size());
-    for (const ToldEvent& told : events)
-        lines.push_back(line_of(told));
-    json.strings("last_events", lines);
+    json.field("violation_step", failure_step(report).value());
+    std::vector<std::string> causes;
+    for (const std::size_t index : causes_of(timeline).moments)
+        causes.push_back(line_of(timeline.moments[index]));
+    json.strings("causes", causes);
+    json.strings("last_events", last_events(timeline, true));
     write_nodes(json, report.nodes);
     json.field("again", command);
     json.end();

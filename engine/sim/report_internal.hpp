@@ -14,18 +14,26 @@
 #include <promtact/sim/run.hpp>
 #include <promtact/sim/shrink.hpp>
 
+#include "timeline_internal.hpp"
+
 namespace promtact::sim {
 
-/// Scenario, seed, counts, goals, one line a fault, trace, verdict.
-std::string text_of(const std::string& protocol, const Case& run, const RunReport& report);
-/// Why it stopped, the last events, the nodes, and the command that shows it again.
+/// Which run it is, its faults, expected goals and verdict. verbose: also counters and all goals.
+std::string text_of(
+    const std::string& protocol, const Case& run, const RunReport& report, bool verbose = false);
+/// Where it failed, the faults and events before that, the nodes, and the command that repeats it.
 std::string failure_text(
-    const RunReport& report, const std::deque<ToldEvent>& events, const std::string& command);
+    const RunReport& report, const Timeline& timeline, const std::string& command, bool verbose);
+/// Sections of that text; empty if there is nothing to list.
+std::string causes_text(const Timeline& timeline);
+std::string nodes_text(const RunReport& report);
+/// The `view:` and `again:` lines for a simulate or replay command.
+std::string commands_text(const std::string& command);
 /// The same as the fields of an object that is open.
 void write_report(
     JsonWriter& json, const std::string& protocol, const Case& run, const RunReport& report);
 void write_failure(
-    JsonWriter& json, const RunReport& report, const std::deque<ToldEvent>& events,
+    JsonWriter& json, const RunReport& report, const Timeline& timeline,
     const std::string& command);
 
 /// Whether a file is one of the schema, before anything else of it is read. If not, says what it is
@@ -41,7 +49,7 @@ void write_goals(JsonWriter& json, std::span<const engine::Goals::Goal> goals);
 /// "faults 7 -> 2, commands 30 -> 1, ..."
 std::string sizes_text(const CaseSize& before, const CaseSize& after);
 /// The run in a few sentences: its faults, the messages that were lost or late, how it ended.
-std::string story_of(const Protocol& protocol, const Recording& recording);
+std::string story_of(const Protocol& protocol, const Recording& recording, bool verbose = false);
 
 /// The exit code of a verdict.
 int exit_of(engine::Verdict verdict) noexcept;

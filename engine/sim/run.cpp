@@ -8,6 +8,8 @@
 #include <promtact/base/assert.hpp>
 #include <promtact/sim/run.hpp>
 
+#include "crash_handler_internal.hpp"
+#include "disk_recorder_internal.hpp"
 #include "step_watch_internal.hpp"
 
 namespace promtact::sim {
@@ -172,6 +174,7 @@ class RunGuard {
     static void on_exit() {
         if (running == 0) return;
         std::fputs("error: the protocol ended its process in the middle of a run\n", stderr);
+        CrashHandler::notify();
         std::_Exit(EXIT_FAILURE);
     }
     static inline thread_local int running = 0;
@@ -182,11 +185,14 @@ class RunGuard {
 RunReport run_case(const Protocol& protocol, const Case& run, const RunOptions& options) {
     const RunGuard guard;
     Editors editors(run, options.editor);
+    const DiskRecorder disks(options.sink);
+    run_position.step = 0;
     try {
         const std::unique_ptr<Session> session = protocol.start(run);
         session->observe(options.sink);
         if (run.fates || options.editor != nullptr) session->edit_fates(&editors);
         for (std::uint64_t step = 0; step < run.scenario.steps; ++step) {
+            run_position.step = step + 1;
             const bool goes_on = session->step();
             StepWatch::note();
             if (options.after_step) options.after_step(*session);

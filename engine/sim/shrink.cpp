@@ -37,6 +37,7 @@ class Shrinker {
     }
 
     ShrinkReport run() {
+        shrink_steps();
         shrink_workload();
         make_fates_explicit();
         make_restarts_explicit();
@@ -46,6 +47,8 @@ class Shrinker {
         do {
             size = size_of(best_);
             shrink_faults();
+            move_faults_earlier();
+            shrink_steps();
             shrink_operations();
             shrink_workload();
             shrink_commands();
@@ -86,6 +89,8 @@ class Shrinker {
     void accept(const RunReport& report) {
         commands_ = report.commands;
         restarts_ = report.restarts;
+        text_ = report.text;
+        conflict_step_ = report.clients.history.step.value();
         end_after(Step(std::max<std::uint64_t>(report.end.step.value(), 1)));
         if (options_.progress) {
             options_.progress(
@@ -103,20 +108,18 @@ class Shrinker {
             now.steps = last.value();
             return;
         }
-        Case ended = best_;
-        ended.scenario.steps = last.value();
-        std::erase_if(ended.scenario.operations, later);
-        keep_faults(ended, [&later](const Fault& fault) { return !later(fault); });
+        Case ended = truncated(best_, last);
         ++runs_;
         if (same_failure(outcome_of(run_case(protocol_, ended)), wanted_)) best_ = std::move(ended);
     }
     /// Whether the case fails as wanted; then it is the best one.
-    bool try_case(const Case& candidate) {
+    bool try_case(const Case& candidate, bool same_text = false) {
         if (exhausted()) return false;
         ++runs_;
         if (!protocol_.problems(candidate).empty()) return false;
         const RunReport report = run_case(protocol_, candidate, {.until_kept = bound_of(wanted_)});
         if (!same_failure(outcome_of(report), wanted_)) return false;
+        if (same_text && report.text != text_) return false;
         best_ = candidate;
         accept(report);
         return true;
@@ -125,6 +128,42 @@ class Shrinker {
     template <class Item, class Fails>
     void smaller(std::vector<Item> items, Fails fails) {
         static_cast<void>(minimise(std::move(items), fails, [this] { return exhausted(); }));
+    }
+
+    /// A prefix of a linearizable history is linearizable. But a protocol's own final check may
+    /// fail only because the run was cut short, so its message has to stay the same too.
+    bool try_prefix(const Case& run, std::uint64_t steps) {
+        const bool shorter = steps > 0 && steps < best_.scenario.steps;
+        return shorter && try_case(truncated(run, Step(steps)), conflict_step_ == 0);
+    }
+    /// A check after the last step does not end the run where it went wrong: bisect for that step.
+    void shrink_steps() {
+        static_cast<void>(try_prefix(best_, conflict_step_));
+        if (!try_prefix(best_, best_.scenario.steps - 1)) return;
+        for (std::uint64_t passes = 0; passes + 1 < best_.scenario.steps && !exhausted();) {
+            const std::uint64_t middle = passes + (best_.scenario.steps - passes) / 2;
+            if (!try_prefix(best_, middle)) passes = middle;
+        }
+    }
+    /// Shortens the wait for each fault by moving it and all later ones towards the start.
+    void move_faults_earlier() {
+        for (std::size_t i = 0; i < best_.scenario.faults.size(); ++i) {
+            std::uint64_t by = best_.scenario.faults[i].start.value() / 2;
+            while (by > 0 && i < best_.scenario.faults.size()) {
+                if (!try_earlier(best_.scenario.faults[i].start, by)) by /= 2;
+            }
+        }
+    }
+    bool try_earlier(Step from, std::uint64_t by) {
+        if (by >= from.value() || by >= best_.scenario.steps) return false;
+        Case candidate = best_;
+        for (Fault& fault : candidate.scenario.faults) {
+            if (fault.start < from) continue;
+            fault.start = Step(fault.start.value() - by);
+            if (fault.end != end_of_run) fault.end = Step(fault.end.value() - by);
+        }
+        // The failure need not move as far as the faults do.
+        return try_case(truncated(candidate, Step(best_.scenario.steps - (by + 1) / 2)));
     }
 
     /// From here on fates say what chance and faults of links said.
@@ -342,6 +381,8 @@ class Shrinker {
     bool by_time_ = true;
     Outcome wanted_{};
     Case best_{};
+    std::string text_{};              // of the best case's failure
+    std::uint64_t conflict_step_ = 0; // where its history breaks; 0 if it does not
     CaseSize before_{};
     std::uint64_t commands_ = 0; // in the best case, left out ones too
     std::uint64_t restarts_ = 0;
@@ -372,7 +413,7 @@ ShrinkReport shrink(const Protocol& protocol, const Case& failing, const ShrinkO
     // Where one way was short, a long one leads nowhere.
     if (a.finished) half.runs_max = std::min(half.runs_max, 2 * a.runs + 1000);
     ShrinkReport b = shrink_once(protocol, failing, half, true);
-    ShrinkReport& smaller = b.after.weight() < a.after.weight() ? b : a;
+    ShrinkReport& smaller = is_smaller(b.after, a.after) ? b : a;
     smaller.runs = a.runs + b.runs;
     const Case named = with_fates_by_time(protocol, smaller.small.run);
     if (&smaller == &a || !same_failure(outcome_of(run_case(protocol, named)), a.small.outcome))
@@ -380,7 +421,7 @@ ShrinkReport shrink(const Protocol& protocol, const Case& failing, const ShrinkO
     ShrinkOptions rest = options;
     rest.runs_max = options.runs_max - std::min(options.runs_max, smaller.runs);
     ShrinkReport c = shrink_once(protocol, named, rest, false);
-    if (c.after.weight() >= smaller.after.weight()) return std::move(smaller);
+    if (!is_smaller(c.after, smaller.after)) return std::move(smaller);
     c.before = smaller.before;
     c.runs += smaller.runs;
     return c;

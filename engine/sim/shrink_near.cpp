@@ -15,7 +15,11 @@
 namespace promtact::sim {
 namespace {
 
-constexpr std::uint64_t tries_in_vain = 10'000; // in a row
+/// Tries in a row without progress. A case with few faults and fates has few neighbours.
+std::uint64_t tries_in_vain(const CaseSize& size) {
+    const std::uint64_t parts = size.faults + size.fates;
+    return std::clamp<std::uint64_t>(400 * parts * parts, 100, 10'000);
+}
 
 /// A walk over cases that fail alike, of which none is larger or longer than the one before. Most
 /// steps bend what is there, since nearly half of those still fail, and then something else may be
@@ -167,7 +171,7 @@ ShrinkReport shrink_near(
     if (options.give_up) rest.give_up = [&options](unsigned) { return options.give_up(100); };
     Walk walk(protocol, small, delay_max);
     std::uint64_t in_vain = 0;
-    for (std::uint64_t number = 1; in_vain < tries_in_vain; ++number) {
+    for (std::uint64_t number = 1; in_vain < tries_in_vain(small.after); ++number) {
         if (small.runs >= options.runs_max || (rest.give_up && rest.give_up(100))) break;
         ++small.runs;
         in_vain = walk.step(number) ? 0 : in_vain + 1;
@@ -175,8 +179,9 @@ ShrinkReport shrink_near(
     rest.runs_max = options.runs_max - std::min(options.runs_max, small.runs);
     ShrinkReport next = shrink_once(protocol, walk.here(), rest, false);
     next.runs += small.runs;
+    small.runs = next.runs;
     next.before = small.before;
-    return next.after.weight() < small.after.weight() ? next : small;
+    return is_smaller(next.after, small.after) ? next : small;
 }
 
 } // namespace promtact::sim

@@ -31,10 +31,9 @@ StepWatch::~StepWatch() {
 
 void StepWatch::on_alarm(int /*signal*/) noexcept {
     const std::uint64_t now = steps;
-    if (now == seen) {
+    if (now == seen && !run_position.checking) {
         constexpr std::string_view text =
-            "verdict   stuck: no step has ended for as long as --step-seconds allows; a debugger "
-            "shows where the protocol is\n";
+            "verdict   stuck: a step exceeded --step-seconds; use a debugger to find the loop\n";
         static_cast<void>(!::write(STDERR_FILENO, text.data(), text.size()));
         std::_Exit(EXIT_FAILURE);
     }

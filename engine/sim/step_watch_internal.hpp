@@ -9,6 +9,13 @@
 
 namespace promtact::sim {
 
+/// Where this thread's run is. Signal handlers read it.
+struct RunPosition {
+    volatile std::uint64_t step = 0; // in progress; 0 while the cluster is constructed
+    volatile bool checking = false;  // in the linearizability checker, not in the protocol
+};
+inline thread_local RunPosition run_position;
+
 /// While it lives, the process ends with the verdict `stuck` on stderr and exit code 1 when no step
 /// of a run has ended for `seconds` (at least; at most twice as long). 0: it never does. It owns
 /// SIGALRM and alarm(2) meanwhile; one at a time, on the main thread.

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// A small run told in order: what happened to nodes and messages, and how it ended.
+// A run as a readable trace, followed by its faults and its verdict.
 #include <fmt/format.h>
 
 #include "report_internal.hpp"
@@ -9,74 +9,51 @@
 namespace promtact::sim {
 namespace {
 
-constexpr std::size_t deliveries_told = 40;
+constexpr std::size_t routine_events_shown = 40;
 
-/// Keeps what the story is made of.
-class Story final : public EventSink {
-  public:
-    [[nodiscard]] bool wants_words() const override { return true; }
-    void on_event(const engine::Event& event, std::string_view words) override {
-        told_.push_back({event, std::string(words)});
-        if (event.kind == engine::EventKind::deliver) ++deliveries_;
-    }
-    /// Everything that is no plain delivery, and the last deliveries.
-    [[nodiscard]] std::string text(const Scenario& scenario) const {
-        std::string text;
-        std::size_t delivered = 0;
-        for (const ToldEvent& told : told_) {
-            const bool plain = told.event.kind == engine::EventKind::deliver;
-            if (plain && ++delivered + deliveries_told <= deliveries_) continue;
-            text += "  " + sentence(told, scenario) + "\n";
-        }
-        if (deliveries_ > deliveries_told) {
-            text = fmt::format(
-                       "  ({} earlier deliveries are not told)\n", deliveries_ - deliveries_told) +
-                   text;
-        }
-        return text;
-    }
-
-  private:
-    static std::string sentence(const ToldEvent& told, const Scenario& scenario) {
-        const engine::Event& event = told.event;
-        const bool window =
-            event.kind == engine::EventKind::begin || event.kind == engine::EventKind::end;
-        if (!window) return line_of(told);
-        std::string name;
-        if (event.digest.low < scenario.faults.size())
-            name = name_of(scenario.faults[static_cast<std::size_t>(event.digest.low)]);
-        return fmt::format(
-            "step {}  {} {}", event.time.value(),
-            event.kind == engine::EventKind::begin ? "begins:" : "ends:", name);
-    }
-    std::vector<ToldEvent> told_{};
-    std::size_t deliveries_ = 0;
-};
+bool is_routine(const Moment& moment) {
+    if (moment.disk)
+        return moment.disk == DiskActivity::change || moment.disk == DiskActivity::sync;
+    return moment.event.kind == engine::EventKind::deliver;
+}
 
 } // namespace
 
-std::string story_of(const Protocol& protocol, const Recording& recording) {
-    Case run = recording.run;
-    Story story;
-    const RunReport report = run_case(protocol, run, {.sink = &story});
-    Scenario by_id = run.scenario; // windows are told by the faults' ids
-    std::vector<Fault> named;
-    for (std::size_t i = 0; i < run.fault_ids.size(); ++i) {
-        if (named.size() <= run.fault_ids[i]) named.resize(run.fault_ids[i] + 1);
-        named[run.fault_ids[i]] = run.scenario.faults[i];
-    }
-    if (!named.empty()) by_id.faults = std::move(named);
-    std::string text = fmt::format(
-        "{} nodes, {} faults, {} messages with a fate of their own:\n", run.scenario.nodes,
-        run.scenario.faults.size(), run.fates ? run.fates->size() : 0);
-    text += story.text(by_id);
-    for (const NodeState& node : report.nodes) {
+std::string causes_text(const Timeline& timeline) {
+    const Causes causes = causes_of(timeline);
+    if (causes.moments.empty()) return {};
+    std::string text = "\nfaults before the failure:\n";
+    if (causes.omitted > 0) text += fmt::format("  ({} more not shown)\n", causes.omitted);
+    for (const std::size_t index : causes.moments)
+        text += "  " + line_of(timeline.moments[index]) + "\n";
+    return text;
+}
+
+std::string story_of(const Protocol& protocol, const Recording& recording, bool verbose) {
+    const Timeline timeline = timeline_of(protocol, recording.run);
+    const RunReport& report = timeline.report;
+    const std::size_t end = verbose ? timeline.moments.size() : timeline.failure_end;
+    std::size_t routine = 0;
+    for (std::size_t i = 0; i < end && !verbose; ++i)
+        routine += is_routine(timeline.moments[i]) ? 1 : 0;
+    std::string text = "events:\n";
+    if (timeline.dropped > 0)
+        text += fmt::format("  ({} earlier events not kept)\n", timeline.dropped);
+    if (routine > routine_events_shown) {
         text += fmt::format(
-            "  then node {}{}: {}\n", node.id.value(), node.up ? "" : " (down)", node.words);
+            "  ({} earlier deliveries and disk requests not shown; see replay --story --verbose)\n",
+            routine - routine_events_shown);
     }
-    text += fmt::format("  {}", to_string(report.verdict));
+    for (std::size_t i = 0; i < end; ++i) {
+        const Moment& moment = timeline.moments[i];
+        if (!verbose && is_routine(moment) && routine-- > routine_events_shown) continue;
+        text += (timeline.conflicts(moment.operation) ? "* " : "  ") + line_of(moment) + "\n";
+    }
+    text += nodes_text(report);
+    if (report.stop) text += causes_text(timeline);
+    text += fmt::format("\nstep {}  {}", failure_step(report).value(), to_string(report.verdict));
     if (report.stop && report.stop->violation) text += ": " + report.stop->violation->property;
-    return text + ": " + report.text + "\n";
+    return text + (report.text.empty() ? "" : ": ") + report.text + "\n";
 }
 
 } // namespace promtact::sim

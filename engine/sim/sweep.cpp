@@ -17,8 +17,10 @@
 
 #include <promtact/base/clock.hpp>
 #include <promtact/base/unique_fd.hpp>
+#include <promtact/sim/crash.hpp>
 #include <promtact/sim/sweep.hpp>
 
+#include "crash_probe_internal.hpp"
 #include "processes_internal.hpp"
 #include "sweep_worker_internal.hpp"
 
@@ -31,7 +33,8 @@ constexpr int worker_poll_ms = 20;
 struct Worker {
     pid_t pid = -1; // -1: none
     UniqueFd failures{};
-    std::string bytes{}; // of a failure that is not complete yet
+    std::string bytes{};     // of a failure that is not complete yet
+    std::string last_case{}; // sent with the verdict `pass` by a guided worker as it dies
 };
 
 /// Workers wait here until all are there: those that run leave little time to start the others.
@@ -156,8 +159,13 @@ class Sweep {
         const ssize_t got = ::read(worker.failures.get(), buffer.data(), buffer.size());
         if (got <= 0) return false;
         worker.bytes.append(buffer.data(), static_cast<std::size_t>(got));
-        for (SweepFailure& failure : take_failures(worker.bytes))
-            add(std::move(failure));
+        for (SweepFailure& failure : take_failures(worker.bytes)) {
+            if (failure.outcome.verdict == engine::Verdict::pass) {
+                worker.last_case = std::move(failure.case_text);
+            } else {
+                add(std::move(failure));
+            }
+        }
         return true;
     }
     void add(SweepFailure failure) {
@@ -191,22 +199,49 @@ class Sweep {
         }
         return {};
     }
+    /// Repeats the run in a child process, for the assertion's text and the exact event.
+    void locate_crash(SweepFailure& failure) const {
+        const auto crash = probe_run(protocol_, [&] {
+            ::alarm(options_.seed_seconds);
+            const auto kept = read_recording(failure.case_text, "the failing case");
+            return kept ? kept->run
+                        : plan(options_.strategy, scenario_, isolated(protocol_), failure.seed);
+        });
+        Outcome& outcome = failure.outcome;
+        if (!crash || !crash->text.starts_with(outcome.text)) return;
+        outcome.text = crash->text;
+        outcome.step = crash->place.step.value();
+        outcome.events = crash->place.event;
+        outcome.trace = crash->place.trace;
+    }
     void note_death(std::uint32_t n, int status) {
         SweepSlot& slot = shared_.slots()[n];
         const std::uint64_t index = slot.index;
         slot.index = SweepSlot::idle;
         ++slot.seeds;
-        const bool late = WIFSIGNALED(status) && WTERMSIG(status) == SIGALRM;
-        const engine::Verdict verdict = late ? engine::Verdict::stuck : engine::Verdict::error;
-        ++slot.verdicts[static_cast<std::size_t>(verdict)];
-        add(
-            {.seed = seed_at(options_, index),
-             .outcome =
-                 {.verdict = verdict,
-                  .text = late ? "the run did not end within " +
-                                     std::to_string(options_.seed_seconds) + " s"
-                               : "the protocol ended its process: " + how_it_ended(status)},
-             .ended_process = true});
+        SweepFailure failure{
+            .seed = seed_at(options_, index),
+            .ended_process = true,
+            .case_text = workers_[n].last_case};
+        Outcome& outcome = failure.outcome;
+        outcome.step = slot.died_at.exchange(0);
+        const bool checking = slot.died_checking.exchange(false);
+        if (!WIFSIGNALED(status) || WTERMSIG(status) != SIGALRM) {
+            outcome.verdict = engine::Verdict::error;
+            outcome.text = std::string(crash_prefix) + how_it_ended(status);
+            locate_crash(failure);
+        } else if (checking) {
+            outcome.verdict = engine::Verdict::budget_exhausted;
+            outcome.text = fmt::format(
+                "the run finished, but the linearizability checker ran out of its time budget of "
+                "{} s; use fewer clients or more keys, or raise --seed-seconds",
+                options_.seed_seconds);
+        } else {
+            outcome.verdict = engine::Verdict::stuck;
+            outcome.text = fmt::format("the run did not end within {} s", options_.seed_seconds);
+        }
+        ++slot.verdicts[static_cast<std::size_t>(outcome.verdict)];
+        add(std::move(failure));
         if (options_.keep_going) return;
         std::uint64_t last = shared_.control().last;
         while (index < last && !shared_.control().last.compare_exchange_weak(last, index)) {

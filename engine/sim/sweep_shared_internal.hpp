@@ -25,7 +25,9 @@ static_assert(SharedCount::is_always_lock_free); // so it works between processe
 /// One worker's place.
 struct alignas(64) SweepSlot {
     static constexpr std::uint64_t idle = ~std::uint64_t{0};
-    SharedCount index{idle}; // of the seed it is at
+    SharedCount index{idle};           // of the seed it is at
+    SharedCount died_at{};             // the step, written as the worker dies
+    std::atomic<bool> died_checking{}; // in the linearizability checker
     SharedCount seeds{};
     SharedCount steps{};
     SharedCount deliveries{};

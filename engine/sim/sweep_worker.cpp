@@ -12,6 +12,8 @@
 #include <promtact/sim/twin.hpp>
 
 #include "case_edits_internal.hpp"
+#include "crash_handler_internal.hpp"
+#include "step_watch_internal.hpp"
 #include "sweep_worker_internal.hpp"
 
 namespace promtact::sim {
@@ -161,7 +163,18 @@ void sweep_worker(
     std::optional<Guide> guide;
     if (options.strategy.kind == StrategyKind::guided)
         guide.emplace(options.strategy, scenario, protocol.abilities);
-    bool told_vacuous = false; // the first is enough
+    bool told_vacuous = false;    // the first is enough
+    const Case* guided = nullptr; // in progress; the parent cannot derive it from the seed
+    const auto last_words = [&] {
+        slot.died_at = run_position.step;
+        slot.died_checking = run_position.checking;
+        if (guided == nullptr) return;
+        ::alarm(5); // this allocates, which can hang in a signal handler
+        tell(
+            failures_fd, 0, {},
+            write_recording({.protocol = protocol.name, .run = numbered(*guided)}));
+    };
+    const CrashHandler handler(last_words, true);
     while (!control.stop) {
         const std::uint64_t index = control.next.fetch_add(1);
         while (index >= control.limit && !control.stop)
@@ -170,11 +183,14 @@ void sweep_worker(
         if (index >= control.limit || index > control.last) break;
         slot.index = index;
         ::alarm(options.seed_seconds); // a protocol that never comes back is ended by it
+        run_position.step = 0;
         const std::uint64_t seed = seed_at(options, index);
         Case run = guide ? guide->next(seed) : plan(options.strategy, scenario, protocol, seed);
+        if (guide) guided = &run;
         if (guide) aim_faults(protocol, run);
         const bool twin = runs_twice(options, index);
         const RunReport report = carry_out(protocol, run, twin, guide ? &*guide : nullptr);
+        guided = nullptr;
         count_run(run.scenario, report, twin, shared, slot);
         if (report.verdict == engine::Verdict::vacuous && !std::exchange(told_vacuous, true))
             tell(failures_fd, seed, outcome_of(report), "");

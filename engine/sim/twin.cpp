@@ -90,6 +90,7 @@ TwinReport run_twice(const Protocol& protocol, const Case& run, const Interrupte
         Twin a(protocol, run, 1, 0x5A);
         Twin b(protocol, run, 2, 0xC3);
         for (std::uint64_t step = 0; step < run.scenario.steps; ++step) {
+            run_position.step = step + 1;
             const bool first = a.step();
             const bool second = b.step();
             twins.divergence = compare(a, b);

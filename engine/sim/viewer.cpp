@@ -2,12 +2,14 @@
 // Copyright the Promtact authors
 #include <algorithm>
 #include <array>
-#include <deque>
 #include <unordered_map>
 #include <vector>
 
+#include <fmt/format.h>
+
 #include <promtact/base/assert.hpp>
 #include <promtact/base/numbers.hpp>
+#include <promtact/lin/lanes.hpp>
 #include <promtact/sim/viewer.hpp>
 
 #include "report_internal.hpp"
@@ -32,23 +34,8 @@ class Words {
 };
 
 /// Collects what the page shows.
-class Pages final : public EventSink {
+class Pages {
   public:
-    [[nodiscard]] bool wants_words() const override { return true; }
-    void on_send(Step step, std::uint64_t number) override {
-        if (number >= sent_.size()) sent_.resize(number * 2 + 1);
-        sent_[number] = step.value();
-    }
-    void on_event(const engine::Event& event, std::string_view words) override {
-        if (events_.size() == viewer_events_max) events_.pop_front();
-        const std::uint64_t sent = event.message < sent_.size() ? sent_[event.message] : 0;
-        const bool window =
-            event.kind == engine::EventKind::begin || event.kind == engine::EventKind::end;
-        events_.push_back(
-            {event.time.value(), static_cast<std::uint64_t>(event.kind), event.from.value(),
-             event.to.value(), window ? event.digest.low : event.message, sent,
-             words_.number(std::string(words))});
-    }
     /// Keeps what changed.
     void look_at(const Session& session) {
         const std::uint64_t step = session.place().step.value();
@@ -62,10 +49,28 @@ class Pages final : public EventSink {
             states_.push_back({step, nodes[i].id.value(), now[0], now[1]});
         }
     }
-    void write(JsonWriter& json) const {
+    void write(JsonWriter& json, const Timeline& timeline) {
         json.array("timeline");
-        for (const auto& row : events_)
+        for (const Moment& moment : timeline.moments) {
+            const engine::Event& event = moment.event;
+            const bool window =
+                event.kind == engine::EventKind::begin || event.kind == engine::EventKind::end;
+            const std::uint64_t kind = moment.disk ? engine::all_event_kinds.size() +
+                                                         static_cast<std::uint64_t>(*moment.disk)
+                                                   : static_cast<std::uint64_t>(event.kind);
+            const std::array<std::uint64_t, 10> row{
+                event.time.value(),
+                kind,
+                event.from.value(),
+                event.to.value(),
+                window ? event.digest.low : event.message,
+                moment.sent.value(),
+                words_.number(moment.words),
+                moment.sent_after - std::min(moment.sent_after, timeline.dropped),
+                moment.client,
+                moment.operation};
             json.numbers_item(row);
+        }
         json.end();
         json.array("states");
         for (const auto& row : states_)
@@ -75,8 +80,6 @@ class Pages final : public EventSink {
     }
 
   private:
-    std::vector<std::uint64_t> sent_{};
-    std::deque<std::array<std::uint64_t, 7>> events_{};
     std::vector<std::array<std::uint64_t, 2>> last_{};
     std::vector<std::array<std::uint64_t, 4>> states_{};
     Words words_{};
@@ -97,6 +100,58 @@ void write_faults(JsonWriter& json, const Case& run) {
     json.end();
 }
 
+/// The conflict and the latest other operations on its key. Without a conflict, the operations
+/// where the page opens: the last of a failed run, else the first.
+std::string operations_svg(const Timeline& timeline) {
+    const HistoryReport& history = timeline.report.clients.history;
+    const std::uint64_t end = timeline.dropped + timeline.failure_end;
+    std::vector<const ClientSpan*> spans;
+    for (const auto& [id, span] : timeline.operations) {
+        const bool related =
+            history.conflict.empty() || std::to_string(span.request.key) == history.key;
+        if (related && span.begin < end) spans.push_back(&span);
+    }
+    if (timeline.report.stop) std::ranges::reverse(spans);
+    const std::size_t others_max = history.conflict.empty() ? 12 : 4;
+    std::size_t others = 0;
+    std::vector<lin::LaneBar> bars;
+    for (const ClientSpan* span : spans) {
+        const bool conflicts = timeline.conflicts(span->request.id);
+        if (!conflicts && ++others > others_max) continue;
+        bars.push_back(
+            {.client = span->request.client,
+             .begin = span->begin,
+             .end = span->answer ? span->end : ~std::uint64_t{0},
+             .label = label_of(*span),
+             .tooltip =
+                 span->answer
+                     ? fmt::format(
+                           "steps {} to {}", span->begin_step.value(), span->end_step.value())
+                     : fmt::format("sent at step {}, never answered", span->begin_step.value()),
+             .highlighted = conflicts,
+             .unknown = !span->answer || span->answer->unknown});
+    }
+    return bars.empty() ? std::string() : lin::lanes_svg(bars);
+}
+
+void write_explanation(JsonWriter& json, const Timeline& timeline) {
+    json.field_bool("stopped", timeline.report.stop.has_value());
+    json.field("violation_step", failure_step(timeline.report).value());
+    json.field("violation_row", std::uint64_t{timeline.failure_end});
+    json.numbers("conflict", timeline.report.clients.history.conflict);
+    json.field("operations_svg", operations_svg(timeline));
+    const Causes causes = causes_of(timeline);
+    json.field("causes_omitted", std::uint64_t{causes.omitted});
+    json.array("causes");
+    for (const std::size_t index : causes.moments) {
+        json.object_item();
+        json.field("row", std::uint64_t{index});
+        json.field("text", line_of(timeline.moments[index]));
+        json.end();
+    }
+    json.end();
+}
+
 /// JSON inside a script element: nothing in it may end the element.
 std::string inside_script(std::string text) {
     for (std::size_t at = text.find('<'); at != std::string::npos; at = text.find('<', at))
@@ -108,10 +163,9 @@ std::string inside_script(std::string text) {
 
 std::string render_page(const Protocol& protocol, const Case& run, const std::string& again) {
     Pages pages;
-    const RunReport report =
-        run_case(protocol, run, {.sink = &pages, .after_step = [&pages](const Session& session) {
-                                     pages.look_at(session);
-                                 }});
+    const Timeline timeline =
+        timeline_of(protocol, run, [&pages](const Session& session) { pages.look_at(session); });
+    const RunReport& report = timeline.report;
     JsonWriter json;
     json.field("schema", "promtact.page/1");
     write_report(json, protocol.name, run, report);
@@ -123,8 +177,10 @@ std::string render_page(const Protocol& protocol, const Case& run, const std::st
     kinds.reserve(engine::all_event_kinds.size());
     for (const engine::EventKind kind : engine::all_event_kinds)
         kinds.emplace_back(to_string(kind));
+    kinds.insert(kinds.end(), {"disk-change", "disk-sync", "disk-error", "disk-loss"});
     json.strings("kinds", kinds);
-    pages.write(json);
+    write_explanation(json, timeline);
+    pages.write(json, timeline);
     const std::string_view page = viewer_page();
     constexpr std::string_view mark = "@PROMTACT_DATA@";
     const std::size_t at = page.find(mark);

@@ -23,18 +23,22 @@ PROBE = """
 {
   const all = (selector) => [...document.querySelectorAll(selector)];
   const texts = (selector) => all(selector).map((one) => one.textContent);
+  const box = (one) => one.getBoundingClientRect();
   const look = () => ({
     step: Number(document.getElementById("at").textContent.replace("step ", "")),
-    arrows: all("line.arrow:not(.copy)").length, copies: all("line.arrow.copy").length,
-    drops: all("path.drop.lose").length, cuts: all("path.drop.cut").length,
-    faults: all("rect.fault:not(.disk)").length, disks: all("rect.fault.disk").length,
-    down: all("line.lane.down").length, crashes: all("text.mark.crash").length,
-    cursor: document.querySelector("rect.cursor")?.getAttribute("x"),
-    violation: all("rect.violation").length, states: texts("#states tr td:last-child"),
+    rows: all("#lanes .row").map((row) => ({
+      kind: row.classList[1], label: row.querySelector("text").textContent,
+      arrow: row.querySelector(".arrow") !== null, box: box(row.querySelector("text")),
+      step: parseInt(row.querySelector("title").textContent.slice(5))})),
+    names: texts("#lanes .name"), legend: texts("#legend span"), causes: texts("#causes button"),
+    conflict: texts("#lanes .answer.conflict text"), bars: texts("#bars g text"),
+    diagram: box(all("#lanes")[0]), aside: box(all("aside")[0]), footer: box(all("footer")[0]),
+    window: [innerWidth, innerHeight], down: all("#lanes .span.down").length,
+    violation: all("#lanes .violation").length, states: texts("#states tr td:last-child"),
     events: texts("#events li"), invariants: document.getElementById("invariants").textContent,
     verdict: document.getElementById("verdict").textContent,
     title: document.getElementById("title").textContent, bold: all("h1 b").length,
-    hash: location.hash, titles: texts("line.arrow title"), shown: all("#lanes *").length});
+    hash: location.hash, shown: all("#lanes *").length});
   const seen = [look()];
   const began = performance.now();
   for (const key of KEYS) {
@@ -53,7 +57,7 @@ ERRORS = ("<script>window.errors = [];"
           " onerror = (text) => window.errors.push(String(text));</script>")
 
 
-def open_page(browser, page, keys, fragment=""):
+def open_page(browser, page, keys, fragment="", size="1400,900"):
     """What the probe saw: at first, and after each key."""
     probe = PROBE.replace("KEYS", json.dumps(keys))
     text = page.replace("<head>", "<head>" + ERRORS, 1).replace("</body>", probe + "</body>", 1)
@@ -62,6 +66,7 @@ def open_page(browser, page, keys, fragment=""):
         path.write_text(text, encoding="utf-8")
         # A network that leads nowhere: the page must need none.
         command = [browser, "--headless", "--no-sandbox", "--disable-gpu", "--no-first-run",
+                   f"--window-size={size}",
                    "--disable-dev-shm-usage", "--proxy-server=http://127.0.0.1:9",
                    f"--user-data-dir={folder}/profile", "--dump-dom", path.as_uri() + fragment]
         done = subprocess.run(command, capture_output=True, text=True, timeout=240, check=False)
@@ -96,9 +101,9 @@ def check_violation(browser, fixture):
     last = run["steps"]
     check(first["step"] == last and first["violation"] == 1,
           "it opens on the step of the violation")
-    check(first["verdict"] == "fail" and first["invariants"].startswith("broken: nobody hears"),
+    check(first["verdict"] == "fail" and first["invariants"].startswith("violated: nobody hears"),
           "the broken invariant is named there")
-    check(back["step"] == last - 1 and back["invariants"] == "all hold",
+    check(back["step"] == last - 1 and back["invariants"] == "no violation reported",
           "a step back everything still holds")
     check(first["title"].startswith("everything <b>happens</b>") and first["bold"] == 0,
           "a name is text, not markup")
@@ -106,30 +111,51 @@ def check_violation(browser, fixture):
     check(ten["step"] == 10 and twenty["step"] == 20, "PageDown goes on by ten")
     check(before["step"] < 20 and before["events"], "p seeks the fault or loss before")
     check(end["step"] == last and end["states"] == first["states"], "End comes back to the same")
-    check(first["cursor"] != home["cursor"], "the cursor moves")
+    check(home["violation"] == 0, "the diagram scrolls with the step")
 
 
 def check_marks(browser, fixture):
     page = made(fixture, 400, "broken")
     run = data_of(page)
-    kinds = run["kinds"]
-    count = lambda kind, low, high: sum(
-        1 for event in run["timeline"] if kinds[event[1]] == kind and low <= event[0] <= high)
-    at = open_page(browser, page, ["ArrowRight"], "#step=12")["seen"]
+    at = open_page(browser, page, ["ArrowRight"], "#step=12", "1400,5000")["seen"]
     shown = at[0]
-    low, high = 0, 24
-    check(shown["arrows"] == count("deliver", low, high) > 0, "every delivery is an arrow")
-    check(shown["copies"] == count("duplicate", low, high), "every copy is a dashed one")
-    check(shown["drops"] == count("lose", low, high) > 0, "every loss is a cross")
-    check(shown["cuts"] == count("cut", low, high) > 0, "every cut is one too")
-    check(shown["crashes"] == 1 and shown["down"] == 1, "the crash is marked and its lane is down")
-    check(shown["disks"] == 1 and shown["faults"] == 3,
-          "the disk has a lane, and the faults theirs")
-    check(any("count <" in one for one in shown["titles"]), "an arrow says what the message was")
+    drawn = [(row["step"], row["kind"]) for row in shown["rows"] if row["step"] <= 24]
+    check(drawn == [(one[0], run["kinds"][one[1]]) for one in run["timeline"] if one[0] <= 24],
+          "every event has a row")
+    check({"deliver", "lose", "cut", "crash", "pause", "begin", "disk-sync"}
+          <= {kind for _, kind in drawn}, "of every kind")
+    check(all(row["arrow"] and "count <" in row["label"] for row in shown["rows"]
+              if row["kind"] in ("deliver", "duplicate", "lose", "cut", "purge")),
+          "every message is a labelled arrow")
+    boxes = [row["box"] for row in shown["rows"]]
+    check(all(a["bottom"] <= b["top"] for a, b in zip(boxes, boxes[1:])), "labels do not overlap")
+    check(shown["down"] == 1, "the lane of the crashed node is marked")
     check(len(shown["states"]) == 5 and any(one.startswith("down") for one in shown["states"]),
           "the state of each node is shown, and which is down")
     check(at[1]["states"] != shown["states"] or at[1]["events"] != shown["events"],
           "a step on shows another state")
+
+
+def check_history(browser, fixture):
+    page = made(fixture, 1000, "unsynced")
+    step = int(re.findall(r"at step (\d+)", data_of(page)["text"])[-1])
+    for size in ("1100,900", "2200,1300"):
+        first, end, back = open_page(browser, page, ["End", "v"], size=size)["seen"]
+        check(first["step"] == step < 1000 and first["violation"] == 1,
+              "a history violation opens at the conflict, not at the end of the run")
+        check(end["violation"] == 0 and back["violation"] == 1, "v returns to it")
+        diagram, aside, footer = first["diagram"], first["aside"], first["footer"]
+        check(diagram["left"] == 0 and 0 <= aside["left"] - diagram["right"] < 20
+              and abs(footer["top"] - diagram["bottom"]) < 2
+              and [round(aside["right"]), round(footer["bottom"])] == first["window"],
+              f"the page fills a window of {size}")
+    check(first["names"] == ["client 1", "client 2", "node 1", "node 2"], "clients have lanes")
+    check(first["conflict"] and set(first["conflict"]) <= set(first["bars"]),
+          "the conflict is marked in the diagram and drawn as bars")
+    check({"disk-change", "disk-loss"} <= {row["kind"] for row in first["rows"]},
+          "disk writes and their loss are shown")
+    check(any("unsynced write" in one for one in first["causes"]), "the faults are listed")
+    check({"message", "lost", "crash", "sync"} <= set(first["legend"]), "there is a legend")
 
 
 def check_large(browser, fixture):
@@ -146,10 +172,10 @@ def check_large(browser, fixture):
 def check_controls(browser, fixture):
     """The probe would see it: a page without its arrows, and one whose script fails."""
     page = made(fixture, 60, "broken")
-    bare = page.replace('svg("line", {class: kind === "deliver"', 'svg("desc", {class: "no"', 1)
-    check(bare != page and open_page(browser, bare, [], "#step=12")["seen"][0]["arrows"] == 0,
+    bare = page.replace('class: "arrow"', 'class: "none"')
+    check(not any(row["arrow"] for row in open_page(browser, bare, [])["seen"][0]["rows"]),
           "control: missing arrows are seen")
-    torn = page.replace("const notable", "missing(); const notable", 1)
+    torn = page.replace("const keys", "missing(); const keys", 1)
     check(torn != page and open_page(browser, torn, [])["errors"] != [],
           "control: an error of the script is seen")
 
@@ -160,7 +186,7 @@ def main():
     if not browser:
         print("unsupported: no Chromium is installed (Debian package chromium)")
         return 77
-    for part in (check_violation, check_marks, check_large, check_controls):
+    for part in (check_violation, check_marks, check_history, check_large, check_controls):
         part(browser, sys.argv[1])
     return 0
 

@@ -41,6 +41,8 @@ TEST_ALLOWED = ("malloc", "std::stoi", "atoi", "throw:")
 ALLOCATORS = ("engine/include/promtact/engine/arena_new.hpp",
               "gates/hot_path_allocations/counting_new.cpp")
 ALLOCATOR_ALLOWED = ("malloc:", "throw:")
+# Recognises a SimDisk behind the Storage that a user's hook returns.
+RTTI_USER = "engine/include/promtact/engine/disk_control.hpp"
 PROCESS = re.compile(r"(?<![\w.>])(?:std::|::)?(?:system|popen|exec[lv]p?e?|posix_spawnp?)\s*\(")
 PURE_BANNED = [
     (r"\bunordered_\w+", "its order is not fixed: std::map or a sorted vector"),
@@ -60,6 +62,8 @@ def check_banned(tree):
             if source.path.endswith((".c", ".h")) and text.startswith(C_ALLOWED):
                 continue
             if source.is_test and text.startswith(TEST_ALLOWED):
+                continue
+            if source.path == RTTI_USER and text.startswith("RTTI:"):
                 continue
             if source.path in ALLOCATORS and text.startswith(ALLOCATOR_ALLOWED):
                 continue

@@ -11,8 +11,11 @@
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/scenario/read_scenario.hpp>
+#include <promtact/sim/crash.hpp>
 
 #include "command_common_internal.hpp"
+#include "crash_handler_internal.hpp"
+#include "crash_probe_internal.hpp"
 #include "step_watch_internal.hpp"
 
 namespace promtact::sim {
@@ -33,6 +36,23 @@ Result<void> make_corpus(const std::string& path) {
     if (!failed && ::access(path.c_str(), W_OK) != 0) failed.assign(errno, std::generic_category());
     if (failed) return Error::from_errno(failed.value(), "--corpus " + path);
     return {};
+}
+
+int reporting_crashes(const Tool& tool, const std::function<int(const Tool&)>& command) {
+    const auto repeat = [&] {
+        Tool safe = tool;
+        for (Protocol& protocol : safe.protocols)
+            protocol = isolated(protocol);
+        const std::uint64_t before = crashes_probed();
+        const int code = command(safe);
+        if (crashes_probed() > before) return code;
+        std::fflush(stdout);
+        refuse(
+            tool, "error: the first attempt crashed, but repeating it did not; the protocol is not "
+                  "deterministic");
+        return exit_of(engine::Verdict::error);
+    };
+    return with_fallback([&] { return command(tool); }, repeat);
 }
 
 std::string called(const Tool& tool) {
@@ -62,11 +82,11 @@ void add_protocol_flag(harness::FlagSet& flags, const Tool& tool, std::string& n
     for (const Protocol& protocol : tool.protocols)
         names.push_back(protocol.name);
     flags.choice(
-        "protocol", name, names, "which protocol runs; default: the scenario's, else the first");
+        "protocol", name, names, "protocol to run (default: the scenario's, or the first)");
 }
 void add_step_seconds_flag(harness::FlagSet& flags, std::uint64_t& seconds) {
     flags.number(
-        "step-seconds", seconds, 0, 86'400, "a step that takes longer is stuck; 0: no limit");
+        "step-seconds", seconds, 0, 86'400, "time limit per step in seconds; 0 disables it");
 }
 const Protocol* find_protocol(const Tool& tool, const std::string& name) {
     for (const Protocol& protocol : tool.protocols)
@@ -94,6 +114,7 @@ Result<Scenario> scenario_for(
         }
     }
     const Protocol& protocol = *find_protocol(tool, name);
+    if (protocol.warn) protocol.warn();
     if (scenario.name.empty()) scenario.name = path;
     if (!seed.empty()) {
         const std::uint64_t own = scenario.seed;

@@ -39,6 +39,10 @@ inline constexpr std::string_view verdict_exits =
 int refuse(const Tool& tool, const std::string& text);
 int refuse(const Tool& tool, const Error& error);
 
+/// Returns command(tool). If a protocol crashes the process, the command is repeated with
+/// isolated() protocols to report where, and the process exits with that result.
+int reporting_crashes(const Tool& tool, const std::function<int(const Tool&)>& command);
+
 /// The program as a shell finds it from here.
 std::string called(const Tool& tool);
 

@@ -7,6 +7,7 @@
 
 #include <promtact/base/atomic_file.hpp>
 #include <promtact/base/read_file.hpp>
+#include <promtact/sim/crash.hpp>
 #include <promtact/sim/viewer.hpp>
 
 #include "command_common_internal.hpp"
@@ -16,7 +17,14 @@
 namespace promtact::sim {
 namespace {
 
-constexpr std::size_t events_shown = 40;
+struct ReplayFlags {
+    std::vector<std::string> paths{};
+    std::string html{};
+    bool story = false;
+    bool json = false;
+    bool verbose = false;
+    std::uint64_t step_seconds = 60;
+};
 
 /// What a search found is a path, not a run; nothing when the file holds a run.
 std::optional<std::string> search_text(const std::string& path) {
@@ -25,88 +33,87 @@ std::optional<std::string> search_text(const std::string& path) {
     return text && is_search(*text) ? std::optional(*text) : std::nullopt;
 }
 
-/// Loads a case and finds its protocol; tells what is wrong. fn(recording, protocol) goes on.
-template <class Fn>
-int with_case(const Tool& tool, const std::string& path, Fn fn) {
-    const Result<Recording> recording = load_recording(path);
-    if (!recording) return refuse(tool, recording.error());
-    const Protocol* protocol = find_protocol(tool, recording->protocol);
-    if (protocol == nullptr) {
-        return refuse(tool, path + ": " + unknown_protocol(tool, recording->protocol));
-    }
-    const std::string problems = case_problems(*protocol, recording->run, path);
+int replay_case(const Tool& tool, const ReplayFlags& flags, const Recording& kept) {
+    const StepWatch watch(static_cast<unsigned>(flags.step_seconds));
+    const std::string& path = flags.paths.front();
+    const Protocol& protocol = *find_protocol(tool, kept.protocol);
+    const std::string problems = case_problems(protocol, kept.run, path);
     if (!problems.empty()) return refuse(tool, problems);
-    return fn(*recording, *protocol);
+    const Recording now = record(protocol, kept.run);
+    const Timeline timeline = timeline_of(protocol, kept.run);
+    const RunReport& report = timeline.report;
+    const auto difference = first_difference(kept, now);
+    const std::string command = fmt::format("{} replay {}", called(tool), for_shell(path));
+    if (flags.json) {
+        JsonWriter out;
+        out.field("schema", "promtact.replay/1");
+        out.field_bool("same", !difference.has_value());
+        out.field("difference", difference.value_or(""));
+        write_report(out, protocol.name, kept.run, report);
+        if (report.stop) write_failure(out, report, timeline, command);
+        std::fputs(out.finish().c_str(), stdout);
+    } else {
+        std::string text = text_of(protocol.name, kept.run, report, flags.verbose);
+        if (flags.story) {
+            text += "\n" + story_of(protocol, kept, flags.verbose);
+        } else if (report.stop) {
+            text += failure_text(report, timeline, command, flags.verbose);
+        }
+        text += difference ? "replay    differs at " + *difference + "\n"
+                           : "replay    the same, event by event\n";
+        std::fputs(text.c_str(), stdout);
+    }
+    if (!flags.html.empty()) {
+        const auto saved = write_file_atomic(flags.html, render_page(protocol, kept.run, command));
+        if (!saved) return refuse(tool, saved.error());
+    }
+    return difference ? 1 : 0;
 }
 
 } // namespace
 
 int run_replay(const Tool& tool, std::span<const std::string> arguments) {
-    std::vector<std::string> paths;
-    bool story = false;
-    std::string html;
-    bool json = false;
-    std::uint64_t step_seconds = 60;
+    ReplayFlags flags;
     harness::FlagSet set(
         tool.program + " replay",
-        "Runs a recorded case again, without its generator, and compares every event.");
-    set.positionals("file", paths, 1, 1, "written by --record, sweep or shrink");
-    add_step_seconds_flag(set, step_seconds);
-    set.flag("story", story, "tell the run event by event");
-    set.text("html", html, "write the run to this file, as a page for a browser");
-    set.flag("json", json, "print JSON");
+        "Replays a saved case and compares every event with the recording.");
+    set.positionals("file", flags.paths, 1, 1, "written by --record, sweep or shrink");
+    add_step_seconds_flag(set, flags.step_seconds);
+    set.flag("story", flags.story, "print the trace");
+    set.text("html", flags.html, "write an HTML trace viewer to this file");
+    set.flag("verbose", flags.verbose, "also print counters, all goals and more events");
+    set.flag("json", flags.json, "print JSON");
     set.footer(footer(
-        tool, {"replay found/paxos-0x1.json --story"},
-        "  0  the same run, whatever its verdict\n  1  it went another way\n"
+        tool, {"replay found/paxos-0x1.json --story", "replay shrunk.json --html failure.html"},
+        "  0  the run matches the recording, whatever its verdict\n  1  the run diverged\n"
         "  2  usage or a bad file\n"));
     if (const auto exit = set.parse(arguments)) return *exit;
-    if (story && json) return refuse(tool, "--story and --json exclude each other");
-    const std::vector<std::filesystem::path> read{paths.front()};
-    if (const auto may = may_write({{html, page_mark}}, read); !may)
+    if (flags.story && flags.json) return refuse(tool, "--story and --json exclude each other");
+    const std::string& path = flags.paths.front();
+    const std::vector<std::filesystem::path> read{path};
+    if (const auto may = may_write({{flags.html, page_mark}}, read); !may)
         return refuse(tool, may.error());
-    const StepWatch watch(static_cast<unsigned>(step_seconds));
-    if (const auto found = search_text(paths.front())) {
-        if (!html.empty()) return refuse(tool, "--html: a path of a search has no page");
-        return replay_search(tool, paths.front(), *found, json);
+    if (const auto found = search_text(path)) {
+        if (!flags.html.empty()) return refuse(tool, "--html: a path of a search has no page");
+        const StepWatch watch(static_cast<unsigned>(flags.step_seconds));
+        return replay_search(tool, path, *found, flags.json);
     }
-    return with_case(tool, paths.front(), [&](const Recording& kept, const Protocol& protocol) {
-        EventTail tail(events_shown);
-        const Recording now = record(protocol, kept.run);
-        const RunReport report = run_case(protocol, kept.run, {.sink = &tail});
-        const auto difference = first_difference(kept, now);
-        const std::string command =
-            fmt::format("{} replay {}", called(tool), for_shell(paths.front()));
-        if (json) {
-            JsonWriter out;
-            out.field("schema", "promtact.replay/1");
-            out.field_bool("same", !difference.has_value());
-            out.field("difference", difference.value_or(""));
-            write_report(out, protocol.name, kept.run, report);
-            if (report.stop) write_failure(out, report, tail.events(), command);
-            std::fputs(out.finish().c_str(), stdout);
-        } else {
-            std::string text = text_of(protocol.name, kept.run, report);
-            if (story) {
-                text += "\n" + story_of(protocol, kept);
-            } else if (report.stop) {
-                text += failure_text(report, tail.events(), command);
-            }
-            text += difference ? "replay    differs at " + *difference + "\n"
-                               : "replay    the same, event by event\n";
-            std::fputs(text.c_str(), stdout);
-        }
-        if (!html.empty()) {
-            const auto saved = write_file_atomic(html, render_page(protocol, kept.run, command));
-            if (!saved) return refuse(tool, saved.error());
-        }
-        return difference ? 1 : 0;
-    });
+    const Result<Recording> kept = load_recording(path);
+    if (!kept) return refuse(tool, kept.error());
+    const Protocol* protocol = find_protocol(tool, kept->protocol);
+    if (protocol == nullptr)
+        return refuse(tool, path + ": " + unknown_protocol(tool, kept->protocol));
+    // A plain replay crashes in this process, for debuggers and sanitizers. A sanitizer exits
+    // without a signal, though, and would leave no report or page.
+    if (is_crash(kept->outcome) && (flags.story || flags.json || !flags.html.empty()))
+        return replay_case({tool.program, {isolated(*protocol)}}, flags, *kept);
+    return reporting_crashes(tool, [&](const Tool& one) { return replay_case(one, flags, *kept); });
 }
 
 int run_diff(const Tool& tool, std::span<const std::string> arguments) {
     std::vector<std::string> paths;
     harness::FlagSet set(
-        tool.program + " diff", "Says in which event two recorded runs differ first.");
+        tool.program + " diff", "Prints the first event in which two recorded runs differ.");
     set.positionals("file", paths, 2, 2, "written by --record, sweep or shrink");
     set.footer(footer(
         tool, {"diff before.json after.json"},

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// shrink: a failing run made small, as a file and as a story.
+// shrink: reduces a failing run, prints its trace and saves it.
 #include <fmt/format.h>
 
 #include <promtact/base/atomic_file.hpp>
@@ -44,30 +44,25 @@ Result<Given> given(const Tool& tool, const ShrinkFlags& flags) {
     return given;
 }
 
-bool can_be_shrunk(engine::Verdict verdict) {
-    return verdict == engine::Verdict::fail || verdict == engine::Verdict::stuck ||
-           verdict == engine::Verdict::error;
-}
-
 } // namespace
 
 int run_shrink(const Tool& tool, std::span<const std::string> arguments) {
     ShrinkFlags flags;
     harness::FlagSet set(
-        tool.program + " shrink",
-        "Makes a failing run small while the same property fails in the same way.");
+        tool.program + " shrink", "Reduces a failing run to a small case with the same failure.");
     set.positionals("file", flags.paths, 0, 1, "a recorded case; or give -c and --seed");
     set.text("c,config", flags.config, "the scenario file");
-    set.text("seed", flags.seed, "instead of the scenario's own");
+    set.text("seed", flags.seed, "override the scenario's seed");
     add_protocol_flag(set, tool, flags.protocol);
-    set.text("out", flags.out, "the small case; default: shrunk.json");
-    set.number("runs", flags.runs, 1, 10'000'000, "how many runs to spend at most");
+    set.text("out", flags.out, "output file (default shrunk.json)");
+    set.number("runs", flags.runs, 1, 10'000'000, "maximum number of candidate runs");
     set.number(
-        "run-seconds", flags.run_seconds, 0, 86'400, "one that takes longer ends it; 0: no limit");
+        "run-seconds", flags.run_seconds, 0, 86'400,
+        "time limit per run in seconds; 0 disables it");
     set.footer(footer(
         tool, {"shrink -c scenario.json --seed 0x4A2C --out small.json", "shrink case.json"},
-        "  0  the case was made small\n  1  it does not fail\n  2  usage or a bad file\n"
-        "  130  interrupted; the smallest so far is kept\n"));
+        "  0  the case was shrunk\n  1  the run does not fail\n  2  usage or a bad file\n"
+        "  130  interrupted; the smallest case so far is saved\n"));
     if (const auto exit = set.parse(arguments)) return *exit;
     if (flags.paths.empty() && flags.config.empty())
         return refuse(tool, "give a recorded case, or -c FILE");
@@ -75,7 +70,7 @@ int run_shrink(const Tool& tool, std::span<const std::string> arguments) {
     if (!flags.paths.empty() && other) {
         return refuse(
             tool, fmt::format(
-                      "{} has no meaning with {}: a recorded case says all of its run", *other,
+                      "{} has no meaning with {}: a recorded case defines the whole run", *other,
                       flags.paths.front()));
     }
     if (flags.out.empty()) flags.out = "shrunk.json";
@@ -85,25 +80,25 @@ int run_shrink(const Tool& tool, std::span<const std::string> arguments) {
         flags.paths.empty() ? flags.config : flags.paths.front()};
     if (const auto may = may_write({{flags.out, case_mark}}, read); !may)
         return refuse(tool, may.error());
-    const Protocol& protocol = *start->protocol;
     const InterruptGuard guard;
-    const auto small = make_small(flags.run_seconds, [&](const SmallCases::Pass& pass) {
-        limit_run(flags.run_seconds);
-        if (!can_be_shrunk(run_case(protocol, start->run).verdict)) return;
-        const MonotonicClock clock;
-        SmallCases cases(protocol, flags.runs, clock, pass);
-        ShrinkOptions options{.runs_max = flags.runs};
-        options.give_up = [&flags](unsigned) {
+    const auto small = make_small(
+        *start->protocol, false, flags.run_seconds,
+        [&](const Protocol& protocol, const SmallCases::Pass& pass) {
             limit_run(flags.run_seconds);
-            return InterruptGuard::seen();
-        };
-        options.progress = [&cases](const ShrinkState& state) { cases.hear(state); };
-        cases.pass(shrink(protocol, start->run, options));
-    });
+            if (!can_be_shrunk(run_case(protocol, start->run).verdict)) return;
+            const MonotonicClock clock;
+            SmallCases cases(protocol, flags.runs, clock, pass);
+            ShrinkOptions options{.runs_max = flags.runs};
+            options.give_up = [&flags](unsigned) {
+                limit_run(flags.run_seconds);
+                return InterruptGuard::seen();
+            };
+            options.progress = [&cases](const ShrinkState& state) { cases.hear(state); };
+            cases.pass(shrink(protocol, start->run, options));
+        });
     if (!small) return refuse(tool, small.error());
     if (!*small) {
-        static_cast<void>(
-            refuse(tool, "this run does not fail: there is no failure to make small"));
+        static_cast<void>(refuse(tool, "this run does not fail: there is no failure to shrink"));
         return 1;
     }
     const SmallCase& found = **small;
@@ -111,9 +106,7 @@ int run_shrink(const Tool& tool, std::span<const std::string> arguments) {
     if (found.file.empty()) return 1;
     if (const auto saved = write_file_atomic(flags.out, found.file); !saved)
         return refuse(tool, saved.error());
-    std::fputs(
-        fmt::format("\nagain:    {} replay {}\n", called(tool), for_shell(flags.out)).c_str(),
-        stdout);
+    std::fputs(commands_text(called(tool) + " replay " + for_shell(flags.out)).c_str(), stdout);
     return InterruptGuard::seen() ? exit_interrupted : 0;
 }
 

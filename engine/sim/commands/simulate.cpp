@@ -9,13 +9,11 @@
 #include <promtact/sim/twin.hpp>
 #include <promtact/sim/viewer.hpp>
 
-#include "command_common_internal.hpp"
+#include "small_case_internal.hpp"
 #include "step_watch_internal.hpp"
 
 namespace promtact::sim {
 namespace {
-
-constexpr std::size_t last_events_shown = 40;
 
 struct SimulateFlags {
     std::string config{};
@@ -25,6 +23,7 @@ struct SimulateFlags {
     std::string html{};
     bool twin = false;
     bool json = false;
+    bool verbose = false;
     std::uint64_t step_seconds = 60;
 };
 
@@ -53,21 +52,22 @@ std::string again(const Tool& tool, const SimulateFlags& flags, const Case& run)
 void print(
     const Tool& tool, const SimulateFlags& flags, const Protocol& protocol, const Case& run,
     const RunReport& report) {
-    EventTail tail(last_events_shown);
-    if (is_failure(report)) static_cast<void>(run_case(protocol, run, {.sink = &tail}));
+    // An undecided history has nothing to explain, and checking it again would take as long.
+    const bool explained = is_failure(report) && (flags.json || can_be_shrunk(report.verdict));
+    const Timeline timeline = explained ? timeline_of(protocol, run) : Timeline{};
     const std::string command = again(tool, flags, run);
     if (flags.json) {
         JsonWriter json;
         json.field("schema", "promtact.run/1");
         write_report(json, protocol.name, run, report);
-        if (is_failure(report)) write_failure(json, report, tail.events(), command);
+        if (is_failure(report)) write_failure(json, report, timeline, command);
         std::fputs(json.finish().c_str(), stdout);
         return;
     }
-    std::fputs(text_of(protocol.name, run, report).c_str(), stdout);
-    if (!is_failure(report)) return;
-    std::fputs(failure_text(report, tail.events(), command).c_str(), stdout);
-    std::fputs(("smaller:  " + with_run(tool, flags, run, "shrink") + "\n").c_str(), stdout);
+    std::fputs(text_of(protocol.name, run, report, flags.verbose).c_str(), stdout);
+    if (!explained) return;
+    std::fputs(failure_text(report, timeline, command, flags.verbose).c_str(), stdout);
+    std::fputs(("shrink:   " + with_run(tool, flags, run, "shrink") + "\n").c_str(), stdout);
 }
 
 /// Says of an interrupted run which files are missing, and how to have them.
@@ -76,34 +76,14 @@ int not_kept(const Tool& tool, const SimulateFlags& flags, const RunReport& repo
         if (file.empty()) continue;
         static_cast<void>(refuse(
             tool, fmt::format(
-                      "{} was not written: only whole runs are; with \"steps\": {} in {} the run "
-                      "ends here",
+                      "{} was not written because the run was interrupted; set \"steps\": {} in {} "
+                      "to end it here",
                       file, report.end.step.value(), flags.config)));
     }
     return exit_interrupted;
 }
 
-} // namespace
-
-int run_simulate(const Tool& tool, std::span<const std::string> arguments) {
-    SimulateFlags flags;
-    harness::FlagSet set(
-        tool.program + " simulate", "Runs a scenario and says whether every property held.");
-    set.text("c,config", flags.config, "the scenario file; see docs/SCENARIO.md");
-    set.text("seed", flags.seed, "instead of the scenario's own");
-    add_protocol_flag(set, tool, flags.protocol);
-    set.text("record", flags.record, "write the run to this file, for replay and diff");
-    set.text("html", flags.html, "write the run to this file, as a page for a browser");
-    add_step_seconds_flag(set, flags.step_seconds);
-    set.flag("twin", flags.twin, "run it twice and compare every event");
-    set.flag("json", flags.json, "print JSON");
-    set.footer(footer(
-        tool,
-        {"simulate -c examples/scenarios/leader-partition.json",
-         "simulate -c scenario.json --seed 0x4A2C --twin"},
-        std::string(verdict_exits) + "  130  interrupted; how far it came is printed\n"));
-    if (const auto exit = set.parse(arguments)) return *exit;
-    if (flags.config.empty()) return refuse(tool, "which scenario? give -c FILE");
+int simulate(const Tool& tool, SimulateFlags flags) {
     const Result<Scenario> scenario =
         scenario_for(tool, flags.protocol, flags.config, flags.seed, flags.step_seconds);
     if (!scenario) return refuse(tool, scenario.error());
@@ -131,6 +111,31 @@ int run_simulate(const Tool& tool, std::span<const std::string> arguments) {
         if (!saved) return refuse(tool, saved.error());
     }
     return exit_of(report.verdict);
+}
+
+} // namespace
+
+int run_simulate(const Tool& tool, std::span<const std::string> arguments) {
+    SimulateFlags flags;
+    harness::FlagSet set(
+        tool.program + " simulate", "Runs one seed of a scenario and checks every property.");
+    set.text("c,config", flags.config, "the scenario file; see docs/SCENARIO.md");
+    set.text("seed", flags.seed, "override the scenario's seed");
+    add_protocol_flag(set, tool, flags.protocol);
+    set.text("record", flags.record, "save the run to this file for replay, shrink and diff");
+    set.text("html", flags.html, "write an HTML trace viewer to this file");
+    add_step_seconds_flag(set, flags.step_seconds);
+    set.flag("twin", flags.twin, "run twice and compare events to detect nondeterminism");
+    set.flag("verbose", flags.verbose, "also print counters, all goals and more events");
+    set.flag("json", flags.json, "print JSON");
+    set.footer(footer(
+        tool,
+        {"simulate -c examples/scenarios/leader-partition.json",
+         "simulate -c scenario.json --seed 0x4A2C --twin"},
+        std::string(verdict_exits) + "  130  interrupted; the partial result is printed\n"));
+    if (const auto exit = set.parse(arguments)) return *exit;
+    if (flags.config.empty()) return refuse(tool, "which scenario? give -c FILE");
+    return reporting_crashes(tool, [&](const Tool& one) { return simulate(one, flags); });
 }
 
 } // namespace promtact::sim

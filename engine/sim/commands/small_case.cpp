@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include <promtact/base/numbers.hpp>
+#include <promtact/sim/crash.hpp>
 
 #include "processes_internal.hpp"
 #include "small_case_internal.hpp"
@@ -23,7 +24,7 @@ constexpr std::chrono::seconds pass_every{1};
 SmallCases::SmallCases(
     const Protocol& protocol, std::uint64_t runs_max, const Clock& clock, Pass pass)
     : protocol_(protocol), clock_(clock), pass_(std::move(pass)),
-      bar_("make it small", runs_max, clock, Progress::for_stderr()) {}
+      bar_("shrink", runs_max, clock, Progress::for_stderr()) {}
 
 void SmallCases::hear(const ShrinkState& state, std::uint64_t before) {
     bar_.update(before + state.runs, "");
@@ -46,34 +47,42 @@ void SmallCases::pass(const ShrinkReport& report) {
     if (!first_seed_) first_seed_ = seed;
     if (report.runs > 0) {
         one.words = fmt::format(
-            "made small: seed {}{}: {} in {} runs{}\n\n{}", format_seed(seed),
-            seed == *first_seed_
-                ? ""
-                : fmt::format(", which fails like {} and is smaller", format_seed(*first_seed_)),
+            "shrunk:   seed {}{}: {} in {} runs{}\n\n{}", format_seed(seed),
+            seed == *first_seed_ ? ""
+                                 : fmt::format(" (same failure as {})", format_seed(*first_seed_)),
             sizes_text(report.before, report.after), report.runs,
-            report.finished ? "" : ", the limit: shrink would make it smaller",
+            report.finished ? "" : " (limit reached; `shrink` can continue)",
             story_of(protocol_, report.small));
     }
     pass_(one);
 }
 
+bool can_be_shrunk(engine::Verdict verdict) {
+    return verdict == engine::Verdict::fail || verdict == engine::Verdict::stuck ||
+           verdict == engine::Verdict::error;
+}
+
 Result<std::optional<SmallCase>> make_small(
-    std::uint64_t run_seconds, const std::function<void(const SmallCases::Pass& pass)>& work) {
+    const Protocol& protocol, bool crashes, std::uint64_t run_seconds, const ShrinkWork& work) {
     const auto carried_out = [&](const Tell& tell) {
         static_cast<void>(std::signal(SIGALRM, SIG_DFL));
-        work([&tell](const SmallCase& one) { tell(one.file + between + one.words); });
+        work(crashes ? isolated(protocol) : protocol, [&tell](const SmallCase& one) {
+            tell(one.file + between + one.words);
+        });
     };
     PROMTACT_TRY_ASSIGN(const Apart apart, sim::apart(carried_out, InterruptGuard::seen));
+    if (!crashes && !apart.ended.empty() && !apart.timed_out && !InterruptGuard::seen())
+        return make_small(protocol, true, run_seconds, work);
     const std::size_t at = apart.told.find(between);
     if (at == std::string::npos && apart.ended.empty()) return std::optional<SmallCase>{};
     SmallCase small{
         .file = apart.told.substr(0, at),
         .words = at == std::string::npos ? "" : apart.told.substr(at + 1)};
     if (!apart.ended.empty()) {
-        small.words += fmt::format(
-            "\nThat is how far it got: a smaller run ended its process, or took longer than {} s "
-            "({}).\n",
-            run_seconds, apart.ended);
+        small.words +=
+            apart.timed_out
+                ? fmt::format("\nshrinking stopped: a run took longer than {} s\n", run_seconds)
+                : fmt::format("\nshrinking stopped: its process ended with {}\n", apart.ended);
     }
     return std::optional(std::move(small));
 }

@@ -47,11 +47,17 @@ class SmallCases {
     std::chrono::nanoseconds passed_at_{};
 };
 
-/// Carries out `work` in a process of its own, since a smaller run may end it or never come back;
-/// one that takes longer than run_seconds (0: no limit) ends it, too. Nothing when no case was
-/// passed on. Errors: what fork(2) and pipe(2) answer
+/// Whether a run with this verdict has a failure to shrink.
+bool can_be_shrunk(engine::Verdict verdict);
+
+using ShrinkWork = std::function<void(const Protocol& protocol, const SmallCases::Pass& pass)>;
+
+/// Runs `work` in a child process. If a run crashes that, `work` starts again with the isolated()
+/// protocol. A run longer than run_seconds (0: no limit) ends it with the smallest case so far.
+/// Nothing when no case was passed on. crashes: known to, so isolate at once.
+/// Errors: those of fork(2) and pipe(2)
 Result<std::optional<SmallCase>> make_small(
-    std::uint64_t run_seconds, const std::function<void(const SmallCases::Pass& pass)>& work);
+    const Protocol& protocol, bool crashes, std::uint64_t run_seconds, const ShrinkWork& work);
 
 /// Before every run of that work.
 void limit_run(std::uint64_t run_seconds);

@@ -7,6 +7,7 @@
 #include <promtact/scenario/read_scenario.hpp>
 
 #include "case_edits_internal.hpp"
+#include "shrink_once_internal.hpp"
 #include "simpler_scenario_internal.hpp"
 #include "smallest_failure_internal.hpp"
 
@@ -40,10 +41,11 @@ class Smallest {
         if (budget_.runs == 0 || !first.failure.case_text.empty())
             return small(first, budget_.runs, budget_.time);
         auto found = small(first, 1, budget_.time); // as it was found
-        if (found) cases_.pass(*found);
+        if (!found) return found;
+        cases_.pass(*found);
         const Start simple = simplified(first);
         auto best = smallest_from(simple, first.scenario);
-        if (!found || !best) return found;
+        if (!best) return found;
         best = smallest_of_seeds(first, simple, *std::move(best));
         best = smallest_of_short_runs(first, *std::move(best));
         if (!best->finished) best = shrunk(best->small.run, budget_.time, runs_left());
@@ -55,7 +57,21 @@ class Smallest {
   private:
     /// It does not get simpler, or there is nothing left to try it with.
     [[nodiscard]] bool is_over(const ShrinkReport& best, std::chrono::nanoseconds time) const {
-        return best.after.weight() <= 2 || runs_left() == 0 || over(time);
+        const std::uint64_t weight = best.after.weight();
+        // A larger case has more room to improve, so it gets more tries.
+        const bool stalled = spent_ - progress_runs_ > 200 * weight * weight * weight ||
+                             processor_time() - progress_time_ > patience();
+        return weight <= 2 || stalled || runs_left() == 0 || over(time);
+    }
+    /// How long a randomised search goes on without finding anything smaller.
+    [[nodiscard]] std::chrono::nanoseconds patience() const { return budget_.time / 15; }
+    void note_progress() {
+        progress_runs_ = spent_;
+        progress_time_ = processor_time();
+    }
+    void keep_smaller(ShrinkReport& best, ShrinkReport other) {
+        if (other.after.weight() < best.after.weight()) note_progress();
+        if (is_smaller(other.after, best.after)) best = std::move(other);
     }
     /// Of other failures of both scenarios: what the simpler one lacks may take many fates to make
     /// up for.
@@ -64,6 +80,7 @@ class Smallest {
         if (scenario::write_scenario(simple.scenario) != scenario::write_scenario(first.scenario))
             starts.push_back(simple);
         std::uint64_t failures = 1;
+        note_progress();
         for (std::uint64_t n = 0; n < seeds_tried && failures < failures_tried; ++n) {
             if (is_over(best, budget_.time / 2)) break;
             Start next = starts[n % starts.size()];
@@ -71,7 +88,7 @@ class Smallest {
             auto other = smallest_from(next, first.scenario);
             if (!other) continue;
             ++failures;
-            if (other->after.weight() < best.after.weight()) best = *std::move(other);
+            keep_smaller(best, *std::move(other));
         }
         return best;
     }
@@ -80,6 +97,7 @@ class Smallest {
     ShrinkReport smallest_of_short_runs(const Start& first, ShrinkReport best) {
         Case here = best.small.run;
         std::uint64_t failures = 0;
+        note_progress();
         for (std::uint64_t n = 1; n <= short_runs_tried && failures < failures_tried; ++n) {
             // What is not finished yet is made small in the rest of the time.
             if (is_over(best, best.finished ? budget_.time : last_slice())) break;
@@ -93,7 +111,7 @@ class Smallest {
             ShrinkReport other = bent(shrunk(next, slice(), runs_left()), first.scenario);
             // One that is hardly larger is as good a place to go on from.
             if (other.after.weight() <= best.after.weight() + 1) here = other.small.run;
-            if (other.after.weight() < best.after.weight()) best = std::move(other);
+            keep_smaller(best, std::move(other));
         }
         return best;
     }
@@ -195,8 +213,8 @@ class Smallest {
         if (!report.finished) return report;
         const std::uint64_t before = std::exchange(report.runs, 0);
         const std::uint64_t delay_max = scenario.max_delay.value;
-        report =
-            shrink_near(protocol_, std::move(report), delay_max, options(runs_left(), slice()));
+        const auto until = std::min(slice(), processor_time() - begin_ + patience());
+        report = shrink_near(protocol_, std::move(report), delay_max, options(runs_left(), until));
         spent_ += report.runs;
         report.runs += before;
         return report;
@@ -216,7 +234,9 @@ class Smallest {
     const ShrinkBudget& budget_;
     SmallCases& cases_;
     std::chrono::nanoseconds begin_ = processor_time();
-    std::uint64_t spent_ = 0; // runs
+    std::uint64_t spent_ = 0;         // runs
+    std::uint64_t progress_runs_ = 0; // when the search began or last found a smaller case
+    std::chrono::nanoseconds progress_time_{};
 };
 
 } // namespace

@@ -16,6 +16,7 @@
 #include <promtact/base/numbers.hpp>
 #include <promtact/base/progress.hpp>
 #include <promtact/scenario/read_scenario.hpp>
+#include <promtact/sim/crash.hpp>
 #include <promtact/sim/sweep.hpp>
 
 #include "case_edits_internal.hpp"
@@ -113,14 +114,17 @@ Result<SmallCase> first_failure(
     const SweepReport& report) {
     const SweepFailure& failure = report.failures.front();
     const std::string met = as_met(protocol, report, options.strategy);
-    if (failure.ended_process)
-        return SmallCase{.file = met, .words = "it ends its process, so it is not made small\n"};
+    const bool crashes = is_crash(failure.outcome);
+    if (!can_be_shrunk(failure.outcome.verdict))
+        return SmallCase{.file = met, .words = "not shrunk: no property was violated\n"};
+    if (failure.ended_process && !crashes)
+        return SmallCase{.file = met, .words = "not shrunk: the run does not terminate\n"};
     PROMTACT_TRY_ASSIGN(const std::chrono::nanoseconds time, parse_duration(flags.shrink_time));
-    const auto work = [&](const SmallCases::Pass& pass) {
+    const auto work = [&](const Protocol& subject, const SmallCases::Pass& pass) {
         const MonotonicClock clock;
-        SmallCases cases(protocol, flags.shrink_runs, clock, pass);
+        SmallCases cases(subject, flags.shrink_runs, clock, pass);
         const auto small = smallest_failure(
-            protocol, report.scenario, options.strategy, failure,
+            subject, report.scenario, options.strategy, failure,
             {.runs = flags.shrink_runs,
              .time = time,
              .run_seconds = flags.seed_seconds,
@@ -128,9 +132,11 @@ Result<SmallCase> first_failure(
             cases);
         if (small) cases.pass(*small);
     };
-    PROMTACT_TRY_ASSIGN(std::optional<SmallCase> small, make_small(flags.seed_seconds, work));
+    PROMTACT_TRY_ASSIGN(
+        std::optional<SmallCase> small, make_small(protocol, crashes, flags.seed_seconds, work));
     if (!small) {
         return SmallCase{
+            .file = crashes ? met : "",
             .words =
                 "it did not fail again: the protocol is not deterministic; try --twin-every 1\n"};
     }
@@ -146,7 +152,7 @@ Result<void> keep_failure(
     std::FILE* out = flags.json ? stderr : stdout;
     std::fputs(("\n" + kept.words).c_str(), out);
     const std::uint64_t seed = report.failures.front().seed;
-    std::string command = again(tool, flags, seed);
+    std::string next = "\nagain:    " + again(tool, flags, seed) + "\n";
     if (!flags.corpus.empty() && !kept.file.empty()) {
         // Of one name for one sweep, and of another for every other.
         const std::string sweep = scenario::write_scenario(report.scenario) + report.draws;
@@ -155,9 +161,9 @@ Result<void> keep_failure(
             std::filesystem::path(flags.corpus) /
             fmt::format("{}-{}-{}.json", protocol.name, format_seed(seed), name);
         PROMTACT_TRY(write_file_atomic(path, kept.file));
-        command = fmt::format("{} replay {}", called(tool), for_shell(path.string()));
+        next = commands_text(fmt::format("{} replay {}", called(tool), for_shell(path.string())));
     }
-    std::fputs(("\nagain:    " + command + "\n").c_str(), out);
+    std::fputs(next.c_str(), out);
     return {};
 }
 

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include <promtact/base/numbers.hpp>
+#include <promtact/sim/protocol.hpp>
 #include <promtact/sim/run.hpp>
 
 #include "sweep_text_internal.hpp"
@@ -78,9 +79,12 @@ std::string text_of(const SweepReport& report, bool verbose) {
     for (std::size_t i = 0; i < report.failures.size() && i < failures_shown; ++i) {
         const SweepFailure& failure = report.failures[i];
         const std::string& property = failure.outcome.property;
+        // A history is checked after the last step; its text has the steps that matter.
+        const std::string step =
+            property == history_property ? "" : fmt::format(", step {}", failure.outcome.step);
         text += fmt::format(
-            "failure   seed {}, step {}: {}{}{}\n", format_seed(failure.seed), failure.outcome.step,
-            property, property.empty() ? "" : ": ", failure.outcome.text);
+            "failure   seed {}{}: {}{}{}\n", format_seed(failure.seed), step, property,
+            property.empty() ? "" : ": ", failure.outcome.text);
     }
     if (report.failures.size() > failures_shown)
         text += fmt::format("          and {} more\n", report.failures.size() - failures_shown);

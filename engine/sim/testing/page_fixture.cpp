@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// page_fixture <steps> <broken|whole>: prints the page of a run in which everything happens that a
-// page can show: losses, copies, a crash, a pause, a slow disk, operations of clients and, when
-// broken, a violation. viewer_test.py opens it in a browser.
+// page_fixture <steps> <broken|whole|unsynced>: prints the page of a run in which everything
+// happens that a page can show: losses, copies, a crash, a pause, a slow disk, operations of
+// clients and, when broken, a violation. viewer_test.py opens it in a browser.
 #include <cstdio>
 #include <cstring>
 #include <memory>
@@ -14,6 +14,8 @@
 #include <promtact/engine/sim_disk.hpp>
 #include <promtact/sim/protocol.hpp>
 #include <promtact/sim/viewer.hpp>
+
+#include "disk_register.hpp"
 
 namespace promtact::sim {
 namespace {
@@ -143,8 +145,14 @@ int main(int argc, char** argv) {
     using namespace promtact;
     const auto steps = argc == 3 ? parse_u64(argv[1]) : Result<std::uint64_t>(0);
     if (argc != 3 || !steps || *steps == 0) {
-        std::fputs("usage: page_fixture <steps> <broken|whole>\n", stderr);
+        std::fputs("usage: page_fixture <steps> <broken|whole|unsynced>\n", stderr);
         return 2;
+    }
+    if (std::strcmp(argv[2], "unsynced") == 0) {
+        const sim::Protocol unsynced = sim::testing::disk_register({.syncs_file = false});
+        std::fputs(
+            sim::render_page(unsynced, {sim::testing::restarts(*steps)}, "again").c_str(), stdout);
+        return 0;
     }
     const bool broken = std::strcmp(argv[2], "broken") == 0;
     const sim::Protocol protocol = sim::counters(broken ? 30 : ~std::uint64_t{0});

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include <promtact/engine/client.hpp>
+#include <promtact/engine/hooks.hpp>
 #include <promtact/engine/network.hpp>
 #include <promtact/engine/node_states.hpp>
 #include <promtact/engine/progress.hpp>
@@ -37,6 +38,12 @@ class Engine {
         PROMTACT_ASSERT(config_.cascade_max > 0);
         PROMTACT_ASSERT(
             config_.fault_ids.empty() || config_.fault_ids.size() == config_.faults.size());
+        warn_of_near_misses<C, W>();
+        depend_on<Hook::set_clock>();
+        for (const Fault& fault : config_.faults) {
+            if (fault.kind == FaultKind::pause) depend_on<Hook::resume>();
+            if (fault.kind == FaultKind::corrupt) depend_on<Hook::corrupt>();
+        }
     }
     Engine(C& cluster, RunConfig config) requires std::same_as<C, W>
         : Engine(cluster, cluster, std::move(config)) {}
@@ -123,6 +130,8 @@ class Engine {
         return guarded([&] {
             const std::uint32_t index = index_of(node);
             PROMTACT_ASSERT(states_.up(index));
+            depend_on<Hook::take_answers>();
+            log_.requested(operation);
             log_.tell(EventKind::client, {node, node}, 0, digest_of(operation), nullptr);
             if (states_.paused(index)) return waiting_.add(node, operation);
             cluster_->submit(node, operation);
@@ -131,6 +140,7 @@ class Engine {
     }
     /// What clients were answered since the last call, in order.
     [[nodiscard]] std::vector<ClientAnswer> take_answers() { return std::exchange(answers_, {}); }
+    [[nodiscard]] std::size_t answers_waiting() const noexcept { return answers_.size(); }
     /// A property that is judged outside is broken: the run stops here.
     void violate(std::string property, Broken broken) {
         log_.violate(Verdict::fail, std::move(property), std::move(broken));
@@ -163,11 +173,12 @@ class Engine {
             for (std::size_t i = 0; i < fired.size(); ++i)
                 if (config_.fault_id(i) == id) fired[i] += count;
         });
-        if constexpr (HasDisks<C>) {
+        if constexpr (HasDisks<C> || detail::HasIndirectDisks<C>) {
             for (std::size_t i = 0; i < fired.size(); ++i) {
                 if (config_.faults[i].kind != FaultKind::disk) continue;
                 for (const NodeId node : config_.faults[i].a)
-                    fired[i] += cluster_->disk(node).fired(config_.fault_id(i));
+                    with_disk(
+                        node, [&](auto& disk) { fired[i] += disk.fired(config_.fault_id(i)); });
             }
         }
         return fired;
@@ -178,6 +189,45 @@ class Engine {
     }
 
   private:
+    // --- optional hooks ---
+
+    /// Without the hook this run would not test what it claims to.
+    template <Hook hook>
+    void depend_on() {
+        if constexpr (near_misses<C, W>.likely(hook))
+            log_.halt(Verdict::invalid, detail::near_miss_text(hook));
+    }
+    /// Calls fn(disk) if the node has one. False: its storage is not a SimDisk.
+    template <class Fn>
+    bool with_disk(NodeId node, Fn fn) const {
+        auto&& handle = cluster_->disk(node);
+        if constexpr (HasDisks<C>) {
+            fn(handle);
+        } else if (auto* storage = detail::address_in(handle)) {
+            detail::DiskControl* control = detail::control_of(storage);
+            if (control == nullptr) return false;
+            fn(*control);
+        }
+        return true;
+    }
+    /// After a restart: a disk that neither the engine nor the cluster crashed has kept its
+    /// unsynced writes, which would hide a missing sync.
+    void check_disk_crashed([[maybe_unused]] NodeId node) {
+        if (detail::thread_disks.resets != disk_resets_) return;
+        if constexpr (detail::HasIndirectDisks<C>) {
+            if (with_disk(node, [](auto&) {})) return;
+        } else if (detail::thread_disks.alive <= 0) {
+            return;
+        }
+        if constexpr (detail::DeclaresDisk<C>) {
+            log_.halt(
+                Verdict::invalid,
+                "a node crashed but its disk did not: " + detail::near_miss_text(Hook::disk));
+        } else {
+            [[maybe_unused]] static const bool warned = detail::warn_of(Hook::disk);
+        }
+    }
+
     // --- the step ---
     void run_step() {
         log_.advance();
@@ -201,6 +251,8 @@ class Engine {
     }
     void tick(std::uint32_t node) {
         if constexpr (HasDisks<C>) cluster_->disk(members_.id(node)).advance(log_.now());
+        if constexpr (detail::HasIndirectDisks<C>)
+            with_disk(members_.id(node), [this](auto& disk) { disk.follow_step(log_.now()); });
         if (stop()) return;
         std::uint64_t ticks = states_.ticks(node); // a clock goes on, whatever its node does
         if (!states_.up(node)) return;
@@ -236,8 +288,10 @@ class Engine {
     void collect_answers(NodeId node) {
         const std::size_t known = answers_.size();
         if constexpr (Serving<C>) cluster_->take_answers(node, answers_);
-        for (std::size_t i = known; i < answers_.size(); ++i)
+        for (std::size_t i = known; i < answers_.size(); ++i) {
+            log_.answered(answers_[i]);
             log_.tell(EventKind::answer, {node, node}, 0, digest_of(answers_[i]), nullptr);
+        }
     }
     void arrive(InFlight<Message>& entry) {
         const std::uint32_t to = members_.index(entry.to);
@@ -275,12 +329,15 @@ class Engine {
         }
     }
     void misbehave(const Fault& fault, std::uint32_t id, bool begins, NodeId node) {
-        if constexpr (HasDisks<C>) {
-            if (begins) {
-                cluster_->disk(node).begin(id, std::get<DiskParams>(fault.params));
-            } else {
-                cluster_->disk(node).end(id);
-            }
+        if constexpr (HasDisks<C> || detail::HasIndirectDisks<C>) {
+            const bool simulated = with_disk(node, [&](auto& disk) {
+                if (begins) {
+                    disk.begin(id, std::get<DiskParams>(fault.params));
+                } else {
+                    disk.end(id);
+                }
+            });
+            if (!simulated) log_.halt(Verdict::invalid, detail::near_miss_text(Hook::disk));
             log_.tell(EventKind::disk, {node, node}, 0, {.high = 0, .low = id}, nullptr);
         }
     }
@@ -305,8 +362,11 @@ class Engine {
     void crash_node(std::uint32_t node) {
         if constexpr (Crashable<C>) {
             if (!states_.crash(node)) return;
+            if (!disk_resets_) disk_resets_ = detail::thread_disks.resets;
             log_.tell_node(EventKind::crash, members_.id(node));
             if constexpr (HasDisks<C>) cluster_->disk(members_.id(node)).crash();
+            if constexpr (detail::HasIndirectDisks<C>)
+                with_disk(members_.id(node), [](auto& disk) { disk.follow_crash(); });
             cluster_->crash(members_.id(node));
             network_.purge(members_.id(node), config_.crash_loses_sent);
             waiting_.take(members_.id(node)); // and nobody hears of them
@@ -314,7 +374,8 @@ class Engine {
             log_.halt(
                 Verdict::invalid, "the plan crashes node " +
                                       std::to_string(members_.id(node).value()) +
-                                      ", but the cluster has no crash() and restart()");
+                                      ", but the cluster has no crash() and restart()" +
+                                      detail::expected_hooks({Hook::crash, Hook::restart}));
         }
     }
     void restart_node(std::uint32_t node) {
@@ -322,6 +383,8 @@ class Engine {
             if (states_.up(node) || !states_.restart(node)) return;
             log_.tell_node(EventKind::restart, members_.id(node));
             cluster_->restart(members_.id(node));
+            if constexpr (!HasDisks<C> && !detail::disclaims<C>(Hook::disk))
+                check_disk_crashed(members_.id(node));
         }
     }
     void pause_node(std::uint32_t node) {
@@ -392,6 +455,7 @@ class Engine {
     std::vector<std::unique_ptr<Invariant>> invariants_{};
     std::vector<Eventually> bounds_{};
     Goals goals_{};
+    std::optional<std::uint64_t> disk_resets_{}; // before the first crash
 };
 
 } // namespace promtact::engine

@@ -17,6 +17,7 @@
 
 #include <promtact/engine/explore_verdict.hpp>
 #include <promtact/engine/fingerprint_set.hpp>
+#include <promtact/engine/hooks.hpp>
 #include <promtact/engine/search_space.hpp>
 
 namespace promtact::engine {
@@ -47,7 +48,9 @@ class Explorer {
 
     /// Lifetime: the wire outlives the explorer.
     Explorer(const C& start, const W& wire, const ExploreBounds& bounds)
-        : space_(start, wire, bounds) {}
+        : space_(start, wire, bounds) {
+        warn_of_near_misses<C, W>();
+    }
     Explorer(const C& start, const ExploreBounds& bounds) requires std::same_as<C, W>
         : Explorer(start, start, bounds) {}
 

@@ -14,6 +14,7 @@
 #include <promtact/engine/cuts.hpp>
 #include <promtact/engine/duration.hpp>
 #include <promtact/engine/fates.hpp>
+#include <promtact/engine/hooks.hpp>
 #include <promtact/engine/membership.hpp>
 #include <promtact/engine/run_config.hpp>
 
@@ -38,7 +39,7 @@ constexpr Abilities abilities_of() {
     abilities.corrupt = Corrupting<W, M>;
     abilities.size = Sized<W, M>;
     abilities.serve = Serving<C>;
-    abilities.disk = HasDisks<C>;
+    abilities.disk = HasDisks<C> || detail::HasIndirectDisks<C>;
     return abilities;
 }
 
@@ -79,10 +80,13 @@ class PlanCheck {
                 " is of connections and packets; only the kernel runner can do it");
         }
         const bool needs_crash = fault.kind == FaultKind::crash || fault.kind == FaultKind::restart;
-        if (needs_crash && !abilities_.crash) say("the cluster has no crash() and restart()");
+        if (needs_crash && !abilities_.crash)
+            say("the cluster has no crash() and restart()" +
+                detail::expected_hooks({Hook::crash, Hook::restart}));
         if (fault.kind == FaultKind::rate && !abilities_.size)
-            say("a rate needs the wire to have size()");
-        if (fault.kind == FaultKind::disk && !abilities_.disk) say("the cluster has no disks");
+            say("a rate needs the wire to have size()" + detail::expected_hooks({Hook::size}));
+        if (fault.kind == FaultKind::disk && !abilities_.disk)
+            say("the cluster has no disks" + detail::expected_hooks({Hook::disk}));
         const auto* delay = std::get_if<DelayParams>(&fault.params);
         if (delay != nullptr && delay->shape == DelayShape::table && delay->quantiles.empty())
             say("its table is empty");

@@ -64,7 +64,7 @@ class Goals {
     /// Requires: declared
     void reach(std::string_view sentence) {
         const std::size_t at = index(sentence);
-        PROMTACT_ASSERT(at < goals_.size());
+        if (at == goals_.size()) undeclared(sentence);
         ++goals_[at].times;
     }
     struct Goal {
@@ -79,6 +79,11 @@ class Goals {
     }
 
   private:
+    [[noreturn]] static void undeclared(std::string_view sentence) {
+        const std::string text = "goal \"" + std::string(sentence) +
+                                 "\" was reached but never declared; call goals().declare() first";
+        promtact::detail::assertion_failed(text.c_str(), __FILE__, __LINE__, "reach");
+    }
     [[nodiscard]] std::size_t index(std::string_view sentence) const {
         std::size_t at = 0;
         while (at < goals_.size() && goals_[at].sentence != sentence)

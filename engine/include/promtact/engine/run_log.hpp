@@ -39,6 +39,12 @@ class RunLog {
     void sent(std::uint64_t number) {
         if (observer_ != nullptr) observer_->on_send(now_, number);
     }
+    void requested(const ClientOperation& operation) {
+        if (observer_ != nullptr) observer_->on_client_request(operation);
+    }
+    void answered(const ClientAnswer& answer) {
+        if (observer_ != nullptr) observer_->on_client_answer(answer);
+    }
     void tell_node(EventKind kind, NodeId node) { tell(kind, {node, node}, 0, {}, nullptr); }
     void end_step() {
         if (observer_ != nullptr) observer_->on_step(now_);

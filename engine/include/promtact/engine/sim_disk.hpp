@@ -11,6 +11,7 @@
 #include <cerrno>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <set>
 #include <span>
 #include <utility>
@@ -19,6 +20,7 @@
 #include <promtact/base/choice.hpp>
 #include <promtact/base/fault.hpp>
 #include <promtact/base/model_storage.hpp>
+#include <promtact/engine/disk_control.hpp>
 #include <promtact/engine/duration.hpp>
 
 namespace promtact::engine {
@@ -34,14 +36,18 @@ struct SimDiskOptions {
 };
 
 /// A storage in virtual time. Requests end when advance() says that their step has come.
-class SimDisk final : public Storage {
+class SimDisk final : public Storage, public detail::DiskControl {
   public:
     /// Lifetime: pool outlives the disk.
     SimDisk(disk::Pool& pool, const SimDiskOptions& options)
         : pool_(pool), options_(options),
           seed_(
               promtact_choose(options.seed, PROMTACT_PURPOSE_DISK_FAULT, options.node.value(), 0)),
-          inner_(make(disk::Image{})) {}
+          inner_(make(disk::Image{})) {
+        ++detail::thread_disks.alive;
+        ++detail::thread_disks.resets;
+    }
+    ~SimDisk() override { --detail::thread_disks.alive; }
 
     [[nodiscard]] StorageLimits limits() const override { return options_.limits; }
     [[nodiscard]] bool submit(const IoOp& op) override {
@@ -53,6 +59,7 @@ class SimDisk final : public Storage {
         const bool taken = inner_->submit(asked);
         PROMTACT_ASSERT(taken); // its depth is ours
         waiting_.push_back(waiting);
+        if (observer() != nullptr) observer()->submitted(*inner_);
         return true;
     }
     [[nodiscard]] std::size_t poll(std::span<IoDone> done) override {
@@ -73,7 +80,8 @@ class SimDisk final : public Storage {
 
     /// Time goes on: what is due now ends.
     void advance(Step now) {
-        PROMTACT_ASSERT(now >= now_);
+        PROMTACT_ASSERT(now >= now_ || !advanced_);
+        advanced_ = true;
         now_ = now;
         carry_out();
     }
@@ -84,14 +92,14 @@ class SimDisk final : public Storage {
         carry_out();
     }
     /// A fault of the plan begins or ends here. id: by which its choices are drawn and counted
-    void begin(std::uint32_t id, const DiskParams& params) {
+    void begin(std::uint32_t id, const DiskParams& params) override {
         const std::uint64_t holds = used();
         const std::uint64_t more = std::min(params.capacity.value, ~std::uint64_t{0} - holds);
         faults_.push_back({.id = id, .params = params, .full_at = holds + more});
         if (params.fault == DiskFault::bitrot) rot(faults_.back());
         renew_capacity();
     }
-    void end(std::uint32_t id) {
+    void end(std::uint32_t id) override {
         for (const Active& fault : faults_)
             if (fault.id == id) counts_.push_back({id, fault.fired});
         std::erase_if(faults_, [id](const Active& fault) { return fault.id == id; });
@@ -100,6 +108,8 @@ class SimDisk final : public Storage {
     /// Power is lost: what is in flight is gone, what was not synced is there or not as the seed
     /// says, by whole requests, or by atoms while a torn fault lasts.
     void crash() {
+        ++detail::thread_disks.resets;
+        if (std::exchange(followed_crash_at_, std::nullopt) == requests_) return;
         const disk::DiskModel& model = inner_->model();
         Active* torn = active(DiskFault::torn);
         const ChoiceStream choose(seed_, Purpose::disk_tear, ++crashes_);
@@ -110,9 +120,11 @@ class SimDisk final : public Storage {
             const std::uint64_t which = torn != nullptr ? i : pending[i].ticket << 20;
             const bool keeps = (choose.bits({which}) & 1U) != 0;
             kept += keeps ? 1 : 0;
+            if (!keeps && observer() != nullptr) observer()->lost(options_.node, *inner_, i);
             return keeps;
         });
         if (torn != nullptr && kept > 0 && kept < pending.size()) ++torn->fired;
+        if (observer() != nullptr) observer()->crashed(*inner_);
         inner_ = make(image);
         waiting_.clear();
         ready_.clear();
@@ -135,7 +147,7 @@ class SimDisk final : public Storage {
     [[nodiscard]] const disk::DiskModel& model() const noexcept { return inner_->model(); }
     [[nodiscard]] std::size_t in_flight() const noexcept { return waiting_.size(); }
     /// How often a fault struck here so far.
-    [[nodiscard]] std::uint64_t fired(std::uint32_t id) const noexcept {
+    [[nodiscard]] std::uint64_t fired(std::uint32_t id) const noexcept override {
         std::uint64_t sum = 0;
         for (const Active& fault : faults_)
             if (fault.id == id) sum += fault.fired;
@@ -145,6 +157,18 @@ class SimDisk final : public Storage {
     }
 
   private:
+    static detail::DiskObserver* observer() noexcept { return detail::thread_disks.observer; }
+    void follow_step(Step now) override {
+        if (advanced_) return;
+        now_ = now;
+        carry_out();
+    }
+    void follow_crash() override {
+        followed_crash_at_.reset();
+        crash();
+        followed_crash_at_ = requests_;
+    }
+
     struct Active {
         std::uint32_t id = 0;
         DiskParams params{};
@@ -309,6 +333,7 @@ class SimDisk final : public Storage {
     void finish(std::size_t index) {
         const Waiting waiting = waiting_[index];
         waiting_.erase(waiting_.begin() + static_cast<std::ptrdiff_t>(index));
+        if (observer() != nullptr) observer()->completing(*inner_, index);
         if (waiting.happens) {
             inner_->complete(index);
         } else if (waiting.answer < 0) {
@@ -322,6 +347,8 @@ class SimDisk final : public Storage {
         if (done[0].result == -ENOSPC)
             if (Active* full = active(DiskFault::full)) ++full->fired;
         if (waiting.replaced) done[0].result = waiting.answer;
+        if (observer() != nullptr)
+            observer()->completed(options_.node, done[0].result, waiting.happens);
         ready_.push_back(done[0]);
     }
 
@@ -332,7 +359,9 @@ class SimDisk final : public Storage {
     Step now_{};
     std::uint64_t requests_ = 0;
     std::uint64_t crashes_ = 0;
-    std::vector<Waiting> waiting_{}; // in the order of submission, as in inner_
+    bool advanced_ = false;                            // by advance(), so follow_step() stays out
+    std::optional<std::uint64_t> followed_crash_at_{}; // requests_ at follow_crash()
+    std::vector<Waiting> waiting_{};                   // in the order of submission, as in inner_
     std::vector<IoDone> ready_{};
     std::vector<Active> faults_{};
     std::vector<std::pair<std::uint32_t, std::uint64_t>> counts_{}; // of faults that ended

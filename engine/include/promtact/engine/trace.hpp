@@ -11,6 +11,9 @@
 
 namespace promtact::engine {
 
+struct ClientOperation;
+struct ClientAnswer;
+
 /// The hash over all events of a run, and the last few of them for reports.
 class Trace {
   public:
@@ -60,6 +63,9 @@ class Observer {
     virtual void on_send(Step, std::uint64_t) {}
     /// A step ended, before its invariants are looked at.
     virtual void on_step(Step) {}
+    /// The content of the `client` or `answer` event that follows.
+    virtual void on_client_request(const ClientOperation&) {}
+    virtual void on_client_answer(const ClientAnswer&) {}
 };
 
 } // namespace promtact::engine

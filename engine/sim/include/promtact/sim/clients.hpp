@@ -39,7 +39,8 @@ class Clients {
     Clients(const Workload& workload, std::uint64_t seed, std::span<const NodeId> nodes);
 
     /// Notes what was answered at this step, then what is not waited for any longer.
-    void hear(std::span<const engine::ClientAnswer> answers, Step now);
+    /// The first `earlier` answers were given at the end of the previous step.
+    void hear(std::span<const engine::ClientAnswer> answers, Step now, std::size_t earlier = 0);
     /// What the clients that are free ask now. may(number): whether the operation of that number is
     /// given at all; up(node): whether the node can be asked.
     std::vector<ClientCall>
@@ -101,7 +102,9 @@ struct HistoryReport {
     enum class Verdict : std::uint8_t { none, holds, broken, vacuous, budget_exhausted };
     Verdict verdict = Verdict::none; // none: no clients
     std::string text{};
-    std::string key{}; // of the map, where it is broken
+    std::string key{};                     // of the map, where it is broken
+    std::vector<std::uint64_t> conflict{}; // ids of the operations that have no legal order
+    Step step{};                           // at which the last of them completed
 };
 /// give_up: asked now and then; true cuts it off, and its budget is exhausted.
 HistoryReport

@@ -77,10 +77,11 @@ class TypedSession final : public Session, private engine::Observer<typename C::
     }
 
     bool step() override {
+        const std::size_t earlier = engine_.answers_waiting();
         if (!engine_.step_checked()) return false;
         const std::uint64_t now = engine_.now().value();
         if (due(run_.scenario.propose_every, now)) propose();
-        if (clients_) serve();
+        if (clients_) serve(earlier);
         if (parts_->operate) {
             operations_.step(
                 run_.scenario, now, [this](const Operation& operation, std::uint64_t times) {
@@ -172,9 +173,9 @@ class TypedSession final : public Session, private engine::Observer<typename C::
         if (!parts_->propose || run_.without_commands.count(number) > 0) return;
         engine_.act([&] { parts_->propose(engine_, *cluster_, number); });
     }
-    void serve() {
+    void serve([[maybe_unused]] std::size_t earlier) {
         if constexpr (engine::Serving<C>) {
-            clients_->hear(engine_.take_answers(), engine_.now());
+            clients_->hear(engine_.take_answers(), engine_.now(), earlier);
             const auto may = [this](std::uint64_t id) {
                 return run_.without_commands.count(id) == 0;
             };
@@ -210,6 +211,12 @@ class TypedSession final : public Session, private engine::Observer<typename C::
     }
     void on_send(Step step, std::uint64_t number) override { sink_->on_send(step, number); }
     void on_step(Step step) override { sink_->on_step(step); }
+    void on_client_request(const engine::ClientOperation& operation) override {
+        sink_->on_client_request(operation);
+    }
+    void on_client_answer(const engine::ClientAnswer& answer) override {
+        sink_->on_client_answer(answer);
+    }
 
     std::shared_ptr<const Parts<C>> parts_; // shared with the protocol
     Case run_;
@@ -252,10 +259,16 @@ problems_of(const Parts<C>& parts, const std::string& name, const Case& run) {
         fault_problems(run, *members, engine::abilities_of<C>(), parts.leader_term != nullptr);
     if (run.scenario.propose_every.value > 0 && !parts.propose)
         say("proposeEvery", " takes no client commands (proposeEvery)");
-    if (run.scenario.restart_every.value > 0 && !engine::Crashable<C>)
-        say("restartEvery", " has no crash() and restart() (restartEvery)");
-    if (run.scenario.workload && !engine::Serving<C>)
-        say("workload", " serves no clients (workload)");
+    if (run.scenario.restart_every.value > 0 && !engine::Crashable<C>) {
+        say("restartEvery",
+            " has no crash() and restart() (restartEvery)" +
+                engine::detail::expected_hooks({engine::Hook::crash, engine::Hook::restart}));
+    }
+    if (run.scenario.workload && !engine::Serving<C>) {
+        say("workload",
+            " serves no clients (workload)" +
+                engine::detail::expected_hooks({engine::Hook::submit, engine::Hook::take_answers}));
+    }
     if (run.scenario.workload && run.scenario.propose_every.value > 0)
         say("proposeEvery", ": proposeEvery and workload exclude each other");
     const Workload workload = run.scenario.workload.value_or(Workload{});
@@ -273,9 +286,14 @@ Protocol protocol(const std::string& name, Parts<C> parts) {
     PROMTACT_ASSERT(parts.make != nullptr);
     // Shared by the functions of the protocol and its runs.
     const auto shared = std::make_shared<const Parts<C>>(std::move(parts));
+    // A sweep must not leave faults out because of a mistyped hook. Such a run reports the hook.
+    constexpr engine::NearMisses misses = engine::near_misses<C>;
+    engine::Abilities abilities = engine::abilities_of<C>();
+    abilities.crash |= misses.likely(engine::Hook::crash) || misses.likely(engine::Hook::restart);
+    abilities.corrupt |= misses.likely(engine::Hook::corrupt);
     return {
         .name = name,
-        .abilities = engine::abilities_of<C>(),
+        .abilities = abilities,
         .store = shared->store,
         .problems = [shared,
                      name](const Case& run) { return detail::problems_of(*shared, name, run); },
@@ -284,7 +302,8 @@ Protocol protocol(const std::string& name, Parts<C> parts) {
                 shared, run, shared->make(run.scenario));
         },
         .search = detail::searching_of<C>(shared->make, shared->prepare_search),
-        .settings = shared->settings};
+        .settings = shared->settings,
+        .warn = engine::warn_of_near_misses<C>};
 }
 
 } // namespace promtact::sim

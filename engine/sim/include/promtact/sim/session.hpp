@@ -24,6 +24,14 @@
 
 namespace promtact::sim {
 
+/// What a SimDisk did. Disk activity is not part of the trace hash.
+enum class DiskActivity : std::uint8_t {
+    change, // a write, or a change to a size or a name
+    sync,
+    error, // a request failed, or was acknowledged without taking effect
+    loss,  // a crash discarded an unsynced change
+};
+
 /// Is told of every event of a run.
 class EventSink {
   public:
@@ -40,6 +48,12 @@ class EventSink {
     virtual void on_send(Step, std::uint64_t) {}
     /// A step ended.
     virtual void on_step(Step) {}
+    /// The content of the `client` or `answer` event that follows.
+    virtual void on_client_request(const engine::ClientOperation&) {}
+    virtual void on_client_answer(const engine::ClientAnswer&) {}
+    /// Whether run_case() should call on_disk(), which costs time.
+    [[nodiscard]] virtual bool wants_disk_activity() const { return false; }
+    virtual void on_disk(NodeId, DiskActivity, std::string_view /*words*/) {}
 };
 
 using NodeState = engine::NodeWords;
@@ -122,6 +136,8 @@ struct Protocol {
     /// strategy, as the scenario's setting "nemesis" asks. It must be deterministic, and may run
     /// the case in order to time faults by what happens in it.
     std::function<void(Case&, std::uint64_t incidents)> nemesis{};
+    /// Optional. Prints warnings about the adapter on stderr, once per process.
+    std::function<void()> warn{};
 };
 
 } // namespace promtact::sim

@@ -34,7 +34,7 @@ struct Shard {
 struct SweepFailure {
     std::uint64_t seed = 0;
     Outcome outcome{};
-    bool ended_process = false; // by a signal: it cannot be shrunk
+    bool ended_process = false; // by a crash, an exit or the time limit
     std::string case_text{};    // a recording, where the seed alone does not lead to the run
 };
 

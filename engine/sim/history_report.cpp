@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// Checks the clients' history and names the operations that conflict.
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include <promtact/lin/decide.hpp>
+#include <promtact/sim/clients.hpp>
+
+#include "step_watch_internal.hpp"
+
+namespace promtact::sim {
+namespace {
+
+std::string past_tense(const lin::Operation& one) {
+    const std::string argument = one.argument.value_or("nil");
+    switch (one.kind) {
+    case lin::OperationKind::read:
+        return fmt::format("read k{} = {}", one.key, one.value.value_or("nil"));
+    case lin::OperationKind::write:
+        return fmt::format("wrote k{} = {}", one.key, argument);
+    case lin::OperationKind::compare_and_set:
+        return fmt::format(
+            "{} k{} from {} to {}", one.succeeded ? "compare-and-set" : "failed to compare-and-set",
+            one.key, one.expected.value_or("nil"), argument);
+    case lin::OperationKind::erase:
+        return fmt::format("deleted k{}", one.key);
+    case lin::OperationKind::append:
+        return fmt::format("appended {} to k{}", argument, one.key);
+    }
+    PROMTACT_UNREACHABLE();
+}
+
+HistoryReport conflict_report(
+    std::span<const HistoryEvent> history, std::span<const lin::Operation> operations,
+    lin::Decision decision) {
+    HistoryReport report{.verdict = HistoryReport::Verdict::broken, .key = decision.key};
+    if (!decision.isolated)
+        report.text = fmt::format("k{} has no legal order near these operations: ", decision.key);
+    std::ranges::sort(decision.conflict, {}, [&](std::size_t i) { return operations[i].end; });
+    const lin::Operation* previous = nullptr;
+    for (const std::size_t index : decision.conflict) {
+        const lin::Operation& one = operations[index];
+        std::string_view order;
+        if (previous != nullptr) {
+            report.text += "; ";
+            order = previous->end < one.begin ? "then " : "concurrently ";
+        }
+        report.step = Step(history[one.end].time_ns);
+        report.text += fmt::format(
+            "client {} {}{} at step {}", one.client, order, past_tense(one), report.step.value());
+        report.conflict.push_back(one.id);
+        previous = &one;
+    }
+    if (decision.isolated && decision.conflict.size() == 1)
+        report.text += ", which no write explains";
+    return report;
+}
+
+} // namespace
+
+HistoryReport
+judge_history(std::span<const HistoryEvent> history, const std::function<bool()>& give_up) {
+    using Verdict = HistoryReport::Verdict;
+    struct Checking {
+        Checking() { run_position.checking = true; }
+        ~Checking() { run_position.checking = false; }
+    } const checking;
+    const auto operations = lin::operations_of(history);
+    PROMTACT_ASSERT(operations.has_value()); // we wrote it
+    const lin::Decision decision = lin::decide(lin::view_of(*operations), {.give_up = give_up});
+    switch (decision.verdict) {
+    case lin::Verdict::linearizable:
+        return {.verdict = Verdict::holds};
+    case lin::Verdict::violation:
+        return conflict_report(history, *operations, decision);
+    case lin::Verdict::vacuous:
+        return {.verdict = Verdict::vacuous, .text = "clients were answered too little"};
+    case lin::Verdict::budget_exhausted:
+        break;
+    }
+    return {
+        .verdict = Verdict::budget_exhausted,
+        .text = fmt::format(
+            "the linearizability checker ran out of budget on k{}: too many operations overlap or "
+            "timed out; use fewer clients or more keys",
+            decision.key)};
+}
+
+} // namespace promtact::sim
