@@ -102,7 +102,7 @@ std::string case_problems(const Protocol& protocol, const Case& run, const std::
             const Fault& fault = run.scenario.faults[problem.fault];
             if (fault.line > 0) place += fmt::format(":{}:{}", fault.line, fault.column);
         }
-        add_line(text, place + ": " + problem.text);
+        add_line(text, place + ": " + problem.text + problem.hint);
     }
     return text;
 }

@@ -114,6 +114,7 @@ TEST_F(Explain, AShrunkHistoryEndsAtItsConflict) {
 }
 
 TEST_F(Explain, ShrinkingStopsWhenNothingGetsSmaller) {
+    scenario.steps = 20;
     const Ran ran = run(run_sweep, disk_register({.syncs_file = false}), {"--shrink-time", "1h"});
     EXPECT_THAT(ran.out, ContainsRegex("shrunk: .* in [12]?[0-9]{1,4} runs\n"));
 }

@@ -24,6 +24,7 @@
 namespace promtact::sim {
 namespace {
 
+constexpr int work_done = 86; // an exit status other than 0, with which a protocol may exit
 constexpr int poll_ms = 100;
 constexpr std::chrono::seconds patience{5};
 
@@ -87,7 +88,7 @@ apart(const std::function<void(const Tell& tell)>& work, const std::function<boo
     if (pid == 0) {
         if (!end_with(parent)) ::_exit(0);
         work([&write_end](std::string_view text) { tell(write_end.get(), text); });
-        ::_exit(0);
+        ::_exit(work_done);
     }
     write_end.reset();
     const MonotonicClock clock;
@@ -108,7 +109,7 @@ apart(const std::function<void(const Tell& tell)>& work, const std::function<boo
         if (got > 0) texts.add({buffer.data(), static_cast<std::size_t>(got)});
     }
     const int status = wait_for_exit(pid);
-    const bool done = WIFEXITED(status) && WEXITSTATUS(status) == 0;
+    const bool done = WIFEXITED(status) && WEXITSTATUS(status) == work_done;
     return Apart{
         .told = texts.take(),
         .ended = done ? "" : how_it_ended(status),

@@ -148,14 +148,14 @@ class Shrinker {
     /// Shortens the wait for each fault by moving it and all later ones towards the start.
     void move_faults_earlier() {
         for (std::size_t i = 0; i < best_.scenario.faults.size(); ++i) {
-            std::uint64_t by = best_.scenario.faults[i].start.value() / 2;
-            while (by > 0 && i < best_.scenario.faults.size()) {
-                if (!try_earlier(best_.scenario.faults[i].start, by)) by /= 2;
-            }
+            // Whether it still fails is close to random, so scan upwards instead of bisecting.
+            const Step start = best_.scenario.faults[i].start;
+            for (std::uint64_t to = 1; to < start.value(); to += 1 + to / 4)
+                if (try_earlier(start, start.value() - to)) break;
         }
     }
     bool try_earlier(Step from, std::uint64_t by) {
-        if (by >= from.value() || by >= best_.scenario.steps) return false;
+        if (by >= best_.scenario.steps) return false;
         Case candidate = best_;
         for (Fault& fault : candidate.scenario.faults) {
             if (fault.start < from) continue;

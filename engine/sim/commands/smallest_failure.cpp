@@ -120,6 +120,8 @@ class Smallest {
     static Case with_chance(Case run, const Start& first, std::uint64_t number) {
         const Scenario& all = first.scenario;
         run.fates.reset();
+        // Another seed gives clients other operations, so the few that were kept mean little.
+        if (run.scenario.workload) run.without_commands.clear();
         keep_faults(run, [](const Fault& fault) { return !engine::is_link_fault(fault.kind); });
         run.scenario.seed = first.failure.seed + number;
         if (first.failure.outcome.verdict != engine::Verdict::stuck)

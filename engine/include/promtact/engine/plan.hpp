@@ -49,6 +49,7 @@ struct PlanProblem {
     std::size_t fault = 0; // index in the plan, or whole_plan
     std::string text{};
     std::string member{}; // of whole_plan: where in the scenario's file, like "operations.3"
+    std::string hint{};   // continues the text with the signatures of missing hooks
 };
 
 /// Looks at every fault of a plan.
@@ -64,7 +65,9 @@ class PlanCheck {
     }
 
   private:
-    void say(std::string text) { problems_.push_back({at_, std::move(text)}); }
+    void say(std::string text, std::initializer_list<Hook> missing = {}) {
+        problems_.push_back({at_, std::move(text), {}, detail::expected_hooks(missing)});
+    }
 
     void look_at(const Fault& fault) {
         if (!fault.params_fit()) say("its parameters are those of another kind");
@@ -81,12 +84,11 @@ class PlanCheck {
         }
         const bool needs_crash = fault.kind == FaultKind::crash || fault.kind == FaultKind::restart;
         if (needs_crash && !abilities_.crash)
-            say("the cluster has no crash() and restart()" +
-                detail::expected_hooks({Hook::crash, Hook::restart}));
+            say("the cluster has no crash() and restart()", {Hook::crash, Hook::restart});
         if (fault.kind == FaultKind::rate && !abilities_.size)
-            say("a rate needs the wire to have size()" + detail::expected_hooks({Hook::size}));
+            say("a rate needs the wire to have size()", {Hook::size});
         if (fault.kind == FaultKind::disk && !abilities_.disk)
-            say("the cluster has no disks" + detail::expected_hooks({Hook::disk}));
+            say("the cluster has no disks", {Hook::disk});
         const auto* delay = std::get_if<DelayParams>(&fault.params);
         if (delay != nullptr && delay->shape == DelayShape::table && delay->quantiles.empty())
             say("its table is empty");
