@@ -3,6 +3,7 @@
 #include <promtact/sim/crash.hpp>
 
 #include "crash_probe_internal.hpp"
+#include "step_watch_internal.hpp"
 
 namespace promtact::sim {
 namespace {
@@ -85,8 +86,11 @@ class IsolatedSession final : public Session {
         if (inner_ || stop_) return;
         crash_ = probe_run(
             protocol_, [this] { return run_; }, sink_);
+        const std::uint64_t step = run_position.step;
+        run_position.step = 0; // construction precedes the first step
         if (crash_ && crash_->place.step == Step(0)) return play_crash();
         inner_ = protocol_.start(run_);
+        run_position.step = step;
         inner_->observe(sink_);
         inner_->edit_fates(editor_);
     }

@@ -97,7 +97,7 @@ void DiskRecorder::lost(NodeId node, const disk::ModelStorage& storage, std::siz
         node, DiskActivity::loss,
         fmt::format(
             "lost an unsynced {} from step {}{}", request.mapped().words, request.mapped().step,
-            content ? "" : " (no directory sync)"));
+            content ? "" : directory_loss_note));
 }
 
 void DiskRecorder::crashed(const disk::ModelStorage& storage) {

@@ -13,6 +13,9 @@
 
 namespace promtact::sim {
 
+/// Ends the description of a lost create, rename or unlink.
+inline constexpr std::string_view directory_loss_note = " (no directory sync)";
+
 /// While it lives, this thread's disks report to the sink, if there is one and it wants that.
 class DiskRecorder final : private engine::detail::DiskObserver {
   public:

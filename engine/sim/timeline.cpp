@@ -8,6 +8,7 @@
 #include <promtact/sim/event_log.hpp>
 #include <promtact/sim/viewer.hpp>
 
+#include "disk_recorder_internal.hpp"
 #include "step_watch_internal.hpp"
 #include "timeline_internal.hpp"
 
@@ -92,9 +93,10 @@ class TimelineSink final : public EventSink {
     std::map<std::uint64_t, std::pair<Step, std::uint64_t>> sends_{};
 };
 
-enum class CauseKind : std::uint8_t { node, disk, window, loss, delay, none };
+enum class CauseKind : std::uint8_t { node, directory, disk, window, loss, delay, none };
 
 CauseKind cause_kind(const Moment& moment) {
+    if (moment.words.ends_with(directory_loss_note)) return CauseKind::directory;
     if (moment.disk == DiskActivity::loss || moment.disk == DiskActivity::error)
         return CauseKind::disk;
     switch (moment.event.kind) {
@@ -210,7 +212,7 @@ std::string line_of(const Moment& moment) {
 }
 
 Causes causes_of(const Timeline& timeline) {
-    std::array<std::size_t, 5> room{4, 6, 4, 8, 4}; // in the order of CauseKind
+    std::array<std::size_t, 6> room{4, 3, 4, 4, 8, 4}; // in the order of CauseKind
     Causes causes;
     for (std::size_t i = timeline.failure_end; i-- > 0;) {
         const CauseKind kind = cause_kind(timeline.moments[i]);

@@ -52,7 +52,7 @@ std::string text_of(const SearchReport& report) {
         "depth     {} actions; frontier left: {} states; {:.2f} seconds\n", found.depth,
         found.frontier, seconds);
     if (found.cut > 0)
-        text += fmt::format("cut       {} states with too many messages under way\n", found.cut);
+        text += fmt::format("cut       {} states with too many messages in flight\n", found.cut);
     std::string taken;
     for (const engine::ActionKind kind : engine::all_action_kinds) {
         const std::uint64_t count = found.taken[static_cast<std::size_t>(kind)];

@@ -93,7 +93,7 @@ class DiskRegister {
     }
 
     DiskRegisterOptions options_;
-    disk::Pool pool_{4096};
+    disk::Pool pool_{512};
     engine::SimDisk disk_;
     std::vector<NodeId> ids_{};
     std::array<std::uint64_t, 64> block_{};
