@@ -79,6 +79,15 @@ TEST_F(Explain, AConflictNamesClientsValuesAndSteps) {
         "client 2 read k1 = 2 at step 5, which no write explains");
 }
 
+TEST_F(Explain, TheEarliestConflictIsNamed) {
+    const Protocol protocol = disk_register({.syncs_file = false});
+    const RunReport whole = run_case(protocol, {restarts(1000)});
+    ASSERT_EQ(whole.verdict, engine::Verdict::fail);
+    const std::uint64_t step = whole.clients.history.step.value();
+    EXPECT_EQ(run_case(protocol, {restarts(step)}).text, whole.text);
+    EXPECT_EQ(run_case(protocol, {restarts(step - 1)}).verdict, engine::Verdict::pass);
+}
+
 TEST_F(Explain, CrashesAndUnsyncedChangesAreListed) {
     EXPECT_EQ(run(run_simulate, disk_register()).exit, 0);
     const Ran ran = run(run_simulate, disk_register({.syncs_file = false}));

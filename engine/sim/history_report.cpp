@@ -33,6 +33,48 @@ std::string past_tense(const lin::Operation& one) {
     PROMTACT_UNREACHABLE();
 }
 
+/// Checks the history up to event `last`, taking answers before event `first` as unknown. Both only
+/// allow more orders, so a conflict here is one of the whole history.
+lin::Decision decide_window(
+    std::span<const lin::Operation> operations, std::uint64_t first, std::uint64_t last,
+    const std::function<bool()>& give_up) {
+    const auto end = std::ranges::upper_bound(operations, last, {}, &lin::Operation::begin);
+    const lin::HistoryView prefix = lin::view_of({operations.begin(), end});
+    const auto at = [&](std::size_t i) {
+        lin::OperationView one = prefix.at(i);
+        if (one.end >= first && one.end <= last) return one;
+        if (!one.succeeded) one.kind = lin::OperationKind::read; // known to have changed nothing
+        one.answered = false;
+        return one;
+    };
+    const std::uint64_t states = 10'000 + 4 * prefix.size;
+    return lin::decide(
+        {prefix.size, at}, {.states_max = states, .looks_max = 128 * states, .give_up = give_up});
+}
+
+/// The checker returns any conflict. The earliest is nearest to its cause, and easiest to follow
+/// when its operations are close together.
+lin::Decision earliest_conflict(
+    std::span<const lin::Operation> operations, lin::Decision best,
+    const std::function<bool()>& give_up) {
+    const auto conflicts = [&](std::uint64_t first, std::uint64_t last) {
+        lin::Decision other = decide_window(operations, first, last, give_up);
+        if (other.verdict != lin::Verdict::violation || !other.isolated) return false;
+        best = std::move(other);
+        return true;
+    };
+    std::uint64_t last = 0;
+    for (const std::size_t index : best.conflict)
+        last = std::max(last, operations[index].end);
+    for (std::uint64_t legal = 0; legal + 1 < last;) {
+        const std::uint64_t middle = legal + (last - legal) / 2;
+        (conflicts(0, middle) ? last : legal) = middle;
+    }
+    for (std::uint64_t width = 2; width < last; width *= 2)
+        if (conflicts(last - width, last)) break;
+    return best;
+}
+
 HistoryReport conflict_report(
     std::span<const HistoryEvent> history, std::span<const lin::Operation> operations,
     lin::Decision decision) {
@@ -75,7 +117,8 @@ judge_history(std::span<const HistoryEvent> history, const std::function<bool()>
     case lin::Verdict::linearizable:
         return {.verdict = Verdict::holds};
     case lin::Verdict::violation:
-        return conflict_report(history, *operations, decision);
+        return conflict_report(
+            history, *operations, earliest_conflict(*operations, decision, give_up));
     case lin::Verdict::vacuous:
         return {.verdict = Verdict::vacuous, .text = "clients were answered too little"};
     case lin::Verdict::budget_exhausted:

@@ -28,8 +28,9 @@ class TimelineSink final : public EventSink {
     [[nodiscard]] bool wants_words() const override { return true; }
     [[nodiscard]] bool wants_disk_activity() const override { return true; }
 
+    void on_step(Step step) override { delivered_until_ = step; }
     void on_send(Step step, std::uint64_t number) override {
-        sends_[number] = {step, position()};
+        sends_[number] = {step, position(), delivered_until_ + 1};
         if (sends_.size() > viewer_events_max) sends_.erase(sends_.begin());
     }
     void on_client_request(const engine::ClientOperation& request) override {
@@ -57,8 +58,11 @@ class TimelineSink final : public EventSink {
         moment.event = event;
         moment.sent = event.time;
         moment.sent_after = position();
-        if (const auto send = sends_.find(event.message); send != sends_.end())
-            std::tie(moment.sent, moment.sent_after) = send->second;
+        if (const auto send = sends_.find(event.message); send != sends_.end()) {
+            moment.sent = send->second.step;
+            moment.sent_after = send->second.position;
+            moment.delayed = event.time > send->second.due;
+        }
         if (event.message > 0) moment.words = words;
         if (event.kind == EventKind::begin || event.kind == EventKind::end ||
             event.kind == EventKind::disk)
@@ -73,6 +77,11 @@ class TimelineSink final : public EventSink {
     }
 
   private:
+    struct Send {
+        Step step{};
+        std::uint64_t position = 0;
+        Step due{}; // without a delay: the next step, if this one's deliveries were over
+    };
     static Step now() { return Step(run_position.step); }
     [[nodiscard]] std::uint64_t position() const {
         return timeline_.dropped + timeline_.moments.size();
@@ -90,7 +99,8 @@ class TimelineSink final : public EventSink {
     Step until_; // later moments displace no earlier ones
     Moment next_{};
     std::map<std::uint64_t, std::string> faults_{};
-    std::map<std::uint64_t, std::pair<Step, std::uint64_t>> sends_{};
+    std::map<std::uint64_t, Send> sends_{};
+    Step delivered_until_{};
 };
 
 enum class CauseKind : std::uint8_t { node, directory, disk, window, loss, delay, none };
@@ -115,7 +125,7 @@ CauseKind cause_kind(const Moment& moment) {
     case EventKind::duplicate:
         return CauseKind::loss;
     case EventKind::deliver:
-        return moment.sent < moment.event.time ? CauseKind::delay : CauseKind::none;
+        return moment.delayed ? CauseKind::delay : CauseKind::none;
     default:
         return CauseKind::none;
     }
@@ -205,9 +215,8 @@ std::string line_of(const Moment& moment) {
         return lost(" (node down)");
     default:
         const std::string line = line_of(ToldEvent{event, moment.words});
-        return moment.sent < event.time
-                   ? fmt::format("{} (delayed since step {})", line, moment.sent.value())
-                   : line;
+        return moment.delayed ? fmt::format("{} (delayed since step {})", line, moment.sent.value())
+                              : line;
     }
 }
 

@@ -23,6 +23,7 @@ struct Moment {
     std::uint64_t operation = 0;
     Step sent{};                  // of a message
     std::uint64_t sent_after = 0; // how many moments preceded the send
+    bool delayed = false;
 };
 
 /// Positions count moments from the start of the run.

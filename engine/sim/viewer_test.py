@@ -130,7 +130,7 @@ def check_marks(browser, fixture):
     boxes = [row["box"] for row in shown["rows"]]
     check(all(a["bottom"] <= b["top"] for a, b in zip(boxes, boxes[1:])), "labels do not overlap")
     check(shown["down"] == 1, "the lane of the crashed node is marked")
-    check(len(shown["states"]) == 5 and any(one.startswith("down") for one in shown["states"]),
+    check(len(shown["states"]) == 5 and any(one.startswith("(down") for one in shown["states"]),
           "the state of each node is shown, and which is down")
     check(at[1]["states"] != shown["states"] or at[1]["events"] != shown["events"],
           "a step on shows another state")

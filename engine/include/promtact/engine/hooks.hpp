@@ -155,9 +155,8 @@ PROMTACT_HOOK_PROBES(Describe, describe);
 // clang-format off
 /// disk() returns a Storage or a pointer, which works if a SimDisk is behind it.
 template <class C>
-concept HasIndirectDisks = !HasDisks<C> && !disclaims<C>(Hook::disk) && requires(C& c, NodeId node) {
-    { detail::address_in(c.disk(node)) } -> std::convertible_to<Storage*>;
-};
+concept HasIndirectDisks = !HasDisks<C> && !disclaims<C>(Hook::disk) &&
+    requires(C& c, NodeId id) { { address_in(c.disk(id)) } -> std::convertible_to<Storage*>; };
 
 // These satisfy their concept, but lose the result or part of an argument. The braces keep
 // templates out and forbid narrowing.
@@ -167,7 +166,8 @@ concept CorruptsACopy = !requires(M& m) { *m; } &&
 template <class C>
 concept AnswersIntoACopy = requires(C& c, NodeId node) { c.take_answers(node, {}); };
 template <class C>
-concept NarrowsTheClock = requires(C& c, NodeId node, std::uint8_t ns) { c.set_clock(node, {ns}); } &&
+concept NarrowsTheClock =
+    requires(C& c, NodeId node, std::uint8_t ns) { c.set_clock(node, {ns}); } &&
     !requires(C& c, NodeId node, std::int64_t ns) { c.set_clock(node, {ns}); } &&
     !requires(C& c, NodeId node, std::uint64_t ns) { c.set_clock(node, {ns}); };
 
@@ -198,7 +198,7 @@ constexpr void find_in_cluster(Note note) {
         const bool meant = OffersTakeAnswers<C> || CallsSubmit<C, ClientOperation>;
         if (!requires(C& c, NodeId node, const ClientOperation& one) { c.submit(node, one); })
             note(Hook::submit, meant, false);
-        if (!requires(C& c, NodeId node, std::vector<ClientAnswer>& all) { c.take_answers(node, all); })
+        if (!requires(C& c, NodeId id, std::vector<ClientAnswer>& to) { c.take_answers(id, to); })
             note(Hook::take_answers, meant, false);
     }
     if constexpr (!Cloneable<C>) note(Hook::clone, OffersClone<C>, false);
@@ -212,11 +212,14 @@ constexpr void find_in_wire(Note note) {
         note(Hook::corrupt, false, CorruptsACopy<W, M>);
     } else {
         note(Hook::corrupt, OffersCorrupt<W>,
-             CallsCorrupt<W, M> || CallsCorrupt<C, M> || requires(W& w, M* m) { w.corrupt({m}, {}); });
+             CallsCorrupt<W, M> || CallsCorrupt<C, M> ||
+                 requires(W& w, M* m) { w.corrupt({m}, {}); });
     }
     // Without arguments, size() and describe() are about the cluster itself.
-    if constexpr (!Sized<W, M>)
-        note(Hook::size, CallsSize<W, M> || (OffersSize<W> && !requires(W& w) { w.size(); }), false);
+    if constexpr (!Sized<W, M>) {
+        const bool unclear_size = OffersSize<W> && !requires(W& w) { w.size(); };
+        note(Hook::size, CallsSize<W, M> || unclear_size, false);
+    }
     constexpr bool of_message = DescribesMessages<W, M> || CallsDescribe<W, M>;
     constexpr bool of_node = DescribesNodes<C> || CallsDescribe<C, NodeId> ||
         (!std::is_convertible_v<unsigned, M> && requires(C& c) { c.describe(1U); });
