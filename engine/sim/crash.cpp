@@ -53,6 +53,7 @@ class IsolatedSession final : public Session {
     }
     [[nodiscard]] std::uint64_t restarts() const override { return ask(&Session::restarts); }
     [[nodiscard]] ClientsReport clients() const override { return ask(&Session::clients); }
+    [[nodiscard]] std::optional<NodeId> leader() const override { return ask(&Session::leader); }
     // These two call the protocol, and may be what crashed at the end.
     [[nodiscard]] std::vector<NodeState> nodes() const override {
         return crashes_at_end() ? std::vector<NodeState>{} : ask(&Session::nodes);

@@ -179,6 +179,17 @@ TEST_F(Explain, SimulateReportsACrash) {
     EXPECT_TRUE(std::filesystem::exists(path("page.html")));
 }
 
+TEST_F(Explain, ASweepReportsACrashBeforeTheFirstStep) {
+    RegisterParts parts;
+    parts.prepare = [](auto&, auto&) { fail_assertion(); };
+    const std::vector<std::string> words{"-c", file(), "--jobs", "1", "--shrink-runs", "20"};
+    const auto swept = [&] {
+        ::dup2(STDERR_FILENO, STDOUT_FILENO);
+        run_sweep({"tool", {disk_register({}, parts)}}, words);
+    };
+    EXPECT_EXIT(swept(), ::testing::ExitedWithCode(1), "step 0: .*assertion failed.*shrunk:");
+}
+
 TEST_F(Explain, ShrinkingKeepsTheSameAssertion) {
     RegisterParts parts;
     parts.prepare = [](auto&, auto& cluster) { PROMTACT_ASSERT(cluster.nodes().size() > 1); };

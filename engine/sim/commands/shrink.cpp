@@ -44,9 +44,7 @@ Result<Given> given(const Tool& tool, const ShrinkFlags& flags) {
     return given;
 }
 
-} // namespace
-
-int run_shrink(const Tool& tool, std::span<const std::string> arguments) {
+int shrink_command(const Tool& tool, std::span<const std::string> arguments) {
     ShrinkFlags flags;
     harness::FlagSet set(
         tool.program + " shrink", "Reduces a failing run to a small case with the same failure.");
@@ -108,6 +106,13 @@ int run_shrink(const Tool& tool, std::span<const std::string> arguments) {
         return refuse(tool, saved.error());
     std::fputs(commands_text(called(tool) + " replay " + for_shell(flags.out)).c_str(), stdout);
     return InterruptGuard::seen() ? exit_interrupted : 0;
+}
+
+} // namespace
+
+int run_shrink(const Tool& tool, std::span<const std::string> arguments) {
+    // Checking the scenario and resolving its roles already run the protocol.
+    return reporting_crashes(tool, [&](const Tool& one) { return shrink_command(one, arguments); });
 }
 
 } // namespace promtact::sim

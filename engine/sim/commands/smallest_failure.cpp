@@ -4,6 +4,8 @@
 #include <ctime>
 #include <utility>
 
+#include <sys/resource.h>
+
 #include <promtact/scenario/read_scenario.hpp>
 
 #include "case_edits_internal.hpp"
@@ -19,9 +21,13 @@ constexpr std::uint64_t short_runs_tried = 10'000'000;
 constexpr std::uint64_t failures_tried = 256;
 constexpr std::uint64_t seeds_of_each = 100; // simpler scenario
 
-/// Of this process: what others take from a shared machine does not count.
+/// CPU time of this process and of the children that probe for crashes.
 std::chrono::nanoseconds processor_time() {
-    return std::chrono::microseconds(std::clock() / (CLOCKS_PER_SEC / 1'000'000));
+    rusage children{};
+    ::getrusage(RUSAGE_CHILDREN, &children);
+    return std::chrono::seconds(children.ru_utime.tv_sec + children.ru_stime.tv_sec) +
+           std::chrono::microseconds(children.ru_utime.tv_usec + children.ru_stime.tv_usec) +
+           std::chrono::microseconds(std::clock() / (CLOCKS_PER_SEC / 1'000'000));
 }
 
 /// A failure, and the scenario of which its seed is one.

@@ -257,9 +257,7 @@ std::string go_on(const SweepFlags& flags, const SweepReport& report) {
     return "interrupted: repeat the command with " + next + " to continue\n";
 }
 
-} // namespace
-
-int run_sweep(const Tool& tool, std::span<const std::string> arguments) {
+int sweep_command(const Tool& tool, std::span<const std::string> arguments) {
     SweepFlags flags;
     harness::FlagSet set(
         tool.program + " sweep", "Runs many seeds of a scenario and shrinks the first failure.");
@@ -311,6 +309,13 @@ int run_sweep(const Tool& tool, std::span<const std::string> arguments) {
         if (report->shard.of > 1 && report->verdict() == engine::Verdict::vacuous) return 0;
     }
     return exit_of(report->verdict());
+}
+
+} // namespace
+
+int run_sweep(const Tool& tool, std::span<const std::string> arguments) {
+    // Seeds run in workers, but this process constructs a cluster to check the scenario.
+    return reporting_crashes(tool, [&](const Tool& one) { return sweep_command(one, arguments); });
 }
 
 } // namespace promtact::sim
