@@ -5,7 +5,11 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <csignal>
 #include <cstdio>
+#include <optional>
+
+#include <sys/resource.h>
 
 #include <promtact/harness/command.hpp>
 
@@ -64,6 +68,29 @@ constexpr auto wal_verbs = std::to_array<WalVerb>({
 #endif
 });
 
+/// The log treats EFBIG as a full disk. A blocked SIGXFSZ stays pending and tells them apart.
+void watch_file_size_limit() {
+    sigset_t signals{};
+    ::sigemptyset(&signals);
+    ::sigaddset(&signals, SIGXFSZ);
+    ::pthread_sigmask(SIG_BLOCK, &signals, nullptr);
+}
+
+/// RLIMIT_FSIZE, if it caused the error.
+std::optional<rlim_t> exceeded_file_size_limit(const Error& error) {
+    rlimit limit{};
+    sigset_t pending{};
+    if (::getrlimit(RLIMIT_FSIZE, &limit) != 0 || limit.rlim_cur == RLIM_INFINITY ||
+        ::sigpending(&pending) != 0)
+        return std::nullopt;
+    const bool signalled = ::sigismember(&pending, SIGXFSZ) == 1 &&
+                           (error.code == Errc::no_space || error.sys_errno == EFBIG);
+    // The kernel shortens a write that crosses the limit, and O_DIRECT rejects the odd length.
+    const bool shortened = error.sys_errno == EINVAL && limit.rlim_cur % wal::block_bytes != 0 &&
+                           limit.rlim_cur < wal::segment_bytes_max;
+    return signalled || shortened ? std::optional(limit.rlim_cur) : std::nullopt;
+}
+
 } // namespace
 
 int wal_exit(Errc code) noexcept {
@@ -91,6 +118,14 @@ int wal_exit(Errc code) noexcept {
 }
 
 int wal_fail(const char* verb, const Error& error) {
+    if (const auto limit = exceeded_file_size_limit(error)) {
+        std::fprintf(
+            stderr,
+            "promtact wal %s: a file would exceed the size limit of %llu bytes; raise RLIMIT_FSIZE "
+            "(ulimit -f)\n",
+            verb, static_cast<unsigned long long>(*limit));
+        return wal_exit(Errc::no_space);
+    }
     const char* const hint = error.sys_errno == EROFS
                                  ? "; it is mounted read-only: a log there can be inspected and "
                                    "exported, but not created or changed"
@@ -116,6 +151,7 @@ wal::TextSink wal_stdout() {
 }
 
 int run_wal(std::span<const std::string> arguments) {
+    watch_file_size_limit();
     const std::string first = arguments.empty() ? "" : arguments.front();
     const auto* verb = std::find_if(wal_verbs.begin(), wal_verbs.end(), [&](const WalVerb& each) {
         return each.name == first;

@@ -92,6 +92,11 @@ class Appender {
         return std::fflush(stdout) == 0 ? Result<void>{}
                                         : Error::from_errno(errno, "write to standard output");
     }
+    /// Writes a watermark if the input pauses, as a running log does.
+    Result<void> mark_if_idle(const WalInput& input) {
+        const std::chrono::nanoseconds delay(wal::LogOptions{}.watermark_delay_ns);
+        return readable_within(input, delay) ? Result<void>{} : log_.idle();
+    }
     [[nodiscard]] std::string summary() const {
         JsonWriter out;
         out.field("schema", "promtact.wal-append/1");
@@ -124,9 +129,11 @@ Result<void> append_lines(const WalInput& input, std::uint64_t bytes_max, Append
         error.context = "line " + std::to_string(lines.number()) + ": " + error.context;
         return error;
     };
-    PROMTACT_TRY(read_all(input, [&](std::span<const std::byte> bytes) {
-        return settled(appender, lines.feed(bytes, take));
-    }));
+    const auto commit = [&](std::span<const std::byte> bytes) -> Result<void> {
+        PROMTACT_TRY(settled(appender, lines.feed(bytes, take)));
+        return appender.mark_if_idle(input);
+    };
+    PROMTACT_TRY(read_all(input, commit));
     return settled(appender, lines.finish(take));
 }
 
@@ -153,6 +160,7 @@ Result<void> append(const Given& given) {
     PROMTACT_TRY_ASSIGN(
         const auto filler, wal::LogFiller::open(*log.storage, {.entropy = wal_entropy()}));
     Appender appender(*filler, given);
+    PROMTACT_TRY(appender.mark_if_idle(input)); // for the records that recovery found
     const std::uint64_t bytes_max = filler->record_bytes_max() * (given.hex ? 2 : 1);
     Result<void> taken = given.file.empty() ? append_lines(input, bytes_max, appender)
                                             : append_file(input, bytes_max, appender);

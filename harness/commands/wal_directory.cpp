@@ -212,8 +212,7 @@ Result<WalMaking> WalMaking::start(const fs::path& target) {
 Result<void> WalMaking::start_inside() {
     std::error_code error;
     if (fs::exists(target_, error) && !fs::is_directory(target_, error)) {
-        return Error{
-            Errc::exists, 0, target_.string() + " already exists and is not an empty directory"};
+        return Error{Errc::exists, 0, target_.string() + " is a file, not an empty directory"};
     }
     PROMTACT_TRY(check_directory(target_));
     PROMTACT_TRY(check_vacant(target_)); // before LOCK is created
@@ -235,10 +234,11 @@ Result<void> WalMaking::start_beside() {
     PROMTACT_TRY_ASSIGN(directory_, open_wal_to_change(part_));
     PROMTACT_TRY_ASSIGN(const std::vector<std::string> left, list_directory(part_));
     for (const std::string& name : left) {
-        if (!is_log_file(name))
+        if (!is_log_file(name)) {
             return Error{
                 Errc::refused, 0,
                 (part_ / name).string() + " is in the way and was not created by promtact"};
+        }
     }
     return remove_import(part_);
 }

@@ -5,6 +5,7 @@
 #include <random>
 
 #include <fcntl.h>
+#include <poll.h>
 
 #include <promtact/base/sys.hpp>
 
@@ -21,6 +22,12 @@ Result<WalInput> open_wal_input(const std::string& from) {
         .file = UniqueFd{sys().open(from.c_str(), O_RDONLY | O_CLOEXEC, 0)}, .name = from};
     if (!input.file) return Error::from_errno(errno, "open " + from);
     return input;
+}
+
+bool readable_within(const WalInput& input, std::chrono::nanoseconds time) {
+    pollfd polled{input.fd(), POLLIN, 0};
+    const auto milliseconds = std::chrono::ceil<std::chrono::milliseconds>(time);
+    return ::poll(&polled, 1, static_cast<int>(milliseconds.count())) > 0;
 }
 
 Error Lines::too_long() const {

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cerrno>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <span>
@@ -30,6 +31,9 @@ struct WalInput {
     [[nodiscard]] int fd() const noexcept { return file ? file.get() : STDIN_FILENO; }
 };
 Result<WalInput> open_wal_input(const std::string& from);
+
+/// Whether data or the end of the input arrives within that time.
+bool readable_within(const WalInput& input, std::chrono::nanoseconds time);
 
 /// Reads what is there in pieces. Errors: by errno; those of the taker
 template <class Take>

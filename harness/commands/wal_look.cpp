@@ -77,7 +77,8 @@ examine_wal(const ScanReport& report, Storage& storage, const std::string& direc
     const auto plan = wal::plan_repair(storage, strict);
     if (!plan) return found;
     found.words = wal::explain_plan(*plan);
-    if (plan->rewrite_before != 0 || !plan->reframed.empty()) {
+    if (plan->which == wal::RepairCase::rewrite || plan->rewrite_before != 0 ||
+        !plan->reframed.empty()) {
         found.lost_first = plan->lost_first;
         found.lost_last = plan->lost_last;
     }
@@ -88,8 +89,8 @@ std::string as_text(const ScanReport& report, const WalFindings& found) {
     const Explanation& words = found.words;
     std::string text = line("verdict", words.verdict) + line("where", words.where) +
                        line("rule", words.rule) + line("found", words.why) +
-                       line("stands", words.stands) + line("lost", words.lost) +
-                       line("helps", words.helps);
+                       line("intact", words.stands) + line("lost", words.lost) +
+                       line("remedy", words.helps);
     if (report.slots_damaged > 0)
         text += line("note", fmt::format("{} slots of SUPER are damaged", report.slots_damaged));
     if (report.oversize) text += line("note", "a segment's file is longer than the segment");
@@ -99,7 +100,7 @@ std::string as_text(const ScanReport& report, const WalFindings& found) {
             "note",
             "read-only until these files have no second hard link: " + names(found.hard_linked));
     }
-    if (report.read_only) text += line("note", "a newer version's log: may be read, not written");
+    if (report.read_only) text += line("note", "read-only: the log was written by a newer version");
     return text + line("leftover", names(report.leftovers)) +
            line("ignored", names(report.ignored));
 }

@@ -97,7 +97,7 @@ Result<void> take_line(const Lines& lines, std::string_view text, wal::LogImport
                 "binary, or take the CRs out"};
     }
     Result<void> taken = import.line(text);
-    if (taken) return {};
+    if (taken || !wal::is_input_error(taken.error())) return taken;
     Error error = std::move(taken).error();
     error.context += where;
     if (lines.number() == 1) error.context += ", where an export's header must be";
@@ -138,8 +138,7 @@ int wal_export(std::span<const std::string> words) {
     flags.flag("strict", options.strict, "refuse a tail that may be torn or corrupt");
     flags.flag(
         "salvage", options.salvage,
-        "whatever the verdict, write every record that can be read, and gaps for the others; with "
-        "gaps the exit code is 7");
+        "export every readable record of a damaged log; exits 7 if records may be missing");
     flags.footer(wal_footer("export /data/log > log.jsonl"));
     if (const auto exit = flags.parse(words)) return *exit;
     const auto log = open_wal_to_look(paths.front());
@@ -151,11 +150,18 @@ int wal_export(std::span<const std::string> words) {
         return wal_fail("export", error);
     }
     std::fprintf(
-        stderr, "promtact wal export: %llu records, LSN %llu to %llu; unread %llu\n",
+        stderr, "promtact wal export: %llu records, LSN %llu to %llu; unread %s%llu\n",
         static_cast<unsigned long long>(tally->records),
         static_cast<unsigned long long>(tally->first_lsn),
-        static_cast<unsigned long long>(tally->next_lsn - 1),
+        static_cast<unsigned long long>(tally->next_lsn - 1), tally->end_unknown ? "at least " : "",
         static_cast<unsigned long long>(tally->unread));
+    if (tally->end_unknown) {
+        std::fprintf(
+            stderr,
+            "promtact wal export: the end of the log is unknown; acknowledged records from LSN "
+            "%llu on may be missing\n",
+            static_cast<unsigned long long>(tally->next_lsn));
+    }
     if (tally->conflicts > 0) {
         std::fprintf(
             stderr,
@@ -164,7 +170,8 @@ int wal_export(std::span<const std::string> words) {
             "-segment`)\n",
             static_cast<unsigned long long>(tally->conflicts));
     }
-    return tally->unread == 0 && tally->conflicts == 0 ? 0 : wal_exit(Errc::corrupt);
+    const bool complete = tally->unread == 0 && tally->conflicts == 0 && !tally->end_unknown;
+    return complete ? 0 : wal_exit(Errc::corrupt);
 }
 
 int wal_import(std::span<const std::string> words) {
@@ -188,7 +195,9 @@ int wal_import(std::span<const std::string> words) {
     const auto done = import(*input, taken, *making);
     if (!done) {
         making->abandon();
-        return wal_fail("import", done.error());
+        Error error = done.error();
+        if (error.code == Errc::no_space) error.context = paths.front() + ": " + error.context;
+        return wal_fail("import", error);
     }
     std::printf(
         "%llu records, next LSN %llu, %llu void for gaps\n",

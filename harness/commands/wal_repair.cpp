@@ -15,7 +15,7 @@ namespace {
 constexpr std::string_view repair_footer =
     R"(Without a flag nothing is changed. Data that a repair removes is first saved in files named
 *.quarantine; delete them when you no longer need them. To resume an interrupted repair, run it
-again with the same flag.
+again with the same flag. If other damage remains, the next plan is printed and the exit code is 7.
 )";
 
 /// What is shown of a plan: where it was made, and how far it was carried out.
@@ -55,17 +55,17 @@ std::string as_text(const wal::RepairPlan& plan, const wal::Explanation& words, 
     std::string text = "verdict   " + words.verdict + "\n";
     if (refused) text += "where     " + words.where + "\nfound     " + words.why + "\n";
     if (refused && plan.report.refusal == wal::Refusal::denied) {
-        text += "helps     " + words.helps + "\n";
+        text += "remedy    " + words.helps + "\n";
     } else if (!plan.refusal.empty()) {
-        text += "helps     " + plan.refusal + "\n";
+        text += "remedy    " + plan.refusal + "\n";
     }
     for (const std::string& step : steps)
         text += (done ? "done      " : "would     ") + step + "\n";
     if (!refused && steps.empty()) text += "nothing to do\n";
+    if (!refused && plan.report.ambiguous_tail)
+        text += "note      the tail may be torn or corrupt; add -strict to quarantine it\n";
     if (done || !refused || !plan.refusal.empty()) return text;
-    text += "flag      -" + std::string(to_string(plan.which));
-    if (plan.which == wal::RepairCase::truncate_at) text += " " + std::to_string(plan.lost_first);
-    return text + "\n";
+    return text + "flag      " + wal::repair_flags(plan.report, plan.which, plan.lost_first) + "\n";
 }
 
 int show(const wal::RepairPlan& plan, const Shown& shown) {
@@ -91,7 +91,17 @@ Result<int> run(const std::string& path, const wal::RepairConsent& consent, bool
     PROMTACT_TRY_ASSIGN(const WalDirectory log, open_wal_to_change(path));
     PROMTACT_TRY_ASSIGN(const wal::RepairPlan plan, wal::plan_repair(*log.storage, consent.strict));
     PROMTACT_TRY(wal::repair(*log.storage, plan, consent));
-    return show(plan, {.directory = path, .json = json, .done = true});
+    const int exit = show(plan, {.directory = path, .json = json, .done = true});
+    if (plan.which == wal::RepairCase::none) return exit;
+    // A scan stops at the first fault, which may have hidden another.
+    PROMTACT_TRY_ASSIGN(const wal::RepairPlan next, wal::plan_repair(*log.storage, consent.strict));
+    if (next.report.verdict != wal::Verdict::refuse) return exit;
+    const wal::Explanation words = explain_for_repair(next, path);
+    std::fflush(stdout);
+    std::fprintf(
+        stderr, "promtact wal repair: the repair was applied, but the log is still refused:\n%s",
+        as_text(next, words, false).c_str());
+    return wal_exit(words.code);
 }
 
 } // namespace
@@ -109,8 +119,7 @@ int wal_repair(std::span<const std::string> words) {
         "truncate-at", lsn, 1, wal::lsn_last,
         "discard all records from this LSN on; must be the LSN that verify reports");
     flags.flag("rebuild-super", consent.rebuild_super, "rebuild SUPER from the segments");
-    flags.flag(
-        "rewrite", consent.rewrite, "copy all records to new files when only metadata is damaged");
+    flags.flag("rewrite", consent.rewrite, "repair damaged metadata or spares; keeps every record");
     flags.flag("strict", consent.strict, "check as verify -strict");
     flags.flag("json", json, "print JSON");
     flags.footer(std::string(repair_footer) + "\n" + wal_footer("repair /data/log --drop-tail"));

@@ -115,7 +115,7 @@ TEST_F(WalAppend, ARefusedRecordIsNamedAndThoseBeforeItStay) {
     EXPECT_THAT(large.err, HasSubstr("line 2, which begins at byte 6, is longer than"));
     EXPECT_EQ(file.exit, 3);
     EXPECT_THAT(file.err, HasSubstr("bytes one record of this log may have"));
-    EXPECT_THAT(wal({"verify", log}).out, HasSubstr("stands    records 1 to 2 (2)"));
+    EXPECT_THAT(wal({"verify", log}).out, HasSubstr("intact    records 1 to 2 (2)"));
     const std::string fixed = path("fixed");
     ASSERT_EQ(wal({"create", fixed, "-layout", "fixed", "-segment-bytes", "65536"}).exit, 0);
     const Finish length = append(fixed, "short\n");

@@ -24,6 +24,34 @@ class WalDamageTools : public WalTools {
         EXPECT_FALSE(fs::exists(path("made.part")));
         return refused.err;
     }
+    /// Runs a bash script in the test's directory, with promtact as $0.
+    [[nodiscard]] Finish shell(const std::string& script) const {
+        return run({.program = "/bin/bash",
+                    .argv = {"bash", "-ec", script, built("promtact")},
+                    .directory = path("")})
+            .value();
+    }
+    /// Records "hello1" to "hello9", acknowledged one by one by a writer that is killed while idle.
+    [[nodiscard]] std::string killed_log() const {
+        const Finish made = shell(R"sh(
+            "$0" wal create log -segment-bytes 131072
+            mkfifo in out
+            "$0" wal append log <in >out &
+            trap 'kill -9 $!; wait' EXIT
+            exec 7>in 8<out
+            for n in {1..9}; do echo hello$n >&7; read -r <&8; done
+            until cp -rT log seen && "$0" wal dump seen | grep 'watermark LSN 10 '; do
+                ((SECONDS < 30))
+                sleep 0.02
+            done)sh");
+        EXPECT_EQ(made.exit, 0) << made.err;
+        return path("log");
+    }
+    static std::size_t flip_text(const std::string& file, const std::string& text) {
+        const std::size_t at = read(file).find(text);
+        flip(file, static_cast<std::streamoff>(at));
+        return at;
+    }
 };
 
 TEST_F(WalDamageTools, ASalvageCountsWhatIsMissingAtTheEndAndExitsSo) {
@@ -170,6 +198,123 @@ TEST_F(WalDamageTools, ASuperWithoutAGoodSlotIsRebuilt) {
     expect_rebuilt("empty");
     fs::remove(log + "/SUPER");
     expect_rebuilt("gone");
+}
+
+TEST_F(WalDamageTools, AnIdleAppendProtectsItsLastRecord) {
+    const std::string log = killed_log();
+    flip_text(segment(log, 1), "hello9");
+
+    const Finish verify = wal({"verify", log});
+    EXPECT_EQ(verify.exit, 7);
+    EXPECT_THAT(verify.out, HasSubstr("LSN 9 was acknowledged"));
+    EXPECT_EQ(wal({"append", log}).exit, 7);
+}
+
+TEST_F(WalDamageTools, ASalvageSaysWhenTheEndIsUnknown) {
+    const std::string log = killed_log();
+    const std::string file = segment(log, 1);
+    const auto expect_unknown = [&](const char* damage) {
+        const Finish saved = wal({"export", log, "-salvage"});
+        EXPECT_EQ(saved.exit, 7) << damage;
+        EXPECT_THAT(saved.err, HasSubstr("the end of the log is unknown")) << damage;
+        EXPECT_NE(line_of(wal({"repair", log}), "flag"), "-rewrite") << damage;
+    };
+    fs::rename(log + "/SUPER", path("SUPER"));
+    expect_unknown("no SUPER");
+    fs::rename(path("SUPER"), log + "/SUPER");
+    flip(file, 40);
+    EXPECT_EQ(wal({"export", log, "-salvage"}).exit, 0) << "a damaged header hides no record";
+    fs::resize_file(file, 20000);
+    expect_unknown("truncated, with a damaged header");
+    flip(file, 40);
+    expect_unknown("truncated inside a block");
+    fs::resize_file(file, 8192);
+    expect_unknown("truncated between frames");
+    fs::remove(file);
+    expect_unknown("no newest segment");
+}
+
+TEST_F(WalDamageTools, TheAdviceOfAStrictVerifyWorks) {
+    const std::string log = killed_log();
+    const std::string file = segment(log, 1);
+    fs::resize_file(file, flip_text(file, "hello9") / 4096 * 4096 + 4096); // no watermark
+    fs::resize_file(file, 131072);
+    if (wal({"verify", log}).exit != 0) GTEST_SKIP() << "needs a device that can tear a block";
+
+    EXPECT_THAT(wal({"verify", log, "-strict"}).out, HasSubstr("repair -strict -drop-tail`"));
+    EXPECT_EQ(line_of(wal({"repair", log, "-strict"}), "flag"), "-strict -drop-tail");
+    EXPECT_THAT(wal({"repair", log, "-drop-tail"}).out, HasSubstr("add -strict"));
+    EXPECT_EQ(wal({"repair", log, "-strict", "-drop-tail"}).exit, 0);
+    EXPECT_EQ(wal({"verify", log, "-strict"}).exit, 0);
+}
+
+TEST_F(WalDamageTools, VerifyCallsIntactWhatRepairKeeps) {
+    const std::string log = make_log();
+    flip(segment(log, 1), 20000);
+    const std::string promised = line_of(wal({"verify", log}), "\nintact");
+    const std::string lsn = line_of(wal({"repair", log}), "-truncate-at");
+
+    ASSERT_EQ(wal({"repair", log, "-truncate-at", lsn}).exit, 0);
+
+    EXPECT_THAT(promised, HasSubstr("records 1 to "));
+    EXPECT_EQ(line_of(wal({"verify", log}), "\nintact"), promised);
+}
+
+TEST_F(WalDamageTools, ARepairReportsTheDamageThatRemains) {
+    const std::string log = make_log();
+    fs::remove(log + "/SUPER");
+    flip(segment(log, 2), 20000);
+
+    const Finish rebuilt = wal({"repair", log, "-rebuild-super"});
+
+    EXPECT_EQ(rebuilt.exit, 7);
+    EXPECT_THAT(rebuilt.err, HasSubstr("still refused"));
+    EXPECT_THAT(rebuilt.err, HasSubstr("-truncate-at"));
+    fs::remove(log + "/SUPER");
+    fs::remove(segment(log, 1));
+    EXPECT_THAT(line_of(wal({"verify", log}), "remedy"), HasSubstr("-salvage"));
+}
+
+TEST_F(WalDamageTools, ADamagedSpareIsRepairedWithoutLoss) {
+    const std::string log = killed_log();
+    const std::string lines = wal({"export", log}).out;
+    for (const char* flag : {"-rewrite", "-truncate-at=10"}) {
+        write(segment(log, 2), std::string(131072, '\0'));
+        flip(segment(log, 2), 40);
+        const Finish verify = wal({"verify", log});
+        EXPECT_EQ(line_of(verify, "lost"), "nothing: the damaged file is an unused spare");
+        EXPECT_EQ(line_of(verify, "remedy"), "`promtact wal repair -rewrite`");
+        EXPECT_EQ(wal({"repair", log, flag}).exit, 0);
+        EXPECT_EQ(wal({"export", log}).out, lines);
+    }
+    flip_text(segment(log, 1), "hello9");
+    write(segment(log, 2), std::string(131072, 'x'));
+    EXPECT_EQ(wal({"repair", log, "-rewrite"}).exit, 3) << "the spare hides a lost record";
+}
+
+TEST_F(WalDamageTools, TheFileSizeLimitIsNamed) {
+    write(path("lines"), wal({"export", make_log()}).out);
+    ASSERT_EQ(wal({"create", path("small"), "-segment-bytes", "1048576"}).exit, 0);
+    for (const std::string verb :
+         {"create new", "import new <lines", "migrate old new", "append small <lines",
+          "export log >out"}) {
+        const Finish limited = shell("prlimit --fsize=100000 \"$0\" wal " + verb);
+        EXPECT_EQ(limited.exit, 3) << verb;
+        EXPECT_THAT(limited.err, HasSubstr("100000 bytes; raise RLIMIT_FSIZE")) << verb;
+    }
+}
+
+TEST_F(WalDamageTools, AnImportDoesNotBlameItsInputForAFullDisk) {
+    if (shell("unshare --mount true").exit != 0) GTEST_SKIP() << "needs root, for a mount";
+    write(path("lines"), wal({"export", make_log()}).out);
+    fs::create_directory(path("full"));
+
+    const Finish full = wal_as(
+        {.full_mounts = {path("full")}}, {"import", path("full/new"), "-from", path("lines")});
+
+    EXPECT_EQ(full.exit, 3);
+    EXPECT_THAT(full.err, HasSubstr("full/new"));
+    EXPECT_THAT(full.err, ::testing::Not(HasSubstr("line ")));
 }
 
 } // namespace

@@ -195,7 +195,7 @@ TEST_F(WalPlaces, VerifyAdvisesTheRepairThatKeepsEveryRecord) {
     const std::string log = make_small(path("log"));
     const std::string lines = wal({"export", log}).out;
     flip(segment(log, 1), 40);
-    EXPECT_EQ(line_of(wal({"verify", log}), "helps"), "`promtact wal repair -rewrite`");
+    EXPECT_EQ(line_of(wal({"verify", log}), "remedy"), "`promtact wal repair -rewrite`");
     EXPECT_EQ(wal({"repair", log, "-truncate-at", "1"}).exit, 3);
     EXPECT_EQ(wal({"repair", log, "-rewrite"}).exit, 0);
     EXPECT_EQ(wal({"export", log}).out, lines);

@@ -25,7 +25,7 @@ TEST_F(WalTools, LookingNamesWhatIsThereAndChangesNothing) {
 
     EXPECT_EQ(verify.exit, 0) << verify.err;
     EXPECT_THAT(verify.out, HasSubstr("verdict   ok\n"));
-    EXPECT_THAT(verify.out, HasSubstr("stands    records 1 to 20000 (20000)"));
+    EXPECT_THAT(verify.out, HasSubstr("intact    records 1 to 20000 (20000)"));
     EXPECT_THAT(stat.out, HasSubstr("\"records\": 20000"));
     EXPECT_THAT(dump.out, HasSubstr("record 20000 type 0"));
     EXPECT_THAT(dump.out, ::testing::Not(HasSubstr("record 19998 ")));

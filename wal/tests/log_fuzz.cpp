@@ -284,7 +284,8 @@ void mend(disk::Pool& pool, const disk::Image& image, std::uint8_t options) {
         return;
     }
     PROMTACT_ASSERT(after.report.verdict != Verdict::refuse);
-    PROMTACT_ASSERT(after.report.end.next_lsn == std::max(plan->lost_first, plan->rewrite_before));
+    const Lsn end = std::max(plan->lost_first, plan->rewrite_before); // 0: only a spare is damaged
+    PROMTACT_ASSERT(after.report.end.next_lsn == (end != 0 ? end : plan->report.end.next_lsn));
 }
 
 void show(disk::Pool& pool, const disk::Image& image) {

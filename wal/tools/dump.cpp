@@ -92,7 +92,7 @@ class Dumper {
         const ControlBody body = control_body(bytes, frame, layout_);
         if (kind == FrameKind::trunc_suffix) {
             return fmt::format(
-                fmt::runtime(options_.json ? R"(,"keep":{})" : " keeps through {}"), body.a);
+                fmt::runtime(options_.json ? R"(,"keep":{})" : " keeps through LSN {}"), body.a);
         }
         return fmt::format(
             fmt::runtime(

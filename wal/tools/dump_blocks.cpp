@@ -89,7 +89,7 @@ Result<void> dump_blocks(Storage& storage, std::uint64_t segment, bool json, con
     return sink(fmt::format(
         fmt::runtime(
             json ? "{{\"block\":{},\"what\":\"cut\",\"bytes\":{}}}\n"
-                 : "block {} cut off after {} bytes\n"),
+                 : "block {} truncated after {} bytes\n"),
         size / block_bytes, size % block_bytes));
 }
 

@@ -111,7 +111,7 @@ TEST(WalDump, BlocksAreShownByThemselves) {
         EXPECT_EQ(count(text, json ? "\"what\":\"header\"" : "block 0 header"), 1U) << text;
         EXPECT_EQ(count(text, json ? "\"block\":4,\"what\":\"other\"" : "block 4 other"), 1U);
         EXPECT_EQ(count(text, "misplaced"), 1U);
-        EXPECT_EQ(count(text, json ? "\"bytes\":100" : "block 31 cut off after 100"), 1U);
+        EXPECT_EQ(count(text, json ? "\"bytes\":100" : "block 31 truncated after 100"), 1U);
         EXPECT_EQ(count(text, "zero"), 1U);
     }
     EXPECT_FALSE(dump_blocks(memory, 77, false, [](std::string_view) {

@@ -77,13 +77,12 @@ std::string lost_words(const ScanReport& report) {
             return words + " if a crash tore the tail; if it is corrupt, at most " +
                    (named ? records_words(from, report.lost_last) : "what was written last");
         }
-        words += named ? "; " + records_words(from, report.lost_last) + " were begun"
-                       : "; no record is named";
+        words += named ? "; " + records_words(from, report.lost_last) + " were in flight" : "";
         return words;
     }
     switch (report.refusal) {
     case Refusal::super_lost:
-        return "no record, unless the newest segments are missing too: only SUPER knew of them";
+        return "no record, unless segments are damaged or missing too";
     case Refusal::unsupported_feature:
     case Refusal::geometry:
         return "nothing: the log was not read";
@@ -97,24 +96,25 @@ std::string lost_words(const ScanReport& report) {
         break;
     }
     std::string words = "every record from " + number(from) + " on";
-    words += report.lost_last >= from
-                 ? "; the highest of which there is a trace is " + number(report.lost_last)
-                 : "; there is no trace of one";
-    return words;
+    if (report.lost_last >= from)
+        return words + "; the last known LSN is " + number(report.lost_last);
+    const bool closed = report.super && report.super->clean && report.slots_damaged == 0;
+    return words + (closed ? "; none is known to exist" : "; the end of the log is unknown");
 }
 
 std::string helps_words(const ScanReport& report, RepairCase which) {
+    std::string command =
+        "`promtact wal repair " + repair_flags(report, which, report.end.next_lsn) + "`";
     switch (which) {
     case RepairCase::drop_tail:
-        return "restore from a replica or backup; or `promtact wal repair -drop-tail`";
+        return "restore from a replica or backup; or " + command;
     case RepairCase::truncate_at:
-        return "restore from a replica or backup; or give up the records with `promtact wal "
-               "repair -truncate-at " +
-               number(report.end.next_lsn) + "`, after `promtact wal export -salvage`";
+        return "restore from a replica or backup; or run `promtact wal export -salvage`, then "
+               "discard the records with " +
+               command;
     case RepairCase::rebuild_super:
-        return "`promtact wal repair -rebuild-super`";
     case RepairCase::rewrite:
-        return "`promtact wal repair -rewrite`";
+        return command;
     case RepairCase::salvage:
         return "restore from a replica or backup; `promtact wal export -salvage` saves every "
                "record that can be read";
@@ -138,7 +138,8 @@ std::string helps_words(const ScanReport& report, RepairCase which) {
         return "restore from a replica or backup";
     }
     if (report.read_only) return "reading is allowed; a newer version may append";
-    return report.verdict == Verdict::prefix ? "nothing: opening the log drops the tail" : "";
+    return report.verdict == Verdict::prefix ? "none needed: opening the log truncates the tail"
+                                             : "";
 }
 
 } // namespace
@@ -162,13 +163,21 @@ std::string_view to_string(RepairCase which) noexcept {
 }
 
 std::string_view rule_words(std::string_view rule) noexcept {
-    if (rule == "R0") return "only regular files of the log's own names belong to it";
-    if (rule == "R1") return "a slot of SUPER must be valid while a segment exists";
+    if (rule == "R0") return "SUPER and the segments must be regular files";
+    if (rule == "R1") return "the superblock file SUPER must have a valid slot";
     if (rule == "R2") return "every live segment exists, is complete and belongs to this log";
-    if (rule == "R3") return "frames follow one another: place, bounds, LSN, chain and checksums";
-    if (rule == "R4") return "a segment that another follows ends exactly where the other says";
+    if (rule == "R3")
+        return "each frame must have a valid position, size, LSN, hash chain and checksum";
+    if (rule == "R4") return "a segment must end where the next segment's header says";
     if (rule == "R5") return "data after the last frame must be explainable by a crash";
     return {};
+}
+
+std::string repair_flags(const ScanReport& report, RepairCase which, Lsn lost_first) {
+    // Without -strict, repair accepts an ambiguous tail and changes nothing.
+    std::string flags = report.ambiguous_tail ? "-strict -" : "-";
+    flags += to_string(which);
+    return which == RepairCase::truncate_at ? flags + " " + number(lost_first) : flags;
 }
 
 std::string place_of(const ScanReport& report) {
@@ -198,25 +207,34 @@ Explanation explain(const ScanReport& report) {
         words.where += ", block " + number(report.block) + " (byte " +
                        number(std::uint64_t{report.block} * block_bytes) + ")";
     }
-    if (report.ambiguous_tail)
+    if (report.ambiguous_tail && report.verdict != Verdict::refuse) {
         words.why +=
             "; this device tears blocks, so corruption in the newest records would look the same";
+    }
     words.helps = helps_words(report, words.repair);
     return words;
 }
 
 Explanation explain_plan(const RepairPlan& plan) {
     Explanation words = explain(plan.report);
-    if (plan.rewrite_before != 0 || !plan.reframed.empty()) {
+    const bool lossless = plan.which == RepairCase::rewrite && !plan.report.replacing;
+    if (lossless || plan.rewrite_before != 0 || !plan.reframed.empty()) {
         ScanReport kept = plan.report;
-        kept.end.next_lsn = plan.lost_first;
+        kept.end.next_lsn =
+            plan.rewrite_before != 0 ? plan.rewrite_before : plan.super.end.next_lsn;
         kept.lost_last = plan.lost_last;
+        const Lsn last = kept.end.next_lsn - 1;
         words.repair = plan.which;
+        words.stands = records_words(kept.first_live_lsn, last);
         words.helps = helps_words(kept, plan.which);
-        words.lost =
-            plan.which == RepairCase::rewrite
-                ? "no known record: all are intact through LSN " + number(plan.rewrite_before - 1)
-                : lost_words(kept);
+        words.lost = lossless ? "no known record: all are intact through LSN " + number(last)
+                              : lost_words(kept);
+        if (lossless && plan.rewrite_before == 0)
+            words.lost = "nothing: the damaged file is an unused spare";
+    } else if (!plan.refusal.empty() && plan.which != RepairCase::none) {
+        words.repair = RepairCase::salvage; // the repair that the scan suggests would be refused
+        words.helps = helps_words(plan.report, words.repair);
+        if (plan.which == RepairCase::rebuild_super) words.lost = "unknown: " + plan.refusal;
     }
     if (plan.stranded > 0) {
         words.helps += "; to keep the " + number(plan.stranded) +

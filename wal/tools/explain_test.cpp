@@ -36,9 +36,7 @@ TEST(WalExplain, ADamagedBlockIsNamedWithItsRuleAndWhatIsLost) {
     EXPECT_EQ(words.where, "wal-0000000000000009.seg, block 4 (byte 16384)");
     EXPECT_EQ(words.rule, "R5: data after the last frame must be explainable by a crash");
     EXPECT_EQ(words.why, "a later frame records that LSN " + lsn(5) + " was acknowledged");
-    EXPECT_EQ(
-        words.lost,
-        "every record from " + lsn(5) + " on; the highest of which there is a trace is " + lsn(1));
+    EXPECT_EQ(words.lost, "every record from " + lsn(5) + " on; the last known LSN is " + lsn(1));
     EXPECT_NE(words.helps.find("-truncate-at " + lsn(5)), std::string::npos);
     EXPECT_EQ(words.code, Errc::corrupt);
 }

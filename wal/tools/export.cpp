@@ -35,6 +35,7 @@ export_log(Storage& storage, const ExportOptions& options, const TextSink& sink)
         PROMTACT_TRY_ASSIGN(const Salvaged saved, salvage_log(storage, report, writer, {}));
         ExportTally tally = writer.tally();
         tally.conflicts = saved.conflicts;
+        tally.end_unknown = saved.end != Salvaged::End::known;
         return tally;
     }
     if (report.verdict == Verdict::refuse) {

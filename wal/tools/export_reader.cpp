@@ -155,7 +155,7 @@ Result<void> ExportReader::finish() const {
     return Error{
         Errc::corrupt, 0,
         "the export was cut short after line " + std::to_string(lines_) +
-            ": its last line must tell how many records there are"};
+            ": the trailer with the record count is missing"};
 }
 
 } // namespace promtact::wal

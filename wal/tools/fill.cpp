@@ -19,7 +19,8 @@ LogFiller::LogFiller(Storage& storage, const LogOptions& options)
     : arena_(
           LogCore::arena_bytes(options),
           std::max<std::size_t>(storage.limits().align_memory, block_bytes)),
-      log_(std::make_unique<LogCore>(storage, options, arena_.span())) {}
+      log_(std::make_unique<LogCore>(storage, options, arena_.span())),
+      watermark_delay_ns_(options.watermark_delay_ns) {}
 
 Result<std::unique_ptr<LogFiller>> LogFiller::create(Storage& storage, const LogOptions& options) {
     LogOptions wanted = options;
@@ -94,12 +95,28 @@ Result<void> LogFiller::flush() {
     return {};
 }
 
+Result<void> LogFiller::idle() {
+    PROMTACT_TRY(flush());
+    now_ns_ += watermark_delay_ns_;
+    do {
+        pump();
+        if (log_->poisoned()) return log_->poison();
+    } while (!log_->idle());
+    return {};
+}
+
 Result<void> LogFiller::close() {
     log_->close();
     while (log_->state() == LogCore::State::closing)
         pump();
     if (log_->state() == LogCore::State::closed) return {};
     return log_->poison();
+}
+
+bool is_input_error(const Error& error) noexcept {
+    constexpr std::array codes{
+        Errc::format, Errc::corrupt, Errc::refused, Errc::invalid_argument, Errc::out_of_range};
+    return std::ranges::count(codes, error.code) != 0;
 }
 
 Result<void> LogImport::begin(const ExportHeader& header) {
@@ -155,7 +172,7 @@ Result<void> LogImport::take(const ExportItem& item) {
 Result<void> LogImport::line(std::string_view text) {
     PROMTACT_TRY_ASSIGN(const ExportItem item, reader_.read(text));
     Result<void> taken = take(item);
-    if (taken) return {};
+    if (taken || !is_input_error(taken.error())) return taken;
     Error error = std::move(taken).error();
     error.context = "line " + std::to_string(reader_.lines()) + ": " + error.context;
     return error;

@@ -15,7 +15,7 @@ namespace promtact::wal {
 namespace {
 
 std::string lsn_words(Lsn first, Lsn last) {
-    if (last < first) return "LSN " + std::to_string(first) + " on (there is no trace of any)";
+    if (last < first) return "LSN " + std::to_string(first) + " and later (none was found)";
     return "LSN " + std::to_string(first) + " to " + std::to_string(last);
 }
 
@@ -107,6 +107,14 @@ std::size_t room_after_cut(const Survey& found, const RepairPlan& plan) {
     return std::min<std::uint64_t>(frame_blocks_max, blocks - plan.end_block - 1) * block_bytes;
 }
 
+/// SUPER names a segment before anything in it is acknowledged, so a later file is a spare.
+bool damage_is_in_spare(const RepairPlan& plan) noexcept {
+    const ScanReport& report = plan.report;
+    return plan.which == RepairCase::truncate_at && plan.refusal.empty() &&
+           report.slots_damaged == 0 && plan.segment == report.super->highest_opened &&
+           report.segment > plan.segment;
+}
+
 /// The scan stops at the first damaged byte, which need not be part of a record. Extends the plan
 /// to keep everything up to the first record that is really lost.
 Result<void> keep_intact_records(Storage& storage, const Survey& found, RepairPlan& plan) {
@@ -127,10 +135,17 @@ Result<void> keep_intact_records(Storage& storage, const Survey& found, RepairPl
     plan.stranded = saved->stranded;
     // The size in SUPER may be the damage, and a rewrite would create files of that size.
     const bool plausible = saved->largest_file_bytes >= report.super->segment_bytes / 2;
+    const Lsn last = std::max(report.lost_last, counter.tally().next_lsn - 1);
+    if (damage_is_in_spare(plan) && last < verified_end && saved->conflicts == 0 &&
+        saved->end == Salvaged::End::known) {
+        plan.which = RepairCase::rewrite; // the planned cut removes the spares and no record
+        plan.lost_first = plan.lost_last = 0;
+        return {};
+    }
     if (end <= std::max(verified_end, counter.tally().first_lsn)) return {};
 
-    const Lsn last = std::max(report.lost_last, counter.tally().next_lsn - 1);
-    const bool lossless = end > last && saved->newest_found && plausible;
+    const bool lossless =
+        end > last && saved->newest_found && plausible && saved->end != Salvaged::End::cut_off;
     if (!lossless && end == verified_end + builder.records()) {
         const FrameBuilder::Closed closed = builder.finish(
             {.salt = found.salt,
@@ -214,7 +229,7 @@ Result<void> plan_super(Storage& storage, SnapshotPump& pump, bool strict, Repai
     const ScanReport after = survey(storage, {.strict = strict, .super = super}).report;
     if (after.refusal == Refusal::missing_segment) {
         plan.refusal = "segments before segment " + std::to_string(headers.lowest) +
-                       " are missing, and no fence says that they were released";
+                       " are missing, and no fence frame records their release";
     }
     plan.super = super;
     plan.lost_first = plan.lost_last = 0;
@@ -294,7 +309,7 @@ std::vector<std::string> RepairPlan::steps() const {
         return words;
     }
     if (which != RepairCase::rewrite)
-        words.push_back("give up " + lsn_words(lost_first, lost_last));
+        words.push_back("discard " + lsn_words(lost_first, lost_last));
     if (stranded > 0) {
         words.push_back(
             "leave " + std::to_string(stranded) +
@@ -317,10 +332,10 @@ std::vector<std::string> RepairPlan::steps() const {
     if (cut) {
         words.push_back(
             "replace " + name + " by its first " + std::to_string(end_block) +
-            (reframed.empty() ? " blocks and zeros behind them"
+            (reframed.empty() ? " blocks, padded with zeros"
                               : " blocks and the intact records that follow them"));
     }
-    words.push_back("write SUPER: the log ends before LSN " + std::to_string(lost_first));
+    words.push_back("write SUPER: the log ends before LSN " + std::to_string(super.end.next_lsn));
     return words;
 }
 

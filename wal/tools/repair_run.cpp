@@ -177,7 +177,7 @@ Result<void> stage_records(Storage& storage, const RepairPlan& plan) {
     Result<void> done = saved ? import.finish() : Result<void>(saved.error());
     staged.drain();
     if (done && import.next_lsn() != plan.rewrite_before)
-        return Error{Errc::io, 0, "records that were readable a moment ago no longer are"};
+        return Error{Errc::io, 0, "records became unreadable during the repair"};
     return done;
 }
 
@@ -232,7 +232,7 @@ std::string quarantine_name(const std::string& of, const std::vector<std::string
 }
 
 Result<void> repair(Storage& storage, const RepairPlan& plan, const RepairConsent& consent) {
-    if (!consent.any()) return refused("nothing is repaired without the flag of its case");
+    if (!consent.any()) return refused("a repair needs the flag that its plan names");
     if (plan.which == RepairCase::none && plan.refusal.empty())
         return Repairer(storage, plan).run(); // only the debris
     if (!plan.refusal.empty()) return refused(plan.refusal);
@@ -245,8 +245,9 @@ Result<void> repair(Storage& storage, const RepairPlan& plan, const RepairConsen
     case RepairCase::rebuild_super:
         if (!consent.rebuild_super) return refused("this damage needs " + flag);
         break;
-    case RepairCase::rewrite: // gives up nothing, so the consent to drop the tail covers it
+    case RepairCase::rewrite: // gives up nothing, so consent to a cut at the end covers it
         if (!consent.rewrite &&
+            (plan.rewrite_before != 0 || consent.truncate_at != plan.super.end.next_lsn) &&
             !(consent.drop_tail && plan.report.refusal == Refusal::corrupt_tail))
             return refused("this damage needs " + flag + ", which keeps every record");
         break;
@@ -254,7 +255,7 @@ Result<void> repair(Storage& storage, const RepairPlan& plan, const RepairConsen
         if (!consent.truncate_at || *consent.truncate_at != plan.lost_first) {
             return refused(
                 "this damage needs " + flag + " " + std::to_string(plan.lost_first) +
-                ", the first record that is given up");
+                ", the first record to be discarded");
         }
         break;
     case RepairCase::none:

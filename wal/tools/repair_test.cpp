@@ -32,7 +32,7 @@ std::vector<Repairable> repairables() {
         {"segment 8 cut short", [](Image& i) { i.segment(8).set_size(28 * block_bytes, *i.pool); },
          Case::truncate_at, 7},
         {"an old segment as the spare", [](Image& i) { i.segment(10) = i.segment(7); },
-         Case::truncate_at, 0},
+         Case::rewrite, 0},
         {"the last frame, no watermark", [](Image& i) { i.flip(newest, at(6), 300); },
          Case::drop_tail, 1, From::just_acked},
         {"SUPER gone", [](Image& i) { i.remove("SUPER"); }, Case::rebuild_super, 0},

@@ -27,6 +27,7 @@ class Window {
     Result<std::uint64_t> open(const std::string& name) {
         name_ = name;
         first_ = count_ = 0;
+        read_failed_ = false;
         PROMTACT_TRY_ASSIGN(const std::uint64_t bytes, pump_.open(file_, name));
         blocks_ = (bytes + block_bytes - 1) / block_bytes;
         return blocks_;
@@ -38,6 +39,7 @@ class Window {
         const auto skip = static_cast<std::size_t>((at - first_) * block_bytes);
         return buffer_.span().subspan(skip, static_cast<std::size_t>(count) * block_bytes);
     }
+    [[nodiscard]] bool read_failed() const noexcept { return read_failed_; }
 
   private:
     void fill(std::uint64_t at, std::uint64_t count) {
@@ -54,6 +56,7 @@ class Window {
             const auto one = all.subspan(static_cast<std::size_t>(i) * block_bytes, block_bytes);
             const auto piece = pump_.read(file_, (at + i) * block_bytes, one, name_);
             const std::size_t got = piece ? *piece : 0;
+            if (!piece) read_failed_ = true;
             std::memset(one.data() + got, 0, one.size() - got);
         }
     }
@@ -65,6 +68,7 @@ class Window {
     std::uint64_t blocks_ = 0;
     std::uint64_t first_ = 0;
     std::uint64_t count_ = 0;
+    bool read_failed_ = false; // in the open file
 };
 
 class Salvage {
@@ -80,6 +84,13 @@ class Salvage {
         end_prefix();
         PROMTACT_TRY(writer_.skip_to(std::min(known_end_, options_.stop_at)));
         PROMTACT_TRY(writer_.end());
+        // Only an undamaged SUPER proves a clean close, or which segment is the newest.
+        const bool super_intact = report.super && report.slots_damaged == 0;
+        if (stands_whole(report) || (super_intact && report.super->clean)) {
+            result_.end = Salvaged::End::known;
+        } else if (!super_intact && result_.end == Salvaged::End::known) {
+            result_.end = Salvaged::End::unproven;
+        }
         return result_;
     }
 
@@ -96,6 +107,7 @@ class Salvage {
         /// Where the next segment goes on, or the log ends. What this one holds from there on was
         /// torn by a crash and is void, whether it can be read or not.
         Lsn limit = 0;
+        bool newest = false;
     };
 
     /// The position after the last frame whose header was valid.
@@ -170,7 +182,7 @@ class Salvage {
             segment->limit = limit;
             segment->limit_exact = segment->place == limit_of;
             if (segment->first_lsn == 0) continue;
-            if (segment->place == newest) result_.newest_found = true;
+            if (segment->place == newest) result_.newest_found = segment->newest = true;
             limit = segment->first_lsn;
             limit_of = segment->place - 1;
         }
@@ -210,7 +222,7 @@ class Salvage {
                 .first_lsn = header.first_lsn};
             return {};
         }
-        return Error{Errc::format, 0, "neither SUPER nor any segment says which log this was"};
+        return Error{Errc::format, 0, "neither SUPER nor any segment header is valid"};
     }
     /// What SUPER or a header states may itself be the damage.
     void make_plausible() noexcept {
@@ -267,8 +279,19 @@ class Salvage {
             }
             at += intact ? frame->blocks : 1;
         }
+        if (segment.newest) result_.end = end_of_newest(blocks);
         if (cursor_.sealed) return {};
         return read_headless(segment, blocks, std::min(segment.limit, known_end_));
+    }
+    /// The end is known if the last frame was read and is a seal or precedes an unwritten block.
+    Salvaged::End end_of_newest(std::uint64_t blocks) {
+        if (cursor_.sealed) return Salvaged::End::known;
+        // The last block of a short file may be incomplete.
+        if (blocks * block_bytes < header_.segment_bytes && cursor_.block + 1 >= blocks)
+            return Salvaged::End::cut_off;
+        const bool unwritten = is_zero(window_.blocks(cursor_.block, 1)) && !window_.read_failed();
+        const bool counted = std::max(writer_.tally().next_lsn, known_end_) >= cursor_.lsn;
+        return unwritten && counted ? Salvaged::End::known : Salvaged::End::unproven;
     }
     /// Returns whether the frame is intact.
     Result<bool> read_frame(const Segment& segment, const FrameHeader& frame) {

@@ -16,6 +16,12 @@ struct SalvageOptions {
 };
 
 struct Salvaged {
+    enum class End : std::uint8_t {
+        known,
+        unproven, // the evidence of where the log ended is damaged
+        cut_off,  // the newest file stops where more frames may have been
+    };
+    End end = End::unproven;
     Lsn prefix_end = ~Lsn{0};    // every live LSN below is intact and part of one history
     std::uint64_t stranded = 0;  // intact records from prefix_end on
     std::uint64_t conflicts = 0; // as ExportTally::conflicts

@@ -21,7 +21,7 @@ enum class RepairCase : std::uint8_t {
     truncate_at,   // give up every record from an LSN on
     rebuild_super, // write SUPER anew from the segments
     salvage,       // no repair in place: export what can be read
-    rewrite,       // only metadata is damaged: write all records to new files
+    rewrite,       // only metadata or a spare is damaged: keeps every record
 };
 std::string_view to_string(RepairCase which) noexcept;
 
@@ -44,6 +44,9 @@ Explanation explain(const ScanReport& report);
 
 /// One sentence that says what a rule of wal/FORMAT.md demands; empty for an unknown one.
 std::string_view rule_words(std::string_view rule) noexcept;
+
+/// The flags of `promtact wal repair` that apply this repair, such as "-truncate-at 19".
+std::string repair_flags(const ScanReport& report, RepairCase which, Lsn lost_first);
 
 /// The file a report speaks of: "SUPER" or a segment's name.
 std::string place_of(const ScanReport& report);

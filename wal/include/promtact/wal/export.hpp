@@ -61,6 +61,8 @@ struct ExportTally {
     Lsn next_lsn = 1;
     /// Salvage: intact frames that contradict the rest of the log, as two writers leave them.
     std::uint64_t conflicts = 0;
+    /// Salvage: acknowledged records from next_lsn on may be lost; `unread` cannot count them.
+    bool end_unknown = false;
 };
 
 /// Writes the lines in order; LSNs that are skipped become gaps.

@@ -41,6 +41,9 @@ class LogFiller {
     Result<void> skip(std::uint64_t count);
     /// Durable: everything appended so far. Errors: the one that stopped the log
     Result<void> flush();
+    /// Call before waiting for more records. Flushes and writes a watermark, without which recovery
+    /// would take corruption of the last frame for a torn write. Errors: as flush()
+    Result<void> idle();
     /// Durable: everything. Errors: poisoned
     Result<void> close();
 
@@ -58,6 +61,7 @@ class LogFiller {
     AlignedBytes arena_;
     std::unique_ptr<LogCore> log_{};
     std::uint64_t now_ns_ = 0;
+    std::uint64_t watermark_delay_ns_;
 };
 
 struct ImportOptions {
@@ -65,6 +69,9 @@ struct ImportOptions {
     std::uint64_t segment_bytes = 0; // 0: that of the log which was exported
     bool accept_gaps = false;        // an export with gaps is read, its gaps are void records
 };
+
+/// Whether an import failed because of its input rather than the storage that it writes to.
+bool is_input_error(const Error& error) noexcept;
 
 /// Takes an export line by line into a log it makes: same identity, layout, LSNs, tags, payloads.
 class LogImport {
