@@ -21,7 +21,7 @@ if(PROMTACT_KERNEL)
   promtact_test(catalog FILES catalog_test.cpp DEPENDS promtact::gate_catalog)
 
   foreach(case IN ITEMS SummaryOutsideACheckout DroppedFlushes Overlays Btrfs WithoutDirectIo TightLimits
-                        ChangingAddresses)
+                        ChangingAddresses TaskAndFileLimits PidsMax BusyCpu FailedCluster WithoutTlc)
     promtact_script_test(GateHosts.${case} KERNEL LABELS kernel
                          COMMAND gates/testing/hosts_test.sh $<TARGET_FILE:promtact> ${case})
   endforeach()

@@ -2,6 +2,9 @@
 // Copyright the Promtact authors
 #include "cluster_failover/gate.hpp"
 
+#include <deque>
+#include <fstream>
+
 #include <promtact/cluster/local_cluster.hpp>
 #include <promtact/cluster/writers.hpp>
 #include <promtact/gates/format.hpp>
@@ -154,6 +157,33 @@ class FailoverRun {
     std::string digest_{};
 };
 
+Result<void> failover_preflight(const GateOptions&) {
+    if (process::find_program(cluster::server_program())) return {};
+    return Error{Errc::unsupported, 0, "the promtact program is not in PATH"};
+}
+
+// The logs are deleted with the scratch directory, so the report quotes their last lines.
+void quote_node_logs(const std::filesystem::path& scratch, GateReport& report) {
+    constexpr std::size_t lines_kept = 10;
+    for (const std::string directory : {"cluster", "copy"}) {
+        for (std::uint64_t id = 1; id <= failover_nodes; ++id) {
+            const std::string name = directory + "/node-" + std::to_string(id) + ".log";
+            std::ifstream log(scratch / name);
+            std::deque<std::string> tail;
+            for (std::string line; std::getline(log, line);) {
+                tail.push_back(name + ": " + line);
+                if (tail.size() > lines_kept) tail.pop_front();
+            }
+            report.notes.insert(report.notes.end(), tail.begin(), tail.end());
+        }
+    }
+    std::string& reason = report.reason;
+    reason = reason.substr(0, reason.find("; see "));
+    const std::string prefix = (scratch / "").string();
+    if (const auto at = reason.find(prefix); at != std::string::npos)
+        reason.erase(at, prefix.size());
+}
+
 } // namespace
 
 const GateInfo cluster_failover_info{
@@ -172,12 +202,14 @@ const GateInfo cluster_failover_info{
     .control = "roll_back_all_nodes",
     .control_breaks = "while all nodes are down, their data is replaced with an earlier backup; "
                       "the audit must report lost writes",
-    .remedy = "if only the time limit was missed, repeat on an idle host; otherwise run direct_wal "
-              "on the same directory and report both results"};
+    .remedy = "if only the time limit was missed, repeat on an idle host; otherwise read the end "
+              "of each node's log in report.html and run direct_wal on the same directory",
+    .preflight = &failover_preflight,
+    .tasks = 128,
+    .descriptors = 256};
 
 Result<GateReport> run_cluster_failover(const GateContext& context) {
-    if (!process::find_program(cluster::server_program()))
-        return Error{Errc::unsupported, 0, "the promtact program is not in PATH"};
+    PROMTACT_TRY(failover_preflight(context.options()));
     const std::filesystem::path& parent = context.options().directory;
     PROMTACT_TRY_ASSIGN(const auto scratch, TempDirectory::create(parent.empty() ? "." : parent));
     // Default timing. Small segments and frequent snapshots make recovery use both.
@@ -198,6 +230,7 @@ Result<GateReport> run_cluster_failover(const GateContext& context) {
             {"sample", std::string(to_string(context.options().sample))}}};
     if (const Result<void> held = run.run(rounds); !held) {
         report.reason = held.error().context;
+        quote_node_logs(scratch.path(), report);
         return report;
     }
     report.verdict = Verdict::pass;

@@ -112,7 +112,9 @@ const GateInfo linearizability_info{
         "other schedules, power loss, disk faults, clock skew or membership changes",
     .control = "stale_reads",
     .control_breaks = "clients read their node's local state without ReadIndex",
-    .remedy = "run `make chaos`, which keeps the history, the report and the nodes' logs"};
+    .remedy = "run `make chaos`, which keeps the history, the report and the nodes' logs",
+    .tasks = 80,
+    .descriptors = 128};
 
 Result<GateReport> run_linearizability(const GateContext& context) {
     return linearizability::run(context);

@@ -221,7 +221,8 @@ const GateInfo packet_fault_info{
     .control_breaks = "the policy of the XDP phase is written with rate 0",
     .remedy =
         "run bpf_load and netns_lifecycle; a kernel with CONFIG_VETH and CONFIG_NET_XGRESS or "
-        "CONFIG_NET_CLS_BPF"};
+        "CONFIG_NET_CLS_BPF",
+    .descriptors = 64};
 
 Result<GateReport> run_packet_fault(const GateContext& context) {
     return packet_fault::run(context);

@@ -4,9 +4,9 @@
 
 #include <algorithm>
 #include <string>
-#include <thread>
 
 #include <promtact/base/numbers.hpp>
+#include <promtact/gates/resource_limits.hpp>
 #include <promtact/raft_sim/protocol.hpp>
 #include <promtact/sim/sweep.hpp>
 
@@ -63,7 +63,7 @@ Result<GateReport> run_raft_sweep(const GateContext& context) {
             {.strategy = {.kind = sim::StrategyKind::swarm, .faults = 3},
              .first = context.options().seed,
              .seeds = seeds,
-             .jobs = std::max(1U, std::thread::hardware_concurrency())}));
+             .jobs = worker_processes()}));
     context.step("check the results");
     GateReport report{.verdict = Verdict::pass};
     report.parameters = {

@@ -3,9 +3,9 @@
 #include "seed_sweep/gate.hpp"
 
 #include <string>
-#include <thread>
 
 #include <promtact/base/numbers.hpp>
+#include <promtact/gates/resource_limits.hpp>
 #include <promtact/sim/sweep.hpp>
 
 #include "scalar_internal.hpp"
@@ -57,7 +57,7 @@ Result<GateReport> run_seed_sweep(const GateContext& context) {
             {.strategy = {.kind = sim::StrategyKind::swarm, .faults = 4},
              .first = context.options().seed,
              .seeds = seeds,
-             .jobs = std::max(1U, std::thread::hardware_concurrency())}));
+             .jobs = worker_processes()}));
     context.step("check the results");
     GateReport report{.verdict = Verdict::pass};
     report.parameters = {

@@ -2,11 +2,14 @@
 // Copyright the Promtact authors
 #include <algorithm>
 #include <chrono>
+#include <fstream>
 #include <thread>
 #include <utility>
 #include <vector>
 
+#include <promtact/base/list_directory.hpp>
 #include <promtact/gates/format.hpp>
+#include <promtact/gates/report.hpp>
 #include <promtact/uring/block_writer.hpp>
 
 #include "storage_support/direct_target_internal.hpp"
@@ -27,12 +30,29 @@ std::uint64_t elapsed_ns(Clock::time_point start) {
         std::chrono::duration_cast<std::chrono::nanoseconds>(Clock::now() - start).count());
 }
 
+// How long this process's threads, including io_uring workers, have been runnable without a CPU.
+// 0 without CONFIG_SCHED_INFO. Source: Documentation/scheduler/sched-stats.rst
+std::uint64_t run_queue_ns() {
+    const auto threads = list_directory("/proc/self/task");
+    if (!threads) return 0;
+    std::uint64_t total = 0;
+    for (const std::string& thread : *threads) {
+        std::uint64_t running = 0;
+        std::uint64_t waiting = 0;
+        std::ifstream("/proc/self/task/" + thread + "/schedstat") >> running >> waiting;
+        total += waiting;
+    }
+    return total;
+}
+
 // What the operations of all segments added up to.
 struct Tally {
     Histogram latency{};
     std::vector<FlushSegment> segments{};
     DiskTraffic traffic{};
     std::uint64_t busy_ns = 0;
+    Histogram cpu_wait{};
+    Histogram without_cpu_wait{};
 };
 
 // The counters of the disks below the target, or why there are none.
@@ -69,6 +89,7 @@ Result<void> write_segment(
     PROMTACT_TRY_ASSIGN(const DiskTraffic before, traffic_of(watch));
     const auto start = Clock::now();
     const auto end = start + context.sampling_time() / static_cast<std::int64_t>(plan.segments);
+    std::uint64_t queued = run_queue_ns();
     do {
         const std::uint64_t number = tally.latency.count();
         fill_pattern(writer.block(), context.options().seed, number);
@@ -77,6 +98,12 @@ Result<void> write_segment(
         const std::uint64_t took = elapsed_ns(begin);
         tally.latency.record(took);
         tally.busy_ns += took;
+        const std::uint64_t queued_before = std::exchange(queued, run_queue_ns());
+        if (queued == 0) continue;
+        // The sum falls when a worker exits, and two threads can wait at the same time.
+        const std::uint64_t waited = std::min(took, queued - std::min(queued, queued_before));
+        tally.cpu_wait.record(waited);
+        tally.without_cpu_wait.record(took - waited);
     } while (++segment.operations < plan.operations_per_segment && Clock::now() < end);
     segment.active_ns = elapsed_ns(start);
     PROMTACT_TRY_ASSIGN(const DiskTraffic after, traffic_of(watch));
@@ -139,6 +166,13 @@ void add_measurements(const Tally& tally, bool counted, GateReport& report) {
         {"device_bytes_per_operation", "bytes", "write sectors of /sys/block/*/stat while writing",
          Ratio{tally.traffic.write_bytes, operations}}};
     if (!counted) report.measurements.resize(2);
+    if (tally.cpu_wait.count() == 0) return;
+    report.measurements.push_back(
+        {"cpu_wait_p99", "ns", "run-queue time of the gate's threads per write, from schedstat",
+         Scalar{tally.cpu_wait.p99()}});
+    report.measurements.push_back(
+        {"p99_without_cpu_wait", "ns", "each write's latency minus its run-queue time",
+         Scalar{tally.without_cpu_wait.p99()}});
 }
 
 GateReport unverified(const std::string& why, std::string remedy) {
@@ -193,7 +227,8 @@ GateReport check_flushes(
     return report;
 }
 
-void check_latency(std::uint64_t p99, std::chrono::nanoseconds max_p99, GateReport& report) {
+void check_latency(const Tally& tally, std::chrono::nanoseconds max_p99, GateReport& report) {
+    const std::uint64_t p99 = tally.latency.p99();
     const auto limit = static_cast<std::uint64_t>(max_p99.count());
     if (limit == 0) return;
     report.parameters.push_back({"max_p99_ns", limit});
@@ -201,6 +236,12 @@ void check_latency(std::uint64_t p99, std::chrono::nanoseconds max_p99, GateRepo
     report.verdict = Verdict::fail;
     report.reason = "p99 " + duration_text(p99) + " exceeds --max-p99 " + duration_text(limit);
     report.remedy = "use a faster disk, or one that other programs do not write to";
+    if (tally.cpu_wait.count() == 0) return;
+    const std::string contention =
+        CpuWait{tally.cpu_wait.p99(), tally.without_cpu_wait.p99()}.explain(limit);
+    if (contention.empty()) return;
+    report.reason += contention;
+    report.remedy = "reduce the CPU load or raise the cgroup's CPU quota, then measure again";
 }
 
 } // namespace
@@ -244,7 +285,7 @@ run_durable_writes(const GateContext& context, DurableTarget target, WriteMode m
         report.summary.clear();
     }
     // The control must fail for its missing flushes, not for its speed.
-    if (!context.sabotaged()) check_latency(tally.latency.p99(), target.max_p99, report);
+    if (!context.sabotaged()) check_latency(tally, target.max_p99, report);
     return report;
 }
 

@@ -84,6 +84,47 @@ case $2 in
     fallocate -l 220M disk/ballast
     expect 77 'MiB of free space' promtact gates run wal_throughput --directory disk
     ;;
+  TaskAndFileLimits)
+    disk ext4 rw
+    alone=(setpriv --reuid 64123 --regid 64123 --clear-groups) # RLIMIT_NPROC counts per user
+    expect 77 'RLIMIT_NPROC \(3\)' "${alone[@]}" prlimit --nproc=3 "${durable[@]}" direct_wal --out disk
+    expect 0 '3 passed' "${alone[@]}" prlimit --nproc=12 --nofile=32 "${durable[@]}" direct_wal --out disk
+    expect 77 'needs 128 processes' "${alone[@]}" prlimit --nproc=12 promtact gates run cluster_failover --out disk
+    expect 0 'no +cluster_failover +denied' "${alone[@]}" prlimit --nproc=12 promtact probe
+    expect 77 'needs 64 open.*needs 256 open' prlimit --nofile=32 promtact gates run packet_fault cluster_failover
+    expect 0 'no +packet_fault +denied.*no +cluster_failover +denied' prlimit --nofile=32 promtact probe
+    expect 0 'yes +cluster_failover' prlimit --nofile=32:256 promtact probe
+    ;;
+  PidsMax)
+    group=/sys/fs/cgroup/pids$(sed -n 's/^[0-9]*:pids://p' /proc/self/cgroup)/promtact-test-$$
+    mkdir "$group" || skip "a writable version 1 pids cgroup"
+    trap 'cd /; umount -l "$work"; rmdir "$work" "$group"' EXIT
+    echo 20 >"$group/pids.max"
+    limited() (echo 0 >"$group/cgroup.procs" && exec "$@")
+    expect 77 "can start under the cgroup's pids.max" limited promtact gates run cluster_failover
+    expect 0 'no +cluster_failover +denied' limited promtact probe
+    ;;
+  BusyCpu)
+    [[ -e /proc/self/schedstat ]] || skip CONFIG_SCHED_INFO
+    disk ext4 rw
+    pinned=(taskset -c "$(awk '{print $39}' /proc/self/stat)")
+    "${pinned[@]}" timeout 60 sh -c 'while [ -e image ]; do :; done' &
+    trap 'rm image; wait; cd /; umount -l "$work"; rmdir "$work"' EXIT
+    expect 1 'reduce the CPU load.*CPU wait +p99.*NOT suitable: .*CPU contention' \
+      "${pinned[@]}" nice -n 10 "${durable[@]}" --directory disk --max-p99 1us
+    ;;
+  FailedCluster)
+    ip link set lo up
+    mkdir small && mount -t tmpfs -o size=512k none small # too small for a segment
+    expect 1 "log in report.html" promtact gates run cluster_failover --directory small
+    expect 0 'note</th><td>cluster/node-[1-5].log: ' cat "$work"/state/promtact/hosts/*/*/report.html
+    ;;
+  WithoutTlc)
+    expect 0 'no +tla_model +unsupported' env -u TLA2TOOLS_JAR -u TLA_TOOLS_JAR promtact probe
+    echo '<html>Not Found</html>' >wrong.jar
+    expect 0 'no +tla_model .*wrong.jar' env TLA2TOOLS_JAR=wrong.jar promtact probe
+    expect 2 'wrong.jar does not contain TLC' promtact verify --jar wrong.jar
+    ;;
   ChangingAddresses)
     expect 0 'nothing leaked' promtact gates run netns_lifecycle &
     for ((n = 0; $(jobs -r | wc -l) > 0; n++)); do

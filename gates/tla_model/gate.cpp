@@ -3,7 +3,9 @@
 #include "tla_model/gate.hpp"
 
 #include <string>
+#include <thread>
 
+#include <promtact/gates/resource_limits.hpp>
 #include <promtact/model/runner.hpp>
 
 #include "scalar_internal.hpp"
@@ -12,6 +14,12 @@ namespace promtact::gates {
 namespace {
 
 constexpr std::string_view tla_model_qualified[] = {"raft", "verification"};
+
+Result<void> tla_model_preflight(const GateOptions&) {
+    PROMTACT_TRY(model::find_tlc());
+    // The JVM's own threads, and a TLC worker and a garbage collector for each CPU.
+    return require_tasks(32 + 2 * std::thread::hardware_concurrency());
+}
 
 } // namespace
 
@@ -29,7 +37,9 @@ const GateInfo tla_model_info{
                           "runs the larger models",
     .control = "no_up_to_date_check",
     .control_breaks = "the model's voters ignore the candidate's log; an invariant must fail",
-    .remedy = "run promtact verify --model smoke,traces --seed SEED to see the counterexample"};
+    .remedy = "run promtact verify --model smoke,traces --seed SEED to see the counterexample",
+    .preflight = &tla_model_preflight,
+    .descriptors = 256};
 
 Result<GateReport> run_tla_model(const GateContext& context) {
     PROMTACT_TRY_ASSIGN(const model::Tlc tlc, model::find_tlc());

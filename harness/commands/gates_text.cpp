@@ -113,6 +113,10 @@ void add_storage_summary(JsonWriter& json, const gates::StorageSummary& summary)
         json.field("p99_ns", summary.latency.p99());
         json.field("max_ns", summary.latency.max());
     }
+    if (summary.cpu_wait) {
+        json.field("cpu_wait_p99_ns", summary.cpu_wait->p99_ns);
+        json.field("p99_without_cpu_wait_ns", summary.cpu_wait->p99_without_ns);
+    }
     json.end();
 }
 

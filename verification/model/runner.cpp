@@ -13,6 +13,7 @@
 #include <promtact/base/env.hpp>
 #include <promtact/base/list_directory.hpp>
 #include <promtact/base/process.hpp>
+#include <promtact/base/read_file.hpp>
 #include <promtact/base/sha256.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/model/runner.hpp>
@@ -24,6 +25,7 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr std::size_t output_bytes_max = std::size_t{256} << 20;
+constexpr Bytes jar_bytes_max{256U << 20};
 
 struct RemovedAtExit {
     fs::path path;
@@ -117,6 +119,13 @@ Result<Tlc> find_tlc(std::string jar) {
     }
     if (file_kind(jar) != FileKind::regular)
         return Error{Errc::invalid_argument, 0, "the jar " + jar + " is not a file"};
+    // A ZIP archive stores its file names uncompressed and ends with this signature's record.
+    PROMTACT_TRY_ASSIGN(const std::string archive, read_text_file(jar, jar_bytes_max));
+    if (archive.find("PK\5\6", archive.rfind("tlc2/TLC.class")) == std::string::npos) {
+        return Error{
+            Errc::invalid_argument, 0,
+            "the jar " + jar + " does not contain TLC or is truncated; download tla2tools.jar"};
+    }
     PROMTACT_TRY_ASSIGN(const Sha256Digest digest, sha256_file(jar));
     const auto java = process::find_program("java");
     if (!java)

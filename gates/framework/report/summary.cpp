@@ -31,10 +31,17 @@ void take_result(const GateRecord& record, StorageSummary& summary) {
     summary.writes_per_second = std::get<Scalar>(rate->value).value;
     summary.io_path = parameter_of(record, "io_path");
     summary.flushes = parameter_of(record, "flushes");
+    const Measurement* wait = find_measurement(record.measurements, "cpu_wait_p99");
+    const Measurement* rest = find_measurement(record.measurements, "p99_without_cpu_wait");
+    if (wait != nullptr && rest != nullptr) {
+        summary.cpu_wait =
+            CpuWait{std::get<Scalar>(wait->value).value, std::get<Scalar>(rest->value).value};
+    }
     if (record.verdict == Verdict::fail) return;
     const bool fast = summary.latency.p99() < consensus_p99_ns;
     summary.reason = "p99 " + duration_text(summary.latency.p99()) +
                      (fast ? " is under" : " is over") + " etcd's guidance of 10 ms";
+    if (!fast && summary.cpu_wait) summary.reason += summary.cpu_wait->explain(consensus_p99_ns);
     if (fast && record.verdict != Verdict::pass) {
         summary.reason += ", but flushes could not be verified";
     } else {
@@ -43,6 +50,13 @@ void take_result(const GateRecord& record, StorageSummary& summary) {
 }
 
 } // namespace
+
+std::string CpuWait::explain(std::uint64_t limit_ns) const {
+    constexpr std::uint64_t idle_wakeup_ns = 200'000; // an idle host stays below this
+    if (p99_ns < idle_wakeup_ns || p99_ns < p99_without_ns / 5) return {};
+    return std::string(p99_without_ns < limit_ns ? "; the cause is" : "; one cause is") +
+           " CPU contention (p99 " + duration_text(p99_without_ns) + " without the wait for a CPU)";
+}
 
 std::vector<NamedFact> StorageSummary::lines() const {
     std::vector<NamedFact> rows{{"tested", target}, {"filesystem", filesystem}, {"device", device}};
@@ -53,6 +67,11 @@ std::vector<NamedFact> StorageSummary::lines() const {
             {"synced writes", grouped(writes_per_second) + "/s (4 KiB, one at a time, " +
                                   grouped(latency.count()) + " samples)"});
         rows.push_back({"latency", measurement_text({.unit = "ns", .value = latency})});
+    }
+    if (cpu_wait) {
+        rows.push_back(
+            {"CPU wait", "p99 " + duration_text(cpu_wait->p99_ns) + "; latency without it: p99 " +
+                             duration_text(cpu_wait->p99_without_ns)});
     }
     const std::string answer = !suitable ? "unknown" : *suitable ? "suitable" : "NOT suitable";
     rows.push_back({"consensus log", answer + ": " + reason});

@@ -10,6 +10,7 @@
 #include <cstring>
 #include <optional>
 #include <span>
+#include <system_error>
 
 #include <fcntl.h>
 #include <poll.h>
@@ -45,6 +46,18 @@ void send_frame(int fd, char kind, std::string_view text) {
         write_all(fd, std::as_bytes(std::span(text.data(), text.size())), "report").has_value());
 }
 
+// std::thread throws if other programs have used up the task limit since it was checked.
+Result<GateReport> call_body(GateBody body, const GateContext& context) {
+    try {
+        return body(context);
+    } catch (const std::system_error& error) {
+        if (error.code() != std::errc::resource_unavailable_try_again)
+            return Error{Errc::system, 0, error.what()};
+        return Error{
+            Errc::denied, EAGAIN, "start a thread (check RLIMIT_NPROC, pids.max and RLIMIT_AS)"};
+    }
+}
+
 [[noreturn]] void run_child(const IsolatedRun& run, pid_t parent, int pipe) {
     for (const int signal : {SIGINT, SIGTERM, SIGHUP, SIGPIPE})
         static_cast<void>(std::signal(signal, SIG_DFL));
@@ -58,7 +71,7 @@ void send_frame(int fd, char kind, std::string_view text) {
 
     const auto on_step = [pipe](std::string_view what) { send_frame(pipe, step_frame, what); };
     const GateContext context(*run.options, run.sabotaged, on_step, run.budget);
-    send_frame(pipe, report_frame, report_to_json(run.entry->body(context)));
+    send_frame(pipe, report_frame, report_to_json(call_body(run.entry->body, context)));
     std::fflush(nullptr);
     if (__gcov_dump != nullptr) __gcov_dump();
     ::_exit(0);

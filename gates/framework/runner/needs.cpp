@@ -7,6 +7,7 @@
 
 #include <promtact/base/error_text.hpp>
 #include <promtact/gates/host_facts.hpp>
+#include <promtact/gates/resource_limits.hpp>
 #include <promtact/gates/runner.hpp>
 
 namespace promtact::gates {
@@ -48,6 +49,13 @@ std::vector<MissingNeed> missing_needs(const GateInfo& info) {
     for (const Need& need : info.needs) {
         if (Result<void> met = check_need(need); !met)
             missing.push_back({std::move(met).error(), std::string(need.remedy)});
+    }
+    if (Result<void> met = require_descriptors(info.descriptors); !met)
+        missing.push_back({std::move(met).error(), "raise ulimit -n (systemd: LimitNOFILE)"});
+    if (Result<void> met = require_tasks(info.tasks); !met) {
+        missing.push_back(
+            {std::move(met).error(),
+             "raise ulimit -u or pids.max (systemd: TasksMax; Docker: --pids-limit)"});
     }
     return missing;
 }

@@ -60,6 +60,9 @@ struct GateInfo {
     /// Optional. Briefly tries what `needs` cannot express and leaves nothing behind. The runner
     /// and `promtact probe` both call it; an error becomes the verdict, as a body's would.
     Result<void> (*preflight)(const GateOptions& options) = nullptr;
+    /// Peak use, with a margin. Under a lower resource limit the gate is denied.
+    std::uint32_t tasks = 8;        // processes and threads, including io_uring workers
+    std::uint32_t descriptors = 32; // in any one process
 };
 
 /// What a run with that sample may take.

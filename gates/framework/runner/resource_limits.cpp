@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <algorithm>
+#include <cerrno>
+#include <string>
+#include <thread>
+#include <vector>
+
+#include <sys/resource.h>
+#include <sys/sysinfo.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <promtact/gates/resource_limits.hpp>
+
+namespace promtact::gates {
+namespace {
+
+// vfork copies no page tables, so a hundred of these take milliseconds.
+pid_t start_zombie() {
+    const pid_t child = ::vfork();
+    if (child == 0) ::_exit(0);
+    return child;
+}
+
+// Found by trying, since a container sees neither its parent cgroups nor the user's other
+// processes. A zombie counts against RLIMIT_NPROC and pids.max until it is reaped.
+std::uint32_t available_tasks(std::uint32_t wanted) {
+    std::vector<pid_t> children;
+    while (children.size() < wanted) {
+        const pid_t child = start_zombie();
+        if (child < 0) break;
+        children.push_back(child);
+    }
+    for (const pid_t child : children) {
+        while (::waitpid(child, nullptr, 0) < 0 && errno == EINTR) {
+        }
+    }
+    return static_cast<std::uint32_t>(children.size());
+}
+
+} // namespace
+
+Result<void> require_tasks(std::uint32_t count) {
+    const std::uint32_t available = available_tasks(count);
+    if (available == count) return {};
+    std::string limits = "the cgroup's pids.max";
+    // RLIMIT_NPROC is ruled out if all tasks of the host together are below it.
+    rlimit limit{};
+    struct sysinfo host {};
+    if (::getrlimit(RLIMIT_NPROC, &limit) == 0 && ::sysinfo(&host) == 0 &&
+        limit.rlim_cur <= rlim_t{host.procs} + count)
+        limits = "RLIMIT_NPROC (" + std::to_string(limit.rlim_cur) + ") and " + limits;
+    return Error{
+        Errc::denied, 0,
+        "needs " + std::to_string(count) + " processes or threads, but only " +
+            std::to_string(available) + " can start under " + limits};
+}
+
+Result<void> require_descriptors(std::uint32_t count) {
+    constexpr rlim_t usual_limit = 1024;
+    rlimit limit{};
+    if (::getrlimit(RLIMIT_NOFILE, &limit) != 0) return Error::from_errno(errno, "getrlimit");
+    if (limit.rlim_max < count) {
+        return Error{
+            Errc::denied, 0,
+            "needs " + std::to_string(count) + " open files, but RLIMIT_NOFILE is " +
+                std::to_string(limit.rlim_max)};
+    }
+    const rlim_t wanted = std::clamp<rlim_t>(usual_limit, count, limit.rlim_max);
+    if (limit.rlim_cur >= wanted) return {};
+    limit.rlim_cur = wanted;
+    if (::setrlimit(RLIMIT_NOFILE, &limit) != 0)
+        return Error::from_errno(errno, "raise RLIMIT_NOFILE");
+    return {};
+}
+
+std::uint32_t worker_processes() {
+    return std::max(1U, available_tasks(std::thread::hardware_concurrency()));
+}
+
+} // namespace promtact::gates
