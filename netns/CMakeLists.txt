@@ -12,4 +12,4 @@ promtact_test(netns
   DEPENDS promtact::netns)
 promtact_test(netns KIND kernel
   FILES namespace_test.cpp link_test.cpp named_namespace_test.cpp
-  DEPENDS promtact::netns)
+  DEPENDS promtact::netns PkgConfig::NL_ROUTE)

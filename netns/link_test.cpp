@@ -2,8 +2,10 @@
 // Copyright the Promtact authors
 #include <array>
 #include <cstring>
+#include <future>
 
 #include <gtest/gtest.h>
+#include <linux/rtnetlink.h>
 
 #include <promtact/netns/link.hpp>
 #include <promtact/netns/shaper.hpp>
@@ -11,6 +13,7 @@
 
 #include "kernel_fixture_internal.hpp"
 #include "kill_sweep.hpp"
+#include "message_internal.hpp"
 
 namespace promtact::netns {
 namespace link_test {
@@ -209,6 +212,47 @@ TEST_F(NetnsLink, NothingRemainsAfterAKillAtAnyPoint) {
 
     for (std::uint64_t n = 1; n <= points; ++n)
         EXPECT_EQ(testing_support::run_killed_at(n, body), testing_support::ChildEnd::killed) << n;
+}
+
+void add_veth_pairs(NetlinkSocket& socket, int count) {
+    for (int i = 0; i < count; ++i) {
+        Message message{RTM_NEWLINK, NLM_F_CREATE, ifinfomsg{}};
+        message.nest(IFLA_LINKINFO, [&] { message.put_text(IFLA_INFO_KIND, "veth"); });
+        ASSERT_TRUE(socket.request(message.get(), "add a veth pair"));
+    }
+}
+
+TEST_F(NetnsLink, AnErrorInNlmsgDoneFailsTheDump) {
+    NetlinkSocket socket = NetlinkSocket::open(Namespace::create().value()).value();
+    Message message{RTM_GETLINK, 0, ifinfomsg{}};
+    message.put_u32(IFLA_TARGET_NETNSID, 12345); // looked up only after the dump has started
+
+    const Result<void> dumped = socket.dump(message.get(), "list", [](nlmsghdr&) {});
+
+    ASSERT_FALSE(dumped);
+    EXPECT_EQ(dumped.error().sys_errno, EINVAL);
+}
+
+TEST_F(NetnsLink, AnInterruptedDumpIsReportedAndStateRetriesIt) {
+    Two two;
+    ASSERT_TRUE(two.pair) << describe(two.pair.error());
+    NetlinkSocket reader = NetlinkSocket::open(two.a).value();
+    NetlinkSocket writer = NetlinkSocket::open(two.a).value();
+    add_veth_pairs(writer, 64); // so that a dump takes several datagrams
+    Message message{RTM_GETLINK, 0, ifinfomsg{}};
+    int seen = 0;
+    const Result<void> dumped = reader.dump(message.get(), "list", [&](nlmsghdr&) {
+        if (seen++ == 0) add_veth_pairs(writer, 1);
+    });
+    ASSERT_FALSE(dumped);
+    EXPECT_EQ(dumped.error().code, Errc::busy);
+
+    for (int round = 0; round < 10; ++round) {
+        // Fewer changes than state() has attempts, so it must succeed under any schedule.
+        const auto changes = std::async(std::launch::async, [&] { add_veth_pairs(writer, 3); });
+        while (changes.wait_for(0s) != std::future_status::ready)
+            ASSERT_TRUE(two.pair->left().state());
+    }
 }
 
 } // namespace link_test
