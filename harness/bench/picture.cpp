@@ -53,7 +53,7 @@ std::string number(const char* name, std::uint64_t value) {
 std::string
 text_at(std::uint64_t x, std::uint64_t y, std::string_view extra, std::string_view text) {
     return "<text" + number("x", x) + number("y", y) + std::string(extra) + ">" +
-           html_escaped(text) + "</text>\n";
+           gates::xml_escaped(text) + "</text>\n";
 }
 
 std::string bar_of(const RungResult& rung, std::uint64_t top, std::uint64_t most) {
@@ -101,42 +101,20 @@ std::string curves(const std::vector<const RungResult*>& rungs, const std::strin
 
 } // namespace
 
-std::string html_escaped(std::string_view text) {
-    std::string out;
-    for (const char c : text) {
-        switch (c) {
-        case '&':
-            out += "&amp;";
-            break;
-        case '<':
-            out += "&lt;";
-            break;
-        case '>':
-            out += "&gt;";
-            break;
-        case '"':
-            out += "&quot;";
-            break;
-        default:
-            out += c;
-        }
-    }
-    return out;
-}
-
 std::string ladder_page(const std::vector<SectionResult>& results, std::string_view subtitle) {
     std::string page(head);
-    page += "<h1>Storage ladder</h1>\n<p>" + html_escaped(subtitle) + "</p>\n";
+    page += "<h1>Storage ladder</h1>\n<p>" + gates::xml_escaped(subtitle) + "</p>\n";
     page += "<p>Bars are operations per second, median of the rounds; the line spans the slowest "
             "and the fastest round. Compare rows within a section only.</p>\n";
     for (const SectionResult& result : results) {
-        page += "<h2>" + html_escaped(result.section.title) + "</h2>\n<p>" +
-                html_escaped(result.section.question) + "</p>\n";
+        page += "<h2>" + gates::xml_escaped(result.section.title) + "</h2>\n<p>" +
+                gates::xml_escaped(result.section.question) + "</p>\n";
         const std::vector<const RungResult*> rungs = drawn(result);
         if (!rungs.empty()) page += bars(rungs) + curves(rungs, result.section.title);
         for (const RungResult& rung : result.rungs) {
             if (!rung.failure.empty()) {
-                page += "<p>" + html_escaped(rung.job.name + " could not run: " + rung.failure) +
+                page += "<p>" +
+                        gates::xml_escaped(rung.job.name + " could not run: " + rung.failure) +
                         "</p>\n";
             }
         }

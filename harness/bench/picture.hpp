@@ -16,7 +16,4 @@ namespace promtact::harness::bench {
 /// distributions of up to eight rungs, section by section. subtitle: where and when.
 std::string ladder_page(const std::vector<SectionResult>& results, std::string_view subtitle);
 
-/// Text with & < > " made safe for HTML.
-std::string html_escaped(std::string_view text);
-
 } // namespace promtact::harness::bench
