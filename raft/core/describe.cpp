@@ -74,17 +74,19 @@ Digest128 Core::fingerprint(Timing timing) const {
         fold(
             hash, elapsed_, timeout_, draws_, heartbeat_elapsed_, stall_elapsed_, leader_ticks_,
             retiring_ticks_, transfer_elapsed_, lease_round_, lease_asked_, lease_until_,
-            forward_elapsed_, forward_age_, confirmed_age_);
+            forward_elapsed_, forward_age_, confirmed_age_, report_after_);
     }
     if (possible_loss() || blocks_candidate_)
         fold(hash, loss_term_, repair_target_, blocks_candidate_);
+    if (lost_floor_.term != 0 || dismissed_)
+        fold(hash, lost_floor_.term, lost_floor_.index, dismissed_);
     if (led_term_ != 0 && led_term_ >= log_.last_term()) fold(hash, led_term_, led_last_);
     fold_log(hash, log_, durable_batch_);
     fold_meta(hash, snapshot_);
     configurations_.fold(hash);
     fold(hash, votes_.size(), progress_.size(), now_.size(), held_.size());
     for (const Vote& vote : votes_)
-        fold(hash, vote.voter, vote.granted ? 1 + int{vote.weak} : 0);
+        fold(hash, vote.voter, vote.granted ? 1 + int{vote.weak} + int{vote.blind} : 0);
     for (const Progress& follower : progress_)
         fold_progress(hash, follower, timing);
     for (const Message& message : now_)
@@ -143,6 +145,8 @@ std::string Core::describe() const {
     add(" applied=", applied_);
     text += ' ' + to_string(configuration());
     if (possible_loss()) add(" possible_loss=t", loss_term_);
+    if (log_end() < lost_floor_) text += " below_floor";
+    if (dismissed_) text += " dismissed";
     if (transfer_to_ != no_node) add(" to=", transfer_to_);
     for (const Progress& follower : progress_) {
         text += " [" + std::to_string(follower.id) + ' ' + std::string(to_string(follower.state));

@@ -14,6 +14,7 @@ namespace promtact::raft {
 /// vote and is behind it (raft/DESIGN.md).
 bool Core::may_campaign() const noexcept {
     if (role_ == Role::leader || stalled() || term_ >= number_max) return false;
+    if (dismissed_ && !blocks_candidate_) return false;
     if (configuration().is_voter(options_.id)) return true;
     if (blocks_candidate_) return true;
     if (configuration_index() <= commit_) return false;
@@ -103,7 +104,7 @@ void Core::on_pre_vote(const Message& m) {
     note_candidate(m);
     const bool granted = m.term > term_ && up_to_date(m) && !hears_leader();
     Message reply = make(MessageType::pre_vote_reply, m.from);
-    reply.hint_term = loss_term_;
+    attach_loss(m, reply);
     reply.context = m.context;
     reply.reject = !granted;
     if (granted) reply.term = m.term;
@@ -125,7 +126,7 @@ void Core::on_vote(const Message& m) {
         elapsed_ = 0;
     }
     Message reply = make(MessageType::vote_reply, m.from);
-    reply.hint_term = loss_term_;
+    attach_loss(m, reply);
     reply.reject = !granted;
     send(std::move(reply));
 }
@@ -138,19 +139,21 @@ void Core::on_vote_reply(const Message& m) {
     if (!of_this_round) return drop(Drop::stale);
     if (!pre && hard_batch_ > durable_batch_) return drop(Drop::impossible); // nobody was asked yet
     if (!configuration().is_voter(m.from)) return drop(Drop::stranger);
-    record_vote(m.from, !m.reject, m.hint_term);
+    record_vote(m.from, !m.reject, m.hint_term, m.hint != 0);
     count_votes();
 }
 
 /// One answer a voter, however often it comes; a refusal may be taken back.
-void Core::record_vote(NodeId voter, bool granted, Term loss_term) {
+void Core::record_vote(NodeId voter, bool granted, Term loss_term, bool below_floor) {
     const bool weak = !covers_loss(voter == options_.id ? loss_term_ : loss_term);
+    const bool blind = weak && (voter == options_.id ? log_end() < lost_floor_ : below_floor);
     const auto found = std::find_if(
         votes_.begin(), votes_.end(), [voter](const Vote& vote) { return vote.voter == voter; });
     if (found == votes_.end()) {
-        votes_.push_back({voter, granted, weak});
+        votes_.push_back({voter, granted, weak, blind});
     } else if (granted) {
         found->weak = weak && (found->weak || !found->granted);
+        found->blind = blind && (found->blind || !found->granted);
         found->granted = true;
     }
 }
@@ -181,7 +184,7 @@ void Core::become_leader() {
     PROMTACT_ASSERT(hard_batch_ <= durable_batch_); // the vote for oneself
     ++counters_.leaderships;
     if (!configuration().is_voter(options_.id)) ++counters_.non_voter_elections;
-    blocks_candidate_ = false;
+    on_leader_known();
     role_ = Role::leader;
     leader_ = options_.id;
     guarded_ = false;

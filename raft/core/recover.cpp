@@ -129,7 +129,6 @@ Core::Core(const Options& options, const Recovered& recovered)
         hard_dirty_ = true;
         hard_batch_ = next_batch_;
     }
-    if (recovered.hard.possible_loss) loss_term_ = term_;
     configurations_.reset(snapshot_.index, snapshot_.configuration);
     for (const Entries& run : kept) {
         for (const Entry& entry : run) {
@@ -152,6 +151,7 @@ Core::Core(const Options& options, const Recovered& recovered)
             .received = recovered.partial->bytes};
         incoming_->whole = incoming_->received == incoming_->meta.bytes && incoming_->received > 0;
     }
+    if (recovered.hard.possible_loss) begin_repair(recovered.hard.floor);
     draw_timeout();
 }
 

@@ -11,6 +11,19 @@
 
 namespace promtact::raft {
 
+void Core::begin_repair(LogPosition floor) {
+    loss_term_ = term_;
+    // Nobody else can have led while this member was the only voter, so a lost no-op hides nothing.
+    const bool alone = configuration().voters == std::vector{options_.id} &&
+                       !configuration().is_joint() && floor.index <= configuration_index();
+    if (log_end() < floor && !alone) lost_floor_ = floor;
+}
+
+void Core::attach_loss(const Message& request, Message& reply) const noexcept {
+    reply.hint_term = loss_term_;
+    reply.hint = LogPosition{request.log_term, request.index} < lost_floor_ ? 1 : 0;
+}
+
 /// Whether this log is at least as up to date as any log that a member can have had in that term.
 bool Core::covers_loss(Term loss_term) const noexcept {
     if (loss_term == 0 || log_.last_term() > loss_term) return true;
@@ -18,19 +31,23 @@ bool Core::covers_loss(Term loss_term) const noexcept {
 }
 
 /// Each voter set must agree by a majority without the weak votes, or unanimously. In the second
-/// case every intact copy of a committed entry has been compared with this log.
+/// case every intact copy of a committed entry has been compared with this log, provided that these
+/// are the right voters. A majority without the blind votes ensures that.
 bool Core::election_covers_losses() {
     bool needs_all = false;
     for (const auto* voters : {&configuration().voters, &configuration().outgoing}) {
         std::size_t granted = 0;
         std::size_t full = 0;
+        std::size_t blind = 0;
         for (const Vote& vote : votes_) {
             if (!vote.granted || !std::ranges::binary_search(*voters, vote.voter)) continue;
             ++granted;
             if (!vote.weak) ++full;
+            if (vote.blind) ++blind;
         }
         if (full == granted || full >= majority_of(voters->size())) continue;
         if (granted < voters->size()) return false;
+        if (granted - blind < majority_of(voters->size())) return false;
         needs_all = true;
     }
     if (needs_all && role_ == Role::candidate) ++counters_.unanimous_elections;
@@ -62,6 +79,7 @@ void Core::maybe_end_repair() {
     ++counters_.repairs;
     loss_term_ = 0;
     repair_target_ = 0;
+    lost_floor_ = {};
     hard_dirty_ = true;
 }
 

@@ -83,6 +83,105 @@ TEST(RaftRepair, ASingleMemberContinuesAfterATornWrite) {
     expect_repaired(net, {1});
 }
 
+TEST(RaftRepair, ASingleMemberContinuesWithoutItsNoOp) {
+    Network net(1, Options{});
+    net.pass(30);
+    Image disk = net[1].store.image();
+    disk.entries.clear();
+    disk.hard.commit = 0;
+    disk.hard.possible_loss = true;
+    Network after({{1, disk}}, Options{});
+    after.pass(30);
+    EXPECT_EQ(after.leader(), 1U);
+}
+
+/// Members 1 to `old` elect nobody while the others are down, and "acked" survives their return
+/// with torn tails. Negative control: without floors, the same disks elect a leader.
+void expect_no_election_among(Network& net, NodeId old) {
+    std::map<NodeId, Image> disks;
+    for (const NodeId id : net.ids()) {
+        disks[id] = net[id].store.image();
+        disks[id].hard.floor = {};
+        disks[id].hard.commit = 0; // or the fixture reports the loss that the control expects
+        if (id > old) net.crash(id);
+    }
+    Network control(disks, Options{});
+    control.lose = [old](const Message& m) { return m.from > old || m.to > old; };
+    control.pass(100);
+    EXPECT_NE(control.leader(), no_node);
+
+    net.lose = {};
+    net.heal();
+    for (int start = 0; start < 2; ++start) {
+        net.pass(100);
+        ASSERT_EQ(net.leader(), no_node);
+        net.restart(1);
+    }
+    for (const NodeId id : net.ids())
+        damage(net, id, 0);
+    // Without pre-vote, the old voters keep raising the term, and the others rarely catch up.
+    for (int round = 0; round < 1000 && net.leader() == no_node; ++round)
+        net.pass(10);
+    net.pass(50);
+    for (const NodeId id : net.ids())
+        expect_repaired(net, {id});
+}
+
+TEST(RaftRepair, ALostConfigurationDoesNotReviveTheOldVoters) {
+    for (const auto& [old, grown] : {std::pair{1U, 3U}, {2U, 3U}, {2U, 5U}, {4U, 5U}, {3U, 7U}}) {
+        for (const bool pre_vote : {true, false}) {
+            SCOPED_TRACE(::testing::Message() << old << " to " << grown << " voters");
+            Network net(old, Options{.pre_vote = pre_vote});
+            net.core(1).campaign();
+            net.settle();
+            const NodeId minority = std::min(old, grown / 2);
+            net.lose = [minority, last = old](const Message& m) {
+                return m.to > minority && m.to <= last;
+            };
+            for (NodeId id = old + 1; id <= grown; ++id) {
+                net.add_blank(id);
+                ASSERT_TRUE(net.change(1, {{StepKind::add_voter, id}}, Force::yes).accepted());
+                net.settle();
+            }
+            net.propose(1, "acked");
+            net.settle();
+            ASSERT_EQ(net[1].applied.size(), 1U);
+            for (NodeId id = 1; id <= minority; ++id)
+                damage(net, id, static_cast<int>(grown - old) + 1);
+            expect_no_election_among(net, old);
+        }
+    }
+}
+
+TEST(RaftRepair, ALostNoOpDoesNotReviveAnAbandonedRemoval) {
+    Network net(3, Options{.check_quorum = false});
+    net.core(2).campaign();
+    net.settle();
+    net.isolate(2);
+    ASSERT_TRUE(net.change(2, {{StepKind::remove, 3}}).accepted());
+    net.settle();
+    net.restart(2);
+    net.core(3).campaign();
+    net.settle();
+    net.propose(3, "acked");
+    net.settle();
+    ASSERT_EQ(net[3].applied.size(), 1U);
+    damage(net, 1, 2);
+    expect_no_election_among(net, 2);
+}
+
+TEST(RaftRepair, LosingTheOnlyCopyOfAConfigurationBlocksNoElection) {
+    Network net = with_bare_majority();
+    net.isolate(1);
+    ASSERT_TRUE(net.change(1, {{StepKind::remove, 2}}).accepted());
+    net.settle();
+    net.heal();
+    for (const NodeId id : net.ids())
+        damage(net, id, id == 1 ? 1 : 0);
+    net.pass(100);
+    expect_repaired(net, {1, 2, 3});
+}
+
 TEST(RaftRepair, TheLastLeaderIsReelectedByADamagedFollowerAlone) {
     Network net = with_bare_majority();
     net.crash(2);

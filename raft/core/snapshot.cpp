@@ -182,6 +182,7 @@ bool Core::install(Index snapshot) {
     verified_ = commit_;
     installed_ = meta;
     released_ = 0;
+    dismissed_ = false;
     maybe_end_repair();
     if (leader_ != no_node) acknowledge(meta.index);
     return true;

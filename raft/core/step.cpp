@@ -12,6 +12,7 @@ void Core::step(const Message& m) {
     if (!why || *why == Drop::stranger) notify_if_removed(m);
     if (why) return drop(*why);
     if (m.type == MessageType::read && m.context == 0) return drop(Drop::stale); // only a report
+    if (m.type == MessageType::read_reply && m.context == 0 && m.reject) return on_dismissal(m);
     if (!settle_term(m)) return;
     PROMTACT_ASSERT(
         m.term == term_ || m.type == MessageType::pre_vote ||
@@ -74,7 +75,7 @@ bool Core::accept_leader(const Message& m) {
         drop(Drop::impossible);
         return false;
     }
-    blocks_candidate_ = false;
+    on_leader_known();
     if (role_ != Role::follower || leader_ != m.from) follow(term_, m.from);
     elapsed_ = 0;
     return true;

@@ -72,6 +72,55 @@ TEST(RaftLiveness, AVoterOrLearnerRemovedWhileDownIsTold) {
     }
 }
 
+TEST(RaftLiveness, ARemovedMemberWithAHigherTermIsToldWithoutAnElection) {
+    for (unsigned variant = 0; variant < 8; ++variant) {
+        SCOPED_TRACE(variant);
+        const NodeId gone = 3 + (variant & 1);
+        const bool has_entry = (variant & 2) != 0;
+        Network net(3, Options{.pre_vote = (variant & 4) != 0}, {4});
+        lead(net);
+        if (!has_entry) net.isolate(gone);
+        ASSERT_TRUE(net.change(1, {{StepKind::remove, gone}}).accepted());
+        net.settle();
+        net.crash(gone);
+        net.pass(50);
+        net.heal();
+        net[gone].store.image().hard.term = 9;
+        net.restart(gone);
+        net.pass(30);
+        EXPECT_TRUE(net.core(gone).dismissed());
+        EXPECT_EQ(net.core(1).term(), 1U);
+        net.lose = [gone](const Message& m) {
+            EXPECT_TRUE(m.from != gone && m.to != gone) << describe(m);
+            return false;
+        };
+        net.pass(50);
+
+        net.lose = {};
+        ASSERT_TRUE(net.change(1, {{StepKind::add_voter, gone}}).accepted());
+        net.pass(100);
+        EXPECT_FALSE(net.core(gone).dismissed());
+        Message outdated = message_of(MessageType::read_reply, 1, gone, 1);
+        outdated.reject = true;
+        outdated.index = 2;
+        outdated.log_term = 1;
+        net.restart(gone);
+        net.deliver(outdated);
+        EXPECT_FALSE(net.core(gone).dismissed());
+    }
+}
+
+TEST(RaftLiveness, ALearnerRemovedDuringAPartitionIsTold) {
+    Network net(3, Options{}, {4});
+    lead(net);
+    net.isolate(4);
+    ASSERT_TRUE(net.change(1, {{StepKind::remove, 4}}).accepted());
+    net.pass(50);
+    net.heal();
+    net.pass(640);
+    EXPECT_FALSE(net.core(4).configuration().contains(4));
+}
+
 TEST(RaftLiveness, ALeaderWithASlowDiskAppliesBackPressure) {
     Network net(3, Options{.command_bytes_max = 1024, .uncommitted_bytes_max = 4096});
     lead(net);

@@ -5,6 +5,7 @@
 // and reaches what it expects, and twenty seeds of it break nothing.
 #include <algorithm>
 #include <filesystem>
+#include <fstream>
 #include <set>
 #include <vector>
 
@@ -107,6 +108,27 @@ TEST(RaftScenarios, APromotionThatReachedNobodyDoesNotBlockElections) {
     scenario->expect.goals = {"a non-voter is elected"};
     const sim::RunReport report = run_case(protocol(), {.scenario = *scenario});
     EXPECT_EQ(report.verdict, engine::Verdict::pass) << report.text;
+}
+
+TEST(RaftScenarios, ACorruptPromotionLosesNoCommittedEntry) {
+    const auto scenario =
+        scenario::load_scenario(test_source_path("raft/sim/testdata/lost-promotion.json"));
+    ASSERT_TRUE(scenario.has_value());
+    const sim::RunReport report = run_case(protocol(), {.scenario = *scenario});
+    EXPECT_EQ(report.verdict, engine::Verdict::pass) << report.text;
+}
+
+// Users pin these hashes. They were printed by commit 6b73aed; README.md lists the exceptions.
+TEST(RaftScenarios, KeepTheirReleasedTraceHashes) {
+    std::ifstream pins(test_source_path("raft/sim/testdata/released-traces.txt"));
+    std::size_t count = 0;
+    for (std::string name, hash; pins >> name >> hash; ++count) {
+        const auto scenario =
+            scenario::load_scenario(test_source_path("examples/scenarios/" + name));
+        ASSERT_TRUE(scenario.has_value()) << name;
+        EXPECT_EQ(to_hex(run_case(protocol(), {.scenario = *scenario}).end.trace), hash) << name;
+    }
+    EXPECT_EQ(count, 56U);
 }
 
 TEST(RaftScenarios, TheNemesisReachesRecoveryAndBreaksNothing) {

@@ -47,6 +47,12 @@ SimStore::Start SimStore::start_model(const StartFaults& faults) {
     if (!faults.tear && !faults.corrupt) return {};
     raft::Image& disk = store_->image();
     const auto before = end_of(disk);
+    // A torn batch can leave entries without their floor. The real store never drops what an
+    // earlier start recovered; this model does, so it raises the floor.
+    raft::LogPosition floor{.term = before.first};
+    for (const auto& [index, entry] : disk.entries)
+        if (entry.kind == raft::EntryKind::configuration) floor.index = index;
+    disk.hard.floor = std::max(disk.hard.floor, floor);
     for (std::uint64_t n = faults.corrupt ? 1 + *faults.corrupt % 4 : 0; n > 0; --n) {
         if (disk.entries.empty() || disk.entries.rbegin()->first <= disk.snapshot.index) break;
         disk.hard.commit = std::min(disk.hard.commit, disk.entries.rbegin()->first - 1);

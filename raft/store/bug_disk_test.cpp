@@ -21,6 +21,7 @@ enum class Left : std::uint8_t { before, noise, half };
 class LastWrites {
   public:
     LastWrites(std::uint32_t atom_bytes, int compactions) : pool_(atom_bytes), bench_(pool_) {
+        bench_.options.zero_recycled = false;
         PROMTACT_ASSERT(bench_.open());
         for (int round = 1; round <= compactions; ++round) {
             last_ += 20;

@@ -60,7 +60,8 @@ Result<void> WalStore::work() {
     if (state_ == State::closing && stuck)
         return Error{Errc::no_space, 0, "raft store: closed while batches waited for room"};
     if (state_ != State::closing || !queue_.empty() || release_mark_ != 0) return {};
-    if (log_.state() == wal::LogCore::State::ready && is_noted(member_.hard)) log_.close();
+    const bool noted = written_.empty() || written_.back().lsn <= noted_;
+    if (log_.state() == wal::LogCore::State::ready && noted) log_.close();
     if (log_.state() == wal::LogCore::State::closed) state_ = State::closed;
     return {};
 }
@@ -86,7 +87,7 @@ Result<std::optional<raft::Durable>> WalStore::next() {
     if (error_) return *error_;
     std::optional<raft::Durable> last;
     for (; !written_.empty() && written_.front().lsn <= log_.durable(); written_.pop_front()) {
-        if (!is_noted(written_.front().hard)) break;
+        if (written_.front().lsn > noted_) break;
         last = proof(written_.front().id);
     }
     return last;

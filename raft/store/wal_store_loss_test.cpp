@@ -100,6 +100,79 @@ TEST_F(RaftStoreLoss, TheReportSurvivesACrashAtEveryStepOfRecovery) {
     EXPECT_EQ(store.state(), WalStore::State::ready);
 }
 
+TEST_F(RaftStoreLoss, TheFloorOfAConfirmedBatchSurvivesItsFrame) {
+    raft::Output batch = batches.entries(2, 4, 1);
+    batch.hard_state->floor = {2, 4};
+    ASSERT_TRUE(before.store->begin(batch));
+    for (int i = 0; i < 60 && before.proven() == 0; ++i)
+        before.pump();
+    image = power_cut(before);
+    damage(170);
+    Bench after{pool, image};
+    for (int start = 0; start < 2; ++start) {
+        ASSERT_TRUE(after.open());
+        EXPECT_EQ(terms_of(after.recovered.entries), "1:1 2:1 3:2");
+        EXPECT_EQ(after.recovered.hard.floor, (raft::LogPosition{2, 4}));
+    }
+}
+
+TEST_F(RaftStoreLoss, ARefusedStartNeitherInventsNorHidesALoss) {
+    ASSERT_TRUE(before.commit(batches.entries(2, 4, 1)));
+    image = power_cut(before);
+    for (const bool damaged : {false, true}) {
+        if (damaged) damage(170);
+        Bench after{pool, image, small_options(2)};
+        ASSERT_FALSE(after.open());
+        ASSERT_FALSE(after.open());
+        after.options.member = 1;
+        ASSERT_TRUE(after.open());
+        EXPECT_EQ(after.recovered.hard.possible_loss, damaged);
+    }
+}
+
+/// Unlike a power cut, a kill keeps every write that was issued.
+bool kill_reports_loss(disk::Pool& pool, Bench& bench) {
+    disk::Image image;
+    bench.memory.model().crash(image, [](std::size_t) { return true; });
+    Bench after{pool, image, bench.options};
+    EXPECT_TRUE(after.open()) << after.why();
+    return after.recovered.hard.possible_loss;
+}
+
+TEST_F(RaftStoreLoss, AKillDuringRecoveryIsNoLoss) {
+    Bench second{pool, image};
+    SplitStorage split(second.faults);
+    std::vector<std::byte> arena(WalStore::arena_bytes(second.options));
+    WalStore store(split.first(), split.second(), second.options, arena);
+    while (store.state() == WalStore::State::opening) {
+        store.pump(0);
+        EXPECT_FALSE(kill_reports_loss(pool, second));
+    }
+}
+
+TEST_F(RaftStoreLoss, AKillInARecycledSegmentIsNoLoss) {
+    for (const bool control : {false, true}) {
+        Bench bench{pool, image};
+        if (control) bench.options.zero_recycled = false;
+        ASSERT_TRUE(bench.open());
+        bool reported = false;
+        for (raft::Index index = 4; index < 50; ++index) {
+            batches.commit = index;
+            ASSERT_TRUE(bench.store->begin(batches.entries(2, index, 1, index * 2741 % 12000)));
+            for (int step = 0; step < 4; ++step) {
+                bench.pump();
+                reported = reported || kill_reports_loss(pool, bench);
+            }
+            bench.settle();
+            ASSERT_TRUE(snapshot_at(*bench.store, meta_of(index, 2, 10)));
+            bench.store->release(index);
+            bench.settle();
+        }
+        EXPECT_GT(bench.store->log().stats().spares_recycled, 3U);
+        EXPECT_EQ(reported, control);
+    }
+}
+
 TEST_F(RaftStoreLoss, TheCoreEndsTheReport) {
     damage(170);
     Bench after{pool, image};

@@ -26,6 +26,7 @@ wal::LogOptions WalStore::log_options() {
     wal::LogOptions options = options_.log;
     options.open = options_.create ? Open::either : Open::existing;
     options.layout = wal::Layout::variable;
+    options.zero_recycled = options_.zero_recycled;
     options.scan.on_segment = [this](const wal::SegmentHeader& header) {
         replay_.expect(header.layout);
     };
@@ -36,6 +37,7 @@ wal::LogOptions WalStore::log_options() {
 }
 
 Result<void> WalStore::open() {
+    note_tail();
     if (!snapshots_) {
         PROMTACT_TRY_ASSIGN(Snapshots found, Snapshots::open(*snapshot_storage_, options_));
         snapshots_.emplace(std::move(found));

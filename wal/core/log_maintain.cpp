@@ -179,6 +179,10 @@ void LogCore::start_recycle(std::uint64_t segment) {
     job_.new_name = segment_name(job_.segment);
 }
 
+bool LogCore::job_keeps_frames() const noexcept {
+    return job_.recycled && !options_.zero_recycled;
+}
+
 void LogCore::submit_step() {
     using Step = Maintenance::Step;
     IoOp op{.file = job_.file};
@@ -208,7 +212,7 @@ void LogCore::submit_step() {
         op.kind = IoKind::truncate;
         break;
     case Step::zero: {
-        const std::uint64_t end = job_.recycled ? block_bytes : segment_bytes_;
+        const std::uint64_t end = job_keeps_frames() ? block_bytes : segment_bytes_;
         op.kind = IoKind::write;
         op.offset = job_.offset;
         op.data = zeros_.first(
@@ -299,7 +303,7 @@ void LogCore::on_step(std::int64_t result) {
         job_.step = Step::zero;
         return;
     case Step::zero: {
-        const std::uint64_t end = job_.recycled ? block_bytes : segment_bytes_;
+        const std::uint64_t end = job_keeps_frames() ? block_bytes : segment_bytes_;
         const std::size_t asked =
             static_cast<std::size_t>(std::min<std::uint64_t>(zeros_.size(), end - job_.offset));
         bool short_seen = job_.rewrites > 0;
@@ -333,7 +337,8 @@ void LogCore::finish_spare() {
             if (spare.segment == job_.segment) spare.file = job_.file;
     } else {
         PROMTACT_ASSERT(job_.segment == last_segment_ + 1);
-        spares_.push_back({.segment = job_.segment, .file = job_.file, .recycled = job_.recycled});
+        spares_.push_back(
+            {.segment = job_.segment, .file = job_.file, .recycled = job_keeps_frames()});
         last_segment_ = job_.segment;
         ++(job_.recycled ? stats_.spares_recycled : stats_.spares_made);
     }

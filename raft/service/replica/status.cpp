@@ -110,6 +110,7 @@ void Latencies::add(std::chrono::nanoseconds latency) {
 
 std::string_view Replica::role() const {
     if (leads()) return "leader";
+    if (core_.dismissed()) return "removed";
     if (core_.role() != raft::Role::follower) return "candidate";
     if (core_.configuration().is_voter(options_.id)) return "follower";
     if (core_.configuration().contains(options_.id)) return "learner";

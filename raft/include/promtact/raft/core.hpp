@@ -121,6 +121,9 @@ class Core {
     /// Whether the log may lack acknowledged entries that no leader has restored yet. The vote of
     /// this member then counts only in a unanimous election.
     [[nodiscard]] bool possible_loss() const noexcept { return loss_term_ != 0; }
+    /// Whether a peer has reported that this member was removed. It no longer campaigns, although
+    /// configuration() may still contain it. Cleared by a restart or by a message from a leader.
+    [[nodiscard]] bool dismissed() const noexcept { return dismissed_; }
     [[nodiscard]] Fault fault() const noexcept { return fault_; }
     [[nodiscard]] const Counters& counters() const noexcept { return counters_; }
     /// Equal for equal states, whatever way led there. Counters are left out; so is time, on
@@ -133,7 +136,8 @@ class Core {
     struct Vote {
         NodeId voter = no_node;
         bool granted = false;
-        bool weak = false; // the voter may have lost entries that this candidate lacks
+        bool weak = false;  // the voter may have lost entries that this candidate lacks
+        bool blind = false; // it did, and a no-op or configuration is among them
     };
     struct Held {
         std::uint64_t batch = 0;
@@ -185,7 +189,7 @@ class Core {
     void on_pre_vote(const Message& m);
     void on_vote(const Message& m);
     void on_vote_reply(const Message& m);
-    void record_vote(NodeId voter, bool granted, Term loss_term = 0);
+    void record_vote(NodeId voter, bool granted, Term loss_term = 0, bool below_floor = false);
     void note_candidate(const Message& m);
     void count_votes();
     void become_leader();
@@ -225,6 +229,9 @@ class Core {
     void retire();
 
     // repair.cpp
+    void begin_repair(LogPosition floor);
+    [[nodiscard]] LogPosition log_end() const noexcept { return {log_.last_term(), log_.last()}; }
+    void attach_loss(const Message& request, Message& reply) const noexcept;
     [[nodiscard]] bool covers_loss(Term loss_term) const noexcept;
     [[nodiscard]] bool election_covers_losses();
     void check_for_loss(const Message& heartbeat);
@@ -235,6 +242,9 @@ class Core {
     void report_leaderless(NodeId to, NodeId member);
     void look_for_leader();
     void notify_if_removed(const Message& m);
+    void dismiss(const Message& request);
+    void on_dismissal(const Message& m);
+    void on_leader_known() noexcept;
 
     // transfer.cpp
     void on_timeout_now(const Message& m);
@@ -302,11 +312,16 @@ class Core {
     std::vector<Vote> votes_{};
     bool blocks_candidate_ = false; // this non-voter had to refuse a vote because of its log
 
+    // Removal.
+    bool dismissed_ = false;
+    std::uint8_t report_after_ = 0; // timeouts until a non-voter reports that it has no leader
+
     // Recovery from a possible loss.
-    Term loss_term_ = 0;      // entries up to this term may be missing; 0: none
-    Index repair_target_ = 0; // last entry of that term's leader after the loss; 0: unknown
-    Term led_term_ = 0;       // the last leadership that ended in this incarnation,
-    Index led_last_ = 0;      // and its last entry
+    LogPosition lost_floor_{}; // the stored floor, if the log ended before it
+    Term loss_term_ = 0;       // entries up to this term may be missing; 0: none
+    Index repair_target_ = 0;  // last entry of that term's leader after the loss; 0: unknown
+    Term led_term_ = 0;        // the last leadership that ended in this incarnation,
+    Index led_last_ = 0;       // and its last entry
 
     // The leader.
     std::vector<Progress> progress_{}; // by id

@@ -25,6 +25,9 @@ namespace promtact::raft {
 /// * A member with a possible loss puts its loss term into hint_term of vote and heartbeat replies.
 ///   The latter also carry its incarnation in hint and the last entry it has verified in index. The
 ///   leader answers with a heartbeat that repeats hint and has its own last entry in index.
+/// * Its vote replies have hint 1 if the candidate's log ends before its floor.
+/// * A read_reply with context 0 and reject says that the receiver is not a member as of the
+///   committed entry index, log_term. It is valid in any term.
 /// * A read with context 0 reports that member `commit:hint` (high and low 32 bits) has no leader.
 enum class MessageType : std::uint8_t {
     // Elections: index and log_term are the candidate's last entry.

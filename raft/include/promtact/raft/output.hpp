@@ -37,6 +37,13 @@ struct BatchId {
     friend constexpr auto operator<=>(const BatchId&, const BatchId&) = default;
 };
 
+/// Ordered as elections compare the ends of logs.
+struct LogPosition {
+    Term term = 0;
+    Index index = 0;
+    friend constexpr auto operator<=>(const LogPosition&, const LogPosition&) = default;
+};
+
 /// What a member must remember. `commit` only saves work at the next start.
 struct HardState {
     Term term = 0;
@@ -46,7 +53,10 @@ struct HardState {
     /// discards a damaged tail, and keeps it until the core writes a hard state without it. Term
     /// and vote must be exact even then. See raft/DESIGN.md.
     bool possible_loss = false;
-    /// Ignores possible_loss, so that a recovered state equals the one that was written.
+    /// The term of the last entry and the index of the last configuration. A log that ends before
+    /// it has lost a no-op or a configuration. Like term and vote, it must survive a damaged tail.
+    LogPosition floor{};
+    /// Ignores possible_loss and floor, so that a recovered state equals the one that was written.
     friend bool operator==(const HardState& a, const HardState& b) noexcept {
         return a.term == b.term && a.vote == b.vote && a.commit == b.commit;
     }

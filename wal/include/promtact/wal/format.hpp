@@ -63,7 +63,7 @@ struct LogEnd {
 };
 
 /// A few words of the application, kept apart from its records. Zero until it sets them.
-using LogNote = std::array<std::uint64_t, 4>;
+using LogNote = std::array<std::uint64_t, 8>;
 
 /// One slot of SUPER. Every fact in it is monotone, so an older slot is always safe to use.
 struct Super {

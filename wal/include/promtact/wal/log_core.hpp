@@ -80,7 +80,8 @@ class LogCore {
     Result<void> release_prefix(Lsn first_live);
 
     /// Stores a copy of a few recorded facts in SUPER, where damage to the log's tail cannot reach
-    /// it. Costs one write and one sync. False when it is unchanged. Requires: ready
+    /// it. Costs one write and one sync. False when it is unchanged. A note set within one pump()
+    /// of the end of the scan is part of recovery's first write. Requires: ready, or report().super
     bool set_note(const LogNote& note) noexcept {
         if (super_.note == note) return false;
         super_.note = note;
@@ -287,6 +288,7 @@ class LogCore {
     void on_super_durable();
     void maintain();
     bool choose_job();
+    [[nodiscard]] bool job_keeps_frames() const noexcept;
     void submit_step();
     void on_step(std::int64_t result);
     void on_step_failed(std::int64_t result);

@@ -28,6 +28,9 @@ struct LogOptions {
     std::uint64_t watermark_delay_ns = 10'000'000; // of idleness before one is written
     std::uint64_t space_retry_ns = 1'000'000'000;  // after the device was full
     ScanOptions scan{};
+    /// Zero-fills a recycled segment like a new one. That doubles the bytes written, but recovery
+    /// never finds stale blocks that it cannot tell from a damaged frame.
+    bool zero_recycled = false;
 };
 
 /// What became of a run of appended records.

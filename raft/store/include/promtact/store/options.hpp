@@ -33,6 +33,9 @@ struct StoreOptions {
     /// Reports a possible loss after every unclean shutdown, not only after a damaged tail. For
     /// devices that may drop a synced write without a trace. Costs availability: raft/DESIGN.md.
     bool suspect_every_crash = false;
+    /// Overrides log.zero_recycled. Turning it off halves the bytes written, but a killed process
+    /// may then take stale blocks for a damaged tail and report a possible loss.
+    bool zero_recycled = true;
 };
 
 } // namespace promtact::raft_store

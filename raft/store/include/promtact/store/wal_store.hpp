@@ -125,7 +125,7 @@ class WalStore final : public raft::Store {
     void restore_from_note();
     Result<void> check_first_snapshot() const;
     [[nodiscard]] wal::LogNote note_of(const raft::HardState& hard) const noexcept;
-    [[nodiscard]] bool is_noted(const raft::HardState& hard) const noexcept;
+    void note_tail();
     bool update_note();
 
     // wal_store_write.cpp
@@ -160,6 +160,9 @@ class WalStore final : public raft::Store {
     std::uint32_t offset_ = 0; // in the entry
     wal::Lsn head_lsn_ = 0;    // of the entry
     std::deque<Written> written_{};
+    std::optional<wal::LogNote> note_{}; // the last one given to the log
+    wal::Lsn noting_ = 0;                // it covers the batches up to here
+    wal::Lsn noted_ = 0;                 // the durable note covers those up to here
 
     Places places_{};
     raft::Index release_wanted_ = 0;
