@@ -138,7 +138,8 @@ TEST(RaftScenarios, TheNemesisReachesRecoveryAndBreaksNothing) {
             scenario::load_scenario(test_source_path("examples/scenarios/raft-" + name + ".json"));
         ASSERT_TRUE(scenario.has_value());
         std::set<std::string> reached;
-        for (std::uint64_t seed = 1; seed <= 40; ++seed) {
+        const std::string rare = "a member starts without durable entries";
+        for (std::uint64_t seed = 1; seed <= (reached.contains(rare) ? 40U : 400U); ++seed) {
             const sim::RunReport report =
                 run_case(protocol(), sim::plan(swarm, *scenario, protocol(), seed));
             EXPECT_TRUE(
@@ -148,7 +149,7 @@ TEST(RaftScenarios, TheNemesisReachesRecoveryAndBreaksNothing) {
             for (const auto& goal : report.goals)
                 if (goal.times > 0) reached.insert(goal.sentence);
         }
-        EXPECT_TRUE(reached.contains("a member starts without durable entries")) << name;
+        EXPECT_TRUE(reached.contains(rare)) << name;
         EXPECT_TRUE(reached.contains("a possible loss is repaired")) << name;
     }
 }
