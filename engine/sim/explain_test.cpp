@@ -137,7 +137,7 @@ TEST_F(Explain, CrashesAreShrunkAndHaveTheirStep) {
              std::abort();
          },
          "Aborted: a.cpp:7: Assertion `x' failed"},
-        {[] { std::raise(SIGSEGV); }, "ended its process"},
+        {[] { std::raise(SIGILL); }, "Illegal instruction"},
         {[] { ::_exit(0); }, "exit status 0"},
         {[] { engine::Goals().reach("typo"); }, "goal \"typo\" was reached but never declared"}};
     for (const auto& [fail, text] : crashes) {

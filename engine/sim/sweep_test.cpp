@@ -181,7 +181,8 @@ TEST(Sweep, WhereNearlyAllRunsAreVacuousItIsVacuous) {
     EXPECT_EQ(passes(15), engine::Verdict::vacuous);
     EXPECT_EQ(report.text(), "only 15 of 3000 runs were not vacuous, and 10 % are required");
     report.vacuous = {.seed = 7, .text = "goal not reached: a"};
-    EXPECT_THAT(report.text(), ::testing::EndsWith("; not seed 0x7: goal not reached: a"));
+    EXPECT_THAT(
+        report.text(), ::testing::EndsWith("; first vacuous seed 0x7: goal not reached: a"));
 }
 
 TEST(Sweep, GoesOnWhereItWasInterrupted) {
