@@ -102,8 +102,8 @@ TEST(RaftScenarios, WhatMembersRefuseIsSaidInWordsOfTheFile) {
 }
 
 TEST(RaftScenarios, APromotionThatReachedNobodyDoesNotBlockElections) {
-    auto scenario =
-        scenario::load_scenario(test_source_path("raft/sim/testdata/promotion-deadlock.json"));
+    auto scenario = scenario::load_scenario(
+        test_source_path("examples/scenarios/raft-promotion-deadlock.json"));
     ASSERT_TRUE(scenario.has_value());
     scenario->expect.goals = {"a non-voter is elected"};
     const sim::RunReport report = run_case(protocol(), {.scenario = *scenario});
