@@ -5,7 +5,8 @@
 Usage: tutorial_test.py BUILD_TREE
 
 Each line of an `sh` block must exit with 0, or with N if it ends in "# exit N". Each line of a
-`cpp` block must occur in the generated project.
+`cpp` block must occur in the generated project, and each line of a `text` block in the output,
+apart from its numbers.
 """
 import os
 import pathlib
@@ -32,11 +33,14 @@ def lines_of(language: str) -> list[str]:
 
 
 def follow_the_page() -> None:
+    output = ""
     for line in lines_of("sh"):
         if line.startswith("cd "):
             os.chdir(line[3:])
         else:
-            shell(line, int(line.partition("# exit ")[2] or 0))
+            output += shell(line, int(line.partition("# exit ")[2] or 0))
+    for line in lines_of("text"):
+        assert re.sub("[0-9 ]", "", line) in re.sub("[0-9 ]", "", output), line
     assert "linearizable" in pathlib.Path("bug.html").read_text()
     for line in lines_of("cpp"):
         assert line.strip() in SOURCE.read_text(), line

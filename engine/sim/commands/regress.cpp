@@ -9,6 +9,7 @@
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/list_directory.hpp>
 #include <promtact/base/read_file.hpp>
+#include <promtact/sim/crash.hpp>
 
 #include "command_common_internal.hpp"
 #include "processes_internal.hpp"
@@ -28,6 +29,10 @@ struct Regression {
     std::string text{};
     bool unusable = false; // the file, as opposed to the protocol, is at fault
 };
+
+Regression unusable_case(const Error& error) {
+    return {engine::Verdict::error, error.sys_errno == 0 ? error.context : describe(error), true};
+}
 
 Result<void> collect_cases(const std::filesystem::path& path, std::vector<std::string>& files) {
     if (file_kind(path) != FileKind::directory) {
@@ -76,7 +81,7 @@ Result<Regression> rerun(const Tool& tool, const RegressFlags& flags, const std:
     const bool was_failure = saved.outcome.verdict != engine::Verdict::pass &&
                              saved.outcome.verdict != engine::Verdict::vacuous;
     if (!saved.outcome.property.empty()) saved.run.scenario.expect.trace.reset();
-    const Outcome now = outcome_of(run_case(*protocol, saved.run));
+    const Outcome now = outcome_of(run_case(isolated(*protocol), saved.run));
     if (now.verdict == engine::Verdict::pass) return Regression{};
     // A shrunk case ends at its failure, often before the goals of its scenario can be reached.
     if (now.verdict == engine::Verdict::vacuous && was_failure)
@@ -92,8 +97,7 @@ Result<Regression>
 rerun_apart(const Tool& tool, const RegressFlags& flags, const std::string& path) {
     const auto work = [&](const Tell& tell) {
         const Result<Regression> result = rerun(tool, flags, path);
-        const Regression one =
-            result ? *result : Regression{engine::Verdict::error, describe(result.error()), true};
+        const Regression one = result ? *result : unusable_case(result.error());
         tell(
             std::string{static_cast<char>(one.verdict), static_cast<char>(one.unusable)} +
             one.text);

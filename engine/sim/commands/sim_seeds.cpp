@@ -28,10 +28,10 @@ int run_sim(const Tool& tool, std::span<const std::string> arguments) {
     harness::FlagSet set(
         tool.program + " sim", "Runs one seed with a client command every 31 steps.");
     set.text("seed", seed, "any 64-bit value");
-    set.number("steps", steps, 1, steps_limit, "how long the run is");
-    set.number("nodes", nodes, 1, nodes_max, "how many");
-    set.number("drop-permille", drop, 0, Permille::one, "loss of every message");
-    set.number("max-delay", delay, 0, steps_limit, "steps a message travels at most");
+    set.number("steps", steps, 1, steps_limit, "length of the run");
+    set.number("nodes", nodes, 1, nodes_max, "cluster size");
+    set.number("drop-permille", drop, 0, Permille::one, "message loss rate, per thousand");
+    set.number("max-delay", delay, 0, steps_limit, "largest message delay, in steps");
     set.footer(footer(tool, {"sim --seed 0x4A2C --steps 1000"}, verdict_exits));
     if (const auto exit = set.parse(arguments)) return *exit;
     const auto parsed = parse_seed(seed);
@@ -68,8 +68,8 @@ int run_seeds(const Tool& tool, std::span<const std::string> arguments) {
         "Runs a range of seeds with client commands and restarts on all cores.");
     set.number("from", from, 0, ~std::uint64_t{0} - 1, "first seed");
     set.number("to", to, 0, ~std::uint64_t{0} - 1, "last seed");
-    set.number("steps", steps, 1, steps_limit, "of each seed");
-    set.number("workers", workers, 1, 1024, "processes; default: one for each core");
+    set.number("steps", steps, 1, steps_limit, "length of each run");
+    set.number("workers", workers, 1, 1024, "worker processes; default: one per core");
     set.footer(
         footer(tool, {"seeds --from 1 --to 1000"}, "  0  pass\n  1  a seed failed\n  2  usage\n"));
     if (const auto exit = set.parse(arguments)) return *exit;

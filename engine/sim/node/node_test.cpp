@@ -275,7 +275,8 @@ TEST_F(Regress, ReportsCrashesExitsAndHangs) {
         EXPECT_EQ(run.exit, 1);
         return run.output;
     };
-    EXPECT_THAT(output([] { std::abort(); }, "0"), HasSubstr("verdict   error"));
+    EXPECT_THAT(
+        output([] { std::abort(); }, "0"), ::testing::ContainsRegex("step [1-9].*verdict   error"));
     EXPECT_THAT(output([] { std::_Exit(0); }, "0"), HasSubstr("verdict   error"));
     EXPECT_THAT(output([] { ::pause(); }, "1"), HasSubstr("verdict   stuck"));
 }
