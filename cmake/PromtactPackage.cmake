@@ -7,6 +7,7 @@
 set(doc "${CMAKE_INSTALL_DATADIR}/doc/promtact")
 set(patterns base docs ebpf engine gates harness netns raft results uring verification wal)
 list(TRANSFORM patterns APPEND "/*.md")
+list(APPEND patterns docs/images/*.png)
 file(GLOB_RECURSE guides RELATIVE "${PROJECT_SOURCE_DIR}" ${patterns})
 foreach(guide IN LISTS guides ITEMS README.md CHANGELOG.md SECURITY.md)
   cmake_path(GET guide PARENT_PATH folder)

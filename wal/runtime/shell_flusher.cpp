@@ -2,6 +2,7 @@
 // Copyright the Promtact authors
 #include <array>
 #include <chrono>
+#include <system_error>
 
 #include <promtact/base/assert.hpp>
 #include <promtact/base/clock.hpp>
@@ -34,7 +35,11 @@ Log::Flusher::~Flusher() {
 
 Result<void> Log::Flusher::start() {
     std::unique_lock lock(mutex_);
-    thread_ = std::thread([this] { run(); });
+    try {
+        thread_ = std::thread([this] { run(); });
+    } catch (const std::system_error& error) {
+        return Error::from_errno(error.code().value(), "start the log's thread");
+    }
     event_.wait(lock, [this] { return started_; });
     if (!open_error_) return {};
     return *open_error_;
