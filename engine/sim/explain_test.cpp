@@ -213,10 +213,11 @@ TEST_F(Explain, IsolationChangesNoRunAndCoversTheFinalCheck) {
 std::vector<HistoryEvent> hard_history() {
     std::vector<HistoryEvent> history;
     constexpr std::uint64_t writers = 60;
-    for (std::uint64_t id = 1; id <= writers; ++id)
+    for (std::uint64_t id = 1; id <= writers; ++id) {
         history.push_back(
             {id, id, HistoryPhase::invoke, 1, "cas",
              "1 " + std::to_string(id % 7) + " " + std::to_string(id / 7 % 7)});
+    }
     history.push_back({99, 99, HistoryPhase::invoke, 1, "write", "1 0"});
     for (std::uint64_t id = 1; id <= writers; ++id)
         history.push_back({id, id, HistoryPhase::ok, 2, "cas", "true"});

@@ -176,9 +176,10 @@ class Engine {
         if constexpr (HasDisks<C> || detail::HasIndirectDisks<C>) {
             for (std::size_t i = 0; i < fired.size(); ++i) {
                 if (config_.faults[i].kind != FaultKind::disk) continue;
-                for (const NodeId node : config_.faults[i].a)
+                for (const NodeId node : config_.faults[i].a) {
                     with_disk(
                         node, [&](auto& disk) { fired[i] += disk.fired(config_.fault_id(i)); });
+                }
             }
         }
         return fired;

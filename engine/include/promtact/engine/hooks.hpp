@@ -83,9 +83,10 @@ constexpr std::string_view hook_name(Hook hook) {
 /// The end of a message about missing hooks.
 inline std::string expected_hooks(std::initializer_list<Hook> hooks) {
     std::string text;
-    for (const Hook hook : hooks)
+    for (const Hook hook : hooks) {
         text.append(text.empty() ? "; expected public `" : " and `").append(signature_of(hook)) +=
             '`';
+    }
     return text;
 }
 
@@ -253,9 +254,10 @@ template <class C, class W = C>
 void warn_of_near_misses() {
     if constexpr (near_misses<C, W> != NearMisses{}) {
         [[maybe_unused]] static const bool warned = [] {
-            for (std::size_t i = 0; i < hook_signatures.size(); ++i)
+            for (std::size_t i = 0; i < hook_signatures.size(); ++i) {
                 if (near_misses<C, W>.all[i] != NearMiss::none)
                     detail::warn_of(static_cast<Hook>(i));
+            }
             return true;
         }();
     }
