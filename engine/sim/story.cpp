@@ -52,7 +52,10 @@ std::string story_of(const Protocol& protocol, const Recording& recording, bool 
     text += nodes_text(report);
     if (report.stop) text += causes_text(timeline);
     text += fmt::format("\nstep {}  {}", failure_step(report).value(), to_string(report.verdict));
-    if (report.stop && report.stop->violation) text += ": " + report.stop->violation->property;
+    if (report.stop && report.stop->violation) {
+        const std::string& property = report.stop->violation->property;
+        text += ": " + (property == history_property ? "not linearizable" : property);
+    }
     return text + (report.text.empty() ? "" : ": ") + report.text + "\n";
 }
 

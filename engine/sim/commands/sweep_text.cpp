@@ -83,11 +83,22 @@ std::string text_of(const SweepReport& report, bool verbose) {
         const std::string step =
             property == history_property ? "" : fmt::format(", step {}", failure.outcome.step);
         text += fmt::format(
-            "failure   seed {}{}: {}{}{}\n", format_seed(failure.seed), step, property,
+            "failure   seed {}{}: {}{}{}\n", format_seed(failure.seed), step,
+            property == history_property ? "not linearizable" : property,
             property.empty() ? "" : ": ", failure.outcome.text);
     }
     if (report.failures.size() > failures_shown)
         text += fmt::format("          and {} more\n", report.failures.size() - failures_shown);
+    if (!report.merged.empty() && !report.failures.empty()) {
+        text += fmt::format(
+            "next      shrink it: repeat the sweep without --shard, with --from {} --seeds 1\n",
+            format_seed(report.failures.front().seed));
+    }
+    if (report.vacuous && report.failures.empty()) {
+        text += fmt::format(
+            "vacuous   first at seed {}: {}\n", format_seed(report.vacuous->seed),
+            report.vacuous->text);
+    }
     std::string why = report.text();
     const auto passes = totals.verdicts[static_cast<std::size_t>(engine::Verdict::pass)];
     if (why.empty() && totals.seeds == 0) why = "this shard has no seeds";

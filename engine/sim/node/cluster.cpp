@@ -92,6 +92,19 @@ void watch_properties(NodeEngine& run, NodeCluster& cluster, const NodeOptions<N
     }
 }
 
+void expect_answers(NodeEngine& run, const NodeWorld& world, std::uint64_t within) {
+    // The engine first asks when the last fault has ended.
+    auto progressed = [&world, before = std::optional<std::uint64_t>()]() mutable {
+        if (!before) before = world.successes;
+        return world.successes > *before;
+    };
+    run.expect(
+        {.name = "a request succeeds after the faults",
+         .within = within,
+         .holds = progressed,
+         .expected = [&world] { return !world.unanswered.empty(); }});
+}
+
 /// Keeps the clocks of crashed nodes going, and restarts the nodes that had an I/O error.
 void supervise(NodeEngine& run, NodeCluster& cluster) {
     for (const NodeId id : cluster.nodes()) {
@@ -114,6 +127,7 @@ Protocol erased_protocol(
     };
     parts.prepare = [options](NodeEngine& run, NodeCluster& cluster) {
         watch_properties(run, cluster, options);
+        if (options.answer_within > 0) expect_answers(run, cluster.world(), options.answer_within);
     };
     parts.after_step = supervise;
     parts.leader_term = [](const NodeCluster& cluster, NodeId id) {

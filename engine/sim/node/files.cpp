@@ -33,7 +33,8 @@ std::vector<std::string> NodeHost::list() const {
 }
 
 void NodeHost::write(const std::string& name, std::string_view bytes) {
-    if (cache_.erase(name) > 0) {
+    if (cache_.contains(name)) {
+        cache_[name].clear();
         queue({.kind = IoKind::open, .name = name});
         queue({.kind = IoKind::truncate});
     }
@@ -42,8 +43,8 @@ void NodeHost::write(const std::string& name, std::string_view bytes) {
 
 void NodeHost::append(const std::string& name, std::string_view bytes) {
     if (!require_name(name)) return;
+    queue({.kind = cache_.contains(name) ? IoKind::open : IoKind::create, .name = name});
     std::string& content = cache_[name];
-    queue({.kind = IoKind::create, .name = name});
     if (bytes.empty()) return;
     queue({.kind = IoKind::write, .offset = content.size(), .bytes = std::string(bytes)});
     content += bytes;

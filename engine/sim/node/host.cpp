@@ -34,7 +34,7 @@ NodeHost::NodeHost(NodeWorld& world, NodeId id)
       sync_steps_(setting_of(world.scenario, std::string(sync_steps_setting), 1)) {}
 
 void NodeHost::submit(const Request& request) {
-    unanswered_[request.client] = request.id;
+    world_.unanswered[request.client] = {request.id, id_};
     inbox_.push_back({now_, request});
 }
 
@@ -47,8 +47,13 @@ void NodeHost::crash() {
     node_.reset();
     // Like a connection reset. Clients that waited for their timeout instead would sit out the
     // steps after a restart, which is when lost data shows.
-    for (const auto& [client, id] : std::exchange(unanswered_, {}))
-        answers_.push_back({.client = client, .id = id, .done = false, .unknown = true});
+    std::erase_if(world_.unanswered, [this](const auto& entry) {
+        const auto& [client, waiting] = entry;
+        if (waiting.asked != id_) return false;
+        answers_.push_back(
+            {.client = client, .id = waiting.request, .done = false, .unknown = true});
+        return true;
+    });
     cache_.clear();
     timers_.clear();
     inbox_.clear();
@@ -79,8 +84,10 @@ bool NodeHost::flush(engine::Outbox<NodeMessage>& outbox) {
             if (!complete(*request)) return false;
         } else if (const auto* answer = std::get_if<engine::ClientAnswer>(effect)) {
             answers_.push_back(*answer);
-            const auto open = unanswered_.find(answer->client);
-            if (open != unanswered_.end() && open->second == answer->id) unanswered_.erase(open);
+            const auto open = world_.unanswered.find(answer->client);
+            if (open == world_.unanswered.end() || open->second.request != answer->id) continue;
+            world_.unanswered.erase(open);
+            if (answer->done) ++world_.successes;
         } else if (auto& message = std::get<NodeMessage>(*effect); message.route.to == id_) {
             deliver(message);
         } else {

@@ -36,6 +36,12 @@ struct NodeWorld {
     disk::Pool pool{512};
     engine::Goals* goals = nullptr;
     std::function<void(std::string property, std::string text)> violate{};
+    struct Waiting {
+        std::uint64_t request = 0;
+        NodeId asked{}; // any node may answer
+    };
+    std::map<std::uint64_t, Waiting> unanswered{}; // by client
+    std::uint64_t successes = 0;
 };
 
 class NodeHost final : public Files {
@@ -105,8 +111,7 @@ class NodeHost final : public Files {
     // Lost in a crash.
     std::unique_ptr<NodeBase> node_{};
     std::map<std::string, std::string> cache_{};
-    std::map<std::uint64_t, std::uint64_t> timers_{};     // due time by timer
-    std::map<std::uint64_t, std::uint64_t> unanswered_{}; // request id by client
+    std::map<std::uint64_t, std::uint64_t> timers_{}; // due time by timer
     std::deque<Input> inbox_{};
     std::deque<std::variant<NodeMessage, engine::ClientAnswer, DiskRequest>> effects_{};
     std::optional<std::uint64_t> leader_term_{};

@@ -242,7 +242,7 @@ TEST(Workload, ControlsTheShareAndSuccessOfCompareAndSets) {
 TEST(GoogleTestHelper, TheRegisterTemplatePasses) {
     const auto file = test_build_path("engine/sim/skeleton/register/scenario.json");
     const Protocol abd = node_protocol<abd::Register>("abd");
-    EXPECT_TRUE(sweep_passes(abd, file, {"--seeds", "10"}));
+    EXPECT_TRUE(sweep_passes(abd, file, {"--protocol", "abd", "--seeds", "10"}));
     EXPECT_FALSE(sweep_passes(abd, "absent.json"));
 }
 
@@ -288,6 +288,19 @@ TEST_F(Regress, ABadFileOrAnEmptyFolderIsNoPass) {
     EXPECT_THAT(run.output, HasSubstr("1 of 2 cases passed"));
     std::filesystem::create_directory(found_ + "/empty");
     EXPECT_FALSE(regressions_pass(cell(store_safely), found_ + "/empty"));
+}
+
+TEST(SimNode, ANodeThatStopsAnsweringIsStuck) {
+    const auto verdict = [](std::uint64_t until) {
+        const auto serve = [until](Puppet& node, const Request& request) {
+            if (node.now() < until) node.reply(request);
+        };
+        const Case run = case_with(R"("nodes": 1, "workload": {"clients": 1, "reads": 1000000},
+            "faults": [{"type": "restart", "nodes": 1, "start": 50}])");
+        return run_case(puppet({.request = serve}, {.answer_within = 20}), run).verdict;
+    };
+    EXPECT_EQ(verdict(40), Verdict::stuck);
+    EXPECT_NE(verdict(1000), Verdict::stuck);
 }
 
 } // namespace node_test

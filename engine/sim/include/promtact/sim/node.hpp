@@ -195,6 +195,9 @@ struct NodeOptions {
     /// Liveness: must hold once for all nodes, at most `within` steps after the last fault ends.
     std::vector<Property> eventually{};
     std::uint64_t within = 100;
+    /// Liveness: while requests wait, one must succeed at most this many steps after the last
+    /// fault ends. 0 does not check it. A client gives up on a request only after 200 steps.
+    std::uint64_t answer_within = 0;
     /// Situations that a sweep must reach(), or it is vacuous.
     std::vector<std::string> goals{};
     /// What a scenario may give under "settings": {name, lowest, highest}.
@@ -244,6 +247,7 @@ node_protocol(const std::string& name, const NodeOptions<N>& options = {}, Argum
         {.invariants = detail::erased_properties<N>(options.invariants),
          .eventually = detail::erased_properties<N>(options.eventually),
          .within = options.within,
+         .answer_within = options.answer_within,
          .goals = options.goals,
          .settings = options.settings});
 }
