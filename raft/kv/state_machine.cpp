@@ -123,11 +123,15 @@ Answer StateMachine::guarded(const Command& command, std::uint64_t index) {
 
 Answer StateMachine::change(const Command& command) {
     Answer answer;
-    const std::string* before = values_.find(command.key);
+    const std::size_t keys = values_.size();
+    // A put needs no lookup besides the one that stores it.
+    const std::string* before =
+        command.operation == Operation::put ? nullptr : values_.find(command.key);
     answer.found = before != nullptr;
     switch (command.operation) {
     case Operation::put:
         store(command.key, command.value);
+        answer.found = values_.size() == keys;
         break;
     case Operation::remove:
         if (before == nullptr) break;

@@ -40,8 +40,6 @@ Result<std::unique_ptr<Disk>>
 Disk::open(const std::string& directory, raft_store::StoreOptions options, IoMode mode) {
     options.log.uuid = wire::random_cluster_id();
     options.log.entropy = load_le<std::uint64_t>(wire::random_cluster_id(), 0);
-    // The store would zero-fill a recycled segment too, so recycling saves no writes.
-    options.log.recycle = false;
     auto disk = std::make_unique<Disk>();
     disk->arena_ = wal::AlignedBytes(raft_store::WalStore::arena_bytes(options), wal::block_bytes);
     PROMTACT_TRY(disk->open_wal_files(directory + "/wal", mode));

@@ -18,7 +18,15 @@ namespace promtact::kv {
 
 template <class Key, class Value>
 class CutMap {
-    using Map = std::map<Key, Value, std::less<>>;
+    /// Not std::less<>: the linker may pick that from a file compiled with less optimisation.
+    struct Less {
+        using is_transparent = void; // NOLINT(readability-identifier-naming): the standard's name
+        template <class A, class B>
+        [[gnu::flatten]] bool operator()(const A& a, const B& b) const {
+            return a < b;
+        }
+    };
+    using Map = std::map<Key, Value, Less>;
 
   public:
     template <class K>
