@@ -72,7 +72,7 @@ TEST(ChaosPlan, RefusesWhatItCannotHonourByNameAndPlace) {
         HasSubstr("3000000 operations"));
 }
 
-TEST(ChaosPlan, TheSimulatorReadsTheSameFileUnlessItNamesARole) {
+TEST(ChaosPlan, TheSimulatorReadsTheSameFile) {
     const std::string text = file_with(R"("cluster": {"command": ["x"]}, "dropPermille": 20,
         "maxDelay": 4, "restartEvery": 400, "faults": [{"type": "isolate", "nodes": 1}])");
     EXPECT_TRUE(scenario::read_scenario(text, "s"));
@@ -85,7 +85,7 @@ TEST(ChaosPlan, TheSimulatorReadsTheSameFileUnlessItNamesARole) {
 
     const std::string role = file_with(R"("faults": [{"type": "crash", "nodes": "leader"}])");
     EXPECT_TRUE(read_plan(role, "s"));
-    EXPECT_THAT(scenario::read_scenario(role, "s").error().context, HasSubstr("promtact chaos"));
+    EXPECT_TRUE(scenario::read_scenario(role, "s"));
 }
 
 TEST(ChaosPlan, PlaceholdersExpandOnceAndOtherBracesStay) {

@@ -335,9 +335,10 @@ Analysis check_file(HistoryFile& file, const lin::CheckOptions& options) {
         if (from_zero.verdict != lin::Verdict::violation) return from_zero;
         history.initial.reset();
     }
-    if (!history.nil_reads_match_any && strict.summary.find("read nil") != std::string::npos)
+    if (!history.nil_reads_match_any && strict.summary.find("read nil") != std::string::npos) {
         strict.warning =
             "Knossos lets a read of nil match any value; --nil-reads any does the same";
+    }
     return strict;
 }
 

@@ -42,6 +42,9 @@ TEST(HistoryFile, AllFormatsAndEncodingsGiveTheSameOperation) {
         "INFO jepsen.core - Worker 0 starting\n"
         "INFO  jepsen.util - 0   :invoke :cas  [1 2]\n"
         "2020-01-01 10:00:00,123{GMT}\tINFO\t[jepsen worker 0] jepsen.util: 0\t:ok\t:cas\t[1 2]";
+    const std::string console =
+        "\x1B[32mINFO [10:00:00,1] jepsen worker 0 - jepsen.print 0\t:invoke\t:cas\t[1 2]\n"
+        "\x1B[1;32m0\t:ok\x1B[m\x1B[K\t:cas\t[1 2]\x1B[0m";
     std::string utf16 = "\xFF\xFE";
     for (const char c : edn)
         utf16 += {c, '\0'};
@@ -50,9 +53,7 @@ TEST(HistoryFile, AllFormatsAndEncodingsGiveTheSameOperation) {
              "[" + json + "]", "#jepsen.history.Op" + edn + "#_{:process 1}",
              call("cas", "[1N #_3 2] :at #inst \"2020\" :set #{\\} ##Inf}"),
              "{:process :nemesis :type :info :f :start :value {\"n1\" #{\"n2\"}}}" + edn,
-             "0\t:invoke\t:cas\t[1 2]\r\n0\t:ok\t:cas\t[1 2]", log,
-             "\x1B[32mINFO [10:00:00,1] jepsen worker 0 - jepsen.print 0\t:invoke\t:cas\t[1 2]\n"
-             "\x1B[1;32m0\t:ok\x1B[m\x1B[K\t:cas\t[1 2]\x1B[0m"}) {
+             "0\t:invoke\t:cas\t[1 2]\r\n0\t:ok\t:cas\t[1 2]", log, console}) {
         const auto file = read_history(text, "h");
         ASSERT_TRUE(file) << text << file.error().context;
         ASSERT_EQ(file->history.operations.size(), 1U) << text;

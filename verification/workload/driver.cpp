@@ -121,9 +121,10 @@ Result<void> Driver::work(Worker& worker) {
         sleep(Phase::warming_up, idle_ns);
     PROMTACT_TRY(load(worker));
     std::size_t reads = 0;
-    for (const auto& entry : worker.last_seen)
+    for (const auto& entry : worker.last_seen) {
         if (++reads <= final_reads_max)
             PROMTACT_TRY(retry_until_answered(worker, {.key = entry.first}));
+    }
     // A cluster that came back read-only has not recovered. The key is outside the workload, so
     // that this write cannot cover a lost one before the other clients have read it back.
     const std::size_t recorded = worker.operations.size();

@@ -115,9 +115,10 @@ struct BackupCommand {
             print(fmt::format(
                 "{}: verified; keys={} term={} index={} bytes={} digest={}\n", file, info.keys,
                 info.term, info.index, info.bytes, info.digest));
-            if (mode == "restore")
+            if (mode == "restore") {
                 print(
                     "restored into " + data_dir + "; restore every founder before you start any\n");
+            }
         }
     }
 };
