@@ -131,7 +131,6 @@ Answer StateMachine::change(const Command& command) {
     switch (command.operation) {
     case Operation::put:
         store(command.key, command.value);
-        answer.found = values_.size() == keys;
         break;
     case Operation::remove:
         if (before == nullptr) break;
@@ -153,6 +152,7 @@ Answer StateMachine::change(const Command& command) {
     case Operation::set_limits:
         PROMTACT_ASSERT(false);
     }
+    if (command.operation == Operation::put) answer.found = values_.size() == keys;
     return answer;
 }
 
