@@ -99,6 +99,8 @@ void Replica::trim_heap_when_idle() {
     if (activity != std::exchange(activity_, activity)) trim_at_ = now() + std::chrono::seconds(2);
     if (now() < trim_at_) return;
     trim_at_ = Time::max();
+    // Under another allocator, the first call initialises glibc's, which is not thread-safe.
+    [[maybe_unused]] static const int first = ::malloc_trim(0);
     ::malloc_trim(0);
 }
 
