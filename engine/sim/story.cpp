@@ -4,6 +4,8 @@
 // A run as a readable trace, followed by its faults and its verdict.
 #include <fmt/format.h>
 
+#include <promtact/sim/protocol.hpp>
+
 #include "report_internal.hpp"
 
 namespace promtact::sim {
