@@ -58,7 +58,8 @@ void trace_hash_event(benchmark::State& state) {
     std::uint64_t step = 0;
     for (auto _ : state)
         hash.add(std::array<std::uint64_t, 6>{++step, 1, 2, 3, 4, 5});
-    benchmark::DoNotOptimize(hash.value());
+    auto value = hash.value();
+    benchmark::DoNotOptimize(value);
 }
 BENCHMARK(trace_hash_event);
 

@@ -36,6 +36,14 @@ class Cursor {
     }
     [[nodiscard]] JsonPosition scalar() const noexcept { return scalar_; }
     [[nodiscard]] JsonPosition structure() const noexcept { return structure_; }
+    /// Names the usual editing error, if the parser stopped at one.
+    [[nodiscard]] std::string_view hint() const noexcept {
+        if (last_ == '/' || last_ == '#') return " (JSON has no comments)";
+        if (last_ == '\'') return " (JSON strings need double quotes)";
+        if (before_last_ == ',' && (last_ == ']' || last_ == '}'))
+            return " (remove the trailing comma)";
+        return {};
+    }
 
   private:
     void note(char byte) noexcept {
@@ -51,6 +59,7 @@ class Cursor {
         }
         constexpr std::string_view structural = "{}[]:,";
         constexpr std::string_view space = " \t\r\n";
+        if (space.find(byte) == std::string_view::npos) before_last_ = std::exchange(last_, byte);
         if (byte == '"') {
             scalar_ = here_;
             in_string_ = true;
@@ -69,6 +78,8 @@ class Cursor {
     JsonPosition here_{1, 0}; // the byte last read
     JsonPosition scalar_{};
     JsonPosition structure_{};
+    char last_ = 0; // outside strings and white space
+    char before_last_ = 0;
     bool in_string_ = false;
     bool in_word_ = false;
     bool escaped_ = false;
@@ -163,7 +174,7 @@ class TreeBuilder {
         const auto printable = [](char c) { return c >= ' ' && c <= '~'; };
         if (!std::all_of(what.begin(), what.end(), printable))
             what = what.substr(0, what.find(';'));
-        problems_.add(cursor_.here(), std::string(what));
+        problems_.add(cursor_.here(), std::string(what).append(cursor_.hint()));
         return false;
     }
 

@@ -211,7 +211,7 @@ CheckReport check(std::span<const Operation> operations, const CheckOptions& opt
     if (report.verdict == Verdict::budget_exhausted) {
         report.text = "key " + report.key +
                       " has too many operations at once, or of unknown outcome, to "
-                      "judge them; fewer clients or more keys help";
+                      "check them; fewer clients or more keys help";
     } else if (exhaustive) {
         report.text = "after the longest order of " + length + " operations on key " + report.key +
                       ", none of the " + std::to_string(report.impossible.size()) +

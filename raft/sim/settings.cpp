@@ -105,7 +105,7 @@ std::optional<sim::Objection> refusal(const Scenario& scenario) {
     if (disk == scenario.faults.end() || settings.wal) return std::nullopt;
     return sim::Objection{
         "faults." + std::to_string(disk - scenario.faults.begin()),
-        "disk faults strike the real store only: settings need \"store\": 1"};
+        "disk faults apply only to the real store: settings need \"store\": 1"};
 }
 
 bool fails(const Fault& fault) noexcept {
