@@ -28,6 +28,13 @@ expect 1 'apt-get install --no-install-recommends promtact-needed$' --for test
 expect 1 'missing: dpkg 9999 or later' --for lint
 expect 2 'takes build, test or lint' --for gates
 
+# A server that already has a systemd unit is left alone.
+echo 'etcd-server 9999 build required a server' >>"$list"
+ln -s /bin/false "$tools/systemctl"
+PATH=$tools:$PATH expect 1 'missing: etcd-server' --for build
+ln -sf /bin/true "$tools/systemctl"
+PATH=$tools:$PATH expect 0 '^$' --for build
+
 # A host with dnf instead of apt, whose rpm finds nothing installed.
 for tool in awk dirname grep id; do ln -s "$(command -v $tool)" "$tools"; done
 for tool in dnf rpm; do ln -s /bin/false "$tools/$tool"; done
