@@ -66,6 +66,14 @@ Result<void> add_bridge(NetlinkSocket& hub) {
     return hub.request(link_up(bridge_index).get(), "set up the bridge");
 }
 
+Result<UniqueFd> open_tun() {
+    UniqueFd fd{::open("/dev/net/tun", O_RDWR | O_NONBLOCK | O_CLOEXEC)};
+    if (fd) return fd;
+    if (errno == ENOENT || errno == ENODEV)
+        return Error{Errc::unsupported, errno, "open /dev/net/tun: delay needs CONFIG_TUN"};
+    return Error::from_errno(errno, "open /dev/net/tun");
+}
+
 } // namespace
 
 TestAddress Fabric::address(std::uint32_t host) {
@@ -110,12 +118,15 @@ Result<void> Fabric::add_host(NetlinkSocket& hub, std::uint32_t nodes) {
     return {};
 }
 
+Result<void> Fabric::probe_tap() {
+    PROMTACT_TRY(open_tun());
+    return {};
+}
+
 Result<Tap> Fabric::add_tap() const {
     return run_inside(hub_, []() -> Result<Tap> {
-        Tap tap{.fd = UniqueFd{::open("/dev/net/tun", O_RDWR | O_NONBLOCK | O_CLOEXEC)}};
-        if (!tap.fd && (errno == ENOENT || errno == ENODEV))
-            return Error{Errc::unsupported, errno, "open /dev/net/tun: delay needs CONFIG_TUN"};
-        if (!tap.fd) return Error::from_errno(errno, "open /dev/net/tun");
+        Tap tap;
+        PROMTACT_TRY_ASSIGN(tap.fd, open_tun());
         ifreq request{};
         std::string_view("promtact-tap").copy(request.ifr_name, IFNAMSIZ - 1);
         request.ifr_flags = IFF_TAP | IFF_NO_PI;

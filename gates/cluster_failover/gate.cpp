@@ -8,10 +8,10 @@
 #include <promtact/cluster/local_cluster.hpp>
 #include <promtact/cluster/writers.hpp>
 #include <promtact/gates/format.hpp>
-#include <promtact/gates/temp_directory.hpp>
 #include <promtact/service/backup.hpp>
 
 #include "scalar_internal.hpp"
+#include "storage_support/node_storage_internal.hpp"
 
 namespace promtact::gates {
 namespace {
@@ -210,18 +210,17 @@ const GateInfo cluster_failover_info{
 
 Result<GateReport> run_cluster_failover(const GateContext& context) {
     PROMTACT_TRY(failover_preflight(context.options()));
-    const std::filesystem::path& parent = context.options().directory;
-    PROMTACT_TRY_ASSIGN(const auto scratch, TempDirectory::create(parent.empty() ? "." : parent));
+    PROMTACT_TRY_ASSIGN(const NodeStorage storage, make_node_storage(context.options().directory));
     // Default timing. Small segments and frequent snapshots make recovery use both.
     const cluster::Layout layout{
         .nodes = failover_nodes,
         .settings = {.snapshot_entries = 3000, .segment_bytes = 1U << 20U}};
     auto local = cluster::LocalCluster::create(
-        scratch.path() / "cluster", layout, {.timeout = std::chrono::seconds(10)});
+        storage.directory.path() / "cluster", layout, {.timeout = std::chrono::seconds(10)});
     if (!local) return local.error();
 
     const std::uint64_t rounds = context.quick() ? 1 : 10;
-    FailoverRun run(context, *local, scratch.path());
+    FailoverRun run(context, *local, storage.directory.path());
     GateReport report{
         .parameters = {
             {"nodes", failover_nodes},
@@ -230,7 +229,7 @@ Result<GateReport> run_cluster_failover(const GateContext& context) {
             {"sample", std::string(to_string(context.options().sample))}}};
     if (const Result<void> held = run.run(rounds); !held) {
         report.reason = held.error().context;
-        quote_node_logs(scratch.path(), report);
+        quote_node_logs(storage.directory.path(), report);
         return report;
     }
     report.verdict = Verdict::pass;
@@ -243,7 +242,7 @@ Result<GateReport> run_cluster_failover(const GateContext& context) {
         count_measurement("unknown", "writes with an unknown outcome", run.audit.unknown)};
     report.summary = "none of " + grouped(run.audit.acknowledged) +
                      " acknowledged writes lost or applied twice; failover within " +
-                     duration_text(run.failover.max());
+                     duration_text(run.failover.max()) + storage.remark;
     return report;
 }
 

@@ -1,11 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
+#include <thread>
+
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <promtact/base/sys.hpp>
 #include <promtact/cluster/local_cluster.hpp>
 
 #include "cluster_failover/gate.hpp"
+#include "storage_support/node_storage_internal.hpp"
 #include "test_paths.hpp"
 #include "testing/gate_suite.hpp"
 
@@ -23,6 +27,19 @@ TEST(ClusterFailoverGate, KeepsEveryAcknowledgedWrite) {
     EXPECT_THAT(
         failover_report(false).reason,
         ::testing::AnyOf("", ::testing::EndsWith("the limit is 2 s")));
+}
+
+TEST(ClusterFailoverGate, MovesItsNodesOffASlowDiskAndSaysSo) {
+    SysCalls calls = real_sys_calls;
+    calls.fdatasync = [](int) {
+        std::this_thread::sleep_for(std::chrono::milliseconds(10));
+        return 0;
+    };
+    const ScopedSysCalls scope(calls);
+    const auto storage = make_node_storage(".");
+    if (!storage && storage.error().code == Errc::unsupported) GTEST_SKIP() << "needs /dev/shm";
+    EXPECT_EQ(storage->directory.path().parent_path(), "/dev/shm");
+    EXPECT_THAT(storage->remark, ::testing::HasSubstr("data in /dev/shm"));
 }
 
 TEST(ClusterFailoverGate, ItsControlReportsLostWrites) {

@@ -10,9 +10,9 @@
 #include <promtact/base/text.hpp>
 #include <promtact/chaos/run.hpp>
 #include <promtact/cluster/local_cluster.hpp>
-#include <promtact/gates/temp_directory.hpp>
 
 #include "scalar_internal.hpp"
+#include "storage_support/node_storage_internal.hpp"
 
 namespace promtact::gates::linearizability {
 namespace {
@@ -75,13 +75,14 @@ Result<GateReport> run(const GateContext& context) {
     plan.scenario.seed = context.options().seed;
     plan.cluster.stale_reads = context.sabotaged();
     if (!context.quick()) plan.scenario.tick_ns *= full_sample_stretch;
-    PROMTACT_TRY_ASSIGN(const auto scratch, TempDirectory::create(context.options().directory));
+    PROMTACT_TRY_ASSIGN(const NodeStorage storage, make_node_storage(context.options().directory));
     const chaos::RunOptions options{
-        .out = scratch.path() / "run",
+        .out = storage.directory.path() / "run",
         .server = cluster::server_program(),
         .progress = [&context](const std::string& line) { context.step(line); }};
     PROMTACT_TRY_ASSIGN(const chaos::Report outcome, chaos::run(plan, options));
     GateReport report = summarize(plan, outcome);
+    report.summary += storage.remark;
     // The control counts only if the checker is what caught it.
     const bool caught = outcome.analysis.verdict == lin::Verdict::violation;
     if (context.sabotaged() && report.verdict == Verdict::fail && !caught)
@@ -113,6 +114,7 @@ const GateInfo linearizability_info{
     .control = "stale_reads",
     .control_breaks = "clients read their node's local state without ReadIndex",
     .remedy = "run `make chaos`, which keeps the history, the report and the nodes' logs",
+    .preflight = [](const GateOptions&) { return netns::Fabric::probe_tap(); },
     .tasks = 80,
     .descriptors = 128};
 

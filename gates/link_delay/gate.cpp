@@ -231,6 +231,13 @@ Result<void> qualify_relay(const GateContext& context, GateReport& report) {
     });
 }
 
+Result<void> preflight(const GateOptions&) {
+    const Result<void> tap = netns::Fabric::probe_tap();
+    if (tap) return {};
+    PROMTACT_TRY_ASSIGN(Testbed testbed, build());
+    return netns::Shaper::probe(testbed.delayed.left()) ? Result<void>() : tap;
+}
+
 Result<GateReport> run(const GateContext& context) {
     GateReport report{.verdict = Verdict::pass};
     std::vector<std::string> backends;
@@ -277,7 +284,8 @@ const GateInfo link_delay_info{
     .does_not_establish = "accuracy at high packet rates, of jitter, or of the tail of netem",
     .control = "install_no_delay",
     .control_breaks = "the delay is never installed",
-    .remedy = "repeat on a quiet host; timers of a busy one are late"};
+    .remedy = "repeat on a quiet host; timers of a busy one are late",
+    .preflight = &link_delay::preflight};
 
 Result<GateReport> run_link_delay(const GateContext& context) {
     return link_delay::run(context);

@@ -125,6 +125,18 @@ case $2 in
     expect 0 'no +tla_model .*wrong.jar' env TLA2TOOLS_JAR=wrong.jar promtact probe
     expect 2 'wrong.jar does not contain TLC' promtact verify --jar wrong.jar
     ;;
+  WithoutTun)
+    mount -t tmpfs none /dev/net || skip /dev/net
+    expect 0 'no +linearizability +unsupported' promtact probe
+    expect 77 'needs CONFIG_TUN' promtact gates run linearizability
+    ;;
+  PlainChroot) # its root is not a mount point
+    for name in bin dev etc lib lib64 proc sys usr; do
+      if [[ -d /$name ]]; then mkdir -p root/$name && mount --rbind /$name root/$name; fi
+    done
+    mv promtact root
+    expect 0 'inside' chroot root /promtact chaos -yes-really -- echo inside
+    ;;
   ChangingAddresses)
     expect 0 'nothing leaked' promtact gates run netns_lifecycle &
     for ((n = 0; $(jobs -r | wc -l) > 0; n++)); do

@@ -42,6 +42,8 @@ class Fabric {
 
     /// Adds a TAP device to the hub, outside the bridge. Errors: unsupported naming CONFIG_TUN.
     Result<Tap> add_tap() const;
+    /// Whether this host offers TAP devices. Creates nothing. Errors: unsupported, denied
+    static Result<void> probe_tap();
 
   private:
     struct Host {

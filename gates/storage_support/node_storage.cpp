@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <algorithm>
+#include <array>
+#include <cerrno>
+
+#include <promtact/base/clock.hpp>
+#include <promtact/base/scratch_file.hpp>
+#include <promtact/base/sys.hpp>
+#include <promtact/gates/format.hpp>
+
+#include "storage_support/node_storage_internal.hpp"
+
+namespace promtact::gates {
+namespace {
+
+constexpr std::uint64_t shared_disk_sync_ns_max = 4'000'000;
+constexpr std::uintmax_t node_storage_bytes = std::uintmax_t{256} << 20;
+
+Result<std::uint64_t> median_sync_ns(const std::filesystem::path& directory) {
+    PROMTACT_TRY_ASSIGN(const ScratchFile file, ScratchFile::create(directory));
+    const MonotonicClock clock;
+    std::array<std::uint64_t, 5> samples{};
+    for (std::uint64_t& sample : samples) {
+        const std::uint64_t begin = clock.now_ns();
+        if (sys().pwrite(file.fd(), "x", 1, 0) != 1 || sys().fdatasync(file.fd()) != 0)
+            return Error::from_errno(errno, "write in " + directory.string());
+        sample = clock.now_ns() - begin;
+    }
+    std::ranges::sort(samples);
+    return samples[samples.size() / 2];
+}
+
+} // namespace
+
+Result<NodeStorage> make_node_storage(const std::filesystem::path& parent) {
+    std::filesystem::path place = parent.empty() ? "." : parent;
+    std::string remark;
+    PROMTACT_TRY_ASSIGN(const std::uint64_t sync_ns, median_sync_ns(place));
+    if (sync_ns > shared_disk_sync_ns_max) {
+        const std::string why = "a synced write takes " + duration_text(sync_ns) + " on this disk";
+        place = "/dev/shm";
+        static_cast<void>(reap_stale(place).has_value()); // another user's leftovers may stay
+        std::error_code error;
+        if (std::filesystem::space(place, error).available < node_storage_bytes || error) {
+            return Error{
+                Errc::unsupported, 0, why + ", so the 5 nodes need 256 MiB in /dev/shm instead"};
+        }
+        remark = " (data in /dev/shm, because " + why + ")";
+    }
+    PROMTACT_TRY_ASSIGN(TempDirectory directory, TempDirectory::create(place));
+    return NodeStorage{std::move(directory), std::move(remark)};
+}
+
+} // namespace promtact::gates
