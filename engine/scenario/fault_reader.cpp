@@ -105,6 +105,10 @@ class FaultReader {
     // --- values ---
 
     Ppm ppm(std::string_view name, std::optional<Ppm> otherwise = std::nullopt) {
+        if (const JsonValue* value = object_.any(name); value && value->kind == JsonKind::real) {
+            object_.complain(name, "must be an integer in parts per million: 10 % is 100000");
+            return Ppm(0);
+        }
         const std::uint64_t parts =
             otherwise ? object_.optional_u64(name, 0, Ppm::one).value_or(otherwise->value)
                       : object_.require_u64(name, 0, Ppm::one);

@@ -106,10 +106,14 @@ Result<int> run_scenario(const chaos::Plan& plan, chaos::RunOptions options, boo
             options.command.empty() ? stdout : stderr, chaos::to_text(report) + "report: " + page);
     }
     if (InterruptGuard::seen()) return exit_interrupted;
-    // A command may end before the faults begin; the report then says vacuous.
-    if (report.command_exit &&
-        (report.command_exit != 0 || report.verdict == chaos::Verdict::vacuous))
-        return *report.command_exit;
+    if (report.command_exit.value_or(0) != 0) return *report.command_exit;
+    // A command may end before a fault has had its chance; the report then says vacuous.
+    const Step last(report.duration_ns / plan.scenario.tick_ns);
+    const auto missed = [last](const chaos::FaultReport& one) {
+        return one.fired == 0 && one.fault.end <= last;
+    };
+    const bool early = report.command_exit && std::ranges::none_of(report.faults, missed);
+    if (early && report.verdict == chaos::Verdict::vacuous) return 0;
     return chaos::exit_code(report.verdict);
 }
 

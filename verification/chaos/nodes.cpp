@@ -186,14 +186,15 @@ Result<bool> Nodes::probe(std::uint32_t id) {
 }
 
 Result<std::string> Nodes::waiting_for() {
+    std::string first;
     for (std::uint32_t id = 1; id <= nodes_.size(); ++id) {
         if (nodes_[id - 1].ready) continue;
         PROMTACT_TRY_ASSIGN(nodes_[id - 1].ready, probe(id));
-        if (nodes_[id - 1].ready) continue;
-        return "node " + std::to_string(id) + " to pass its readiness check at 192.0.2." +
-               std::to_string(id) + point_to_log(node_log(options_.out, id));
+        if (nodes_[id - 1].ready || !first.empty()) continue;
+        first = "node " + std::to_string(id) + " to pass its readiness check at 192.0.2." +
+                std::to_string(id) + point_to_log(node_log(options_.out, id));
     }
-    return std::string();
+    return first;
 }
 
 std::unique_ptr<workload::Client> Nodes::client(std::uint32_t id, const std::string& name) const {

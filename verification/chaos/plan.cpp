@@ -189,10 +189,15 @@ class PlanReader {
         if (scenario_.steps / every > restarts_max)
             return fields_.complain("restartEvery", "makes more than 10000 restarts");
         for (std::uint32_t done = 0; done < scenario_.steps / every; ++done) {
-            plan_.faults[id++] = {
-                .kind = FaultKind::restart,
-                .start = Step((done + 1) * every),
-                .a = {NodeId(done % scenario_.nodes + 1)}};
+            // As in the simulator: node 2 comes first, and a node that is down misses its turn.
+            const Step step((done + 1) * every);
+            const NodeId node((done + 1) % scenario_.nodes + 1);
+            const auto holds_down = [&](const Fault& fault) {
+                return fault.kind == FaultKind::crash && fault.active(step) &&
+                       std::ranges::count(fault.a, node) > 0;
+            };
+            if (std::ranges::none_of(scenario_.faults, holds_down))
+                plan_.faults[id++] = {.kind = FaultKind::restart, .start = step, .a = {node}};
         }
     }
     void check_overlap() {

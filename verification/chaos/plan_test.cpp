@@ -72,6 +72,16 @@ TEST(ChaosPlan, RefusesWhatItCannotHonourByNameAndPlace) {
         HasSubstr("3000000 operations"));
 }
 
+TEST(ChaosPlan, PeriodicRestartsSkipANodeThatIsDown) {
+    const Plan plan = *read_plan(
+        file_with(R"("restartEvery": 400,
+        "faults": [{"type": "crash", "nodes": 2, "start": 300, "end": 500}])"),
+        "s");
+    ASSERT_EQ(plan.faults.size(), 2U);
+    EXPECT_EQ(plan.faults.rbegin()->second.start, Step(800));
+    EXPECT_EQ(plan.faults.rbegin()->second.a, std::vector{NodeId(3)});
+}
+
 TEST(ChaosPlan, TheSimulatorReadsTheSameFile) {
     const std::string text = file_with(R"("cluster": {"command": ["x"]}, "dropPermille": 20,
         "maxDelay": 4, "restartEvery": 400, "faults": [{"type": "isolate", "nodes": 1}])");

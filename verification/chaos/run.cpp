@@ -250,6 +250,8 @@ Result<Report> run(const Plan& plan, const RunOptions& options) {
     PROMTACT_TRY_ASSIGN(
         Network network, Network::create({scenario.nodes, scenario.seed, scenario.tick_ns, relay}));
     Report report{.setup_ns = monotonic_ns() - before};
+    // A host that forbids the sandbox, through AppArmor for example, is not a failure of the run.
+    PROMTACT_TRY(Sandbox::start(network.fabric().host(1), {.argv = {"/bin/true"}}));
     PROMTACT_TRY_ASSIGN(const UniqueFd lock, claim_output(absolute.out));
     options.progress(fmt::format(
         "{}: network of {} nodes built in {} ms", scenario.name, scenario.nodes,

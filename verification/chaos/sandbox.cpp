@@ -88,7 +88,11 @@ int enter_sandbox(int control, int input, bool terminal) {
         exit_like(status);
     }
     // Runtimes look themselves up in /proc by pid. The first call keeps the mount from the host.
-    if (::mount("none", "/", "none", MS_REC | MS_SLAVE, nullptr) != 0) return errno;
+    // In a chroot, "/" is usually not a mount point.
+    if (::mount("none", "/", "none", MS_REC | MS_SLAVE, nullptr) != 0 &&
+        ::mount("none", "/proc", "none", MS_REC | MS_SLAVE, nullptr) != 0) {
+        return errno;
+    }
     if (::mount("proc", "/proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC, nullptr) != 0)
         return errno;
     const pid_t program = ::fork();

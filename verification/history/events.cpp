@@ -82,6 +82,7 @@ Result<void> visit_log_line(std::string_view text, std::uint64_t line, const Eve
     } while ((!words[2].starts_with(':') && !history_phase_from(words[2])) ||
              !strings::trimmed(words[1], "0123456789").empty() || !ends_log_prefix(words[0]));
     const std::string_view function = take_word(text);
+    if (!words[2].starts_with(':') && !function.starts_with(':')) return {}; // "status: 200 ok"
     if (!words[2].starts_with(':') || !function.starts_with(':'))
         return error_at(line, "expected PROCESS :TYPE :F VALUE");
     const Form process{Form::Kind::atom, words[1]};

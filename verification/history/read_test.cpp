@@ -40,6 +40,7 @@ TEST(HistoryFile, AllFormatsAndEncodingsGiveTheSameOperation) {
         {"process": 0, "type": "ok", "f": "cas", "value": [1, 2], "x": {"y": null}})";
     const std::string log =
         "INFO jepsen.core - Worker 0 starting\n"
+        "INFO jepsen.db - health check: 200 ok\nsummary: 12 ok 0 fail\n"
         "INFO  jepsen.util - 0   :invoke :cas  [1 2]\n"
         "2020-01-01 10:00:00,123{GMT}\tINFO\t[jepsen worker 0] jepsen.util: 0\t:ok\t:cas\t[1 2]";
     const std::string console =
