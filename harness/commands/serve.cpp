@@ -119,7 +119,7 @@ struct ServeFlags {
     [[nodiscard]] Result<wire::ClusterFile> cluster_from_flags() const {
         wire::ClusterFile cluster{.insecure = insecure};
         PROMTACT_TRY_ASSIGN(const wire::Address listen, address("-peer-address", node.peer));
-        PROMTACT_TRY_ASSIGN(const wire::Address clients, address("-client-address", node.client));
+        PROMTACT_TRY(address("-client-address", node.client));
         if (node.data_dir.empty()) return wrong("-data-dir is required without -config");
         PROMTACT_TRY_ASSIGN(cluster.tick, duration("-tick", tick));
         PROMTACT_TRY_ASSIGN(cluster.request_timeout, duration("-request-timeout", request_timeout));
@@ -134,11 +134,10 @@ struct ServeFlags {
         // Our own entry in -peers is the address that the others dial.
         if (const auto* listed = cluster.find(node.id);
             listed != nullptr && listed->peer != node.peer) {
-            if (wire::parse_address(listed->peer)->port != listen.port ||
-                clients.host != listen.host)
+            if (wire::parse_address(listed->peer)->port != listen.port)
                 return wrong("-peers and -peer-address disagree about this member");
             self.peer = listed->peer;
-            self.bind = listen.host;
+            self.peer_bind = listen.host;
         }
         std::erase_if(cluster.nodes, [&self](const auto& other) { return other.id == self.id; });
         cluster.nodes.push_back(self);

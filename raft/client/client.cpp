@@ -30,6 +30,13 @@ Reply rejected(Status status, std::string message) {
     return reply;
 }
 
+// A cluster that was rebuilt hands out the same session ids again. If none of our attempts can have
+// been applied, a request number that is already used means that somebody else has our id.
+bool is_of_another_client(const Reply& reply) {
+    return reply.outcome != Outcome::unknown &&
+           (reply.duplicate || reply.status == Status::stale_request);
+}
+
 // Unlike describe(), this does not claim an unknown outcome for every timeout.
 std::string transport_text(const Error& error) {
     if (error.sys_errno == 0) return error.context;
@@ -67,7 +74,7 @@ Error Reply::error() const {
 Result<Options> options_for(const wire::ClusterFile& file) {
     Options options{.cluster = file.id()};
     for (const wire::NodeConfig& node : file.nodes)
-        options.addresses.push_back(node.client);
+        options.addresses.push_back(wire::dialable(node.client, node.peer));
     if (file.tls) {
         PROMTACT_TRY_ASSIGN(options.tls, wire::TlsContext::load(*file.tls));
     }
@@ -152,6 +159,7 @@ Reply Client::retry(wire::Request& request, Deadline deadline) {
     std::chrono::nanoseconds patience = options_.attempt_timeout;
     std::set<std::string> silent;
     std::size_t refusals = 0; // by a member of another cluster, or by TLS
+    unsigned transfers = 0;
     while (!expired(deadline) && refusals < options_.addresses.size()) {
         ++reply.attempts;
         request.id = ++last_id_;
@@ -159,14 +167,15 @@ Reply Client::retry(wire::Request& request, Deadline deadline) {
         const Result<void> connected = connect(attempt);
         auto response = connected ? connection_->call(request, attempt) : connected.error();
         // Once an attempt is in doubt, only the state machine's own answer settles the call.
-        const bool in_doubt =
-            response ? wire::is_outcome_unknown(response->status) : connected.has_value();
+        const bool unread = !response && response.error().code == Errc::refused;
+        const bool in_doubt = response ? wire::is_outcome_unknown(response->status)
+                                       : connected.has_value() && !unread;
         if (in_doubt && has_effect(request.op)) reply.outcome = Outcome::unknown;
         if (!response) {
             // A member that we keep returning to may be slow rather than dead.
             if (response.error().code == Errc::timeout && !silent.insert(address_).second)
                 patience *= 2;
-            if (response.error().code == Errc::denied) ++refusals;
+            if (response.error().code == Errc::denied || (connected && unread)) ++refusals;
             if (!reply.answered) reply.message = transport_text(response.error());
             prefer("");
             back_off(reply.attempts, false, deadline);
@@ -175,6 +184,10 @@ Reply Client::retry(wire::Request& request, Deadline deadline) {
         static_cast<wire::Response&>(reply) = std::move(*response);
         reply.answered = true;
         reply.address = address_;
+        if (session_ != 0 && request.session == session_ && is_of_another_client(reply))
+            reply.status = Status::session_expired;
+        // Each attempt to transfer leadership pauses all writes for an election timeout.
+        if (request.op == Op::transfer && in_doubt && ++transfers == 2) break;
         if (reply.status == Status::ok) reply.outcome = Outcome::success;
         if (reply.status == Status::mismatch) reply.outcome = Outcome::failure;
         const bool foreign = reply.status == Status::wrong_cluster;

@@ -128,9 +128,9 @@ Result<wire::Response> Connection::receive(Deadline deadline) {
 Result<wire::Response> Connection::call(const wire::Request& request, Deadline deadline) {
     send(request);
     PROMTACT_TRY_ASSIGN(wire::Response response, receive(deadline));
-    if (response.id != request.id)
-        return Error{Errc::format, 0, address_ + " rejected the connection: " + response.message};
-    return response;
+    if (response.id == request.id) return response;
+    if (response.id != 0) return Error{Errc::format, 0, address_ + " answered another request"};
+    return Error{Errc::refused, 0, address_ + " rejected the connection: " + response.message};
 }
 
 } // namespace promtact::client

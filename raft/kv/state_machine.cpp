@@ -166,6 +166,7 @@ void StateMachine::store(std::string_view key, std::string_view value) {
     }
     values_digest_.remove(value_digest(key, *place));
     *place = value;
+    if (place->capacity() > 2 * value.size() + 64) place->shrink_to_fit();
 }
 
 void StateMachine::erase(std::string_view key) {

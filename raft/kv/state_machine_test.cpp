@@ -23,6 +23,13 @@ using testing::encoded;
 using testing::put;
 using testing::remove;
 
+TEST(KvStateMachine, ASmallValueReleasesTheMemoryOfALargeOne) {
+    StateMachine machine;
+    apply(machine, put("k", std::string(100'000, 'v')));
+    apply(machine, put("k", "done"));
+    EXPECT_LT(machine.values().begin()->second.capacity(), 100U);
+}
+
 TEST(KvStateMachine, PutsRemovesAndCompares) {
     StateMachine machine;
     EXPECT_FALSE(machine.get("k").has_value());

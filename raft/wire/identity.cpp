@@ -74,4 +74,11 @@ Result<Address> parse_address(std::string_view text) {
         detail::quoted(text) + " is not host:port (port 1..65535, IPv6 in brackets)"};
 }
 
+std::string dialable(const std::string& listening, const std::string& peer) {
+    const auto address = parse_address(listening);
+    if (!address || (address->host != "0.0.0.0" && address->host != "::") || !parse_address(peer))
+        return listening;
+    return peer.substr(0, peer.rfind(':') + 1) + std::to_string(address->port);
+}
+
 } // namespace promtact::wire

@@ -20,6 +20,7 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr int exit_refused = 3;
+constexpr int exit_storage = 7;
 
 std::string node_name(std::uint64_t id) {
     return "node-" + std::to_string(id);
@@ -205,10 +206,10 @@ Result<std::uint64_t> LocalCluster::up() {
         PROMTACT_TRY(start(node.id));
     std::uint64_t elected = 0;
     const auto settled = [&] {
-        // A node that was refused, for example as wiped, need not keep the others from a quorum.
+        // A node whose data is wiped or corrupt need not keep the others from a quorum.
         const auto failed = [](auto& entry) {
             const auto exit = entry.second.wait({});
-            return exit && exit->code != exit_refused;
+            return exit && exit->code != exit_refused && exit->code != exit_storage;
         };
         if (running().empty() || std::ranges::any_of(processes_, failed)) return true;
         std::map<std::uint64_t, wire::NodeStatus> seen;

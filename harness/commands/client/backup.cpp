@@ -100,6 +100,12 @@ struct BackupCommand {
     }
 
     void show(const service::BackupInfo& info) const {
+        if (info.possible_loss) {
+            std::fputs(
+                "promtact backup: warning: the end of this node's log was damaged, so its last "
+                "writes may be missing; prefer the backup of another member\n",
+                stderr);
+        }
         if (json) {
             JsonWriter document;
             document.field("file", file);
@@ -110,6 +116,7 @@ struct BackupCommand {
             document.field("bytes", info.bytes);
             document.field("digest", info.digest);
             document.field("sha256", info.sha256);
+            if (info.possible_loss) document.field("possible_loss", true);
             print(document.finish());
         } else if (!words.empty()) { // scripts that use -mode expect no output
             print(fmt::format(

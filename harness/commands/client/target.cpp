@@ -56,10 +56,9 @@ Result<void> Target::resolve() {
     }
     PROMTACT_TRY_ASSIGN(options, client::options_for(file));
     PROMTACT_TRY_ASSIGN(options.timeout, parse_timeout(timeout));
-    options.attempt_timeout = std::min(options.attempt_timeout, options.timeout);
     if (config.empty()) options.cluster = {};
     if (config.empty() && address.empty()) address = "127.0.0.1:9201";
-    if (id != 0) address = file.find(id)->client;
+    if (id != 0) address = wire::dialable(file.find(id)->client, file.find(id)->peer);
     if (!address.empty()) options.addresses.clear();
     std::istringstream list(address);
     for (std::string one; std::getline(list, one, ',');) {
@@ -67,6 +66,9 @@ Result<void> Target::resolve() {
             return usage_error("-address: " + parsed.error().context);
         options.addresses.push_back(one);
     }
+    // A silent member must leave time for the others.
+    const auto members = std::max<std::ptrdiff_t>(std::ssize(options.addresses), 1);
+    options.attempt_timeout = std::min(options.attempt_timeout, options.timeout / members);
     return {};
 }
 

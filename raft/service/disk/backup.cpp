@@ -158,7 +158,7 @@ Result<BackupInfo> backup_data_directory(const std::string& data_dir, const std:
         }
     }
     if (term == 0) return Error{Errc::not_found, 0, data_dir + " holds no log entries yet"};
-    return publish_backup(file, [&](int fd) -> Result<void> {
+    auto info = publish_backup(file, [&](int fd) -> Result<void> {
         BackupEncoder encoder(directory.identity().cluster, state.machine.applied(), term);
         state.begin_snapshot();
         std::span<const std::byte> piece;
@@ -169,6 +169,8 @@ Result<BackupInfo> backup_data_directory(const std::string& data_dir, const std:
         state = {}; // reading the file back needs as much memory again
         return {};
     });
+    if (info) info->possible_loss = recovered.hard.possible_loss;
+    return info;
 }
 
 Result<BackupInfo> restore_backup(const std::string& file, const std::string& data_dir) {

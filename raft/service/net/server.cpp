@@ -102,7 +102,8 @@ Result<void> Server::open() {
 
 Result<void> Server::listen(Port port, const std::string& text) {
     PROMTACT_TRY_ASSIGN(const wire::Address address, wire::parse_address(text));
-    const std::string& bind = cluster_.find(options_.id)->bind;
+    const wire::NodeConfig& self = *cluster_.find(options_.id);
+    const std::string& bind = port == Port::peer && self.bind.empty() ? self.peer_bind : self.bind;
     std::error_code error;
     const auto found = resolver_.resolve(
         bind.empty() ? address.host : bind, std::to_string(address.port),

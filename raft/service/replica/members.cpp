@@ -86,7 +86,9 @@ wire::Member Replica::address_of(raft::NodeId id) const {
     if (listed != nullptr) member = {id, listed->peer, listed->client};
     const bool founder = listed != nullptr && !listed->join;
     if (!founder && addresses_.contains(id)) member = addresses_.at(id);
+    if (listed != nullptr && !listed->client.empty()) member.client = listed->client;
     if (member.client.empty() && advertised_.contains(id)) member.client = advertised_.at(id);
+    member.client = wire::dialable(member.client, member.peer);
     return member;
 }
 
@@ -116,12 +118,15 @@ Result<void> Replica::check_addition(const wire::Request& request) const {
     }
     if (request.peer_address == request.client_address)
         return refusal("the peer and client addresses are the same");
+    const bool repeated = addresses_.contains(request.member) &&
+                          addresses_.at(request.member).client == request.client_address;
     const std::vector<raft::NodeId> members = members_of(core_.configuration());
     for (const raft::NodeId id : members) {
         const wire::Member known = address_of(id);
         const bool peer = known.peer == request.peer_address;
-        const bool client = known.client == request.client_address;
-        if (id == request.member && peer && client) return {};
+        const bool client =
+            known.client == wire::dialable(request.client_address, request.peer_address);
+        if (id == request.member && peer && (client || repeated)) return {};
         if (id == request.member || peer || client)
             return refusal(member_name(id) + " already has " + known.peer + " and " + known.client);
     }

@@ -170,6 +170,7 @@ Result<void> Replica::take_output() {
 
 Result<void> Replica::apply_committed() {
     constexpr std::uint64_t run_cost = 192; // heap memory of a block besides its entries
+    answered_bytes_ = 0;
     for (const raft::Entries& run : output_.apply) {
         growth_.entries += run.size();
         growth_.bytes += run.bytes() + run.size() * raft::entry_cost + run_cost;

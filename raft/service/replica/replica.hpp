@@ -190,6 +190,7 @@ class Replica final : public Node {
     std::size_t in_flight_ = 0; // requests without an answer; bounds all queues below
     std::vector<Write> staged_{};
     std::size_t staged_bytes_ = 0;
+    std::size_t answered_bytes_ = 0; // large values returned by the writes of this turn
     std::map<raft::Index, Proposal> proposals_{};
     std::deque<Read> unconfirmed_{}; // ascending batches
     std::deque<Read> confirmed_{};

@@ -237,8 +237,11 @@ void Replica::answer_write(const raft::Entry& entry, kv::Answer answer) {
     const Caller& caller = waiting.mapped().caller;
     if (waiting.mapped().term != entry.term) return reject(caller, Status::leadership_lost);
     // The write has happened, so this cannot be `overloaded`. A retry gets the stored answer.
-    if (answer.value.size() > wire::key_bytes_max && network_.congested(caller.connection))
-        return reject(caller, Status::timeout, "too many responses are unread");
+    if (answer.value.size() > wire::key_bytes_max) {
+        if (network_.congested(caller.connection) || answered_bytes_ >= 4 * write_bytes_max)
+            return reject(caller, Status::timeout, "too many responses are unread");
+        answered_bytes_ += answer.value.size();
+    }
     write_latency_.add(now() - caller.arrived);
     respond(
         caller, {.status = status_of(answer.status),
@@ -306,7 +309,7 @@ void Replica::answer_failures() {
             reject(at->second.caller, Status::leadership_lost);
     }
     if (transfer_ && output_.transfer && output_.transfer->failure) {
-        reject(transfer_->caller, Status::unavailable, "the target did not take over in time");
+        reject(transfer_->caller, Status::timeout, "the target did not take over in time");
         transfer_.reset();
     }
 }

@@ -65,6 +65,18 @@ TEST_F(Service, TextFromAPeerIsEscapedInTheLog) {
     EXPECT_TRUE(logs(R"([\n\x1b\"])"));
 }
 
+TEST_F(Service, ClientsAreSentToThePeerHostInsteadOfAWildcard) {
+    declare(1);
+    const std::string reachable = node().client;
+    node().client = reachable.substr(reachable.find(':'));
+    node().bind = "127.0.0.1";
+    start(1);
+    EXPECT_EQ(client::options_for(file)->addresses, std::vector{reachable});
+    EXPECT_EQ(user().call({.op = Op::status}).node.value().members.at(0).client, reachable);
+    EXPECT_EQ(wire::dialable("[::]:2", "[2001:db8::1]:1"), "[2001:db8::1]:2");
+    EXPECT_EQ(wire::dialable("front:2", "back:1"), "front:2");
+}
+
 TEST_F(Service, AddressesSurviveCompactionAndIdsAreNotReused) {
     file.snapshot_entries = 1;
     launch();

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
+#include <cstring>
 #include <fstream>
 
 #include <promtact/base/read_file.hpp>
@@ -160,6 +161,81 @@ TEST_F(ServiceStorage, ARestoredNodeJoinsOnlyNodesOfTheSameBackup) {
     restore(2);
     EXPECT_EQ(user().get("k").value, "old");
     EXPECT_GT(user().call({.op = Op::open_session}).session, later_session + 1000);
+}
+
+TEST_F(ServiceStorage, AClientThatOutlivesARebuiltClusterLosesNoWrite) {
+    launch();
+    std::vector<client::Client> survivors;
+    for (int i = 0; i < 2; ++i)
+        ASSERT_TRUE(survivors.emplace_back(user()).put("k", "before").ok());
+    stop(1);
+    fs::remove_all(node().data_dir);
+    launch();
+    std::vector<client::Client> newcomers; // they get the same session ids
+    for (int i = 0; i < 2; ++i)
+        ASSERT_TRUE(newcomers.emplace_back(user()).put("k", "theirs").ok());
+    for (const std::size_t i : {0U, 1U, 1U})
+        ASSERT_TRUE(newcomers[i].put("k", "theirs").ok());
+    for (const std::size_t i : {0U, 1U}) {
+        EXPECT_TRUE(survivors[i].put("k", std::to_string(i)).ok());
+        EXPECT_EQ(user().get("k").value, std::to_string(i));
+    }
+}
+
+TEST_F(ServiceStorage, AnOfflineBackupReportsADamagedTail) {
+    io = IoMode::pwrite;
+    // The sync of the last key fails, which ends the node without a clean close.
+    calls.pwrite = [](int fd, const void* data, size_t size, off_t offset) -> ssize_t {
+        if (::memmem(data, size, "last key", 8) != nullptr) faulty = true;
+        return ::pwrite(fd, data, size, offset);
+    };
+    calls.fdatasync = [](int fd) {
+        errno = EIO;
+        return faulty ? -1 : ::fdatasync(fd);
+    };
+    launch();
+    ASSERT_TRUE(user().put("k", "v").ok());
+    static_cast<void>(
+        connect(node().client).call({.op = Op::put, .key = "last key"}, patience()).has_value());
+    ASSERT_EQ(exit_of(1).code, Errc::io);
+    fs::copy(node().data_dir, directory / "intact", fs::copy_options::recursive);
+    for (const auto& entry : fs::directory_iterator(node().data_dir + "/wal")) {
+        std::string bytes = *read_text_file(entry.path(), Bytes{2U << 20});
+        if (const auto at = bytes.find("last key"); at != std::string::npos)
+            std::ofstream(entry.path()) << bytes.replace(at, 1, "L");
+    }
+    for (const std::string name : {"intact", "1"}) {
+        const auto info = backup_data_directory(directory / name, directory / (name + ".backup"));
+        ASSERT_TRUE(info) << name << ": " << info.error().context;
+        EXPECT_EQ(info->possible_loss, name != "intact");
+    }
+}
+
+TEST_F(ServiceStorage, OneBatchReturnsABoundedAmountOfValues) {
+    io = IoMode::pwrite;
+    file.election_ticks = 200;
+    calls.fdatasync = [](int fd) {
+        while (faulty)
+            std::this_thread::sleep_for(5ms);
+        return ::fdatasync(fd);
+    };
+    launch();
+    ASSERT_TRUE(user().put("k", std::string(wire::value_bytes_max, 'v')).ok());
+    faulty = true;
+    std::vector<client::Connection> connections;
+    for (int i = 1; i <= 70; ++i) {
+        connections.emplace_back(connect(node().client))
+            .send({.op = Op::compare_and_set, .key = "k"});
+        ASSERT_TRUE(connections.back().flush());
+        if (i != 1 && i != 70) continue; // the first blocks the disk, and the rest form one batch
+        ASSERT_TRUE(eventually([&] { return metric("promtact_requests_in_flight") == i; }));
+    }
+    faulty = false;
+    std::map<Status, int> answers;
+    for (client::Connection& connection : connections)
+        ++answers[connection.receive(patience())->status];
+    EXPECT_GE(answers[Status::mismatch], 64);
+    EXPECT_GE(answers[Status::timeout], 5);
 }
 
 TEST_F(ServiceStorage, AFounderThatMissedTheRestoreStops) {

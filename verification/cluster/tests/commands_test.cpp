@@ -69,6 +69,32 @@ TEST_F(ServiceCommands, AWipedMemberCanBeRemovedAndTheClusterResumed) {
     EXPECT_THAT(sh("promtact cluster up -dir demo"), HasSubstr("not a member"));
 }
 
+TEST_F(ServiceCommands, ACorruptMemberDoesNotStopTheOthers) {
+    sh("promtact cluster up -dir demo; promtact cluster down -dir demo; rm "
+       "demo/node-3/snapshots/*");
+    EXPECT_THAT(sh("promtact cluster up -dir demo", 1), HasSubstr("node 3 exited with code 7"));
+    sh("promtactctl -c demo/cluster.json -timeout 20s member remove 3");
+    sh("promtact cluster down -dir demo; promtact cluster up -dir demo");
+}
+
+TEST_F(ServiceCommands, AShortTimeoutGetsPastASilentFirstNode) {
+    sh("promtact cluster up -dir demo; promtact cluster pause -dir demo -node 1");
+    EXPECT_TRUE(eventually([&] {
+        return shell("promtactctl -c demo/cluster.json -timeout 1s put k v").exit_code == 0;
+    }));
+}
+
+TEST_F(ServiceCommands, ThePeerAddressDoesNotMoveTheOtherPorts) {
+    const auto at = *free_addresses(3);
+    const auto server = process::Process::start(
+        {.argv = {
+             test_build_path("bin/promtactd"), "-id", "1", "-data-dir", scratch / "data", "-peers",
+             "1=" + at[0], "-peer-address", "127.0.0.2" + at[0].substr(at[0].find(':')),
+             "-client-address", at[1], "-http-address", at[2]}});
+    ASSERT_TRUE(server);
+    EXPECT_TRUE(eventually([&] { return http_get(at[2], "/readyz").value_or({}).status == 200; }));
+}
+
 TEST_F(ServiceCommands, CtlReadsAndWrites) {
     ASSERT_TRUE(ok(single_node()));
     EXPECT_THAT(ctl("get a/1", 1), HasSubstr("no such key"));

@@ -36,6 +36,14 @@ TEST_F(ProcessCluster, APausedLeaderIsReplacedAndServesNoStaleRead) {
     EXPECT_TRUE(ok(intact(writers)));
 }
 
+TEST_F(ProcessCluster, ATransferToAPausedMemberHasAnUnknownOutcome) {
+    ASSERT_TRUE(ok(up()));
+    ASSERT_TRUE(local->process(follower)->signal(SIGSTOP));
+    options.timeout = 3s;
+    EXPECT_EQ(
+        Client(options).call({.op = Op::transfer, .member = follower}).outcome, Outcome::unknown);
+}
+
 TEST_F(ProcessCluster, AFollowerCatchesUpFromALargeSnapshotAndCanLead) {
     layout.settings.snapshot_entries = 100;
     ASSERT_TRUE(ok(up()));
@@ -78,6 +86,11 @@ TEST_F(ProcessCluster, TlsRefusesPlainClientsAndOtherAuthorities) {
     ASSERT_TRUE(wire::generate_certificates(scratch / "other", {}));
     client::Options outsider{.addresses = options.addresses, .timeout = 200ms};
     EXPECT_EQ(Client(outsider).put("key", "plain").outcome, Outcome::failure);
+    const auto removal =
+        Client({.addresses = options.addresses, .timeout = 20s, .attempt_timeout = 20s})
+            .call({.op = Op::member_remove, .member = 1});
+    EXPECT_EQ(removal.outcome, Outcome::failure);
+    EXPECT_THAT(removal.message, HasSubstr("requires TLS"));
     outsider.tls = *wire::TlsContext::load(
         {local->file().tls->ca, scratch / "other/client.pem", scratch / "other/client.key"});
     EXPECT_EQ(Client(outsider).put("key", "foreign").outcome, Outcome::failure);

@@ -21,6 +21,8 @@ struct BackupInfo {
     std::uint64_t bytes = 0; // of the file
     std::string digest{};    // as wire::NodeStatus::digest at `index`
     std::string sha256{};    // of the file without its last 32 bytes
+    /// Only from backup_data_directory(): the log's tail was damaged, so writes may be missing.
+    bool possible_loss = false;
 };
 
 /// Checks the checksum and loads the whole state into memory.

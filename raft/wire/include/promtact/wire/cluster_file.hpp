@@ -26,8 +26,9 @@ struct NodeConfig {
     /// Not a founding member: it starts empty and waits for member_add. Such entries may differ
     /// between copies of the file. Founding members stay listed after they are removed.
     bool join = false;
-    std::string bind{}; // listen on this host instead of the hosts above
-    std::string cert{}; // with TLS
+    std::string bind{};      // listen on this host instead of the hosts above
+    std::string peer_bind{}; // the same for the peer port alone; set by flags, not by a file
+    std::string cert{};      // with TLS
     std::string key{};
     friend bool operator==(const NodeConfig&, const NodeConfig&) = default;
 };

@@ -37,6 +37,9 @@ struct Address {
 /// Parses "host:port", "[v6]:port" or ":port" (0.0.0.0). Errors: invalid_argument
 Result<Address> parse_address(std::string_view text);
 
+/// The address at which others reach `listening`: a wildcard host is replaced by that of `peer`.
+std::string dialable(const std::string& listening, const std::string& peer);
+
 struct Member {
     std::uint64_t id = 0;
     std::string peer{};   // host:port
