@@ -188,6 +188,7 @@ std::vector<WalJob> wal_jobs(const WalPlan& plan) {
         if (plan.only && *plan.only != style) continue;
         for (const std::uint32_t bytes : {100U, 1024U, 16384U}) {
             for (const std::uint32_t writers : {1U, 8U, 64U}) {
+                if (plan.writers != 0 && plan.writers != writers) continue;
                 const std::uint64_t each = bytes > 4096 ? 4 : 8;
                 const std::uint64_t records =
                     std::max<std::uint64_t>(writers * each, 10) * plan.scale;

@@ -43,6 +43,7 @@ struct WalPlan {
     std::filesystem::path directory = "."; // files are made below it, and removed
     std::optional<wal::Engine> engine{};   // of the log with threads; default: the best
     std::optional<AppendStyle> only{};
+    std::uint32_t writers = 0; // only the rows with this many; 0 for all
     std::uint64_t pairs = 5;
     std::uint64_t scale = 100; // length of a run
     std::uint64_t seed = 0x4A2C;

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include <promtact/base/error_text.hpp>
+#include <promtact/base/numbers.hpp>
 #include <promtact/gates/format.hpp>
 #include <promtact/harness/flags.hpp>
 
@@ -49,6 +50,7 @@ struct WalBenchOptions {
     BenchCommon common{};
     std::string engine = "best";
     std::string appends = "all";
+    std::string writers = "all";
     std::uint64_t pairs = 6;
     std::uint64_t scale = 100;
     bool stores = true;
@@ -96,6 +98,7 @@ int run(const WalBenchOptions& options, std::span<const std::string> words) {
         {.directory = options.common.directory,
          .engine = engine_named(options.engine),
          .only = style_named(options.appends),
+         .writers = static_cast<std::uint32_t>(parse_u64(options.writers).value_or(0)),
          .pairs = options.pairs,
          .scale = options.scale,
          .seed = options.common.seed_value,
@@ -126,6 +129,9 @@ int wal_bench(std::span<const std::string> words) {
     flags.choice(
         "appends", options.appends, {"all", "callback", "blocking", "loop"},
         "only the rows of this kind");
+    flags.choice(
+        "writers", options.writers, {"all", "1", "8", "64"},
+        "only the rows with this many writers");
     flags.number("pairs", options.pairs, 2, 100, "runs of each side per row, two at a time");
     flags.number("scale", options.scale, 1, 10'000, "length of a run");
     flags.flag("stores", options.stores, "also compare with other stores");
