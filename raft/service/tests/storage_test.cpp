@@ -205,7 +205,8 @@ TEST_F(ServiceStorage, AnOfflineBackupReportsADamagedTail) {
             std::ofstream(entry.path()) << bytes.replace(at, 1, "L");
     }
     for (const std::string name : {"intact", "1"}) {
-        const auto info = backup_data_directory(directory / name, directory / (name + ".backup"));
+        const auto info =
+            backup_data_directory(directory.path() / name, directory.path() / (name + "b"));
         ASSERT_TRUE(info) << name << ": " << info.error().context;
         EXPECT_EQ(info->possible_loss, name != "intact");
     }
