@@ -198,7 +198,11 @@ void Replica::stage(const Caller& caller, wire::Bytes command) {
 /// Group commit without a timer: writes gather while the leader's previous batch is being synced.
 /// Each member then pays for one message, one write and one sync per batch.
 bool Replica::may_propose() const {
-    return !staged_.empty() && (!leads() || core_.log().stable() == core_.log().last());
+    if (staged_.empty() || !leads()) return !staged_.empty();
+    if (core_.log().stable() != core_.log().last()) return false;
+    // A batch much smaller than what is in flight would only queue behind it at the followers.
+    return 2 * staged_.size() >= proposals_.size() ||
+           now() - staged_.front().caller.arrived >= std::chrono::milliseconds(2);
 }
 
 void Replica::propose_staged() {

@@ -196,13 +196,17 @@ TEST_F(ServiceStorage, AnOfflineBackupReportsADamagedTail) {
     launch();
     ASSERT_TRUE(user().put("k", "v").ok());
     static_cast<void>(
-        connect(node().client).call({.op = Op::put, .key = "last key"}, patience()).has_value());
+        connect(node().client)
+            .call(
+                {.op = Op::put, .key = "k", .value = std::string(6000, 'v') + "last key"},
+                patience())
+            .has_value());
     ASSERT_EQ(exit_of(1).code, Errc::io);
     fs::copy(node().data_dir, directory / "intact", fs::copy_options::recursive);
     for (const auto& entry : fs::directory_iterator(node().data_dir + "/wal")) {
         std::string bytes = *read_text_file(entry.path(), Bytes{2U << 20});
         if (const auto at = bytes.find("last key"); at != std::string::npos)
-            std::ofstream(entry.path()) << bytes.replace(at, 1, "L");
+            std::ofstream(entry.path()) << bytes.replace(at - at % 4096, 4096, 4096, '\0');
     }
     for (const std::string name : {"intact", "1"}) {
         const auto info =
