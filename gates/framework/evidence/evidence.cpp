@@ -79,7 +79,9 @@ Result<std::vector<CampaignName>> read_accepted(const fs::path& root) {
 
 bool supersedes(const GateRecord& newer, const GateRecord& older) {
     if (is_grey(older.verdict)) return true;
-    if (is_grey(newer.verdict)) return false;
+    // A verdict does not outlive the method that gave it, once the new method has measured.
+    if (is_grey(newer.verdict))
+        return newer.revision > older.revision && !newer.measurements.empty();
     return newer.verdict != Verdict::pass || newer.sample == "full" || older.sample != "full";
 }
 

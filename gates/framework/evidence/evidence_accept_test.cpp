@@ -26,6 +26,8 @@ class EvidenceAccept : public testing::Test {
         const auto edit = [&](GateRecord& result) {
             result.id = id;
             result.sample = sample;
+            result.revision = revision;
+            if (verdict == Verdict::blocked) result.measurements.clear();
             result.verdict = verdict;
             result.run.dirty = dirty;
             if (verdict != Verdict::pass) result.reason = "the reason";
@@ -53,6 +55,7 @@ class EvidenceAccept : public testing::Test {
     fakes::FakeHistory history;
     Findings findings;
     bool dirty = false;
+    std::uint64_t revision = 1;
 };
 
 TEST_F(EvidenceAccept, KeepsOnlyCampaignsWithALatestResult) {
@@ -71,6 +74,15 @@ TEST_F(EvidenceAccept, NeitherAQuickPassNorAGreyVerdictReplacesAFullResult) {
         record("full", Verdict::denied);
         EXPECT_THAT(accept(), ElementsAre(full));
     }
+}
+
+TEST_F(EvidenceAccept, AnInconclusiveMeasurementReplacesTheVerdictOfAnOlderRevision) {
+    const CampaignName old = record("full", Verdict::pass);
+    revision = 2;
+    record("full", Verdict::blocked);
+    EXPECT_THAT(accept(), ElementsAre(old));
+    const CampaignName measured = record("full", Verdict::unsupported);
+    EXPECT_THAT(accept(), ElementsAre(measured));
 }
 
 TEST_F(EvidenceAccept, AQuickFailureReplacesTheClaimOfAFullPass) {
