@@ -7,12 +7,15 @@
 #include <utility>
 
 #include <sys/eventfd.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #include <promtact/base/assert.hpp>
 #include <promtact/base/directory_lock.hpp>
 #include <promtact/uring/aligned_buffer.hpp>
 #include <promtact/uring/uring_storage.hpp>
+
+#include "sync_folder_internal.hpp"
 
 namespace promtact::uring {
 namespace {
@@ -41,7 +44,11 @@ UringStorage::UringStorage(
       arena_registered_(arena_registered), finished_(options.depth), ring_(std::move(ring)) {
     in_ring_.reserve(options.depth);
     ready_.reserve(options.depth);
+    if (options.fold_syncs && !options.inline_sync)
+        folder_ = std::make_unique<SyncFolder>(options.files);
 }
+
+UringStorage::~UringStorage() = default;
 
 Result<std::unique_ptr<UringStorage>>
 UringStorage::open(const std::filesystem::path& path, const UringStorageOptions& options) {
@@ -139,6 +146,7 @@ bool UringStorage::submit(const IoOp& op) {
 
 void UringStorage::perform_name(const IoOp& op) {
     ++other_calls_;
+    if (folder_) folder_->changed(op.file);
     const std::int64_t result = directory_.perform(op);
     const bool opened = result >= 0 && (op.kind == IoKind::create || op.kind == IoKind::open);
     if (opened) {
@@ -149,6 +157,9 @@ void UringStorage::perform_name(const IoOp& op) {
 }
 
 void UringStorage::start(const IoOp& op) {
+    if (folder_ && is_sync(op.kind)) {
+        if (const auto known = folder_->start_sync(op)) return answer(op.id, *known);
+    }
     started_ = true;
     Operation operation{.registered_file = true, .file = static_cast<int>(op.file), .tag = op.id};
     switch (op.kind) {
@@ -157,6 +168,7 @@ void UringStorage::start(const IoOp& op) {
         break;
     case IoKind::write:
         operation.kind = in_arena(op.data) ? OpKind::write_fixed : OpKind::write;
+        if (folder_ && folder_->start_write(op)) operation.rw_flags = RWF_DSYNC;
         break;
     case IoKind::sync_data:
         operation.kind = OpKind::sync_data;
@@ -188,12 +200,13 @@ void UringStorage::give_up(Error cause) {
 }
 
 void UringStorage::run_inline_syncs() {
-    for (const IoOp& op : std::exchange(inline_syncs_, {})) {
+    for (const IoOp& op : inline_syncs_) {
         ++other_calls_;
         const Result<void> synced = ring_.data_sync(directory_.file(op.file));
         const int sys_errno = synced ? 0 : synced.error().sys_errno;
         ready_.push_back({.id = op.id, .result = synced ? 0 : -(sys_errno != 0 ? sys_errno : EIO)});
     }
+    inline_syncs_.clear();
 }
 
 std::size_t UringStorage::take_ready(std::span<IoDone> done) {
@@ -210,6 +223,7 @@ std::size_t UringStorage::take_finished(std::span<IoDone> done, std::size_t coun
         *at = in_ring_.back();
         in_ring_.pop_back();
         done[i] = {.id = finished_[i].tag, .result = finished_[i].result};
+        if (folder_) folder_->finish(done[i]);
     }
     return count;
 }

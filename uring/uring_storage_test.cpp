@@ -55,6 +55,71 @@ class UringStorageScripted : public ::testing::Test {
     std::unique_ptr<UringStorage> storage;
 };
 
+// Every sequence of 6 steps, against a model of which writes the kernel has made durable.
+TEST_F(UringStorageScripted, AFoldedSyncCoversEveryCompletedChange) {
+    open({.depth = 8, .fold_syncs = true});
+    if (!storage) return;
+    bool dirty = false;
+    std::uint64_t synced = 0;
+    kernel.on_consume = [&](const Operation& operation) {
+        if (operation.kind == OpKind::sync_data) ++synced;
+        if (operation.rw_flags == 0) dirty = operation.kind != OpKind::sync_data;
+    };
+    std::uint64_t id = 1;
+    std::uint64_t asked = 0;
+    const auto sync = [&] {
+        ++asked;
+        EXPECT_TRUE(storage->submit({.id = ++id, .kind = IoKind::sync_data, .file = 1}));
+    };
+    for (unsigned steps = 0; steps < 1U << 12; ++steps) {
+        for (unsigned at = 0; at < 12; at += 2) {
+            const unsigned step = steps >> at & 3U;
+            if (step == 0) write(++id);
+            if (step == 1) sync();
+            if (step >= 2) take();
+            if (step != 3) continue;
+            ASSERT_TRUE(storage->submit({.id = ++id, .kind = IoKind::truncate, .file = 1}));
+            dirty = true;
+        }
+        take();
+        sync();
+        ASSERT_EQ(take(), (Answers{{id, 0}}));
+        ASSERT_FALSE(dirty) << steps;
+        kernel.seen.clear();
+    }
+    EXPECT_LT(synced, asked);
+}
+
+TEST_F(UringStorageScripted, OnlyALoneCompleteWriteReplacesASync) {
+    open({.depth = 8, .fold_syncs = true});
+    if (!storage) return;
+    const auto sync = [&] {
+        EXPECT_TRUE(storage->submit({.id = 9, .kind = IoKind::sync_data, .file = 1}));
+    };
+    const auto kernel_syncs = [&] {
+        take();
+        kernel.seen.clear();
+        sync();
+        EXPECT_EQ(take(), (Answers{{9, 0}}));
+        return kernel.seen.size();
+    };
+    EXPECT_EQ(kernel_syncs(), 1U) << "a file that was just opened";
+    write(2);
+    EXPECT_EQ(kernel_syncs(), 0U);
+    write(2);
+    write(3);
+    sync();
+    EXPECT_EQ(kernel_syncs(), 1U) << "the first sync may have overtaken the writes";
+    kernel.replies = {testing::moves(4096)};
+    write(2);
+    EXPECT_EQ(kernel_syncs(), 1U) << "a short write";
+    kernel.replies = {testing::fails(ENOSPC)};
+    write(2);
+    take();
+    sync();
+    EXPECT_EQ(take(), (Answers{{9, -ENOSPC}}));
+}
+
 TEST_F(UringStorageScripted, HandsOnEveryResultOfTheKernel) {
     open();
     if (!storage) return;

@@ -12,6 +12,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <promtact/base/block_device.hpp>
+#include <promtact/base/disk_watch.hpp>
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/sys.hpp>
 #include <promtact/wal/loop_log.hpp>
@@ -80,6 +82,15 @@ class WalLoop : public ::testing::Test {
     std::unique_ptr<LoopLog> opened{};
     Lsn acknowledged = 0;
 };
+
+TEST_F(WalLoop, EveryCommitOfALoneWriterFlushesTheDisk) {
+    const auto location = locate(where.path());
+    const auto watch = location ? DiskWatch::below(location->device) : location.error();
+    if (!watch || !watch->expects_flushes()) GTEST_SKIP() << "needs a disk that counts flushes";
+    const DiskTraffic before = *watch->read();
+    append_until(200, 1);
+    EXPECT_GE((*watch->read() - before).flushes, 200U);
+}
 
 TEST_F(WalLoop, AcknowledgesInOrderAndWhatItAcknowledgedIsThere) {
     append_until(900, 48);

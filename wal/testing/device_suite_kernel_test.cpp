@@ -14,6 +14,10 @@ namespace {
 std::unique_ptr<StoragePlace> ring_syncs() {
     return std::make_unique<UringPlace>(uring::UringStorageOptions{.event_fd = true});
 }
+std::unique_ptr<StoragePlace> folded_syncs() {
+    return std::make_unique<UringPlace>(
+        uring::UringStorageOptions{.event_fd = true, .fold_syncs = true});
+}
 std::unique_ptr<StoragePlace> inline_syncs() {
     return std::make_unique<UringPlace>(
         uring::UringStorageOptions{.inline_sync = true, .event_fd = true});
@@ -35,6 +39,7 @@ std::vector<Property> where_it_opens(std::unique_ptr<StoragePlace> (*make)()) {
 
 [[maybe_unused]] const int registered[] = {
     register_device_suite("UringStorageConformance", where_it_opens(ring_syncs)),
+    register_device_suite("UringStorageFoldedSyncConformance", where_it_opens(folded_syncs)),
     register_device_suite("UringStorageInlineSyncConformance", where_it_opens(inline_syncs)),
 };
 

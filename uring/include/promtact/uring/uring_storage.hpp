@@ -19,6 +19,8 @@
 
 namespace promtact::uring {
 
+class SyncFolder;
+
 struct UringStorageOptions {
     std::uint32_t depth = 64; // 1..4096
     std::uint32_t files = 16; // file numbers are below this, 1..1024; they are registered
@@ -33,6 +35,10 @@ struct UringStorageOptions {
     bool event_fd = false; // offer event_fd()
     bool read_only = false;
     RingOptions ring{}; // entries is raised to depth
+    /// Gives RWF_DSYNC to a small write to a file that is otherwise durable, and answers the next
+    /// sync_data without I/O. For callers that sync after nearly every write, and that write each
+    /// file through one number. After such a write has failed, every sync fails.
+    bool fold_syncs = false;
 };
 
 /// Files are opened for direct I/O: memory, offsets and lengths are multiples of 4096. Requests
@@ -54,6 +60,7 @@ class UringStorage final : public Storage {
     UringStorage(
         StorageDirectory directory, Ring ring, const UringStorageOptions& options,
         UniqueFd event_fd, bool arena_registered);
+    ~UringStorage() override;
 
     [[nodiscard]] StorageLimits limits() const override;
     [[nodiscard]] bool submit(const IoOp& op) override;
@@ -94,7 +101,8 @@ class UringStorage final : public Storage {
     std::vector<Finished> finished_;
     std::optional<Error> broken_{};
     std::uint64_t other_calls_ = 0;
-    Ring ring_; // last: it ends before the files do
+    std::unique_ptr<SyncFolder> folder_; // with options.fold_syncs
+    Ring ring_;                          // last: it ends before the files do
 };
 
 } // namespace promtact::uring
