@@ -106,10 +106,12 @@ int run(const WalBenchOptions& options, std::span<const std::string> words) {
          .after_row = show_progress,
          .after_store = show_store});
     if (!comparison) return refused(comparison.error());
+    std::vector<std::string> typed{"bench"};
+    typed.insert(typed.end(), words.begin(), words.end());
     std::vector<gates::GateRecord> records{bench::wal_record(
         *comparison, *version,
         {.directory = options.common.directory,
-         .run = started.finish("wal", words, options.common.seed_value),
+         .run = started.finish("wal", typed, options.common.seed_value),
          .parameters = {{"pairs", options.pairs}, {"scale", options.scale}}})};
     const int code = bench_exit_code(records);
     const int printed = bench_conclude(
