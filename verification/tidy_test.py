@@ -9,6 +9,7 @@ import sys
 import tempfile
 import unittest
 from pathlib import Path
+from unittest import mock
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(Path(__file__).resolve().parent))
@@ -199,6 +200,15 @@ def write(root, files):
             target.write_text(text)
 
 
+def need_or_skip(program):
+    """`make test` installs no linter, so a missing one skips its cases."""
+    found = shutil.which(program)
+    if not found:
+        raise unittest.SkipTest(f"needs {program}")
+    return found
+
+
+@mock.patch.object(tools, "need", need_or_skip)
 class Rules(unittest.TestCase):
     def setUp(self):
         self.root = Path(tempfile.mkdtemp(prefix="promtact-tidy-"))
@@ -375,4 +385,5 @@ class Changed(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    result = unittest.main(exit=False).result
+    sys.exit(1 if not result.wasSuccessful() else 77 if result.skipped else 0)

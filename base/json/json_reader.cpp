@@ -257,6 +257,10 @@ bool acceptable(std::string_view text, JsonProblems& problems, const JsonLimits&
         problems.add({}, "is UTF-16; save it as UTF-8");
         return false;
     }
+    if (text.empty()) { // the parser's message for this depends on its version
+        problems.add({1, 1}, "unexpected end of input: there is no content");
+        return false;
+    }
     // The lexer takes a zero byte for the end of the input and would ignore what follows.
     if (const auto zero = text.find('\0'); zero != std::string_view::npos) {
         problems.add(position_of(text, zero), "contains a zero byte");

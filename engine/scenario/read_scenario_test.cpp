@@ -63,6 +63,12 @@ TEST(ReadScenario, TakesAFileOfTheReferenceUnchanged) {
     EXPECT_EQ(split.column, 14U);
 }
 
+TEST(ReadScenario, NamesTheUnitOfAProbabilityGivenAsAFraction) {
+    EXPECT_THAT(
+        refusal(with_faults(R"({"type": "loss", "probability": 0.1})")),
+        HasSubstr("parts per million"));
+}
+
 TEST(ReadScenario, AcceptsAnIntegerSeedOf64Bits) {
     const auto with = [](const std::string& seed) {
         return read_scenario(R"({"nodes": 1, "steps": 1, "seed": )" + seed + "}", "file");

@@ -88,8 +88,12 @@ void follower_appends_64_entries_of_128_bytes(benchmark::State& state) {
         for (const Message& message : messages) {
             node.core.step(message);
             ++steps;
-            while (node.core.has_output())
-                node.turn([](const Message& answer) { benchmark::DoNotOptimize(answer.index); });
+            while (node.core.has_output()) {
+                node.turn([](const Message& answer) {
+                    Index index = answer.index;
+                    benchmark::DoNotOptimize(index);
+                });
+            }
         }
         state.PauseTiming();
         node.compact();
