@@ -17,7 +17,7 @@ namespace {
 constexpr std::uint64_t shared_disk_sync_ns_max = 4'000'000;
 constexpr std::uintmax_t node_storage_bytes = std::uintmax_t{256} << 20;
 
-Result<std::uint64_t> median_sync_ns(const std::filesystem::path& directory) {
+Result<std::uint64_t> fastest_sync_ns(const std::filesystem::path& directory) {
     PROMTACT_TRY_ASSIGN(const ScratchFile file, ScratchFile::create(directory));
     const MonotonicClock clock;
     std::array<std::uint64_t, 5> samples{};
@@ -27,8 +27,7 @@ Result<std::uint64_t> median_sync_ns(const std::filesystem::path& directory) {
             return Error::from_errno(errno, "write in " + directory.string());
         sample = clock.now_ns() - begin;
     }
-    std::ranges::sort(samples);
-    return samples[samples.size() / 2];
+    return std::ranges::min(samples); // the others may include a wait for the CPU
 }
 
 } // namespace
@@ -36,7 +35,7 @@ Result<std::uint64_t> median_sync_ns(const std::filesystem::path& directory) {
 Result<NodeStorage> make_node_storage(const std::filesystem::path& parent) {
     std::filesystem::path place = parent.empty() ? "." : parent;
     std::string remark;
-    PROMTACT_TRY_ASSIGN(const std::uint64_t sync_ns, median_sync_ns(place));
+    PROMTACT_TRY_ASSIGN(const std::uint64_t sync_ns, fastest_sync_ns(place));
     if (sync_ns > shared_disk_sync_ns_max) {
         const std::string why = "a synced write takes " + duration_text(sync_ns) + " on this disk";
         place = "/dev/shm";
