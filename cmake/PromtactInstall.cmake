@@ -34,6 +34,9 @@ function(promtact_write_pkg_config name links)
     endif()
   endforeach()
   list(JOIN requires " " requires)
+  if(name STREQUAL "sim_libc")
+    string(PREPEND libs "-Wl,--undefined=promtact_sim_libc ")
+  endif()
   set(PROMTACT_PC_NAME "promtact-${name}")
   set(PROMTACT_PC_LIBS "${libs}")
   set(PROMTACT_PC_REQUIRES "${requires}")
@@ -41,8 +44,9 @@ function(promtact_write_pkg_config name links)
   install(FILES "${PROJECT_BINARY_DIR}/pc/promtact-${name}.pc" DESTINATION "${CMAKE_INSTALL_LIBDIR}/pkgconfig")
 endfunction()
 
-# promtact.pc: everything this build installed.
+# promtact.pc: everything this build installed, except sim_libc.
 function(promtact_write_umbrella_pkg_config libraries)
+  list(REMOVE_ITEM libraries sim_libc) # it replaces functions of the C library, so it must be asked for
   list(TRANSFORM libraries PREPEND "promtact-")
   list(JOIN libraries " " PROMTACT_PC_REQUIRES)
   set(PROMTACT_PC_NAME promtact)

@@ -54,6 +54,11 @@ Result<void> PortProgram::attach(const AttachTarget& port, std::uint32_t node) {
     return {};
 }
 
+Result<void> PortProgram::attach_clients(const AttachTarget& port, std::uint32_t node) {
+    SharedWord(table().clients).store(node);
+    return attach(port, node);
+}
+
 void PortProgram::divert_to(std::uint32_t interface_index) noexcept {
     SharedWord(table().tap_index).store(interface_index);
 }

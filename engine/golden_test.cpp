@@ -60,15 +60,31 @@ std::vector<Golden> goldens() {
     };
     RunConfig index = all;
     index.key = DecisionKey::index;
+    RunConfig no_copies = all;
+    no_copies.duplicate = {};
+    std::erase_if(no_copies.faults, [](const Fault& f) { return f.kind == FaultKind::duplicate; });
+    RunConfig no_holds = all;
+    std::erase_if(no_holds.faults, [](const Fault& f) {
+        return f.kind == FaultKind::delay || f.kind == FaultKind::reorder ||
+               f.kind == FaultKind::rate;
+    });
     return {
         {.name = "quiet", .config = {.seed = 1}, .trace = "34bdbc80111c0996a11c1afead6089a4"},
         {.name = "lossy",
          .config = {.seed = 0x4A2C, .drop = Ppm(50'000), .max_delay = {5}},
          .trace = "fb8c917f967d8f75a7991a4d43d79862"},
+        {.name = "every fault but duplicates",
+         .config = no_copies,
+         .ring = {.nodes = 7, .hops = 2},
+         .trace = "34f13c92ee874c4a83f751a9657b0691"},
+        {.name = "every fault but those that hold messages back",
+         .config = no_holds,
+         .ring = {.nodes = 7, .hops = 2},
+         .trace = "8c164d5126d7c1f017ec5e833549f178"},
         {.name = "every fault",
          .config = all,
          .ring = {.nodes = 7, .hops = 2},
-         .trace = "30dae1c6544837aa0e00dda76d4e3be7"},
+         .trace = "ccee25cb402d73937b798cdb21a89f37"},
         {.name = "every fault, by index",
          .config = index,
          .ring = {.nodes = 7, .hops = 2},

@@ -18,8 +18,24 @@ if(TARGET promtact_raft_store)
   promtact_script_test(RaftGroup.GoesOnFromItsFiles LABELS unit
     COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/raft_group_test.sh" "$<TARGET_FILE:example_raft_group>")
 endif()
+add_subdirectory(queue_service)
 promtact_executable(example_ping SOURCES ping/ping.cpp DEPENDS promtact::engine)
 promtact_script_test(Ping.GetsItsAnswers COMMAND example_ping LABELS unit)
+
+find_package(PkgConfig QUIET)
+if(PKG_CONFIG_FOUND)
+  pkg_check_modules(LIBRAFT QUIET IMPORTED_TARGET raft>=0.15 raft<0.16) # its header and its bug
+endif()
+set(libraft_sim "")
+if(LIBRAFT_FOUND)
+  promtact_executable(libraft_sim SOURCES libraft/main.cpp DEPENDS promtact::sim_main)
+  target_link_libraries(libraft_sim PRIVATE PkgConfig::LIBRAFT)
+  set(libraft_sim "$<TARGET_FILE:libraft_sim>")
+endif()
+if(NOT PROMTACT_SANITIZE) # the sweep is many times slower there
+  promtact_script_test(Libraft.ASwarmSweepFindsItsLostWrite LABELS unit sim
+    COMMAND python3 examples/libraft/sweep_test.py ${libraft_sim})
+endif()
 
 # The documented workflows, end to end.
 function(promtact_workflow_tests label)

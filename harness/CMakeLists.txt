@@ -41,6 +41,7 @@ if(PROMTACT_KERNEL)
        commands/bench_common.cpp
        commands/chaos.cpp
        commands/chaos_link.cpp
+       commands/chaos_search.cpp
        commands/client/bench_service.cpp
        commands/evidence.cpp
        commands/evidence_run.cpp
@@ -73,7 +74,7 @@ if(PROMTACT_KERNEL)
   list(APPEND sources git_history.cpp)
   add_subdirectory(bench)
   list(APPEND units promtact::ebpf promtact::netns promtact::uring)
-  set(catalog promtact::gate_catalog promtact::gate_peer promtact::chaos promtact::durability)
+  set(catalog promtact::gate_catalog promtact::gate_peer promtact::chaos promtact::chaos_search promtact::durability)
   set(bench promtact::harness_bench)
   set(tests probe/report_test.cpp probe/sources_test.cpp)
   set(kernel_tests git_history_test.cpp probe/probe_kernel_test.cpp)

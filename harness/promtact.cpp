@@ -44,7 +44,9 @@ std::span<const Command> commands() {
             {"uring-bench", "measure durable writes to a file", "promtact-uring-bench",
              run_uring_bench},
 #endif
-            {"check", "check a client history for linearizability", "", run_check},
+            {"check",
+             "check a client history for linearizability, lost writes or isolation anomalies", "",
+             run_check},
             {"backup", "create, verify or restore a backup of a cluster", "promtact-backup",
              run_backup},
             {"cluster", "start, kill or stop the nodes of a local cluster", "", run_cluster},

@@ -25,8 +25,8 @@ class SyncFolder {
     }
 
     /// Notes a write and returns whether to give it RWF_DSYNC.
-    bool start_write(const IoOp& op) {
-        const bool folded = files_[op.file].clean && op.data.size() <= folded_bytes_max;
+    bool start_write(const IoOp& op, bool may_fold) {
+        const bool folded = may_fold && files_[op.file].clean && op.data.size() <= folded_bytes_max;
         changed(op.file);
         if (folded) files_[op.file].cleaner = {op.id, static_cast<std::int64_t>(op.data.size())};
         writes_.push_back({op.id, op.file, folded});

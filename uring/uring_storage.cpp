@@ -44,8 +44,7 @@ UringStorage::UringStorage(
       arena_registered_(arena_registered), finished_(options.depth), ring_(std::move(ring)) {
     in_ring_.reserve(options.depth);
     ready_.reserve(options.depth);
-    if (options.fold_syncs && !options.inline_sync)
-        folder_ = std::make_unique<SyncFolder>(options.files);
+    if (options.fold_syncs) folder_ = std::make_unique<SyncFolder>(options.files);
 }
 
 UringStorage::~UringStorage() = default;
@@ -168,7 +167,8 @@ void UringStorage::start(const IoOp& op) {
         break;
     case IoKind::write:
         operation.kind = in_arena(op.data) ? OpKind::write_fixed : OpKind::write;
-        if (folder_ && folder_->start_write(op)) operation.rw_flags = RWF_DSYNC;
+        if (folder_ && folder_->start_write(op, !options_.inline_sync))
+            operation.rw_flags = RWF_DSYNC;
         break;
     case IoKind::sync_data:
         operation.kind = OpKind::sync_data;
@@ -199,14 +199,37 @@ void UringStorage::give_up(Error cause) {
     in_ring_.clear();
 }
 
-void UringStorage::run_inline_syncs() {
-    for (const IoOp& op : inline_syncs_) {
-        ++other_calls_;
-        const Result<void> synced = ring_.data_sync(directory_.file(op.file));
-        const int sys_errno = synced ? 0 : synced.error().sys_errno;
-        ready_.push_back({.id = op.id, .result = synced ? 0 : -(sys_errno != 0 ? sys_errno : EIO)});
+IoDone UringStorage::sync_now(const IoOp& op) {
+    if (folder_) {
+        if (const auto known = folder_->start_sync(op)) return {.id = op.id, .result = *known};
     }
+    ++other_calls_;
+    const Result<void> synced = ring_.data_sync(directory_.file(op.file));
+    const int sys_errno = synced ? 0 : synced.error().sys_errno;
+    const IoDone done{.id = op.id, .result = synced ? 0 : -(sys_errno != 0 ? sys_errno : EIO)};
+    if (folder_) folder_->finish(done);
+    return done;
+}
+
+void UringStorage::run_inline_syncs() {
+    for (const IoOp& op : inline_syncs_)
+        ready_.push_back(sync_now(op));
     inline_syncs_.clear();
+}
+
+std::optional<IoDone> UringStorage::perform(const IoOp& op) {
+    const bool idle = in_ring_.empty() && inline_syncs_.empty() && ready_.empty();
+    const bool offered = op.kind == IoKind::write || op.kind == IoKind::sync_data;
+    if (!idle || !offered || broken_ || options_.read_only || !is_valid(op)) return std::nullopt;
+    if (op.kind == IoKind::sync_data) return sync_now(op);
+    ++other_calls_;
+    const iovec data{op.data.data(), op.data.size()};
+    const int flags = folder_ && folder_->start_write(op, true) ? RWF_DSYNC : 0;
+    const ssize_t written =
+        ::pwritev2(directory_.file(op.file), &data, 1, static_cast<off_t>(op.offset), flags);
+    const IoDone done{.id = op.id, .result = written < 0 ? -errno : written};
+    if (folder_) folder_->finish(done);
+    return done;
 }
 
 std::size_t UringStorage::take_ready(std::span<IoDone> done) {

@@ -120,6 +120,29 @@ TEST_F(UringStorageScripted, OnlyALoneCompleteWriteReplacesASync) {
     EXPECT_EQ(take(), (Answers{{9, -ENOSPC}}));
 }
 
+TEST_F(UringStorageScripted, PerformFoldsASyncOnlyIfEveryEarlierWriteIsDurable) {
+    open({.depth = 8, .inline_sync = true, .fold_syncs = true});
+    if (!storage) return;
+    const IoOp lone{.id = 2, .kind = IoKind::write, .file = 1, .data = data()};
+    const auto calls_of_a_commit = [&] {
+        const std::uint64_t before = storage->system_calls();
+        EXPECT_EQ(storage->perform(lone).value_or(IoDone{}).result, 8192);
+        const auto synced = storage->perform({.id = 3, .kind = IoKind::sync_data, .file = 1});
+        EXPECT_TRUE(synced && synced->id == 3 && synced->result == 0);
+        return storage->system_calls() - before;
+    };
+    EXPECT_EQ(calls_of_a_commit(), 2U) << "a file that was just opened";
+    EXPECT_EQ(calls_of_a_commit(), 1U);
+    EXPECT_EQ(std::filesystem::file_size(where.path() / "f"), 8192U);
+
+    ASSERT_TRUE(write(4));
+    EXPECT_FALSE(storage->perform(lone)) << "a request is in flight";
+    EXPECT_EQ(take(), (Answers{{4, 8192}}));
+    EXPECT_EQ(calls_of_a_commit(), 2U) << "the write through the ring is not durable yet";
+    EXPECT_FALSE(storage->perform({.id = 5, .kind = IoKind::truncate, .file = 1}));
+    EXPECT_FALSE(storage->perform({.id = 6, .kind = IoKind::write, .file = 2, .data = data()}));
+}
+
 TEST_F(UringStorageScripted, HandsOnEveryResultOfTheKernel) {
     open();
     if (!storage) return;

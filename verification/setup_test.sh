@@ -29,7 +29,7 @@ expect 1 'missing: dpkg 9999 or later' --for lint
 expect 2 'takes build, test or lint' --for gates
 
 # A server that already has a systemd unit is left alone.
-echo 'etcd-server 9999 build required a server' >>"$list"
+printf '%s 9999 build required a server\n' etcd-server nats-server postgresql-15 >>"$list"
 ln -s /bin/false "$tools/systemctl"
 PATH=$tools:$PATH expect 1 'missing: etcd-server' --for build
 ln -sf /bin/true "$tools/systemctl"

@@ -4,6 +4,7 @@
 
 #include <gtest/gtest.h>
 
+#include <promtact/base/choice.hpp>
 #include <promtact/base/crash_images.hpp>
 
 namespace promtact::disk {
@@ -133,6 +134,31 @@ TEST(DiskModel, AboveTheLimitTheNamedSubsetsAreVisited) {
     disk.images(options);
 
     EXPECT_EQ(disk.visited, 2U * 21 + 2U * 20 + 190 + 100);
+}
+
+TEST(DiskModel, TheImageBeforeTheLastSyncIsWhatWasDurableThen) {
+    Fixture disk;
+    DiskModel& model = disk.model;
+    model.complete(model.sync(disk.file), true);
+    Image expected = model.durable();
+    const ChoiceStream choices(1, user_purpose(0), 0);
+    for (std::uint64_t round = 0; round < 1000; ++round) {
+        const std::uint64_t kind = choices.below({2 * round}, 8);
+        const std::uint64_t at = choices.below({2 * round + 1}, 2000);
+        std::uint32_t file = model.lookup("t");
+        if (file == DiskModel::npos) model.complete(model.create("t", file));
+        if (kind < 2) model.complete(model.write(file, at, filled(600, static_cast<int>(round))));
+        if (kind == 2) model.complete(model.resize(file, at));
+        if (kind == 3) model.complete(model.rename("t", "f"));
+        if (kind == 4) model.decay(file, 0, 1);
+        if (kind < 5) continue;
+        const bool good = at % 20 != 0;
+        if (good) expected = model.durable();
+        model.complete(model.sync(kind == 5 ? DiskModel::npos : file), good);
+        expected.files.resize(model.durable().files.size());
+        ASSERT_TRUE(model.before_last_sync().files == expected.files) << round;
+        ASSERT_TRUE(model.before_last_sync().links == expected.links) << round;
+    }
 }
 
 TEST(DiskPool, RollbackForgetsWhatWasAddedAfter) {

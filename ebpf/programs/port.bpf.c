@@ -13,15 +13,21 @@
 #include "skb.bpf.h"
 
 #define CATCH_UP_MAX 256
+#define COPY_BIT (1ULL << 63) /* engine::copy_bit */
+#define IPV4_SOURCE_OFFSET 12
+#define TCP_SEQUENCE_OFFSET 4
 #define TCP_FLAGS_OFFSET 13
+#define TCP_CHECK_OFFSET 16
+#define TCP_FIN 0x01
 #define TCP_SYN 0x02
+#define TCP_RST 0x04
 #define TCP_ACK 0x10
 #define KIND(name) table.of_kind[PROMTACT_RULE_##name]
 #define ONCE(word) (*(volatile __u64*)&(word))
 
 struct promtact_port_table table;
 
-/* Interface index of a port -> node id. The clients' port is absent. */
+/* Interface index of a port -> node id. The clients' port is absent unless a rule needs it. */
 struct {
     __uint(type, BPF_MAP_TYPE_HASH);
     __uint(max_entries, PROMTACT_PORT_NODES);
@@ -64,14 +70,25 @@ __noinline int in_bad_state(__u64 slot, __u64 link, __u64 index) {
     return chain & 1;
 }
 
-__noinline int is_syn(struct __sk_buff* skb) {
+/* 0 if the packet is not TCP. */
+__noinline int tcp_flags(struct __sk_buff* skb) {
     struct packet packet = {};
     __u8 flags = 0;
     pull_headers(skb);
     parse((void*)(long)skb->data, (void*)(long)skb->data_end, &packet);
     if (packet.protocol != IPPROTO_TCP || packet.is_later_fragment) return 0;
     if (bpf_skb_load_bytes(skb, packet.transport + TCP_FLAGS_OFFSET, &flags, 1)) return 0;
-    return (flags & (TCP_SYN | TCP_ACK)) == TCP_SYN;
+    return flags;
+}
+
+static __always_inline int is_syn(struct __sk_buff* skb) {
+    return (tcp_flags(skb) & (TCP_SYN | TCP_ACK)) == TCP_SYN;
+}
+
+/* Whether the segment neither opens nor closes its connection. */
+static __always_inline int can_reset(struct __sk_buff* skb) {
+    return skb->protocol == bpf_htons(ETH_P_IP) &&
+           (tcp_flags(skb) & (TCP_FIN | TCP_SYN | TCP_RST | TCP_ACK)) == TCP_ACK;
 }
 
 __noinline int rule_hits(struct __sk_buff* skb, __u64 rules, __u64 slot, __u64 link, __u64 index) {
@@ -89,6 +106,8 @@ __noinline int rule_hits(struct __sk_buff* skb, __u64 rules, __u64 slot, __u64 l
             in_bad_state(slot, link, index) ? rule->bad_ppm : rule->ppm);
     case PROMTACT_RULE_SYN:
         return is_syn(skb) && chance(rule, PROMTACT_PURPOSE_LOSS, link, index, rule->ppm);
+    case PROMTACT_RULE_RESET:
+        return chance(rule, PROMTACT_PURPOSE_LOSS, link, index, rule->ppm) && can_reset(skb);
     case PROMTACT_RULE_MTU:
         return skb->len - ETH_HLEN > rule->largest;
     case PROMTACT_RULE_DUPLICATE:
@@ -121,9 +140,18 @@ __noinline int count_fired(__u64 rules) {
     return any;
 }
 
+/* The corrupt rules that leave the checksum wrong, so that the receiver drops the packet. */
+__noinline __u64 detected_among(__u64 rules) {
+    __u64 detected = 0;
+    for (__u64 slot = 0; slot < PROMTACT_PORT_RULES && rules >> slot; ++slot)
+        detected |= (__u64)(table.rules[slot].repair_checksum ^ 1) << slot;
+    return detected & rules;
+}
+
 /* Returns whether to drop: detected damage to a packet without payload is damage to its header. */
 __noinline int corrupt(struct __sk_buff* skb, __u64 rules, __u64 link, __u64 index) {
-    const struct promtact_rule* rule = &table.rules[lowest_slot(rules)];
+    const __u64 detected = detected_among(rules);
+    const struct promtact_rule* rule = &table.rules[lowest_slot(detected ? detected : rules)];
     const __u64 stream = stream_of(rule, PROMTACT_PURPOSE_CORRUPT_BIT, link);
     struct packet packet = {};
     pull_headers(skb);
@@ -135,20 +163,43 @@ __noinline int corrupt(struct __sk_buff* skb, __u64 rules, __u64 link, __u64 ind
     return !flipped;
 }
 
-static __always_inline void duplicate(struct __sk_buff* skb, __u64 rules, __u32 from) {
+/* Sends a copy on at once. The mark says that it has been decided. */
+static __always_inline long copy_to_port(struct __sk_buff* skb, __u32 from) {
     skb->mark = from;
-    if (bpf_clone_redirect(skb, skb->ifindex, 0) < 0) {
+    const long failed = bpf_clone_redirect(skb, skb->ifindex, 0);
+    skb->mark = 0;
+    return failed;
+}
+
+static __always_inline long
+append(struct __sk_buff* skb, const struct promtact_relay_trailer* trailer) {
+    const __u32 length = skb->len;
+    return bpf_skb_change_tail(skb, length + sizeof *trailer, 0) ||
+           bpf_skb_store_bytes(skb, length, trailer, sizeof *trailer, 0);
+}
+
+/* The relay holds the copy back like any other packet. The second of the two has its own draws. */
+static __always_inline long
+copy_to_relay(struct __sk_buff* skb, struct promtact_relay_trailer* trailer) {
+    const __u32 length = skb->len;
+    if (append(skb, trailer)) return -1;
+    __sync_fetch_and_add(&table.diverted, 1);
+    const long failed = bpf_clone_redirect(skb, table.tap_index, 0);
+    trailer->index |= COPY_BIT;
+    return bpf_skb_change_tail(skb, length, 0) ? -1 : failed;
+}
+
+static __always_inline void
+duplicate(struct __sk_buff* skb, __u64 rules, struct promtact_relay_trailer* trailer) {
+    if ((trailer->rules ? copy_to_relay(skb, trailer) : copy_to_port(skb, trailer->from)) < 0) {
         __sync_fetch_and_add(&table.errors, 1);
     } else {
         count_fired(rules);
     }
-    skb->mark = 0;
 }
 
 static __always_inline int divert(struct __sk_buff* skb, struct promtact_relay_trailer* trailer) {
-    const __u32 length = skb->len;
-    if (bpf_skb_change_tail(skb, length + sizeof *trailer, 0) ||
-        bpf_skb_store_bytes(skb, length, trailer, sizeof *trailer, 0)) {
+    if (append(skb, trailer)) {
         __sync_fetch_and_add(&table.errors, 1);
         return TC_ACT_SHOT;
     }
@@ -156,11 +207,52 @@ static __always_inline int divert(struct __sk_buff* skb, struct promtact_relay_t
     return bpf_redirect(table.tap_index, 0);
 }
 
+/* Exchanges two adjacent fields, which leaves every checksum valid. */
+static __always_inline long swap_fields(struct __sk_buff* skb, __u32 offset, __u32 size) {
+    __u8 both[2 * ETH_ALEN] = {};
+    return bpf_skb_load_bytes(skb, offset, both, 2 * size) ||
+           bpf_skb_store_bytes(skb, offset, both + size, size, 0) ||
+           bpf_skb_store_bytes(skb, offset + size, both, size, 0);
+}
+
+/*
+ * Sends the segment on as a reset, and turns it round into one for its sender. Each end finds the
+ * sequence number that it expects next. Returns whether that worked.
+ */
+__noinline int reset_both_ends(struct __sk_buff* skb, __u32 from, __u32 to) {
+    struct packet packet = {};
+    pull_headers(skb);
+    parse((void*)(long)skb->data, (void*)(long)skb->data_end, &packet);
+    const __u32 tcp = packet.transport;
+    __u16 before = 0; /* the header length and the flags */
+    if (bpf_skb_load_bytes(skb, tcp + TCP_FLAGS_OFFSET - 1, &before, 2)) return 0;
+    const __u16 after = (before & bpf_htons(0xFF00)) | bpf_htons(TCP_RST | TCP_ACK);
+    skb->mark = from;
+    if (bpf_skb_store_bytes(skb, tcp + TCP_FLAGS_OFFSET - 1, &after, 2, 0) ||
+        bpf_l4_csum_replace(skb, tcp + TCP_CHECK_OFFSET, before, after, 2) ||
+        bpf_clone_redirect(skb, skb->ifindex, 0) < 0) {
+        return 0;
+    }
+    skb->mark = to;
+    return !swap_fields(skb, 0, ETH_ALEN) && !swap_fields(skb, ETH_HLEN + IPV4_SOURCE_OFFSET, 4) &&
+           !swap_fields(skb, tcp, 2) && !swap_fields(skb, tcp + TCP_SEQUENCE_OFFSET, 4);
+}
+
+static __always_inline int reset(struct __sk_buff* skb, __u64 rules, __u32 from, __u32 to) {
+    const __u32 senders_port = skb->ingress_ifindex;
+    if (!reset_both_ends(skb, from, to)) {
+        __sync_fetch_and_add(&table.errors, 1);
+        return TC_ACT_SHOT;
+    }
+    count_fired(rules);
+    return bpf_redirect(senders_port, 0);
+}
+
 /* A bridge floods unicast frames until it has learnt their address. Node n's address ends in n. */
 static __always_inline int is_for_another_node(struct __sk_buff* skb, __u32 node) {
     __u8 address[ETH_ALEN] = {};
     bpf_skb_load_bytes(skb, 0, address, ETH_ALEN);
-    return !(address[0] & 1) && address[ETH_ALEN - 1] != node;
+    return !(address[0] & 1) && address[ETH_ALEN - 1] != (node == table.clients ? 0 : node);
 }
 
 SEC("tc")
@@ -181,13 +273,17 @@ int promtact_port(struct __sk_buff* skb) {
     }
     const __u64 index = __sync_fetch_and_add(&table.packets[link], 1);
     const __u64 hits = hits_among(skb, active, link, index);
-    if (count_fired(hits & ~(KIND(DUPLICATE) | KIND(CORRUPT) | KIND(RELAY)))) return TC_ACT_SHOT;
-    if (hits & KIND(DUPLICATE)) duplicate(skb, hits & KIND(DUPLICATE), from);
-    if (hits & KIND(CORRUPT) && corrupt(skb, hits & KIND(CORRUPT), link, index)) return TC_ACT_SHOT;
-    if (!(hits & KIND(RELAY))) return NO_OPINION;
+    const __u64 not_drops = KIND(DUPLICATE) | KIND(CORRUPT) | KIND(RESET) | KIND(RELAY);
+    if (count_fired(hits & ~not_drops)) return TC_ACT_SHOT;
+    if (hits & KIND(RESET)) return reset(skb, hits & KIND(RESET), from, to);
     struct promtact_relay_trailer trailer = {
         hits & KIND(RELAY), index, bpf_ktime_get_ns(), from, to};
-    return divert(skb, &trailer);
+    const __u64 damage = hits & KIND(CORRUPT);
+    /* As in the simulator, a packet that its checksum will drop leaves no copy. */
+    if (hits & KIND(DUPLICATE) && !detected_among(damage))
+        duplicate(skb, hits & KIND(DUPLICATE), &trailer);
+    if (damage && corrupt(skb, damage, link, index)) return TC_ACT_SHOT;
+    return trailer.rules ? divert(skb, &trailer) : NO_OPINION;
 }
 
 char promtact_license[] SEC("license") = "GPL";

@@ -19,7 +19,8 @@ namespace promtact::scenario {
 struct FaultContext {
     std::uint64_t nodes = 0; // 0: not known, its own problem is noted already
     std::uint64_t steps = 0;
-    bool roles = false; // whether "leader" and the like may stand for node ids
+    bool roles = false;  // whether "leader" and the like may stand for node ids
+    bool kernel = false; // whether the scenario is read for a real cluster
 };
 
 /// One entry of "faults".

@@ -6,7 +6,7 @@
 
 #include <promtact/base/durations.hpp>
 #include <promtact/base/numbers.hpp>
-#include <promtact/scenario/roles.hpp>
+#include <promtact/scenario/kernel.hpp>
 
 #include "fault_fields_internal.hpp"
 
@@ -44,6 +44,7 @@ class FaultReader {
         fault_.params = default_params(*kind);
         read_window();
         read_nodes();
+        read_process();
         read_params();
         object_.finish();
         return fault_;
@@ -71,7 +72,7 @@ class FaultReader {
             for (const NodeId node : fault_.a) {
                 if (std::find(fault_.b.begin(), fault_.b.end(), node) != fault_.b.end()) {
                     object_.complain(
-                        "b", "has node " + node_name(node) + ", which is on both sides");
+                        "b", "has node " + host_word(node) + ", which is on both sides");
                 }
             }
         }
@@ -103,7 +104,24 @@ class FaultReader {
         return nodes;
     }
     void add_node(const JsonValue& item, std::vector<NodeId>& nodes) {
-        scenario::add_node(item, context_, nodes, problems_);
+        if (item.text != "clients") return scenario::add_node(item, context_, nodes, problems_);
+        const bool on_network =
+            fault_.kind == FaultKind::isolate || !node_fields(fault_.kind).b.empty();
+        if (!on_network) {
+            problems_.add(item.at, R"("clients" works only in network faults)");
+        } else if (!context_.kernel) {
+            problems_.add(item.at, R"("clients" is supported only by promtact chaos)");
+        } else if (std::ranges::count(nodes, clients_host) > 0) {
+            problems_.add(item.at, R"("clients" is named twice)");
+        } else {
+            nodes.push_back(clients_host);
+        }
+    }
+    void read_process() {
+        const std::string& type = value_.find("type")->text;
+        if (type != "crash" && type != "restart" && type != "pause") return;
+        if (object_.optional_string("process") && !context_.kernel)
+            object_.complain("process", "is supported only by promtact chaos");
     }
 
     // --- values ---

@@ -4,6 +4,7 @@
 
 #include <promtact/base/durations.hpp>
 #include <promtact/base/numbers.hpp>
+#include <promtact/scenario/kernel.hpp>
 #include <promtact/scenario/read_scenario.hpp>
 
 #include "fault_fields_internal.hpp"
@@ -19,8 +20,8 @@ constexpr std::size_t file_max = std::size_t{4} << 20;
 
 class ScenarioReader {
   public:
-    ScenarioReader(const JsonValue& value, JsonProblems& problems)
-        : problems_(problems), object_(value, problems) {}
+    ScenarioReader(const JsonValue& value, JsonProblems& problems, bool kernel)
+        : problems_(problems), object_(value, problems), kernel_(kernel) {}
 
     Scenario run() {
         scenario_.name = object_.optional_string("name").value_or("");
@@ -105,6 +106,8 @@ class ScenarioReader {
         if (value == nullptr) return;
         ObjectReader fields(*value, problems_);
         Workload workload;
+        workload.type = fields.optional_string("type").value_or("");
+        workload.consistency = fields.optional_string("consistency").value_or("");
         workload.clients =
             static_cast<std::uint32_t>(fields.optional_u64("clients", 1, 1000).value_or(1));
         workload.keys =
@@ -164,7 +167,7 @@ class ScenarioReader {
             return problems_.add(value->at, "more than " + std::to_string(faults_max) + " faults");
         }
         const FaultContext context{
-            .nodes = scenario_.nodes, .steps = scenario_.steps, .roles = true};
+            .nodes = scenario_.nodes, .steps = scenario_.steps, .roles = true, .kernel = kernel_};
         for (const JsonValue& item : value->children) {
             if (item.kind != JsonKind::object) {
                 problems_.add(
@@ -193,19 +196,28 @@ class ScenarioReader {
 
     JsonProblems& problems_;
     ObjectReader object_;
+    bool kernel_;
     Scenario scenario_{};
 };
 
-} // namespace
-
-Scenario read_scenario(const JsonValue& value, JsonProblems& problems) {
+Scenario read_for_runner(const JsonValue& value, JsonProblems& problems, bool kernel) {
     if (value.kind != JsonKind::object) {
         problems.add(
             value.at, "a scenario is an object, not " + std::string(to_string(value.kind)));
         return {};
     }
     require_printable(value, problems);
-    return ScenarioReader(value, problems).run();
+    return ScenarioReader(value, problems, kernel).run();
+}
+
+} // namespace
+
+Scenario read_scenario(const JsonValue& value, JsonProblems& problems) {
+    return read_for_runner(value, problems, false);
+}
+
+Scenario read_kernel_scenario(const JsonValue& value, JsonProblems& problems) {
+    return read_for_runner(value, problems, true);
 }
 
 Result<Scenario> read_scenario(std::string_view text, std::string_view source) {

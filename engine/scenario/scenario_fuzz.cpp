@@ -8,6 +8,7 @@
 
 #include <promtact/base/assert.hpp>
 #include <promtact/scenario/read_scenario.hpp>
+#include <promtact/scenario/roles.hpp>
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
     using namespace promtact;
@@ -25,7 +26,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
         PROMTACT_ASSERT(fault.start < fault.end);
         for (const auto* nodes : {&fault.a, &fault.b}) {
             for (const NodeId node : *nodes)
-                PROMTACT_ASSERT(node.value() >= 1 && node.value() <= first->nodes);
+                PROMTACT_ASSERT(node.value() - 1 < first->nodes || scenario::is_role(node));
         }
     }
     const std::string written = scenario::write_scenario(*first);

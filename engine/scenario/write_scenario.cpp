@@ -6,6 +6,7 @@
 
 #include <promtact/base/durations.hpp>
 #include <promtact/base/numbers.hpp>
+#include <promtact/scenario/kernel.hpp>
 #include <promtact/scenario/read_scenario.hpp>
 #include <promtact/scenario/roles.hpp>
 
@@ -22,8 +23,10 @@ void write_nodes(JsonWriter& json, std::string_view name, const std::vector<Node
     if (nodes.empty()) return;
     std::vector<std::string> ids;
     ids.reserve(nodes.size());
-    for (const NodeId node : nodes)
-        ids.push_back(is_role(node) ? '"' + node_name(node) + '"' : node_name(node));
+    for (const NodeId node : nodes) {
+        const bool word = is_role(node) || node == clients_host;
+        ids.push_back(word ? '"' + host_word(node) + '"' : node_name(node));
+    }
     json.literals(name, ids);
 }
 
@@ -144,6 +147,8 @@ void write_settings(JsonWriter& json, const std::vector<Setting>& settings) {
 
 void write_workload(JsonWriter& json, const Workload& workload) {
     json.object("workload");
+    if (!workload.type.empty()) json.field("type", workload.type);
+    if (!workload.consistency.empty()) json.field("consistency", workload.consistency);
     json.field("clients", std::uint64_t{workload.clients});
     json.field("keys", std::uint64_t{workload.keys});
     json.field("reads", std::uint64_t{workload.reads.value});

@@ -6,7 +6,9 @@
 set(PROMTACT_SKELETON_ROWS "")
 foreach(file IN ITEMS CMakeLists.txt README.md cluster.hpp main.cpp protocol.hpp protocol_test.cpp run.hpp
         scenario.json register/CMakeLists.txt register/README.md register/main.cpp register/register.hpp
-        register/scenario.json)
+        register/scenario.json
+        python/README.md python/node.py python/promtact_node.py python/scenario.json
+        chaos/README.md chaos/client.py chaos/scenario.json chaos/server.py)
   set(path "${CMAKE_CURRENT_SOURCE_DIR}/skeleton/${file}.in")
   configure_file("${path}" "skeleton/${file}" COPYONLY) # for the tests
   file(READ "${path}" text)
@@ -20,6 +22,7 @@ foreach(pair IN ITEMS skeleton_files:PROMTACT_SKELETON_ROWS viewer/viewer_page:P
   string(REGEX MATCH "^(.*):(.*)$" pair "${pair}")
   set(value "${${CMAKE_MATCH_2}}")
   file(READ "${CMAKE_MATCH_1}.cpp.in" text)
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${CMAKE_MATCH_1}.cpp.in")
   string(REPLACE "@${CMAKE_MATCH_2}@" "${value}" text "${text}")
   file(GENERATE OUTPUT "${CMAKE_CURRENT_BINARY_DIR}/${CMAKE_MATCH_1}.cpp" CONTENT "${text}")
   list(APPEND embedded "${CMAKE_CURRENT_BINARY_DIR}/${CMAKE_MATCH_1}.cpp")
@@ -36,18 +39,33 @@ promtact_library(sim_main UNIT engine/sim SOURCES
   aim.cpp commands/captured.cpp commands/regress.cpp commands/shard.cpp node/cluster.cpp node/files.cpp node/host.cpp
   crash.cpp crash_handler.cpp crash_probe.cpp disk_recorder.cpp history_report.cpp timeline.cpp
   coverage.cpp host_inputs.cpp liveness_premise.cpp node/invariants.cpp node/fiber.cpp node/read_coverage.cpp
-  DEPENDS promtact::cli promtact::engine promtact::lin promtact::scenario PRIVATE fmt::fmt)
+  node/disk.cpp
+  call_log.cpp model_report.cpp node/calls.cpp workloads.cpp workloads_json.cpp folds.cpp idle_gaps.cpp
+  commands/program_arguments.cpp program/child.cpp program/encoding.cpp program/node.cpp program/protocol.cpp
+  program/run.cpp program/wire.cpp
+  DEPENDS promtact::cli promtact::consistency promtact::engine promtact::lin promtact::scenario PRIVATE fmt::fmt)
 if(TARGET promtact_sim_main)
   target_include_directories(promtact_sim_main PRIVATE "${CMAKE_CURRENT_SOURCE_DIR}")
   # It defines functions of the C library.
   set_source_files_properties(host_inputs.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+  promtact_library(sim_libc UNIT engine/sim SOURCES node/libc.cpp DEPENDS promtact::sim_main)
+  # Often only a shared library calls its functions, which would not draw them from the archive.
+  target_link_options(promtact_sim_libc INTERFACE "LINKER:--undefined=promtact_sim_libc")
+  if(PROMTACT_TESTS)
+    add_library(sim_libc_caller SHARED testing/libc_caller.cpp)
+    promtact_test_settings(sim_libc_caller)
+    target_compile_features(sim_libc_caller PRIVATE cxx_std_20)
+    promtact_test(sim_libc FILES node/libc_test.cpp DEPENDS promtact::sim_libc sim_libc_caller)
+  endif()
+  promtact_bench(sim_node FILES node/ring_bench.cpp DEPENDS promtact::sim_main)
 endif()
 promtact_test(sim FILES clients_test.cpp guide_test.cpp recording_test.cpp search_commands_test.cpp
   search_test.cpp shrink_test.cpp skeleton_test.cpp strategy_test.cpp twin_test.cpp
   DEPENDS promtact::sim_main example_paxos)
 promtact_test(sim KIND slow FILES commands_test.cpp failure_test.cpp sweep_test.cpp
   DEPENDS promtact::sim_main example_paxos)
-promtact_test(sim_node FILES node/node_test.cpp node/coverage_test.cpp DEPENDS promtact::sim_main)
+promtact_test(sim_node FILES node/node_test.cpp node/coverage_test.cpp node/async_test.cpp DEPENDS promtact::sim_main)
+promtact_test(sim_models FILES model_test.cpp readable_test.cpp DEPENDS promtact::sim_main)
 promtact_test(sim_connections FILES node/connected_node_test.cpp DEPENDS promtact::sim_main)
 if(PROMTACT_TOOLS AND NOT PROMTACT_SANITIZE)
   foreach(suite IN ITEMS Launchers OpenMpi)
@@ -56,6 +74,14 @@ if(PROMTACT_TOOLS AND NOT PROMTACT_SANITIZE)
   endforeach()
   promtact_script_test(Tutorial.ItsCommandsWork LABELS consumer slow TIMEOUT 900
     COMMAND python3 engine/sim/tutorial_test.py "${PROJECT_BINARY_DIR}")
+endif()
+promtact_test(sim_program FILES program/wire_test.cpp DEPENDS promtact::sim_main)
+promtact_fuzz(sim program/answer_fuzz.cpp DEPENDS promtact::sim_main)
+if(PROMTACT_TOOLS AND NOT PROMTACT_SANITIZE)
+  foreach(suite IN ITEMS Page Commands Errors Determinism Features)
+    promtact_script_test(NodeProgram.${suite} LABELS unit script sim
+      COMMAND python3 engine/sim/program/program_test.py "$<TARGET_FILE:promtact>" ${suite})
+  endforeach()
 endif()
 promtact_test(sim_explain FILES explain_test.cpp DEPENDS promtact::sim_main)
 promtact_fuzz(sim recording_fuzz.cpp DEPENDS promtact::sim_main)

@@ -6,6 +6,8 @@
 #include <promtact/base/choice.hpp>
 #include <promtact/sim/clients.hpp>
 
+#include "call_log_internal.hpp"
+
 namespace promtact::sim {
 namespace {
 
@@ -47,6 +49,7 @@ Clients::Clients(const Workload& workload, std::uint64_t seed, std::span<const N
 
 void Clients::note(
     const Client& client, HistoryPhase phase, Step now, std::string_view f, std::string value) {
+    if (calls_ != nullptr) return;
     history_.push_back(
         {.client = client.name,
          .op_id = client.open,
@@ -58,6 +61,8 @@ void Clients::note(
 
 /// Whatever it waited for may have happened. Its next operation is another client's.
 void Clients::give_up(Client& client, Step now) {
+    if (calls_ != nullptr)
+        calls_->complete({.id = client.open, .done = false, .unknown = true}, now);
     if (client.operation.command != engine::ClientCommand::open_session)
         note(client, HistoryPhase::info, now, "", "");
     client.open = 0;
@@ -78,6 +83,7 @@ void Clients::hear_one(Client& client, const engine::ClientAnswer& answer, Step 
     }
     // An earlier try may still be on its way: this refusal says nothing about it.
     if (!answer.done && client.operation.session != 0 && client.attempts > 0) return;
+    if (calls_ != nullptr) calls_->complete(answer, now);
     std::string value;
     if (command == ClientCommand::compare_and_set) value = answer.succeeded ? "true" : "false";
     if (command == ClientCommand::read && answer.value) value = std::to_string(*answer.value);
@@ -194,15 +200,28 @@ std::vector<ClientCall> Clients::ask(
     return calls;
 }
 
+void Clients::skip(std::uint64_t turns) noexcept {
+    for (Client& client : clients_) {
+        if (client.open != 0) continue;
+        client.number += turns;
+        count_ += turns;
+    }
+}
+
 void Clients::ask_anew(
     std::size_t index, Step now, const std::function<bool(std::uint64_t)>& may,
     const std::function<bool(NodeId)>& up, std::vector<ClientCall>& calls) {
     Client& client = clients_[index];
     const std::uint64_t id = ++count_;
-    const engine::ClientOperation operation = next_operation(client, index, id);
+    engine::ClientOperation operation = next_operation(client, index, id);
     const NodeId node = first_node(client, index);
     ++client.number;
     if (!may(id) || !up(node)) return;
+    if (calls_ != nullptr) {
+        // A stream per operation, so that a generator can draw as often as it likes.
+        const ChoiceStream own(seed_, Purpose::workload, index | std::uint64_t{2} << 32);
+        calls_->invoke(operation, {own.bits({client.number}), Purpose::workload, 0});
+    }
     client.open = id;
     client.operation = operation;
     client.asked = now;
@@ -221,6 +240,22 @@ void Clients::ask_anew(
     if (!up(second)) return;
     ++repeated_;
     calls.push_back({.node = second, .operation = operation});
+}
+
+HistoryReport Clients::check(const std::function<bool()>& give_up) const {
+    return calls_ == nullptr ? judge_history(history_, give_up) : calls_->check(give_up);
+}
+
+std::string Clients::property() const {
+    return calls_ == nullptr ? std::string() : calls_->property();
+}
+
+std::string Clients::words(const engine::ClientOperation& operation) const {
+    return calls_ == nullptr ? std::string() : calls_->words(operation);
+}
+
+std::string Clients::words(const engine::ClientAnswer& answer) const {
+    return calls_ == nullptr ? std::string() : calls_->words(answer);
 }
 
 } // namespace promtact::sim

@@ -274,7 +274,7 @@ TEST_F(Commands, ASweepKeepsItsFirstFailureAndReplayTellsIt) {
     EXPECT_THAT(swept.out, HasSubstr("again:    tool replay " + kept));
     const Ran told = run(run_replay, bad_, {kept, "--story"});
     EXPECT_EQ(told.exit, 0);
-    EXPECT_THAT(told.out, HasSubstr("fail: promises are kept"));
+    EXPECT_THAT(told.out, HasSubstr("fail: violated \"promises are kept\""));
     EXPECT_THAT(told.out, HasSubstr("the same, event by event"));
     const std::string small = path("small.json");
     const Ran shrunk = run(run_shrink, bad_, {kept, "--out", small});

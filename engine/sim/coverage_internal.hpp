@@ -19,6 +19,8 @@ namespace promtact::sim {
 inline constexpr std::string_view unchecked_prefix = "property not checked: ";
 /// The text of a violation of NodeOptions::invariants.
 inline constexpr std::string_view invariant_text = "the invariant does not hold";
+/// Its key, if the predicate gave a text of its own.
+inline constexpr std::string_view invariant_key = "invariant";
 /// Of sim::Node with a workload. A sweep needs only one run that checks it.
 inline constexpr std::string_view reads_after_faults_property = "data survives the faults";
 inline constexpr std::string_view reads_after_faults_advice =

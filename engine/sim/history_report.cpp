@@ -141,10 +141,7 @@ HistoryReport legal_report(std::span<const HistoryEvent> history) {
 HistoryReport
 judge_history(std::span<const HistoryEvent> history, const std::function<bool()>& give_up) {
     using Verdict = HistoryReport::Verdict;
-    struct Checking {
-        Checking() { run_position.checking = true; }
-        ~Checking() { run_position.checking = false; }
-    } const checking;
+    const InChecker in_checker;
     const auto operations = lin::operations_of(history);
     PROMTACT_ASSERT(operations.has_value()); // we wrote it
     const lin::Decision decision = lin::decide(lin::view_of(*operations), {.give_up = give_up});

@@ -39,20 +39,12 @@ ShiftedClocks::~ShiftedClocks() {
     active_shift = before_;
 }
 
-} // namespace promtact::sim
+OwnClockReads::OwnClockReads() noexcept : reads_before_(reads) {}
 
-#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
-#define PROMTACT_SANITIZER_HAS_CLOCKS
-#elif defined(__has_feature)
-#if __has_feature(address_sanitizer) || __has_feature(thread_sanitizer) ||                         \
-    __has_feature(memory_sanitizer)
-#define PROMTACT_SANITIZER_HAS_CLOCKS
-#endif
-#endif
+OwnClockReads::~OwnClockReads() {
+    reads = reads_before_;
+}
 
-#if defined(__GLIBC__) && defined(__LP64__) && !defined(PROMTACT_SANITIZER_HAS_CLOCKS)
-
-namespace promtact::sim {
 namespace {
 
 constexpr std::int64_t second_ns = 1'000'000'000;
@@ -85,7 +77,13 @@ int read_clock(clockid_t clock, timespec* now) noexcept {
     return static_cast<int>(::syscall(SYS_clock_gettime, clock, now));
 }
 
-int read_shifted(clockid_t clock, timespec* now) noexcept {
+} // namespace
+
+void count_host_read() noexcept {
+    ++reads;
+}
+
+int read_host_clock(clockid_t clock, timespec* now) noexcept {
     const int result = read_clock(clock, now);
     const timespec shift = next_shift();
     if (result != 0 || shift.tv_sec == 0) return result;
@@ -95,14 +93,24 @@ int read_shifted(clockid_t clock, timespec* now) noexcept {
     return 0;
 }
 
-} // namespace
 } // namespace promtact::sim
+
+#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
+#define PROMTACT_SANITIZER_HAS_CLOCKS
+#elif defined(__has_feature)
+#if __has_feature(address_sanitizer) || __has_feature(thread_sanitizer) ||                         \
+    __has_feature(memory_sanitizer)
+#define PROMTACT_SANITIZER_HAS_CLOCKS
+#endif
+#endif
+
+#if defined(__GLIBC__) && defined(__LP64__) && !defined(PROMTACT_SANITIZER_HAS_CLOCKS)
 
 #pragma GCC visibility push(default)
 extern "C" {
 
 [[gnu::weak]] int clock_gettime(clockid_t clock, timespec* now) noexcept {
-    return promtact::sim::read_shifted(clock, now);
+    return promtact::sim::read_host_clock(clock, now);
 }
 
 [[gnu::weak]] time_t time(time_t* out) noexcept {
@@ -118,18 +126,18 @@ extern "C" {
 int promtact_gettimeofday(timeval* out, void* zone) noexcept {
     if (zone != nullptr && ::syscall(SYS_gettimeofday, nullptr, zone) != 0) return -1;
     timespec now{};
-    const int result = promtact::sim::read_shifted(CLOCK_REALTIME, &now);
+    const int result = promtact::sim::read_host_clock(CLOCK_REALTIME, &now);
     if (out != nullptr) *out = {.tv_sec = now.tv_sec, .tv_usec = now.tv_nsec / 1000};
     return result;
 }
 
 [[gnu::weak]] int timespec_get(timespec* now, int base) noexcept {
-    return base == TIME_UTC && promtact::sim::read_shifted(CLOCK_REALTIME, now) == 0 ? base : 0;
+    return base == TIME_UTC && promtact::sim::read_host_clock(CLOCK_REALTIME, now) == 0 ? base : 0;
 }
 
 [[gnu::weak]] clock_t clock() noexcept {
     timespec now{};
-    if (promtact::sim::read_shifted(CLOCK_PROCESS_CPUTIME_ID, &now) != 0) return -1;
+    if (promtact::sim::read_host_clock(CLOCK_PROCESS_CPUTIME_ID, &now) != 0) return -1;
     return now.tv_sec * CLOCKS_PER_SEC + now.tv_nsec / (promtact::sim::second_ns / CLOCKS_PER_SEC);
 }
 

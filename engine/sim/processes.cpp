@@ -20,6 +20,7 @@
 #include <promtact/base/unique_fd.hpp>
 
 #include "processes_internal.hpp"
+#include "program/child_internal.hpp"
 
 namespace promtact::sim {
 namespace {
@@ -88,6 +89,7 @@ apart(const std::function<void(const Tell& tell)>& work, const std::function<boo
     if (pid == 0) {
         if (!end_with(parent)) ::_exit(0);
         work([&write_end](std::string_view text) { tell(write_end.get(), text); });
+        program::end_children();
         ::_exit(work_done);
     }
     write_end.reset();

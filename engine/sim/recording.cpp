@@ -50,7 +50,7 @@ void write_events(JsonWriter& json, const std::vector<engine::Event>& events) {
 std::string as_written(Outcome outcome) {
     // The checker's text depends on its search order, which may differ between versions.
     // That of a crash has a line number, which changes with unrelated edits.
-    const bool by_checker = outcome.property == history_property ||
+    const bool by_checker = outcome.property == history_property || outcome.key == "history" ||
                             outcome.verdict == engine::Verdict::budget_exhausted;
     if (by_checker || is_crash(outcome)) outcome.text.clear();
     JsonWriter json;
@@ -82,6 +82,7 @@ class RecordingReader {
             recording_.run.without_commands.insert(number);
         for (const std::uint64_t number : numbers("withoutRestarts"))
             recording_.run.without_restarts.insert(number);
+        read_skipped_turns();
         read_fates();
         read_outcome();
         read_events();
@@ -109,6 +110,16 @@ class RecordingReader {
     NodeId node(const JsonValue& item, std::uint64_t id) {
         if (id > nodes_max) problems_.add(item.at, "no node has the id " + std::to_string(id));
         return NodeId(static_cast<std::uint32_t>(id));
+    }
+    void read_skipped_turns() {
+        constexpr std::uint64_t turns_max = std::uint64_t{1} << 32;
+        const JsonValue* array = object_.optional_array("skippedTurns");
+        if (array == nullptr) return;
+        rows(*array, 2, [&](const JsonValue& item, const std::vector<std::uint64_t>& row) {
+            if (row[1] > turns_max) problems_.add(item.at, "skips more than 2^32 turns");
+            if (!recording_.run.skipped_turns.emplace(row[0], row[1]).second)
+                problems_.add(item.at, "this step skips turns already");
+        });
     }
     void read_fates() {
         const JsonValue* array = object_.optional_array("fates");
@@ -238,6 +249,12 @@ std::string write_recording(const Recording& recording) {
     json.numbers("faultIds", ids);
     json.numbers("withoutCommands", list_of(recording.run.without_commands));
     json.numbers("withoutRestarts", list_of(recording.run.without_restarts));
+    if (!recording.run.skipped_turns.empty()) {
+        json.array("skippedTurns");
+        for (const auto& [step, turns] : recording.run.skipped_turns)
+            json.numbers_item(std::array{step, turns});
+        json.end();
+    }
     if (recording.run.fates) write_fates(json, *recording.run.fates);
     json.object("outcome");
     write_outcome_fields(json, recording.outcome);

@@ -5,8 +5,10 @@
 #include <fmt/format.h>
 
 #include <promtact/base/numbers.hpp>
+#include <promtact/sim/protocol.hpp>
 
 #include "coverage_internal.hpp"
+#include "folds_internal.hpp"
 #include "report_internal.hpp"
 
 namespace promtact::sim {
@@ -50,14 +52,30 @@ std::string counters_text(const Scenario& scenario, const RunReport& report) {
 }
 
 std::vector<std::string> last_events(const Timeline& timeline, bool verbose) {
-    const std::size_t count = std::min<std::size_t>(verbose ? 40 : 12, timeline.failure_end);
+    const std::vector<TraceLine> all = trace_lines(timeline, timeline.failure_end, !verbose);
+    const std::size_t count = std::min<std::size_t>(verbose ? 40 : 12, all.size());
     std::vector<std::string> lines;
-    for (std::size_t i = timeline.failure_end - count; i < timeline.failure_end; ++i)
-        lines.push_back(line_of(timeline.moments[i]));
+    lines.reserve(count);
+    for (const TraceLine& line : std::span(all).last(count))
+        lines.push_back(line.text(timeline));
     return lines;
 }
 
 } // namespace
+
+std::string
+headline(engine::Verdict verdict, const std::string& property, const std::string& text) {
+    if (property.empty()) return text;
+    std::string name = property; // a missed bound goes on with "not within ..."
+    if (verdict == engine::Verdict::fail)
+        name = property == history_property ? "not linearizable" : "violated \"" + property + "\"";
+    return text.empty() || text == invariant_text ? name : name + ": " + text;
+}
+
+std::string headline(const RunReport& report) {
+    const bool violated = report.stop && report.stop->violation;
+    return headline(report.verdict, violated ? report.stop->violation->property : "", report.text);
+}
 
 int exit_of(engine::Verdict verdict) noexcept {
     switch (verdict) {
@@ -95,7 +113,7 @@ text_of(const std::string& protocol, const Case& run, const RunReport& report, b
             "clients   {} operations, {} answered{}\n", report.clients.operations,
             report.clients.answered,
             report.clients.history.verdict == HistoryReport::Verdict::holds &&
-                    report.clients.history.text.empty()
+                    report.clients.history.text.empty() && report.clients.history.property.empty()
                 ? ", linearizable"
                 : "");
     }
@@ -116,9 +134,10 @@ text_of(const std::string& protocol, const Case& run, const RunReport& report, b
     }
     text += coverage_text(report.properties, report.stop.has_value());
     text += fmt::format("trace     {}\n", to_hex(report.end.trace));
-    return text + fmt::format(
-                      "verdict   {}{}{}\n", to_string(report.verdict),
-                      report.text.empty() ? "" : ": ", report.text);
+    const std::string why = headline(report);
+    return text +
+           fmt::format(
+               "verdict   {}{}{}\n", to_string(report.verdict), why.empty() ? "" : ": ", why);
 }
 
 std::string nodes_text(const RunReport& report) {
@@ -136,7 +155,15 @@ std::string nodes_text(const RunReport& report) {
 }
 
 std::string commands_text(const std::string& command) {
-    return fmt::format("\nview:     {0} --html failure.html\nagain:    {0}\n", command);
+    // Flags go before the " -- " that begins a node program, outside the quotes of for_shell().
+    std::size_t at = 0;
+    for (bool quoted = false; at < command.size(); ++at) {
+        if (!quoted && command.compare(at, 4, " -- ") == 0) break;
+        if (command[at] == '\'' && (quoted || at == 0 || command[at - 1] != '\\')) quoted = !quoted;
+    }
+    return fmt::format(
+        "\nview:     {} --html failure.html{}\nagain:    {}\n", command.substr(0, at),
+        command.substr(at), command);
 }
 
 std::string failure_text(

@@ -18,6 +18,10 @@
 
 namespace promtact::sim {
 
+/// What follows "fail: ". A property's name says what should be true, so it cannot stand alone.
+std::string headline(engine::Verdict verdict, const std::string& property, const std::string& text);
+std::string headline(const RunReport& report);
+
 /// Which run it is, its faults, expected goals and verdict. verbose: also counters and all goals.
 std::string text_of(
     const std::string& protocol, const Case& run, const RunReport& report, bool verbose = false);

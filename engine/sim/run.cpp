@@ -114,7 +114,7 @@ PropertyCount history_count(const RunReport& report) {
     const bool decided = (history.verdict == History::holds && history.text.empty()) ||
                          history.verdict == History::broken;
     PropertyCount count{
-        .name = std::string(history_property),
+        .name = history.property.empty() ? std::string(history_property) : history.property,
         .kind = PropertyKind::history,
         .evaluations = decided ? 1U : 0U,
         .required = false};

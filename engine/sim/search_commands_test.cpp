@@ -65,9 +65,9 @@ TEST_F(SearchCommands, AViolationIsAStoryAFileAndACommand) {
     const Ran ran = sweep(bad_, "nodes=3,commands=3", {"--corpus", path("found")});
     EXPECT_EQ(ran.exit, 1);
     for (const char* part :
-         {"verdict   fail: at most one value is chosen: value ", "11 actions; no shorter path",
-          "  1  command 1\n", "deliver 1->2  prepare 3\n         node 2: promised 3\n",
-          "again:    tool replay "})
+         {"verdict   fail: violated \"at most one value is chosen\": value ",
+          "11 actions; no shorter path", "  1  command 1\n",
+          "deliver 1->2  prepare 3\n         node 2: promised 3\n", "again:    tool replay "})
         EXPECT_THAT(ran.out, HasSubstr(part));
     ASSERT_EQ(std::distance(std::filesystem::directory_iterator(path("found")), {}), 1);
     const std::string kept = std::filesystem::directory_iterator(path("found"))->path().string();

@@ -11,6 +11,7 @@
 #include <promtact/sim/shrink.hpp>
 
 #include "case_edits_internal.hpp"
+#include "idle_gaps_internal.hpp"
 #include "liveness_premise_internal.hpp"
 #include "minimise_internal.hpp"
 #include "numbers_internal.hpp"
@@ -66,7 +67,7 @@ class Shrinker {
             shrink_fates();
             shrink_pairs_of_fates();
             shorten_windows();
-        } while (size_of(best_) != size && !exhausted());
+        } while ((size_of(best_) != size || cut_idle_steps()) && !exhausted());
     }
     void shrink_everything() {
         shrink_steps();
@@ -91,7 +92,8 @@ class Shrinker {
             softened = soften_fates();
             join_losses();
             shorten_windows();
-        } while ((softened || size_of(best_) != size || !std::exchange(settled, true)) &&
+        } while ((softened || size_of(best_) != size || !std::exchange(settled, true) ||
+                  cut_idle_steps()) &&
                  !exhausted());
     }
     [[nodiscard]] bool exhausted() {
@@ -143,6 +145,9 @@ class Shrinker {
         const RunReport report = run_case(protocol_, candidate, {.until_kept = bound_of(wanted_)});
         if (!same_failure(outcome_of(report), wanted_)) return false;
         if (same_text && report.text != text_) return false;
+        if (commands_max_ &&
+            numbers(report.commands, candidate.without_commands).size() > *commands_max_)
+            return false;
         if (premise_ && !premise_->holds(candidate, report)) return false;
         best_ = candidate;
         accept(report);
@@ -188,6 +193,31 @@ class Shrinker {
         }
         // The failure need not move as far as the faults do.
         return try_case(truncated(candidate, Step(best_.scenario.steps - (by + 1) / 2)));
+    }
+
+    /// Moves faults, fates and commands earlier together, which none of them can do alone.
+    bool cut_idle_steps() {
+        constexpr std::uint64_t cut_min = 10;
+        constexpr std::size_t gaps_max = 4;
+        if (by_index_ || !best_.fates || exhausted()) return false;
+        ++runs_;
+        const Case all =
+            best_.scenario.key == DecisionKey::index ? with_fates_by_time(protocol_, best_) : best_;
+        std::vector<IdleGap> gaps = idle_gaps(protocol_, all, cut_min);
+        // Disturbances that come closer together could be too much for a correct protocol as well.
+        if (premise_) std::erase_if(gaps, [](const IdleGap& gap) { return gap.first > 1; });
+        gaps.resize(std::min(gaps.size(), gaps_max));
+        commands_max_ = size_of(best_).commands;
+        const bool cut = std::ranges::any_of(gaps, [&](const IdleGap& gap) {
+            // Timers make only some shifts work, so the first 64 are all tried.
+            for (std::uint64_t left = 0; gap.first + left + cut_min <= gap.next && !exhausted();
+                 left += left < 64 ? 1 : left / 8) {
+                if (try_case(without_gap(all, gap, gap.first + left))) return true;
+            }
+            return false;
+        });
+        commands_max_.reset();
+        return cut;
     }
 
     /// From here on fates say what chance and faults of links said.
@@ -409,7 +439,8 @@ class Shrinker {
     std::string text_{};              // of the best case's failure
     std::uint64_t conflict_step_ = 0; // where its history breaks; 0 if it does not
     CaseSize before_{};
-    std::uint64_t commands_ = 0; // in the best case, left out ones too
+    std::uint64_t commands_ = 0;                // in the best case, left out ones too
+    std::optional<std::size_t> commands_max_{}; // that a candidate may give
     std::uint64_t restarts_ = 0;
     std::uint64_t runs_ = 0;
     bool ended_ = false; // before it was as small as can be

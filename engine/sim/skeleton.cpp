@@ -43,6 +43,12 @@ Error failure(const std::filesystem::path& path, const std::error_code& code) {
 
 Result<std::vector<std::filesystem::path>> write_skeleton(
     const std::filesystem::path& directory, const std::string& project, SkeletonKind kind) {
+    return write_skeleton(directory, project, skeleton_files(kind));
+}
+
+Result<std::vector<std::filesystem::path>> write_skeleton(
+    const std::filesystem::path& directory, const std::string& project,
+    std::span<const SkeletonFile> files) {
     if (!is_name(project)) {
         return Error{
             Errc::invalid_argument, 0,
@@ -59,7 +65,7 @@ Result<std::vector<std::filesystem::path>> write_skeleton(
     std::filesystem::create_directories(directory, code);
     if (code) return failure(directory, code);
     std::vector<std::filesystem::path> written;
-    for (const SkeletonFile& file : skeleton_files(kind)) {
+    for (const SkeletonFile& file : files) {
         const std::filesystem::path path = directory / std::filesystem::path(file.name).filename();
         PROMTACT_TRY(write_file_atomic(path, filled(file.text, project)));
         written.push_back(path);

@@ -16,6 +16,12 @@ struct RunPosition {
 };
 inline thread_local RunPosition run_position;
 
+/// Sets RunPosition::checking while it lives.
+struct InChecker {
+    InChecker() { run_position.checking = true; }
+    ~InChecker() { run_position.checking = false; }
+};
+
 /// While it lives, the process ends with the verdict `stuck` on stderr and exit code 1 when no step
 /// of a run has ended for `seconds` (at least; at most twice as long). 0: it never does. It owns
 /// SIGALRM and alarm(2) meanwhile; one at a time, on the main thread.

@@ -2,10 +2,11 @@
 // Copyright the Promtact authors
 //
 // A run as a readable trace, followed by its faults and its verdict.
+#include <algorithm>
+
 #include <fmt/format.h>
 
-#include <promtact/sim/protocol.hpp>
-
+#include "folds_internal.hpp"
 #include "report_internal.hpp"
 
 namespace promtact::sim {
@@ -17,6 +18,28 @@ bool is_routine(const Moment& moment) {
     if (moment.disk)
         return moment.disk == DiskActivity::change || moment.disk == DiskActivity::sync;
     return moment.event.kind == engine::EventKind::deliver;
+}
+
+std::string
+events_text(const Timeline& timeline, const std::vector<TraceLine>& lines, bool verbose) {
+    const auto omissible = [&](const TraceLine& line) {
+        return !verbose && (!line.fold.empty() || is_routine(timeline.moments[line.moment]));
+    };
+    auto routine = static_cast<std::size_t>(std::ranges::count_if(lines, omissible));
+    std::size_t omitted = 0;
+    std::string text;
+    for (const TraceLine& line : lines) {
+        if (omissible(line) && routine-- > routine_events_shown) {
+            omitted += line.count;
+            continue;
+        }
+        const bool conflicts = timeline.conflicts(timeline.moments[line.moment].operation);
+        text += (conflicts ? "* " : "  ") + line.text(timeline) + "\n";
+    }
+    if (omitted == 0) return text;
+    return fmt::format(
+        "  ({} earlier messages and disk requests not shown; see replay --story --verbose)\n{}",
+        omitted, text);
 }
 
 } // namespace
@@ -35,30 +58,15 @@ std::string story_of(const Protocol& protocol, const Recording& recording, bool 
     const Timeline timeline = timeline_of(protocol, recording.run);
     const RunReport& report = timeline.report;
     const std::size_t end = verbose ? timeline.moments.size() : timeline.failure_end;
-    std::size_t routine = 0;
-    for (std::size_t i = 0; i < end && !verbose; ++i)
-        routine += is_routine(timeline.moments[i]) ? 1 : 0;
     std::string text = "events:\n";
     if (timeline.dropped > 0)
         text += fmt::format("  ({} earlier events not kept)\n", timeline.dropped);
-    if (routine > routine_events_shown) {
-        text += fmt::format(
-            "  ({} earlier deliveries and disk requests not shown; see replay --story --verbose)\n",
-            routine - routine_events_shown);
-    }
-    for (std::size_t i = 0; i < end; ++i) {
-        const Moment& moment = timeline.moments[i];
-        if (!verbose && is_routine(moment) && routine-- > routine_events_shown) continue;
-        text += (timeline.conflicts(moment.operation) ? "* " : "  ") + line_of(moment) + "\n";
-    }
+    text += events_text(timeline, trace_lines(timeline, end, !verbose), verbose);
     text += nodes_text(report);
     if (report.stop) text += causes_text(timeline);
     text += fmt::format("\nstep {}  {}", failure_step(report).value(), to_string(report.verdict));
-    if (report.stop && report.stop->violation) {
-        const std::string& property = report.stop->violation->property;
-        text += ": " + (property == history_property ? "not linearizable" : property);
-    }
-    return text + (report.text.empty() ? "" : ": ") + report.text + "\n";
+    const std::string why = headline(report);
+    return text + (why.empty() ? "" : ": ") + why + "\n";
 }
 
 } // namespace promtact::sim

@@ -305,10 +305,9 @@ Case plan(
         weights = swarmed(run.scenario, options, seed);
     if (keeps_order(scenario)) {
         run.scenario.duplicate = scenario.duplicate;
-        // What waited for a paused node arrives after what is due in the step in which it resumes.
         std::erase_if(weights.weights, [](const FaultWeights::Weight& one) {
             return one.kind == FaultKind::delay || one.kind == FaultKind::reorder ||
-                   one.kind == FaultKind::duplicate || one.kind == FaultKind::pause;
+                   one.kind == FaultKind::duplicate;
         });
     }
     add_faults(run.scenario, weights, abilities, options.faults, seed);

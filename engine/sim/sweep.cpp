@@ -22,6 +22,7 @@
 
 #include "crash_probe_internal.hpp"
 #include "processes_internal.hpp"
+#include "program/child_internal.hpp"
 #include "sweep_worker_internal.hpp"
 
 namespace promtact::sim {
@@ -131,6 +132,7 @@ class Sweep {
             if (!end_with(parent)) ::_exit(0);
             gate_.wait();
             sweep_worker(protocol_, scenario_, options_, shared_, n, write_end.get());
+            program::end_children();
             ::_exit(0);
         }
         workers_[n] = {.pid = pid, .failures = std::move(read_end)};

@@ -256,7 +256,7 @@ std::string SweepReport::missing_shards() const {
 std::string SweepReport::text() const {
     if (!failures.empty()) {
         const Outcome& outcome = failures.front().outcome;
-        return outcome.property.empty() ? outcome.text : outcome.property + ": " + outcome.text;
+        return headline(outcome.verdict, outcome.property, outcome.text);
     }
     return vacuous_text(*this);
 }

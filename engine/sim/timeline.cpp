@@ -64,6 +64,10 @@ class TimelineSink final : public EventSink {
             moment.delayed = event.time > send->second.due;
         }
         if (event.message > 0) moment.words = words;
+        if (moment.client > 0 && !words.empty()) {
+            moment.words = words;
+            if (moment.operation > 0) timeline_.operations[moment.operation].words = words;
+        }
         if (event.kind == EventKind::begin || event.kind == EventKind::end ||
             event.kind == EventKind::disk)
             moment.words = faults_[event.digest.low];
@@ -164,6 +168,7 @@ Timeline timeline_of(
 
 std::string label_of(const ClientSpan& span) {
     using engine::ClientCommand;
+    if (!span.words.empty()) return span.words;
     const auto value = [](std::optional<std::uint64_t> one) {
         return one ? std::to_string(*one) : "nil";
     };

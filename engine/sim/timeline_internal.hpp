@@ -34,6 +34,7 @@ struct ClientSpan {
     std::uint64_t end = 0;
     Step begin_step{};
     Step end_step{};
+    std::string words{}; // its label, unless the workload is the register
 };
 
 struct Timeline {

@@ -8,6 +8,7 @@
 
 #include "heap_shuffle_internal.hpp"
 #include "host_inputs_internal.hpp"
+#include "program/program_internal.hpp"
 #include "step_watch_internal.hpp"
 
 namespace promtact::sim {
@@ -114,7 +115,9 @@ TwinReport run_twice(const Protocol& protocol, const Case& run, const Interrupte
         twins.report.read_host = read_host;
     });
     if (!thrown.empty()) twins.report = error_report(run, thrown);
-    if (twins.divergence) {
+    // The audit of a node program has named the node and the event.
+    const bool explained = outcome_of(twins.report).key == program::nondeterminism_key;
+    if (twins.divergence && !explained) {
         twins.report.verdict = engine::Verdict::error;
         twins.report.text = twins.divergence->text;
         if (twins.report.read_host)

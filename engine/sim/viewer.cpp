@@ -12,6 +12,7 @@
 #include <promtact/lin/lanes.hpp>
 #include <promtact/sim/viewer.hpp>
 
+#include "folds_internal.hpp"
 #include "report_internal.hpp"
 #include "viewer_page_internal.hpp"
 
@@ -152,6 +153,18 @@ void write_explanation(JsonWriter& json, const Timeline& timeline) {
     json.end();
 }
 
+void write_folds(JsonWriter& json, const Timeline& timeline) {
+    json.array("folds");
+    for (const Fold& fold : folds_of(timeline)) {
+        json.object_item();
+        json.field("row", std::uint64_t{fold.first});
+        json.field("count", std::uint64_t{fold.end - fold.first});
+        json.field("text", fold.text);
+        json.end();
+    }
+    json.end();
+}
+
 /// JSON inside a script element: nothing in it may end the element.
 std::string inside_script(std::string text) {
     for (std::size_t at = text.find('<'); at != std::string::npos; at = text.find('<', at))
@@ -171,6 +184,7 @@ std::string render_page(const Protocol& protocol, const Case& run, const std::st
     write_report(json, protocol.name, run, report);
     const bool violated = report.stop && report.stop->violation;
     json.field("property", violated ? report.stop->violation->property : std::string());
+    json.field("headline", headline(report));
     json.field("again", again);
     write_faults(json, run);
     std::vector<std::string> kinds;
@@ -180,6 +194,7 @@ std::string render_page(const Protocol& protocol, const Case& run, const std::st
     kinds.insert(kinds.end(), {"disk-change", "disk-sync", "disk-error", "disk-loss"});
     json.strings("kinds", kinds);
     write_explanation(json, timeline);
+    write_folds(json, timeline);
     pages.write(json, timeline);
     const std::string_view page = viewer_page();
     constexpr std::string_view mark = "@PROMTACT_DATA@";

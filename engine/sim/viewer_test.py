@@ -42,6 +42,10 @@ PROBE = """
   const seen = [look()];
   const began = performance.now();
   for (const key of KEYS) {
+    if (key === "click a fold") {
+      const fold = all("#lanes .fold text")[0];
+      fold.dispatchEvent(new MouseEvent("click", {clientY: box(fold).top + 6, bubbles: true}));
+    }
     document.dispatchEvent(new KeyboardEvent("keydown", {key, bubbles: true, cancelable: true}));
     seen.push(look());
   }
@@ -117,7 +121,7 @@ def check_violation(browser, fixture):
 def check_marks(browser, fixture):
     page = made(fixture, 400, "broken")
     run = data_of(page)
-    at = open_page(browser, page, ["ArrowRight"], "#step=12", "1400,5000")["seen"]
+    at = open_page(browser, page, ["f", "ArrowRight"], "#step=12", "1400,5000")["seen"][1:]
     shown = at[0]
     drawn = [(row["step"], row["kind"]) for row in shown["rows"] if row["step"] <= 24]
     check(drawn == [(one[0], run["kinds"][one[1]]) for one in run["timeline"] if one[0] <= 24],
@@ -158,11 +162,25 @@ def check_history(browser, fixture):
     check({"message", "lost", "crash", "sync"} <= set(first["legend"]), "there is a legend")
 
 
+def check_folds(browser, fixture):
+    page = made(fixture, 60, "whole")
+    run = data_of(page)
+    folded, opened, unfolded, again = (
+        one["rows"] for one in
+        open_page(browser, page, ["click a fold", "f", "f"], size="1400,12000")["seen"])
+    counts = [fold["count"] for fold in run["folds"]]
+    check(sum(row["kind"] == "fold" for row in folded) == len(counts) > 1
+          and len(folded) == len(run["timeline"]) - sum(counts) + len(counts),
+          "each stretch of repeats is one row")
+    check(len(opened) == len(folded) + counts[0] - 1, "a click opens one")
+    check(len(unfolded) == len(run["timeline"]) and again == folded, "f opens and closes all")
+
+
 def check_large(browser, fixture):
     page = made(fixture, 21_000, "whole")
     run = data_of(page)
     check(len(run["timeline"]) >= 50_000, "a run of 50,000 events and more has a page")
-    keys = ["End"] + ["ArrowLeft"] * 40 + ["Home"] + ["ArrowRight"] * 40 + ["n"] * 18
+    keys = ["End", "f"] + ["ArrowLeft"] * 40 + ["Home"] + ["ArrowRight"] * 40 + ["n"] * 18
     seen = open_page(browser, page, keys)
     check(seen["errors"] == [] and seen["seen"][1]["step"] == run["steps"], "it loads and steps")
     check(max(one["shown"] for one in seen["seen"]) < 20_000, "and draws only what is in sight")
@@ -186,7 +204,8 @@ def main():
     if not browser:
         print("unsupported: no Chromium is installed (Debian package chromium)")
         return 77
-    for part in (check_violation, check_marks, check_history, check_large, check_controls):
+    for part in (check_violation, check_marks, check_history, check_folds, check_large,
+                 check_controls):
         part(browser, sys.argv[1])
     return 0
 

@@ -2,12 +2,16 @@
 // Copyright the Promtact authors
 #include <algorithm>
 #include <array>
+#include <cerrno>
 #include <chrono>
 #include <utility>
+#include <vector>
 
 #include <fcntl.h>
+#include <sys/uio.h>
 
 #include <promtact/base/assert.hpp>
+#include <promtact/base/block_device.hpp>
 #include <promtact/base/clock.hpp>
 #include <promtact/base/huge_pages.hpp>
 
@@ -36,6 +40,16 @@ Result<std::unique_ptr<Ceiling>> Ceiling::open(const ScratchFile& file) {
 }
 
 Result<void> Ceiling::commit(std::uint64_t bytes, std::uint64_t offset) {
+    if (mode_ != Mode::ring) {
+        const iovec data{buffer_.all().data(), bytes};
+        const int flags = mode_ == Mode::dsync ? RWF_DSYNC : 0;
+        const ssize_t written =
+            ::pwritev2(file_.get(), &data, 1, static_cast<off_t>(offset), flags);
+        if (written < 0) return Error::from_errno(errno, "write the baseline's file");
+        if (static_cast<std::uint64_t>(written) != bytes)
+            return Error{Errc::short_write, 0, "write the baseline's file"};
+        return mode_ == Mode::dsync ? Result<void>{} : ring_.data_sync(file_.get());
+    }
     PROMTACT_TRY(ring_.prepare(
         {.kind = registered_ ? uring::OpKind::write_fixed : uring::OpKind::write,
          .registered_file = true,
@@ -47,6 +61,32 @@ Result<void> Ceiling::commit(std::uint64_t bytes, std::uint64_t offset) {
     PROMTACT_ASSERT(got == 1);
     PROMTACT_TRY(answer[0].check());
     return ring_.data_sync(file_.get());
+}
+
+Result<std::string_view> Ceiling::choose_mode(std::uint64_t bytes) {
+    constexpr std::array<std::string_view, 3> names{
+        "io_uring+fdatasync", "pwrite+fdatasync", "pwrite+RWF_DSYNC"};
+    // With FUA, RWF_DSYNC sends no flush, and the gates qualify only flushes.
+    const auto location = locate(file_.get());
+    const std::size_t modes = location && !location->device.fua.value_or(true) ? 3 : 2;
+    std::array<std::vector<std::uint64_t>, names.size()> times{};
+    const MonotonicClock clock;
+    const auto end = clock.now() + std::chrono::seconds(1);
+    for (int turn = 0; turn < 63 && (turn == 0 || clock.now() < end); ++turn) {
+        for (std::size_t mode = 0; mode < modes; ++mode) {
+            mode_ = static_cast<Mode>(mode);
+            PROMTACT_TRY_ASSIGN(const std::uint64_t ns, run(bytes, 4));
+            times[mode].push_back(ns);
+        }
+    }
+    std::size_t best = 0;
+    for (std::size_t mode = 0; mode < modes; ++mode) {
+        std::ranges::sort(times[mode]);
+        const std::size_t middle = times[mode].size() / 2;
+        if (times[mode][middle] < times[best][middle]) best = mode;
+    }
+    mode_ = static_cast<Mode>(best);
+    return names[best];
 }
 
 Result<std::uint64_t> Ceiling::run(std::uint64_t bytes, std::uint64_t count) {

@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// What this host's storage can do at most: bare writes through io_uring, each flushed.
+// What this host's storage can do at most: bare writes, each flushed.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <span>
+#include <string_view>
 
 #include <promtact/base/result.hpp>
 #include <promtact/base/scratch_file.hpp>
@@ -17,8 +18,8 @@
 
 namespace promtact::gates::wal_throughput {
 
-/// One write with registered buffer and file, then fdatasync(2) by the same thread, over a region
-/// that was written before. Owned and driven by one thread.
+/// One write and its flush at a time, over a region that was written before. Owned and driven by
+/// one thread.
 class Ceiling {
   public:
     static constexpr std::uint64_t region_bytes = std::uint64_t{32} << 20;
@@ -30,6 +31,10 @@ class Ceiling {
 
     Ceiling(UniqueFd file, uring::AlignedBuffer buffer, uring::Ring ring);
 
+    /// Times every mode in turns for writes of this size, and uses the fastest from now on.
+    /// Returns its name. Errors: as run()
+    Result<std::string_view> choose_mode(std::uint64_t bytes);
+
     /// Nanoseconds for `count` writes of `bytes` each. Errors: io, short_write
     Result<std::uint64_t> run(std::uint64_t bytes, std::uint64_t count);
 
@@ -37,12 +42,15 @@ class Ceiling {
     [[nodiscard]] std::span<const std::byte> buffer() const { return buffer_.all(); }
 
   private:
+    enum class Mode : std::uint8_t { ring, pwrite, dsync };
+
     Result<void> commit(std::uint64_t bytes, std::uint64_t offset);
 
     UniqueFd file_;
     uring::AlignedBuffer buffer_;
     uring::Ring ring_;
     bool registered_ = false;
+    Mode mode_ = Mode::ring;
     std::uint64_t next_ = 0; // like the log, each run continues where the last one ended
 };
 

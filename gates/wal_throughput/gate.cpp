@@ -119,15 +119,18 @@ struct Pairs {
     std::vector<std::uint64_t> ratios_ppm{};
 };
 
+std::uint64_t frame_bytes_of(const Row& row) {
+    const std::uint64_t body = wal::record_body_bytes(row.record_bytes) * row.writers;
+    return std::uint64_t{wal::blocks_for_body(body)} * wal::block_bytes;
+}
+
 /// One short run of each side, so that both see the same background load. They take turns to start.
 Result<void>
 run_pair(const GateContext& context, Log& log, Ceiling& ceiling, const Row& row, Pairs& pairs) {
     constexpr std::uint64_t groups = 16;
     // The control commits every record alone, as a log without group commit does.
     const std::uint32_t writers = context.sabotaged() ? 1 : row.writers;
-    const std::uint64_t bytes = std::uint64_t{wal::blocks_for_body(
-                                    wal::record_body_bytes(row.record_bytes) * row.writers)} *
-                                wal::block_bytes;
+    const std::uint64_t bytes = frame_bytes_of(row);
     std::uint64_t raw_ns = 0;
     std::uint64_t log_ns = 0;
     for (std::size_t turn = 0; turn < 2; ++turn) {
@@ -226,7 +229,7 @@ Result<void> wal_throughput_preflight(const GateOptions& options) {
 
 const GateInfo wal_throughput_info{
     .id = "wal_throughput",
-    .revision = 3,
+    .revision = 4,
     .tier = Tier::storage,
     .gate_class = GateClass::full,
     .title = "Write-ahead log: throughput relative to bare synced writes",
@@ -235,8 +238,8 @@ const GateInfo wal_throughput_info{
     .budget = std::chrono::minutes{5},
     .establishes =
         "with checksums and group commit, the log's median commit rate reaches the stated share of "
-        "bare io_uring writes of the same size from the same kind of memory, each flushed, with "
-        "99.9 % confidence",
+        "bare writes of the same size from the same kind of memory, each flushed in the fastest of "
+        "three ways, with 99.9 % confidence",
     .does_not_establish = "latency, or the cost of rare events such as segment rotation; promtact "
                           "wal bench includes them",
     .control = "commit_alone",
@@ -277,6 +280,8 @@ Result<GateReport> run_wal_throughput(const GateContext& context) {
         {"filesystem", uring::filesystem_name(file.fd())}};
     for (const Row& row : rows) {
         if (context.sabotaged() && row.writers == 1) continue; // has no group commit to lose
+        PROMTACT_TRY_ASSIGN(const std::string_view mode, ceiling->choose_mode(frame_bytes_of(row)));
+        report.parameters.push_back({std::string(row.name) + "_ceiling_mode", std::string(mode)});
         PROMTACT_TRY_ASSIGN(const Pairs pairs, measure(context, *log, *ceiling, row));
         note(report, row, pairs, same_cpu.foreign_percent());
     }

@@ -2,6 +2,10 @@
 // Copyright the Promtact authors
 #include "bench/fio.hpp"
 
+#include <algorithm>
+#include <functional>
+#include <optional>
+
 #include <fcntl.h>
 
 #include <promtact/base/huge_pages.hpp>
@@ -9,6 +13,7 @@
 #include <promtact/base/numbers.hpp>
 
 #include "bench/process.hpp"
+#include "bench/statistics.hpp"
 
 namespace promtact::harness::bench {
 namespace {
@@ -68,6 +73,28 @@ const JsonValue* only_job(const JsonValue& root, JsonProblems& problems) {
 
 } // namespace
 
+std::string fio_mode(const FioJob& job) {
+    const std::string_view flag = job.sync == SyncKind::fsync ? "O_SYNC" : "O_DSYNC";
+    return job.engine + "+" + std::string(job.sync_flag ? flag : to_string(job.sync));
+}
+
+std::vector<FioJob> durable_modes(const FioJob& job) {
+    std::vector<FioJob> modes;
+    for (const char* engine : {"psync", "io_uring", "libaio"}) {
+        for (const bool sync_flag : {true, false}) {
+            modes.push_back(job);
+            modes.back().engine = engine;
+            modes.back().sync_flag = sync_flag;
+        }
+    }
+    return modes;
+}
+
+bool is_non_blocking(const FioJob& job) noexcept {
+    // Depending on its version, fio's libaio engine makes a separate sync a blocking call.
+    return job.engine == "io_uring" || (job.engine == "libaio" && job.sync_flag);
+}
+
 std::vector<std::string> fio_words(const std::string& path, const FioJob& job) {
     const std::uint64_t bytes = job.operations * job.write_bytes;
     std::vector<std::string> words{
@@ -86,8 +113,12 @@ std::vector<std::string> fio_words(const std::string& path, const FioJob& job) {
         "--thread=1", // the file is reached through our descriptor, which a thread shares
         "--lat_percentiles=1",
         "--percentile_list=50:99:99.9",
-        "--" + std::string(to_string(job.sync)) + "=1",
         "--output-format=json"};
+    if (job.sync_flag) {
+        words.emplace_back(job.sync == SyncKind::fsync ? "--sync=sync" : "--sync=dsync");
+    } else {
+        words.push_back("--" + std::string(to_string(job.sync)) + "=1");
+    }
     if (job.engine == "io_uring") {
         words.emplace_back("--fixedbufs=1");
         words.emplace_back("--registerfiles=1");
@@ -103,7 +134,7 @@ std::vector<std::string> fio_environment(const FioJob& job) {
     return {"GLIBC_TUNABLES=glibc.malloc.hugetlb=1"};
 }
 
-Result<FioFigures> parse_fio(std::string_view json, std::uint64_t operations) {
+Result<FioFigures> parse_fio(std::string_view json, std::uint64_t operations, bool sync_flag) {
     JsonProblems problems;
     const auto root = parse_json(json, problems);
     if (!root) return problems.to_error("fio");
@@ -115,10 +146,13 @@ Result<FioFigures> parse_fio(std::string_view json, std::uint64_t operations) {
     figures.operations = number(job, {"write", "total_ios"}, problems);
     const std::uint64_t runtime_ms = number(job, {"write", "runtime"}, problems);
     figures.write_p50 = number(job, {"write", "lat_ns", "percentile", "50.000000"}, problems);
-    figures.sync_p50 = number(job, {"sync", "lat_ns", "percentile", "50.000000"}, problems);
-    const std::uint64_t recorded = mean(job, {"write", "lat_ns", "mean"}, problems) +
-                                   mean(job, {"sync", "lat_ns", "mean"}, problems);
-    const std::uint64_t syncs = number(job, {"sync", "lat_ns", "N"}, problems);
+    std::uint64_t recorded = mean(job, {"write", "lat_ns", "mean"}, problems);
+    std::uint64_t syncs = figures.operations;
+    if (!sync_flag) {
+        figures.sync_p50 = number(job, {"sync", "lat_ns", "percentile", "50.000000"}, problems);
+        recorded += mean(job, {"sync", "lat_ns", "mean"}, problems);
+        syncs = number(job, {"sync", "lat_ns", "N"}, problems);
+    }
     if (!problems.empty()) return problems.to_error("fio");
     if (figures.operations != operations || syncs + 1 < operations) {
         return Error{
@@ -126,7 +160,7 @@ Result<FioFigures> parse_fio(std::string_view json, std::uint64_t operations) {
             "fio wrote " + std::to_string(figures.operations) + " blocks and synced " +
                 std::to_string(syncs) + " times, asked were " + std::to_string(operations)};
     }
-    if (runtime_ms == 0 || figures.write_p50 == 0 || figures.sync_p50 == 0)
+    if (runtime_ms == 0 || figures.write_p50 == 0 || (figures.sync_p50 == 0 && !sync_flag))
         return Error{Errc::format, 0, "fio reports a time of zero: ask for more operations"};
     figures.operations_per_second = figures.operations * 1000 / runtime_ms;
     const std::uint64_t cycle = runtime_ms * 1'000'000 / figures.operations;
@@ -160,7 +194,28 @@ Result<FioFigures> run_fio(const ScratchFile& file, const FioJob& job) {
             "fio ended with " + std::to_string(output->exit_code) + ": " +
                 first_line(output->err.empty() ? output->out : output->err)};
     }
-    return parse_fio(output->out, job.operations);
+    return parse_fio(output->out, job.operations, job.sync_flag);
+}
+
+Result<std::vector<FioTrial>> rank_fio_modes(const ScratchFile& file, const FioJob& job) {
+    constexpr std::size_t turns = 3;
+    const std::vector<FioJob> modes = durable_modes(job);
+    std::vector<std::vector<std::uint64_t>> rates(modes.size());
+    std::optional<Error> failure;
+    for (std::size_t turn = 0; turn < turns; ++turn) {
+        for (std::size_t i = 0; i < modes.size(); ++i) {
+            if (rates[i].size() < turn) continue;
+            const Result<FioFigures> figures = run_fio(file, modes[i]);
+            if (figures) rates[i].push_back(figures->operations_per_second);
+            if (!figures && !failure) failure = figures.error();
+        }
+    }
+    std::vector<FioTrial> trials;
+    for (std::size_t i = 0; i < modes.size(); ++i)
+        if (rates[i].size() == turns) trials.push_back({modes[i], median(rates[i])});
+    if (trials.empty() && failure) return *failure;
+    std::ranges::stable_sort(trials, std::greater{}, &FioTrial::operations_per_second);
+    return trials;
 }
 
 } // namespace promtact::harness::bench

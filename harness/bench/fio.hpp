@@ -38,7 +38,20 @@ struct FioJob {
     std::uint64_t write_bytes = block_bytes; // of one write
     std::uint64_t region_bytes = 0; // of the file, from its start, again and again; 0: once
     SyncKind sync = SyncKind::fdatasync;
-    std::string engine = "io_uring"; // with registered buffer and file; or "psync"
+    std::string engine = "io_uring"; // with registered buffer and file; or "psync", "libaio"
+    bool sync_flag = false;          // O_DSYNC, or O_SYNC for fsync, instead of a separate call
+};
+
+/// "psync+O_DSYNC", "io_uring+fdatasync".
+std::string fio_mode(const FioJob& job);
+/// The job in each of fio's ways to make every write durable.
+std::vector<FioJob> durable_modes(const FioJob& job);
+/// Whether the mode's thread is free while the disk works, as an event loop must be.
+bool is_non_blocking(const FioJob& job) noexcept;
+
+struct FioTrial {
+    FioJob job{};
+    std::uint64_t operations_per_second = 0;
 };
 
 /// The words that start fio: O_DIRECT, sequential over existing blocks.
@@ -49,7 +62,8 @@ std::vector<std::string> fio_environment(const FioJob& job);
 
 /// Reads fio's JSON strictly: syntax, duplicate keys and every field used are checked.
 /// Errors: format, naming what is missing or implausible.
-Result<FioFigures> parse_fio(std::string_view json, std::uint64_t operations);
+Result<FioFigures>
+parse_fio(std::string_view json, std::uint64_t operations, bool sync_flag = false);
 
 /// "fio-3.33". Errors: unsupported, naming the package, when fio is not installed.
 Result<std::string> fio_version();
@@ -57,5 +71,9 @@ Result<std::string> fio_version();
 /// Runs fio over the file. Errors: unsupported when fio is absent; io with fio's own words when it
 /// failed; format.
 Result<FioFigures> run_fio(const ScratchFile& file, const FioJob& job);
+
+/// Runs every durable mode three times, in turns, and returns their medians, the fastest first.
+/// A mode that fails is left out. Errors: those of run_fio(), if every mode fails.
+Result<std::vector<FioTrial>> rank_fio_modes(const ScratchFile& file, const FioJob& job);
 
 } // namespace promtact::harness::bench

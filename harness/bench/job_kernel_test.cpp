@@ -8,6 +8,8 @@
 
 #include <gtest/gtest.h>
 
+#include <promtact/base/block_device.hpp>
+#include <promtact/base/disk_watch.hpp>
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/loop_device.hpp>
 
@@ -102,6 +104,25 @@ TEST(BenchJob, FioRunsOnTheFileWithoutAName) {
     ASSERT_TRUE(figures) << describe(figures.error());
     EXPECT_EQ(figures->operations, 200U);
     EXPECT_GT(figures->operation_p50(), 0U);
+}
+
+TEST(BenchJob, EveryDurableModeOfFioFlushesOncePerWrite) {
+    auto file = prepare_file(directory, Layout::overwritten, 200);
+    if (!file) GTEST_SKIP() << "needs " << describe(file.error());
+    if (!fio_version()) GTEST_SKIP() << "needs fio";
+    const auto location = locate(file->fd());
+    const auto watch = location ? DiskWatch::below(location->device) : location.error();
+    if (!watch || !watch->expects_flushes() || location->device.fua.value_or(true))
+        GTEST_SKIP() << "needs a disk that counts flushes and has no FUA";
+
+    for (const FioJob& mode : durable_modes({.operations = 200})) {
+        const DiskTraffic before = *watch->read();
+        const auto figures = run_fio(*file, mode);
+        if (!figures && mode.engine != "psync") continue; // the kernel may lack the interface
+        ASSERT_TRUE(figures) << fio_mode(mode) << ": " << describe(figures.error());
+        EXPECT_GT(figures->operation_p50(), 0U) << fio_mode(mode);
+        EXPECT_GE((*watch->read() - before).flushes, 199U) << fio_mode(mode);
+    }
 }
 
 TEST(BenchJob, FioSaysWhatItDislikes) {

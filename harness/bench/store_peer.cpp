@@ -222,7 +222,7 @@ open_sqlite(const std::filesystem::path& directory, std::uint32_t threads, std::
 }
 
 constexpr StorePeer peers[] = {
-    {"rocksdb", "librocksdb7.8", "WriteOptions.sync", 2'000'000, &open_rocksdb},
+    {"rocksdb", "librocksdb7.8", "WriteOptions.sync", 5'000'000, &open_rocksdb},
     {"leveldb", "libleveldb1d", "WriteOptions.sync", 1'200'000, &open_leveldb},
     {"sqlite", "libsqlite3-0", "journal_mode=WAL, synchronous=FULL", 0, &open_sqlite},
 };

@@ -98,13 +98,16 @@ class Fronts {
     std::unique_ptr<wal::LoopLog> loop_{};
 };
 
-Result<WalRow>
-measure(const Fronts& fronts, const WalJob& job, const ScratchFile& file, const WalPlan& wal_plan) {
-    WalRow row{.job = job, .limits = limits_of(job)};
+Result<WalRow> measure(
+    const Fronts& fronts, WalRow row, FioJob baseline, const ScratchFile& file,
+    const WalPlan& wal_plan) {
+    const WalJob& job = row.job;
     const Ceiling ceiling = ceiling_of(job, wal::LogOptions{}.frame_bytes_max);
+    baseline.operations = std::max<std::uint64_t>(200, job.records / ceiling.records);
+    row.baseline = fio_mode(baseline);
     PeerPlan plan;
     plan.blocks = static_cast<std::uint32_t>((wal_plan.pairs + 1) / 2);
-    plan.rounds_max = wal_rounds_max;
+    plan.rounds_max = row.against_blocking ? 1 : wal_rounds_max;
     plan.seed = wal_plan.seed;
     plan.limits = row.limits;
     plan.ours = [&]() -> Result<RunFigures> {
@@ -114,21 +117,45 @@ measure(const Fronts& fronts, const WalJob& job, const ScratchFile& file, const 
             .p50_ns = row.last.latency.p50()};
     };
     plan.theirs = [&]() -> Result<RunFigures> {
-        const std::uint64_t operations =
-            std::max<std::uint64_t>(200, job.records / ceiling.records);
-        PROMTACT_TRY_ASSIGN(
-            const FioFigures fio,
-            run_fio(
-                file,
-                {.operations = operations,
-                 .write_bytes = ceiling.write_bytes,
-                 .region_bytes = fio_region_bytes / ceiling.write_bytes * ceiling.write_bytes}));
+        PROMTACT_TRY_ASSIGN(const FioFigures fio, run_fio(file, baseline));
         return RunFigures{
             .operations_per_second = fio.operations_per_second * ceiling.records,
             .p50_ns = fio.operation_p50()};
     };
     PROMTACT_TRY_ASSIGN(row.comparison, compare_with_peer(plan));
     return row;
+}
+
+// Adds the job's row. An event loop's target refers to the fastest mode that does not block.
+Result<void> measure_job(
+    const Fronts& fronts, const WalJob& job, const ScratchFile& file, const WalPlan& plan,
+    WalComparison& comparison) {
+    const std::uint64_t bytes = ceiling_of(job, wal::LogOptions{}.frame_bytes_max).write_bytes;
+    std::vector<FioTrial>& modes = comparison.modes[bytes];
+    if (modes.empty()) {
+        PROMTACT_TRY_ASSIGN(
+            modes, rank_fio_modes(
+                       file, {.operations = std::max<std::uint64_t>(200, 8 * plan.scale),
+                              .write_bytes = bytes,
+                              .region_bytes = fio_region_bytes / bytes * bytes}));
+    }
+    const auto add = [&](const WalRow& wanted, const FioJob& baseline) -> Result<void> {
+        PROMTACT_TRY_ASSIGN(WalRow row, measure(fronts, wanted, baseline, file, plan));
+        if (plan.after_row) plan.after_row(row);
+        comparison.rows.push_back(std::move(row));
+        return {};
+    };
+    const auto judged = std::ranges::find_if(modes, [&](const FioTrial& trial) {
+        return job.style != AppendStyle::loop || is_non_blocking(trial.job);
+    });
+    if (judged == modes.end())
+        return Error{Errc::unsupported, 0, "neither fio's io_uring nor its libaio engine works"};
+    PROMTACT_TRY(add({.job = job, .limits = limits_of(job)}, judged->job));
+    if (judged == modes.begin()) return {};
+    const PeerLimits none{
+        .operations_ratio_ppm_min = 0,
+        .p50_ratio_ppm_max = std::numeric_limits<std::uint64_t>::max()};
+    return add({.job = job, .limits = none, .against_blocking = true}, modes.front().job);
 }
 
 Result<StoreRow> measure_store(
@@ -214,7 +241,7 @@ PeerLimits limits_of(const WalJob& job) noexcept {
         if (job.writers == 1) limits.p50_ratio_ppm_max = 1'150'000;
         break;
     case AppendStyle::blocking:
-        limits.operations_ratio_ppm_min = many ? 280'000 : job.writers > 1 ? 500'000 : 0;
+        if (job.writers > 1) limits.operations_ratio_ppm_min = many ? 280'000 : 500'000;
         break;
     case AppendStyle::loop:
         if (many) limits.operations_ratio_ppm_min = 850'000;
@@ -231,11 +258,8 @@ Result<WalComparison> compare_wal(const WalPlan& plan) {
         const ScratchFile file,
         prepare_file(plan.directory, Layout::overwritten, fio_region_bytes / block_bytes));
     WalComparison comparison{.engine = fronts.engine()};
-    for (const WalJob& job : wal_jobs(plan)) {
-        PROMTACT_TRY_ASSIGN(WalRow row, measure(fronts, job, file, plan));
-        if (plan.after_row) plan.after_row(row);
-        comparison.rows.push_back(std::move(row));
-    }
+    for (const WalJob& job : wal_jobs(plan))
+        PROMTACT_TRY(measure_job(fronts, job, file, plan, comparison));
     if (plan.stores) PROMTACT_TRY(measure_stores(fronts, plan, directory.path(), comparison));
     PROMTACT_TRY(fronts.close());
     PROMTACT_TRY_ASSIGN(

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <filesystem>
 #include <functional>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -15,6 +16,7 @@
 #include <promtact/base/result.hpp>
 #include <promtact/wal/log.hpp>
 
+#include "bench/fio.hpp"
 #include "bench/peer.hpp"
 #include "bench/report.hpp"
 #include "bench/store_peer.hpp"
@@ -27,7 +29,10 @@ struct WalRow {
     WalJob job{};
     PeerLimits limits{};
     PeerComparison comparison{};
-    WalRun last{}; // the last of ours
+    WalRun last{};          // the last of ours
+    std::string baseline{}; // fio's mode
+    /// An event loop beside a fastest mode that blocks. Shown, not judged.
+    bool against_blocking = false;
 };
 
 /// The log's blocked threads beside a store's.
@@ -55,6 +60,7 @@ struct WalPlan {
 struct WalComparison {
     wal::Engine engine = wal::Engine::inline_sync;
     std::vector<WalRow> rows{};
+    std::map<std::uint64_t, std::vector<FioTrial>> modes{}; // by bytes per write, fastest first
     std::vector<StoreRow> stores{};
     RecoveryFigures recovery{};
     std::vector<std::string> missing{}; // stores that could not be measured, and why

@@ -26,9 +26,10 @@ std::uint64_t median_ops(const std::vector<RunFigures>& runs) {
     return median(values);
 }
 
-std::string name_of(const WalJob& job) {
+std::string name_of(const WalRow& row) {
+    const WalJob& job = row.job;
     return std::string(to_string(job.style)) + "_" + std::to_string(job.writers) + "_x_" +
-           std::to_string(job.record_bytes);
+           std::to_string(job.record_bytes) + (row.against_blocking ? "_against_blocking" : "");
 }
 
 std::string demand_text(const PeerLimits& limits) {
@@ -43,7 +44,8 @@ void add_sample_size(
 }
 
 void add_row(const WalRow& row, gates::GateRecord& record) {
-    const std::string name = name_of(row.job);
+    const std::string name = name_of(row);
+    record.parameters.push_back({name + "_baseline", row.baseline});
     add_interval(name + "_ratio", row.comparison.operations, record);
     add_sample_size(name, row.comparison, record);
     record.measurements.push_back(
@@ -133,7 +135,7 @@ void conclude(const WalComparison& comparison, gates::GateRecord& record) {
         if (measured.verdict == PeerVerdict::inconclusive) open += text;
     };
     for (const WalRow& row : comparison.rows)
-        judge(name_of(row.job), row.limits, row.comparison);
+        judge(name_of(row), row.limits, row.comparison);
     for (const StoreRow& row : comparison.stores)
         judge(name_of(row), row.limits, row.comparison);
     if (!comparison.recovery.scan.empty() && !recovers_fast(comparison.recovery))
@@ -155,8 +157,8 @@ void conclude(const WalComparison& comparison, gates::GateRecord& record) {
 
 std::string stores_text(const WalComparison& comparison) {
     gates::TextTable table(
-        {"beside", "threads", "bytes", "log/s", "store/s", "ratio", "must be", "verdict",
-         "told by"});
+        {"store", "threads", "bytes", "log/s", "store/s", "ratio", "target", "verdict",
+         "sync setting"});
     for (const StoreRow& row : comparison.stores) {
         const bool judged = row.limits.operations_ratio_ppm_min != 0;
         table.row(
@@ -174,16 +176,19 @@ std::string stores_text(const WalComparison& comparison) {
 
 std::string wal_text(const WalComparison& comparison) {
     gates::TextTable table(
-        {"appends", "writers", "bytes", "records/s", "ceiling/s", "ratio", "must be", "verdict",
-         "p50 ratio", "p50", "p99", "records/sync"});
+        {"appends", "writers", "bytes", "records/s", "fio mode", "fio/s", "ratio", "target",
+         "verdict", "p50 ratio", "p50", "p99", "records/sync"});
     for (const WalRow& row : comparison.rows) {
         const RatioInterval& ops = row.comparison.operations;
         table.row(
             {std::string(to_string(row.job.style)), std::to_string(row.job.writers),
              std::to_string(row.job.record_bytes), gates::grouped(median_ops(row.comparison.ours)),
-             gates::grouped(median_ops(row.comparison.theirs)),
+             row.baseline, gates::grouped(median_ops(row.comparison.theirs)),
              ratio(ops.point_ppm) + " [" + ratio(ops.low_ppm) + ", " + ratio(ops.high_ppm) + "]",
-             demand_text(row.limits), std::string(to_string(row.comparison.verdict)),
+             demand_text(row.limits),
+             row.limits.operations_ratio_ppm_min == 0
+                 ? "-"
+                 : std::string(to_string(row.comparison.verdict)),
              ratio(row.comparison.p50.point_ppm), gates::duration_text(row.last.latency.p50()),
              gates::duration_text(row.last.latency.p99()),
              gates::ratio_text(row.last.records, std::max<std::uint64_t>(1, row.last.syncs))});
@@ -191,9 +196,9 @@ std::string wal_text(const WalComparison& comparison) {
     std::string text = "engine " + std::string(to_string(comparison.engine)) + "\n" + table.plain();
     const RecoveryFigures& recovery = comparison.recovery;
     if (!recovery.scan.empty()) {
-        text += "\nopening judges " + gates::grouped(median(recovery.scan) >> 20) +
-                " MiB/s, bare reads reach " + gates::grouped(median(recovery.read) >> 20) +
-                " MiB/s: " + (recovers_fast(recovery) ? "pass" : "fail") + "\n";
+        text += "\nrecovery scan: " + gates::grouped(median(recovery.scan) >> 20) +
+                " MiB/s (plain reads: " + gates::grouped(median(recovery.read) >> 20) +
+                " MiB/s): " + (recovers_fast(recovery) ? "pass" : "fail") + "\n";
     }
     if (!comparison.stores.empty()) text += "\n" + stores_text(comparison);
     for (const std::string& missing : comparison.missing)
@@ -206,19 +211,27 @@ gates::GateRecord wal_record(
     const Circumstances& circumstances) {
     gates::GateRecord record = benchmark_record(circumstances);
     record.id = "wal_vs_fio";
-    record.revision = 2;
+    record.revision = 3;
     record.title = "The write-ahead log compared with fio";
     record.qualifies = {"wal"};
     record.peers = {{"fio", fio_version}};
     record.establishes =
         "throughput of durable appends by callback, by blocked threads and in an event loop, as a "
-        "ratio to fio's io_uring engine (registered buffer and file, direct, fdatasync after each "
-        "write) writing the frame that holds one record of every writer, and of blocked threads to "
+        "ratio to the fastest of fio's durable modes (for the event loop, of those that do not "
+        "block) writing the frame that holds one record of every writer, and of blocked threads to "
         "the durable puts of other stores, in interleaved runs";
     record.does_not_establish = "absolute speed, other disks, or survival of a power cut";
     record.parameters.push_back({"engine", std::string(to_string(comparison.engine))});
     for (const WalRow& row : comparison.rows)
         add_row(row, record);
+    for (const auto& [bytes, trials] : comparison.modes) {
+        std::string ranking;
+        for (const FioTrial& trial : trials) {
+            ranking += (ranking.empty() ? "" : ", ") + fio_mode(trial.job) + " " +
+                       std::to_string(trial.operations_per_second);
+        }
+        record.parameters.push_back({"fio_writes_per_second_" + std::to_string(bytes), ranking});
+    }
     for (const StoreRow& row : comparison.stores)
         add_store(row, record);
     add_recovery(comparison.recovery, record);

@@ -88,12 +88,16 @@ TEST(WalReport, IsARecordOfTheSchema) {
 
 TEST(WalReport, RowsWithoutALimitAreShownNotJudged) {
     WalComparison comparison;
-    const WalJob job{.style = AppendStyle::blocking, .writers = 1};
-    WalRow row{.job = job, .limits = limits_of(job)};
+    WalRow row{
+        .job = {.style = AppendStyle::loop},
+        .limits = {.operations_ratio_ppm_min = 0},
+        .baseline = "psync+O_DSYNC",
+        .against_blocking = true};
     row.comparison.verdict = PeerVerdict::fail;
     row.comparison.ours = row.comparison.theirs = {{1, 1}};
     comparison.rows.push_back(row);
     EXPECT_THAT(wal_text(comparison), HasSubstr("shown"));
+    EXPECT_THAT(wal_text(comparison), HasSubstr("psync+O_DSYNC"));
     EXPECT_EQ(wal_record(comparison, "3.33", {}).verdict, gates::Verdict::pass);
 }
 

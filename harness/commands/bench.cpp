@@ -12,6 +12,7 @@
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/base/progress.hpp>
+#include <promtact/gates/format.hpp>
 #include <promtact/gates/host_facts.hpp>
 #include <promtact/harness/command.hpp>
 #include <promtact/harness/flags.hpp>
@@ -21,6 +22,7 @@
 #include "bench/peer.hpp"
 #include "bench/picture.hpp"
 #include "bench/report.hpp"
+#include "bench/statistics.hpp"
 #include "commands/bench_common.hpp"
 #include "commands/client/commands.hpp"
 #include "commands/started.hpp"
@@ -229,6 +231,26 @@ compare(const FioOptions& options, const ScratchFile& file, SyncKind sync, std::
     return bench::compare_with_peer(plan);
 }
 
+// The verdict compares like with like, and io_uring with a separate sync is rarely the fastest way.
+Result<void> add_fastest_mode(
+    const FioOptions& options, const ScratchFile& file, SyncKind sync,
+    const bench::PeerComparison& comparison, gates::GateRecord& record, std::string& text) {
+    PROMTACT_TRY_ASSIGN(
+        const auto modes,
+        bench::rank_fio_modes(file, {.operations = options.operations, .sync = sync}));
+    std::vector<std::uint64_t> ours;
+    ours.reserve(comparison.ours.size());
+    for (const bench::RunFigures& run : comparison.ours)
+        ours.push_back(run.operations_per_second);
+    const std::uint64_t best = modes.front().operations_per_second;
+    record.notes.push_back(
+        "fio's fastest durable mode here is " + bench::fio_mode(modes.front().job) + ", with " +
+        gates::grouped(best) + " ops/s; this path reaches " +
+        gates::ratio_text(bench::median(ours), best) + " of that");
+    text += record.notes.back() + "\n";
+    return {};
+}
+
 std::vector<SyncKind> kinds_of(const std::string& sync) {
     if (sync == "fdatasync") return {SyncKind::fdatasync};
     if (sync == "fsync") return {SyncKind::fsync};
@@ -252,6 +274,7 @@ compare_all(const FioOptions& options, std::span<const std::string> words, std::
             {.directory = options.common.directory,
              .run = started.finish("bench", words, options.common.seed_value),
              .parameters = {{"operations_per_run", options.operations}, {"ring", options.ring}}}));
+        PROMTACT_TRY(add_fastest_mode(options, file, sync, comparison, records.back(), text));
         text += records.back().id + ": " +
                 (comparison.verdict == bench::PeerVerdict::inconclusive
                      ? "budget_exhausted"

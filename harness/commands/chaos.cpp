@@ -7,14 +7,18 @@
 
 #include <sys/resource.h>
 
+#include <promtact/base/atomic_file.hpp>
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/base/process.hpp>
 #include <promtact/base/read_file.hpp>
 #include <promtact/base/shell_word.hpp>
 #include <promtact/chaos/run.hpp>
+#include <promtact/chaos_search/junit.hpp>
 #include <promtact/harness/long_run.hpp>
 #include <promtact/harness/word.hpp>
+
+#include "chaos_search.hpp"
 
 namespace promtact::harness {
 namespace chaos_command {
@@ -23,11 +27,13 @@ namespace {
 constexpr std::string_view footer = R"(examples:
   promtact chaos -c examples/chaos/smoke.json --yes-really --out chaos-out
   promtact chaos -c examples/chaos/etcd.json --yes-really -- bash
+  promtact chaos -c my.json --yes-really --faults 3 --runs 30 --junit chaos.xml
   promtact-chaos -yes-really -delay 25ms -loss 10 -- ping -c 20 192.0.2.2
 
 A command after -- runs in the client namespace instead of the workload. If it fails, its exit code
 is returned. Without a scenario there is one link, from host 192.0.2.1 to peer 192.0.2.2.
-Guide: docs/CHAOS.md
+--faults, --runs or --time search for a failing schedule, and shrink it.
+Guides: docs/CHAOS.md, docs/CHAOS_SEARCH.md
 
 exit codes:
   0    pass
@@ -71,17 +77,27 @@ std::string command_line(std::span<const std::string> arguments) {
     return line;
 }
 
-Result<int> run_scenario(const chaos::Plan& plan, chaos::RunOptions options, bool json) {
-    // Each client program takes five descriptors, so the usual limit of 1024 can be too low.
-    if (rlimit files{}; ::getrlimit(RLIMIT_NOFILE, &files) == 0) {
-        files.rlim_cur = std::clamp<rlim_t>(8192, files.rlim_cur, files.rlim_max);
-        ::setrlimit(RLIMIT_NOFILE, &files);
-    }
-    options.server = process::this_program().string();
-    options.progress = [](const std::string& line) { print_lines(stderr, line); };
-    options.interrupted = InterruptGuard::seen;
+// A command line with a scenario.
+struct Job {
+    std::string config{};
+    std::optional<std::uint64_t> seed{};
+    bool json = false;
+    std::string junit{};
+    chaos::RunOptions run{};
+    std::optional<chaos::SearchOptions> search{};
+};
+
+Result<void> write_junit(const Job& job, const chaos::JunitCase& test) {
+    if (job.junit.empty()) return {};
+    return write_file_atomic(job.junit, chaos::to_junit(test));
+}
+
+Result<int> run_scenario(const Job& job) {
+    const chaos::RunOptions& options = job.run;
+    PROMTACT_TRY_ASSIGN(chaos::Plan plan, chaos::load_plan(job.config));
+    plan.scenario.seed = job.seed.value_or(plan.scenario.seed);
     PROMTACT_TRY_ASSIGN(const chaos::Report report, chaos::run(plan, options));
-    if (json) {
+    if (job.json) {
         PROMTACT_TRY_ASSIGN(
             const auto text, read_text_file(options.out / "report.json", Bytes{1U << 30}));
         std::fputs(text.c_str(), stdout);
@@ -90,56 +106,131 @@ Result<int> run_scenario(const chaos::Plan& plan, chaos::RunOptions options, boo
         print_lines(
             options.command.empty() ? stdout : stderr, chaos::to_text(report) + "report: " + page);
     }
+    PROMTACT_TRY(write_junit(job, chaos::junit_case(plan, report, options.out)));
     if (InterruptGuard::seen()) return exit_interrupted;
     if (report.command_exit.value_or(0) != 0) return *report.command_exit;
     return chaos::exit_code(report.verdict);
 }
 
+Result<int> run_search(const Job& job) {
+    chaos::SearchOptions options = *job.search;
+    options.file = job.config;
+    options.seed = job.seed;
+    options.run = job.run;
+    PROMTACT_TRY_ASSIGN(const chaos::SearchReport report, chaos::search(options));
+    if (job.json) {
+        std::fputs(chaos::to_json(report, options).c_str(), stdout);
+    } else {
+        print_lines(stdout, chaos::to_text(report));
+    }
+    PROMTACT_TRY(write_junit(job, chaos::junit_case(report)));
+    return InterruptGuard::seen() ? exit_interrupted : chaos::exit_code(report.verdict);
+}
+
+// Files may be in the output directory, which the run creates.
+Result<void> check_outputs(const Job& job) {
+    std::vector<OutputFile> files{{job.junit, "<testsuite"}};
+    if (job.search) files.push_back({job.search->save, "\"seed\""});
+    std::erase_if(files, [&job](const OutputFile& file) {
+        std::error_code ignored;
+        return !std::filesystem::exists(job.run.out, ignored) &&
+               (job.run.out / file.path.filename()).lexically_normal() ==
+                   file.path.lexically_normal();
+    });
+    return may_write(files, std::vector<std::filesystem::path>{job.config});
+}
+
+int run_job(Job job) {
+    if (const Result<void> writable = check_outputs(job); !writable) {
+        const Error& error = writable.error();
+        return misuse(error.sys_errno != 0 ? describe(error) : error.context);
+    }
+    // Each client program takes five descriptors, so the usual limit of 1024 can be too low.
+    if (rlimit files{}; ::getrlimit(RLIMIT_NOFILE, &files) == 0) {
+        files.rlim_cur = std::clamp<rlim_t>(8192, files.rlim_cur, files.rlim_max);
+        ::setrlimit(RLIMIT_NOFILE, &files);
+    }
+    job.run.server = process::this_program().string();
+    job.run.progress = [](const std::string& line) { print_lines(stderr, line); };
+    job.run.interrupted = InterruptGuard::seen;
+    // If this process is killed, CI must not read the result of an earlier one.
+    std::error_code ignored;
+    if (std::filesystem::is_regular_file(job.junit, ignored))
+        std::filesystem::remove(job.junit, ignored);
+    const Result<int> code = job.search ? run_search(job) : run_scenario(job);
+    if (code) return *code;
+    static_cast<void>(write_junit(
+        job, {.name = job.config, .verdict = "error", .reasons = {describe(code.error())}}));
+    return report_error(code.error());
+}
+
+int ask_to_confirm(const std::string& config) {
+    if (!config.empty()) {
+        if (const auto plan = chaos::load_plan(config); !plan) return report_error(plan.error());
+    }
+    return misuse("this creates network namespaces, loads BPF programs and runs commands as "
+                  "root; confirm with --yes-really");
+}
+
+Result<void> add_search(Job& job, const ChaosSearchFlags& search, bool out_given) {
+    PROMTACT_TRY_ASSIGN(job.search, search.options());
+    if (!job.search) return {};
+    if (job.config.empty() || !job.run.command.empty())
+        return Error{Errc::invalid_argument, 0, "a search needs -c FILE, and no command after --"};
+    std::string out = out_given ? job.run.out.string() : "chaos-search";
+    while (out.size() > 1 && out.ends_with('/'))
+        out.pop_back();
+    job.run.out = search.path_for(out, *job.search);
+    job.junit = search.path_for(job.junit, *job.search);
+    return {};
+}
+
 int run(std::span<const std::string> arguments) {
-    std::string config;
+    Job job;
     std::string out = "chaos-out";
     std::string seed_text;
     bool confirmed = false;
-    bool json = false;
     FlagSet flags(
         "promtact chaos",
         "Run a cluster in isolated network namespaces under faults, and check its history.");
-    flags.text("c,config", config, "scenario file");
-    flags.text("out", out, "directory for reports, logs and node data");
-    flags.text("seed", seed_text, "overrides the seed of the scenario");
-    flags.flag("json", json, "print report.json instead of the summary");
+    flags.text("c,config", job.config, "scenario file");
+    flags.text("out", out, "directory for reports, logs and node data; of a search: chaos-search");
+    flags.text("seed", seed_text, "overrides the seed of the scenario, at which a search starts");
+    flags.flag("json", job.json, "print report.json or search.json instead of the summary");
+    flags.text("junit", job.junit, "also write the result to this file as JUnit XML");
     flags.flag(
         "yes-really", confirmed, "confirm creating namespaces and running the scenario's commands");
+    ChaosSearchFlags search(flags);
     ChaosLink link(flags);
     flags.footer(footer);
     const auto dashes = std::ranges::find(arguments, "--");
     if (const auto exit = flags.parse({arguments.begin(), dashes})) return *exit;
-    chaos::RunOptions options{.out = out, .command_line = command_line(arguments)};
+    job.run = {.out = out, .command_line = command_line(arguments)};
     if (dashes != arguments.end()) {
-        options.command.assign(dashes + 1, arguments.end());
-        if (options.command.empty())
+        job.run.command.assign(dashes + 1, arguments.end());
+        if (job.run.command.empty())
             return misuse("-- must be followed by a command, such as bash");
     }
     const auto seed = parse_seed(seed_text.empty() ? "0" : seed_text);
     if (!seed) return misuse("-seed: " + seed.error().context);
+    if (!seed_text.empty()) job.seed = *seed;
+    if (const Result<void> added = add_search(job, search, flags.given("out")); !added)
+        return report_error(added.error());
 
-    Result<chaos::Plan> plan = config.empty() ? chaos::Plan{} : chaos::load_plan(config);
-    if (!plan) return report_error(plan.error());
-    if (!seed_text.empty()) plan->scenario.seed = *seed;
-    const auto link_flag =
-        flags.given_besides({"c", "config", "out", "seed", "json", "yes-really"});
-    if (!config.empty() && link_flag)
+    const auto link_flag = flags.given_besides(
+        {"c", "config", "out", "seed", "json", "junit", "yes-really", "faults", "runs", "time",
+         "kinds", "weights", "shard", "shrink-time", "reruns", "save"});
+    if (!job.config.empty() && link_flag)
         return misuse(*link_flag + " cannot be combined with a scenario; add a fault to the file");
-    if (config.empty() && (json || flags.given("out")))
+    if (job.config.empty() && (job.json || flags.given("out")))
         return misuse("--out and --json need a scenario (-c FILE)");
-    if (!confirmed) {
-        return misuse("this creates network namespaces, loads BPF programs and runs commands as "
-                      "root; confirm with --yes-really");
-    }
+    if (job.config.empty() && !job.junit.empty())
+        return misuse("--junit needs a scenario (-c FILE)");
+    if (!confirmed) return ask_to_confirm(job.config);
 
     const InterruptGuard guard;
-    const Result<int> code = config.empty() ? link.run(*seed, options.command)
-                                            : run_scenario(*plan, std::move(options), json);
+    if (!job.config.empty()) return run_job(std::move(job));
+    const Result<int> code = link.run(*seed, job.run.command);
     return code ? *code : report_error(code.error());
 }
 

@@ -25,6 +25,8 @@ constexpr std::uint32_t near_end = 1;
 constexpr std::uint32_t far_end = 2;
 constexpr std::uint32_t loss_id = 0;
 constexpr std::uint32_t delay_id = 1;
+constexpr std::uint32_t tc_drop_id = chaos::Network::background_id;
+constexpr std::uint32_t tc_corrupt_id = tc_drop_id + 1;
 
 Error bad_flag(std::string_view flag, const std::string& text, std::string_view wanted) {
     return {Errc::invalid_argument, 0, fmt::format("-{} {} is not {}", flag, shown(text), wanted)};
@@ -96,6 +98,8 @@ Result<int> hold(const netns::Fabric& fabric, const std::vector<std::string>& co
 struct ChaosLink::Policy {
     ebpf::FaultPolicy hooks{};
     std::uint32_t loss_ppm = 0;
+    std::uint32_t tc_drop_ppm = 0;
+    std::uint32_t tc_corrupt_ppm = 0;
     std::uint64_t delay_ns = 0;
 };
 
@@ -103,8 +107,9 @@ ChaosLink::ChaosLink(FlagSet& flags) {
     flags.text("delay", delay_, "one link: delay of packets that leave the peer");
     flags.text("loss", loss_, "one link: percent lost after they leave the peer");
     flags.text("xdp-drop", xdp_drop_, "one link: percent dropped at the peer's XDP ingress");
-    flags.text("tc-drop", tc_drop_, "one link: percent dropped at the peer's TC egress");
-    flags.text("tc-corrupt", tc_corrupt_, "one link: percent corrupted at the peer's TC egress");
+    flags.text("tc-drop", tc_drop_, "one link: percent of the peer's packets dropped by TC");
+    flags.text(
+        "tc-corrupt", tc_corrupt_, "one link: percent of the peer's packets corrupted by TC");
     flags.text("block-source", block_source_, "one link: source address dropped at XDP");
     flags.text("block-destination", block_destination_, "one link: destination dropped at XDP");
     flags.text("bpf-object", bpf_object_, "one link: ignored, since the programs are built in");
@@ -116,12 +121,11 @@ Result<ChaosLink::Policy> ChaosLink::policy(std::uint64_t seed) const {
     ebpf::FaultPolicy& hooks = out.hooks;
     hooks.seed = seed;
     hooks.xdp_link = promtact_link(near_end, far_end);
-    hooks.tc_link = promtact_link(far_end, near_end);
     PROMTACT_TRY_ASSIGN(out.delay_ns, delay_as_ns(delay_));
     PROMTACT_TRY_ASSIGN(out.loss_ppm, percent_as_ppm("loss", loss_));
     PROMTACT_TRY_ASSIGN(hooks.xdp_drop_ppm, percent_as_ppm("xdp-drop", xdp_drop_));
-    PROMTACT_TRY_ASSIGN(hooks.tc_drop_ppm, percent_as_ppm("tc-drop", tc_drop_));
-    PROMTACT_TRY_ASSIGN(hooks.tc_corrupt_ppm, percent_as_ppm("tc-corrupt", tc_corrupt_));
+    PROMTACT_TRY_ASSIGN(out.tc_drop_ppm, percent_as_ppm("tc-drop", tc_drop_));
+    PROMTACT_TRY_ASSIGN(out.tc_corrupt_ppm, percent_as_ppm("tc-corrupt", tc_corrupt_));
     PROMTACT_TRY_ASSIGN(hooks.blocked_source, blocked_address("block-source", block_source_));
     PROMTACT_TRY_ASSIGN(
         hooks.blocked_destination, blocked_address("block-destination", block_destination_));
@@ -138,6 +142,11 @@ Result<int> ChaosLink::run(std::uint64_t seed, const std::vector<std::string>& c
     const std::vector from{NodeId(far_end)};
     network.start(
         loss_id, {.kind = FaultKind::loss, .a = from, .params = LossParams{Ppm(wanted.loss_ppm)}});
+    // Not at the peer's own egress, where TCP is neither segmented nor checksummed yet.
+    const LossParams drop{Ppm(wanted.tc_drop_ppm)};
+    network.start(tc_drop_id, {.kind = FaultKind::loss, .a = from, .params = drop});
+    const CorruptParams corrupt{.probability = Ppm(wanted.tc_corrupt_ppm)};
+    network.start(tc_corrupt_id, {.kind = FaultKind::corrupt, .a = from, .params = corrupt});
     const DelayParams delay{.base = {FaultDuration::Unit::nanoseconds, wanted.delay_ns}};
     if (options.relay)
         network.start(delay_id, {.kind = FaultKind::delay, .a = from, .params = delay});
@@ -150,7 +159,6 @@ Result<int> ChaosLink::run(std::uint64_t seed, const std::vector<std::string>& c
     PROMTACT_TRY_ASSIGN(ebpf::FaultProgram program, ebpf::FaultProgram::load());
     PROMTACT_TRY(program.write(wanted.hooks));
     PROMTACT_TRY(program.attach_xdp(target, ebpf::XdpMode::native));
-    PROMTACT_TRY(program.attach_tc(target));
 
     PROMTACT_TRY_ASSIGN(const int code, chaos_link::hold(fabric, command));
     PROMTACT_TRY_ASSIGN(const ebpf::FaultCounters counts, program.counters());
@@ -159,7 +167,7 @@ Result<int> ChaosLink::run(std::uint64_t seed, const std::vector<std::string>& c
         "packets hit: delay={} loss={} xdp-drop={} tc-drop={} tc-corrupt={} block-source={} "
         "block-destination={}\n",
         network.fired(delay_id), network.fired(loss_id), counts[PROMTACT_COUNT_XDP_LOST],
-        counts[PROMTACT_COUNT_TC_LOST], counts[PROMTACT_COUNT_TC_CORRUPTED],
+        network.fired(tc_drop_id), network.fired(tc_corrupt_id),
         counts[PROMTACT_COUNT_XDP_BLOCKED_SOURCE], counts[PROMTACT_COUNT_XDP_BLOCKED_DESTINATION]);
     return code;
 }

@@ -2,11 +2,14 @@
 // Copyright the Promtact authors
 #include "check.hpp"
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
+#include <charconv>
 #include <cstdio>
 #include <filesystem>
 #include <limits>
+#include <sstream>
 
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -18,9 +21,11 @@
 #include <promtact/base/clock.hpp>
 #include <promtact/base/durations.hpp>
 #include <promtact/base/error_text.hpp>
+#include <promtact/base/text.hpp>
 #include <promtact/base/unique_fd.hpp>
 #include <promtact/harness/flags.hpp>
 #include <promtact/history/read.hpp>
+#include <promtact/history/workload.hpp>
 
 namespace promtact::harness {
 namespace {
@@ -29,11 +34,17 @@ constexpr std::string_view check_footer = R"(examples:
   promtact check history.edn
   promtact check jepsen.log --html report.html
   zcat history.jsonl.gz | promtact check - --model kv --json
+  promtact check transactions.edn --model list-append --consistency snapshot-isolation
+
+consistency levels:
+  read-committed
+  snapshot-isolation, strong-session-snapshot-isolation, strong-snapshot-isolation
+  serializable, strong-session-serializable, strict-serializable (the default)
 
 docs/HISTORIES.md describes the formats and what `auto` means for each.
 
 exit codes:
-  0  linearizable
+  0  linearizable, or pass
   1  violation, or vacuous (nothing was read, or too few operations completed)
   2  bad flag or bad file, or times and file order give different verdicts
   5  budget_exhausted: undecided within -timeout and -max-states
@@ -42,6 +53,9 @@ exit codes:
 struct CheckFlags {
     std::vector<std::string> files{};
     std::string model = "auto";
+    std::string consistency{};
+    std::vector<std::string> allow{};
+    std::string total{};
     std::string initial{};
     std::string nil_reads = "absent";
     std::string failed_cas = "auto";
@@ -95,7 +109,72 @@ Result<std::string> load_history_text(const std::string& path) {
     return text;
 }
 
-Result<lin::Verdict> check_history_file(const CheckFlags& flags) {
+Result<std::optional<std::int64_t>>
+signed_check_flag(std::string_view flag, const std::string& text) {
+    if (text.empty()) return std::optional<std::int64_t>{};
+    std::int64_t number = 0;
+    const auto parsed = std::from_chars(text.data(), text.data() + text.size(), number);
+    if (parsed.ec != std::errc{} || parsed.ptr != text.data() + text.size()) {
+        return Error{
+            Errc::invalid_argument, 0, fmt::format("-{}: {} is not an integer", flag, text)};
+    }
+    return std::optional(number);
+}
+
+Result<history::WorkloadOptions> workload_check_options(const CheckFlags& flags) {
+    if (flags.nil_reads != "absent" || flags.failed_cas != "auto") {
+        return Error{
+            Errc::invalid_argument, 0, "-nil-reads and -failed-cas apply only to registers"};
+    }
+    history::WorkloadOptions options{
+        .consistency = consistency::level_from(flags.consistency),
+        .order = flags.read_options().order,
+        .typed_values = flags.typed_values,
+        .completed_min = flags.min_completed,
+        .steps_max = 8 * flags.max_states, // a step is much cheaper than a state
+        .outline = !flags.html.empty()};
+    if (!flags.consistency.empty() && !options.consistency) {
+        return Error{
+            Errc::invalid_argument, 0,
+            fmt::format(
+                "-consistency: {} is not one of {}", flags.consistency,
+                strings::joined(consistency::level_names))};
+    }
+    PROMTACT_TRY_ASSIGN(options.total, signed_check_flag("total", flags.total));
+    PROMTACT_TRY_ASSIGN(options.initial, signed_check_flag("initial", flags.initial));
+    for (const std::string& list : flags.allow) {
+        std::istringstream words(list);
+        for (std::string word; std::getline(words, word, ',');)
+            options.allow.push_back(word);
+    }
+    return options;
+}
+
+/// Returns the exit code.
+Result<int> check_workload_file(
+    const CheckFlags& flags, std::string text, const std::string& name, std::string_view model) {
+    PROMTACT_TRY_ASSIGN(const history::WorkloadOptions options, workload_check_options(flags));
+    PROMTACT_TRY_ASSIGN(
+        const auto checked, history::check_workload(std::move(text), name, model, options));
+    if (flags.json) {
+        JsonWriter json;
+        json.field("schema", "promtact.check/1");
+        json.field("file", name);
+        history::write_json(json, checked);
+        std::fputs(json.finish().c_str(), stdout);
+    } else {
+        std::fputs(checked.text.c_str(), stdout);
+    }
+    if (!flags.html.empty()) {
+        const history::Run run{.title = name, .faults = checked.faults};
+        PROMTACT_TRY(write_file_atomic(flags.html, history::to_html(checked, run)));
+    }
+    if (checked.report.verdict == consistency::Verdict::budget_exhausted) return 5;
+    return checked.report.verdict == consistency::Verdict::pass ? 0 : 1;
+}
+
+/// Returns the exit code.
+Result<int> check_history_file(const CheckFlags& flags) {
     const std::string& path = flags.files.front();
     const auto timeout = parse_duration(flags.timeout);
     if (!timeout) return Error{Errc::invalid_argument, 0, "-timeout: " + timeout.error().context};
@@ -103,10 +182,21 @@ Result<lin::Verdict> check_history_file(const CheckFlags& flags) {
         return Error{Errc::invalid_argument, 0, "-html would overwrite the history " + path};
     const std::string name = path == "-" ? "stdin" : path;
     PROMTACT_TRY_ASSIGN(std::string text, load_history_text(path));
+    std::string_view model = flags.model;
+    if (model == "auto") model = history::detect_workload(text);
+    if (std::ranges::count(history::workload_models, model) > 0)
+        return check_workload_file(flags, std::move(text), name, model);
     PROMTACT_TRY_ASSIGN(
         auto file, history::read_history(std::move(text), name, flags.read_options()));
     if (file.history.model == history::Model::mutex && file.history.initial)
         return Error{Errc::invalid_argument, 0, "-initial does not apply: a mutex starts free"};
+    if (!flags.consistency.empty() || !flags.allow.empty() || !flags.total.empty()) {
+        return Error{
+            Errc::invalid_argument, 0,
+            fmt::format(
+                "-consistency, -allow and -total do not apply to the model {}",
+                to_string(file.history.model))};
+    }
 
     const MonotonicClock clock;
     const auto start = clock.now();
@@ -130,16 +220,24 @@ Result<lin::Verdict> check_history_file(const CheckFlags& flags) {
         const history::Run run{.title = name, .faults = file.faults};
         PROMTACT_TRY(write_file_atomic(flags.html, history::to_html(file.history, analysis, run)));
     }
-    return analysis.verdict;
+    if (analysis.verdict == lin::Verdict::budget_exhausted) return 5;
+    return analysis.verdict == lin::Verdict::linearizable ? 0 : 1;
 }
 
 } // namespace
 
 int run_check(std::span<const std::string> arguments) {
     CheckFlags flags;
-    FlagSet set("promtact check", "check a client history for linearizability");
+    FlagSet set(
+        "promtact check",
+        "check a client history for linearizability, lost writes or isolation anomalies");
     set.positionals("file", flags.files, 1, 1, "Jepsen EDN, JSON or log lines; - for stdin");
-    set.choice("model", flags.model, {"auto", "cas-register", "kv", "mutex"}, "the data type");
+    std::vector<std::string> models{"auto", "cas-register", "kv", "mutex"};
+    models.insert(models.end(), history::workload_models.begin(), history::workload_models.end());
+    set.choice("model", flags.model, models, "the data type");
+    set.text("consistency", flags.consistency, "the level for list-append; see below");
+    set.texts("allow", flags.allow, "tolerate stale, unread, duplicate or negative");
+    set.text("total", flags.total, "the sum of a bank's accounts; default: that of the first read");
     set.text("initial", flags.initial, "initial value of every key; nil for absent");
     set.choice("nil-reads", flags.nil_reads, {"absent", "any"}, "what a read of nil matches");
     set.choice(
@@ -160,15 +258,14 @@ int run_check(std::span<const std::string> arguments) {
     set.footer(check_footer);
     if (const auto exit = set.parse(arguments)) return *exit;
 
-    const Result<lin::Verdict> verdict = check_history_file(flags);
-    if (!verdict) {
-        const Error& error = verdict.error();
+    const Result<int> exit_code = check_history_file(flags);
+    if (!exit_code) {
+        const Error& error = exit_code.error();
         const std::string cause = error.sys_errno != 0 ? promtact::describe(error) : error.context;
         std::fputs(fmt::format("promtact check: {}\n", cause).c_str(), stderr);
         return 2;
     }
-    if (*verdict == lin::Verdict::budget_exhausted) return 5;
-    return *verdict == lin::Verdict::linearizable ? 0 : 1;
+    return *exit_code;
 }
 
 } // namespace promtact::harness

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// `promtact check`: checks a history file for linearizability.
+// `promtact check`: checks a history file against its model.
 #pragma once
 
 #include <span>

@@ -25,12 +25,13 @@ using bench::AppendStyle;
 constexpr const char* command = "wal bench";
 
 constexpr std::string_view wal_bench_footer =
-    R"(The baseline is fio's io_uring engine (registered buffer and file, O_DIRECT, fdatasync after
-each write), writing blocks as large as a frame with one record from every writer. The log and fio
-alternate on the same filesystem; the ratio is the geometric mean over the pairs, with its 95 %
-interval. The log has rotation, checksums and durability hints on, and releases its prefix every
-32 MiB, as after a snapshot. While a row's interval contains its target, more pairs are added,
-up to four rounds; all of them count.
+    R"(The baseline is the fastest of fio's durable modes on this disk: psync, io_uring or libaio,
+with O_DSYNC or fdatasync, writing blocks as large as a frame with one record from every writer.
+An event loop's target refers to the fastest mode that does not block. The log and fio alternate
+on the same filesystem; the ratio is the geometric mean over the pairs, with its 95 % interval.
+The log has rotation, checksums and durability hints on, and releases its prefix every 32 MiB, as
+after a snapshot. While a row's interval contains its target, more pairs are added, up to four
+rounds; all of them count.
 
 RocksDB, LevelDB and SQLite are compared with blocking appends if their libraries are installed
 (librocksdb7.8, libleveldb1d, libsqlite3-0); each is told to make every put durable.
@@ -75,10 +76,10 @@ std::optional<AppendStyle> style_named(const std::string& name) {
 
 void show_progress(const bench::WalRow& row) {
     std::fprintf(
-        stderr, "%s, %u writers, %u bytes: ratio %s, %s\n",
+        stderr, "%s, %u writers, %u bytes: %s of %s\n",
         std::string(to_string(row.job.style)).c_str(), row.job.writers, row.job.record_bytes,
         gates::ratio_text(row.comparison.operations.point_ppm, 1'000'000).c_str(),
-        std::string(to_string(row.comparison.verdict)).c_str());
+        row.baseline.c_str());
 }
 
 void show_store(const bench::StoreRow& row) {

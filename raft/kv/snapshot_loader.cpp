@@ -166,7 +166,7 @@ Result<void> SnapshotLoader::take_value() {
     const std::string_view value = text_of(bytes.subspan(SnapshotBytes::value + key_size));
     if (machine_.keys() > 0 && key <= last_key_) return corrupt("keys are not in ascending order");
     last_key_ = key;
-    machine_.values_.insert(key, std::string(value));
+    machine_.values_.put(key, value);
     machine_.stored_bytes_ += key.size() + value.size();
     machine_.values_digest_.add(value_digest(key, value));
     checksum_.add(bytes);

@@ -141,10 +141,10 @@ bool StateMachine::fill_writer() {
     PROMTACT_ASSERT(writer_->empty());
     if (writer_->done()) return false;
     SnapshotWriter& writer = *writer_;
-    if (values_.next_of_cut([&writer](const std::string& key, const std::string& value) {
-            writer.put_value(key, value);
-        }))
+    if (const ValueMap::Item* item = values_.next_of_cut()) {
+        writer.put_value(item->key(), item->value());
         return true;
+    }
     if (sessions_.cut().next_of_cut([&writer](std::uint64_t id, const Session& session) {
             writer.put_session(id, session);
         }))

@@ -80,9 +80,15 @@ void StateMachine::skip_to(std::uint64_t index) {
 }
 
 std::optional<std::string_view> StateMachine::get(std::string_view key) const {
-    const std::string* value = values_.find(key);
-    if (value == nullptr) return std::nullopt;
-    return *value;
+    return values_.find(key);
+}
+
+const CutMap<std::string, std::string>& StateMachine::values() const {
+    if (strings_) return *strings_;
+    strings_.emplace();
+    for (const ValueMap::Item& item : values_)
+        strings_->insert(item.key(), std::string(item.value()));
+    return *strings_;
 }
 
 Answer StateMachine::carry_out(const Command& command, std::uint64_t index) {
@@ -125,15 +131,15 @@ Answer StateMachine::change(const Command& command) {
     Answer answer;
     const std::size_t keys = values_.size();
     // A put needs no lookup besides the one that stores it.
-    const std::string* before =
-        command.operation == Operation::put ? nullptr : values_.find(command.key);
-    answer.found = before != nullptr;
+    const std::optional<std::string_view> before =
+        command.operation == Operation::put ? std::nullopt : values_.find(command.key);
+    answer.found = before.has_value();
     switch (command.operation) {
     case Operation::put:
         store(command.key, command.value);
         break;
     case Operation::remove:
-        if (before == nullptr) break;
+        if (!before) break;
         answer.value = *before;
         erase(command.key);
         break;
@@ -159,24 +165,21 @@ Answer StateMachine::change(const Command& command) {
 void StateMachine::store(std::string_view key, std::string_view value) {
     PROMTACT_ASSERT(!key.empty());
     values_digest_.add(value_digest(key, value));
-    std::string* place = values_.change(key);
-    if (place == nullptr) {
-        values_.insert(key, std::string(value));
-        stored_bytes_ += key.size() + value.size();
-        return;
-    }
-    values_digest_.remove(value_digest(key, *place));
-    stored_bytes_ = stored_bytes_ - place->size() + value.size();
-    *place = value;
-    if (place->capacity() > 2 * value.size() + 64) place->shrink_to_fit();
+    stored_bytes_ += key.size() + value.size();
+    if (const auto old = values_.put(key, value)) account_for_removal(*old);
+    if (strings_) strings_->insert(key, std::string(value));
 }
 
 void StateMachine::erase(std::string_view key) {
-    const std::string* value = values_.find(key);
-    PROMTACT_ASSERT(value != nullptr);
-    values_digest_.remove(value_digest(key, *value));
-    stored_bytes_ -= key.size() + value->size();
-    values_.erase(key);
+    const auto old = values_.erase(key);
+    PROMTACT_ASSERT(old.has_value());
+    account_for_removal(*old);
+}
+
+void StateMachine::account_for_removal(const ValueMap::Item& item) {
+    values_digest_.remove(value_digest(item.key(), item.value()));
+    stored_bytes_ -= item.key().size() + item.value().size();
+    if (strings_) strings_->erase(item.key());
 }
 
 Digest128 StateMachine::digest() const noexcept {

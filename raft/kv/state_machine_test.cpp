@@ -30,6 +30,18 @@ TEST(KvStateMachine, ASmallValueReleasesTheMemoryOfALargeOne) {
     EXPECT_LT(machine.values().begin()->second.capacity(), 100U);
 }
 
+TEST(KvStateMachine, TheMapOfStringsFollowsLaterCommands) {
+    StateMachine machine;
+    apply(machine, put("a", "1"));
+    apply(machine, put("b", "2"));
+    const auto& values = machine.values();
+    apply(machine, remove("a"));
+    apply(machine, put("b", "3"));
+    apply(machine, put("c", "4"));
+    using Strings = std::map<std::string, std::string>;
+    EXPECT_EQ(Strings(values.begin(), values.end()), (Strings{{"b", "3"}, {"c", "4"}}));
+}
+
 TEST(KvStateMachine, PutsRemovesAndCompares) {
     StateMachine machine;
     EXPECT_FALSE(machine.get("k").has_value());

@@ -31,6 +31,7 @@ target_compile_definitions(promtact_raft_service PRIVATE ASIO_STANDALONE ASIO_DI
 promtact_library(service_sim UNIT raft/service/sim SOURCES
   sim/admin.cpp sim/caller.cpp sim/machine.cpp sim/nemesis.cpp sim/process.cpp sim/protocol.cpp sim/sim_host.cpp
   sim/users.cpp
+  sim/version1.cpp
   DEPENDS promtact::sim_main PRIVATE promtact::raft_service promtact::client promtact::raft_kv promtact::raft_store)
 promtact_cold(promtact_service_sim)
 promtact_test(service_sim FILES sim/service_sim_test.cpp DEPENDS promtact::service_sim TIMEOUT 300)

@@ -128,7 +128,7 @@ TEST(RaftScenarios, KeepTheirReleasedTraceHashes) {
         ASSERT_TRUE(scenario.has_value()) << name;
         EXPECT_EQ(to_hex(run_case(protocol(), {.scenario = *scenario}).end.trace), hash) << name;
     }
-    EXPECT_EQ(count, 56U);
+    EXPECT_EQ(count, 55U);
 }
 
 TEST(RaftScenarios, TheNemesisReachesRecoveryAndBreaksNothing) {

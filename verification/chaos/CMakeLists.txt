@@ -1,14 +1,27 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
 promtact_library(chaos UNIT verification/chaos
-  SOURCES coverage.cpp lost_writes.cpp machine.cpp nemesis.cpp network.cpp node_disk.cpp nodes.cpp output.cpp
+  SOURCES account.cpp node_programs.cpp settings.cpp wall_clock.cpp
+          coverage.cpp lost_writes.cpp machine.cpp nemesis.cpp network.cpp node_disk.cpp nodes.cpp output.cpp
           plan.cpp process_tree.cpp program_client.cpp readiness.cpp relay.cpp report.cpp run.cpp
-          sandbox.cpp
-  DEPENDS promtact::base promtact::history promtact::netns
+          sandbox.cpp workload_check.cpp workload_coverage.cpp workload_plan.cpp
+          findings.cpp
+  DEPENDS promtact::base promtact::history promtact::netns promtact::workload
   PRIVATE promtact::ebpf promtact::engine promtact::powercut promtact::raft_wire promtact::scenario
-          promtact::workload fmt::fmt)
+          fmt::fmt)
 promtact_test(chaos KIND kernel SLOW "ChaosExample|AtEachStep|IsStuck"
-  FILES command_test.cpp coverage_test.cpp disk_test.cpp isolation_test.cpp lost_writes_test.cpp
+  FILES servers_test.cpp settings_test.cpp client_links_test.cpp wall_clock_test.cpp
+        command_test.cpp coverage_test.cpp disk_test.cpp isolation_test.cpp lost_writes_test.cpp
         network_test.cpp plan_test.cpp
+        workload_test.cpp receiver_test.cpp
+        findings_test.cpp
   DEPENDS promtact::chaos promtact::engine promtact::powercut promtact::scenario promtact::workload)
 promtact_fuzz(chaos chaos_fuzz.cpp DEPENDS promtact::chaos promtact::workload)
+foreach(finding IN ITEMS redis-failover postgres-write-skew postgres-standby etcd-lock nats-power)
+  set(kind campaign)
+  if(finding MATCHES "redis|write-skew")
+    set(kind slow)
+  endif()
+  promtact_script_test(ChaosGallery.${finding} KERNEL LABELS ${kind} chaos
+    COMMAND python3 verification/gallery.py --promtact $<TARGET_FILE:promtact> ${finding})
+endforeach()

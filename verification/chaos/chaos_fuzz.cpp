@@ -13,14 +13,38 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
         if (reply && reply->outcome == history::Outcome::mismatch)
             PROMTACT_ASSERT(function == "cas");
     }
+    using workload::Action;
+    using workload::Type;
+    workload::Call txn{.action = Action::txn, .steps = {{.key = 1, .append = 5}, {.key = 2}}};
+    if (workload::parse_reply(text, {.id = 1}, Type::list_append, txn))
+        PROMTACT_ASSERT(txn.steps[0].list.empty());
+    for (const Type type : {Type::set, Type::counter}) {
+        workload::Call read;
+        if (workload::parse_reply(text, {.id = 1}, type, read) && read.ok() && type != Type::set)
+            PROMTACT_ASSERT(read.result.size() == 1);
+    }
     if (text.find("results") != std::string_view::npos) return 0; // it would open that file
+    if (text.find("files") != std::string_view::npos && text.find("from") != std::string_view::npos)
+        return 0; // likewise
     const auto plan = chaos::read_plan(text, "fuzz.json");
     if (!plan) return 0;
     PROMTACT_ASSERT(plan->scenario.tick_ns > 0);
-    const chaos::Placeholders known{
-        {"id", ""}, {"address", ""}, {"hostname", ""}, {"peers", ""}, {"data", ""}};
-    for (const std::string& word : plan->cluster.command)
-        PROMTACT_ASSERT(chaos::expand(word, known).has_value());
+    const chaos::Placeholders known{{"id", ""},    {"address", ""}, {"hostname", ""},
+                                    {"peers", ""}, {"data", ""},    {"config", ""}};
+    for (std::uint32_t node = 1; node <= plan->scenario.nodes; ++node) {
+        const chaos::NodeSettings settings = chaos::settings_of(plan->cluster, node);
+        for (const std::string& word : settings.command)
+            PROMTACT_ASSERT(chaos::expand(word, known).has_value());
+        for (const auto& file : settings.files) {
+            PROMTACT_ASSERT(!file.first.starts_with('/') && !file.first.starts_with("../"));
+            PROMTACT_ASSERT(chaos::expand(file.second, known).has_value());
+        }
+    }
+    for (const chaos::ClientSeat& seat : chaos::client_seats(*plan)) {
+        PROMTACT_ASSERT(!seat.nodes.empty());
+        for (const std::uint32_t node : seat.nodes)
+            PROMTACT_ASSERT(node >= 1 && node <= plan->scenario.nodes);
+    }
     for (const auto& entry : plan->faults)
         PROMTACT_ASSERT(entry.second.params_fit());
     return 0;

@@ -28,7 +28,8 @@ TEST_F(ChaosCommand, ALostWriteFailsTheRun) {
 TEST_F(ChaosCommand, ANodeThatExitsFailsTheRunAndItsLogStaysText) {
     const Words words = scenario("", ":", 6000);
     ASSERT_TRUE(write_file_atomic(
-        directory / "node.sh", R"(: >"$1/beats"; sleep 0.5; printf '<i>\033c'; exit 0)"));
+        directory / "node.sh", R"(: >"$1/beats"; until [ -e "$1/../key-k0" ]; do sleep 0.02; done
+            printf '<i>\033c'; exit 0)"));
     expect(words, 1, {"verdict: fail", "exited with code 0", "<i>\\x1"});
     EXPECT_THAT(text_of(out + "/report.html"), HasSubstr("&lt;i&gt;"));
 }
@@ -147,6 +148,32 @@ TEST_F(ChaosCommand, SingleLinkFlagsActOnPackets) {
              {"-delay", "25"},
              {"-block-source", "peer"}})
         expect(flag, 2, {flag[0], flag[1]});
+}
+
+TEST_F(ChaosCommand, SingleLinkCorruptionNeverReachesATcpReader) {
+    // The peer's namespace is the last one that the banner names.
+    const std::string script = R"py(
+import re, socket, subprocess, sys
+link = subprocess.Popen([sys.argv[1], "chaos", "-yes-really", "-tc-corrupt", "3"],
+                        stderr=subprocess.PIPE, text=True)
+try:
+    host, peer = re.findall(r"--net=\S+", "".join(link.stderr.readline() for _ in range(3)))
+    send = "s = S.create_server(('', 9)); print(flush=True); s.accept()[0].sendall(bytes(1 << 20))"
+    read = "d = S.create_connection(('192.0.2.2', 9)).makefile('rb').read(); print(d.count(0))"
+    python = [sys.executable, "-c"]
+    with subprocess.Popen(["nsenter", peer, *python, "import socket as S; " + send],
+                          stdout=subprocess.PIPE) as sender:
+        sender.stdout.readline()
+        subprocess.run(["nsenter", host, *python, "import socket as S; " + read])
+finally:
+    link.terminate()
+hit = int(re.search(r"tc-corrupt=(\d+)", link.communicate()[1])[1])
+print("of segments" if 8 <= hit <= 50 else hit)
+)py";
+    const auto ran =
+        process::run({.argv = {"python3", "-c", script, test_build_path("bin/promtact")}});
+    ASSERT_TRUE(ran) << describe(ran.error());
+    EXPECT_EQ(ran->out, "1048576\nof segments\n") << ran->err;
 }
 
 using ChaosExample = ChaosCommand;

@@ -6,6 +6,7 @@
 #include <variant>
 
 #include <promtact/base/numbers.hpp>
+#include <promtact/scenario/kernel.hpp>
 
 #include "coverage_internal.hpp"
 
@@ -16,7 +17,14 @@ namespace {
 bool keeps_away(const Fault& fault, NodeId id, std::size_t nodes) {
     const bool in_a = std::ranges::count(fault.a, id) > 0;
     if (!in_a && std::ranges::count(fault.b, id) == 0) return false;
-    if (fault.kind == FaultKind::split) return 2 * (in_a ? fault.a : fault.b).size() <= nodes;
+    if (fault.kind == FaultKind::split) {
+        std::vector<NodeId> side = in_a ? fault.a : fault.b;
+        const bool with_clients = std::erase(side, scenario::clients_host) > 0;
+        if (!with_clients && scenario::names_clients(fault)) return true;
+        return 2 * side.size() <= nodes;
+    }
+    if (const auto* reset = std::get_if<ResetParams>(&fault.params))
+        return reset->probability.value >= Ppm::one / 2;
     if (const auto* loss = std::get_if<LossParams>(&fault.params))
         return loss->probability.value >= Ppm::one / 2;
     return fault.kind != FaultKind::restart && fault.kind != FaultKind::clock &&
@@ -117,7 +125,7 @@ std::vector<std::string> find_gaps(const Report& report, std::span<const workloa
         const bool reads = std::ranges::any_of(
             mixes, [](const workload::Mix& mix) { return mix.reads.value > 0; });
         const std::uint64_t served = node.reads + node.updates + (reads ? 0 : node.read_back);
-        if (served == 0 && !was_kept_away(report, id))
+        if (served == 0 && node.has_clients && !was_kept_away(report, id))
             gaps.push_back("no operation of the workload succeeded on node " + std::to_string(id));
     }
     if (cut_too_early(report)) gaps.emplace_back("no write was acknowledged before a power cut");
@@ -132,6 +140,10 @@ std::string describe_idle_nodes(const Report& report) {
         const NodeCoverage& node = report.coverage.nodes[id - 1];
         if (node.updates > 0) continue;
         const std::string name = "node " + std::to_string(id);
+        if (!node.has_clients) {
+            text += "; " + name + " has no clients";
+            continue;
+        }
         text += node.reads == 0 && was_kept_away(report, id)
                     ? "; " + name + " served nothing while faults kept it away"
                     : "; no update went through " + name;

@@ -9,13 +9,6 @@
 #include "nemesis_internal.hpp"
 
 namespace promtact::chaos {
-namespace {
-
-bool on_network(const Fault& fault) {
-    return !is_process_fault(fault.kind) && fault.kind != FaultKind::disk;
-}
-
-} // namespace
 
 Nemesis::Nemesis(
     const Plan& plan, const RunOptions& options, Network& network, Nodes& nodes,
@@ -26,6 +19,7 @@ Nemesis::Nemesis(
         const DiskAction disk =
             action == plan.disk_actions.end() ? DiskAction::none : action->second;
         entries_.push_back({.id = id, .report = {.fault = fault, .disk = disk}});
+        if (plan.processes.contains(id)) entries_.back().report.process = plan.processes.at(id);
     }
 }
 
@@ -44,15 +38,18 @@ Result<void> Nemesis::advance(std::uint64_t now_ns, std::uint32_t leader) {
         // On a busy host, a short window can pass between two calls. A single event still happens.
         const Fault& planned = entry.report.fault;
         const bool kills = is_process_fault(planned.kind) && planned.kind != FaultKind::pause;
-        const bool single = kills || entry.report.disk == DiskAction::bitrot;
+        const bool single =
+            kills || planned.kind == FaultKind::clock || entry.report.disk == DiskAction::bitrot;
         const bool overdue = single && next_step_ <= planned.start && planned.start <= step;
         if (entry.report.started || !(planned.active(step) || overdue)) continue;
         const std::optional<Fault> fault = resolve(entry.report.fault, leader);
         if (!fault) continue;
-        entry.report = {
-            .fault = *fault, .started = true, .begin_ns = now_ns, .disk = entry.report.disk};
+        entry.report.fault = *fault;
+        entry.report.started = true;
+        entry.report.begin_ns = now_ns;
         entry.active = true;
-        if (on_network(*fault)) network_.start(entry.id, *fault);
+        if (is_network_fault(fault->kind)) network_.start(entry.id, *fault);
+        if (fault->kind == FaultKind::clock) move_clocks(entry);
         starting.push_back(&entry);
         driver_.expect_loss();
     }
@@ -101,7 +98,8 @@ void Nemesis::hit_processes(Entry& entry) {
     const Fault& fault = entry.report.fault;
     for (const NodeId node : fault.a) {
         const std::uint32_t id = node.value();
-        if (fault.kind == FaultKind::pause ? nodes_.pause(id) : nodes_.crash(id))
+        const std::string& process = entry.report.process;
+        if (fault.kind == FaultKind::pause ? nodes_.pause(id, process) : nodes_.crash(id, process))
             ++entry.report.fired;
     }
     driver_.expect_loss(); // again: a read until now may have come from the old process
@@ -111,19 +109,45 @@ void Nemesis::hit_processes(Entry& entry) {
     if (fault.kind == FaultKind::restart) end(entry, entry.report.begin_ns);
 }
 
+void Nemesis::move_clocks(Entry& entry) {
+    // An implied fault stands for a clockOffset, which has been in force since the node started.
+    const bool implied = entry.id >= Network::background_id;
+    const Fault& fault = entry.report.fault;
+    for (const NodeId node : fault.a) {
+        WallClock& clock = nodes_.clock(node.value());
+        if (!implied) clock.jump(std::get<ClockParams>(fault.params).jump_ns);
+        entry.reads_before[node.value()] = implied ? 0 : clock.reads();
+    }
+}
+
+// The fault has fired only if it has reached each of its nodes.
+void Nemesis::count_clock_reads(const Entry& entry, FaultReport& report) const {
+    for (const auto& [node, before] : entry.reads_before) {
+        const WallClock& clock = nodes_.clock(node);
+        report.fired += clock.reads() - before;
+        if (clock.reads() > before && !clock.missed()) continue;
+        report.fired = 0;
+        report.not_reached = fmt::format(
+            "node {} {}", node,
+            clock.missed() ? "ran a program that kept the host's clock" : "did not read the clock");
+        return;
+    }
+}
+
 void Nemesis::end(Entry& entry, std::uint64_t now_ns) {
     const Fault& fault = entry.report.fault;
     entry.active = false;
     entry.report.end_ns = now_ns;
     driver_.expect_loss();
-    if (on_network(fault)) return network_.stop(entry.id);
+    if (is_network_fault(fault.kind)) return network_.stop(entry.id);
+    if (fault.kind == FaultKind::clock) return; // as in the simulator, a jump is not undone
     for (const NodeId node : fault.a) {
         if (fault.kind == FaultKind::disk) {
             nodes_.disk(node.value())->stop(entry.id);
         } else if (fault.kind == FaultKind::pause) {
-            nodes_.end_pause(node.value());
+            nodes_.end_pause(node.value(), entry.report.process);
         } else {
-            nodes_.end_crash(node.value());
+            nodes_.end_crash(node.value(), entry.report.process);
         }
     }
 }
@@ -140,7 +164,8 @@ std::vector<FaultReport> Nemesis::reports() const {
     std::vector<FaultReport> all;
     for (const Entry& entry : entries_) {
         FaultReport& report = all.emplace_back(entry.report);
-        if (on_network(report.fault)) report.fired = network_.fired(entry.id);
+        if (is_network_fault(report.fault.kind)) report.fired = network_.fired(entry.id);
+        count_clock_reads(entry, report);
         if (report.disk == DiskAction::none || !report.started) continue;
         for (const NodeId node : report.fault.a)
             nodes_.disk(node.value())->count(entry.id, report);

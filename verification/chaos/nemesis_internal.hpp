@@ -29,9 +29,12 @@ class Nemesis {
         std::uint32_t id = 0;
         FaultReport report{};
         bool active = false;
+        std::map<std::uint32_t, std::uint64_t> reads_before{}; // of a clock fault, by node
     };
     [[nodiscard]] std::optional<Fault> resolve(Fault fault, std::uint32_t leader) const;
     void hit_processes(Entry& entry);
+    void move_clocks(Entry& entry);
+    void count_clock_reads(const Entry& entry, FaultReport& report) const;
     Result<void> hit_disks(const std::vector<Entry*>& starting, std::uint64_t now_ns);
     void end(Entry& entry, std::uint64_t now_ns);
 

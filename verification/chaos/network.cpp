@@ -10,6 +10,7 @@
 
 #include <promtact/chaos/network.hpp>
 #include <promtact/ebpf/port_program.hpp>
+#include <promtact/scenario/kernel.hpp>
 
 #include "relay_internal.hpp"
 
@@ -31,9 +32,19 @@ Fault in_wall_time(Fault fault, std::uint64_t tick_ns) {
     return fault;
 }
 
-// An empty list means every node.
+// An empty list means every node. The rules and the relay know the clients as one more node.
+Fault with_host_ids(Fault fault, std::uint32_t nodes) {
+    for (std::vector<NodeId>* side : {&fault.a, &fault.b}) {
+        std::ranges::replace(*side, scenario::clients_host, NodeId(nodes + 1));
+        if (!side->empty()) continue;
+        for (std::uint32_t node = 1; node <= nodes; ++node)
+            side->emplace_back(node);
+    }
+    return fault;
+}
+
 std::uint64_t mask_of(const std::vector<NodeId>& nodes) {
-    std::uint64_t mask = nodes.empty() ? UINT64_MAX : 0;
+    std::uint64_t mask = 0;
     for (const NodeId node : nodes)
         mask |= std::uint64_t{1} << (node.value() - 1);
     return mask;
@@ -71,6 +82,8 @@ promtact_rule rule_for(const Fault& fault, std::uint64_t seed) {
         rule.repair_checksum = corrupt->detected ? 0 : 1;
     } else if (const auto* syn = std::get_if<SynParams>(&fault.params)) {
         set(PROMTACT_RULE_SYN, syn->probability);
+    } else if (const auto* reset = std::get_if<ResetParams>(&fault.params)) {
+        set(PROMTACT_RULE_RESET, reset->probability);
     } else if (const auto* mtu = std::get_if<MtuParams>(&fault.params)) {
         rule.kind = PROMTACT_RULE_MTU;
         rule.largest = mtu->largest.value;
@@ -150,6 +163,11 @@ Result<Network> Network::create(const NetworkOptions& options) {
             const auto port, ebpf::AttachTarget::verify(fabric.hub().fd(), fabric.port(node)));
         PROMTACT_TRY(program.attach(port, node));
     }
+    if (options.clients) {
+        const std::uint32_t index = fabric.port(netns::Fabric::clients);
+        PROMTACT_TRY_ASSIGN(const auto port, ebpf::AttachTarget::verify(fabric.hub().fd(), index));
+        PROMTACT_TRY(program.attach_clients(port, options.nodes + 1));
+    }
     auto state = std::make_unique<State>(options, std::move(fabric), std::move(program));
     if (options.relay) {
         PROMTACT_TRY_ASSIGN(const std::uint32_t tap, state->relay.emplace(state->fabric).start());
@@ -167,13 +185,15 @@ void Network::start(std::uint32_t id, const Fault& fault) {
     const bool relayed = needs_relay(fault.kind);
     PROMTACT_ASSERT(!state.free_slots.empty() && !state.started.contains(id));
     PROMTACT_ASSERT(!relayed || state.relay.has_value());
+    PROMTACT_ASSERT(state.options.clients || !scenario::names_clients(fault));
     const std::uint32_t slot = state.free_slots.front();
     state.free_slots.pop_front();
     if (const auto previous = std::exchange(state.owners[slot], id))
         state.started[*previous] = {.fired = fired(*previous)};
     state.started[id] = {.slot = slot, .relayed = relayed};
 
-    const Fault timed = in_wall_time(fault, state.options.tick_ns);
+    const Fault timed =
+        in_wall_time(with_host_ids(fault, state.options.nodes), state.options.tick_ns);
     const std::uint64_t seed = state.options.seed;
     const std::uint64_t own_seed = promtact_choose(seed, PROMTACT_PURPOSE_FAULT, id, 0);
     if (relayed) state.relay->prepare(slot, id, timed, seed);

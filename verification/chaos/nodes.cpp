@@ -2,9 +2,9 @@
 // Copyright the Promtact authors
 #include <algorithm>
 #include <csignal>
+#include <set>
 
 #include <sys/socket.h>
-#include <sys/stat.h>
 
 #include <promtact/base/atomic_file.hpp>
 #include <promtact/base/text.hpp>
@@ -12,6 +12,7 @@
 
 #include "nodes_internal.hpp"
 #include "output_internal.hpp"
+#include "settings_internal.hpp"
 
 namespace promtact::chaos {
 namespace {
@@ -26,11 +27,6 @@ std::string endpoint(std::uint32_t id, std::uint16_t port) {
     return Fabric::address(id).text() + ":" + std::to_string(port);
 }
 
-// A path is relative to the scenario file; a bare name is looked up in PATH.
-std::string locate(const Plan& plan, const std::string& program) {
-    return program.find('/') == std::string::npos ? program : (plan.directory / program).string();
-}
-
 Result<bool> accepts_connections(const Fabric& fabric, std::uint32_t id, std::uint16_t port) {
     return netns::run_inside(fabric.host(Fabric::clients), [&]() -> Result<bool> {
         const UniqueFd fd(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
@@ -43,16 +39,43 @@ Result<bool> accepts_connections(const Fabric& fabric, std::uint32_t id, std::ui
     });
 }
 
+// Every command of the plan, by the field that gives it.
+std::set<std::pair<std::string, Command>> commands_of(const Plan& plan) {
+    std::set<std::pair<std::string, Command>> all;
+    const auto add = [&all](const std::string& field, Command words, const Command& more = {}) {
+        if (words.empty()) return;
+        words.insert(words.end(), more.begin(), more.end());
+        all.emplace("cluster." + field, std::move(words));
+    };
+    const Cluster& cluster = plan.cluster;
+    for (std::uint32_t id = 1; id <= plan.scenario.nodes; ++id) {
+        const NodeSettings node = settings_of(cluster, id);
+        add("command", node.command, node.arguments);
+        add("ready.command", node.ready->command);
+        for (const Command& words : node.init.value_or(std::vector<Command>{}))
+            add("init", words);
+        for (const auto& [name, sidecar] : node.sidecars) {
+            add("sidecars." + name + ".command", sidecar.command);
+            add("sidecars." + name + ".ready.command", sidecar.ready.command);
+        }
+    }
+    for (const Command& words : cluster.setup)
+        add("setup", words);
+    add("client.command", cluster.client_command);
+    for (const ClientGroup& group : cluster.client_groups)
+        add("client.command", cluster.client_command, group.arguments);
+    return all;
+}
+
 HostFiles host_files(const Plan& plan, const RunOptions& options) {
     HostFiles files{.used = {plan.directory, options.out}};
     const auto add = [&files](const std::string& program, const std::vector<std::string>& words) {
         if (const auto found = process::find_program(program)) files.used.push_back(*found);
         files.words.insert(files.words.end(), words.begin(), words.end());
     };
-    const Cluster& cluster = plan.cluster;
-    for (const auto* words : {&cluster.command, &cluster.ready_command, &cluster.client_command})
-        if (!words->empty()) add(locate(plan, words->front()), *words);
-    if (cluster.command.empty()) add(options.server, {});
+    for (const auto& [field, words] : commands_of(plan))
+        add(locate(plan, words[0]), words);
+    if (plan.cluster.command.empty()) add(options.server, {});
     if (!options.command.empty()) {
         std::error_code ignored;
         add(options.command[0], options.command);
@@ -64,21 +87,40 @@ HostFiles host_files(const Plan& plan, const RunOptions& options) {
 } // namespace
 
 Result<void> check_programs(const Plan& plan, const RunOptions& options) {
-    const auto check = [&](const std::string& field, const auto& words) -> Result<void> {
-        if (words.empty() || !expand(words[0], {})) return {}; // it differs from node to node
-        if (process::find_program(locate(plan, words[0]))) return {};
-        return Error{Errc::not_found, 0, field + ": executable \"" + words[0] + "\""};
-    };
-    PROMTACT_TRY(check("cluster.command", plan.cluster.command));
-    PROMTACT_TRY(check("cluster.ready.command", plan.cluster.ready_command));
-    PROMTACT_TRY(check("cluster.client.command", plan.cluster.client_command));
+    for (const auto& [field, words] : commands_of(plan)) {
+        if (!expand(words[0], {})) continue; // it differs from node to node
+        if (!process::find_program(locate(plan, words[0])))
+            return Error{Errc::not_found, 0, field + ": executable \"" + words[0] + "\""};
+    }
+    for (const NodeSettings& settings : plan.cluster.settings) {
+        if (settings.user) PROMTACT_TRY(Account::named(*settings.user));
+        for (const auto& entry : settings.sidecars)
+            if (entry.second.user) PROMTACT_TRY(Account::named(*entry.second.user));
+    }
     if (!options.command.empty()) PROMTACT_TRY(process::find_program(options.command[0]));
     return {};
 }
 
-std::filesystem::path Nodes::data(std::uint32_t id) const {
-    const std::optional<NodeDisk>& disk = nodes_[id - 1].disk;
-    return disk ? disk->data() : options_.out / "data" / std::to_string(id);
+Nodes::Nodes(const Plan& plan, const RunOptions& options, const Fabric& fabric)
+    : plan_(plan), options_(options), fabric_(fabric), nodes_(fabric.nodes()) {
+    for (std::uint32_t id = 1; id <= nodes_.size(); ++id) {
+        Node& node = nodes_[id - 1];
+        const NodeSettings& all = node.settings = settings_of(plan.cluster, id);
+        if (needs_own_clock(plan, id)) node.clock.emplace().jump(all.clock_offset_ns.value_or(0));
+        const std::string number = std::to_string(id);
+        Sidecar server{
+            all.command, all.user, all.environment, *all.ready,
+            all.after.value_or(std::vector<std::uint32_t>{})};
+        server.command.insert(server.command.end(), all.arguments.begin(), all.arguments.end());
+        if (all.command.empty() && server.ready.port == 0) server.ready.port = service_client_port;
+        node.services.push_back({std::string(main_process), "node " + number, number, server});
+        for (auto [name, sidecar] : all.sidecars) {
+            if (!sidecar.user) sidecar.user = all.user;
+            sidecar.environment.insert(all.environment.begin(), all.environment.end());
+            node.services.push_back(
+                {name, "sidecar " + name + " of node " + number, number + "-" + name, sidecar});
+        }
+    }
 }
 
 Result<Sandbox> Nodes::start_command() const {
@@ -90,28 +132,6 @@ Result<Sandbox> Nodes::start_command() const {
         "CHAOS_NODES=" + strings::joined(addresses, " "), "CHAOS_OUT=" + options_.out.string()};
     clients_->place(program);
     return Sandbox::start(fabric_.host(Fabric::clients), std::move(program));
-}
-
-process::Options Nodes::program(
-    const std::vector<std::string>& words, std::uint32_t id, const std::string& log) const {
-    const auto identity = [](std::uint32_t node) {
-        return Placeholders{
-            {"id", std::to_string(node)},
-            {"address", Fabric::address(node).text()},
-            {"hostname", host_name(node)}};
-    };
-    std::vector<std::string> peers;
-    for (std::uint32_t peer = 1; peer <= nodes_.size(); ++peer)
-        peers.push_back(*expand(plan_.cluster.peer, identity(peer)));
-    Placeholders values = identity(id);
-    values["peers"] = strings::joined(peers, ",");
-    values["data"] = data(id).string();
-    process::Options options{
-        .directory = plan_.directory, .log = options_.out / "logs" / (log + ".log")};
-    for (const std::string& word : words)
-        options.argv.push_back(*expand(word, values));
-    if (!words.empty()) options.program = locate(plan_, options.argv[0]);
-    return options;
 }
 
 Result<void> Nodes::create_disks() {
@@ -132,10 +152,7 @@ Result<void> Nodes::prepare() {
         .insecure = true};
     for (std::uint32_t id = 1; id <= nodes_.size(); ++id) {
         PROMTACT_TRY_ASSIGN(nodes_[id - 1].machine, clients_->for_node(fabric_, id));
-        std::error_code error;
-        std::filesystem::create_directories(data(id), error);
-        if (error) return Error::from_errno(error.value(), "create " + data(id).string());
-        ::chmod(data(id).c_str(), 0700); // several databases insist on it
+        PROMTACT_TRY(create_directories(id));
         file.nodes.push_back(
             {.id = id,
              .peer = endpoint(id, service_peer_port),
@@ -150,47 +167,66 @@ Result<void> Nodes::prepare() {
 Result<void> Nodes::start_missing() {
     for (std::uint32_t id = 1; id <= nodes_.size(); ++id) {
         Node& node = nodes_[id - 1];
-        if (node.killed && node.process->exit_code()) {
-            node.process.reset();
-            node.killed = false;
-        }
         const bool impaired = node.disk && node.disk->impaired();
-        node.impaired |= impaired;
-        if (node.process || node.crashes > 0 || given_up(id) || (node.excused && impaired))
-            continue;
-        node.impaired = impaired;
-        node.excused = false;
-        const std::string number = std::to_string(id);
-        process::Options options = program(plan_.cluster.command, id, "node-" + number);
-        if (options.argv.empty()) {
-            const std::string file = (options_.out / "cluster.json").string();
-            options.argv = {"promtact", "serve", "-config", file, "-id", number};
-            options.program = options_.server;
+        for (Service& service : node.services) {
+            if (service.killed && service.process->exit_code()) {
+                service.process.reset();
+                service.killed = false;
+            }
+            service.impaired |= impaired;
+            if (!service.released) PROMTACT_TRY(release(id, service));
+            if (!service.released || service.process || service.crashes > 0) continue;
+            if (given_up(id) || (service.excused && impaired)) continue;
+            service.impaired = impaired;
+            service.excused = false;
+            PROMTACT_TRY_ASSIGN(Sandbox started, launch(id, service, service.settings.command));
+            service.process.emplace(std::move(started));
+            service.ready = false;
+            service.probe = {};
+            if (service.pauses > 0) service.process->pause();
         }
-        node.machine->place(options);
-        PROMTACT_TRY_ASSIGN(Sandbox started, Sandbox::start(fabric_.host(id), std::move(options)));
-        node.process.emplace(std::move(started));
-        node.ready = false;
-        node.probe = {};
-        if (node.pauses > 0) node.process->pause();
     }
     return {};
 }
 
-bool Nodes::crash(std::uint32_t id) {
-    Node& node = nodes_[id - 1];
-    ++node.crashes;
-    if (!node.process || node.killed || node.process->exit_code()) return false;
+bool Nodes::kill(Node& node, Service& service) {
     if (node.disk && node.disk->impaired()) {
         // A process cannot die while it waits for its disk, and the schedule must go on.
-        node.process->send_kill();
-        return node.killed = true;
+        return service.killed = true;
     }
-    node.process->kill();
+    service.process->kill();
     // Any other code means that it ended just before; unexpected_exit() then reports it.
-    if (node.process->exit_code() != 128 + SIGKILL) return false;
-    node.process.reset();
+    if (service.process->exit_code() != 128 + SIGKILL) return false;
+    service.process.reset();
     return true;
+}
+
+bool Nodes::crash(std::uint32_t id, std::string_view process) {
+    Node& node = nodes_[id - 1];
+    std::vector<Service*> hit;
+    for (Service& service : node.services) {
+        if (!service.is(process)) continue;
+        ++service.crashes;
+        if (service.process && !service.killed && !service.process->exit_code())
+            hit.push_back(&service);
+    }
+    // All at once, so that none has time to exit because another is gone.
+    for (Service* service : hit)
+        service->process->send_kill();
+    bool any = false;
+    for (Service* service : hit)
+        any |= kill(node, *service);
+    return any;
+}
+
+void Nodes::hold_down(std::uint32_t id) {
+    for (Service& service : nodes_[id - 1].services)
+        ++service.crashes;
+}
+
+void Nodes::end_crash(std::uint32_t id, std::string_view process) {
+    for (Service& service : nodes_[id - 1].services)
+        if (service.is(process)) --service.crashes;
 }
 
 Result<void> Nodes::cut_power(
@@ -204,7 +240,8 @@ Result<void> Nodes::cut_power(
         disk(cut.first)->power_off();
     for (const auto& cut : cuts) {
         Node& node = nodes_[cut.first - 1];
-        if (node.process) node.process->send_kill();
+        for (Service& service : node.services)
+            if (service.process) service.process->send_kill();
         for (const auto& [sandbox, killed] : node.users.running) {
             *killed = true;
             sandbox->send_kill();
@@ -222,12 +259,14 @@ Result<void> Nodes::cut_power(
 
 Result<void> Nodes::power_on(std::uint32_t id, std::optional<std::uint32_t> fault) {
     Node& node = nodes_[id - 1];
-    node.probe = {};
-    if (node.process) {
-        node.process->kill();
+    for (Service& service : node.services) {
+        service.probe = {};
+        if (!service.process) continue;
+        service.process->kill();
         // Any other code means that it ended just before; unexpected_exit() then reports it.
-        if (node.killed || node.process->exit_code() == 128 + SIGKILL) node.process.reset();
-        node.killed = false;
+        if (service.killed || service.process->exit_code() == 128 + SIGKILL)
+            service.process.reset();
+        service.killed = false;
     }
     PROMTACT_TRY_ASSIGN(node.machine, clients_->for_node(fabric_, id));
     const Result<void> mounted = node.disk->power_on(fault);
@@ -238,103 +277,132 @@ Result<void> Nodes::power_on(std::uint32_t id, std::optional<std::uint32_t> faul
         return error;
     allowed_exits_.push_back(
         "node " + std::to_string(id) + " has lost its file system, and stays down");
-    node.damaged_exits = 2;
+    node.services[0].damaged_exits = 2;
     return {};
 }
 
 void Nodes::kill_all() {
+    setup_.current.reset();
     for (Node& node : nodes_) {
-        node.probe = {};
-        node.process.reset();
+        node.init.current.reset();
+        for (Service& service : node.services) {
+            service.probe = {};
+            service.process.reset();
+        }
     }
 }
 
-bool Nodes::pause(std::uint32_t id) {
-    Node& node = nodes_[id - 1];
-    return ++node.pauses == 1 && node.process && node.process->pause();
+bool Nodes::pause(std::uint32_t id, std::string_view process) {
+    bool any = false;
+    for (Service& service : nodes_[id - 1].services) {
+        if (service.is(process) && ++service.pauses == 1 && service.process)
+            any |= service.process->pause();
+    }
+    return any;
 }
 
-void Nodes::end_pause(std::uint32_t id) {
-    Node& node = nodes_[id - 1];
-    if (--node.pauses == 0 && node.process) node.process->resume();
+void Nodes::end_pause(std::uint32_t id, std::string_view process) {
+    for (Service& service : nodes_[id - 1].services) {
+        if (service.is(process) && --service.pauses == 0 && service.process)
+            service.process->resume();
+    }
 }
 
 bool Nodes::running(std::uint32_t id) const {
-    const Node& node = nodes_[id - 1];
-    return node.process && !node.killed && node.pauses == 0;
+    return nodes_[id - 1].services[0].running();
 }
 
-bool Nodes::excuse_exit(std::uint32_t id, const std::string& exit) {
-    Node& node = nodes_[id - 1];
-    if (!plan_.cluster.disk->may_exit) return false;
-    if (!node.impaired) ++node.damaged_exits;
-    node.excused = true;
-    node.process.reset();
-    allowed_exits_.push_back(
-        exit + (given_up(id) ? ", and stays down" : "") + point_to_log(node_log(options_.out, id)));
-    return true;
+bool Nodes::given_up(std::uint32_t id) const {
+    return std::ranges::any_of(
+        nodes_[id - 1].services, [](const Service& one) { return one.damaged_exits >= 2; });
 }
 
 std::string Nodes::unexpected_exit() {
     for (std::uint32_t id = 1; id <= nodes_.size(); ++id) {
         Node& node = nodes_[id - 1];
-        if (!node.process || node.killed || !node.process->exit_code()) continue;
-        std::string exit =
-            "node " + std::to_string(id) + " " + describe_exit(*node.process->exit_code());
-        if (node.impaired || (node.disk && node.disk->damaged())) {
+        for (Service& service : node.services) {
+            if (!service.process || service.killed || !service.process->exit_code()) continue;
+            std::string exit = service.title + " " + describe_exit(*service.process->exit_code());
+            const std::filesystem::path file = log("node-" + service.label);
+            if (!service.impaired && !(node.disk && node.disk->damaged()))
+                return exit + point_to_cause(file);
             exit += " under a disk fault";
-            if (excuse_exit(id, exit)) continue;
-            exit += ", which cluster.disk.mayExit would allow";
+            if (!plan_.cluster.disk->may_exit)
+                return exit + ", which cluster.disk.mayExit would allow" + point_to_log(file);
+            if (!service.impaired) ++service.damaged_exits;
+            service.excused = true;
+            service.process.reset();
+            allowed_exits_.push_back(
+                exit + (given_up(id) ? ", and stays down" : "") + point_to_log(file));
         }
-        return exit + point_to_log(node_log(options_.out, id));
     }
     return {};
 }
 
-// Returns what is missing; empty if the node is ready.
-Result<std::string> Nodes::probe(std::uint32_t id) {
-    const Cluster& cluster = plan_.cluster;
-    const bool service = cluster.command.empty() && cluster.ready_port == 0;
-    if (const std::uint16_t port = service ? service_client_port : cluster.ready_port; port != 0) {
-        PROMTACT_TRY_ASSIGN(const bool open, accepts_connections(fabric_, id, port));
-        if (!open) return "port " + std::to_string(port) + " accepts no connection";
+// Returns what is missing; empty if the process is ready.
+Result<std::string> Nodes::probe(std::uint32_t id, Service& service) {
+    const Readiness& ready = service.settings.ready;
+    if (ready.port != 0) {
+        PROMTACT_TRY_ASSIGN(const bool open, accepts_connections(fabric_, id, ready.port));
+        if (!open) return "port " + std::to_string(ready.port) + " accepts no connection";
     }
-    if (cluster.ready_command.empty()) return std::string();
-    Node& node = nodes_[id - 1];
-    process::Options check = program(cluster.ready_command, id, "ready-" + std::to_string(id));
-    node.machine->place(check);
+    if (ready.command.empty()) return std::string();
+    process::Options check = program(
+        ready.command, plan_.cluster.client_environment, placeholders(id, View::node),
+        "ready-" + service.label);
+    nodes_[id - 1].machine->place(check);
     PROMTACT_TRY_ASSIGN(
-        const bool passed,
-        node.probe.poll(fabric_.host(Fabric::clients), check, cluster.ready_timeout));
+        const bool passed, service.probe.poll(
+                               fabric_.host(Fabric::clients), check, plan_.cluster.ready_timeout,
+                               show_directories(id)));
     if (passed) return std::string();
-    return check.argv[0] + " " + node.probe.outcome() + point_to_log(check.log);
+    return check.argv[0] + " " + service.probe.outcome() + point_to_log(check.log);
 }
 
 Result<std::string> Nodes::waiting_for() {
+    if (!started_) PROMTACT_TRY(start_missing());
     std::string first;
+    std::string held_back; // by one of the others, which is then the better explanation
     for (std::uint32_t id = 1; id <= nodes_.size(); ++id) {
         if (given_up(id)) continue;
-        if (!running(id)) return "node " + std::to_string(id) + " to restart";
-        if (nodes_[id - 1].ready) continue;
-        PROMTACT_TRY_ASSIGN(const std::string missing, probe(id));
-        nodes_[id - 1].ready = missing.empty();
-        if (missing.empty() || !first.empty()) continue;
-        first = "node " + std::to_string(id) + " to pass its readiness check at 192.0.2." +
-                std::to_string(id) + " (" + missing + "); the node is running" +
-                point_to_log(node_log(options_.out, id));
+        Node& node = nodes_[id - 1];
+        if (node.init.current && first.empty()) {
+            first = "init of node " + std::to_string(id) + " to finish" +
+                    point_to_log(node_log(options_.out, id));
+        }
+        for (Service& service : node.services) {
+            if (!service.released) held_back = service.title + " to start";
+            if (!service.released) continue;
+            if (!service.running()) return service.title + " to restart";
+            if (service.ready) continue;
+            PROMTACT_TRY_ASSIGN(const std::string missing, probe(id, service));
+            service.ready = missing.empty();
+            if (missing.empty() || !first.empty()) continue;
+            first = service.title + " to pass its readiness check at 192.0.2." +
+                    std::to_string(id) + " (" + missing + "); the node is running" +
+                    point_to_log(log("node-" + service.label));
+        }
     }
+    if (first.empty()) first = held_back;
+    if (first.empty() && !started_) return run_setup();
     return first;
 }
 
-std::unique_ptr<workload::Client> Nodes::client(std::uint32_t id, const std::string& name) {
+std::unique_ptr<workload::Client>
+Nodes::client(std::uint32_t id, const std::string& name, const Command& arguments) {
     const Cluster& cluster = plan_.cluster;
     if (!cluster.client_command.empty()) {
-        process::Options options = program(cluster.client_command, id, name);
+        Command words = cluster.client_command;
+        words.insert(words.end(), arguments.begin(), arguments.end());
+        process::Options options =
+            program(words, cluster.client_environment, placeholders(id, View::clients), name);
         clients_->place(options);
         const auto names_data = [&](const std::string& word) {
             return word.find(data(id).string()) != std::string::npos;
         };
-        const bool uses_disk = disk(id) != nullptr && std::ranges::any_of(options.argv, names_data);
+        const bool uses_disk =
+            disk(id) != nullptr && (std::ranges::any_of(options.argv, names_data) ||
+                                    std::ranges::any_of(options.environment, names_data));
         return program_client(
             fabric_.host(Fabric::clients), std::move(options), cluster,
             uses_disk ? &nodes_[id - 1].users : nullptr);

@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
+#include <array>
+#include <cctype>
 
 #include <fcntl.h>
 #include <unistd.h>
 
 #include <promtact/base/directory_lock.hpp>
 #include <promtact/base/list_directory.hpp>
+#include <promtact/base/read_file.hpp>
 #include <promtact/base/text.hpp>
 
 #include "output_internal.hpp"
@@ -26,7 +29,8 @@ Result<UniqueFd> claim_output(const std::filesystem::path& out) {
     if (!lock_descriptor(lock.get(), LockMode::exclusive, std::chrono::seconds(1)))
         return Error{Errc::busy, 0, "another run is using " + out.string()};
     for (const char* name :
-         {"report.json", "report.html", "history.edn", "cluster.json", "logs", "data", "disks"}) {
+         {"report.json", "report.html", "history.edn", "cluster.json", "logs", "data", "config",
+          "disks"}) {
         std::filesystem::remove_all(out / name, error);
         if (error) return Error::from_errno(error.value(), "remove " + (out / name).string());
     }
@@ -53,6 +57,25 @@ std::string point_to_log(const std::filesystem::path& file) {
     const std::string tail(strings::trimmed(log_tail(file)));
     if (tail.empty()) return "; its log is empty";
     return "; see " + file.string() + ", which ends: " + tail.substr(tail.rfind('\n') + 1, 300);
+}
+
+std::string point_to_cause(const std::filesystem::path& file) {
+    constexpr std::array<std::string_view, 6> signs{"fatal", "panic",  "[ftl]", "not defined",
+                                                    "error", "invalid"}; // best first
+    const std::string text = read_text_file(file, Bytes{64U << 10}).value_or(log_tail(file));
+    const std::string ending = point_to_log(file);
+    std::string lower = text;
+    for (char& letter : lower)
+        letter = static_cast<char>(std::tolower(static_cast<unsigned char>(letter)));
+    for (const std::string_view sign : signs) {
+        const std::size_t at = lower.rfind(sign);
+        if (at == std::string::npos) continue;
+        const std::size_t begin = text.rfind('\n', at) + 1;
+        const std::string line(
+            strings::trimmed(text.substr(begin, text.find('\n', at) - begin)).substr(0, 300));
+        return ending.find(line) != std::string::npos ? ending : ending + "; earlier: " + line;
+    }
+    return ending;
 }
 
 } // namespace promtact::chaos

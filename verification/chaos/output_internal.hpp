@@ -16,6 +16,9 @@ Result<UniqueFd> claim_output(const std::filesystem::path& out);
 std::filesystem::path node_log(const std::filesystem::path& out, std::uint32_t node);
 /// "; see FILE, which ends: LINE", to finish a message with.
 std::string point_to_log(const std::filesystem::path& file);
+/// The same for a program that has exited. Servers often follow the cause with a usage text or a
+/// farewell, so this adds an earlier line that reads like an error.
+std::string point_to_cause(const std::filesystem::path& file);
 
 Result<void> write_reports(const Plan& plan, const RunOptions& options, const Report& report);
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
+#include <cstdlib>
 
 #include <promtact/base/durations.hpp>
 #include <promtact/base/numbers.hpp>
@@ -8,8 +9,11 @@
 #include <promtact/chaos/network.hpp>
 #include <promtact/chaos/plan.hpp>
 #include <promtact/powercut/volume.hpp>
+#include <promtact/scenario/kernel.hpp>
 #include <promtact/scenario/read_scenario.hpp>
-#include <promtact/scenario/roles.hpp>
+
+#include "settings_internal.hpp"
+#include "workload_plan_internal.hpp"
 
 namespace promtact::chaos {
 namespace {
@@ -26,7 +30,7 @@ class PlanReader {
   public:
     PlanReader(const JsonValue& root, JsonProblems& problems, Plan& plan)
         : root_(root), problems_(problems), fields_(root, problems), plan_(plan),
-          scenario_(plan.scenario), cluster_(plan.cluster) {}
+          scenario_(plan.scenario), cluster_(plan.cluster), settings_(problems, plan) {}
 
     void read() {
         if (const JsonValue* cluster = root_.find("cluster")) read_cluster(*cluster);
@@ -35,6 +39,7 @@ class PlanReader {
         // The simulator's default is one client, which its trace hashes depend on.
         if (const JsonValue* load = root_.find("workload"); load && !load->find("clients"))
             scenario_.workload->clients = scenario_.nodes;
+        settings_.connect(root_);
         refuse_simulator_fields();
         for (const Fault& fault : scenario_.faults)
             check_fault(fault);
@@ -44,6 +49,7 @@ class PlanReader {
         if (scenario_.steps > day_ns / scenario_.tick_ns)
             return fields_.complain("steps", "times \"tick\" exceeds 24 hours");
         check_workload();
+        read_workload_type(root_, problems_, plan_);
         add_implied_faults();
         check_overlap();
     }
@@ -52,17 +58,6 @@ class PlanReader {
     void check_placeholders(const JsonValue& word, const Placeholders& known) {
         if (const auto text = expand(word.text, known); !text)
             problems_.add(word.at, text.error().context);
-    }
-    std::vector<std::string> command(ObjectReader& fields) {
-        const JsonValue* words = fields.optional_array("command");
-        if (words == nullptr) return {};
-        if (words->children.empty() || words->children[0].text.empty())
-            fields.complain("command", "must start with a program");
-        for (const JsonValue& word : words->children) {
-            check_placeholders(
-                word, {{"id", ""}, {"address", ""}, {"hostname", ""}, {"peers", ""}, {"data", ""}});
-        }
-        return string_items(*words, problems_);
     }
     static void read_timeout(ObjectReader& fields, std::chrono::nanoseconds& timeout) {
         const auto text = fields.optional_string("timeout");
@@ -75,13 +70,21 @@ class PlanReader {
     }
     void read_cluster(const JsonValue& value) {
         ObjectReader fields(value, problems_);
-        cluster_.command = command(fields);
+        if (const auto directory = fields.optional_string("directory")) {
+            std::error_code error;
+            plan_.directory = std::filesystem::canonical(plan_.directory / *directory, error);
+            if (!std::filesystem::is_directory(plan_.directory, error))
+                fields.complain("directory", "must name a directory, relative to this file");
+        }
+        cluster_.command = settings_.command(fields);
         cluster_.cas = cluster_.status = cluster_.command.empty();
         if (const auto peer = fields.optional_string("peer")) {
             cluster_.peer = *peer;
             check_placeholders(
                 *value.find("peer"), {{"id", ""}, {"address", ""}, {"hostname", ""}});
         }
+        settings_.read_nodes(fields);
+        cluster_.install = fields.optional_string("install").value_or("");
         if (const JsonValue* ready = fields.optional_object("ready")) read_ready(*ready);
         if (const JsonValue* client = fields.optional_object("client")) read_client(*client);
         if (const JsonValue* disk = fields.optional_object("disk")) read_disk(*disk);
@@ -132,16 +135,17 @@ class PlanReader {
         ObjectReader fields(value, problems_);
         cluster_.ready_port =
             static_cast<std::uint16_t>(fields.optional_u64("port", 1, 65'535).value_or(0));
-        cluster_.ready_command = command(fields);
+        cluster_.ready_command = settings_.command(fields);
         read_timeout(fields, cluster_.ready_timeout);
         fields.finish();
     }
     void read_client(const JsonValue& value) {
         ObjectReader fields(value, problems_);
-        cluster_.client_command = command(fields);
+        cluster_.client_command = settings_.command(fields);
         if (!cluster_.has_client())
             fields.complain("command", "is missing: the built-in client speaks only to promtactd");
         const bool built_in = cluster_.client_command.empty();
+        settings_.read_clients(fields);
         read_timeout(fields, cluster_.client_timeout);
         cluster_.rate = fields.optional_u64("rate", 1, 1'000'000).value_or(cluster_.rate);
         cluster_.operations_min =
@@ -219,8 +223,19 @@ class PlanReader {
             const std::string name(to_string(fault.kind));
             problems_.add({fault.line, fault.column}, "fault \"" + name + "\" " + std::string(why));
         };
-        if (fault.kind == FaultKind::clock) refuse(simulator_only);
-        if (fault.kind == FaultKind::reset) refuse("is not supported");
+        if (const auto* clock = std::get_if<ClockParams>(&fault.params)) {
+            if (clock->rate_ppm != 0)
+                refuse("has a \"rate\", which " + std::string(simulator_only));
+            if (clock->rate_ppm == 0 && clock->jump_ns == 0)
+                refuse("needs a \"jump\" other than 0");
+            jumps_ns_ += std::min(std::abs(clock->jump_ns), clock_shift_max_ns + 1);
+            if (jumps_ns_ > clock_shift_max_ns) {
+                refuse("takes the sum of every \"jump\" above 87600h");
+                jumps_ns_ = 0;
+            }
+        }
+        if (scenario::names_clients(fault) && scenario_.nodes == nodes_max)
+            refuse("can name \"clients\" only with at most 63 nodes");
         if (scenario::needs_leader(fault) && !cluster_.status)
             refuse("must find the leader, which takes a client with \"status\": true");
         const auto* corrupt = std::get_if<CorruptParams>(&fault.params);
@@ -251,6 +266,11 @@ class PlanReader {
             plan_.faults[id++] = {
                 .kind = FaultKind::delay, .params = DelayParams{half, half, DelayShape::uniform}};
         }
+        for (std::uint32_t node = 1; node <= scenario_.nodes; ++node) {
+            const ClockParams offset{0, settings_of(cluster_, node).clock_offset_ns.value_or(0)};
+            if (offset.jump_ns == 0) continue;
+            plan_.faults[id++] = {.kind = FaultKind::clock, .a = {NodeId(node)}, .params = offset};
+        }
         const std::uint64_t every = scenario_.restart_every.value;
         if (every == 0) return;
         if (scenario_.steps / every > restarts_max)
@@ -270,7 +290,7 @@ class PlanReader {
     void check_overlap() {
         std::map<Step, std::int64_t> changes;
         const auto add = [&changes](const Fault& fault) {
-            if (is_process_fault(fault.kind) || fault.kind == FaultKind::disk) return;
+            if (!is_network_fault(fault.kind)) return;
             ++changes[fault.start];
             --changes[fault.end];
         };
@@ -293,6 +313,8 @@ class PlanReader {
     Plan& plan_;
     Scenario& scenario_;
     Cluster& cluster_;
+    SettingsReader settings_;
+    std::int64_t jumps_ns_ = 0;
 };
 
 // The name in "{name}...", or nothing if the text does not start that way.
@@ -334,7 +356,8 @@ Result<Plan> read_plan(std::string_view text, const std::filesystem::path& file)
     std::error_code ignored;
     Plan plan{.directory = std::filesystem::absolute(file, ignored).parent_path()};
     const auto root = parse_json(text, problems);
-    if (root) plan.scenario = scenario::read_scenario(*root, problems);
+    if (root)
+        plan.scenario = scenario::read_kernel_scenario(without_workload_type(*root), problems);
     if (problems.empty()) PlanReader(*root, problems, plan).read();
     if (!problems.empty()) return problems.to_error(file.string());
     PROMTACT_TRY(scenario::load_tables(plan.scenario, file));

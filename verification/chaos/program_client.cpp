@@ -19,6 +19,7 @@ namespace {
 
 // Beyond its timeout, so that a client that enforces the timeout itself is not restarted.
 constexpr std::chrono::milliseconds reply_grace{500};
+constexpr const char* no_reply = "no reply; the client program was restarted";
 
 struct Pipe {
     UniqueFd read{};
@@ -80,6 +81,18 @@ class ProgramClient final : public workload::Client {
         return {};
     }
 
+    Result<void> call(const workload::Spec& spec, workload::Call& sent) override {
+        const auto timeout = cluster_.client_timeout;
+        const workload::Request request{
+            .id = ++last_id_, .timeout = std::chrono::ceil<std::chrono::milliseconds>(timeout)};
+        const std::string text = workload::to_line(request, spec, sent);
+        PROMTACT_TRY_ASSIGN(
+            const auto line, exchange(text, timeout, workload::call_reply_bytes_max));
+        if (!line.empty()) return accept(line, parse_reply(line, request, spec.type, sent));
+        sent.record.error = no_reply;
+        return {};
+    }
+
     Result<std::optional<std::uint64_t>> leader_term() override {
         PROMTACT_TRY_ASSIGN(const auto reply, call("status", nullptr, cluster_.client_timeout));
         return reply.leader_term;
@@ -108,14 +121,23 @@ class ProgramClient final : public workload::Client {
         const workload::Request request{
             ++last_id_, function, operation, std::chrono::ceil<std::chrono::milliseconds>(timeout)};
         const std::string text = workload::to_line(request);
+        PROMTACT_TRY_ASSIGN(const auto line, exchange(text, timeout, workload::reply_bytes_max));
+        if (line.empty()) return workload::Reply{.error = no_reply};
+        return accept(line, workload::parse_reply(line, request));
+    }
+
+    // Returns the reply; empty if none came in time.
+    Result<std::string>
+    exchange(const std::string& text, std::chrono::nanoseconds timeout, std::size_t bytes_max) {
         if (::write(requests_.write.get(), text.data(), text.size()) != std::ssize(text))
             return broken("does not read its standard input");
-        PROMTACT_TRY_ASSIGN(const auto line, read_line(Clock::now() + timeout + reply_grace));
-        if (line.empty()) {
-            stop(); // a late reply must not be taken for that of the next request
-            return workload::Reply{.error = "no reply; the client program was restarted"};
-        }
-        auto reply = workload::parse_reply(line, request);
+        PROMTACT_TRY_ASSIGN(auto line, read_line(Clock::now() + timeout + reply_grace, bytes_max));
+        if (line.empty()) stop(); // a late reply must not be taken for that of the next request
+        return line;
+    }
+
+    template <class T>
+    Result<T> accept(const std::string& line, Result<T> reply) const {
         if (!reply)
             return broken("printed `" + line.substr(0, 200) + "`: " + reply.error().context);
         if (!strings::trimmed(unread_).empty()) return broken("printed two replies to one request");
@@ -123,7 +145,7 @@ class ProgramClient final : public workload::Client {
     }
 
     // The next line that is not blank; empty at the deadline.
-    Result<std::string> read_line(Clock::time_point deadline) {
+    Result<std::string> read_line(Clock::time_point deadline, std::size_t bytes_max) {
         for (;;) {
             unread_.erase(0, unread_.find_first_not_of(" \t\r\n"));
             if (const std::size_t end = unread_.find('\n'); end != std::string::npos) {
@@ -131,13 +153,15 @@ class ProgramClient final : public workload::Client {
                 unread_.erase(0, end);
                 return line;
             }
-            if (unread_.size() > workload::reply_bytes_max)
-                return broken("printed a line longer than 64 KiB");
+            if (unread_.size() > bytes_max) {
+                return broken(
+                    "printed a line longer than " + std::to_string(bytes_max >> 10) + " KiB");
+            }
             const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - Clock::now());
             if (left.count() <= 0) return std::string();
             pollfd readable{replies_.read.get(), POLLIN, 0};
             if (::poll(&readable, 1, static_cast<int>(left.count())) <= 0) continue;
-            std::array<char, 4096> chunk{};
+            std::array<char, 16'384> chunk{};
             const ssize_t got = ::read(readable.fd, chunk.data(), chunk.size());
             if (got <= 0 && lost_power_) return std::string();
             if (got <= 0) {

@@ -6,7 +6,7 @@ namespace promtact::chaos {
 
 Result<bool> ReadyCommand::poll(
     const netns::Namespace& where, const process::Options& program,
-    std::chrono::nanoseconds timeout) {
+    std::chrono::nanoseconds timeout, const std::function<int()>& inside) {
     constexpr int attempts_max = 8;
     for (auto attempt = attempts_.begin(); attempt != attempts_.end();) {
         const std::optional<int> code = attempt->process.exit_code();
@@ -20,7 +20,7 @@ Result<bool> ReadyCommand::poll(
     const auto now = std::chrono::steady_clock::now();
     if (!attempts_.empty() && now - attempts_.back().began < timeout / attempts_max) return false;
     if (std::ssize(attempts_) == attempts_max) attempts_.pop_front();
-    PROMTACT_TRY_ASSIGN(Sandbox started, Sandbox::start(where, program));
+    PROMTACT_TRY_ASSIGN(Sandbox started, Sandbox::start(where, program, -1, inside));
     attempts_.push_back({std::move(started), now});
     return false;
 }

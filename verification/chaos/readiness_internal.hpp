@@ -17,7 +17,7 @@ class ReadyCommand {
     /// Starts an attempt if one is due, and returns true once any has exited with 0. Never waits.
     Result<bool> poll(
         const netns::Namespace& where, const process::Options& program,
-        std::chrono::nanoseconds timeout);
+        std::chrono::nanoseconds timeout, const std::function<int()>& inside = {});
     /// "exited with code 3", or that no attempt has ended.
     [[nodiscard]] std::string outcome() const;
 

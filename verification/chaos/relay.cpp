@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstring>
+#include <tuple>
 
 #include <netpacket/packet.h>
 #include <poll.h>
@@ -55,13 +56,21 @@ Result<std::uint32_t> Relay::start() {
 
 void Relay::prepare(std::uint32_t slot, std::uint32_t id, const Fault& fault, std::uint64_t seed) {
     std::vector<NodeId> nodes;
-    for (std::uint32_t node = 1; node <= fabric_.nodes(); ++node)
+    for (std::uint32_t node = 1; node <= hosts(); ++node)
         nodes.emplace_back(node);
     const engine::RunConfig config{
         .seed = seed, .key = DecisionKey::index, .tick_ns = relay_step_ns};
     engine::LinkFault decider(fault, id, config, engine::Membership(nodes));
     const std::lock_guard lock(mutex_);
     faults_[slot] = std::move(decider);
+    // The simulator's order, on which keepOrder depends: rates, maxDelay, then the rest as listed.
+    const auto rank = [this](std::uint32_t at) {
+        const engine::LinkFault& one = *faults_[at];
+        return std::tuple(
+            one.fault().kind != FaultKind::rate, one.id() < Network::background_id, one.id());
+    };
+    std::erase(order_, slot);
+    order_.insert(std::ranges::upper_bound(order_, rank(slot), {}, rank), slot);
 }
 
 std::uint64_t Relay::fired(std::uint32_t slot) {
@@ -108,7 +117,7 @@ bool Relay::receive() {
     if (static_cast<std::size_t>(got) >= buffer.size()) return true;
     const std::size_t size = static_cast<std::size_t>(got) - sizeof trailer;
     std::memcpy(&trailer, buffer.data() + size, sizeof trailer);
-    if (trailer.from - 1 >= fabric_.nodes() || trailer.to - 1 >= fabric_.nodes()) return true;
+    if (trailer.from - 1 >= hosts() || trailer.to - 1 >= hosts()) return true;
     ++received_;
 
     // The kernel's timestamp, rounded up: time spent in the TAP queue is part of the delay.
@@ -119,8 +128,8 @@ bool Relay::receive() {
         .key = {NodeId(trailer.from), NodeId(trailer.to), trailer.index},
         .bytes = size};
     engine::Fate fate;
-    for (std::size_t slot = 0; slot < faults_.size(); ++slot)
-        if ((trailer.rules >> slot & 1) != 0 && faults_[slot]) faults_[slot]->decide(sending, fate);
+    for (const std::uint32_t slot : order_)
+        if ((trailer.rules >> slot & 1) != 0) faults_[slot]->decide(sending, fate);
     if (fate.is_lost()) return true; // the queue of a rate limit is full
     if (held_.size() >= held_frames_max) {
         ++statistics_.unaccounted;
@@ -149,7 +158,8 @@ bool Relay::send(const Held& held) {
         return false;
     sockaddr_ll port{};
     port.sll_family = AF_PACKET;
-    port.sll_ifindex = static_cast<int>(fabric_.port(held.to));
+    const std::uint32_t host = held.to > fabric_.nodes() ? netns::Fabric::clients : held.to;
+    port.sll_ifindex = static_cast<int>(fabric_.port(host));
     const ssize_t sent = ::sendto(
         out_.get(), held.frame.data(), held.frame.size(), 0, reinterpret_cast<sockaddr*>(&port),
         sizeof port);

@@ -6,6 +6,7 @@
 // sends them on through the receiver's port.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <map>
 #include <mutex>
@@ -43,6 +44,8 @@ class Relay {
         std::uint32_t to = 0;
         std::vector<std::byte> frame{};
     };
+    /// The nodes, and after them the clients' host if there is room for it.
+    [[nodiscard]] std::uint32_t hosts() const { return std::min(fabric_.nodes() + 1, nodes_max); }
     void run();
     bool receive();
     void release_due();
@@ -54,6 +57,7 @@ class Relay {
     UniqueFd stop_{};
     std::mutex mutex_; // guards the members below, except thread_
     std::array<std::optional<engine::LinkFault>, PROMTACT_PORT_RULES> faults_{};
+    std::vector<std::uint32_t> order_{};        // the prepared slots, in the order they apply
     std::multimap<std::uint64_t, Held> held_{}; // by due time, then in order of arrival
     std::uint64_t received_ = 0;
     NetworkStatistics statistics_{};

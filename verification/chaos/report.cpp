@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
+#include <array>
 
 #include <sys/utsname.h>
 
@@ -10,9 +11,10 @@
 #include <promtact/base/durations.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/history/edn.hpp>
-#include <promtact/scenario/roles.hpp>
+#include <promtact/scenario/kernel.hpp>
 
 #include "coverage_internal.hpp"
+#include "findings_internal.hpp"
 #include "output_internal.hpp"
 
 namespace promtact::chaos {
@@ -21,7 +23,7 @@ namespace {
 std::string node_list(const std::vector<NodeId>& nodes) {
     std::string text;
     for (const NodeId node : nodes)
-        text.append(text.empty() ? "" : ",").append(scenario::node_name(node));
+        text.append(text.empty() ? "" : ",").append(scenario::host_word(node));
     return text.empty() ? "all" : text;
 }
 
@@ -29,6 +31,10 @@ std::string node_list(const std::vector<NodeId>& nodes) {
 std::string strength(const Fault& fault) {
     if (const auto* loss = std::get_if<LossParams>(&fault.params))
         return fmt::format(" {:g}%", loss->probability.value / 1e4);
+    if (const auto* clock = std::get_if<ClockParams>(&fault.params)) {
+        const std::chrono::nanoseconds jump(clock->jump_ns);
+        return (clock->jump_ns < 0 ? " -" : " +") + format_duration(std::chrono::abs(jump));
+    }
     const auto* delay = std::get_if<DelayParams>(&fault.params);
     if (delay == nullptr || delay->shape == DelayShape::table) return {};
     if (delay->base.unit == FaultDuration::Unit::steps)
@@ -48,6 +54,8 @@ std::string_view effect(FaultKind kind) {
         return "duplicated";
     case FaultKind::corrupt:
         return "corrupted";
+    case FaultKind::reset:
+        return "replaced by resets";
     case FaultKind::rate:
         return "delayed or dropped";
     default:
@@ -94,6 +102,7 @@ std::string_view mechanism(const FaultReport& fault) {
     const FaultKind kind = fault.fault.kind;
     if (fault.disk != DiskAction::none) return "modelled_disk";
     if (is_process_fault(kind)) return kind == FaultKind::pause ? "SIGSTOP" : "SIGKILL";
+    if (kind == FaultKind::clock) return "seccomp";
     return needs_relay(kind) ? "tap_relay" : "tc";
 }
 
@@ -187,6 +196,7 @@ std::string coverage_text(const Report& report) {
     const Coverage& covered = report.coverage;
     if (covered.nodes.empty())
         return "the command's exit code and the faults; no history was checked";
+    if (report.workload) return report.workload->covered + describe_idle_nodes(report);
     const auto complete =
         std::ranges::count(covered.nodes, covered.keys_written, &NodeCoverage::read_back);
     return fmt::format(
@@ -194,6 +204,26 @@ std::string coverage_text(const Report& report) {
         "read back through {} of {} nodes{}",
         covered.reads, covered.writes, covered.compare_and_sets, covered.deletes,
         covered.keys_written, complete, covered.nodes.size(), describe_idle_nodes(report));
+}
+
+// Null for registers and locks.
+const history::WorkloadReport* checked_workload(const Report& report) {
+    return report.workload && report.workload->checked ? &*report.workload->checked : nullptr;
+}
+
+void write_history(JsonWriter& json, const Report& report) {
+    if (report.workload) {
+        json.object("workload");
+        json.field("type", to_string(report.workload->type));
+        json.field("covered", report.workload->covered);
+        json.field("check_flags", report.workload->check_flags);
+        json.end();
+    }
+    json.object("history");
+    const history::WorkloadReport* checked = checked_workload(report);
+    checked != nullptr ? history::write_json(json, *checked)
+                       : history::write_json(json, report.history, report.analysis);
+    json.end();
 }
 
 std::string report_json(const Plan& plan, const RunOptions& options, const Report& report) {
@@ -220,13 +250,21 @@ std::string report_json(const Plan& plan, const RunOptions& options, const Repor
         json.end();
     }
     json.end();
+    json.array("leader_overlaps");
+    for (const LeaderOverlap& overlap : report.leader_overlaps) {
+        json.object_item();
+        json.numbers("nodes", std::array<std::uint64_t, 2>{overlap.first, overlap.second});
+        json.field("begin_ns", overlap.begin_ns);
+        json.field("end_ns", overlap.end_ns);
+        json.end();
+    }
+    json.end();
+    if (report.load_end_ns) json.field("load_end_ns", *report.load_end_ns);
     json.numbers("completed_by_client", report.completed);
     write_coverage(json, report.coverage);
     write_lost_writes(json, report);
     json.strings("allowed_exits", report.allowed_exits);
-    json.object("history");
-    history::write_json(json, report.history, report.analysis);
-    json.end();
+    write_history(json, report);
     return json.finish();
 }
 
@@ -253,10 +291,18 @@ std::string report_html(const Plan& plan, const RunOptions& options, const Repor
     }
     for (std::uint32_t id = 1; id <= plan.scenario.nodes; ++id) {
         page.logs.push_back({fmt::format("Node {}", id), log_tail(node_log(options.out, id))});
+        for (const auto& sidecar : settings_of(plan.cluster, id).sidecars) {
+            const std::string file = fmt::format("node-{}-{}.log", id, sidecar.first);
+            page.logs.push_back(
+                {fmt::format("Sidecar {} of node {}", sidecar.first, id),
+                 log_tail(options.out / "logs" / file)});
+        }
         std::string check = log_tail(options.out / "logs" / fmt::format("ready-{}.log", id));
         if (!check.empty())
             page.logs.push_back({fmt::format("Readiness check of node {}", id), std::move(check)});
     }
+    add_findings(page, report);
+    if (const auto* checked = checked_workload(report)) return history::to_html(*checked, page);
     return history::to_html(report.history, report.analysis, page);
 }
 
@@ -285,14 +331,19 @@ std::string FaultReport::name() const {
         return text + " " + node_list(fault.a);
     }
     if (fault.a.empty() && fault.b.empty()) return text;
+    if (!process.empty()) text += " " + process + " on";
     text.append(" ").append(node_list(fault.a));
-    if (is_process_fault(fault.kind) || fault.kind == FaultKind::isolate) return text;
+    if (!is_network_fault(fault.kind) || fault.kind == FaultKind::isolate) return text;
     return text + (fault.kind == FaultKind::split ? " | " : " -> ") + node_list(fault.b);
 }
 
 std::string FaultReport::evidence() const {
     if (!started) return "never started";
     if (disk != DiskAction::none) return disk_evidence(*this);
+    if (fault.kind == FaultKind::clock)
+        return fired == 0 ? not_reached : fmt::format("{} reads of the clock shifted", fired);
+    if (!process.empty())
+        return fmt::format("{} process{} {}", fired, fired == 1 ? "" : "es", effect(fault.kind));
     const std::string_view unit = is_process_fault(fault.kind) ? "node" : "packet";
     return fmt::format("{} {}{} {}", fired, unit, fired == 1 ? "" : "s", effect(fault.kind));
 }
@@ -309,12 +360,17 @@ std::string to_text(const Report& report) {
     for (const std::string& exit : report.allowed_exits)
         text += "allowed: " + exit + "\n";
     if (!report.leaders.empty()) text += fmt::format("leader changes: {}\n", report.leader_changes);
+    text += findings_text(report);
     if (!report.history.operations.empty()) {
         // The history is only one part of the run's verdict.
-        std::string analysis = history::to_text(report.history, report.analysis);
+        const history::WorkloadReport* checked = checked_workload(report);
+        std::string analysis =
+            checked != nullptr ? checked->text : history::to_text(report.history, report.analysis);
         if (analysis.starts_with("verdict")) analysis.replace(0, 7, "history");
         text += "\n" + analysis + "\n";
     }
+    if (report.workload)
+        text += "check again: promtact check " + report.workload->check_flags + " history.edn\n";
     text += "covered: " + coverage_text(report) + "\n";
     text += fmt::format("verdict: {}\n", to_string(report.verdict));
     for (const std::string& reason : report.reasons)
@@ -323,7 +379,9 @@ std::string to_text(const Report& report) {
 }
 
 Result<void> write_reports(const Plan& plan, const RunOptions& options, const Report& report) {
-    PROMTACT_TRY(write_file_atomic(options.out / "history.edn", history::to_edn(report.history)));
+    const bool own = report.workload && !report.workload->edn.empty();
+    PROMTACT_TRY(write_file_atomic(
+        options.out / "history.edn", own ? report.workload->edn : history::to_edn(report.history)));
     PROMTACT_TRY(
         write_file_atomic(options.out / "report.html", report_html(plan, options, report)));
     return write_file_atomic(options.out / "report.json", report_json(plan, options, report));

@@ -7,12 +7,15 @@
 
 #include <promtact/base/durations.hpp>
 #include <promtact/base/error_text.hpp>
+#include <promtact/scenario/kernel.hpp>
 #include <promtact/workload/driver.hpp>
 
 #include "coverage_internal.hpp"
+#include "findings_internal.hpp"
 #include "nemesis_internal.hpp"
 #include "output_internal.hpp"
 #include "relay_internal.hpp"
+#include "workload_check_internal.hpp"
 
 namespace promtact::chaos {
 namespace {
@@ -37,6 +40,11 @@ std::vector<workload::Mix> mixes_of(const Plan& plan) {
         mixes.push_back(
             {.interval_ns = scenario.propose_every.value * scenario.tick_ns,
              .end_ns = scenario.steps * scenario.tick_ns});
+    }
+    const std::vector<ClientSeat> seats = client_seats(plan);
+    for (std::size_t client = 0; client < mixes.size(); ++client) {
+        mixes[client].read_only = seats[client].read_only;
+        if (seats[client].read_only) mixes[client].reads = Ppm(Ppm::one);
     }
     return mixes;
 }
@@ -64,8 +72,16 @@ class LiveRun {
         report_.faults = nemesis_.reports();
         report_.history = history::recorded(driver_.take_operations());
         report_.allowed_exits = nodes_.allowed_exits();
+        report_.leader_overlaps = find_leader_overlaps(driver_.tenures());
         if (options_.command.empty()) audit();
         return {};
+    }
+
+    /// After run(): checks a workload other than registers, and returns what it did not exercise.
+    std::vector<std::string> check_workload(const lin::CheckOptions& limits) {
+        std::vector<workload::Call> calls = driver_.take_calls();
+        check_calls(*plan_.workload, calls, driver_.read_back_ns(), limits, report_);
+        return cover_calls(plan_, calls, driver_.read_back_ns(), report_);
     }
 
     /// After run(). The disks stay, in case the verdict needs them saved.
@@ -79,6 +95,12 @@ class LiveRun {
     void audit() {
         const std::uint64_t read_back_ns = driver_.read_back_ns();
         report_.coverage = measure_coverage(report_.history, plan_.scenario.nodes, read_back_ns);
+        for (NodeCoverage& node : report_.coverage.nodes)
+            node.has_clients = false;
+        for (const ClientSeat& seat : client_seats(plan_)) {
+            for (const std::uint32_t id : seat.nodes)
+                report_.coverage.nodes[id - 1].has_clients = true;
+        }
         report_.lost_writes = find_lost_writes(report_.history, nemesis_.kills_ns(), read_back_ns);
     }
 
@@ -98,8 +120,10 @@ class LiveRun {
             report_.add(Verdict::invalid, fmt::format("node {}: {}", id, model.error().context));
             return false;
         }
-        if (std::string exit = nodes_.unexpected_exit(); !exit.empty())
-            report_.add(Verdict::fail, std::move(exit));
+        if (const std::string exit = nodes_.unexpected_exit(); !exit.empty()) {
+            report_.add(
+                begun_ ? Verdict::fail : Verdict::error, begun_ ? exit : "at startup, " + exit);
+        }
         if (options_.interrupted()) report_.add(Verdict::invalid, "the run was interrupted");
         return succeeded(driver_.status()) && report_.verdict == Verdict::pass;
     }
@@ -133,15 +157,16 @@ class LiveRun {
         for (std::uint32_t id = 1; plan_.cluster.status && id <= count; ++id)
             driver_.add_observer(nodes_.client(id, "status-" + std::to_string(id)), id);
         if (!options_.command.empty()) return {};
+        if (plan_.workload) driver_.use(*plan_.workload);
         const std::vector<workload::Mix> mixes = mixes_of(plan_);
         const auto clients = static_cast<std::uint32_t>(mixes.size());
+        const std::vector<ClientSeat> seats = client_seats(plan_);
         for (std::uint32_t client = 0; client < clients; ++client) {
-            // With fewer clients than nodes, each takes turns between several.
             std::vector<workload::Connection> connections;
-            for (std::uint32_t id = client % count + 1; id <= count; id += clients) {
+            for (const std::uint32_t id : seats[client].nodes) {
                 std::string name = "client-" + std::to_string(client);
                 if (!connections.empty()) name += "-node-" + std::to_string(id);
-                connections.push_back({nodes_.client(id, name), id});
+                connections.push_back({nodes_.client(id, name, seats[client].arguments), id});
             }
             driver_.add_client(std::move(connections), mixes[client]);
         }
@@ -197,6 +222,7 @@ class LiveRun {
         };
         // A node may still lose data while it starts, so the read-back waits for all of them.
         if (!await(when, nodes)) return;
+        report_.load_end_ns = driver_.now_ns();
         driver_.finish();
         await(when, [this]() -> Result<std::string> {
             PROMTACT_TRY(nodes_.start_missing());
@@ -235,11 +261,7 @@ class LiveRun {
     workload::Claim latest_{}; // of the last node that led
 };
 
-// `complete`: the run reached its end, so that what it lacks is worth reporting.
-void check_history(const Plan& plan, const RunOptions& options, bool complete, Report& report) {
-    // After an interrupt, what was recorded is still checked.
-    lin::CheckOptions limits;
-    if (!options.interrupted()) limits.give_up = options.interrupted;
+void check_registers(const lin::CheckOptions& limits, Report& report) {
     report.analysis = history::check(report.history, limits);
     const auto earlier = std::ssize(report.reasons);
     if (report.analysis.verdict == lin::Verdict::violation)
@@ -253,18 +275,34 @@ void check_history(const Plan& plan, const RunOptions& options, bool complete, R
     }
     if (report.analysis.verdict == lin::Verdict::budget_exhausted)
         report.add(Verdict::budget_exhausted, report.analysis.summary);
+}
+
+// `complete`: the run reached its end, so that what it lacks is worth reporting.
+void check_history(
+    const Plan& plan, const RunOptions& options, bool complete, LiveRun& live, Report& report) {
+    // After an interrupt, what was recorded is still checked.
+    lin::CheckOptions limits;
+    if (!options.interrupted()) limits.give_up = options.interrupted;
+    std::vector<std::string> gaps;
+    if (plan.workload) {
+        gaps = live.check_workload(limits);
+    } else {
+        check_registers(limits, report);
+    }
     for (const history::Operation& operation : report.history.operations)
         if (operation.completed()) ++report.completed[operation.client];
     if (!complete) return;
     for (std::string& gap : find_gaps(report, mixes_of(plan)))
         report.add(Verdict::vacuous, std::move(gap));
+    for (std::string& gap : gaps)
+        report.add(Verdict::vacuous, std::move(gap));
     if (report.analysis.verdict == lin::Verdict::vacuous)
         report.add(Verdict::vacuous, report.analysis.summary);
 }
 
-void conclude(const Plan& plan, const RunOptions& options, Report& report) {
+void conclude(const Plan& plan, const RunOptions& options, LiveRun& live, Report& report) {
     const bool complete = report.verdict == Verdict::pass;
-    if (options.command.empty()) check_history(plan, options, complete, report);
+    if (options.command.empty()) check_history(plan, options, complete, live, report);
     if (report.command_exit.value_or(0) != 0)
         report.add(Verdict::fail, options.command[0] + " " + describe_exit(*report.command_exit));
     if (const std::uint64_t lost = report.network.unaccounted; lost > 0) {
@@ -283,7 +321,7 @@ run_live(const Plan& plan, const RunOptions& options, Network& network, Report& 
     PROMTACT_TRY(live.run());
     live.kill_nodes();
     report.network = network.statistics();
-    conclude(plan, options, report);
+    conclude(plan, options, live, report);
     if (report.verdict != Verdict::pass) live.save_disks();
     return {};
 }
@@ -295,7 +333,11 @@ Result<Report> run(const Plan& plan, const RunOptions& options) {
         return Error{
             Errc::invalid_argument, 0, "the cluster needs a \"client\", or a command after --"};
     }
-    PROMTACT_TRY(check_programs(plan, options));
+    if (const Result<void> found = check_programs(plan, options); !found) {
+        if (plan.cluster.install.empty()) return found.error();
+        const std::string hint = "; to install it, run: " + plan.cluster.install;
+        return Error{Errc::invalid_argument, 0, describe(found.error()) + hint};
+    }
     PROMTACT_TRY(check_disk_support(plan));
     RunOptions absolute = options;
     std::error_code ignored;
@@ -303,14 +345,18 @@ Result<Report> run(const Plan& plan, const RunOptions& options) {
     const Scenario& scenario = plan.scenario;
     const bool relay = std::ranges::any_of(
         plan.faults, [](const auto& entry) { return needs_relay(entry.second.kind); });
+    const bool clients = std::ranges::any_of(
+        plan.faults, [](const auto& entry) { return scenario::names_clients(entry.second); });
 
     const std::uint64_t before = monotonic_ns();
     PROMTACT_TRY_ASSIGN(
-        Network network, Network::create({scenario.nodes, scenario.seed, scenario.tick_ns, relay}));
+        Network network,
+        Network::create({scenario.nodes, scenario.seed, scenario.tick_ns, relay, clients}));
     Report report{.setup_ns = monotonic_ns() - before};
     // A host that forbids the sandbox, through AppArmor for example, is not a failure of the run.
     PROMTACT_TRY(Sandbox::start(network.fabric().host(1), {.argv = {"/bin/true"}}));
     PROMTACT_TRY(Machine::for_clients(network.fabric(), {.used = {"/tmp"}}));
+    PROMTACT_TRY(check_clock_support(plan, network.fabric().host(1)));
     PROMTACT_TRY_ASSIGN(const UniqueFd lock, claim_output(absolute.out));
     options.progress(fmt::format(
         "{}: network of {} nodes built in {} ms", scenario.name, scenario.nodes,

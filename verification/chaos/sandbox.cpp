@@ -130,6 +130,12 @@ int enter_sandbox(int control, int input, bool terminal, const std::string& pids
 } // namespace
 
 Result<Sandbox> Sandbox::start(const netns::Namespace& where, process::Options options, int input) {
+    return start(where, std::move(options), input, {});
+}
+
+Result<Sandbox> Sandbox::start(
+    const netns::Namespace& where, process::Options options, int input,
+    const std::function<int()>& inside) {
     std::array<int, 2> ends{};
     if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends.data()) != 0)
         return Error::from_errno(errno, "create a socket pair");
@@ -139,8 +145,9 @@ Result<Sandbox> Sandbox::start(const netns::Namespace& where, process::Options o
     options.namespaces = {where.fd()};
     const std::string pids = pid_base(ours.get());
     options.before_exec = [&, first = std::move(options.before_exec)] {
-        const int error = first ? first() : 0;
-        return error != 0 ? error : enter_sandbox(theirs.get(), input, terminal, pids);
+        int error = first ? first() : 0;
+        if (error == 0) error = enter_sandbox(theirs.get(), input, terminal, pids);
+        return error == 0 && inside ? inside() : error;
     };
     // The host's HTTP proxy is unreachable from the fabric.
     options.environment.insert(options.environment.end(), {"no_proxy=*", "NO_PROXY=*"});

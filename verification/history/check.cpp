@@ -228,18 +228,7 @@ std::string to_text(const History& history, const Analysis& analysis) {
     for (const std::string& warning : detail::warnings_of(analysis))
         text += "warning     " + warning + '\n';
     if (analysis.conflict.empty()) return text;
-    const detail::Table table = detail::conflict_table(history, analysis);
-    std::vector<std::size_t> widths(table[0].size(), 0);
-    for (const auto& row : table) {
-        for (std::size_t i = 0; i + 1 < row.size(); ++i)
-            widths[i] = std::max(widths[i], row[i].size());
-    }
-    for (const auto& row : table) {
-        text += '\n';
-        for (std::size_t i = 0; i < row.size(); ++i)
-            text += fmt::format("  {:{}}", row[i], widths[i]);
-    }
-    return text + '\n';
+    return text + detail::text_table(detail::conflict_table(history, analysis));
 }
 
 void write_json(JsonWriter& json, const History& history, const Analysis& analysis) {
@@ -252,19 +241,7 @@ void write_json(JsonWriter& json, const History& history, const Analysis& analys
     json.field("model", to_string(history.model));
     nullable("initial", history.initial);
     json.field("nil_reads", history.nil_reads_match_any ? "any" : "absent");
-    json.object("operations");
-    json.field("completed", analysis.counts.completed);
-    json.field("failed", analysis.counts.failed);
-    json.field("unknown", analysis.counts.unknown);
-    json.field("clients", analysis.counts.clients);
-    json.field("keys", analysis.counts.keys);
-    json.end();
-    json.object("covered");
-    json.field("results", analysis.coverage.results);
-    json.field("keys", analysis.coverage.keys);
-    json.field("updates", analysis.coverage.updates);
-    json.field("unread_updates", analysis.coverage.unread_updates);
-    json.end();
+    detail::write_counts(json, analysis.counts, analysis.coverage);
     json.field("key", analysis.key);
     json.array("conflict");
     for (const std::size_t index : analysis.conflict) {

@@ -16,7 +16,7 @@ namespace promtact::history::detail {
 namespace {
 
 constexpr int nesting_max = 64;
-constexpr std::size_t forms_max = 1'000'000; // in one event
+constexpr std::size_t forms_max = 10'000'000; // in one event, such as the read of a set
 
 constexpr auto ends_token = [] {
     std::array<bool, 256> table{};
@@ -119,7 +119,7 @@ std::string_view FormReader::take_token() {
 bool FormReader::read_form(int depth) {
     if (text_.empty()) return fail(line_, "a value is missing");
     if (depth > nesting_max) return fail(line_, "values are nested more than 64 deep");
-    if (forms_.size() > forms_max) return fail(line_, "an event has more than 1000000 values");
+    if (forms_.size() > forms_max) return fail(line_, "an event has more than 10000000 values");
     const char c = text_.front();
     if (c == '"') return read_string();
     if (c == '{') return read_collection(Form::Kind::map, '}', depth);

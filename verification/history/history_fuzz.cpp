@@ -4,11 +4,45 @@
 // Any text is either refused with a line number, or can be checked and reported.
 #include <cstdint>
 #include <string>
+#include <string_view>
 
 #include <promtact/history/read.hpp>
+#include <promtact/history/workload.hpp>
+
+namespace {
+
+void check_as_workload(std::string text) {
+    namespace consistency = promtact::consistency;
+    namespace history = promtact::history;
+    const std::size_t size = text.size();
+    std::string_view model = history::detect_workload(text);
+    if (model.empty()) model = history::workload_models[size % history::workload_models.size()];
+    history::WorkloadOptions options{.typed_values = size % 2 == 1, .steps_max = 100'000};
+    if (size % 5 == 1) options.order = history::Order::time;
+    if (model == "list-append")
+        options.consistency = consistency::level_from(consistency::level_names[size % 7]);
+    const auto checked = history::check_workload(text, "h", model, options);
+    if (!checked) {
+        PROMTACT_ASSERT(checked.error().context.starts_with("h:"));
+        return;
+    }
+    const consistency::Report& report = checked->report;
+    PROMTACT_ASSERT(
+        report.anomalies.empty() != (report.verdict == consistency::Verdict::violation));
+    if (report.verdict == consistency::Verdict::pass)
+        PROMTACT_ASSERT(report.results > 0 || model.ends_with("queue"));
+    promtact::JsonWriter json;
+    history::write_json(json, *checked);
+    const std::string page = history::to_html(*checked, {.faults = checked->faults});
+    PROMTACT_ASSERT(checked->text.find('\x1B') == std::string::npos);
+    PROMTACT_ASSERT(page.find("<script") == std::string::npos);
+}
+
+} // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
     namespace history = promtact::history;
+    check_as_workload(std::string(data, data + size));
     history::ReadOptions options{.typed_values = size % 2 == 1};
     if (size % 3 == 1) options.order = history::Order::time;
     auto file = history::read_history(std::string(data, data + size), "h", options);

@@ -59,7 +59,7 @@ std::optional<Columns> split_columns(std::string_view line) {
         if (at.type.starts_with(':') && !at.process.ends_with(":type")) {
             const bool phase = history_phase_from(at.type.substr(1)).has_value();
             const bool keyword = at.f.starts_with(':');
-            const bool known = find_function(at.f.substr(keyword ? 1 : 0)) != nullptr;
+            const bool known = is_operation_name(at.f.substr(keyword ? 1 : 0));
             const bool numbered = is_digits(at.process);
             const bool in_place = numbered && ends_log_prefix(before);
             if ((phase && (known || in_place || (numbered && keyword))) ||
@@ -102,7 +102,7 @@ Resemblance resemblance_of(std::string_view text) {
         // "10:00:01 INFO read the configuration" is a message.
         const bool level = tokens[i] == "info" && i > 1;
         if (!level && is_digits(tokens[i - 1]) && i + 1 < tokens.size() &&
-            find_function(tokens[i + 1]) != nullptr) {
+            is_operation_name(tokens[i + 1])) {
             return Resemblance::columns;
         }
     }

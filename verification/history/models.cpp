@@ -7,6 +7,7 @@
 #include <fmt/core.h>
 
 #include <promtact/harness/word.hpp>
+#include <promtact/history/workload.hpp>
 
 #include "models_internal.hpp"
 
@@ -33,8 +34,8 @@ struct OtherFunction {
     std::string_view model;
 };
 constexpr std::string_view set_or_counter = "set or counter";
-constexpr std::string_view list_append = "list-append transaction";
-constexpr std::string_view registers = "multi-register or rw-register transaction";
+constexpr std::string_view list_append = list_transactions;
+constexpr std::string_view registers = register_transactions;
 constexpr std::array<OtherFunction, 16> other_functions{{
     {"transfer", "bank"},
     {"add", set_or_counter},
@@ -67,6 +68,11 @@ const FunctionName* find_function(std::string_view name) {
     return known == function_names.end() ? nullptr : known;
 }
 
+bool is_operation_name(std::string_view name) {
+    return find_function(name) != nullptr || name == "add" || name == "enqueue" ||
+           name == "dequeue" || name == "drain" || name == "transfer" || name == "txn";
+}
+
 std::string_view model_of_value(const Form& value) {
     if (value.kind == Form::Kind::map) {
         const bool moves = has_field(value, "from") && has_field(value, "to");
@@ -84,10 +90,12 @@ std::string_view model_of_value(const Form& value) {
 }
 
 Error other_model(std::uint64_t line, std::string_view cause, std::string_view model) {
-    return error_at(
-        line, fmt::format(
-                  "{}, so this is a {} history; only cas-register, kv and mutex are supported",
-                  cause, model));
+    const std::string_view first = model.substr(0, model.find(' '));
+    std::string advice = "the supported models are cas-register, kv, mutex, set, counter, queue, "
+                         "bank and list-append";
+    if (std::ranges::count(workload_models, first) > 0)
+        advice = fmt::format("give --model {}", model == list_append ? first : model);
+    return error_at(line, fmt::format("{}, so this is a {} history; {}", cause, model, advice));
 }
 
 std::optional<Error> find_other_model(std::string_view text, Format format) {

@@ -23,7 +23,14 @@ struct FunctionName {
 /// nullptr if no supported model has that operation.
 const FunctionName* find_function(std::string_view name);
 
-/// The unsupported model that the value of a read or write belongs to, or empty.
+/// Whether any model, including those of check_workload(), has that operation.
+bool is_operation_name(std::string_view name);
+
+inline constexpr std::string_view list_transactions = "list-append transaction";
+inline constexpr std::string_view register_transactions =
+    "multi-register or rw-register transaction";
+
+/// The other model that the value of a read or write belongs to, or empty.
 std::string_view model_of_value(const Form& value);
 
 /// "LINE: CAUSE, so this is a MODEL history; ..."

@@ -3,44 +3,28 @@
 //
 // Pairs events into operations, and settles the conventions that a file leaves open.
 #include <algorithm>
-#include <charconv>
 #include <unordered_map>
 
 #include <fmt/core.h>
 
 #include <promtact/base/history.hpp>
-#include <promtact/harness/word.hpp>
 #include <promtact/history/read.hpp>
 
 #include "encoding_internal.hpp"
 #include "errors_internal.hpp"
 #include "events_internal.hpp"
 #include "models_internal.hpp"
+#include "pairing_internal.hpp"
 #include "times_internal.hpp"
 #include "value_types_internal.hpp"
-#include "wording_internal.hpp"
 
 namespace promtact::history {
 namespace detail {
 namespace {
 
-std::optional<std::uint64_t> number_of(const Form& form) {
-    std::uint64_t number = 0;
-    const char* const end = form.text.data() + form.text.size();
-    const auto parsed = std::from_chars(form.text.data(), end, number);
-    if (parsed.ec != std::errc{} || parsed.ptr != end) return std::nullopt;
-    return number;
-}
-
 std::optional<std::string> value_of(const Form& form) {
     if (form.kind == Form::Kind::nil) return std::nullopt;
     return canonical(form);
-}
-
-Error bad_field(
-    const Event& event, std::string_view name, const Form& found, std::string_view expected) {
-    const std::string text = &found == &missing ? "missing" : harness::shown(canonical(found));
-    return error_at(event.line, fmt::format("{} is {}; expected {}", name, text, expected));
 }
 
 /// Whether values are [key value] tuples, as jepsen.independent writes them. The first invocation
@@ -85,12 +69,6 @@ bool contradicts(const Form& value, const Operation& operation, const Spelling& 
            (!word.empty() || value.is_collection());
 }
 
-void warn_about(const SkippedLines& lines, std::string_view where, HistoryFile& file) {
-    if (lines.count == 0) return;
-    file.warnings.push_back(fmt::format(
-        "skipped {} {}, starting on line {}", counted(lines.count, "event"), where, lines.first));
-}
-
 class Pairing {
   public:
     Pairing(std::string_view text, Format format, const ReadOptions& options)
@@ -107,7 +85,7 @@ class Pairing {
         now_ = time.value_or(now_);
         const bool is_operation = find_function(name_of(*event.f)) != nullptr;
         if (is_nemesis(event) && (!is_operation || name_of(*event.type) == "info")) {
-            if (time) add_fault(name_of(*event.f));
+            if (time) nemesis_.add(name_of(*event.f), now_);
             return {};
         }
         const auto process = number_of(*event.process);
@@ -140,15 +118,14 @@ class Pairing {
             operation.end = ++position_;
             operation.end_ns = std::max(now_, operation.begin_ns);
         }
-        if (fault_open_) file_.faults.back().end_ns = now_;
-        if (!file_.history.timed) file_.faults.clear();
+        if (file_.history.timed) file_.faults = nemesis_.finish(now_);
         file_.history.model = model_.value_or(Model::cas_register);
         file_.history.nil_reads_match_any = options_.nil_reads_match_any.value_or(false);
         if (options_.initial != "nil") file_.history.initial = options_.initial;
         file_.may_follow_knossos = (format_ == Format::edn || format_ == Format::json_array) &&
                                    model_ == Model::cas_register && !keyed_ && !options_.initial;
         file_.options = options_;
-        warn_about(unpaired_, "of type info without an invocation", file_);
+        warn_about(unpaired_, "of type info without an invocation", file_.warnings);
         settle_unexplained_failures();
         if (options_.typed_values) distinguish_types(file_.history, file_.spellings);
         times_.finish(file_);
@@ -304,18 +281,6 @@ class Pairing {
         return {};
     }
 
-    /// The nemesis logs each action twice, when it begins and when it is done.
-    void add_fault(std::string_view action) {
-        const bool repeated = action == last_action_;
-        last_action_ = action;
-        if (fault_open_) file_.faults.back().end_ns = now_;
-        if (repeated) return;
-        const bool restarts = action == "start" && fault_open_; // after a kill
-        fault_open_ = !restarts && !action.starts_with("stop") && !action.starts_with("heal") &&
-                      !action.starts_with("resume");
-        if (fault_open_) file_.faults.push_back({fmt::format("nemesis {}", action), now_, now_});
-    }
-
     const ReadOptions& options_;
     Format format_;
     bool tuples_;
@@ -333,27 +298,19 @@ class Pairing {
     bool has_scalar_reads_ = false;
     bool writes_collections_ = false;
     bool has_other_failures_ = false; // see settle_unexplained_failures()
-    std::string last_action_{};
-    bool fault_open_ = false;
+    NemesisWindows nemesis_{};
 };
 
 Result<HistoryFile> read_text(std::string_view text, const ReadOptions& options) {
-    if (text.substr(0, 64).find('\0') != std::string_view::npos)
-        return error_at(1, "the file is binary; decompress it, or export the history as EDN");
+    PROMTACT_TRY(require_text(text));
     const Format format = detect_format(text);
     Pairing pairing(text, format, options);
     const Result<Skipped> skipped =
         for_each_event(text, format, [&](const Event& one) { return pairing.add(one); });
     if (!skipped) return find_other_model(text, format).value_or(skipped.error());
     PROMTACT_TRY_ASSIGN(HistoryFile file, std::move(pairing).finish());
-    warn_about(skipped->comments, "in comments", file);
-    warn_about(skipped->analysis, "that the printed analysis repeats", file);
-    warn_about(skipped->messages, "quoted in log messages", file);
-    FormReader start(text, false);
-    if (format == Format::log && file.history.operations.empty() && !start.rest().empty()) {
-        return error_at(
-            start.line(), "not a history; expected EDN maps, JSON objects or Jepsen log lines");
-    }
+    warn_about(*skipped, file.warnings);
+    if (file.history.operations.empty()) PROMTACT_TRY(require_empty_log(text, format));
     return file;
 }
 

@@ -9,11 +9,15 @@
 #include <promtact/history/report.hpp>
 #include <promtact/lin/lanes.hpp>
 
+#include "page_internal.hpp"
 #include "timeline_internal.hpp"
 #include "wording_internal.hpp"
 
 namespace promtact::history {
 namespace {
+
+using detail::element;
+using detail::html_table;
 
 constexpr std::string_view page_head = R"(<!doctype html>
 <html lang="en">
@@ -42,50 +46,16 @@ th, td { text-align: left; padding: 3px 24px 3px 0; border-bottom: 1px solid #e2
 .end { text-anchor: end } .middle { text-anchor: middle }
 .grid { stroke: #0002 }
 .fault { fill: #f7d488 } .shade { fill: #f0b42930 } .leader { fill: #dcd3f5 }
+.alert { fill: #f3a6a6 } .phase { fill: #dfe3e9 } .hatch { stroke: #c3c9d2 }
+.idle { fill: url(#hatch) }
 .election { stroke: #6741d9; stroke-dasharray: 4 3 }
 .conflict { stroke: #c62828; stroke-width: 2 }
 .dots { stroke: currentColor; stroke-width: 3; stroke-linecap: round; opacity: .75 }
 </style>
 )";
 
-std::string element(std::string_view tag, std::string_view text) {
-    return fmt::format("<{0}>{1}</{0}>", tag, lin::escape_markup(text));
-}
-
-std::string html_table(const detail::Table& table) {
-    std::string html = "<div class='scroll'><table>\n";
-    for (const auto& row : table) {
-        html += "<tr>";
-        for (const std::string& cell : row)
-            html += element(&row == table.data() ? "th" : "td", cell);
-        html += "</tr>\n";
-    }
-    return html + "</table></div>\n";
-}
-
 std::string table_section(std::string_view title, const detail::Table& table) {
     return table.size() > 1 ? element("h2", title) + html_table(table) : "";
-}
-
-std::string verdict_section(const History& history, const Analysis& analysis, const Run& run) {
-    const std::string_view checked = lin::to_string(analysis.verdict);
-    const std::string_view verdict = run.verdict.empty() ? checked : run.verdict;
-    std::string_view style = "undecided";
-    if (verdict == "pass" || verdict == "linearizable") style = "good";
-    if (verdict == "fail" || verdict == "violation" || verdict == "error") style = "bad";
-    std::string html = fmt::format("<div class='verdict {}'>{}", style, element("strong", verdict));
-    if (!run.reason.empty()) html += element("p", run.reason);
-    if (run.reason.find(analysis.summary) == std::string::npos) {
-        const std::string prefix =
-            verdict == checked ? "" : fmt::format("History check ({}): ", checked);
-        html += element("p", prefix + analysis.summary);
-    }
-    for (const std::string& warning : detail::warnings_of(analysis))
-        html += element("p", "Warning: " + warning);
-    return html + fmt::format(
-                      "</div>\n<p class='note'>Operations: {}. Covered: {}. Model: {}.</p>\n",
-                      detail::show_counts(analysis.counts), detail::show_coverage(analysis),
-                      lin::escape_markup(detail::show_model(history)));
 }
 
 /// The conflict and its neighbours on the same key; without a conflict, the first operations.
@@ -130,14 +100,17 @@ std::string lanes_section(const History& history, const Analysis& analysis) {
         conflict ? html_table(detail::conflict_table(history, analysis)) : "");
 }
 
-detail::Table latency_table(const History& history) {
-    std::map<Function, std::vector<std::uint64_t>> latencies;
-    for (const Operation& one : history.operations)
-        if (one.completed()) latencies[one.function].push_back(one.end_ns - one.begin_ns);
+detail::Table latency_table(const History& history, bool outline) {
+    std::map<std::pair<Function, std::string_view>, std::vector<std::uint64_t>> latencies;
+    for (const Operation& one : history.operations) {
+        const std::string_view name =
+            outline && one.value ? std::string_view(*one.value) : to_string(one.function);
+        if (one.completed()) latencies[{one.function, name}].push_back(one.end_ns - one.begin_ns);
+    }
     detail::Table table{{"operation", "completed", "p50", "p90", "p99", "max"}};
     for (auto& [function, all] : latencies) {
         std::sort(all.begin(), all.end());
-        table.push_back({std::string(to_string(function)), std::to_string(all.size())});
+        table.push_back({std::string(function.second), std::to_string(all.size())});
         for (const std::size_t percent : {50U, 90U, 99U, 100U}) {
             const std::uint64_t latency = all[(all.size() * percent + 99) / 100 - 1];
             table.back().push_back(fmt::format("{:.3f} ms", static_cast<double>(latency) / 1e6));
@@ -191,12 +164,46 @@ std::string run_sections(const Run& run) {
 
 } // namespace
 
-std::string to_html(const History& history, const Analysis& analysis, const Run& run) {
-    const std::string title = run.title.empty() ? "Linearizability report" : run.title;
+namespace detail {
+
+std::string element(std::string_view tag, std::string_view text) {
+    return fmt::format("<{0}>{1}</{0}>", tag, lin::escape_markup(text));
+}
+
+std::string html_table(const Table& table) {
+    std::string html = "<div class='scroll'><table>\n";
+    for (const auto& row : table) {
+        html += "<tr>";
+        for (const std::string& cell : row)
+            html += element(&row == table.data() ? "th" : "td", cell);
+        html += "</tr>\n";
+    }
+    return html + "</table></div>\n";
+}
+
+std::string verdict_box(std::string_view checked, const Analysis& analysis, const Run& run) {
+    const std::string_view verdict = run.verdict.empty() ? checked : run.verdict;
+    std::string_view style = "undecided";
+    if (verdict == "pass" || verdict == "linearizable") style = "good";
+    if (verdict == "fail" || verdict == "violation" || verdict == "error") style = "bad";
+    std::string html = fmt::format("<div class='verdict {}'>{}", style, element("strong", verdict));
+    if (!run.reason.empty()) html += element("p", run.reason);
+    if (run.reason.find(analysis.summary) == std::string::npos) {
+        const std::string prefix =
+            verdict == checked ? "" : fmt::format("History check ({}): ", checked);
+        html += element("p", prefix + analysis.summary);
+    }
+    for (const std::string& warning : warnings_of(analysis))
+        html += element("p", "Warning: " + warning);
+    return html + "</div>\n";
+}
+
+std::string page(
+    std::string_view title, std::string_view body, const History& history, bool outline,
+    const Analysis& analysis, const Run& run) {
     std::string html(page_head);
     html += element("title", title) + element("h1", title);
-    html += verdict_section(history, analysis, run);
-    if (!analysis.conflict.empty() || !history.timed) html += lanes_section(history, analysis);
+    html += body;
     if (history.timed && !history.operations.empty()) {
         html += fmt::format(
             "<h2>Timeline</h2><p class='note'><span class='ok'>● completed</span> &nbsp; "
@@ -204,10 +211,28 @@ std::string to_html(const History& history, const Analysis& analysis, const Run&
             "&nbsp; Faults are shaded. A dashed line marks a new leader.</p>\n"
             "<div class='scroll'>{}</div>\n",
             detail::timeline_svg(history, analysis, run));
-        html += table_section("Latency by operation", latency_table(history));
     }
+    for (const NamedTable& one : run.findings) {
+        html += element("h2", one.name) + "<p class='note'>" + lin::escape_markup(one.note) +
+                "</p>\n" + html_table(one.rows);
+    }
+    if (history.timed)
+        html += table_section("Latency by operation", latency_table(history, outline));
     html += table_section("Most frequent errors", error_table(history));
     return html + run_sections(run) + "</html>\n";
+}
+
+} // namespace detail
+
+std::string to_html(const History& history, const Analysis& analysis, const Run& run) {
+    std::string body = detail::verdict_box(lin::to_string(analysis.verdict), analysis, run);
+    body += fmt::format(
+        "<p class='note'>Operations: {}. Covered: {}. Model: {}.</p>\n",
+        detail::show_counts(analysis.counts), detail::show_coverage(analysis),
+        lin::escape_markup(detail::show_model(history)));
+    if (!analysis.conflict.empty() || !history.timed) body += lanes_section(history, analysis);
+    const std::string title = run.title.empty() ? "Linearizability report" : run.title;
+    return detail::page(title, body, history, false, analysis, run);
 }
 
 } // namespace promtact::history

@@ -61,14 +61,23 @@ class Timeline {
         }
         for (const FaultWindow& fault : run.faults)
             end_ = std::max(end_, fault.begin_ns);
+        for (const Span& phase : run.phases)
+            end_ = std::max(end_, phase.end_ns);
         // Start at 0 unless most of the axis would be empty, as with wall-clock times.
         if (origin_ <= end_ / 2 || origin_ > end_) origin_ = 0;
         span_ = std::max(1.0, static_cast<double>(end_ - origin_));
     }
 
     std::string draw() {
+        if (!run_.phases.empty()) {
+            svg_ += "<pattern id='hatch' width='8' height='8' patternUnits='userSpaceOnUse'>"
+                    "<path class='hatch' d='M0 8L8 0'/></pattern>\n";
+        }
         draw_faults();
         draw_leaders();
+        for (const AlertRow& row : run_.alerts)
+            draw_spans(row.label, row.spans, "alert");
+        draw_spans("no load", run_.phases, "phase");
         draw_latency();
         draw_throughput();
         if (origin_ != 0) text(plot_left, top_ += 14, "", "0 is " + show_time(origin_));
@@ -147,9 +156,31 @@ class Timeline {
         top_ += row_height;
     }
 
+    /// A name that does not fit into its bar goes before it, if there is room.
+    void
+    draw_spans(std::string_view label, const std::vector<Span>& spans, std::string_view style) {
+        if (spans.empty()) return;
+        text(plot_left - 8, top_ + 14, "end", label);
+        double free_from = plot_left;
+        for (const Span& span : spans) {
+            const double left = x(span.begin_ns);
+            const double width = glyph_width * static_cast<double>(span.name.size() + 1);
+            box(left, x(span.end_ns), top_, row_height - 3, style, span.name);
+            if (x(span.end_ns) - left > width) {
+                text(left + 5, top_ + 14, "", span.name);
+            } else if (left - free_from > width) {
+                text(left - 5, top_ + 14, "end", span.name);
+            }
+            free_from = std::max(free_from, x(span.end_ns));
+        }
+        top_ += row_height;
+    }
+
     void begin_plot(std::string_view title) {
         text(plot_left, top_ + 22, "heading", title);
         top_ += 32;
+        for (const Span& phase : run_.phases)
+            box(x(phase.begin_ns), x(phase.end_ns), top_, plot_height, "idle", phase.name);
         for (const FaultWindow& fault : run_.faults)
             box(x(fault.begin_ns), x(fault.end_ns), top_, plot_height, "shade", fault.name);
         const double step = round_step(span_ / 12);

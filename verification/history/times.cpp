@@ -123,8 +123,7 @@ EventTimes::complete(const Event& event, std::size_t index, std::uint64_t invoca
     return {};
 }
 
-/// Numbers the events by time. Equal times get one number, or follow the file.
-std::vector<Interval> EventTimes::ranks(const History& history, bool ties_by_file) const {
+std::vector<Interval> EventTimes::ranks(std::span<const Interval> in_file) const {
     std::vector<Interval> intervals(spans_.size());
     struct Moment {
         std::pair<Stamp, std::uint64_t> order;
@@ -133,9 +132,9 @@ std::vector<Interval> EventTimes::ranks(const History& history, bool ties_by_fil
     std::vector<Moment> moments;
     moments.reserve(2 * spans_.size());
     for (std::size_t i = 0; i < spans_.size(); ++i) {
-        const Operation& one = history.operations[i];
-        moments.push_back({{spans_[i].begin, ties_by_file ? one.begin : 0}, &intervals[i].begin});
-        moments.push_back({{spans_[i].end, ties_by_file ? one.end : 0}, &intervals[i].end});
+        const Interval tie = in_file.empty() ? Interval{} : in_file[i];
+        moments.push_back({{spans_[i].begin, tie.begin}, &intervals[i].begin});
+        moments.push_back({{spans_[i].end, tie.end}, &intervals[i].end});
     }
     std::ranges::sort(moments, {}, &Moment::order);
     std::uint64_t rank = 0;
@@ -146,15 +145,23 @@ std::vector<Interval> EventTimes::ranks(const History& history, bool ties_by_fil
     return intervals;
 }
 
-void EventTimes::finish(HistoryFile& file) const {
+void EventTimes::warn(std::vector<std::string>& warnings) const {
     if (unreadable_.count > 0) {
-        file.warnings.push_back(fmt::format(
+        warnings.push_back(fmt::format(
             "the time on line {} is neither a number nor an RFC 3339 date, so it was not compared "
             "with the file's order",
             unreadable_.first));
     }
-    if (!order_ && contradiction_line_ != 0) {
-        file.by_time = ranks(file.history, true);
+}
+
+void EventTimes::finish(HistoryFile& file) const {
+    warn(file.warnings);
+    if (contradiction_line() != 0) {
+        std::vector<Interval> in_file;
+        in_file.reserve(spans_.size());
+        for (const Operation& one : file.history.operations)
+            in_file.push_back({one.begin, one.end});
+        file.by_time = ranks(in_file);
         file.contradiction_line = contradiction_line_;
     }
     if (order_ != Order::time) return;
@@ -162,7 +169,7 @@ void EventTimes::finish(HistoryFile& file) const {
     std::vector<Operation>& operations = file.history.operations;
     std::vector<Operation> outlines;
     outlines.reserve(operations.size());
-    for (const Interval& interval : ranks(file.history, false)) {
+    for (const Interval& interval : ranks({})) {
         outlines.push_back(
             {.client = operations[outlines.size()].client,
              .begin_ns = interval.begin,

@@ -8,6 +8,8 @@
 #include <cstdint>
 #include <limits>
 #include <optional>
+#include <span>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -34,6 +36,15 @@ class EventTimes {
     /// Reorders the operations for Order::time. Without an order, records a contradiction.
     void finish(HistoryFile& file) const;
 
+    /// The parts of finish(), for a reader that keeps operations in another form.
+    void warn(std::vector<std::string>& warnings) const;
+    /// The first event whose time contradicts the file, if no order was chosen; otherwise 0.
+    [[nodiscard]] std::uint64_t contradiction_line() const {
+        return order_ ? 0 : contradiction_line_;
+    }
+    /// Numbers the events by time. Equal times follow `in_file`; if that is empty, they are equal.
+    [[nodiscard]] std::vector<Interval> ranks(std::span<const Interval> in_file) const;
+
   private:
     static constexpr Stamp infinity = std::numeric_limits<Stamp>::infinity();
     struct Mark {
@@ -48,7 +59,6 @@ class EventTimes {
 
     /// nullopt if the event has no time, or none is needed.
     Result<std::optional<Stamp>> stamp_of(const Event& event);
-    [[nodiscard]] std::vector<Interval> ranks(const History& history, bool ties_by_file) const;
 
     std::optional<Order> order_;
     std::vector<Span> spans_{};

@@ -2,6 +2,7 @@
 // Copyright the Promtact authors
 #include <algorithm>
 #include <sstream>
+#include <utility>
 
 #include <fmt/core.h>
 
@@ -94,6 +95,22 @@ std::string show_coverage(const Analysis& analysis) {
         counted(coverage.updates, "acknowledged update"));
 }
 
+void write_counts(JsonWriter& json, const Counts& counts, const Coverage& coverage) {
+    json.object("operations");
+    json.field("completed", counts.completed);
+    json.field("failed", counts.failed);
+    json.field("unknown", counts.unknown);
+    json.field("clients", counts.clients);
+    json.field("keys", counts.keys);
+    json.end();
+    json.object("covered");
+    json.field("results", coverage.results);
+    json.field("keys", coverage.keys);
+    json.field("updates", coverage.updates);
+    json.field("unread_updates", coverage.unread_updates);
+    json.end();
+}
+
 void add_warning(Analysis& analysis, std::string_view warning) {
     if (!analysis.warning.empty()) analysis.warning += '\n';
     analysis.warning += warning;
@@ -121,6 +138,10 @@ Table conflict_table(const History& history, const Analysis& analysis) {
              one.node.empty() ? "" : show_value(one.node),
              one.line == 0 ? "" : std::to_string(one.line)});
     }
+    return without_blank_columns(std::move(table));
+}
+
+Table without_blank_columns(Table table) {
     for (std::size_t column = table[0].size(); column-- > 0;) {
         const auto blank = [column](const auto& row) { return row[column].empty(); };
         if (!std::all_of(table.begin() + 1, table.end(), blank)) continue;
@@ -128,6 +149,21 @@ Table conflict_table(const History& history, const Analysis& analysis) {
             row.erase(row.begin() + static_cast<std::ptrdiff_t>(column));
     }
     return table;
+}
+
+std::string text_table(const Table& table) {
+    std::string text;
+    std::vector<std::size_t> widths(table[0].size(), 0);
+    for (const auto& row : table) {
+        for (std::size_t i = 0; i + 1 < row.size(); ++i)
+            widths[i] = std::max(widths[i], row[i].size());
+    }
+    for (const auto& row : table) {
+        text += '\n';
+        for (std::size_t i = 0; i < row.size(); ++i)
+            text += fmt::format("  {:{}}", row[i], widths[i]);
+    }
+    return text + '\n';
 }
 
 } // namespace promtact::history::detail

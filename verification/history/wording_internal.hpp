@@ -34,11 +34,18 @@ std::string show_counts(const Counts& counts);
 /// "12 results on 3 of 4 keys"
 std::string show_coverage(const Analysis& analysis);
 
+/// Adds operations{} and covered{} to the open object.
+void write_counts(JsonWriter& json, const Counts& counts, const Coverage& coverage);
+
 void add_warning(Analysis& analysis, std::string_view warning);
 std::vector<std::string> warnings_of(const Analysis& analysis);
 
 /// The first row names the columns.
 using Table = std::vector<std::vector<std::string>>;
 Table conflict_table(const History& history, const Analysis& analysis);
+Table without_blank_columns(Table table);
+
+/// Aligned and indented, after an empty line.
+std::string text_table(const Table& table);
 
 } // namespace promtact::history::detail

@@ -26,6 +26,7 @@ VARIABLES
 vars == <<options, node, disk, net, reads, elected, committed>>
 
 None == 0
+NoMark == <<0, 0>>
 Terms == 1..MaxTerm
 Min(a, b) == IF a < b THEN a ELSE b
 Max(a, b) == IF a < b THEN b ELSE a
@@ -85,17 +86,25 @@ Covers(s, loss) ==
     \/ loss = 0 \/ Last(s.log)[1] > loss
     \/ s.led = loss /\ Matches(s.log, Len(net.append[loss]), loss)
 
+\* The loss that goes with a vote. If nothing after the mark was lost, a candidate that reaches
+\* the mark would have had this vote anyway.
+LossAgainst(last, s) == IF s.bounded /\ NotBehind(last, s.mark) THEN 0 ELSE s.loss
+Blind(last, s) == ~NotBehind(last, s.mark)
+
 Repaired(s) == NotBehind(Last(s.log), <<s.loss, s.repairTo>>)
 
 -----------------------------------------------------------------------------
 (* Storage, and the messages that wait for it.                              *)
 
 \* If `loss` is not 0, the log may lack entries that were acknowledged up to that term.
-Image(s) == [term |-> s.term, vote |-> s.vote, log |-> s.log, snap |-> s.snap, loss |-> s.loss]
+\* It has been synced up to `mark`, a result of Last. If `bounded`, it lacks nothing after that.
+Image(s) == [term |-> s.term, vote |-> s.vote, log |-> s.log, snap |-> s.snap,
+             loss |-> s.loss, mark |-> s.mark, bounded |-> s.bounded]
 
 Started(image, commit) ==
     [term |-> image.term, vote |-> image.vote, log |-> image.log, snap |-> image.snap,
-     loss |-> image.loss, role |-> "follower", commit |-> commit,
+     loss |-> image.loss, mark |-> image.mark, bounded |-> image.bounded,
+     role |-> "follower", commit |-> commit,
      match |-> 0,      \* the log equals that of this term's leader up to here
      requests |-> {},  \* vote requests and votes, held back until the vote is durable
      grants |-> {},
@@ -139,24 +148,32 @@ Sync(n, k) ==
 Torn(hard, image) ==
     LET term == Max(hard.term, Last(image.log)[1])
     IN [image EXCEPT !.term = term, !.vote = IF term = hard.term THEN hard.vote ELSE None,
-                     !.loss = IF hard.loss = 0 THEN 0 ELSE term]
+                     !.loss = IF hard.loss = 0 THEN 0 ELSE term,
+                     !.mark = hard.mark, !.bounded = hard.bounded]
 
-\* The commit index is saved lazily, so any earlier value can come back.
-Recover(n, image, commit) ==
-    /\ commit \in image.snap..node[n].commit /\ Agree(image.log, node[n].log, commit)
-    /\ node' = [node EXCEPT ![n] = Started(image, commit)]
-    /\ disk' = [disk EXCEPT ![n] = <<image>>]
-    /\ UNCHANGED <<options, net, reads, elected, committed>>
+\* The commit index is saved lazily, so any earlier value can come back. A mark matters only
+\* if the log ends before it.
+Recover(n, found, commit) ==
+    \E image \in {[found EXCEPT !.mark = IF NotBehind(Last(found.log), @) THEN NoMark ELSE @]} :
+        /\ commit \in image.snap..node[n].commit /\ Agree(image.log, node[n].log, commit)
+        /\ node' = [node EXCEPT ![n] = Started(image, commit)]
+        /\ disk' = [disk EXCEPT ![n] = <<image>>]
+        /\ UNCHANGED <<options, net, reads, elected, committed>>
 
 \* Crash and restart with the log of the k-th image. A node that is down takes no steps.
 Restart(n, k, commit) == \E image \in {Torn(disk[n][1], disk[n][k])} : Recover(n, image, commit)
 
 \* Restart with a damaged log tail. The store cannot tell a torn write, which loses nothing that
 \* was acknowledged, from corruption, which does. The term and vote have a second copy.
-Damage(n, log, commit) ==
-    /\ disk[n][1].term > 0
-    /\ \E image \in {[disk[n][1] EXCEPT !.log = log, !.loss = disk[n][1].term]} :
-           Recover(n, image, commit)
+\* If `marked`, the sync mark shows where the log ended. A store that trusts its mark does not
+\* report a torn write after it: that is Restart.
+Damage(n, log, commit, marked) ==
+    LET old == disk[n][1]
+        mark == IF marked /\ NotBehind(Last(old.log), old.mark) THEN Last(old.log) ELSE old.mark
+    IN /\ old.term > 0
+       /\ \E image \in {[old EXCEPT !.log = log, !.loss = old.term, !.mark = mark,
+                                    !.bounded = marked /\ (old.loss = 0 \/ old.bounded)]} :
+              Recover(n, image, commit)
 
 \* What corruption can leave: a prefix of the log, or entries that the lost write had replaced.
 EarlierLogs(n) ==
@@ -167,7 +184,8 @@ EarlierLogs(n) ==
 
 EndRepair(n) ==
     /\ node[n].loss > 0 /\ Repaired(node[n])
-    /\ Step(n, [node[n] EXCEPT !.loss = 0, !.repairTo = 0], net)
+    /\ Step(n, [node[n] EXCEPT !.loss = 0, !.mark = NoMark, !.bounded = FALSE,
+                               !.repairTo = 0], net)
 
 -----------------------------------------------------------------------------
 (* Elections.                                                               *)
@@ -182,7 +200,7 @@ UpdateTerm(n, t) ==
 StepDown(n) == node[n].role # "follower" /\ Step(n, [node[n] EXCEPT !.role = "follower"], net)
 
 Request(n, s) == [from |-> n, term |-> s.term + 1, last |-> Last(s.log)]
-Grant(candidate, s) == [to |-> candidate, loss |-> s.loss]
+Grant(m, s) == [to |-> m.from, loss |-> LossAgainst(m.last, s), blind |-> Blind(m.last, s)]
 
 PreCampaign(n) ==
     LET s == node[n] IN
@@ -212,20 +230,29 @@ Campaign(n) ==
     /\ s.role # "leader" /\ s.term < MaxTerm
     /\ options.preVote /\ [to |-> n, term |-> s.term] \notin net.timeoutNow => WonPreVote(n, s)
     /\ Step(n, [s EXCEPT !.term = @ + 1, !.vote = n, !.role = "candidate", !.match = 0,
-                         !.requests = {Request(n, s)}, !.grants = {Grant(n, s)}], net)
+                         !.requests = {Request(n, s)}, !.grants = {Grant(Request(n, s), s)}], net)
+
+\* A request is repeated with the current log, which a snapshot may have replaced meanwhile.
+RepeatRequest(n) ==
+    LET s == node[n] IN
+    \/ s.role = "pre_candidate" /\ Send([net EXCEPT !.preRequest = @ \cup {Request(n, s)}])
+    \/ /\ s.role = "candidate" /\ s.requests = {}
+       /\ Send([net EXCEPT !.request = @ \cup {[Request(n, s) EXCEPT !.term = s.term]}])
 
 \* A node votes even if its own configuration says it is no voter: that may be outdated.
 Vote(n, m) ==
     LET s == node[n] IN
     /\ m.term = s.term /\ m.from # n /\ MayVoteFor(m.from, s) /\ LogOk(m.last, s)
-    /\ Step(n, [s EXCEPT !.vote = m.from, !.grants = @ \cup {Grant(m.from, s)}], net)
+    /\ Step(n, [s EXCEPT !.vote = m.from, !.grants = @ \cup {Grant(m, s)}], net)
 
 \* A vote is weak if the voter may have lost entries that the candidate lacks. Each voter set
-\* must agree by a majority without weak votes, or unanimously.
+\* must agree by a majority without weak votes, or unanimously with a majority that is not blind.
 WonElection(n, s) ==
     LET all == {v \in Nodes : \E g \in net.vote[s.term][v] : g.to = n}
         full == {v \in Nodes : \E g \in net.vote[s.term][v] : g.to = n /\ Covers(s, g.loss)}
-    IN \A voters \in Deciding(Config(s.log)) : ~Majority(full, voters) => voters \subseteq all
+        sighted == {v \in Nodes : \E g \in net.vote[s.term][v] : g.to = n /\ ~g.blind}
+    IN \A voters \in Deciding(Config(s.log)) :
+           ~Majority(full, voters) => voters \subseteq all /\ Majority(sighted, voters)
 
 \* The leader appends an entry and sends its log without waiting for its own disk.
 Lead(n, entry) ==
@@ -333,7 +360,8 @@ FinishRead(n, r) ==
 
 -----------------------------------------------------------------------------
 
-EmptyImage == [term |-> 0, vote |-> None, log |-> <<>>, snap |-> 0, loss |-> 0]
+EmptyImage == [term |-> 0, vote |-> None, log |-> <<>>, snap |-> 0,
+               loss |-> 0, mark |-> NoMark, bounded |-> FALSE]
 
 \* Entries, acknowledgements and commit indexes are cumulative within a term: the latest
 \* stands for all earlier ones, and a receiver can act on any of them.
@@ -343,7 +371,7 @@ NoMessages ==
      preVote    |-> {},                                      \* [from, to, term]
      timeoutNow |-> {},                                      \* [to, term]
      request    |-> {},                                      \* [from, term, last]
-     vote       |-> [t \in Terms |-> [n \in Nodes |-> {}]],  \* [to, loss], sent by n in term t
+     vote       |-> [t \in Terms |-> [n \in Nodes |-> {}]],  \* [to, loss, blind], from n in t
      append     |-> [t \in Terms |-> <<>>],                  \* entries sent by the leader of t
      ack        |-> [t \in Terms |-> [n \in Nodes |-> 0]],
      commit     |-> [t \in Terms |-> 0],
@@ -359,10 +387,12 @@ Init(preVote, config) ==
     /\ committed = <<>>
 
 \* RaftModels.tla takes these steps within bounds, and RaftTrace.tla in a recorded order.
-\* The invariants assume that Corrupting is less than half of every voter set.
+\* The invariants assume that Corrupting is less than half of every voter set. If all damage
+\* is marked, only Durability does.
 Next(Values, Configs, Corrupting) ==
     \E n \in Nodes :
         \/ PreCampaign(n) \/ Campaign(n) \/ BecomeLeader(n) \/ StepDown(n) \/ StartRead(n)
+        \/ RepeatRequest(n)
         \/ \E t \in Terms : UpdateTerm(n, t)
         \/ \E m \in net.preRequest : PreVote(n, m)
         \/ \E m \in net.request : Vote(n, m)
@@ -376,7 +406,7 @@ Next(Values, Configs, Corrupting) ==
         \/ \E r \in DOMAIN reads : ConfirmRead(n, r) \/ FinishRead(n, r)
         \/ \E k \in DOMAIN disk[n] : Sync(n, k) \/ \E c \in 0..node[n].commit : Restart(n, k, c)
         \/ \E log \in IF n \in Corrupting THEN EarlierLogs(n) ELSE {disk[n][1].log} :
-               \E c \in 0..node[n].commit : Damage(n, log, c)
+               \E c \in 0..node[n].commit, marked \in BOOLEAN : Damage(n, log, c, marked)
         \/ EndRepair(n)
 
 -----------------------------------------------------------------------------

@@ -17,6 +17,7 @@ VoterSets == {}         \* targets of membership changes; all other nodes become
 Crashing == {}          \* nodes that crash, any number of times
 Tearing == {}           \* nodes that restart with a damaged tail and have lost nothing
 Corrupting == {}        \* nodes that restart with a damaged tail and any earlier log
+Marked == {FALSE}       \* whether the sync mark covers a corrupted log
 Informed == Nodes       \* followers that receive commit indexes
 Compacting == {}
 MaxWrites == 2          \* in flight on one disk
@@ -31,6 +32,7 @@ Empty == Init(UsePreVote, FirstConfig)
 \* Node 1 has won term 1 with every vote, and all nodes know that its no-op is committed.
 Established ==
     LET log == <<[term |-> 1, value |-> None]>>
+        grant == [to |-> 1, loss |-> 0, blind |-> FALSE]
         image == [EmptyImage EXCEPT !.term = 1, !.vote = 1, !.log = log]
     IN /\ options = [preVote |-> UsePreVote, config |-> FirstConfig]
        /\ node = [n \in Nodes |-> IF n = 1
@@ -38,7 +40,7 @@ Established ==
                                   ELSE [Started(image, 1) EXCEPT !.match = 1]]
        /\ disk = [n \in Nodes |-> <<image>>]
        /\ net = [NoMessages EXCEPT !.term = 1, !.append[1] = log, !.commit[1] = 1,
-                                   !.vote[1] = [n \in Nodes |-> {Grant(1, image)}],
+                                   !.vote[1] = [n \in Nodes |-> {grant}],
                                    !.ack[1] = [n \in Nodes |-> IF n = 1 THEN 0 ELSE 1]]
        /\ reads = <<>>
        /\ elected = [t \in Terms |-> IF t = 1 THEN {1} ELSE {}]
@@ -65,8 +67,9 @@ LeaderStep(n, s) ==
 FollowerStep(n, s) ==
     \/ s.term < MaxTerm /\ n \in Candidates[s.term + 1] /\ (PreCampaign(n) \/ Campaign(n))
     \/ s.role = "candidate" /\ BecomeLeader(n)
+    \/ s.snap > 0 /\ RepeatRequest(n)
     \/ \E m \in net.request :
-           m.term = s.term /\ Grant(m.from, s) \notin net.vote[s.term][n] /\ Vote(n, m)
+           m.term = s.term /\ Grant(m, s) \notin net.vote[s.term][n] /\ Vote(n, m)
     \/ /\ s.term > 0 /\ n \notin elected[s.term]  \* a former leader gets no message from itself
        /\ \E i \in (s.match + 1)..Len(net.append[s.term]) : Accept(n, i)
     \/ n \in Informed /\ \E i \in (s.commit + 1)..s.match : LearnCommit(n, i)
@@ -76,8 +79,9 @@ FollowerStep(n, s) ==
 Faulty == Crashing \cup Tearing \cup Corrupting
 FaultStep(n, s) ==
     \/ n \in Crashing /\ \E k \in DOMAIN disk[n], c \in 0..s.commit : Restart(n, k, c)
-    \/ n \in Tearing /\ Damage(n, disk[n][1].log, disk[n][1].snap)
-    \/ n \in Corrupting /\ \E log \in EarlierLogs(n) : Damage(n, log, disk[n][1].snap)
+    \/ n \in Tearing /\ Damage(n, disk[n][1].log, disk[n][1].snap, FALSE)
+    \/ n \in Corrupting /\ \E log \in EarlierLogs(n), marked \in Marked :
+                               Damage(n, log, disk[n][1].snap, marked)
     \/ EndRepair(n)
 
 BoundedNext ==
@@ -127,6 +131,17 @@ Reached(goal) ==
       [] goal = "elected_by_weak_votes" ->
             /\ elected[2] \ elected[1] # {}
             /\ ~Majority({v \in Nodes : \E g \in net.vote[2][v] : g.loss = 0}, Nodes)
+      [] goal = "elected_with_bounded_loss" ->
+            \E n \in Corrupting, v \in Nodes :
+                /\ node[n].loss = 1 /\ Len(node[n].log) < net.commit[1] /\ net.vote[2][v] = {}
+                /\ elected[2] \ elected[1] # {}
+      [] goal = "committed_entry_restored" ->
+            \E n \in Corrupting :
+                node[n].mark = <<1, net.commit[1]>> /\ net.commit[1] > 1 /\ Repaired(node[n])
+      [] goal = "blind_votes_refused" ->
+            \E n \in Nodes :
+                /\ node[n].role = "candidate" /\ ~WonElection(n, node[n])
+                /\ \A v \in Nodes : \E g \in net.vote[node[n].term][v] : g.to = n
       [] goal = "leader_removed" -> \E n \in Leaders : n \notin Voters(Config(committed))
       [] goal = "read_in_last_term" ->
             \E r \in DOMAIN reads : reads[r].done /\ reads[r].term = MaxTerm
@@ -143,6 +158,9 @@ ReportGoals ==
 
 Always1(a) == TRUE
 Always2(a, b) == TRUE
+Never2(a, b) == FALSE
+NoLossIfBounded(last, s) == IF s.bounded THEN 0 ELSE s.loss
+NoLossAtAnyMark(last, s) == IF s.mark # NoMark /\ NotBehind(last, s.mark) THEN 0 ELSE s.loss
 AcknowledgedFromMemory(s, images) == s.match
 IncomingVoters(c) == {c.voters}
 RepairedAtCommitIndex(s) == NotBehind(Last(s.log), <<s.loss, net.commit[s.loss]>>)

@@ -38,7 +38,9 @@ WasSent(n, m) ==
     CASE m.type = "pre_vote" -> ToRequest(n, m) \in net.preRequest
       [] m.type = "pre_vote_reply" -> [from |-> n, to |-> m.to, term |-> m.term] \in net.preVote
       [] m.type = "vote" -> ToRequest(n, m) \in net.request
-      [] m.type = "vote_reply" -> [to |-> m.to, loss |-> m.hintTerm] \in net.vote[m.term][n]
+      [] m.type = "vote_reply" ->  \* the core's floor makes more votes blind
+            \E g \in net.vote[m.term][n] :
+                g.to = m.to /\ g.loss = m.hintTerm /\ (g.blind => m.hint = 1)
       [] m.type = "timeout_now" -> [to |-> m.to, term |-> m.term] \in net.timeoutNow
       [] m.type = "append" ->
             /\ n \in elected[m.term] /\ Announced(m.term, m.commit)
@@ -57,7 +59,8 @@ Observe(holds) == holds = TRUE /\ UNCHANGED vars
 
 Protocol(n, e) ==
     CASE e.is = "State" -> Observe(SameState(n, node[n], e))
-      [] e.is = "Send" -> Observe(WasSent(n, e))
+      [] e.is = "Send" ->
+            IF WasSent(n, e) THEN UNCHANGED vars ELSE RepeatRequest(n) /\ WasSent(n, e)'
       [] e.is = "Apply" ->
             Observe(HasEntries(SubSeq(committed, 1, node[n].commit), e.after, e.entries))
       [] e.is = "ServeRead" -> Observe(MayServe(n, e))
@@ -78,7 +81,7 @@ Protocol(n, e) ==
                 IF LogOk(m.last, node[n]) THEN Vote(n, m) ELSE UNCHANGED vars
       [] e.is = "BecomeLeader" -> BecomeLeader(n)
       [] e.is = "Transfer" -> Transfer(n, e.i)
-      [] e.is = "Damage" -> Damage(n, SubSeq(node[n].log, 1, e.last[2]), e.commit)
+      [] e.is = "Damage" -> Damage(n, SubSeq(node[n].log, 1, e.last[2]), e.commit, e.marked)
       [] e.is = "EndRepair" -> EndRepair(n)
       [] e.is = "Compact" -> Compact(n, e.i)
       [] e.is = "SendSnapshot" -> SendSnapshot(n, e.i)
@@ -128,4 +131,15 @@ ASSUME \A goal \in Goals :
     /\ PrintT(<<"goal", goal>>)
     /\ (\E r \in DOMAIN Runs : \E i \in DOMAIN Runs[r].events : Runs[r].events[i].is = goal)
            => PrintT(<<"reached", goal>>)
+
+\* Enough runs must also hold a full and a blind vote from a node whose log ends before its mark.
+MarkGoals == IF Len(Runs) < 200 THEN {} ELSE {"full_vote_before_mark", "blind_vote"}
+ASSUME TLCSet(1, MarkGoals) /\ \A goal \in MarkGoals : PrintT(<<"goal", goal>>)
+VotedBeforeMark(goal) ==
+    \E n \in Nodes : \E s \in {node[n]} :
+        /\ ~NotBehind(Last(s.log), s.mark) /\ s.loss < s.term /\ s.vote # n
+        /\ \E g \in net.vote[s.term][n] : IF goal = "blind_vote" THEN g.blind ELSE g.loss = 0
+ReportGoals ==
+    \A goal \in TLCGet(1) :
+        VotedBeforeMark(goal) => TLCSet(1, TLCGet(1) \ {goal}) /\ PrintT(<<"reached", goal>>)
 =============================================================================

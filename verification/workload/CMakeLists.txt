@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
 promtact_library(workload UNIT verification/workload
-  SOURCES driver.cpp json_lines.cpp service_client.cpp
+  SOURCES call.cpp call_lines.cpp driver.cpp driver_calls.cpp generator.cpp json_lines.cpp
+          service_client.cpp
   DEPENDS promtact::base promtact::history Threads::Threads
-  PRIVATE promtact::client)
+  PRIVATE promtact::client fmt::fmt)

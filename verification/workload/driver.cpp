@@ -17,6 +17,10 @@ constexpr std::uint64_t idle_ns = 1'000'000'000;
 // A node may drop data a little after it has restarted, or after a failover.
 constexpr std::uint64_t settle_ns = 1'000'000'000;
 
+std::uint64_t steady_ns(std::chrono::steady_clock::time_point time) {
+    return static_cast<std::uint64_t>(std::chrono::nanoseconds(time.time_since_epoch()).count());
+}
+
 } // namespace
 
 void Driver::spawn(std::string name, std::function<Result<void>()> body) {
@@ -119,6 +123,17 @@ std::vector<Claim> Driver::claims() {
     return all;
 }
 
+std::vector<Tenure> Driver::tenures() const {
+    PROMTACT_ASSERT(threads_.empty());
+    const std::uint64_t origin = steady_ns(origin_);
+    std::vector<Tenure> all;
+    for (const auto& [order, one] : tenures_) {
+        const std::uint64_t begin = std::max(one.begin_ns, origin);
+        if (one.end_ns > begin) all.push_back({one.node, begin - origin, one.end_ns - origin});
+    }
+    return all;
+}
+
 Result<void> Driver::status() {
     const std::lock_guard lock(mutex_);
     return status_;
@@ -132,11 +147,14 @@ std::vector<Operation> Driver::take_operations() {
     return all;
 }
 
+void Driver::stop_waiting(Worker& worker) {
+    const std::lock_guard lock(mutex_);
+    worker.waiting = false;
+}
+
 Result<void> Driver::work(Worker& worker) {
-    const auto done = [&] {
-        const std::lock_guard lock(mutex_);
-        worker.waiting = false;
-    };
+    if (generator_) return work_on_calls(worker);
+    const auto done = [&] { stop_waiting(worker); };
     for (std::size_t turn = 0; turn < worker.connections.size(); ++turn) {
         take_turn(worker, turn);
         const Result<void> first = retry_until_answered(worker, {.key = "k0"});
@@ -152,6 +170,10 @@ Result<void> Driver::work(Worker& worker) {
     rendezvous(worker);
     PROMTACT_TRY(read_back(worker));
     rendezvous(worker);
+    if (worker.mix.read_only) {
+        done();
+        return {};
+    }
     // A cluster that came back read-only has not recovered.
     take_turn(worker, 0);
     const std::size_t recorded = worker.operations.size();
@@ -184,17 +206,19 @@ void Driver::rendezvous(Worker& worker) {
     phase_changed_.notify_all();
 }
 
+std::vector<std::uint64_t> Driver::clients_of(std::uint32_t node) const {
+    std::vector<std::uint64_t> ids;
+    for (const Worker& one : workers_)
+        if (std::ranges::count(one.connections, node, &Connection::node) > 0) ids.push_back(one.id);
+    return ids;
+}
+
 // The clients of one node divide the keys between them. No key is added after the load.
 Result<void> Driver::read_back(Worker& worker) {
     if (read_back_ns_ == UINT64_MAX) return {};
     for (std::size_t turn = 0; turn < worker.connections.size(); ++turn) {
         take_turn(worker, turn);
-        std::vector<std::uint64_t> sharing;
-        for (const Worker& other : workers_) {
-            if (std::ranges::count(
-                    other.connections, worker.connections[turn].node, &Connection::node) > 0)
-                sharing.push_back(other.id);
-        }
+        const std::vector<std::uint64_t> sharing = clients_of(worker.connections[turn].node);
         std::size_t position = 0;
         for (const auto& entry : written_) {
             if (sharing[position++ % sharing.size()] == worker.id)
@@ -206,6 +230,7 @@ Result<void> Driver::read_back(Worker& worker) {
 
 // Returns how many operations it got answered, or 0 if the last one was not.
 Result<std::uint64_t> Driver::perform_next(Worker& worker) {
+    if (generator_) return perform_next_call(worker);
     Operation operation = generate(worker);
     bool unchecked = false;
     bool settling = false;
@@ -307,10 +332,13 @@ Result<void> Driver::retry_until_answered(Worker& worker, Operation operation) {
 Result<void> Driver::observe(Client& client, std::uint32_t node) {
     for (; phase_ != Phase::stopped; sleep(phase_, observe_interval_ns)) {
         PROMTACT_TRY(client.prepare());
+        const std::uint64_t asked = steady_ns(std::chrono::steady_clock::now());
         PROMTACT_TRY_ASSIGN(const auto term, client.leader_term());
         const std::lock_guard lock(mutex_);
         if (term) {
             claims_.try_emplace(node, Claim{0, ++claims_seen_, node}).first->second.term = *term;
+            const Tenure first{node, steady_ns(std::chrono::steady_clock::now())};
+            tenures_.try_emplace(claims_.at(node).order, first).first->second.end_ns = asked;
         } else {
             claims_.erase(node);
         }

@@ -2,11 +2,7 @@
 // Copyright the Promtact authors
 #include <array>
 
-#include <sys/stat.h>
-#include <sys/sysmacros.h>
-
 #include <promtact/base/assert.hpp>
-#include <promtact/base/read_file.hpp>
 #include <promtact/uring/uring_storage.hpp>
 #include <promtact/wal/loop_log.hpp>
 
@@ -18,19 +14,6 @@ namespace {
 
 constexpr std::uint32_t loop_storage_depth = 64;
 constexpr std::uint64_t open_wait_ns = 100'000'000; // an answer always ends it earlier
-
-/// Without FUA, a write with RWF_DSYNC reaches the device as a write and a flush, which is the
-/// sequence that the gates qualify. False if the device is unknown.
-bool lacks_fua(const std::filesystem::path& directory) {
-    struct stat status {};
-    if (::stat(directory.c_str(), &status) != 0) return false;
-    const std::string device = "/sys/dev/block/" + std::to_string(major(status.st_dev)) + ":" +
-                               std::to_string(minor(status.st_dev));
-    for (const char* name : {"/queue/fua", "/../queue/fua"}) { // a disk, a partition
-        if (const auto text = read_text_file(device + name, Bytes{1U << 16})) return *text == "0\n";
-    }
-    return false;
-}
 
 } // namespace
 

@@ -53,6 +53,9 @@ class BlockedAppend {
     void finish(Outcome outcome) noexcept {
         state_.store(finished + static_cast<std::uint32_t>(outcome), std::memory_order_release);
     }
+    [[nodiscard]] bool is_finished() const noexcept {
+        return state_.load(std::memory_order_acquire) >= finished;
+    }
     /// Sleeps in `bed` until finish() was called.
     [[nodiscard]] Outcome wait(const Bedrooms::Word& bed) const noexcept {
         for (;;) {

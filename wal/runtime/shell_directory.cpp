@@ -8,6 +8,7 @@
 #include <sys/ioctl.h>
 #include <sys/random.h>
 #include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <sys/vfs.h>
 
 #include <linux/fs.h>
@@ -18,6 +19,7 @@
 #include <promtact/base/directory_owner.hpp>
 #include <promtact/base/file_storage.hpp>
 #include <promtact/base/huge_pages.hpp>
+#include <promtact/base/read_file.hpp>
 #include <promtact/base/sys.hpp>
 #include <promtact/uring/uring_storage.hpp>
 
@@ -38,25 +40,28 @@ Result<void> draw(T& target) {
     return {};
 }
 
-Result<std::unique_ptr<Storage>>
+Result<OpenedEngine>
 open_ring(const std::filesystem::path& directory, bool inline_sync, std::span<std::byte> arena) {
     PROMTACT_TRY_ASSIGN(
-        auto storage,
-        uring::UringStorage::open(
-            directory, {.depth = storage_depth, .arena = arena, .inline_sync = inline_sync}));
-    return std::unique_ptr<Storage>(std::move(storage));
+        auto storage, uring::UringStorage::open(
+                          directory, {.depth = storage_depth,
+                                      .arena = arena,
+                                      .inline_sync = inline_sync,
+                                      .fold_syncs = inline_sync && lacks_fua(directory)}));
+    uring::UringStorage* const blocking = inline_sync ? storage.get() : nullptr;
+    return OpenedEngine{.storage = std::move(storage), .blocking = blocking};
 }
 
-Result<std::unique_ptr<Storage>> open_files(const std::filesystem::path& directory, bool direct) {
+Result<OpenedEngine> open_files(const std::filesystem::path& directory, bool direct) {
     using Direct = FileStorageOptions::Direct;
     PROMTACT_TRY_ASSIGN(
         auto storage, FileStorage::open(
                           directory, {.direct = direct ? Direct::required : Direct::off,
                                       .depth = storage_depth}));
-    return std::unique_ptr<Storage>(std::move(storage));
+    return OpenedEngine{.storage = std::move(storage)};
 }
 
-Result<std::unique_ptr<Storage>>
+Result<OpenedEngine>
 open_one(Engine engine, const std::filesystem::path& directory, std::span<std::byte> arena) {
     switch (engine) {
     case Engine::inline_sync:
@@ -104,6 +109,17 @@ std::string_view to_string(Engine engine) noexcept {
     PROMTACT_UNREACHABLE();
 }
 
+bool lacks_fua(const std::filesystem::path& directory) {
+    struct stat status {};
+    if (::stat(directory.c_str(), &status) != 0) return false;
+    const std::string device = "/sys/dev/block/" + std::to_string(major(status.st_dev)) + ":" +
+                               std::to_string(minor(status.st_dev));
+    for (const char* name : {"/queue/fua", "/../queue/fua"}) { // a disk, a partition
+        if (const auto text = read_text_file(device + name, Bytes{1U << 16})) return *text == "0\n";
+    }
+    return false;
+}
+
 Result<LogOptions> completed(LogOptions options) {
     const LogUuid none{};
     if (options.uuid == none) PROMTACT_TRY(draw(options.uuid));
@@ -142,21 +158,21 @@ Result<LogLock> enter_directory(
 Result<OpenedEngine> open_engine(
     const std::filesystem::path& directory, std::optional<Engine> only, bool allow_buffered,
     std::span<std::byte> arena) {
-    OpenedEngine opened;
-    if (only == Engine::given) return open_one(*only, directory, arena).error();
+    if (only == Engine::given) return open_one(*only, directory, arena);
+    std::vector<EngineRefusal> refusals;
     for (const Engine engine : ladder) {
         if (only && engine != *only) continue;
         if (!only && engine == Engine::buffered && !allow_buffered) continue;
-        Result<std::unique_ptr<Storage>> storage = open_one(engine, directory, arena);
-        if (storage) {
-            opened.storage = std::move(*storage);
-            opened.engine = engine;
+        Result<OpenedEngine> opened = open_one(engine, directory, arena);
+        if (opened) {
+            opened->engine = engine;
+            opened->refusals = std::move(refusals);
             return opened;
         }
-        opened.refusals.push_back({engine, std::move(storage).error()});
+        refusals.push_back({engine, std::move(opened).error()});
     }
-    PROMTACT_ASSERT(!opened.refusals.empty());
-    return opened.refusals.back().error;
+    PROMTACT_ASSERT(!refusals.empty());
+    return refusals.back().error;
 }
 
 } // namespace promtact::wal

@@ -15,9 +15,14 @@
 #include <promtact/base/storage.hpp>
 #include <promtact/base/unique_fd.hpp>
 #include <promtact/uring/aligned_buffer.hpp>
+#include <promtact/uring/uring_storage.hpp>
 #include <promtact/wal/log.hpp>
 
 namespace promtact::wal {
+
+/// Without FUA, a write with RWF_DSYNC reaches the device as a write and a flush, which is the
+/// sequence that the gates qualify. False if the device is unknown.
+bool lacks_fua(const std::filesystem::path& directory);
 
 /// With a uuid and entropy drawn where they are zero. Errors: by errno of getrandom(2)
 Result<LogOptions> completed(LogOptions options);
@@ -38,6 +43,7 @@ Result<LogLock> enter_directory(
 
 struct OpenedEngine {
     std::unique_ptr<Storage> storage{};
+    uring::UringStorage* blocking = nullptr; // the same, if any thread may perform() on it
     Engine engine = Engine::buffered;
     std::vector<EngineRefusal> refusals{};
 };

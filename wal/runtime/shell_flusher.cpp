@@ -124,7 +124,54 @@ void Log::Flusher::turn(std::unique_lock<std::mutex>& lock) {
         work(lock);
     } else if (started_ && !over()) { // before that, nobody could wake us
         rest(lock);
+    } else {
+        bedrooms_.wake(bedrooms_.take_due());
     }
+}
+
+void Log::Flusher::unlock_and_wake(std::unique_lock<std::mutex>& lock) {
+    const std::uint32_t due = bedrooms_.take_due();
+    lock.unlock();
+    bedrooms_.wake(due);
+}
+
+/// Does the only request of the only group with a blocking call, which is cheaper than the ring.
+/// Nothing is lost by it: the flusher would wait for that request anyway.
+bool Log::Flusher::perform_alone(std::unique_lock<std::mutex>& lock) {
+    if (opened_.blocking == nullptr || requests_.size() != 1 || mailbox_->in_flight() != 1 ||
+        !calls_.empty() || entries_.empty() || entries_.front().group != entries_.back().group) {
+        return false;
+    }
+    unlock_and_wake(lock);
+    const std::optional<IoDone> done = opened_.blocking->perform(requests_.front());
+    lock.lock();
+    if (!done) return false;
+    requests_.clear();
+    mailbox_->put_answers({&*done, 1});
+    return true;
+}
+
+/// A blocking append to an idle log commits on its own thread, which saves two context switches.
+/// Whatever else comes up meanwhile, such as another group or a rotation, is left to the flusher.
+void Log::Flusher::commit_here(std::unique_lock<std::mutex>& lock, const BlockedAppend& blocked) {
+    caller_commits_ = true;
+    do {
+        const std::uint64_t now = now_ns();
+        core_->pump(now);
+        settle();
+        if (mailbox_->take_requests(requests_) > 0) committed_at_ns_ = now;
+    } while (!blocked.is_finished() && perform_alone(lock));
+    caller_commits_ = false;
+    if (blocked.is_finished() && released_ == 1) { // this thread, which is awake
+        released_ = 0;
+        static_cast<void>(bedrooms_.take_due());
+    }
+    if (resting_ && entries_.empty() && released_ == 0 && calls_.empty() &&
+        mailbox_->in_flight() == 0 && core_->deadline_ns() >= rests_until_ns_) {
+        return;
+    }
+    resting_ = false;
+    work_.notify_one();
 }
 
 /// Gives every append that has an outcome its outcome.
@@ -158,13 +205,13 @@ void Log::Flusher::gather(std::unique_lock<std::mutex>& lock) {
     const std::size_t expected = std::exchange(released_, 0);
     if (expected == 0) return;
     const std::uint64_t group_ns = now_ns() - committed_at_ns_;
-    const std::uint32_t due = bedrooms_.take_due();
     const bool gathers = expected > 1 && groups_skipped_ == 0;
     if (groups_skipped_ > 0) --groups_skipped_;
     arrived_ = 0;
     gathering_ = gathers ? expected : 0;
-    lock.unlock();
-    bedrooms_.wake(due);
+    // work() or rest() wakes a lone thread, so that its next append finds the flusher at rest.
+    if (expected == 1) return;
+    unlock_and_wake(lock);
     lock.lock();
     if (!gathers) return;
     const auto limit = std::chrono::nanoseconds(std::min(group_ns, gather_ns_max));
@@ -174,8 +221,9 @@ void Log::Flusher::gather(std::unique_lock<std::mutex>& lock) {
 }
 
 void Log::Flusher::work(std::unique_lock<std::mutex>& lock) {
+    if (perform_alone(lock)) return;
     const bool in_flight = mailbox_->in_flight() > 0 && !mailbox_->has_mail();
-    lock.unlock();
+    unlock_and_wake(lock);
     std::size_t taken = 0;
     while (taken < requests_.size() && opened_.storage->submit(requests_[taken]))
         ++taken;
@@ -194,7 +242,9 @@ void Log::Flusher::work(std::unique_lock<std::mutex>& lock) {
 /// Sleeps until somebody appends, closes or reads, or the core wants to be asked again.
 void Log::Flusher::rest(std::unique_lock<std::mutex>& lock) {
     resting_ = true;
-    const std::uint64_t deadline = core_->deadline_ns();
+    const std::uint64_t deadline = rests_until_ns_ = core_->deadline_ns();
+    unlock_and_wake(lock);
+    lock.lock();
     const std::uint64_t now = now_ns();
     if (deadline == ~std::uint64_t{0}) {
         work_.wait(lock, [this] { return !resting_; });
@@ -203,6 +253,7 @@ void Log::Flusher::rest(std::unique_lock<std::mutex>& lock) {
             lock, std::chrono::nanoseconds(deadline - now), [this] { return !resting_; });
     }
     resting_ = false;
+    work_.wait(lock, [this] { return !caller_commits_; });
 }
 
 } // namespace promtact::wal

@@ -79,6 +79,9 @@ class Log::Flusher {
     void gather(std::unique_lock<std::mutex>& lock);
     /// For the entry just made; lets go of the lock.
     Result<Lsn> await(std::unique_lock<std::mutex>& lock, Lsn lsn, BlockedAppend& blocked);
+    void commit_here(std::unique_lock<std::mutex>& lock, const BlockedAppend& blocked);
+    bool perform_alone(std::unique_lock<std::mutex>& lock);
+    void unlock_and_wake(std::unique_lock<std::mutex>& lock);
     void rest(std::unique_lock<std::mutex>& lock);
     void work(std::unique_lock<std::mutex>& lock);
     [[nodiscard]] bool over() const noexcept;
@@ -93,7 +96,7 @@ class Log::Flusher {
     std::optional<Mailbox> mailbox_{};
     std::optional<LogCore> core_{};
     ScanReport report_{};
-    // Used only by the flusher thread, also without the lock.
+    // Used only by the flusher thread, also without the lock, or by a caller that commits.
     std::vector<Called> calls_{};
     std::array<IoDone, 64> answers_{};
 
@@ -109,8 +112,10 @@ class Log::Flusher {
     std::size_t gathering_ = 0;        // arrivals the flusher waits for; 0: it does not
     std::uint32_t groups_skipped_ = 0; // still to go without gathering, since it did not pay
     std::uint64_t committed_at_ns_ = 0;
+    std::uint64_t rests_until_ns_ = 0;
     bool started_ = false;
     bool resting_ = false;
+    bool caller_commits_ = false; // the flusher stays in rest() meanwhile
     bool stopping_ = false;
     bool ended_ = false;
     std::optional<Error> open_error_{};

@@ -9,6 +9,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <promtact/base/block_device.hpp>
+#include <promtact/base/disk_watch.hpp>
 #include <promtact/base/error_text.hpp>
 #include <promtact/wal/log.hpp>
 
@@ -113,6 +115,45 @@ TEST_P(WalShell, EightThreadsCommitTogether) {
     ASSERT_TRUE(opened->close());
     reopen();
     EXPECT_EQ(opened->durable(), 8 * each);
+}
+
+// Idle moments let callers commit on their own threads while the others arrive.
+TEST_P(WalShell, BlockingAppendsCallbacksAndReadsInterleave) {
+    constexpr std::uint64_t each = 200;
+    std::atomic<std::uint64_t> called{0};
+    const auto blocking = [&](std::uint64_t pause_us) {
+        for (std::uint64_t i = 0; i < each; ++i) {
+            const auto lsn = opened->append_durable(payload(i));
+            ASSERT_TRUE(lsn) << describe(lsn.error());
+            ASSERT_GE(opened->durable(), *lsn);
+            ASSERT_TRUE(i % 16 != 0 || opened->read(*lsn, *lsn, [](const RecordView&) {}));
+            std::this_thread::sleep_for(std::chrono::microseconds(i * pause_us % 700));
+        }
+    };
+    std::thread first(blocking, 13);
+    std::thread second(blocking, 31);
+    for (std::uint64_t i = 0; i < each; ++i) {
+        EXPECT_TRUE(opened->append_for(
+            payload(i), {}, [&](Lsn, Log::Outcome) { ++called; }, std::chrono::seconds(60)));
+        std::this_thread::sleep_for(std::chrono::microseconds(i * 17 % 900));
+    }
+    first.join();
+    second.join();
+    ASSERT_TRUE(opened->close());
+
+    EXPECT_EQ(called.load(), each);
+    reopen();
+    EXPECT_EQ(opened->durable(), 3 * each);
+}
+
+TEST_P(WalShell, EveryCommitOfALoneThreadFlushesTheDisk) {
+    const auto location = locate(where.path());
+    const auto watch = location ? DiskWatch::below(location->device) : location.error();
+    if (!watch || !watch->expects_flushes()) GTEST_SKIP() << "needs a disk that counts flushes";
+    const DiskTraffic before = *watch->read();
+    for (std::uint64_t i = 0; i < 200; ++i)
+        ASSERT_TRUE(opened->append_durable(payload(i)));
+    EXPECT_GE((*watch->read() - before).flushes, 200U);
 }
 
 TEST_P(WalShell, AppendsFromACallback) {

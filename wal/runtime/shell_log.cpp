@@ -36,6 +36,11 @@ Result<Lsn>
 Log::Flusher::await(std::unique_lock<std::mutex>& lock, Lsn lsn, BlockedAppend& blocked) {
     const Bedrooms::Word& bed = bedrooms_.of(entries_.back().group);
     ++blocked_;
+    if (resting_ && !caller_commits_ && entries_.size() == 1 && opened_.blocking != nullptr) {
+        commit_here(lock, blocked);
+    } else if (std::exchange(resting_, false)) {
+        work_.notify_one();
+    }
     lock.unlock();
     const AppendDone::Outcome outcome = blocked.wait(bed);
     if (outcome == AppendDone::Outcome::durable) return lsn;
@@ -56,7 +61,8 @@ Result<Lsn> Log::Flusher::append(
         if (lsn) {
             entries_.push_back({*lsn, core_->group(), blocked, std::move(callback)});
             const bool complete = ++arrived_ == gathering_;
-            if (std::exchange(resting_, false) || complete) work_.notify_one();
+            if ((blocked == nullptr && std::exchange(resting_, false)) || complete)
+                work_.notify_one();
             if (blocked == nullptr) return lsn;
             return await(lock, *lsn, *blocked);
         }
@@ -73,7 +79,6 @@ Result<Lsn> Log::Flusher::truncate_suffix(Lsn keep_through, BlockedAppend& block
     std::unique_lock lock(mutex_);
     PROMTACT_TRY_ASSIGN(const Lsn lsn, core_->truncate_suffix(keep_through));
     entries_.push_back({lsn, core_->group(), &blocked, {}});
-    if (std::exchange(resting_, false)) work_.notify_one();
     return await(lock, lsn, blocked);
 }
 

@@ -16,6 +16,7 @@
 #include "command_common_internal.hpp"
 #include "crash_handler_internal.hpp"
 #include "crash_probe_internal.hpp"
+#include "program/program_internal.hpp"
 #include "step_watch_internal.hpp"
 
 namespace promtact::sim {
@@ -95,6 +96,10 @@ const Protocol* find_protocol(const Tool& tool, const std::string& name) {
 }
 
 std::string unknown_protocol(const Tool& tool, const std::string& name) {
+    if (name.starts_with(program::name_prefix) && tool.command_suffix.empty()) {
+        return "\"" + name +
+               "\" is a node program; end the command line with -- and the command that runs it";
+    }
     std::string text = "this program does not know the protocol \"" + name + "\", but";
     for (const Protocol& protocol : tool.protocols)
         text += (&protocol == &tool.protocols.front() ? " " : ", ") + protocol.name;
@@ -108,9 +113,10 @@ Result<Scenario> scenario_for(
     if (name.empty()) {
         name = scenario.protocol.empty() ? tool.protocols.front().name : scenario.protocol;
         if (find_protocol(tool, name) == nullptr) {
+            const char* hint =
+                name.starts_with(program::name_prefix) ? "" : "; --protocol names another";
             return Error{
-                Errc::invalid_argument, 0,
-                path + ": " + unknown_protocol(tool, name) + "; --protocol names another"};
+                Errc::invalid_argument, 0, path + ": " + unknown_protocol(tool, name) + hint};
         }
     }
     const Protocol& protocol = *find_protocol(tool, name);

@@ -2,6 +2,8 @@
 // Copyright the Promtact authors
 //
 // new: a project to begin with.
+#include <algorithm>
+#include <array>
 #include <filesystem>
 
 #include <fmt/format.h>
@@ -11,19 +13,53 @@
 #include "command_common_internal.hpp"
 
 namespace promtact::sim {
+namespace {
+
+struct ProjectTemplate {
+    std::string_view name{};
+    std::string_view folder{}; // below skeleton/; engine/sim/CMakeLists.txt lists its files
+    std::string_view help{};
+    std::string_view next{}; // commands to run in the new directory
+};
+
+constexpr std::string_view cmake_steps =
+    "  cmake -B build -DCMAKE_PREFIX_PATH=<where Promtact is installed>, or\n"
+    "  cmake -B build -DPROMTACT_SOURCE=<its source tree>\n"
+    "  cmake --build build && ctest --test-dir build\n";
+
+constexpr std::array project_templates{
+    ProjectTemplate{
+        "register", "register", "a C++ node with handlers, files and clients (start here)",
+        cmake_steps},
+    ProjectTemplate{
+        "python", "python", "the same in Python, without a compiler",
+        "  promtact sweep -c scenario.json --seeds 50 -- python3 node.py\n"},
+    ProjectTemplate{"cluster", "", "a low-level C++ adapter", cmake_steps},
+    ProjectTemplate{
+        "chaos", "chaos", "a scenario and a Python client for a real cluster",
+        "  sudo promtact chaos -c scenario.json --yes-really --out out\n"},
+};
+
+void add_template_flag(harness::FlagSet& set, std::string& kind) {
+    std::vector<std::string> names;
+    std::string help;
+    for (const ProjectTemplate& one : project_templates) {
+        names.emplace_back(one.name);
+        help += fmt::format("{}{}: {}", help.empty() ? "" : "; ", one.name, one.help);
+    }
+    set.choice("template", kind, names, help);
+}
+
+} // namespace
 
 int run_new(const Tool& tool, std::span<const std::string> arguments) {
     std::vector<std::string> directories;
     std::string name;
     std::string kind = "cluster";
-    harness::FlagSet set(
-        tool.program + " new", "Creates a CMake project that simulates your own protocol.");
+    harness::FlagSet set(tool.program + " new", "Creates a project that tests your own code.");
     set.positionals("directory", directories, 1, 1, "a new or empty directory");
     set.text("name", name, "project name; default: the directory's name");
-    set.choice(
-        "template", kind, {"cluster", "register"},
-        "register: one node with handlers, files and clients (start here); cluster: a low-level "
-        "adapter");
+    add_template_flag(set, kind);
     set.footer(footer(
         tool, {"new abd --template register", "new ../quorum-test --name quorum"},
         "  0  created\n  1  a file could not be written\n"
@@ -34,8 +70,8 @@ int run_new(const Tool& tool, std::span<const std::string> arguments) {
         const std::filesystem::path whole = std::filesystem::absolute(directory).lexically_normal();
         name = (whole.has_filename() ? whole : whole.parent_path()).filename().string();
     }
-    const auto written = write_skeleton(
-        directory, name, kind == "register" ? SkeletonKind::abd_register : SkeletonKind::cluster);
+    const auto chosen = std::ranges::find(project_templates, kind, &ProjectTemplate::name);
+    const auto written = write_skeleton(directory, name, skeleton_files(chosen->folder));
     if (!written) {
         const Errc code = written.error().code;
         static_cast<void>(refuse(tool, written.error()));
@@ -44,11 +80,7 @@ int run_new(const Tool& tool, std::span<const std::string> arguments) {
     std::string text;
     for (const std::filesystem::path& path : *written)
         text += "wrote " + path.string() + "\n";
-    text += fmt::format(
-        "\nnext:\n  cd {}\n  cmake -B build -DCMAKE_PREFIX_PATH=<where Promtact is installed>, or\n"
-        "  cmake -B build -DPROMTACT_SOURCE=<its source tree>\n"
-        "  cmake --build build && ctest --test-dir build\n",
-        for_shell(directory.string()));
+    text += fmt::format("\nnext:\n  cd {}\n{}", for_shell(directory.string()), chosen->next);
     std::fputs(text.c_str(), stdout);
     return 0;
 }

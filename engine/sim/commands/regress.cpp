@@ -16,6 +16,8 @@
 #include "command_common_internal.hpp"
 #include "coverage_internal.hpp"
 #include "processes_internal.hpp"
+#include "program_arguments_internal.hpp"
+#include "report_internal.hpp"
 
 namespace promtact::sim {
 namespace {
@@ -69,8 +71,7 @@ rerun_search(const Tool& tool, const RegressFlags& flags, const SearchReport& sa
     PROMTACT_TRY_ASSIGN(const Protocol* protocol, protocol_of_case(tool, flags, saved.protocol));
     PROMTACT_TRY_ASSIGN(const engine::Retrace now, retrace(*protocol, saved));
     if (now.verdict == engine::Verdict::pass) return Regression{.text = now.astray};
-    return Regression{
-        now.verdict, now.property + (now.property.empty() ? "" : ": ") + now.broken.text};
+    return Regression{now.verdict, headline(now.verdict, now.property, now.broken.text)};
 }
 
 /// A case ends at its violation. If the bound was raised since, it runs on to the new deadline.
@@ -92,8 +93,8 @@ RunReport run_saved(const Protocol& protocol, Recording& saved) {
 std::string untested_text(const Outcome& saved, const PropertyCount* own) {
     if (own == nullptr) {
         // Other properties get their name only when they are violated.
-        const bool declared =
-            saved.verdict == engine::Verdict::stuck || saved.text == invariant_text;
+        const bool declared = saved.verdict == engine::Verdict::stuck ||
+                              saved.text == invariant_text || saved.key == invariant_key;
         if (!declared || saved.property.empty()) return {};
         return fmt::format(
             "{}{}: the protocol does not declare it", unchecked_prefix, saved.property);
@@ -118,8 +119,8 @@ Regression regression_of(const Outcome& saved, const RunReport& report) {
         if (one.text.empty() && now.verdict == engine::Verdict::vacuous)
             one.text = "no longer fails, but note: " + now.text;
     } else if (now.verdict != engine::Verdict::pass) {
-        one.text = fmt::format(
-            "step {}: {}{}{}", now.step, now.property, now.property.empty() ? "" : ": ", now.text);
+        one.text =
+            fmt::format("step {}: {}", now.step, headline(now.verdict, now.property, now.text));
     }
     return one;
 }
@@ -221,15 +222,19 @@ int run_regress(const Tool& tool, std::span<const std::string> arguments) {
     set.text("protocol", flags.protocol, "protocol to run instead of the one each case names");
     set.number("case-seconds", flags.case_seconds, 0, 86'400, "time limit per case; 0: none");
     set.flag("json", flags.json, "print JSON");
-    set.footer(footer(tool, {"regress found"}, verdict_exits));
-    if (const auto exit = set.parse(arguments)) return *exit;
+    set.footer(footer(tool, {"regress found", "regress found -- python3 node.py"}, verdict_exits));
+    ProgramArguments nodes(arguments);
+    nodes.define(set);
+    if (const auto exit = set.parse(nodes.own())) return *exit;
     std::vector<std::string> files;
     for (const std::string& path : flags.paths) {
         if (file_kind(path) == FileKind::absent) return refuse(tool, path + " does not exist");
         if (const auto listed = collect_cases(path, files); !listed)
             return refuse(tool, listed.error());
     }
-    return run_cases(tool, flags, files);
+    const Result<Tool> chosen = nodes.tool(tool);
+    if (!chosen) return refuse(tool, chosen.error());
+    return run_cases(*chosen, flags, files);
 }
 
 } // namespace promtact::sim

@@ -8,11 +8,13 @@
 #include <promtact/base/atomic_file.hpp>
 #include <promtact/base/read_file.hpp>
 #include <promtact/sim/crash.hpp>
+#include <promtact/sim/shrink.hpp>
 #include <promtact/sim/viewer.hpp>
 
 #include "command_common_internal.hpp"
 #include "coverage_internal.hpp"
 #include "exhaustive_internal.hpp"
+#include "program_arguments_internal.hpp"
 #include "step_watch_internal.hpp"
 
 namespace promtact::sim {
@@ -51,8 +53,13 @@ int replay_case(const Tool& tool, const ReplayFlags& flags, const Recording& kep
         now.outcome.verdict = kept.outcome.verdict;
         now.outcome.text = kept.outcome.text;
     }
+    // A program's stderr has paths and addresses that differ from run to run.
+    if (now.outcome.property == program::failure_property &&
+        same_failure(now.outcome, kept.outcome))
+        now.outcome.text = kept.outcome.text;
     const auto difference = first_difference(kept, now);
-    const std::string command = fmt::format("{} replay {}", called(tool), for_shell(path));
+    const std::string command =
+        fmt::format("{} replay {}{}", called(tool), for_shell(path), tool.command_suffix);
     if (flags.json) {
         JsonWriter out;
         out.field("schema", "promtact.replay/1");
@@ -81,10 +88,10 @@ int replay_case(const Tool& tool, const ReplayFlags& flags, const Recording& kep
 
 } // namespace
 
-int run_replay(const Tool& tool, std::span<const std::string> arguments) {
+int run_replay(const Tool& built_in, std::span<const std::string> arguments) {
     ReplayFlags flags;
     harness::FlagSet set(
-        tool.program + " replay",
+        built_in.program + " replay",
         "Replays a saved case and compares every event with the recording.");
     set.positionals("file", flags.paths, 1, 1, "written by --record, sweep or shrink");
     add_step_seconds_flag(set, flags.step_seconds);
@@ -93,10 +100,17 @@ int run_replay(const Tool& tool, std::span<const std::string> arguments) {
     set.flag("verbose", flags.verbose, "also print counters, all goals and more events");
     set.flag("json", flags.json, "print JSON");
     set.footer(footer(
-        tool, {"replay found/paxos-0x1.json --story", "replay shrunk.json --html failure.html"},
+        built_in,
+        {"replay found/paxos-0x1.json --story", "replay shrunk.json --html failure.html",
+         "replay shrunk.json -- python3 node.py"},
         "  0  the run matches the recording, whatever its verdict\n  1  the run diverged\n"
         "  2  usage or a bad file\n"));
-    if (const auto exit = set.parse(arguments)) return *exit;
+    ProgramArguments nodes(arguments);
+    nodes.define(set, true);
+    if (const auto exit = set.parse(nodes.own())) return *exit;
+    const Result<Tool> chosen = nodes.tool(built_in);
+    if (!chosen) return refuse(built_in, chosen.error());
+    const Tool& tool = *chosen;
     if (flags.story && flags.json) return refuse(tool, "--story and --json exclude each other");
     const std::string& path = flags.paths.front();
     const std::vector<std::filesystem::path> read{path};
@@ -115,7 +129,8 @@ int run_replay(const Tool& tool, std::span<const std::string> arguments) {
     // A plain replay crashes in this process, for debuggers and sanitizers. A sanitizer exits
     // without a signal, though, and would leave no report or page.
     if (is_crash(kept->outcome) && (flags.story || flags.json || !flags.html.empty()))
-        return replay_case({tool.program, {isolated(*protocol)}}, flags, *kept);
+        return replay_case(
+            {tool.program, {isolated(*protocol)}, tool.command_suffix}, flags, *kept);
     return reporting_crashes(tool, [&](const Tool& one) { return replay_case(one, flags, *kept); });
 }
 

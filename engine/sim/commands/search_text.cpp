@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "exhaustive_internal.hpp"
+#include "report_internal.hpp"
 
 namespace promtact::sim {
 namespace {
@@ -28,6 +29,13 @@ std::string action_text(const engine::ExploredAction& action, std::size_t comman
     if (action.from == NodeId{}) return fmt::format("{} node {}", kind, action.node.value());
     return fmt::format(
         "{} {}->{}  {}", kind, action.from.value(), action.node.value(), action.words);
+}
+
+/// The explorer's text begins with the name of the property.
+std::string found_text(const engine::ExploreReport& found) {
+    const std::string name = found.property + ": ";
+    if (found.property.empty() || !found.text.starts_with(name)) return found.text;
+    return headline(found.verdict, found.property, found.text.substr(name.size()));
 }
 
 std::string node_text(const engine::NodeWords& node) {
@@ -67,7 +75,7 @@ std::string text_of(const SearchReport& report) {
     }
     return text + fmt::format(
                       "verdict   {}{}{}\n", to_string(found.verdict),
-                      found.text.empty() ? "" : ": ", found.text);
+                      found.text.empty() ? "" : ": ", found_text(found));
 }
 
 std::string path_text(const SearchReport& report) {
@@ -86,7 +94,8 @@ std::string path_text(const SearchReport& report) {
             if (!same) text += "         " + node_text(place.nodes[i]) + "\n";
         }
     }
-    return text + fmt::format("  {}: {}\n", to_string(report.found.verdict), report.found.text);
+    return text +
+           fmt::format("  {}: {}\n", to_string(report.found.verdict), found_text(report.found));
 }
 
 } // namespace promtact::sim

@@ -217,6 +217,11 @@ place_shard(const std::string& text, const std::string& out, const IsOwn& is_own
             kept->shard.of)};
 }
 
+Result<Shard> parse_shard(const std::string& text) {
+    PROMTACT_TRY_ASSIGN(const Placement placement, parse_placement(text, "", {}));
+    return placement.shard;
+}
+
 std::string shard_path(std::string path, const Shard& shard, bool automatic) {
     return path_with(std::move(path), std::to_string(shard.index), automatic);
 }

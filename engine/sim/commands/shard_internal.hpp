@@ -8,7 +8,7 @@
 #include <optional>
 #include <string>
 
-#include <promtact/sim/sweep.hpp>
+#include <promtact/sim/shard.hpp>
 
 namespace promtact::sim {
 
@@ -26,10 +26,6 @@ struct Placement {
 Result<Placement> place_shard(
     const std::string& text, const std::string& out,
     const std::function<bool(const SweepReport&)>& is_own);
-
-/// The --out file of one shard. "{shard}" becomes its index. Without that mark an automatic shard
-/// gets its index before the extension, since all ranks have the same command line.
-std::string shard_path(std::string path, const Shard& shard, bool automatic);
 
 /// The cores that the launcher leaves to this process.
 std::uint64_t shard_cores();

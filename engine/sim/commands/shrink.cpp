@@ -6,6 +6,7 @@
 
 #include <promtact/base/atomic_file.hpp>
 
+#include "program_arguments_internal.hpp"
 #include "small_case_internal.hpp"
 
 namespace promtact::sim {
@@ -44,34 +45,7 @@ Result<Given> given(const Tool& tool, const ShrinkFlags& flags) {
     return given;
 }
 
-int shrink_command(const Tool& tool, std::span<const std::string> arguments) {
-    ShrinkFlags flags;
-    harness::FlagSet set(
-        tool.program + " shrink", "Reduces a failing run to a small case with the same failure.");
-    set.positionals("file", flags.paths, 0, 1, "a recorded case; or give -c and --seed");
-    set.text("c,config", flags.config, "the scenario file");
-    set.text("seed", flags.seed, "override the scenario's seed");
-    add_protocol_flag(set, tool, flags.protocol);
-    set.text("out", flags.out, "output file (default shrunk.json)");
-    set.number("runs", flags.runs, 1, 10'000'000, "maximum number of candidate runs");
-    set.number(
-        "run-seconds", flags.run_seconds, 0, 86'400,
-        "time limit per run in seconds; 0 disables it");
-    set.footer(footer(
-        tool, {"shrink -c scenario.json --seed 0x4A2C --out small.json", "shrink case.json"},
-        "  0  the case was shrunk\n  1  the run does not fail\n  2  usage or a bad file\n"
-        "  130  interrupted; the smallest case so far is saved\n"));
-    if (const auto exit = set.parse(arguments)) return *exit;
-    if (flags.paths.empty() && flags.config.empty())
-        return refuse(tool, "give a recorded case, or -c FILE");
-    const auto other = set.given_besides({"out", "runs", "run-seconds"});
-    if (!flags.paths.empty() && other) {
-        return refuse(
-            tool, fmt::format(
-                      "{} has no meaning with {}: a recorded case defines the whole run", *other,
-                      flags.paths.front()));
-    }
-    if (flags.out.empty()) flags.out = "shrunk.json";
+int shrink_given(const Tool& tool, const ShrinkFlags& flags) {
     const Result<Given> start = given(tool, flags);
     if (!start) return refuse(tool, start.error());
     const std::vector<std::filesystem::path> read{
@@ -83,7 +57,10 @@ int shrink_command(const Tool& tool, std::span<const std::string> arguments) {
         *start->protocol, false, flags.run_seconds,
         [&](const Protocol& protocol, const SmallCases::Pass& pass) {
             limit_run(flags.run_seconds);
-            if (!can_be_shrunk(run_case(protocol, start->run).verdict)) return;
+            const Outcome outcome = outcome_of(run_case(protocol, start->run));
+            if (!can_be_shrunk(outcome.verdict)) return;
+            if (const auto why = program::why_not_shrunk(outcome); !why.empty())
+                return pass({.words = fmt::format("{}\nnot shrunk: {}\n", outcome.text, why)});
             const MonotonicClock clock;
             SmallCases cases(protocol, flags.runs, clock, pass);
             ShrinkOptions options{.runs_max = flags.runs};
@@ -104,8 +81,45 @@ int shrink_command(const Tool& tool, std::span<const std::string> arguments) {
     if (found.file.empty()) return 1;
     if (const auto saved = write_file_atomic(flags.out, found.file); !saved)
         return refuse(tool, saved.error());
-    std::fputs(commands_text(called(tool) + " replay " + for_shell(flags.out)).c_str(), stdout);
+    const std::string replay = called(tool) + " replay " + for_shell(flags.out);
+    std::fputs(commands_text(replay + tool.command_suffix).c_str(), stdout);
     return InterruptGuard::seen() ? exit_interrupted : 0;
+}
+
+int shrink_command(const Tool& tool, std::span<const std::string> arguments) {
+    ShrinkFlags flags;
+    harness::FlagSet set(
+        tool.program + " shrink", "Reduces a failing run to a small case with the same failure.");
+    set.positionals("file", flags.paths, 0, 1, "a recorded case; or give -c and --seed");
+    set.text("c,config", flags.config, "the scenario file");
+    set.text("seed", flags.seed, "override the scenario's seed");
+    add_protocol_flag(set, tool, flags.protocol);
+    set.text("out", flags.out, "output file (default shrunk.json)");
+    set.number("runs", flags.runs, 1, 10'000'000, "maximum number of candidate runs");
+    set.number(
+        "run-seconds", flags.run_seconds, 0, 86'400,
+        "time limit per run in seconds; 0 disables it");
+    set.footer(footer(
+        tool, {"shrink -c scenario.json --seed 0x4A2C --out small.json", "shrink case.json"},
+        "  0  the case was shrunk\n  1  the run does not fail\n  2  usage or a bad file\n"
+        "  130  interrupted; the smallest case so far is saved\n"));
+    ProgramArguments nodes(arguments);
+    nodes.define(set);
+    if (const auto exit = set.parse(nodes.own())) return *exit;
+    if (flags.paths.empty() && flags.config.empty())
+        return refuse(tool, "give a recorded case, or -c FILE");
+    const auto other =
+        set.given_besides({"out", "runs", "run-seconds", "event-seconds", "fresh-processes"});
+    if (!flags.paths.empty() && other) {
+        return refuse(
+            tool, fmt::format(
+                      "{} has no meaning with {}: a recorded case defines the whole run", *other,
+                      flags.paths.front()));
+    }
+    if (flags.out.empty()) flags.out = "shrunk.json";
+    const Result<Tool> chosen = nodes.tool(tool, &flags.protocol);
+    if (!chosen) return refuse(tool, chosen.error());
+    return shrink_given(*chosen, flags);
 }
 
 } // namespace

@@ -9,6 +9,7 @@
 #include <promtact/sim/twin.hpp>
 #include <promtact/sim/viewer.hpp>
 
+#include "program_arguments_internal.hpp"
 #include "small_case_internal.hpp"
 #include "step_watch_internal.hpp"
 
@@ -46,7 +47,7 @@ std::string again(const Tool& tool, const SimulateFlags& flags, const Case& run)
     std::string command = with_run(tool, flags, run, "simulate");
     if (flags.step_seconds != SimulateFlags{}.step_seconds)
         command += fmt::format(" --step-seconds {}", flags.step_seconds);
-    return command + (flags.twin ? " --twin" : "");
+    return command + (flags.twin ? " --twin" : "") + tool.command_suffix;
 }
 
 void print(
@@ -67,7 +68,9 @@ void print(
     std::fputs(text_of(protocol.name, run, report, flags.verbose).c_str(), stdout);
     if (!explained) return;
     std::fputs(failure_text(report, timeline, command, flags.verbose).c_str(), stdout);
-    std::fputs(("shrink:   " + with_run(tool, flags, run, "shrink") + "\n").c_str(), stdout);
+    if (!program::why_not_shrunk(outcome_of(report)).empty()) return;
+    const std::string shrink = with_run(tool, flags, run, "shrink") + tool.command_suffix;
+    std::fputs(("shrink:   " + shrink + "\n").c_str(), stdout);
 }
 
 /// Says of an interrupted run which files are missing, and how to have them.
@@ -134,11 +137,16 @@ int run_simulate(const Tool& tool, std::span<const std::string> arguments) {
     set.footer(footer(
         tool,
         {"simulate -c examples/scenarios/leader-partition.json",
-         "simulate -c scenario.json --seed 0x4A2C --twin"},
+         "simulate -c scenario.json --seed 0x4A2C --twin",
+         "simulate -c scenario.json -- python3 node.py"},
         std::string(verdict_exits) + "  130  interrupted; the partial result is printed\n"));
-    if (const auto exit = set.parse(arguments)) return *exit;
+    ProgramArguments nodes(arguments);
+    nodes.define(set, true);
+    if (const auto exit = set.parse(nodes.own())) return *exit;
     if (flags.config.empty()) return refuse(tool, "which scenario? give -c FILE");
-    return reporting_crashes(tool, [&](const Tool& one) { return simulate(one, flags); });
+    const Result<Tool> chosen = nodes.tool(tool, &flags.protocol);
+    if (!chosen) return refuse(tool, chosen.error());
+    return reporting_crashes(*chosen, [&](const Tool& one) { return simulate(one, flags); });
 }
 
 } // namespace promtact::sim

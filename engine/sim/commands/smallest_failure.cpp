@@ -10,6 +10,7 @@
 
 #include "case_edits_internal.hpp"
 #include "liveness_premise_internal.hpp"
+#include "program/child_internal.hpp"
 #include "shrink_once_internal.hpp"
 #include "simpler_scenario_internal.hpp"
 #include "smallest_failure_internal.hpp"
@@ -22,13 +23,14 @@ constexpr std::uint64_t short_runs_tried = 10'000'000;
 constexpr std::uint64_t failures_tried = 256;
 constexpr std::uint64_t seeds_of_each = 100; // simpler scenario
 
-/// CPU time of this process and of the children that probe for crashes.
+/// CPU time of this process and its children: crash probes and node programs.
 std::chrono::nanoseconds processor_time() {
     rusage children{};
     ::getrusage(RUSAGE_CHILDREN, &children);
     return std::chrono::seconds(children.ru_utime.tv_sec + children.ru_stime.tv_sec) +
            std::chrono::microseconds(children.ru_utime.tv_usec + children.ru_stime.tv_usec) +
-           std::chrono::microseconds(std::clock() / (CLOCKS_PER_SEC / 1'000'000));
+           std::chrono::microseconds(std::clock() / (CLOCKS_PER_SEC / 1'000'000)) +
+           program::children_cpu_time();
 }
 
 /// A failure, and the scenario of which its seed is one.
@@ -132,7 +134,10 @@ class Smallest {
         const Scenario& all = first.scenario;
         run.fates.reset();
         // Another seed gives clients other operations, so the few that were kept mean little.
-        if (run.scenario.workload) run.without_commands.clear();
+        if (run.scenario.workload) {
+            run.without_commands.clear();
+            run.skipped_turns.clear();
+        }
         keep_faults(run, [](const Fault& fault) { return !engine::is_link_fault(fault.kind); });
         run.scenario.seed = first.failure.seed + number;
         if (first.failure.outcome.verdict != engine::Verdict::stuck)

@@ -22,6 +22,7 @@
 #include "case_edits_internal.hpp"
 #include "command_common_internal.hpp"
 #include "exhaustive_internal.hpp"
+#include "program_arguments_internal.hpp"
 #include "shard_internal.hpp"
 #include "smallest_failure_internal.hpp"
 #include "sweep_flags_internal.hpp"
@@ -108,7 +109,7 @@ std::string again(const Tool& tool, const SweepFlags& flags, std::uint64_t seed)
         text += fmt::format(" --delay-max {}", flags.delay_max);
     if (flags.seed_seconds != SweepFlags{}.seed_seconds)
         text += fmt::format(" --seed-seconds {}", flags.seed_seconds);
-    return text + " --seeds 1 --jobs 1";
+    return text + " --seeds 1 --jobs 1" + tool.command_suffix;
 }
 
 /// The run as the sweep met it, as a file; empty when its seed does not lead there.
@@ -135,6 +136,8 @@ Result<SmallCase> first_failure(
     const bool crashes = is_crash(failure.outcome);
     if (!can_be_shrunk(failure.outcome.verdict))
         return SmallCase{.file = met, .words = "not shrunk: no property was violated\n"};
+    if (const auto why = program::why_not_shrunk(failure.outcome); !why.empty())
+        return SmallCase{.file = met, .words = fmt::format("not shrunk: {}\n", why)};
     if (failure.ended_process && !crashes)
         return SmallCase{.file = met, .words = "not shrunk: the run does not terminate\n"};
     PROMTACT_TRY_ASSIGN(const std::chrono::nanoseconds time, parse_duration(flags.shrink_time));
@@ -179,7 +182,8 @@ Result<void> keep_failure(
             std::filesystem::path(flags.corpus) /
             fmt::format("{}-{}-{}.json", protocol.name, format_seed(seed), name);
         PROMTACT_TRY(write_file_atomic(path, kept.file));
-        next = commands_text(fmt::format("{} replay {}", called(tool), for_shell(path.string())));
+        next = commands_text(fmt::format(
+            "{} replay {}{}", called(tool), for_shell(path.string()), tool.command_suffix));
     }
     std::fputs(next.c_str(), out);
     return {};
@@ -275,15 +279,7 @@ std::string go_on(const SweepFlags& flags, const SweepReport& report) {
     return "interrupted: repeat the command with " + next + " to continue\n";
 }
 
-int sweep_command(const Tool& tool, std::span<const std::string> arguments) {
-    SweepFlags flags;
-    harness::FlagSet set(
-        tool.program + " sweep", "Runs many seeds of a scenario and shrinks the first failure.");
-    define(set, tool, flags);
-    if (const auto exit = set.parse(arguments)) return *exit;
-    if (!flags.merged.empty()) return put_together(tool, set, flags);
-    if (flags.config.empty()) return refuse(tool, "which scenario? give -c FILE");
-    if (flags.strategy == exhaustive_name) return sweep_exhaustively(tool, set, flags);
+int sweep_seeds(const Tool& tool, const harness::FlagSet& set, SweepFlags& flags) {
     if (const std::string wrong = together(set, flags); !wrong.empty()) return refuse(tool, wrong);
     const bool launched = flags.shard.starts_with("auto");
     if (launched && !set.given("jobs")) flags.jobs = shard_cores();
@@ -328,6 +324,24 @@ int sweep_command(const Tool& tool, std::span<const std::string> arguments) {
         if (report->shard.of > 1 && report->verdict() == engine::Verdict::vacuous) return 0;
     }
     return exit_of(report->verdict());
+}
+
+int sweep_command(const Tool& tool, std::span<const std::string> arguments) {
+    SweepFlags flags;
+    harness::FlagSet set(
+        tool.program + " sweep", "Runs many seeds of a scenario and shrinks the first failure.");
+    define(set, tool, flags);
+    ProgramArguments nodes(arguments);
+    nodes.define(set);
+    if (const auto exit = set.parse(nodes.own())) return *exit;
+    if (!flags.merged.empty() && nodes.given())
+        return refuse(tool, "merging results runs nothing, so it takes no -- COMMAND");
+    if (!flags.merged.empty()) return put_together(tool, set, flags);
+    if (flags.config.empty()) return refuse(tool, "which scenario? give -c FILE");
+    const Result<Tool> chosen = nodes.tool(tool, &flags.protocol);
+    if (!chosen) return refuse(tool, chosen.error());
+    if (flags.strategy == exhaustive_name) return sweep_exhaustively(*chosen, set, flags);
+    return sweep_seeds(*chosen, set, flags);
 }
 
 } // namespace

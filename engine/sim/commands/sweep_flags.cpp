@@ -57,6 +57,7 @@ void define(harness::FlagSet& set, const Tool& tool, SweepFlags& flags) {
         tool,
         {"sweep -c scenario.json --seeds 100000 --corpus found",
          "sweep -c scenario.json --strategy swarm --faults 4 --time 60s",
+         "sweep -c scenario.json -- python3 node.py",
          "sweep -c scenario.json --shard auto --out part{shard}.json", "sweep part*.json",
          "sweep -c scenario.json --strategy exhaustive --bounds nodes=3,crashes=1"},
         std::string(verdict_exits) +

@@ -9,6 +9,8 @@
 #include <promtact/sim/run.hpp>
 
 #include "coverage_internal.hpp"
+#include "program/program_internal.hpp"
+#include "report_internal.hpp"
 #include "sweep_text_internal.hpp"
 
 namespace promtact::sim {
@@ -82,12 +84,12 @@ std::string text_of(const SweepReport& report, bool verbose) {
         const SweepFailure& failure = report.failures[i];
         const std::string& property = failure.outcome.property;
         // A history is checked after the last step; its text has the steps that matter.
-        const std::string step =
-            property == history_property ? "" : fmt::format(", step {}", failure.outcome.step);
+        const std::string step = property == history_property || failure.outcome.key == "history"
+                                     ? ""
+                                     : fmt::format(", step {}", failure.outcome.step);
         text += fmt::format(
-            "failure   seed {}{}: {}{}{}\n", format_seed(failure.seed), step,
-            property == history_property ? "not linearizable" : property,
-            property.empty() ? "" : ": ", failure.outcome.text);
+            "failure   seed {}{}: {}\n", format_seed(failure.seed), step,
+            headline(failure.outcome.verdict, property, failure.outcome.text));
     }
     if (report.failures.size() > failures_shown)
         text += fmt::format("          and {} more\n", report.failures.size() - failures_shown);
@@ -102,6 +104,8 @@ std::string text_of(const SweepReport& report, bool verbose) {
             report.vacuous->text);
     }
     std::string why = report.text();
+    // The failure's line above has the details of a node program.
+    if (why.starts_with(program::failure_property)) why = why.substr(0, why.find('\n'));
     const auto passes = totals.verdicts[static_cast<std::size_t>(engine::Verdict::pass)];
     if (why.empty() && totals.seeds == 0) why = "this shard has no seeds";
     if (why.empty() && passes < totals.seeds) {

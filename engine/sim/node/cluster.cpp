@@ -37,20 +37,27 @@ class NodeCluster {
     void tick(NodeId) {}
     /// The engine calls it in every step for each node that is up, paused or not.
     void set_clock(NodeId id, std::int64_t ns);
-    void deliver(NodeId id, const Message& message) { at(id).deliver(message); }
-    void drain(NodeId id, engine::Outbox<Message>& outbox) { at(id).run(outbox); }
+    [[gnu::always_inline]] void deliver(NodeId id, const Message& message) {
+        at(id).deliver(message);
+    }
+    [[gnu::always_inline]] void drain(NodeId id, engine::Outbox<Message>& outbox) {
+        at(id).run(outbox);
+    }
     void crash(NodeId id) { at(id).crash(); }
     void restart(NodeId) {} // the next drain() starts it
-    engine::SimDisk& disk(NodeId id) { return at(id).disk(); }
+    NodeDisk& disk(NodeId id) { return at(id).disk(); }
     void submit(NodeId id, const Request& request) { at(id).submit(request, run_->now()); }
-    void take_answers(NodeId id, std::vector<engine::ClientAnswer>& answers) {
+    [[gnu::always_inline]] void
+    take_answers(NodeId id, std::vector<engine::ClientAnswer>& answers) {
         at(id).take_answers(answers);
     }
-    [[nodiscard]] engine::Route route(const Message& message) const { return message.route; }
+    [[nodiscard]] engine::Route route(const Message& message) const { return message.route(); }
     [[nodiscard]] Digest128 digest(const Message& message) const {
-        return digest128(std::as_bytes(std::span(message.body->text)));
+        return message.envelope().digest;
     }
-    [[nodiscard]] std::string describe(const Message& message) const { return message.body->text; }
+    [[nodiscard]] std::string describe(const Message& message) const {
+        return message.envelope().describe();
+    }
     [[nodiscard]] std::string describe(NodeId id) const {
         const NodeBase* node = at(id).node();
         return node == nullptr ? "" : node->describe();
@@ -122,13 +129,19 @@ void watch_properties(NodeEngine& run, NodeCluster& cluster, const NodeOptions<N
         run.goals().declare(goal);
     for (const auto& property : options.eventually) {
         // "All nodes agree" must not come true because some of them are hidden.
-        const auto holds = [&cluster, typed = property.holds] {
+        const auto reason = std::make_shared<std::string>(); // shared by the two functions
+        const auto holds = [&cluster, typed = property.holds, reason] {
             std::vector<const NodeBase*> all;
             for (const NodeId id : cluster.nodes())
                 all.push_back(cluster.at(id).node());
-            return std::ranges::find(all, nullptr) == all.end() && typed(all);
+            const Holds result = std::ranges::count(all, nullptr) > 0 ? Holds(false) : typed(all);
+            *reason = result.text();
+            return static_cast<bool>(result);
         };
-        run.expect({.name = property.name, .within = options.within, .holds = holds});
+        run.expect(
+            {.name = property.name, .within = options.within, .holds = holds, .explain = [reason] {
+                 return *reason;
+             }});
     }
 }
 
@@ -180,10 +193,15 @@ Protocol erased_protocol(
     Parts<NodeCluster> parts;
     parts.settings = options.settings;
     parts.settings.push_back({std::string(sync_steps_setting), 0, 1'000'000});
+    parts.settings.push_back({std::string(async_steps_setting), 0, 1'000'000});
     parts.settings.push_back({std::string(require_reads_setting), 0, 1});
-    parts.make = [make, settings = parts.settings](const Scenario& scenario) {
-        return std::make_unique<NodeCluster>(scenario, make, settings);
+    parts.make = [make, settings = parts.settings,
+                  types = options.workloads](const Scenario& scenario) {
+        auto cluster = std::make_unique<NodeCluster>(scenario, make, settings);
+        cluster->world().calls = open_calls(types, scenario);
+        return cluster;
     };
+    parts.calls = [](NodeCluster& cluster) { return cluster.world().calls.get(); };
     parts.prepare = [options](NodeEngine& run, NodeCluster& cluster) {
         watch_properties(run, cluster, options);
         if (options.answer_within > 0) expect_answers(run, cluster.world(), options.answer_within);
@@ -194,8 +212,10 @@ Protocol erased_protocol(
         return cluster.at(id).leader_term();
     };
     parts.sessions = true; // which also allows deletes
-    parts.refuse = [](const Scenario& scenario) -> std::optional<Objection> {
-        if (!scenario.workload || !scenario.workload->sessions) return std::nullopt;
+    parts.refuse = [types =
+                        options.workloads](const Scenario& scenario) -> std::optional<Objection> {
+        if (!scenario.workload || !scenario.workload->sessions)
+            return refuse_workload(types, scenario);
         return Objection{"workload.sessions", "sim::Node does not support client sessions"};
     };
     Protocol erased = protocol(name, parts);

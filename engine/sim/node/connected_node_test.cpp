@@ -104,6 +104,21 @@ TEST(ConnectedNode, AShortPartitionDelaysAndALongOneDisconnects) {
     }
 }
 
+TEST(ConnectedNode, StaysInOrderAcrossAPauseOfTheReceiver) {
+    for (std::uint64_t seed = 1; seed <= 10; ++seed) {
+        Case run{.scenario = {.seed = seed, .nodes = 2, .steps = 300, .max_delay = {seed % 5}}};
+        run.scenario.faults.push_back(
+            {.kind = FaultKind::pause,
+             .start = Step(50),
+             .end = Step(90 + seed),
+             .a = {NodeId(2)}});
+        const RunReport report = run_case(counter(), run);
+        ASSERT_FALSE(report.stop.has_value()) << "seed " << seed << ": " << report.text;
+        EXPECT_GE(report.goals[0].times, 145U);
+        EXPECT_EQ(report.goals[1].times, 0U);
+    }
+}
+
 TEST(KeepOrder, HoldsUnderSwarm) {
     const Protocol plain = node_protocol<PlainCounter>("plain");
     const FaultDuration two{FaultDuration::Unit::steps, 2};

@@ -56,12 +56,59 @@ Fiber::Fiber()
         mapping_ != MAP_FAILED &&
         ::mprotect(stack_of(mapping_), fiber_stack_bytes, PROT_READ | PROT_WRITE) == 0;
     PROMTACT_ASSERT(has_stack);
+    prepare_context();
+}
+
+#ifdef PROMTACT_FIBER_SWITCHES_ITSELF
+
+// Saves the registers that the System V ABI preserves across calls. It leaves by a jump, because a
+// return to another caller would misalign the processor's prediction of all later returns.
+void promtact_switch_stack(void** saved, void* next) __asm__("promtact_switch_stack");
+__asm__(R"(
+    .pushsection .text
+    .globl promtact_switch_stack
+    .hidden promtact_switch_stack
+    .type promtact_switch_stack, @function
+promtact_switch_stack:
+    .irp register, rbp, rbx, r12, r13, r14, r15
+    push %\register
+    .endr
+    mov %rsp, (%rdi)
+    mov %rsi, %rsp
+    .irp register, r15, r14, r13, r12, rbx, rbp, rcx
+    pop %\register
+    .endr
+    jmp *%rcx
+    .size promtact_switch_stack, . - promtact_switch_stack
+    .popsection
+)");
+
+void Fiber::prepare_context() {
+    // A new mapping is zero: 6 registers, the entry, and a return address that ends backtraces.
+    auto** top = static_cast<void**>(stack_of(mapping_)) + fiber_stack_bytes / sizeof(void*);
+    top[-2] = reinterpret_cast<void*>(&serve);
+    own_ = top - 8;
+}
+
+void Fiber::switch_context(Context& saved, Context& next) {
+    promtact_switch_stack(&saved, next);
+}
+
+#else
+
+void Fiber::prepare_context() {
     ::getcontext(&own_);
     own_.uc_stack.ss_sp = stack_of(mapping_);
     own_.uc_stack.ss_size = fiber_stack_bytes;
     ::makecontext(&own_, serve, 0);
     own_.uc_stack = {}; // or AddressSanitizer clears its shadow on every switch
 }
+
+void Fiber::switch_context(Context& saved, Context& next) {
+    ::swapcontext(&saved, &next);
+}
+
+#endif
 
 Fiber::~Fiber() {
     ::munmap(mapping_, fiber_guard_bytes + fiber_stack_bytes);
@@ -96,7 +143,7 @@ std::exception_ptr Fiber::resume() {
     void* saved = nullptr;
     if (promtact_start_switch != nullptr)
         promtact_start_switch(&saved, stack_of(mapping_), fiber_stack_bytes);
-    ::swapcontext(&caller_, &own_);
+    switch_context(caller_, own_);
     if (promtact_finish_switch != nullptr) promtact_finish_switch(saved, nullptr, nullptr);
     running_ = false;
     return std::exchange(thrown_, nullptr);
@@ -107,7 +154,7 @@ void Fiber::suspend() {
     void* saved = nullptr;
     if (promtact_start_switch != nullptr)
         promtact_start_switch(&saved, caller_stack_, caller_stack_size_);
-    ::swapcontext(&own_, &caller_);
+    switch_context(own_, caller_);
     if (promtact_finish_switch != nullptr)
         promtact_finish_switch(saved, &caller_stack_, &caller_stack_size_);
 }

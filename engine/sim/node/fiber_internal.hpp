@@ -11,6 +11,12 @@
 
 #include <ucontext.h>
 
+// swapcontext() makes a system call for the signal mask, which costs more than most handlers.
+// Shadow stacks need it all the same.
+#if defined(__x86_64__) && !defined(__CET__)
+#define PROMTACT_FIBER_SWITCHES_ITSELF
+#endif
+
 namespace promtact::sim::detail {
 
 /// Used only by the thread that acquired it.
@@ -38,9 +44,17 @@ class Fiber {
   private:
     static void serve();
 
+#ifdef PROMTACT_FIBER_SWITCHES_ITSELF
+    using Context = void*; // the stack pointer
+#else
+    using Context = ucontext_t;
+#endif
+    void prepare_context();
+    static void switch_context(Context& saved, Context& next);
+
     void* mapping_;
-    ucontext_t own_{};
-    ucontext_t caller_{};
+    Context own_{};
+    Context caller_{};
     const void* caller_stack_ = nullptr; // for AddressSanitizer, as the next
     std::size_t caller_stack_size_ = 0;
     std::function<void()> task_{};

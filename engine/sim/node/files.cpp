@@ -1,10 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// sim::Files on the simulated disk. One request is in flight at a time, always on file number 0.
+// sim::Files on the simulated disk. Blocking requests use file number 0.
+#include <algorithm>
+#include <utility>
+
 #include "host_internal.hpp"
 
-namespace promtact::sim::detail {
+namespace promtact::sim {
+namespace detail {
 
 bool NodeHost::require_name(const std::string& name) const {
     if (disk::detail::is_component(name)) return true;
@@ -15,6 +19,14 @@ bool NodeHost::require_name(const std::string& name) const {
 bool NodeHost::require_file(const std::string& name, const std::string& call) const {
     if (cache_.contains(name)) return true;
     misuse(call + "(\"" + name + "\"): no such file");
+    return false;
+}
+
+bool NodeHost::require_size(
+    const std::string& name, std::uint64_t offset, std::uint64_t bytes) const {
+    constexpr std::uint64_t size_max = std::uint64_t{1} << 30; // files are held in memory
+    if (offset <= size_max && bytes <= size_max - offset) return true;
+    misuse("\"" + name + "\" would be larger than 1 GiB");
     return false;
 }
 
@@ -75,43 +87,121 @@ void NodeHost::sync_directory() {
     wait_for_sync();
 }
 
-/// Moves the request on. Returns true once it has succeeded.
-bool NodeHost::complete(DiskRequest& request) {
+void NodeHost::truncate(const std::string& name, std::uint64_t size) {
+    if (!require_file(name, "truncate") || !require_size(name, size, 0)) return;
+    cache_[name].resize(size);
+    queue({.kind = IoKind::open, .name = name});
+    queue({.kind = IoKind::truncate, .offset = size});
+}
+
+void NodeHost::write_async(AsyncRequest request) {
+    const std::string& name = request.name;
+    const std::size_t size = request.bytes.size();
+    if (!require_name(name) || !require_size(name, request.offset, size)) return;
+    if (!cache_.contains(name)) queue({.kind = IoKind::create, .name = name});
+    std::string& content = cache_[name];
+    if (size == 0) request.offset = 0; // like pwrite(), it does not extend the file
+    content.resize(std::max(content.size(), request.offset + size));
+    content.replace(request.offset, size, request.bytes);
+    queue_async(std::move(request));
+}
+
+void NodeHost::queue_async(AsyncRequest request) {
+    if (request.kind != IoKind::sync_dir)
+        queue({.kind = IoKind::open, .name = request.name, .for_async = true});
+    effects_.emplace_back(std::move(request));
+}
+
+bool NodeHost::issue(AsyncRequest& request) {
+    if (disk_.in_flight() == NodeDisk::in_flight_max) {
+        misuse(
+            "more than " + std::to_string(NodeDisk::in_flight_max) +
+            " asynchronous requests in flight");
+        return false;
+    }
+    disk_.issue(std::move(request));
+    return true;
+}
+
+/// Turns the asynchronous requests that have completed into input. False after an I/O error.
+bool NodeHost::collect_completions() {
+    if (disk_.in_flight() == 0) return true;
+    io_failed_ = !disk_.progress([this](NodeBase::Completion done) {
+        if (done) inbox_.push_back({now_, std::move(done)});
+    });
+    return !io_failed_;
+}
+
+/// Passes the request to the disk, unless it must wait.
+bool NodeHost::submit(DiskRequest& request) {
     const bool syncs = request.kind == IoKind::sync_all || request.kind == IoKind::sync_dir;
     if (!request.due) request.due = now_ + (syncs ? sync_steps_ : 0);
-    if (now_ < *request.due) return false;
-    if (!request.submitted) {
-        request.submitted = disk_.submit(
-            {.kind = request.kind,
-             .offset = request.offset,
-             .data = std::as_writable_bytes(std::span(request.bytes)),
-             .name = request.name,
-             .new_name = request.new_name});
+    // A sync must not cover the asynchronous writes that complete while it lasts.
+    const bool at_once = syncs && disk_.in_flight() > 0;
+    if (!at_once && now_ < *request.due) return false;
+    IoOp op{
+        .kind = request.kind,
+        .offset = request.offset,
+        .data = std::as_writable_bytes(std::span(request.bytes)),
+        .name = request.name,
+        .new_name = request.new_name};
+    if (disk_.must_wait(open_name_, op)) return false;
+    if (request.for_async) {
+        op.file = disk_.reserve_number(request.name);
+    } else if (request.kind == IoKind::open || request.kind == IoKind::create) {
+        open_name_ = request.name;
     }
-    std::array<IoDone, 1> done{};
-    if (disk_.poll(done) == 0) return false;
-    io_failed_ = done[0].result < 0;
+    disk_.submit(op, at_once ? sync_steps_ : 0);
+    return true;
+}
+
+/// Moves the request on. Returns true once it has succeeded.
+bool NodeHost::complete(DiskRequest& request) {
+    if (!request.submitted) {
+        if (request.for_async && disk_.number_of(request.name)) return true;
+        request.submitted = submit(request);
+        if (!request.submitted) return false;
+    }
+    const std::optional<std::int64_t> result = disk_.take_result();
+    if (!result) return false;
+    io_failed_ = *result < 0;
     return !io_failed_;
 }
 
 /// Fills the cache through the disk, so that read faults apply. It takes no virtual time.
 bool NodeHost::load_files() {
-    const auto call = [this](const IoOp& op) {
-        std::array<IoDone, 1> done{};
-        const bool completed = disk_.submit(op) && disk_.wait(done, 0) == 1;
-        PROMTACT_ASSERT(completed);
-        return done[0].result;
-    };
     for (const disk::Image::Link& link : disk_.model().completed().links)
         cache_.emplace(world_.pool.name(link.name), "");
     for (auto& [name, content] : cache_) {
-        const std::int64_t size = call({.kind = IoKind::open, .name = name});
+        const std::int64_t size = disk_.call({.kind = IoKind::open, .name = name});
         if (size < 0) return false;
         content.resize(static_cast<std::size_t>(size));
         const auto bytes = std::as_writable_bytes(std::span(content));
-        if (call({.kind = IoKind::read, .data = bytes}) < 0) return false;
+        if (disk_.call({.kind = IoKind::read, .data = bytes}) < 0) return false;
     }
     return true;
 }
 
-} // namespace promtact::sim::detail
+} // namespace detail
+
+void NodeBase::write_async(
+    const std::string& name, std::uint64_t offset, std::string_view bytes, Completion done) {
+    host_.write_async(
+        {.name = name, .offset = offset, .bytes = std::string(bytes), .done = std::move(done)});
+}
+
+void NodeBase::append_async(const std::string& name, std::string_view bytes, Completion done) {
+    const auto file = host_.cache_.find(name);
+    write_async(name, file == host_.cache_.end() ? 0 : file->second.size(), bytes, std::move(done));
+}
+
+void NodeBase::sync_async(const std::string& name, Completion done) {
+    if (!host_.require_file(name, "sync_async")) return;
+    host_.queue_async({.kind = IoKind::sync_all, .name = name, .done = std::move(done)});
+}
+
+void NodeBase::sync_directory_async(Completion done) {
+    host_.queue_async({.kind = IoKind::sync_dir, .done = std::move(done)});
+}
+
+} // namespace promtact::sim

@@ -13,6 +13,7 @@ namespace promtact::sim {
 namespace {
 
 constexpr Purpose node_purpose = user_purpose(6);
+constexpr Purpose libc_purpose = user_purpose(8);
 constexpr std::uint64_t handlers_per_step_max = 100'000;
 
 /// Passes the host to NodeBase(), so that users' constructors can call id() and forward nothing.
@@ -45,15 +46,31 @@ void pass_on(const std::exception_ptr& thrown) {
 
 namespace detail {
 
+/// While it lives, this thread runs code of the node.
+class NodeHost::Entered {
+  public:
+    explicit Entered(NodeHost& host, engine::Outbox<NodeMessage>* outbox = nullptr)
+        : host_(host), outer_(std::exchange(virtual_host, static_cast<VirtualHost*>(&host))) {
+        host.outbox_ = outbox;
+    }
+    ~Entered() {
+        host_.outbox_ = nullptr;
+        virtual_host = outer_;
+    }
+    Entered(const Entered&) = delete;
+    Entered& operator=(const Entered&) = delete;
+
+  private:
+    NodeHost& host_;
+    VirtualHost* outer_;
+};
+
 NodeHost::NodeHost(NodeWorld& world, NodeId id)
-    : world_(world), id_(id), disk_(
-                                  world.pool, {.seed = world.scenario.seed,
-                                               .node = id,
-                                               .limits = {.atomic_bytes = 512},
-                                               .tick_ns = world.scenario.tick_ns}),
+    : world_(world), id_(id), disk_(world.pool, world.scenario, id),
       sync_steps_(setting_of(world.scenario, std::string(sync_steps_setting), 1)) {}
 
 NodeHost::~NodeHost() {
+    const Entered entered(*this);
     while (in_sync()) // to destroy the handler's locals
         static_cast<void>(fiber_->resume());
     node_.reset(); // before the members, since its destructor may call the host
@@ -72,7 +89,21 @@ void NodeHost::wait_for_sync() {
     if (fiber_ && fiber_->running()) fiber_->suspend();
 }
 
+std::uint64_t NodeHost::handler_clock() const {
+    return fiber_ && fiber_->running() ? handler_began_ : now_;
+}
+
+std::uint64_t NodeHost::elapsed_ns() const {
+    const std::uint64_t tick_ns = world_.scenario.tick_ns;
+    return handler_clock() * (tick_ns == 0 ? 1'000'000 : tick_ns);
+}
+
+std::uint64_t NodeHost::random_bits() {
+    return ChoiceStream(world_.scenario.seed, libc_purpose, id_.value()).bits({libc_draws_++});
+}
+
 void NodeHost::finish_handler() {
+    const Entered entered(*this);
     while (in_sync())
         pass_on(fiber_->resume());
 }
@@ -85,7 +116,11 @@ void NodeHost::submit(const Request& request, Step step) {
     inbox_.push_back({now_, request});
 }
 
-void NodeHost::take_answers(std::vector<engine::ClientAnswer>& answers) {
+void NodeHost::queue_input(const NodeMessage& message) {
+    inbox_.push_back({now_, message});
+}
+
+void NodeHost::move_answers(std::vector<engine::ClientAnswer>& answers) {
     answers.insert(answers.end(), answers_.begin(), answers_.end());
     answers_.clear();
 }
@@ -93,6 +128,7 @@ void NodeHost::take_answers(std::vector<engine::ClientAnswer>& answers) {
 void NodeHost::crash() {
     if (world_.invariants != nullptr) world_.invariants->before_crash(*this);
     finish_handler(); // it draws the same random numbers as without a fiber
+    const Entered entered(*this);
     node_.reset();
     // Like a connection reset. Clients that waited for their timeout instead would sit out the
     // steps after a restart, which is when lost data shows.
@@ -105,6 +141,7 @@ void NodeHost::crash() {
     });
     cache_.clear();
     timers_.clear();
+    no_timer_before_ = 0;
     inbox_.clear();
     effects_.clear();
     leader_term_.reset();
@@ -119,19 +156,36 @@ void NodeHost::start() {
     call([this] { node_->on_start(); });
 }
 
-void NodeHost::run(engine::Outbox<NodeMessage>& outbox) {
-    bool ran = !node_ && !io_failed_; // a handler
-    if (ran) start();
+void NodeHost::run_arrived(engine::Outbox<NodeMessage>& outbox) {
+    {
+        const Entered entered(*this, &outbox);
+        call([this] {
+            const NodeMessage message = *std::exchange(arrived_, nullptr); // outlasts a sync
+            node_->receive_erased(message.route().from, message.envelope());
+        });
+    }
+    // A handler adds input only through its effects, and no timer that is due at once.
+    if (!effects_.empty()) return run_queued(outbox, true);
+    if (world_.invariants != nullptr) world_.invariants->after_handler(*this);
+}
+
+/// ran: a handler has run since the invariants were evaluated
+void NodeHost::run_queued(engine::Outbox<NodeMessage>& outbox, bool ran) {
+    const Entered entered(*this, &outbox);
+    if (!node_ && !io_failed_) {
+        start();
+        ran = true;
+    }
     bool resumed = false;
     for (std::uint64_t handled = 0; !io_failed_; ran = true) {
         const bool was_blocked = blocked();
-        const bool idle = flush(outbox);
+        const bool flushed = flush(outbox);
         if (world_.invariants != nullptr) {
             if (!blocked() && (resumed || (was_blocked && !ran)))
                 world_.invariants->after_sync(*this);
             if (ran) world_.invariants->after_handler(*this);
         }
-        if (!idle) return;
+        if (!flushed) return;
         resumed = in_sync();
         if (resumed) {
             pass_on(fiber_->resume());
@@ -148,15 +202,18 @@ bool NodeHost::has_timer_due() const {
         return request != nullptr && request->due && *request->due <= now_;
     }
     return !blocked() &&
-           std::ranges::any_of(timers_, [this](const auto& one) { return one.second <= now_; });
+           std::ranges::any_of(timers_, [this](const Timer& one) { return one.due <= now_; });
 }
 
 /// Carries out effects in order. Returns false while one waits for the disk.
 bool NodeHost::flush(engine::Outbox<NodeMessage>& outbox) {
+    if (!collect_completions()) return false;
     for (; !effects_.empty(); effects_.pop_front()) {
         auto* effect = &effects_.front();
         if (auto* request = std::get_if<DiskRequest>(effect)) {
             if (!complete(*request)) return false;
+        } else if (auto* async = std::get_if<AsyncRequest>(effect)) {
+            if (!issue(*async)) return false;
         } else if (const auto* answer = std::get_if<engine::ClientAnswer>(effect)) {
             answers_.push_back(*answer);
             const auto open = world_.unanswered.find(answer->client);
@@ -164,22 +221,24 @@ bool NodeHost::flush(engine::Outbox<NodeMessage>& outbox) {
             if (answer->done) world_.last_read = std::max(world_.last_read, open->second.read_sent);
             ++(answer->done ? world_.successes : world_.rejections);
             world_.unanswered.erase(open);
-        } else if (auto& message = std::get<NodeMessage>(*effect); message.route.to == id_) {
-            deliver(message);
+        } else if (auto& message = std::get<NodeMessage>(*effect); message.route().to == id_) {
+            inbox_.push_back({now_, std::move(message)});
         } else {
             outbox.send(std::move(message));
         }
     }
-    return true;
+    return collect_completions();
 }
 
 /// Runs the handler of the oldest timer or input, so that neither starves the other.
 bool NodeHost::handle_next() {
-    const auto timer =
-        std::ranges::min_element(timers_, {}, [](const auto& one) { return one.second; });
+    const auto timer = std::min_element(timers_.begin(), timers_.end());
+    no_timer_before_ = timer == timers_.end() ? UINT64_MAX : timer->due;
     const std::uint64_t oldest = inbox_.empty() ? now_ : inbox_.front().arrived;
-    if (timer != timers_.end() && timer->second <= oldest) {
-        call([this, number = timers_.extract(timer).key()] { node_->on_timer(number); });
+    if (timer != timers_.end() && timer->due <= oldest) {
+        const std::uint64_t number = timer->number;
+        timers_.erase(timer);
+        call([this, number] { node_->on_timer(number); });
         return true;
     }
     if (inbox_.empty()) return false;
@@ -187,9 +246,11 @@ bool NodeHost::handle_next() {
         const Input input = std::move(inbox_.front());
         inbox_.pop_front();
         if (const auto* message = std::get_if<NodeMessage>(&input.what)) {
-            node_->receive_erased(message->route.from, message->body->message);
+            node_->receive_erased(message->route().from, message->envelope());
+        } else if (const auto* request = std::get_if<Request>(&input.what)) {
+            node_->on_request(*request);
         } else {
-            node_->on_request(std::get<Request>(input.what));
+            std::get<NodeBase::Completion>(input.what)();
         }
     });
     return true;
@@ -213,15 +274,18 @@ std::uint32_t NodeBase::cluster_size() const {
 }
 
 std::uint64_t NodeBase::now() const {
-    return host_.fiber_ && host_.fiber_->running() ? host_.handler_began_ : host_.now_;
+    return host_.handler_clock();
 }
 
 void NodeBase::set_timer(std::uint64_t timer, std::uint64_t ticks) {
-    host_.timers_[timer] = now() + std::clamp<std::uint64_t>(ticks, 1, UINT64_MAX - now());
+    const std::uint64_t due = now() + std::clamp<std::uint64_t>(ticks, 1, UINT64_MAX - now());
+    cancel_timer(timer);
+    host_.timers_.push_back({.due = due, .number = timer});
+    host_.no_timer_before_ = std::min(host_.no_timer_before_, due);
 }
 
 void NodeBase::cancel_timer(std::uint64_t timer) {
-    host_.timers_.erase(timer);
+    std::erase_if(host_.timers_, [timer](const auto& one) { return one.number == timer; });
 }
 
 std::uint64_t NodeBase::random(std::uint64_t low, std::uint64_t high) {
@@ -239,6 +303,8 @@ const Files& NodeBase::files() const {
 }
 
 void NodeBase::reply(const Request& request, std::optional<std::uint64_t> value) {
+    if (const auto& calls = host_.world_.calls)
+        return host_.misuse("reply() in the " + calls->name() + " workload: use reply_with()");
     if (request.command == Command::compare_and_set) {
         return host_.misuse("reply() to a compare-and-set: use reply_cas() or reject(), or set "
                             "\"compareAndSets\": 0 in the workload");
@@ -258,6 +324,11 @@ void NodeBase::reply_cas(const Request& request, bool swapped) {
 void NodeBase::reject(const Request& request) {
     host_.effects_.emplace_back(
         engine::ClientAnswer{.client = request.client, .id = request.id, .done = false});
+}
+
+void NodeBase::reply_unknown(const Request& request) {
+    host_.effects_.emplace_back(engine::ClientAnswer{
+        .client = request.client, .id = request.id, .done = false, .unknown = true});
 }
 
 void NodeBase::check(bool holds, std::string_view property) {
@@ -284,16 +355,24 @@ void NodeBase::set_leader_term(std::optional<std::uint64_t> term) {
     host_.leader_term_ = term;
 }
 
-void NodeBase::post_erased(std::optional<NodeId> to, std::any message, std::string text) {
-    using Body = detail::NodeMessage::Body;
-    // The receivers share one body.
-    const auto body = std::make_shared<const Body>(Body{std::move(message), std::move(text)});
-    const auto post = [&](NodeId receiver) {
-        host_.effects_.emplace_back(detail::NodeMessage{{id(), receiver}, body});
-    };
-    if (to) return post(*to);
-    for (std::uint32_t node = 1; node <= cluster_size(); ++node)
-        post(NodeId(node));
+[[gnu::flatten]] detail::Envelope&
+NodeBase::unused_envelope(MakeEnvelope make, std::string_view label) {
+    detail::NodeWorld& world = host_.world_;
+    detail::Envelope* envelope = world.unused_envelopes;
+    if (envelope == nullptr) {
+        envelope = world.envelopes.emplace_back(make()).get();
+        envelope->unused = &world.unused_envelopes;
+    }
+    world.unused_envelopes = envelope->next_unused;
+    envelope->digest = digest128(std::as_bytes(std::span(label)));
+    return *envelope;
+}
+
+[[gnu::flatten]] void NodeBase::post_erased(NodeId to, detail::Envelope& envelope) {
+    const engine::Route route{host_.id_, to};
+    if (host_.outbox_ != nullptr && host_.effects_.empty() && to != host_.id_)
+        return host_.outbox_->send({route, envelope});
+    host_.effects_.emplace_back(detail::NodeMessage(route, envelope));
 }
 
 } // namespace promtact::sim

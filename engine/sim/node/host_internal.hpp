@@ -14,23 +14,44 @@
 
 #include <deque>
 #include <map>
+#include <utility>
 
-#include <promtact/engine/sim_disk.hpp>
 #include <promtact/sim/node.hpp>
 
+#include "call_log_internal.hpp"
+#include "disk_internal.hpp"
 #include "fiber_internal.hpp"
+#include "host_inputs_internal.hpp"
 
 namespace promtact::sim::detail {
 
 inline constexpr std::string_view sync_steps_setting = "syncSteps";
 
-struct NodeMessage {
-    struct Body {
-        std::any message{};
-        std::string text{};
-    };
-    engine::Route route{};
-    std::shared_ptr<const Body> body{}; // shared by a broadcast and by duplicates
+/// A counted reference to an envelope; the last one returns it to the list of unused envelopes.
+class NodeMessage {
+  public:
+    NodeMessage(engine::Route route, Envelope& envelope) : route_(route), envelope_(&envelope) {
+        ++envelope.references;
+    }
+    NodeMessage(const NodeMessage& other) : NodeMessage(other.route_, *other.envelope_) {}
+    NodeMessage(NodeMessage&& other) noexcept
+        : route_(other.route_), envelope_(std::exchange(other.envelope_, nullptr)) {}
+    NodeMessage& operator=(NodeMessage other) noexcept {
+        route_ = other.route_;
+        std::swap(envelope_, other.envelope_);
+        return *this;
+    }
+    [[gnu::always_inline]] ~NodeMessage() {
+        if (envelope_ != nullptr && --envelope_->references == 0)
+            envelope_->next_unused = std::exchange(*envelope_->unused, envelope_);
+    }
+
+    [[nodiscard]] const engine::Route& route() const { return route_; }
+    [[nodiscard]] const Envelope& envelope() const { return *envelope_; }
+
+  private:
+    engine::Route route_;
+    Envelope* envelope_;
 };
 
 class NodeInvariants;
@@ -41,6 +62,8 @@ struct NodeWorld {
     MakeNode make{};
     std::vector<SettingRange> settings{};
     disk::Pool pool{512};
+    std::vector<std::unique_ptr<Envelope>> envelopes{};
+    Envelope* unused_envelopes = nullptr;
     engine::Goals* goals = nullptr;
     std::function<void(std::string property, std::string text)> violate{};
     struct Waiting {
@@ -55,24 +78,37 @@ struct NodeWorld {
     bool stops_in_syncs = false;
     NodeInvariants* invariants = nullptr; // if there are any
     std::vector<PropertyCount> checks{};  // calls of check(), by name
+    std::unique_ptr<CallLog> calls{};     // unless the workload is the register
 };
 
-class NodeHost final : public Files {
+class NodeHost final : public Files, private VirtualHost {
   public:
     NodeHost(NodeWorld& world, NodeId id);
     ~NodeHost() override;
 
     void set_clock(std::uint64_t ticks) { now_ = ticks; }
-    void deliver(const NodeMessage& message) { inbox_.push_back({now_, message}); }
+    /// Lifetime: the message lasts until run(), which must come next, has returned.
+    [[gnu::always_inline]] void deliver(const NodeMessage& message) {
+        if (idle()) {
+            arrived_ = &message;
+        } else {
+            queue_input(message);
+        }
+    }
     void submit(const Request& request, Step step);
     /// Starts the node if necessary and runs handlers until it is idle or waits for the disk.
-    void run(engine::Outbox<NodeMessage>& outbox);
-    void take_answers(std::vector<engine::ClientAnswer>& answers);
+    [[gnu::always_inline]] void run(engine::Outbox<NodeMessage>& outbox) {
+        if (arrived_ != nullptr) return run_arrived(outbox);
+        if (!idle()) run_queued(outbox, false);
+    }
+    [[gnu::always_inline]] void take_answers(std::vector<engine::ClientAnswer>& answers) {
+        if (!answers_.empty()) move_answers(answers);
+    }
     void crash();
     /// Runs a handler that has stopped in a sync to its end. Its effects stay queued.
     void finish_handler();
 
-    [[nodiscard]] engine::SimDisk& disk() { return disk_; }
+    [[nodiscard]] NodeDisk& disk() { return disk_; }
     [[nodiscard]] NodeId id() const { return id_; }
     /// Whether its next run() calls on_timer() without waiting for the disk, or ends a sync.
     [[nodiscard]] bool has_timer_due() const;
@@ -89,6 +125,7 @@ class NodeHost final : public Files {
     void rename(const std::string& name, const std::string& new_name) override;
     void remove(const std::string& name) override;
     void sync_directory() override;
+    void truncate(const std::string& name, std::uint64_t size) override;
 
   private:
     friend class sim::NodeBase;
@@ -101,12 +138,31 @@ class NodeHost final : public Files {
         std::string bytes{};
         std::optional<std::uint64_t> due{};
         bool submitted = false;
+        bool for_async = false; // an open, under a file number of its own
     };
     struct Input {
         std::uint64_t arrived = 0;
-        std::variant<NodeMessage, Request> what{};
+        std::variant<NodeMessage, Request, std::function<void()>> what;
     };
 
+    struct Timer {
+        std::uint64_t due = 0;
+        std::uint64_t number = 0;
+        friend auto operator<=>(const Timer&, const Timer&) = default;
+    };
+    class Entered;
+
+    [[nodiscard, gnu::always_inline]] bool idle() const {
+        return now_ < no_timer_before_ && effects_.empty() && inbox_.empty() &&
+               disk_.in_flight() == 0 && !io_failed_;
+    }
+    [[nodiscard]] std::uint64_t handler_clock() const;
+    [[nodiscard]] std::uint64_t elapsed_ns() const override;
+    std::uint64_t random_bits() override;
+    void queue_input(const NodeMessage& message);
+    void move_answers(std::vector<engine::ClientAnswer>& answers);
+    void run_arrived(engine::Outbox<NodeMessage>& outbox);
+    void run_queued(engine::Outbox<NodeMessage>& outbox, bool ran);
     void start();
     bool handle_next();
     template <class Handler>
@@ -118,16 +174,26 @@ class NodeHost final : public Files {
 
     bool load_files();
     bool complete(DiskRequest& request);
+    bool submit(DiskRequest& request);
+    void write_async(AsyncRequest request);
+    void queue_async(AsyncRequest request);
+    bool issue(AsyncRequest& request);
+    bool collect_completions();
+    [[nodiscard]] bool
+    require_size(const std::string& name, std::uint64_t offset, std::uint64_t bytes) const;
     void queue(DiskRequest request) { effects_.emplace_back(std::move(request)); }
     [[nodiscard]] bool require_name(const std::string& name) const;
     [[nodiscard]] bool require_file(const std::string& name, const std::string& call) const;
 
     NodeWorld& world_;
     NodeId id_;
-    engine::SimDisk disk_;
+    NodeDisk disk_;
     std::uint64_t sync_steps_;
     std::uint64_t now_ = 0;
     std::uint64_t draws_ = 0;
+    std::uint64_t libc_draws_ = 0;
+    const NodeMessage* arrived_ = nullptr;          // at an idle node, so it bypasses the inbox
+    engine::Outbox<NodeMessage>* outbox_ = nullptr; // during run()
     std::unique_ptr<Fiber> fiber_{};
     std::uint64_t handler_began_ = 0; // now_ at the start of the handler on the fiber
     std::vector<engine::ClientAnswer> answers_{};
@@ -135,9 +201,12 @@ class NodeHost final : public Files {
     // Lost in a crash.
     std::unique_ptr<NodeBase> node_{};
     std::map<std::string, std::string> cache_{};
-    std::map<std::uint64_t, std::uint64_t> timers_{}; // due time by timer
+    std::vector<Timer> timers_{};
+    std::uint64_t no_timer_before_ = 0; // 0 until the node has started
     std::deque<Input> inbox_{};
-    std::deque<std::variant<NodeMessage, engine::ClientAnswer, DiskRequest>> effects_{};
+    std::deque<std::variant<NodeMessage, engine::ClientAnswer, DiskRequest, AsyncRequest>>
+        effects_{};
+    std::string open_name_{}; // of file number 0
     std::optional<std::uint64_t> leader_term_{};
     bool io_failed_ = false;
 };

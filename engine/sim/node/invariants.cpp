@@ -92,19 +92,25 @@ void NodeInvariants::evaluate(const NodeHost* handler) {
 void NodeInvariants::evaluate(Watched& one, const NodeHost* handler) {
     if (!one.settled && !syncing_.empty()) one.settled = one.holds;
     ++one.evaluations;
-    one.holds_now = one.holds(up_);
+    const Holds result = one.holds(up_);
+    one.holds_now = result;
     const bool settled_hold = !one.settled || settled_.empty() || one.settled(settled_);
     if (one.holds_now) {
         // Another node's timer completed the change. The node's own next handler only hid it.
         const NodeHost* early = std::exchange(one.early, nullptr);
         if (early == nullptr || early != handler) return;
     } else if (awaits_timers(one, handler)) {
+        one.early_text = result.text();
         stale_ = true;
         return;
     }
     // A violation that waited for timers does not depend on the syncs that began meanwhile.
     const bool waited = std::exchange(one.early, nullptr) != nullptr;
-    if (!one.found) one.found = Finding{run_.now(), waited ? one.early_syncing : syncing_};
+    if (!one.found) {
+        one.found = Finding{
+            run_.now(), waited ? one.early_syncing : syncing_,
+            one.holds_now ? one.early_text : result.text()};
+    }
     if (!settled_hold || syncing_.empty()) one.found->syncing.clear();
 }
 
@@ -137,6 +143,12 @@ std::optional<engine::Broken> NodeInvariants::check(std::size_t index) {
     if (!one.found) return std::nullopt;
     // No crash comes after the last step.
     if (!one.found->syncing.empty() && run_.now() < last_step_) return std::nullopt;
+    if (!one.found->text.empty()) {
+        const std::string when = " (in step " + std::to_string(one.found->step.value()) + ")";
+        return engine::Broken{
+            .text = one.found->text + (one.found->step == run_.now() ? "" : when),
+            .key = std::string(invariant_key)};
+    }
     if (!one.holds_now) return engine::Broken{.text = std::string(invariant_text)};
     return engine::Broken{
         .text = "the invariant did not hold after a handler in step " +

@@ -45,10 +45,11 @@ class NodeInvariants {
     [[nodiscard]] PropertyCount count(std::size_t index, std::string name) const;
 
   private:
-    using Predicate = std::function<bool(const std::vector<const NodeBase*>&)>;
+    using Predicate = std::function<Holds(const std::vector<const NodeBase*>&)>;
     struct Finding {
         Step step{};
         std::vector<const NodeHost*> syncing{}; // it counts once none of them is left
+        std::string text{};                     // of the predicate, if it gave one
     };
     struct Watched {
         Predicate holds{};
@@ -57,6 +58,7 @@ class NodeInvariants {
         std::optional<Finding> found{};
         const NodeHost* early = nullptr; // its handler broke it while other timers were due
         std::vector<const NodeHost*> early_syncing{}; // blocked then, and ever since
+        std::string early_text{};
         bool holds_now = true;
         std::string undecided{}; // about the first violation that a crash may have undone
     };

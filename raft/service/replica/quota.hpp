@@ -18,7 +18,7 @@ namespace promtact::service {
 
 class Quota {
   public:
-    /// Memory that a key takes besides its bytes and those of its value.
+    /// Memory allowed for a key besides its bytes and those of its value.
     static constexpr std::uint64_t key_overhead = 144;
 
     [[nodiscard]] static std::uint64_t used(const kv::StateMachine& machine) {

@@ -90,12 +90,12 @@ std::size_t scan(
     std::uint32_t limit, wire::Response& response) {
     if (limit == 0 || limit > wire::range_items_max) limit = wire::range_items_max;
     std::size_t bytes = 0;
-    for (auto item = machine.values().lower_bound(from); item != machine.values().end(); ++item) {
-        if (!end.empty() && item->first >= end) break;
+    for (auto item = machine.items().lower_bound(from); item != machine.items().end(); ++item) {
+        if (!end.empty() && item->key() >= end) break;
         response.more = response.items.size() == limit || bytes >= wire::range_bytes_max;
         if (response.more) break;
-        response.items.push_back({item->first, item->second});
-        bytes += item->first.size() + item->second.size() + 2 * sizeof(std::uint32_t);
+        response.items.push_back({std::string(item->key()), std::string(item->value())});
+        bytes += item->key().size() + item->value().size() + 2 * sizeof(std::uint32_t);
     }
     return bytes;
 }

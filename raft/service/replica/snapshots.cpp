@@ -81,7 +81,7 @@ bool Snapshotter::log_has_grown(std::uint64_t divisor) const {
     const std::uint64_t bytes = growth_.bytes * divisor;
     // Small batches are padded to whole blocks, so the WAL can be far larger than its entries.
     const std::uint64_t wal = (store_.log().stats().bytes_written - growth_.wal_mark) * divisor;
-    if (bytes >= std::max(snapshot_log_bytes, state)) return true;
+    if (bytes >= std::max(snapshot_log_bytes, state / 2)) return true;
     std::uint64_t wal_max = snapshot_wal_segments * cluster_.segment_bytes;
     if (quota_ != 0) wal_max = std::clamp(quota_, cluster_.segment_bytes, wal_max);
     if (wal >= std::max(wal_max, 2 * state)) return true;

@@ -169,6 +169,9 @@ wire::NodeStatus Replica::status() const {
 std::string Replica::metrics() const {
     Samples out;
     add_status(out, status());
+    out.add(
+        "promtact_compacted_index", "Index up to which a snapshot has replaced the log.",
+        core_.snapshot().index);
     std::uint64_t requests = in_flight_;
     std::uint64_t busy = 0;
     for (const auto& [kind, count] : responses_) {

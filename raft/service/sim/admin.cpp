@@ -3,6 +3,7 @@
 #include "sim/admin.hpp"
 
 #include <algorithm>
+#include <chrono>
 
 namespace promtact::service_sim {
 namespace {
@@ -34,7 +35,8 @@ Admin::Admin(const World& world, std::deque<Machine>& machines, Users& users)
 }
 
 std::vector<std::string> Admin::words() {
-    return {"backup", "kill", "rebuild", "replace", "restore", "stop", "transfer", "wipe"};
+    return {"backup",  "kill", "rebuild",  "replace", "restore",
+            "settime", "stop", "transfer", "wipe"};
 }
 
 /// Every generation has the same name and founders, and so the same cluster id.
@@ -207,6 +209,10 @@ sim::Tried Admin::operate(const Operation& operation, const Users::Runs& runs) {
     Machine& machine = target_of(operation);
     if (word == "wipe") return wipe(machine);
     if (word == "replace") return replace(machine);
+    if (word == "settime") { // by more than the session timeout
+        machine.host().step_wall_clock(std::chrono::hours(draws_.one_in(4) ? -2 : 2));
+        return sim::Tried::taken;
+    }
     if (!runs(machine.id()) || machine.status() == nullptr) return sim::Tried::not_now;
     if (word == "stop") machine.terminate();
     if (word == "kill") machine.kill(draws_.between(0, 2 * election_steps));

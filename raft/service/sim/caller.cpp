@@ -2,20 +2,26 @@
 // Copyright the Promtact authors
 #include "sim/caller.hpp"
 
+#include <algorithm>
 #include <cerrno>
 #include <utility>
+
+#include "sim/version1.hpp"
 
 namespace promtact::service_sim {
 
 Caller::Caller(
-    const World& world, Sockets& sockets, const service::Host& clock, client::Options options)
+    const World& world, Sockets& sockets, const service::Host& clock, client::Options options,
+    Habits habits)
     : world_(world), sockets_(sockets), clock_(clock), options_(std::move(options)),
-      retrier_(options_) {}
+      retrier_(options_), habits_(habits), draws_(world.seed, Draws::Stream::caller, habits.id) {}
 
 void Caller::call(wire::Request request, Done done) {
     PROMTACT_ASSERT(idle());
     done_ = std::move(done);
     not_before_ = {};
+    // The retrier then opens no session.
+    if (habits_.version1 && request.op != wire::Op::get) request.session = habits_.id;
     retrier_.begin(std::move(request), now());
 }
 
@@ -30,6 +36,10 @@ void Caller::attempt() {
     if (!next) return complete(retrier_.take_reply());
     deadline_ = next->respond_by;
     if (connection_ != 0) return transmit(retrier_.request());
+    connect();
+}
+
+void Caller::connect() {
     const NodeId machine = world_.machine_at(retrier_.address(), client_port);
     if (machine == NodeId(0))
         return world_.violate("a redirect names a client address", retrier_.address());
@@ -41,8 +51,18 @@ void Caller::transmit(const wire::Request& request) {
         sent_ = {request.session, request.number};
     ++sent_.attempts;
     wire::Bytes bytes;
-    wire::encode(request, bytes);
+    if (habits_.version1) {
+        if (sent_.number != 0 && sent_.in_doubt) world_.reach(goal::version1);
+        wire::v1::encode(as_version1(request), bytes);
+    } else {
+        wire::encode(request, bytes);
+    }
     send_bytes(sockets_, connection_, bytes);
+    if (!habits_.version1 || sent_.number == 0 || !draws_.one_in(8)) return;
+    // An immediate retry at the same server puts the write into the log twice.
+    sent_.in_doubt = true;
+    disconnect();
+    connect();
 }
 
 bool Caller::on_event(const Sockets::Event& event) {
@@ -57,7 +77,7 @@ bool Caller::on_event(const Sockets::Event& event) {
         input_.insert(input_.end(), event.payload->begin(), event.payload->end());
         const auto frame = wire::parse_frame(input_);
         if (frame && !*frame) return true;
-        auto response = frame ? wire::decode_response((*frame)->payload) : frame.error();
+        auto response = frame ? decode(**frame) : frame.error();
         const bool asked = response && deadline_ && response->id == retrier_.request().id &&
                            (*frame)->size() == input_.size();
         input_.clear();
@@ -67,6 +87,16 @@ bool Caller::on_event(const Sockets::Event& event) {
     return true;
 }
 
+Result<wire::Response> Caller::decode(const wire::Frame& frame) const {
+    if (!habits_.version1) return wire::decode_response(frame.payload);
+    PROMTACT_TRY_ASSIGN(const auto old, wire::v1::decode_response(frame.payload));
+    wire::Response response = from_version1(old, retrier_.request());
+    // Version 1 does not flag duplicates, so a false "busy" shows only if the client gives up.
+    if (old.status == wire::v1::Status::busy && habits_.id % 2 == 0)
+        response.status = wire::Status::refused;
+    return response;
+}
+
 void Caller::on_response(wire::Response response) {
     if (downloaded_) {
         client::Reply chunk;
@@ -74,12 +104,22 @@ void Caller::on_response(wire::Response response) {
         return download(std::move(chunk));
     }
     if (sent_.number != 0) check(response);
+    const bool losable = habits_.id != 0 && sent_.number != 0 && world_.reply_lost_every != 0;
+    if (losable && draws_.one_in(world_.reply_lost_every)) return lose_reply();
     end_attempt(std::move(response));
+}
+
+/// The retry comes late, so that other writes, a snapshot or an election can fall in between.
+void Caller::lose_reply() {
+    end_attempt(Error::from_errno(ECONNRESET, "read a response"));
+    not_before_ =
+        std::max(not_before_, now() + world_.steps(draws_.between(0, 3 * election_steps)));
 }
 
 /// The client library hides these two errors of a server where it can, but other clients need not.
 void Caller::check(const wire::Response& response) {
     if (response.duplicate) world_.reach(goal::duplicate);
+    if (response.status == wire::Status::timeout) world_.reach(goal::timed_out);
     if (response.status == wire::Status::session_expired) world_.reach(goal::expired);
     const bool seen_before = response.duplicate || response.status == wire::Status::stale_request;
     if (!seen_before || sent_.in_doubt) return;
@@ -120,7 +160,12 @@ void Caller::download(client::Reply chunk) {
     transmit(request);
 }
 
-void Caller::complete(const client::Reply& reply) {
+void Caller::complete(client::Reply reply) {
+    // The retrier does not know of the immediate retries in transmit().
+    if (habits_.version1 && !reply.ok() && sent_.in_doubt && sent_.number != 0 &&
+        sent_.number == retrier_.request().number) {
+        reply.outcome = client::Outcome::unknown;
+    }
     if (std::exchange(downloaded_, std::nullopt)) disconnect();
     deadline_.reset();
     std::exchange(done_, nullptr)(reply);

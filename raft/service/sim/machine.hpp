@@ -35,8 +35,8 @@ class Machine {
     /// SIGTERM.
     void terminate();
 
-    Caller& add_caller(const client::Options& options) {
-        return callers_.emplace_back(world_, sockets_, host_, options);
+    Caller& add_caller(const client::Options& options, Caller::Habits habits = {}) {
+        return callers_.emplace_back(world_, sockets_, host_, options, habits);
     }
     [[nodiscard]] NodeId id() const { return id_; }
     [[nodiscard]] SimHost& host() { return host_; }

@@ -26,7 +26,8 @@ class Incidents {
         std::vector<std::string_view> kinds;
         for (const std::string_view kind :
              {"wipe"sv, "replace"sv, "backup"sv, "restore"sv, "rebuild"sv, "kill"sv, "stop"sv,
-              "transfer"sv, "power cut"sv, "slow disk"sv, "slow link"sv}) {
+              "transfer"sv, "power cut"sv, "slow disk"sv, "slow link"sv, "slow disks"sv, "freeze"sv,
+              "settime"sv}) {
             if (draws_.one_in(2)) kinds.push_back(kind);
         }
         for (std::uint64_t left = draws_.between(1, most); left > 0 && !kinds.empty(); --left)
@@ -42,6 +43,9 @@ class Incidents {
             const DiskParams slow{DiskFault::slow, Ppm(Ppm::one), steps(2, election_steps)};
             return fault(FaultKind::disk, machine, at, end, slow);
         }
+        if (kind == "slow disks") return slow_down_disks(at, end);
+        if (kind == "freeze") return freeze(at, end);
+        if (kind == "backup" || kind == "settime") return repeat(kind, at, end);
         if (kind == "slow link") {
             const RateParams rate{1000 * draws_.between(20, 400), Bytes{64 << 10}};
             return fault(FaultKind::rate, machine, at, end, rate);
@@ -59,6 +63,28 @@ class Incidents {
             fault(FaultKind::disk, NodeId(machine), at, back, torn);
             fault(FaultKind::crash, NodeId(machine), at, back, default_params(FaultKind::crash));
         }
+    }
+
+    /// The leader keeps its followers, and its writes commit after they have timed out.
+    void slow_down_disks(std::uint64_t at, std::uint64_t end) {
+        const DiskParams slow{DiskFault::slow, Ppm(Ppm::one), steps(10, 2 * election_steps)};
+        for (std::uint32_t machine = 1; machine <= scenario_.nodes; ++machine)
+            fault(FaultKind::disk, NodeId(machine), at, end, slow);
+    }
+
+    /// If the machine led, it wakes up without knowing that it was replaced.
+    void freeze(std::uint64_t at, std::uint64_t end) {
+        const NodeId machine(
+            static_cast<std::uint32_t>(draws_.between(1, std::min(scenario_.nodes, 3U))));
+        const std::uint64_t rejoins = std::min(last_, end + election_steps);
+        fault(FaultKind::pause, machine, at, end, default_params(FaultKind::pause));
+        fault(FaultKind::isolate, machine, at, rejoins, default_params(FaultKind::isolate));
+    }
+
+    /// For operations that go wrong only if they meet a write in flight.
+    void repeat(std::string_view word, std::uint64_t at, std::uint64_t end) {
+        for (std::uint64_t left = draws_.between(1, 6); left > 0; --left)
+            operate(word, draws_.between(at, end - 1));
     }
 
     FaultDuration steps(std::uint64_t low, std::uint64_t high) {

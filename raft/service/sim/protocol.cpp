@@ -27,6 +27,9 @@ World world_of(const Scenario& scenario) {
     world.voters = sim::setting_of(scenario, "voters", std::min(scenario.nodes, 3U));
     world.founders = sim::setting_of(scenario, "founders", draws.one_in(3) ? 1 : world.voters);
     world.clients = sim::setting_of(scenario, "clients", 6);
+    world.version1_clients = sim::setting_of(scenario, "version1Clients", 0);
+    world.readers = sim::setting_of(scenario, "readers", 0) != 0;
+    world.reply_lost_every = sim::setting_of(scenario, "replyLostEvery", 0);
     world.keys = sim::setting_of(scenario, "keys", 3);
     world.snapshot_entries = sim::setting_of(scenario, "snapshotEntries", draws.between(8, 80));
     world.disk_steps = sim::setting_of(scenario, "diskSteps", draws.between(0, 2));
@@ -123,7 +126,8 @@ void Site::attach(SiteEngine& run) {
     run.goals().declare(std::string(goal::written));
     for (const std::string_view name :
          {goal::duplicate, goal::no_effect, goal::expired, goal::backup, goal::installed,
-          goal::promoted, goal::removed, goal::turned_away, goal::restored}) {
+          goal::promoted, goal::removed, goal::turned_away, goal::restored, goal::timed_out,
+          goal::version1}) {
         run.goals().declare(std::string(name), true);
     }
     run.watch("replicas agree at every index", [this] { return compare_replicas(); });
@@ -215,9 +219,11 @@ sim::Protocol protocol() {
     parts.make = [](const Scenario& scenario) { return std::make_unique<Site>(scenario); };
     parts.prepare = [](SiteEngine& run, Site& site) { site.attach(run); };
     parts.propose = [](SiteEngine&, Site& site, std::uint64_t number) { site.command(number); };
-    parts.settings = {{"voters", 1, 9},  {"founders", 1, 9},   {"clients", 1, 64},
-                      {"keys", 1, 1000}, {"diskSteps", 0, 10}, {"snapshotEntries", 1, 1'000'000},
-                      {"founded", 0, 1}, {"nemesis", 0, 100},  {"log", 0, 1}};
+    parts.settings = {
+        {"voters", 1, 9},           {"founders", 1, 9},   {"clients", 1, 64},
+        {"keys", 1, 1000},          {"diskSteps", 0, 10}, {"snapshotEntries", 1, 1'000'000},
+        {"founded", 0, 1},          {"nemesis", 0, 100},  {"log", 0, 1},
+        {"version1Clients", 0, 64}, {"readers", 0, 1},    {"replyLostEvery", 0, 1'000'000}};
     parts.refuse = objection_to;
     parts.words = Admin::words();
     parts.operate = [](SiteEngine&, Site& site, const Operation& operation, std::uint64_t) {

@@ -37,6 +37,18 @@ TEST(ServiceSim, KeepsItsPromisesUnderDrawnIncidents) {
     }
 }
 
+TEST(ServiceSim, WritesTimeOutAndAreRetriedWhileEveryDiskIsSlow) {
+    Scenario scenario = example("service-swarm.json");
+    scenario.steps = 2000;
+    scenario.nodes = 3;
+    scenario.expect.goals = {"a write times out at the leader", "a version 1 write is retried"};
+    const DiskParams slow{DiskFault::slow, Ppm(Ppm::one), {FaultDuration::Unit::steps, 90}};
+    scenario.faults = {
+        {FaultKind::disk, Step(400), Step(1000), {NodeId(1), NodeId(2), NodeId(3)}, {}, slow}};
+    const sim::RunReport report = sim::run_case(protocol(), {scenario});
+    EXPECT_EQ(report.verdict, engine::Verdict::pass) << report.text;
+}
+
 TEST(ServiceSim, ARunDependsOnItsSeedAlone) {
     const sim::RunReport first = sim::run_case(protocol(), drawn(3));
     EXPECT_FALSE(first.read_host);

@@ -93,7 +93,7 @@ void SimHost::empty_disk() {
 }
 
 Time SimHost::wall_time() const {
-    return std::chrono::seconds(1'800'000'000) + now_;
+    return std::chrono::seconds(1'800'000'000) + now_ + wall_offset_;
 }
 
 wire::ClusterId SimHost::random_id() {

@@ -28,6 +28,8 @@ class SimHost final : public service::Host {
     SimHost(const World& world, NodeId machine);
 
     void advance(std::uint64_t steps) { now_ += world_.steps(steps); }
+    /// Moves the wall clock, but not the monotonic one.
+    void step_wall_clock(Time by) { wall_offset_ += by; }
     /// Empties the data directory. Requires: no replica runs
     void wipe();
     [[nodiscard]] engine::SimDisk& disk() { return disk_; }
@@ -58,6 +60,7 @@ class SimHost final : public service::Host {
     const World& world_;
     Draws draws_;
     Time now_ = std::chrono::hours(1);
+    Time wall_offset_{};
     disk::Pool pool_{512};
     engine::SimDisk disk_;
     std::optional<SplitStorage> split_{};

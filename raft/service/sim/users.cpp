@@ -23,30 +23,56 @@ client::Options client_options(const World& world, NodeId first) {
 }
 
 Users::Users(const World& world, std::deque<Machine>& machines) : world_(world) {
-    for (std::uint64_t n = 0; n < world.clients; ++n) {
+    for (std::uint64_t n = 0; n < world.clients + world.version1_clients; ++n) {
         Machine& machine = machines[n % machines.size()];
         client::Options options = client_options(world, machine.id());
         // Some stay with a follower for their reads, some outwait the server, and some give up.
         options.follow_leader = n % 3 != 1;
         if (n % 3 == 2) options.attempt_timeout = world.steps(4 * election_steps);
         if (n % 4 == 3) options.timeout = world.steps(election_steps);
-        callers_.emplace_back(machine.id(), &machine.add_caller(options));
+        const Caller::Habits habits{.id = n + 1, .version1 = n >= world.clients};
+        callers_.emplace_back(machine.id(), &machine.add_caller(options, habits));
+    }
+    if (!world.readers) return;
+    for (Machine& machine : machines) {
+        client::Options options = client_options(world, machine.id());
+        options.addresses.resize(1);
+        options.follow_leader = false;
+        options.timeout = world.steps(2 * steps_per_tick);
+        readers_.emplace_back(&machine, &machine.add_caller(options));
+    }
+}
+
+/// Other clients soon leave a member that is cut off, or wait there for a write.
+void Users::read_locally(Draws& draws, const Runs& runs) {
+    for (const auto& [machine, caller] : readers_) {
+        const wire::NodeStatus* node = machine->status();
+        if (node == nullptr || node->leader == 0 || !runs(machine->id()) || !caller->idle())
+            continue;
+        if (!draws.one_in(node->leader == node->id ? 2 : 8)) continue;
+        const std::string key = std::to_string(draws.between(1, world_.keys));
+        call(*caller, invoke("read", key), {.op = wire::Op::get, .key = key});
     }
 }
 
 void Users::command(std::uint64_t number, const Runs& runs) {
     Draws draws(world_.seed, Draws::Stream::command, number);
+    read_locally(draws, runs);
     const auto& client = callers_[draws.between(0, callers_.size() - 1)];
     if (!runs(client.first) || !client.second->idle()) return;
     wire::Request request{
         .op = wire::Op::get, .key = std::to_string(draws.between(1, world_.keys))};
+    if (send_duplicate(*client.second, draws)) return;
     const std::uint64_t kind = draws.between(0, 19);
     std::uint64_t id = 0;
+    if (client.second->habits().version1 && kind >= 9) request.number = number;
     if (kind < 9) {
         id = invoke("read", request.key);
-    } else if (kind == 9) {
+    } else if (kind == 9 || (kind >= 16 && request.number != 0)) {
         request.op = wire::Op::remove;
         id = invoke("erase", request.key);
+        const std::uint64_t read = invoke("read", request.key);
+        open_[id].read = read;
     } else if (kind < 16) {
         request.op = wire::Op::put;
         request.value = std::to_string(number);
@@ -58,9 +84,26 @@ void Users::command(std::uint64_t number, const Runs& runs) {
         id =
             invoke("cas", request.key + " " + request.expected.value_or("-") + " " + request.value);
     }
+    call(*client.second, id, request);
+}
+
+/// Every third version 1 client keeps repeating its last acknowledged write, across snapshots and
+/// restarts. That must have no effect, so it stays out of the history.
+bool Users::send_duplicate(Caller& caller, Draws& draws) {
+    const auto last = acknowledged_.find(caller.habits().id);
+    if (last == acknowledged_.end() || last->first % 3 != 0 || draws.one_in(16)) return false;
+    caller.call(last->second, [](const client::Reply&) {});
+    return true;
+}
+
+void Users::call(Caller& caller, std::uint64_t id, const wire::Request& request) {
     ++counts_.asked;
-    client.second->call(
-        request, [this, id, request](const client::Reply& reply) { on_reply(id, request, reply); });
+    const std::uint64_t client = caller.habits().id;
+    if (request.number != 0) acknowledged_.erase(client);
+    caller.call(request, [this, id, client, request](const client::Reply& reply) {
+        if (request.number != 0 && reply.ok()) acknowledged_[client] = request;
+        on_reply(id, request, reply);
+    });
 }
 
 void Users::on_reply(std::uint64_t id, const wire::Request& request, const client::Reply& reply) {
@@ -71,6 +114,13 @@ void Users::on_reply(std::uint64_t id, const wire::Request& request, const clien
     } else {
         const bool unknown = reply.outcome == client::Outcome::unknown;
         ++failures_[unknown ? "unknown" : std::string(wire::to_string(reply.status))];
+    }
+    // A delete also reads the value that it removes. If there was none, it changed nothing.
+    if (const std::uint64_t read = open_.at(id).read) {
+        if (reply.ok()) note_seen(reply.value);
+        complete(read, reply.ok() ? HistoryPhase::ok : HistoryPhase::fail, reply.value);
+        if (reply.ok() && reply.value.empty() && !open_.at(id).spans)
+            return complete(id, HistoryPhase::fail);
     }
     if (reply.outcome == client::Outcome::unknown) return complete(id, HistoryPhase::info);
     if (!reply.ok() && !request.value.empty()) {
@@ -156,6 +206,13 @@ void Users::begin_history(const Values& values) {
     for (auto& [id, call] : open_) {
         call.spans = true;
         record(id, HistoryPhase::invoke, call.arguments);
+    }
+    // The new cluster may not know these writes, so a duplicate can take effect once.
+    for (const auto& [client, write] : acknowledged_) {
+        const bool put = write.op == wire::Op::put;
+        complete(
+            put ? invoke("write", write.key + " " + write.value) : invoke("erase", write.key),
+            HistoryPhase::info);
     }
 }
 

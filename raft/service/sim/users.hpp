@@ -54,9 +54,13 @@ class Users {
         std::string function{};
         std::string arguments{};
         std::uint64_t began = 0;
-        bool spans = false; // it began in an earlier history
+        bool spans = false;     // it began in an earlier history
+        std::uint64_t read = 0; // of a delete: the call that stands for its answer
     };
 
+    void read_locally(Draws& draws, const Runs& runs);
+    bool send_duplicate(Caller& caller, Draws& draws);
+    void call(Caller& caller, std::uint64_t id, const wire::Request& request);
     std::uint64_t invoke(std::string function, std::string arguments);
     void complete(std::uint64_t id, HistoryPhase phase, std::string value = {});
     void record(std::uint64_t id, HistoryPhase phase, std::string value);
@@ -66,13 +70,15 @@ class Users {
 
     const World& world_;
     std::vector<std::pair<NodeId, Caller*>> callers_{};
+    std::vector<std::pair<const Machine*, Caller*>> readers_{};
     std::vector<HistoryEvent> history_{};
     std::map<std::uint64_t, Call> open_{};
     std::uint64_t last_id_ = 0;
     std::set<std::uint64_t> backup_reads_{};
-    std::set<std::string> seen_{};    // values
-    std::set<std::string> refused_{}; // values of writes that failed
-    Values latest_{};                 // what a compare-and-set expects
+    std::set<std::string> seen_{};                          // values
+    std::set<std::string> refused_{};                       // values of writes that failed
+    Values latest_{};                                       // what a compare-and-set expects
+    std::map<std::uint64_t, wire::Request> acknowledged_{}; // by version 1 client: its last write
     std::optional<Backup> backup_{};
     std::uint64_t last_write_ = 0;
     sim::RequestsReport counts_{};

@@ -38,7 +38,7 @@ inline std::string address_of(NodeId machine, std::uint32_t port) {
 /// Numbers that depend on the seed, the stream and how many were drawn from it.
 class Draws {
   public:
-    enum class Stream : std::uint8_t { settings, host, command, operator_choice, nemesis };
+    enum class Stream : std::uint8_t { settings, host, command, operator_choice, nemesis, caller };
 
     Draws(std::uint64_t seed, Stream stream, std::uint64_t index = 0)
         : stream_(seed, user_purpose(32 + static_cast<std::uint32_t>(stream)), index) {}
@@ -60,6 +60,9 @@ struct World {
     std::uint64_t voters = 0;
     std::uint64_t founders = 0;
     std::uint64_t clients = 0;
+    std::uint64_t version1_clients = 0;
+    bool readers = false;               // one more client on each machine, which only reads there
+    std::uint64_t reply_lost_every = 0; // on average; 0: never
     std::uint64_t keys = 0;
     std::uint64_t snapshot_entries = 0;
     std::uint64_t disk_steps = 0;
@@ -84,6 +87,8 @@ namespace goal {
 inline constexpr std::string_view written = "a write is acknowledged";
 inline constexpr std::string_view duplicate = "a retry gets the stored answer";
 inline constexpr std::string_view no_effect = "a write fails without effect";
+inline constexpr std::string_view timed_out = "a write times out at the leader";
+inline constexpr std::string_view version1 = "a version 1 write is retried";
 inline constexpr std::string_view expired = "a session is refused";
 inline constexpr std::string_view backup = "a backup is taken";
 inline constexpr std::string_view installed = "a snapshot is installed";

@@ -244,7 +244,8 @@ TEST_F(ServiceRecovery, ALeaderRewritesARottenSnapshotThatAFollowerNeeds) {
         ASSERT_TRUE(eventually([&] { return status(1).snapshot_index >= applied; }));
         flip(data(1) / "snapshots", value);
         if (!idle) put_on({1, 2}, value);
-        std::this_thread::sleep_for(3100ms); // the log is compacted after 10 election timeouts
+        ASSERT_TRUE(eventually(
+            [&] { return metric("promtact_compacted_index") >= static_cast<double>(applied); }));
         start(3);
         expect_repaired(value);
     }

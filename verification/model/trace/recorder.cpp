@@ -52,9 +52,9 @@ std::string state_fields(const raft::Core& core) {
 std::string message_fields(const raft::Message& m) {
     return fmt::format(
         R"(,"type":"{}","from":{},"to":{},"term":{},"index":{},"logTerm":{},"commit":{}{})"
-        R"(,"hintTerm":{})",
+        R"(,"hint":{},"hintTerm":{})",
         m.reject ? "rejection" : to_string(m.type), m.from, m.to, m.term, m.index, m.log_term,
-        m.commit, entries_field(m.entries), m.hint_term);
+        m.commit, entries_field(m.entries), m.hint, m.hint_term);
 }
 
 } // namespace
@@ -178,8 +178,8 @@ void Recorder::restarted(const raft::Core& core, const raft::Recovered& recovere
     if (recovered.partial) add(core.id(), "UpdateTerm", recovered.partial->meta.term);
 }
 
-void Recorder::damaged(const raft::Core& core) {
-    add(core.id(), "Damage", state_fields(core));
+void Recorder::damaged(const raft::Core& core, bool marked) {
+    add(core.id(), "Damage", state_fields(core) + fmt::format(R"(,"marked":{})", marked));
 }
 
 std::string

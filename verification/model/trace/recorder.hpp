@@ -25,7 +25,8 @@ class Recorder {
     void synced(raft::NodeId node) { add(node, "Sync"); }
     void restarted(const raft::Core& core, const raft::Recovered& recovered);
     /// Directly after restarted(): the node started once more, with a damaged log tail.
-    void damaged(const raft::Core& core);
+    /// If `marked`, its sync mark says where the log ended.
+    void damaged(const raft::Core& core, bool marked);
     /// The context for a new read: the number of rounds that are too old to answer it.
     [[nodiscard]] std::uint64_t read_context() const noexcept { return rounds_; }
     /// The run as one line of JSON.

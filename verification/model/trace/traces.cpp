@@ -35,6 +35,10 @@ class TracedCluster {
         options_.trailing_entries = below(2);
         options_.snapshot_chunk_bytes = 1 + below(2);
         if (one_in(4)) corrupting_ = NodeId(1 + below(3));
+        if (corrupting_ && !one_in(3)) {
+            lagging_ = NodeId(corrupting_->value() % 3 + 1);
+            options_.pre_vote = false; // a pre-vote would stop most of its campaigns
+        }
         for (std::uint32_t id = 1; id <= node_count; ++id) {
             ids_.emplace_back(id);
             if (first_.contains(id)) at(NodeId(id)).store.image().snapshot.configuration = first_;
@@ -45,6 +49,7 @@ class TracedCluster {
 
     std::uint32_t below(std::uint32_t bound) { return choices_.below_shared({draws_++}, bound); }
     bool one_in(std::uint32_t n) { return below(n) == 0; }
+    [[nodiscard]] bool corrupts(NodeId id) const { return id == corrupting_; }
     [[nodiscard]] bool finished() const { return error_ || highest_term_ >= last_term; }
     [[nodiscard]] Result<std::string> line() const {
         if (error_) return *error_;
@@ -59,6 +64,7 @@ class TracedCluster {
         return {ids_[m.from - 1], ids_[m.to - 1]};
     }
     void deliver(NodeId id, const Message& m) {
+        if (id == lagging_ && !m.entries.empty() && !one_in(8)) return;
         const auto step = [&](raft::Core& core) { core.step(m); };
         drive(at(id), step, &m);
     }
@@ -119,12 +125,18 @@ class TracedCluster {
         const raft::Core& core = *at(id).core;
         if (core.term() == 0 || core.term() != image.hard.term) return;
         raft::Index keep = core.log().last();
-        if (id == corrupting_) keep -= std::min<raft::Index>(below(4), keep - image.snapshot.index);
+        if (id == corrupting_) keep -= std::min<raft::Index>(below(8), keep - image.snapshot.index);
         image.entries.erase(image.entries.upper_bound(keep), image.entries.end());
         image.hard.commit = std::min(image.hard.commit, keep);
+        const bool marked = !one_in(3);
+        image.hard.loss_bounded = marked && (!image.hard.possible_loss || image.hard.loss_bounded);
+        if (marked) {
+            image.hard.reached =
+                std::max(image.hard.reached, {core.log().last_term(), core.log().last()});
+        }
         image.hard.possible_loss = true;
         open(id);
-        recorder_.damaged(*at(id).core);
+        recorder_.damaged(*at(id).core, marked);
     }
 
     void drive(
@@ -166,7 +178,7 @@ class TracedCluster {
             core.propose_config(draw_change(core), one_in(3) ? raft::Force::yes : raft::Force::no);
         } else if (one_in(60)) {
             core.transfer(1 + below(node_count));
-        } else if (one_in(150)) {
+        } else if (one_in(lagging_ && core.id() == lagging_->value() ? 25 : 150)) {
             core.campaign();
         } else if (const auto meta = core.snapshot_at(core.applied()); meta && one_in(25)) {
             check(core.compact(store.save_snapshot(*meta, std::vector<std::byte>(2))));
@@ -196,6 +208,8 @@ class TracedCluster {
     // The one node that loses durable entries. Such a run keeps its three voters, so that this node
     // stays a minority.
     std::optional<NodeId> corrupting_{};
+    // A voter that misses most appends, and so campaigns with a log that ends before a sync mark.
+    std::optional<NodeId> lagging_{};
     std::vector<NodeId> ids_{};
     std::array<Member, node_count> members_{};
     Recorder recorder_{};
@@ -221,7 +235,7 @@ Result<std::string> export_trace(std::uint64_t seed) {
         for (const NodeId id : cluster.nodes()) {
             if (!run.up(id)) {
                 if (cluster.one_in(4)) run.restart(id);
-            } else if (power_cut || cluster.one_in(120)) {
+            } else if (power_cut || cluster.one_in(cluster.corrupts(id) ? 25 : 120)) {
                 run.crash(id);
             }
         }

@@ -160,7 +160,7 @@ class DiskModel {
     }
     void complete(const Sync& sync, bool good) {
         ++syncs_;
-        if (good) previous_ = durable_;
+        if (good) catch_up_previous();
         std::erase_if(pending_, [&](Change& change) {
             if (!belongs(change, sync.inode) || change.orphaned) return false;
             if (std::find(sync.covered.begin(), sync.covered.end(), change.ticket) ==
@@ -168,8 +168,10 @@ class DiskModel {
                 return false;
             }
             change.orphaned = !good;
-            if (good) apply(durable_, change);
-            return good;
+            if (!good) return false;
+            apply(durable_, change);
+            last_synced_.push_back(change);
+            return true;
         });
     }
 
@@ -184,6 +186,7 @@ class DiskModel {
         std::memcpy(bytes.data(), pool_->bytes(good).data(), pool_->atom_bytes());
         bytes[bit / 8] ^= static_cast<std::byte>(1U << bit % 8);
         const AtomId bad = pool_->intern(std::span(bytes).first(pool_->atom_bytes()));
+        decayed_ = true;
         for (Image* image : {&issued_, &completed_, &durable_})
             if (image->files[inode].atom(at) == good) image->files[inode].set_atom(at, bad);
     }
@@ -210,6 +213,14 @@ class DiskModel {
             if (change.kind == ChangeKind::data && change.where == index) return true;
         }
         return false;
+    }
+    /// Makes previous_ equal to durable_. A copy would cost as much as all files that ever existed.
+    void catch_up_previous() {
+        for (const Change& change : last_synced_)
+            apply(previous_, change);
+        last_synced_.clear();
+        if (decayed_) previous_ = durable_;
+        decayed_ = false;
     }
     void issue(const Change& change) {
         pending_.push_back(change);
@@ -263,6 +274,8 @@ class DiskModel {
     Image durable_;
     Image previous_;
     std::vector<Change> pending_{};
+    std::vector<Change> last_synced_{}; // what durable_ has and previous_ lacks, unless decayed_
+    bool decayed_ = false;
     Ticket last_ticket_ = 0;
     std::uint64_t syncs_ = 0;
 };

@@ -37,6 +37,8 @@ struct Workload {
     std::optional<Ppm> compare_and_sets{};
     /// The share of compare-and-sets that expect the value last seen. Unset: the runner's default.
     std::optional<Ppm> expect_seen{};
+    std::string type{};        // "register", "set", ...; empty: the runner's default
+    std::string consistency{}; // the isolation level of "list-append"; empty: its default
     friend bool operator==(const Workload&, const Workload&) = default;
 };
 

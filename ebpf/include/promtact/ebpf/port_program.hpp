@@ -24,6 +24,8 @@ class PortProgram {
 
     /// `port` is the bridge port that leads to `node`, whose MAC address must end in its id.
     Result<void> attach(const AttachTarget& port, std::uint32_t node);
+    /// Makes rules treat the host behind `port`, whose MAC address must end in 0, as `node`.
+    Result<void> attach_clients(const AttachTarget& port, std::uint32_t node);
     /// Where relay rules send frames: an interface in the namespace of the ports.
     void divert_to(std::uint32_t interface_index) noexcept;
 

@@ -23,6 +23,7 @@ enum promtact_rule_kind {
     PROMTACT_RULE_MTU,       /* drop IP packets above `largest` */
     PROMTACT_RULE_DUPLICATE, /* deliver twice with ppm */
     PROMTACT_RULE_CORRUPT,   /* flip one payload bit with ppm */
+    PROMTACT_RULE_RESET,     /* replace a TCP segment by a reset to each end with ppm */
     PROMTACT_RULE_RELAY      /* divert all to the TAP device */
 };
 
@@ -47,6 +48,7 @@ struct promtact_port_table {
     promtact_u64 active;
     promtact_u64 of_kind[PROMTACT_RULE_RELAY + 1];
     promtact_u64 tap_index;
+    promtact_u64 clients; /* the node id that stands for the clients' host; 0 if none does */
     promtact_u64 diverted;
     promtact_u64 errors; /* decisions that could not be carried out exactly */
     promtact_u64 fired[PROMTACT_PORT_RULES];

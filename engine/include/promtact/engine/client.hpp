@@ -72,6 +72,7 @@ inline Digest128 digest_of(const ClientAnswer& answer) noexcept {
 class WaitingOperations {
   public:
     void add(NodeId node, const ClientOperation& operation) { all_.push_back({node, operation}); }
+    [[nodiscard]] bool empty() const noexcept { return all_.empty(); }
     /// Those of the node, in their order; they are forgotten here.
     std::vector<ClientOperation> take(NodeId node) {
         std::vector<ClientOperation> taken;

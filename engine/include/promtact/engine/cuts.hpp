@@ -27,7 +27,7 @@ constexpr bool is_cut(FaultKind kind) noexcept {
 class Cuts {
   public:
     Cuts(const RunConfig& config, const Membership& members)
-        : nodes_(members.size()), table_(std::size_t{nodes_} * nodes_, false) {
+        : nodes_(members.size()), table_(std::size_t{nodes_} * nodes_, 0) {
         for (std::size_t i = 0; i < config.faults.size(); ++i) {
             const Fault& fault = config.faults[i];
             if (!is_cut(fault.kind)) continue;
@@ -58,10 +58,13 @@ class Cuts {
         if (changed) renew();
     }
 
-    [[nodiscard]] bool blocks(std::uint32_t from, std::uint32_t to) const noexcept {
+    /// Whether the plan has no cut at all.
+    [[nodiscard]] bool is_empty() const noexcept { return cuts_.empty(); }
+    [[nodiscard, gnu::always_inline]] bool
+    blocks(std::uint32_t from, std::uint32_t to) const noexcept {
         PROMTACT_ASSERT(from < nodes_);
         PROMTACT_ASSERT(to < nodes_);
-        return table_[std::size_t{from} * nodes_ + to];
+        return table_[std::size_t{from} * nodes_ + to] != 0;
     }
     /// Counts for every fault that stops the message; tells of the first. Requires: blocks(from,
     /// to)
@@ -120,13 +123,13 @@ class Cuts {
                 bool blocked = false;
                 for (const Cut& cut : cuts_)
                     blocked = blocked || (cut.closed && cut.covers(from, to));
-                table_[std::size_t{from} * nodes_ + to] = blocked;
+                table_[std::size_t{from} * nodes_ + to] = blocked ? 1 : 0;
             }
         }
     }
 
     std::uint32_t nodes_;
-    std::vector<bool> table_;
+    std::vector<std::uint8_t> table_;
     std::vector<Cut> cuts_{};
 };
 

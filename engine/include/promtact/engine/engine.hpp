@@ -143,7 +143,7 @@ class Engine {
             log_.tell(EventKind::client, {node, node}, 0, digest_of(operation), nullptr);
             if (states_.paused(index)) return waiting_.add(node, operation);
             cluster_->submit(node, operation);
-            drain(index);
+            drain(index, node);
         });
     }
     /// What clients were answered since the last call, in order.
@@ -287,6 +287,7 @@ class Engine {
         for (; ticks > 0; --ticks)
             cluster_->tick(id);
         if constexpr (Serving<C>) {
+            if (waiting_.empty()) return;
             for (const ClientOperation& operation : waiting_.take(id))
                 cluster_->submit(id, operation);
         }
@@ -299,32 +300,34 @@ class Engine {
     }
     void collect_all() {
         for (std::uint32_t node = 0; node < members_.size(); ++node)
-            if (states_.runs(node)) drain(node);
+            if (states_.runs(node)) drain(node, members_.id(node));
     }
     /// A delivery makes its receiver send and nobody else: only that one is asked.
-    void drain(std::uint32_t node) {
-        cluster_->drain(members_.id(node), outbox_);
+    [[gnu::always_inline]] void drain(std::uint32_t node, NodeId id) {
+        cluster_->drain(id, outbox_);
         for (Message& message : outbox_.messages())
             if (!stop()) network_.send(node, message);
         outbox_.clear();
-        if constexpr (Serving<C>) collect_answers(members_.id(node));
+        if constexpr (Serving<C>) {
+            const std::size_t known = answers_.size();
+            cluster_->take_answers(id, answers_);
+            if (answers_.size() != known) tell_answers(id, known);
+        }
     }
-    void collect_answers(NodeId node) {
-        const std::size_t known = answers_.size();
-        if constexpr (Serving<C>) cluster_->take_answers(node, answers_);
+    [[gnu::noinline]] void tell_answers(NodeId node, std::size_t known) {
         for (std::size_t i = known; i < answers_.size(); ++i) {
             log_.answered(answers_[i]);
             log_.tell(EventKind::answer, {node, node}, 0, digest_of(answers_[i]), nullptr);
         }
     }
-    void arrive(InFlight<Message>& entry) {
+    [[gnu::always_inline]] void arrive(InFlight<Message>& entry) {
         const std::uint32_t to = members_.index(entry.to);
         if (!states_.up(to)) return network_.drop(entry);
         if (network_.is_stopped(entry)) return;
         if (states_.paused(to)) return network_.hold(std::move(entry));
         network_.deliver(entry);
         cluster_->deliver(entry.to, std::as_const(entry.message));
-        drain(to);
+        drain(to, entry.to);
         if (config_.check_each_delivery) look_at_invariants();
     }
 

@@ -5,8 +5,10 @@
 // order of the plan.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
+#include <variant>
 #include <vector>
 
 #include <promtact/base/choice.hpp>
@@ -47,6 +49,12 @@ class Fates {
             if (!is_link_fault(config.faults[i].kind)) continue;
             faults_.emplace_back(config.faults[i], config.fault_id(i), config, members);
         }
+        // A rate limit never reorders, so keep_order must see its delay wherever it is listed.
+        if (keeps_order()) {
+            std::stable_partition(faults_.begin(), faults_.end(), [](const LinkFault& fault) {
+                return fault.fault().kind == FaultKind::rate;
+            });
+        }
     }
 
     void advance(Step now) {
@@ -64,7 +72,8 @@ class Fates {
         return place.count >= ordinals && place.time == now.value();
     }
     /// The next message of a link. Requires: indices of members, !is_full()
-    [[nodiscard]] Sending next(Step now, std::uint32_t from, std::uint32_t to) noexcept {
+    [[nodiscard, gnu::always_inline]] Sending
+    next(Step now, std::uint32_t from, std::uint32_t to) noexcept {
         PROMTACT_ASSERT(from < members_->size());
         PROMTACT_ASSERT(to < members_->size());
         Place& place = place_of(from, to);
@@ -72,11 +81,11 @@ class Fates {
         if (config_->key == DecisionKey::index) {
             position = place.count++;
         } else {
-            if (place.time != now.value()) {
-                place.time = now.value();
-                place.count = 0;
-            }
-            const auto ordinal = static_cast<std::uint32_t>(place.count++);
+            // A mask, because a branch on it is mispredicted.
+            const std::uint64_t same_step = 0 - std::uint64_t{place.time == now.value()};
+            const auto ordinal = static_cast<std::uint32_t>(place.count & same_step);
+            place.time = now.value();
+            place.count = std::uint64_t{ordinal} + 1;
             position = ChoicePosition::at(now.value(), ordinal).value;
         }
         return {
@@ -86,16 +95,35 @@ class Fates {
             .key = {.from = members_->id(from), .to = members_->id(to), .position = position}};
     }
 
+    /// Whether no fault decides about the messages of this step and none is copied.
+    [[nodiscard]] bool is_calm() const noexcept {
+        return active_.empty() && config_->duplicate.value == 0;
+    }
+    /// As decide(), but inlined. Requires: is_calm()
+    [[nodiscard, gnu::always_inline]] Fate decide_calm(const Sending& sending) {
+        Place& place = place_of(sending.from, sending.to);
+        if (!place.chances) [[unlikely]]
+            place.chances.emplace(config_->seed, sending.key);
+        return lose_or_delay(*place.chances, sending.key);
+    }
     [[nodiscard]] Fate decide(const Sending& sending) {
         Place& place = place_of(sending.from, sending.to);
         if (!place.chances) place.chances.emplace(config_->seed, sending.key);
         Fate fate = by_chance(*place.chances, sending.key);
         for (LinkFault* fault : active_)
             fault->decide(sending, fate);
-        if (fate.is_copied()) fate.copy_delay = copy_delay(*place.chances, sending.key);
+        if (fate.is_copied()) decide_copy(*place.chances, sending, fate);
         return fate;
     }
 
+    /// Whether any delay of the plan has keep_order.
+    [[nodiscard]] bool keeps_order() const noexcept {
+        for (const LinkFault& fault : faults_) {
+            const auto* delay = std::get_if<DelayParams>(&fault.fault().params);
+            if (delay != nullptr && delay->keep_order) return true;
+        }
+        return false;
+    }
     [[nodiscard]] const ChanceCounts& chance() const noexcept { return chance_; }
     /// fn(id, fired)
     template <class Fn>
@@ -127,7 +155,8 @@ class Fates {
         return places_[std::size_t{from} * members_->size() + to];
     }
 
-    Fate by_chance(const Chances& chances, const FateKey& key) {
+    [[gnu::always_inline, gnu::flatten]] Fate
+    lose_or_delay(const Chances& chances, const FateKey& key) {
         Fate fate;
         if (config_->drop.value > 0 && chances.loss.chance({key.position}, config_->drop)) {
             ++chance_.lost;
@@ -135,8 +164,12 @@ class Fates {
         }
         if (config_->max_delay.value > 0) {
             fate.delay = chances.delay.between({key.position}, 0, config_->max_delay.value);
-            if (fate.delay > 0) ++chance_.delayed;
+            chance_.delayed += std::uint64_t{fate.delay > 0};
         }
+        return fate;
+    }
+    Fate by_chance(const Chances& chances, const FateKey& key) {
+        Fate fate = lose_or_delay(chances, key);
         if (config_->duplicate.value > 0 &&
             chances.duplicate.chance({key.position}, config_->duplicate)) {
             ++chance_.copied;
@@ -144,9 +177,17 @@ class Fates {
         }
         return fate;
     }
-    /// A copy travels on its own, delayed by the run's chance alone.
-    [[nodiscard]] std::uint64_t copy_delay(const Chances& chances, const FateKey& key) const {
-        return chances.delay.between({key.position | copy_bit}, 0, config_->max_delay.value);
+    /// A copy follows its original through the faults that hold messages back, with its own draws.
+    void decide_copy(const Chances& chances, Sending copy, Fate& fate) {
+        copy.key.position |= copy_bit;
+        Fate own{.delay = chances.delay.between({copy.key.position}, 0, config_->max_delay.value)};
+        for (LinkFault* fault : active_)
+            if (!fate.is_lost() && holds_back(fault->fault().kind)) fault->decide(copy, own);
+        fate.copy_delay = own.is_lost() ? 0 : own.delay;
+        if (own.is_lost()) fate.copied = {}; // the queue of a rate limit is full
+    }
+    static constexpr bool holds_back(FaultKind kind) noexcept {
+        return kind == FaultKind::delay || kind == FaultKind::reorder || kind == FaultKind::rate;
     }
 
     const RunConfig* config_;

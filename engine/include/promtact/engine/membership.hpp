@@ -20,31 +20,37 @@ class Membership {
     static constexpr std::uint32_t id_max = 1U << 20;
 
     /// Requires: ids differ and are at most id_max
-    explicit Membership(std::span<const NodeId> ids) : ids_(ids.begin(), ids.end()) {
+    explicit Membership(std::span<const NodeId> ids)
+        : ids_(ids.begin(), ids.end()), size_(static_cast<std::uint32_t>(ids.size())) {
         for (std::uint32_t index = 0; index < ids_.size(); ++index) {
             const std::uint32_t id = ids_[index].value();
             PROMTACT_ASSERT(id <= id_max);
             if (by_id_.size() <= id) by_id_.resize(id + 1, unknown);
             PROMTACT_ASSERT(by_id_[id] == unknown);
             by_id_[id] = index;
+            consecutive_ = consecutive_ && id == index + 1;
         }
     }
 
-    [[nodiscard]] std::uint32_t size() const noexcept {
-        return static_cast<std::uint32_t>(ids_.size());
-    }
-    [[nodiscard]] NodeId id(std::uint32_t index) const noexcept {
-        PROMTACT_ASSERT(index < ids_.size());
+    [[nodiscard]] std::uint32_t size() const noexcept { return size_; }
+    [[nodiscard, gnu::always_inline]] NodeId id(std::uint32_t index) const noexcept {
+        PROMTACT_ASSERT(index < size_);
+        if (consecutive_) [[likely]]
+            return NodeId(index + 1);
         return ids_[index];
     }
     [[nodiscard]] std::span<const NodeId> ids() const noexcept { return ids_; }
     /// unknown when no node has that id.
-    [[nodiscard]] std::uint32_t index(NodeId id) const noexcept {
+    [[nodiscard, gnu::always_inline]] std::uint32_t index(NodeId id) const noexcept {
+        if (consecutive_ && id.value() - 1 < size_) [[likely]]
+            return id.value() - 1;
         return id.value() < by_id_.size() ? by_id_[id.value()] : unknown;
     }
 
   private:
     std::vector<NodeId> ids_;
+    std::uint32_t size_;
+    bool consecutive_ = true; // the ids are 1, 2, 3 and so on, which saves a dependent load
     std::vector<std::uint32_t> by_id_{};
 };
 

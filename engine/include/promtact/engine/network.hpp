@@ -52,34 +52,30 @@ class Network {
         fates_.advance(log_->now());
     }
 
-    /// A node sends a message.
-    void send(std::uint32_t node, Message& message) {
+    /// A node sends a message. What is rare stays out of line, so that the rest runs in registers.
+    [[gnu::noinline, gnu::flatten]] void send(std::uint32_t node, Message& message) {
         const Route route = wire_->route(message);
         const std::uint32_t to = receiver_of(*members_, members_->id(node), route);
-        if (to == Membership::unknown)
-            return log_->halt(Verdict::error, misrouted(*members_, members_->id(node), route));
-        ++counts_.sent;
-        const std::uint64_t number = counts_.sent;
+        if (to == Membership::unknown) return halt_misrouted(node, route);
+        const std::uint64_t number = ++counts_.sent;
         log_->sent(number);
-        if (fates_.is_full(log_->now(), node, to)) {
-            return log_->halt(
-                Verdict::stuck, "more than " + std::to_string(Fates::ordinals) + " messages from " +
-                                    std::to_string(route.from.value()) + " to " +
-                                    std::to_string(route.to.value()) + " within one step");
-        }
-        Sending sending = fates_.next(log_->now(), node, to);
-        if constexpr (Sized<W, Message>) sending.bytes = wire_->size(message);
-        Fate fate = fates_.decide(sending);
-        if (editor_ != nullptr) editor_->edit(sending.key, fate);
-        carry_out(sending, fate, number, message);
+        if (!fates_.is_calm() || editor_ != nullptr || !injectors_.empty() ||
+            cuts_.blocks(node, to))
+            return send_disturbed(node, to, number, message);
+        if (fates_.is_full(log_->now(), node, to)) return halt_flooded(route);
+        const Fate fate = fates_.decide_calm(fates_.next(log_->now(), node, to));
+        if (fate.is_lost()) return lose(route, number, message);
+        push(route, fate.delay, number, wire_->digest(message), std::move(message));
     }
 
     [[nodiscard]] bool due() const noexcept { return schedule_.due(); }
     /// The next message that arrives. Requires: due()
-    [[nodiscard]] typename Schedule<Message>::Taken take() noexcept { return schedule_.take(); }
+    [[nodiscard, gnu::always_inline]] typename Schedule<Message>::Taken take() noexcept {
+        return schedule_.take();
+    }
     /// Stopped on its way by a link that was cut meanwhile. Counts and tells when it was.
-    bool is_stopped(const InFlight<Message>& entry) {
-        if (!config_->cut_at_arrival || entry.sent == log_->now()) return false;
+    [[gnu::always_inline]] bool is_stopped(const InFlight<Message>& entry) {
+        if (cuts_.is_empty() || !config_->cut_at_arrival || entry.sent == log_->now()) return false;
         const std::uint32_t from = members_->index(entry.from);
         const std::uint32_t to = members_->index(entry.to);
         if (!cuts_.blocks(from, to)) return false;
@@ -101,6 +97,15 @@ class Network {
     void hold(InFlight<Message>&& entry) { waiting_.push_back(std::move(entry)); }
     /// What waited for a node is heard now, in order. It has arrived: no cut stops it any more.
     void release(NodeId node) {
+        // On ordered links, what arrives in this step must not overtake what waited.
+        std::vector<InFlight<Message>> arriving;
+        if (fates_.keeps_order()) {
+            schedule_.remove_if(
+                [&](const InFlight<Message>& entry) {
+                    return entry.to == node && entry.due <= log_->now();
+                },
+                [&](const InFlight<Message>& entry) { arriving.push_back(entry); });
+        }
         std::vector<InFlight<Message>> still;
         for (InFlight<Message>& entry : waiting_) {
             if (entry.to != node) {
@@ -114,6 +119,11 @@ class Network {
             schedule_.push(std::move(entry));
         }
         waiting_ = std::move(still);
+        for (InFlight<Message>& entry : arriving) {
+            entry.due = log_->now();
+            entry.sequence = ++scheduled_;
+            schedule_.push(std::move(entry));
+        }
     }
     /// Removes what is under way to a node, and from it if asked to; returns how many messages that
     /// were.
@@ -165,14 +175,36 @@ class Network {
     void tell(EventKind kind, const InFlight<Message>& entry) {
         log_->tell(kind, {entry.from, entry.to}, entry.number, entry.digest, &entry.message);
     }
+    [[gnu::cold, gnu::noinline]] void halt_misrouted(std::uint32_t node, Route route) {
+        log_->halt(Verdict::error, misrouted(*members_, members_->id(node), route));
+    }
+    [[gnu::cold, gnu::noinline]] void halt_flooded(Route route) {
+        log_->halt(
+            Verdict::stuck, "more than " + std::to_string(Fates::ordinals) + " messages from " +
+                                std::to_string(route.from.value()) + " to " +
+                                std::to_string(route.to.value()) + " within one step");
+    }
+    [[gnu::cold, gnu::noinline]] void halt_congested() {
+        log_->halt(Verdict::stuck, std::to_string(under_way()) + " messages are under way");
+    }
+    [[gnu::noinline]] void
+    send_disturbed(std::uint32_t from, std::uint32_t to, std::uint64_t number, Message& message) {
+        if (fates_.is_full(log_->now(), from, to)) return halt_flooded(wire_->route(message));
+        Sending sending = fates_.next(log_->now(), from, to);
+        if constexpr (Sized<W, Message>) sending.bytes = wire_->size(message);
+        Fate fate = fates_.decide(sending);
+        if (editor_ != nullptr) editor_->edit(sending.key, fate);
+        carry_out(sending, fate, number, message);
+    }
+    [[gnu::noinline]] void lose(Route route, std::uint64_t number, const Message& message) {
+        ++counts_.lost;
+        log_->tell(EventKind::lose, route, number, wire_->digest(message), &message);
+    }
     void
     carry_out(const Sending& sending, const Fate& fate, std::uint64_t number, Message& message) {
         const Route route{sending.key.from, sending.key.to};
+        if (fate.is_lost()) return lose(route, number, message);
         const Digest128 digest = wire_->digest(message);
-        if (fate.is_lost()) {
-            ++counts_.lost;
-            return log_->tell(EventKind::lose, route, number, digest, &message);
-        }
         if (denied(sending, fate.delay)) {
             ++counts_.cut;
             return log_->tell(EventKind::cut, route, number, digest, &message);
@@ -216,10 +248,12 @@ class Network {
     void schedule(
         const Route& route, std::uint64_t delay, std::uint64_t number, const Digest128& digest,
         Message&& message) {
-        if (under_way() >= config_->under_way_max) {
-            return log_->halt(
-                Verdict::stuck, std::to_string(under_way()) + " messages are under way");
-        }
+        push(route, delay, number, digest, std::move(message));
+    }
+    [[gnu::always_inline]] void push(
+        const Route& route, std::uint64_t delay, std::uint64_t number, const Digest128& digest,
+        Message&& message) {
+        if (under_way() >= config_->under_way_max) return halt_congested();
         schedule_.push(
             {.message = std::move(message),
              .digest = digest,

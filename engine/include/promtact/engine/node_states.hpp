@@ -43,7 +43,7 @@ inline std::vector<Transition> transitions_of(const RunConfig& config) {
 /// What the plan has done to each node so far.
 class NodeStates {
   public:
-    explicit NodeStates(std::uint32_t nodes) : nodes_(nodes) {}
+    explicit NodeStates(std::uint32_t nodes) : nodes_(nodes), size_(nodes) {}
 
     [[nodiscard]] bool up(std::uint32_t node) const noexcept { return at(node).down == 0; }
     [[nodiscard]] bool paused(std::uint32_t node) const noexcept { return at(node).paused > 0; }
@@ -78,9 +78,13 @@ class NodeStates {
 
     /// One step of true time: how often the node is to be ticked now, if it runs. A clock that was
     /// set back stands still until it is made up for; none runs backwards, however slow.
-    [[nodiscard]] std::uint64_t ticks(std::uint32_t node) noexcept {
-        PROMTACT_ASSERT(node < nodes_.size());
+    [[nodiscard, gnu::always_inline]] std::uint64_t ticks(std::uint32_t node) noexcept {
+        PROMTACT_ASSERT(node < size_);
         Node& state = nodes_[node];
+        if (state.rate_ppm == 0 && state.owed == 0) {
+            ++state.shown;
+            return 1;
+        }
         state.owed += std::max<std::int64_t>(tick_parts + state.rate_ppm, 0);
         if (state.owed < tick_parts) return 0;
         const std::int64_t whole = state.owed / tick_parts;
@@ -108,11 +112,12 @@ class NodeStates {
         std::int64_t shown = 0;
         std::uint64_t missed = 0; // while it was paused
     };
-    [[nodiscard]] const Node& at(std::uint32_t node) const noexcept {
-        PROMTACT_ASSERT(node < nodes_.size());
+    [[nodiscard, gnu::always_inline]] const Node& at(std::uint32_t node) const noexcept {
+        PROMTACT_ASSERT(node < size_);
         return nodes_[node];
     }
     std::vector<Node> nodes_;
+    std::uint32_t size_;
 };
 
 } // namespace promtact::engine

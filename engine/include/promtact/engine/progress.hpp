@@ -114,7 +114,8 @@ struct Eventually {
         std::string text = "not within " + std::to_string(within) + " steps after step " +
                            std::to_string(since.value()) +
                            (from ? ", since when it is owed" : ", when the last fault ended");
-        return explain ? text + ": " + explain() : text;
+        const std::string reason = explain ? explain() : std::string();
+        return reason.empty() ? text : text + ": " + reason;
     }
 };
 

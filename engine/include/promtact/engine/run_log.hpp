@@ -24,17 +24,21 @@ class RunLog {
     [[nodiscard]] Step now() const noexcept { return now_; }
 
     /// An event about a message, or about none.
-    void tell(
-        EventKind kind, const Route& route, std::uint64_t number, const Digest128& digest,
+    [[gnu::flatten, gnu::noinline]] void tell(
+        EventKind kind, Route route, std::uint64_t number, Digest128 digest,
         const Message* message) {
-        const Event event = trace_.add(
-            {.time = now_,
-             .kind = kind,
-             .from = route.from,
-             .to = route.to,
-             .message = number,
-             .digest = digest});
-        if (observer_ != nullptr) observer_->on_event(event, message);
+        const auto event = [&] {
+            return Event{
+                .sequence = trace_.count(),
+                .time = now_,
+                .kind = kind,
+                .from = route.from,
+                .to = route.to,
+                .message = number,
+                .digest = digest};
+        };
+        trace_.add(event());
+        if (observer_ != nullptr) observer_->on_event(event(), message);
     }
     void sent(std::uint64_t number) {
         if (observer_ != nullptr) observer_->on_send(now_, number);

@@ -54,32 +54,29 @@ class Schedule {
       public:
         Taken(const Taken&) = delete;
         Taken& operator=(const Taken&) = delete;
-        ~Taken() { schedule_->give_back(slot_); }
-        Entry& operator*() const noexcept { return *schedule_->pool_[slot_]; }
-        Entry* operator->() const noexcept { return schedule_->pool_[slot_]; }
+        ~Taken() { schedule_->pool_.give_back(slot_, entry_); }
+        Entry& operator*() const noexcept { return *entry_; }
+        Entry* operator->() const noexcept { return entry_; }
 
       private:
         friend Schedule;
         Taken(Schedule& schedule, std::uint32_t slot) noexcept
-            : schedule_(&schedule), slot_(slot) {}
+            : schedule_(&schedule), entry_(schedule.pool_[slot]), slot_(slot) {}
         Schedule* schedule_;
+        Entry* entry_;
         std::uint32_t slot_;
     };
 
     /// Requires: added.due >= the step last given to advance(); added.sequence above all before
-    void push(Entry&& added) {
+    [[gnu::always_inline]] void push(Entry&& added) {
         PROMTACT_ASSERT(added.due >= now_);
         const Step due = added.due;
         const std::uint64_t sequence = added.sequence;
         const std::uint32_t slot = pool_.put(std::move(added));
-        const std::uint64_t ahead = block_of(due) - block_of(now_);
-        if (ahead <= 1) {
+        if (block_of(due) - block_of(now_) <= 1) {
             lists_.append(list_of(due), {slot, 0});
-        } else if (ahead <= blocks + 1) {
-            lists_.append(list_of_block(block_of(due)), {slot, place_of(due)});
         } else {
-            far_.push_back({due.value(), sequence, slot});
-            std::push_heap(far_.begin(), far_.end(), later);
+            push_later(due, sequence, slot);
         }
         ++size_;
     }
@@ -100,12 +97,12 @@ class Schedule {
     /// Whether anything is due at the present step.
     [[nodiscard]] bool due() const noexcept { return !steps_[place_of(now_)].empty(); }
     /// Takes the first that is due. Requires: due()
-    Taken take() noexcept {
+    [[gnu::always_inline]] Taken take() noexcept {
         List& list = list_of(now_);
         const std::uint32_t slot = lists_.pop(list).slot;
         // Under way while this one is delivered: a run with much under way waits for memory more
         // than for anything else.
-        const std::uint32_t soon = lists_.peek(list, fetch_ahead);
+        const std::uint32_t soon = size_ > cached_max ? lists_.peek(list, fetch_ahead) : none;
         if (soon != none) pool_.fetch(soon);
         --size_;
         return {*this, slot};
@@ -143,6 +140,7 @@ class Schedule {
     static constexpr std::uint32_t none = SlotPool<Entry>::none;
     static constexpr std::uint64_t near = 2 * block; // steps that have a list
     static constexpr std::uint32_t fetch_ahead = 2;
+    static constexpr std::size_t cached_max = 256; // so few messages stay in the cache
     using List = SlotLists::List;
 
     struct Far {
@@ -178,7 +176,12 @@ class Schedule {
             far_.pop_back();
         }
     }
-    void give_back(std::uint32_t slot) noexcept { pool_.give_back(slot); }
+    [[gnu::noinline]] void push_later(Step due, std::uint64_t sequence, std::uint32_t slot) {
+        if (block_of(due) - block_of(now_) <= blocks + 1)
+            return lists_.append(list_of_block(block_of(due)), {slot, place_of(due)});
+        far_.push_back({due.value(), sequence, slot});
+        std::push_heap(far_.begin(), far_.end(), later);
+    }
     template <class Predicate>
     void remove_from(List& list, Predicate& predicate, std::vector<std::uint32_t>& gone) {
         List all = std::exchange(list, List{});

@@ -50,11 +50,13 @@ class SimDisk final : public Storage, public detail::DiskControl {
     ~SimDisk() override { --detail::thread_disks.alive; }
 
     [[nodiscard]] StorageLimits limits() const override { return options_.limits; }
-    [[nodiscard]] bool submit(const IoOp& op) override {
+    [[nodiscard]] bool submit(const IoOp& op) override { return submit_slow(op, 0); }
+    /// As submit(), for a request that takes `steps` longer.
+    [[nodiscard]] bool submit_slow(const IoOp& op, std::uint64_t steps) {
         if (waiting_.size() + ready_.size() >= options_.limits.depth) return false;
         const std::uint64_t number = ++requests_;
         IoOp asked = op;
-        Waiting waiting{.number = number, .due = now_ + delay_of(number), .kind = op.kind};
+        Waiting waiting{.number = number, .due = now_ + steps + delay_of(number), .kind = op.kind};
         decide(asked, waiting);
         const bool taken = inner_->submit(asked);
         PROMTACT_ASSERT(taken); // its depth is ours
@@ -83,7 +85,7 @@ class SimDisk final : public Storage, public detail::DiskControl {
         PROMTACT_ASSERT(now >= now_ || !advanced_);
         advanced_ = true;
         now_ = now;
-        carry_out();
+        if (!waiting_.empty()) carry_out();
     }
     /// All that is in flight ends now: for a program that starts, which takes no time.
     void hurry() {
@@ -125,6 +127,7 @@ class SimDisk final : public Storage, public detail::DiskControl {
         });
         if (torn != nullptr && kept > 0 && kept < pending.size()) ++torn->fired;
         if (observer() != nullptr) observer()->crashed(*inner_);
+        drop_unreachable_content(image);
         inner_ = make(image);
         waiting_.clear();
         ready_.clear();
@@ -192,6 +195,14 @@ class SimDisk final : public Storage, public detail::DiskControl {
         }
     };
 
+    /// Files that were replaced or removed would make each crash cost more than the last. Their
+    /// inodes stay, because choices are keyed by inode number.
+    static void drop_unreachable_content(disk::Image& image) {
+        std::vector<disk::FileImage> reachable(image.files.size());
+        for (const disk::Image::Link& link : image.links)
+            reachable[link.inode] = image.files[link.inode];
+        image.files = std::move(reachable);
+    }
     std::unique_ptr<disk::ModelStorage> make(const disk::Image& image) {
         return std::make_unique<disk::ModelStorage>(
             pool_, image,

@@ -33,14 +33,16 @@ class SlotLists {
         std::uint32_t tail_ = none;
     };
 
-    void append(List& list, Item item) {
+    [[gnu::always_inline]] void append(List& list, Item item) {
         PROMTACT_ASSERT(item.slot != none);
         if (list.tail_ == none || cells_[list.tail_].end == cell_items) add_cell(list);
         Cell& cell = cells_[list.tail_];
-        cell.items[cell.end++] = item;
+        const std::uint16_t end = cell.end;
+        cell.end = static_cast<std::uint16_t>(end + 1);
+        cell.items[end] = item;
     }
     /// Requires: !list.empty()
-    Item pop(List& list) noexcept {
+    [[gnu::always_inline]] Item pop(List& list) noexcept {
         PROMTACT_ASSERT(!list.empty());
         Cell& cell = cells_[list.head_];
         const Item item = cell.items[cell.begin++];
@@ -76,7 +78,7 @@ class SlotLists {
         std::uint16_t end = 0;
     };
 
-    void add_cell(List& list) {
+    [[gnu::noinline]] void add_cell(List& list) {
         std::uint32_t added = free_;
         if (added == none) {
             PROMTACT_ASSERT(cells_.size() < none);

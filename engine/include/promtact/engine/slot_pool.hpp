@@ -3,8 +3,6 @@
 #pragma once
 
 #include <algorithm>
-#include <array>
-#include <bit>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -16,8 +14,8 @@
 
 namespace promtact::engine {
 
-/// Objects by number, at addresses that hold: the pool grows by chunks, each as large as all before
-/// it together, and a number that was given back is used again first.
+/// Objects by number, at addresses that hold: the pool grows by chunks, and a number that was given
+/// back is used again first.
 template <class T>
 class SlotPool {
   public:
@@ -31,7 +29,7 @@ class SlotPool {
             if (live(slot)) std::destroy_at(&place(slot).object);
     }
 
-    std::uint32_t put(T&& object) {
+    [[gnu::always_inline]] std::uint32_t put(T&& object) {
         const std::uint32_t slot = free_ != none ? free_ : add();
         Place& place = this->place(slot);
         const std::uint32_t following = place.following;
@@ -41,10 +39,11 @@ class SlotPool {
         return slot;
     }
     /// The object is destroyed at once: it may own memory. Requires: put() gave the slot
-    void give_back(std::uint32_t slot) noexcept {
-        PROMTACT_ASSERT(live(slot));
-        Place& place = this->place(slot);
-        std::destroy_at(&place.object);
+    void give_back(std::uint32_t slot) noexcept { give_back(slot, (*this)[slot]); }
+    /// The same without a lookup. Requires: `object` is that of the slot
+    void give_back(std::uint32_t slot, T* object) noexcept {
+        Place& place = *reinterpret_cast<Place*>(object); // its first member
+        std::destroy_at(object);
         place.following = std::exchange(free_, slot);
     }
     [[nodiscard]] T* operator[](std::uint32_t slot) noexcept {
@@ -61,7 +60,7 @@ class SlotPool {
     }
 
   private:
-    static constexpr std::uint32_t first_chunk = 64; // slots; a power of two
+    static constexpr std::uint32_t chunk_slots = 64;
     static constexpr std::uint32_t used = none - 1;
     static constexpr std::size_t fetched_max = 256; // bytes
 
@@ -79,26 +78,16 @@ class SlotPool {
     [[nodiscard]] bool live(std::uint32_t slot) const noexcept {
         return slot < count_ && place(slot).following == used;
     }
-    static std::size_t chunk_of(std::uint32_t shifted) noexcept {
-        return static_cast<std::size_t>(std::bit_width(shifted / first_chunk)) - 1;
+    [[nodiscard, gnu::always_inline]] Place& place(std::uint32_t slot) const noexcept {
+        return chunks_[slot / chunk_slots][slot % chunk_slots];
     }
-    /// Chunk k holds 64 * 2^k slots, so it begins at slot 64 * (2^k - 1).
-    [[nodiscard]] Place& place(std::uint32_t slot) const noexcept {
-        const std::uint32_t shifted = slot + first_chunk;
-        const std::size_t chunk = chunk_of(shifted);
-        return chunks_[chunk][shifted - (first_chunk << chunk)];
-    }
-    std::uint32_t add() {
-        PROMTACT_ASSERT(count_ < used - first_chunk);
-        const std::uint32_t shifted = count_ + first_chunk;
-        if (std::has_single_bit(shifted)) {
-            PROMTACT_ASSERT(chunk_of(shifted) < chunks_.size());
-            chunks_[chunk_of(shifted)] = std::make_unique<Place[]>(shifted);
-        }
+    [[gnu::noinline]] std::uint32_t add() {
+        PROMTACT_ASSERT(count_ < used);
+        if (count_ % chunk_slots == 0) chunks_.push_back(std::make_unique<Place[]>(chunk_slots));
         return count_++;
     }
 
-    std::array<std::unique_ptr<Place[]>, 25> chunks_{}; // up to 2^31 slots
+    std::vector<std::unique_ptr<Place[]>> chunks_{};
     std::uint32_t count_ = 0;
     std::uint32_t free_ = none;
 };

@@ -17,17 +17,18 @@ struct ClientAnswer;
 /// The hash over all events of a run, and the last few of them for reports.
 class Trace {
   public:
-    explicit Trace(std::size_t recent) : recent_(recent) {}
+    explicit Trace(std::size_t recent) : recent_(recent), kept_max_(recent) {}
 
     /// Numbers the event, chains it and keeps it for a while.
-    Event add(Event event) {
+    [[gnu::flatten, gnu::always_inline]] Event add(Event event) {
         PROMTACT_ASSERT(event.time >= last_);
         last_ = event.time;
         event.sequence = ++count_;
+        if (kept_max_ > 0) {
+            if (++at_ == kept_max_) at_ = 0;
+            recent_[at_] = event;
+        }
         fold(hash_, event);
-        if (recent_.empty()) return event;
-        if (++at_ == recent_.size()) at_ = 0;
-        recent_[at_] = event;
         return event;
     }
 
@@ -47,6 +48,7 @@ class Trace {
     std::uint64_t count_ = 0;
     Step last_{};
     std::vector<Event> recent_; // a ring
+    std::size_t kept_max_;      // its size
     std::size_t at_ = 0;        // the last one's place in it
 };
 

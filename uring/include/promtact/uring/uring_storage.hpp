@@ -37,7 +37,8 @@ struct UringStorageOptions {
     RingOptions ring{}; // entries is raised to depth
     /// Gives RWF_DSYNC to a small write to a file that is otherwise durable, and answers the next
     /// sync_data without I/O. For callers that sync after nearly every write, and that write each
-    /// file through one number. After such a write has failed, every sync fails.
+    /// file through one number. After such a write has failed, every sync fails. With
+    /// inline_sync, only writes given to perform() are folded.
     bool fold_syncs = false;
 };
 
@@ -69,6 +70,11 @@ class UringStorage final : public Storage {
     [[nodiscard]] int event_fd() const override { return event_fd_.get(); }
     Result<void> claim(DirectoryLocks& held) override;
 
+    /// Does a write or sync_data with one blocking call and without the ring, so any thread may
+    /// call it while no other uses the storage. Returns nothing, and leaves the request to
+    /// submit(), if it is of another kind or invalid, or if any request is in flight.
+    [[nodiscard]] std::optional<IoDone> perform(const IoOp& op);
+
     [[nodiscard]] const RingSetup& ring_setup() const noexcept { return ring_.setup(); }
     [[nodiscard]] bool arena_registered() const noexcept { return arena_registered_; }
     [[nodiscard]] std::uint64_t system_calls() const noexcept {
@@ -83,6 +89,7 @@ class UringStorage final : public Storage {
     void answer(std::uint64_t id, std::int64_t result);
     void start(const IoOp& op);
     void perform_name(const IoOp& op);
+    IoDone sync_now(const IoOp& op);
     void run_inline_syncs();
     void give_up(Error cause);
     std::size_t look(std::span<IoDone> done, std::uint64_t timeout_ns);

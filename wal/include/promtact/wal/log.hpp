@@ -21,7 +21,7 @@ namespace promtact::wal {
 
 /// How the log reaches its disk, best first. All but the last bypass the page cache.
 enum class Engine : std::uint8_t {
-    inline_sync, // io_uring for writes, fdatasync(2) by the flusher thread
+    inline_sync, // io_uring for writes that overlap, blocking calls for lone ones and for syncs
     ring_sync,   // io_uring for writes and syncs
     pwrite,      // pwrite(2) and fdatasync(2)
     buffered,    // the same through the page cache: where there is no direct I/O. Degraded: a lost

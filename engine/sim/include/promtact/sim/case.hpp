@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <set>
 #include <vector>
@@ -28,6 +29,9 @@ struct Case {
     std::size_t faults_due = ~std::size_t{0};
     /// When given, the fate of every message; what is not in it is boring. Else the seed decides.
     std::optional<engine::FateBook> fates{};
+    /// By step: so many turns of each free client, or of proposeEvery, pass unused and in no time.
+    /// The shrinker cuts idle steps out this way, and later commands keep their numbers.
+    std::map<std::uint64_t, std::uint64_t> skipped_turns{};
 };
 
 /// The part that the engine carries out.

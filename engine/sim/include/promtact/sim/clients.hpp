@@ -20,6 +20,14 @@
 
 namespace promtact::sim {
 
+/// Workload::type of the built-in map of 64-bit values.
+inline constexpr std::string_view register_workload = "register";
+
+namespace detail {
+class CallLog;
+} // namespace detail
+struct HistoryReport;
+
 /// A question and whom it is for.
 struct ClientCall {
     NodeId node{};
@@ -37,6 +45,9 @@ class Clients {
     static constexpr std::uint64_t session_patience = 1'000; // steps
 
     Clients(const Workload& workload, std::uint64_t seed, std::span<const NodeId> nodes);
+    /// Takes the operations from there, in place of the register's; nullptr changes nothing.
+    /// Call it before ask(). Lifetime: `calls` outlives the clients.
+    void use(detail::CallLog* calls) noexcept { calls_ = calls; }
 
     /// Notes what was answered at this step, then what is not waited for any longer.
     /// The first `earlier` answers were given at the end of the previous step.
@@ -46,6 +57,8 @@ class Clients {
     std::vector<ClientCall>
     ask(Step now, const std::function<bool(std::uint64_t)>& may,
         const std::function<bool(NodeId)>& up);
+    /// Each free client leaves out its next operations. Call it between hear() and ask().
+    void skip(std::uint64_t turns) noexcept;
 
     /// Operations numbered so far, left out ones too.
     [[nodiscard]] std::uint64_t count() const noexcept { return count_; }
@@ -54,6 +67,13 @@ class Clients {
     /// How often somebody asked again, or two at once.
     [[nodiscard]] std::uint64_t repeated() const noexcept { return repeated_; }
     [[nodiscard]] const std::vector<HistoryEvent>& history() const noexcept { return history_; }
+    /// Checks what the clients saw. give_up: as for judge_history()
+    [[nodiscard]] HistoryReport check(const std::function<bool()>& give_up) const;
+    /// HistoryReport::property of that check.
+    [[nodiscard]] std::string property() const;
+    /// The label in a trace; empty for the register, whose labels follow from the fields.
+    [[nodiscard]] std::string words(const engine::ClientOperation& operation) const;
+    [[nodiscard]] std::string words(const engine::ClientAnswer& answer) const;
 
   private:
     struct Client {
@@ -94,7 +114,8 @@ class Clients {
     std::uint64_t asked_ = 0;
     std::uint64_t answered_ = 0;
     std::uint64_t repeated_ = 0;
-    std::vector<HistoryEvent> history_{};
+    std::vector<HistoryEvent> history_{}; // of the register only
+    detail::CallLog* calls_ = nullptr;
 };
 
 /// What is to be said about a history.
@@ -105,6 +126,7 @@ struct HistoryReport {
     std::string key{};                     // of the map, where it is broken
     std::vector<std::uint64_t> conflict{}; // ids of the operations that have no legal order
     Step step{};                           // at which the last of them completed
+    std::string property{};                // what was checked; empty: linearizability
 };
 /// give_up: asked now and then; true cuts it off, and its budget is exhausted.
 HistoryReport

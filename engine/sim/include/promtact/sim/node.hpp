@@ -20,7 +20,9 @@
 #include <type_traits>
 #include <variant>
 
+#include <promtact/sim/holds.hpp>
 #include <promtact/sim/sim_main.hpp>
+#include <promtact/sim/workload_type.hpp>
 
 namespace promtact::sim {
 
@@ -57,6 +59,13 @@ class Files {
     virtual void rename(const std::string& name, const std::string& new_name) = 0;
     virtual void remove(const std::string& name) = 0;
     virtual void sync_directory() = 0;
+    /// Sets the size, padding with zeros. Like a write, it is durable after a sync. It waits for
+    /// the file's asynchronous writes, and fails the run if the file does not exist.
+    virtual void truncate(const std::string& name, std::uint64_t size) {
+        std::string content = read(name).value_or("");
+        content.resize(size);
+        write(name, content);
+    }
 
     /// Replaces the file atomically and durably.
     void save(const std::string& name, std::string_view bytes) {
@@ -86,6 +95,17 @@ std::optional<T> from_bytes(const std::optional<std::string>& bytes) {
 
 namespace detail {
 class NodeHost;
+
+/// Holds a message of any type. Its receivers and duplicates share it, and a run reuses it.
+struct Envelope {
+    virtual ~Envelope() = default;
+    [[nodiscard]] virtual std::string describe() const = 0;
+
+    Digest128 digest{};
+    std::size_t references = 0;
+    Envelope* next_unused = nullptr;
+    Envelope** unused = nullptr; // the head of that list
+};
 } // namespace detail
 
 /// The part of Node that does not depend on the message type. Every handler is pure virtual, so a
@@ -124,12 +144,34 @@ class NodeBase {
     [[nodiscard]] Files& files();
     [[nodiscard]] const Files& files() const;
 
+    /// Asynchronous I/O on files(): the node goes on, and `done` runs later as a handler of its
+    /// own, unless the node crashes first. Each request takes 1 to "asyncSteps" steps (default 3).
+    /// They complete in any order, except writes that overlap. An I/O error crashes and restarts
+    /// the node. More than 1,024 requests in flight fail the run. A completion may be empty.
+    using Completion = std::function<void()>;
+    /// Both create the file if necessary, and files().read() sees the bytes at once. A crash keeps
+    /// or loses each write that is in flight or not synced.
+    void write_async(
+        const std::string& name, std::uint64_t offset, std::string_view bytes, Completion done);
+    void append_async(const std::string& name, std::string_view bytes, Completion done);
+    /// Like files().sync(), it covers only the writes that completed before the call.
+    void sync_async(const std::string& name, Completion done);
+    void sync_directory_async(Completion done);
+
     /// The request succeeded. value: what a read found, nullopt for an absent key.
     /// The replies of a run are checked for linearizability.
     void reply(const Request& request, std::optional<std::uint64_t> value = std::nullopt);
     void reply_cas(const Request& request, bool swapped);
     /// The request had no effect and never will.
     void reject(const Request& request);
+    /// The request may have taken effect, or may do so later, as when its leader is deposed. The
+    /// client goes on at once, under a new number.
+    void reply_unknown(const Request& request);
+    /// For NodeOptions::workloads other than the register; ModelNode (model.hpp) adds the types.
+    /// The operation behind a request, which lasts as long as the run; else nullptr.
+    [[nodiscard]] const std::any* input_of(const Request& request) const;
+    /// Takes the place of reply() for such a request.
+    void reply_with(const Request& request, std::any output);
 
     /// Fails the run, naming the property, unless it holds.
     void check(bool holds, std::string_view property);
@@ -144,8 +186,10 @@ class NodeBase {
     friend class detail::NodeHost;
     template <class Message>
     friend class Node;
-    void post_erased(std::optional<NodeId> to, std::any message, std::string text);
-    virtual void receive_erased(NodeId from, const std::any& message) = 0;
+    using MakeEnvelope = std::unique_ptr<detail::Envelope> (*)();
+    detail::Envelope& unused_envelope(MakeEnvelope make, std::string_view label);
+    void post_erased(NodeId to, detail::Envelope& envelope);
+    virtual void receive_erased(NodeId from, const detail::Envelope& envelope) = 0;
 
     detail::NodeHost& host_;
 };
@@ -161,13 +205,29 @@ class Node : public NodeBase {
   protected:
     /// The network may drop, delay, duplicate and reorder messages, except those to the node
     /// itself.
-    void send(NodeId to, const Message& message) { post_erased(to, message, label_of(message)); }
+    void send(NodeId to, const Message& message) { post_erased(to, pack(message)); }
     /// Sends to every node, including this one.
-    void broadcast(const Message& message) { post_erased({}, message, label_of(message)); }
+    void broadcast(const Message& message) {
+        detail::Envelope& envelope = pack(message);
+        for (std::uint32_t node = 1; node <= cluster_size(); ++node)
+            post_erased(NodeId(node), envelope);
+    }
 
   private:
-    void receive_erased(NodeId from, const std::any& message) final {
-        on_message(from, std::any_cast<const Message&>(message));
+    struct TypedEnvelope final : detail::Envelope {
+        [[nodiscard]] std::string describe() const override { return label_of(*message); }
+        std::optional<Message> message{};
+    };
+    detail::Envelope& pack(const Message& message) {
+        const MakeEnvelope make = []() -> std::unique_ptr<detail::Envelope> {
+            return std::make_unique<TypedEnvelope>();
+        };
+        auto& envelope = static_cast<TypedEnvelope&>(unused_envelope(make, label_of(message)));
+        envelope.message.emplace(message);
+        return envelope;
+    }
+    void receive_erased(NodeId from, const detail::Envelope& envelope) final {
+        on_message(from, *static_cast<const TypedEnvelope&>(envelope).message);
     }
     template <class T>
     static std::string label_of(const T& message) {
@@ -187,9 +247,10 @@ class Node : public NodeBase {
 template <class N>
 struct NodeOptions {
     /// Each run gets its own copy of the predicate, so a mutable lambda can keep history.
+    /// It returns a bool, or text that says what is wrong: see Holds.
     struct Property {
         std::string name{};
-        std::function<bool(const std::vector<const N*>&)> holds{};
+        std::function<Holds(const std::vector<const N*>&)> holds{};
     };
     /// Safety: must hold after every handler and every step, for the nodes that are up, including
     /// those that are paused or blocked in a sync, which are seen as they were when they called it.
@@ -207,6 +268,8 @@ struct NodeOptions {
     std::vector<std::string> goals{};
     /// What a scenario may give under "settings": {name, lowest, highest}.
     std::vector<SettingRange> settings{};
+    /// What a scenario may give as the workload's "type", the default first. Empty: the register.
+    std::vector<WorkloadType> workloads{};
 };
 
 namespace detail {
@@ -254,7 +317,8 @@ node_protocol(const std::string& name, const NodeOptions<N>& options = {}, Argum
          .within = options.within,
          .answer_within = options.answer_within,
          .goals = options.goals,
-         .settings = options.settings});
+         .settings = options.settings,
+         .workloads = options.workloads});
 }
 
 } // namespace promtact::sim

@@ -59,6 +59,9 @@ struct Parts {
     std::function<std::optional<std::uint64_t>(const C&, NodeId)> leader_term{};
     /// Corrects the counts of properties, or adds those that the cluster checks by itself.
     std::function<void(const C&, std::vector<PropertyCount>&)> count_properties{};
+    /// For sim::Node: the run's operations, if its workload is not the register. With it, refuse()
+    /// decides which types of workload there are.
+    std::function<detail::CallLog*(C&)> calls{};
 };
 
 namespace detail {
@@ -76,12 +79,14 @@ class TypedSession final : public Session, private engine::Observer<typename C::
         const auto& workload = run_.scenario.workload;
         if (engine::Serving<C> && workload)
             clients_.emplace(*workload, run_.scenario.seed, std::as_const(*cluster_).nodes());
+        if (clients_ && parts_->calls) clients_->use(parts_->calls(*cluster_));
     }
 
     bool step() override {
         const std::size_t earlier = engine_.answers_waiting();
         if (!engine_.step_checked()) return false;
         const std::uint64_t now = engine_.now().value();
+        if (run_.scenario.propose_every.value > 0) commands_ += skipped_turns();
         if (due(run_.scenario.propose_every, now)) propose();
         if (clients_) serve(earlier);
         if (parts_->operate) {
@@ -101,12 +106,14 @@ class TypedSession final : public Session, private engine::Observer<typename C::
         HistoryReport& history = clients_report_.history;
         if (clients_) {
             clients_->hear(engine_.take_answers(), engine_.now());
-            history = judge_history(clients_->history(), give_up);
+            history = clients_->check(give_up);
         }
         judged_ = static_cast<bool>(parts_->judge);
         if (judged_) return parts_->judge(engine_, *cluster_, history);
         if (history.verdict != HistoryReport::Verdict::broken) return;
-        engine_.violate(std::string(history_property), {.text = history.text, .key = "history"});
+        engine_.violate(
+            history.property.empty() ? std::string(history_property) : history.property,
+            {.text = history.text, .key = "history"});
     }
 
     [[nodiscard]] const std::optional<engine::Stop>& stop() const override {
@@ -167,6 +174,7 @@ class TypedSession final : public Session, private engine::Observer<typename C::
         ClientsReport report = clients_report_;
         report.operations = clients_ ? clients_->asked() : 0;
         report.answered = clients_ ? clients_->answered() : 0;
+        if (clients_) report.history.property = clients_->property();
         return report;
     }
     [[nodiscard]] RequestsReport requests() const override {
@@ -183,6 +191,10 @@ class TypedSession final : public Session, private engine::Observer<typename C::
     static bool due(Ticks every, std::uint64_t now) noexcept {
         return every.value > 0 && now % every.value == 0;
     }
+    [[nodiscard]] std::uint64_t skipped_turns() const {
+        const auto found = run_.skipped_turns.find(engine_.now().value());
+        return found == run_.skipped_turns.end() ? 0 : found->second;
+    }
     void propose() {
         const std::uint64_t number = ++commands_;
         if (!parts_->propose || run_.without_commands.count(number) > 0) return;
@@ -191,6 +203,7 @@ class TypedSession final : public Session, private engine::Observer<typename C::
     void serve([[maybe_unused]] std::size_t earlier) {
         if constexpr (engine::Serving<C>) {
             clients_->hear(engine_.take_answers(), engine_.now(), earlier);
+            if (!run_.skipped_turns.empty()) clients_->skip(skipped_turns());
             const auto may = [this](std::uint64_t id) {
                 return run_.without_commands.count(id) == 0;
             };
@@ -217,7 +230,7 @@ class TypedSession final : public Session, private engine::Observer<typename C::
         }
     }
     void on_event(const engine::Event& event, const Message* message) override {
-        std::string words;
+        std::string words = std::exchange(client_words_, {});
         if constexpr (engine::DescribesMessages<C, Message>) {
             if (message != nullptr && sink_->wants_words())
                 words = std::as_const(*cluster_).describe(*message);
@@ -227,9 +240,11 @@ class TypedSession final : public Session, private engine::Observer<typename C::
     void on_send(Step step, std::uint64_t number) override { sink_->on_send(step, number); }
     void on_step(Step step) override { sink_->on_step(step); }
     void on_client_request(const engine::ClientOperation& operation) override {
+        if (clients_ && sink_->wants_words()) client_words_ = clients_->words(operation);
         sink_->on_client_request(operation);
     }
     void on_client_answer(const engine::ClientAnswer& answer) override {
+        if (clients_ && sink_->wants_words()) client_words_ = clients_->words(answer);
         sink_->on_client_answer(answer);
     }
 
@@ -239,6 +254,7 @@ class TypedSession final : public Session, private engine::Observer<typename C::
     engine::Engine<C> engine_;
     EventSink* sink_ = nullptr;
     std::optional<Clients> clients_{};
+    std::string client_words_{}; // of the event that comes next
     Operations operations_{};
     ClientsReport clients_report_{};
     std::uint64_t commands_ = 0;
@@ -290,6 +306,10 @@ problems_of(const Parts<C>& parts, const std::string& name, const Case& run) {
     const Workload workload = run.scenario.workload.value_or(Workload{});
     if (!parts.sessions && (workload.sessions || workload.deletes != Ppm{}))
         say("workload", " has no sessions and removes nothing (workload)");
+    if (!parts.calls && !workload.type.empty() && workload.type != register_workload)
+        say("workload.type", " has only the workload \"register\" (workload.type)");
+    if (!parts.calls && !workload.consistency.empty())
+        say("workload.consistency", " has no consistency levels (workload.consistency)");
     say_operations(run.scenario, parts.words, say);
     return problems;
 }

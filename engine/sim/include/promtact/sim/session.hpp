@@ -43,7 +43,8 @@ class EventSink {
 
     /// Whether it has use for words about messages; they cost time.
     [[nodiscard]] virtual bool wants_words() const { return false; }
-    /// words: of the message, when they are wanted and the wire can describe it.
+    /// words: of the message, when they are wanted and the wire can describe it; or of a request or
+    /// answer of a workload other than the register.
     virtual void on_event(const engine::Event& event, std::string_view words) = 0;
     /// The message of that number was sent.
     virtual void on_send(Step, std::uint64_t) {}

@@ -21,6 +21,8 @@ namespace promtact::sim {
 struct Tool {
     std::string program{};
     std::vector<Protocol> protocols{};
+    /// What ends each command that a report prints, such as " -- python3 node.py".
+    std::string command_suffix{};
 };
 
 /// The commands, each with the words after its name; they print and return the exit code: 0 pass, 1

@@ -22,6 +22,8 @@ struct SkeletonFile {
 enum class SkeletonKind : std::uint8_t { cluster, abd_register };
 /// The files of a template, as built into this program.
 std::span<const SkeletonFile> skeleton_files(SkeletonKind kind = SkeletonKind::cluster);
+/// The same by the template's folder below engine/sim/skeleton; "" is the cluster adapter.
+std::span<const SkeletonFile> skeleton_files(std::string_view folder);
 
 /// Writes a project into a directory that is not there or empty. Returns the files written.
 /// Errors: invalid_argument, for a name that is no identifier; exists, when the directory holds
@@ -29,5 +31,9 @@ std::span<const SkeletonFile> skeleton_files(SkeletonKind kind = SkeletonKind::c
 Result<std::vector<std::filesystem::path>> write_skeleton(
     const std::filesystem::path& directory, const std::string& project,
     SkeletonKind kind = SkeletonKind::cluster);
+/// The same for any files.
+Result<std::vector<std::filesystem::path>> write_skeleton(
+    const std::filesystem::path& directory, const std::string& project,
+    std::span<const SkeletonFile> files);
 
 } // namespace promtact::sim

@@ -24,6 +24,7 @@
 #include <promtact/kv/limits.hpp>
 #include <promtact/kv/session_table.hpp>
 #include <promtact/kv/snapshot_writer.hpp>
+#include <promtact/kv/value_map.hpp>
 
 namespace promtact::kv {
 
@@ -46,7 +47,10 @@ class StateMachine {
     /// The value of a key. Lifetime: until the next change.
     [[nodiscard]] std::optional<std::string_view> get(std::string_view key) const;
     /// All keys and values in key order, for range scans.
-    [[nodiscard]] const auto& values() const noexcept { return values_; }
+    [[nodiscard]] const ValueMap& items() const noexcept { return values_; }
+    /// The same as a map of strings. The first call makes a copy of all data, which the machine
+    /// then keeps up to date, so prefer items().
+    [[nodiscard]] const CutMap<std::string, std::string>& values() const;
 
     /// The index of the last entry that was applied or skipped.
     [[nodiscard]] std::uint64_t applied() const noexcept { return applied_; }
@@ -84,13 +88,15 @@ class StateMachine {
     Answer guarded(const Command& command, std::uint64_t index);
     void store(std::string_view key, std::string_view value);
     void erase(std::string_view key);
+    void account_for_removal(const ValueMap::Item& item);
     bool fill_writer();
 
     Limits limits_{};
     std::uint64_t applied_ = 0;
     LogTime now_ = 0;
     LogTime lagging_ = 0; // the latest command time while those are far behind now_, else 0
-    CutMap<std::string, std::string> values_{};
+    ValueMap values_{};
+    mutable std::optional<CutMap<std::string, std::string>> strings_{}; // for values()
     DigestSum values_digest_{};
     std::uint64_t stored_bytes_ = 0;
     SessionTable sessions_{};

@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 //
 // Scenario faults on a real network. Packet i of a link gets the fate that the simulator gives
-// message i under "key": "index". Traffic to and from the clients' host is never touched.
+// message i under "key": "index". The clients' links have faults only where one names them.
 #pragma once
 
 #include <cstdint>
@@ -19,6 +19,11 @@ constexpr bool is_process_fault(FaultKind kind) noexcept {
     return kind == FaultKind::crash || kind == FaultKind::restart || kind == FaultKind::pause;
 }
 
+/// Whether the kind acts on packets.
+constexpr bool is_network_fault(FaultKind kind) noexcept {
+    return !is_process_fault(kind) && kind != FaultKind::disk && kind != FaultKind::clock;
+}
+
 /// Whether the kind holds packets back, which takes the TAP relay.
 constexpr bool needs_relay(FaultKind kind) noexcept {
     return kind == FaultKind::delay || kind == FaultKind::reorder || kind == FaultKind::rate;
@@ -33,6 +38,7 @@ struct NetworkOptions {
     std::uint64_t seed = 0;
     std::uint64_t tick_ns = 1'000'000; // for durations given in steps
     bool relay = false;                // required by faults for which needs_relay() holds
+    bool clients = false; // required by faults that name the clients; at most 63 nodes then
 };
 
 struct NetworkStatistics {
@@ -65,7 +71,7 @@ class Network {
     /// Applies every start() and stop() since the last commit in one atomic step.
     void commit();
 
-    /// The number of packets that the fault has dropped, copied, corrupted or delayed.
+    /// The number of packets that the fault has dropped, copied, corrupted, reset or delayed.
     [[nodiscard]] std::uint64_t fired(std::uint32_t id) const;
     [[nodiscard]] NetworkStatistics statistics() const;
 

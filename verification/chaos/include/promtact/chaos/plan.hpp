@@ -8,9 +8,12 @@
 #include <filesystem>
 #include <map>
 #include <optional>
+#include <string>
+#include <vector>
 
 #include <promtact/base/result.hpp>
 #include <promtact/base/scenario.hpp>
+#include <promtact/workload/call.hpp>
 
 namespace promtact::chaos {
 
@@ -22,6 +25,49 @@ struct Disk {
     std::string file_system = "ext4";
     Bytes size{1U << 30};
     bool may_exit = false; // whether a node may exit because of a disk fault
+};
+
+/// An argument vector.
+using Command = std::vector<std::string>;
+/// By name. The values contain placeholders.
+using NamedTexts = std::map<std::string, std::string>;
+
+/// When a process is ready. With neither a port nor a command, it is as soon as it has started.
+struct Readiness {
+    std::uint16_t port = 0;
+    Command command{};
+};
+
+/// A further process of a node.
+struct Sidecar {
+    Command command{};
+    std::optional<std::string> user{}; // by default the node's
+    NamedTexts environment{};          // in addition to the node's
+    Readiness ready{};
+    std::vector<std::uint32_t> after{}; // the nodes whose servers must be ready first
+};
+
+/// How nodes are set up and started. What is empty or unset leaves earlier settings as they are.
+struct NodeSettings {
+    std::vector<std::uint32_t> nodes{}; // those that the settings apply to; empty: all
+    Command command{};
+    Command arguments{}; // appended to the command
+    std::optional<std::string> user{};
+    NamedTexts environment{};
+    NamedTexts files{}; // a name is relative to {config}, unless it starts with "{data}/"
+    std::optional<std::vector<Command>> init{};
+    std::optional<std::vector<std::uint32_t>> after{};
+    std::optional<Readiness> ready{};
+    std::map<std::string, Sidecar> sidecars{};
+    std::optional<std::int64_t> clock_offset_ns{};
+};
+
+/// Clients that are alike.
+struct ClientGroup {
+    std::uint32_t count = 1;
+    std::vector<std::uint32_t> nodes{}; // never empty
+    bool read_only = false;
+    Command arguments{}; // appended to the client's command
 };
 
 /// The processes under test. Commands contain placeholders; see expand().
@@ -38,7 +84,12 @@ struct Cluster {
     bool cas = true;
     bool status = true;
     bool stale_reads = false;
-    std::optional<Disk> disk{}; // without one, the data is on the host's file system
+    std::optional<Disk> disk{};           // without one, the data is on the host's file system
+    std::vector<NodeSettings> settings{}; // those for all nodes, then the overrides
+    std::vector<Command> setup{};         // run once, before the clients start
+    NamedTexts client_environment{};
+    std::vector<ClientGroup> client_groups{}; // empty: one group for all nodes
+    std::string install{};                    // the command to suggest if a program is missing
 
     [[nodiscard]] bool has_client() const { return command.empty() || !client_command.empty(); }
 };
@@ -50,7 +101,23 @@ struct Plan {
     std::map<std::uint32_t, Fault> faults{};
     std::filesystem::path directory{};                  // of the file; commands run there
     std::map<std::uint32_t, DiskAction> disk_actions{}; // by id, of the power and disk faults
+    std::optional<workload::Spec> workload{};           // unset: registers
+    /// By id, of the faults that hit one process of a node: "main", or the name of a sidecar.
+    std::map<std::uint32_t, std::string> processes{};
 };
+
+/// Everything that applies to one node, merged. Its `ready` is set.
+NodeSettings settings_of(const Cluster& cluster, std::uint32_t node);
+
+/// One client of the workload.
+struct ClientSeat {
+    std::vector<std::uint32_t> nodes{}; // it takes turns between these
+    bool read_only = false;
+    Command arguments{};
+};
+
+/// The clients of "workload", then that of "proposeEvery".
+std::vector<ClientSeat> client_seats(const Plan& plan);
 
 /// Errors: format, with one "file:line:column: message" for each problem, including every field
 /// that only the simulator supports; those of reading the file and its delay tables

@@ -9,6 +9,7 @@
 #include <promtact/chaos/network.hpp>
 #include <promtact/chaos/plan.hpp>
 #include <promtact/history/report.hpp>
+#include <promtact/history/workload.hpp>
 
 namespace promtact::chaos {
 
@@ -38,6 +39,8 @@ struct FaultReport {
     std::uint64_t injected = 0;
     std::uint64_t unflushed_bytes = 0; // in the disks' caches at a power cut
     std::uint64_t kept_bytes = 0;      // of those
+    std::string process{};             // the one that was hit; empty: all of a node's
+    std::string not_reached{};         // why a clock fault does not count as fired
 
     [[nodiscard]] std::string name() const;     // "split 1,2 | 3,4,5"
     [[nodiscard]] std::string evidence() const; // "412 packets dropped"
@@ -48,6 +51,7 @@ struct NodeCoverage {
     std::uint64_t reads = 0;
     std::uint64_t updates = 0;   // writes, compare-and-sets and deletes
     std::uint64_t read_back = 0; // keys read after the workload
+    bool has_clients = true;     // false if cluster.client.groups leaves the node out
 };
 
 /// What the verdict rests on. Only operations that succeeded are counted.
@@ -67,6 +71,25 @@ struct LostWrite {
     bool on_some_nodes = false; // others had it in the read-back
 };
 
+/// A time in which two nodes both kept answering that they lead. It does not affect the verdict.
+struct LeaderOverlap {
+    std::uint32_t first = 0; // led first
+    std::uint32_t second = 0;
+    std::uint64_t begin_ns = 0;
+    std::uint64_t end_ns = 0;
+};
+
+/// The result of a workload other than registers.
+struct WorkloadResult {
+    workload::Type type = workload::Type::set;
+    std::string covered{};     // what the verdict rests on, in words
+    std::string check_flags{}; // with which `promtact check` repeats the verdict on history.edn
+    /// Unset for a lock, whose history and analysis are those of the Report. Otherwise these have
+    /// only the times and outcomes, and the verdict.
+    std::optional<history::WorkloadReport> checked{};
+    std::string edn{}; // set with `checked`
+};
+
 struct Report {
     Verdict verdict = Verdict::pass;
     std::vector<std::string> reasons{}; // the one that decided the verdict comes first
@@ -83,6 +106,10 @@ struct Report {
     Coverage coverage{};
     std::vector<LostWrite> lost_writes{};
     std::vector<std::string> allowed_exits{}; // of nodes under disk faults, described
+    std::optional<WorkloadResult> workload{};
+    std::vector<LeaderOverlap> leader_overlaps{};
+    /// When the load was told to stop for the read-back, if the run got that far.
+    std::optional<std::uint64_t> load_end_ns{};
 
     /// Records a reason not to pass.
     void add(Verdict found, std::string reason);
@@ -100,8 +127,9 @@ struct RunOptions {
 };
 
 /// Writes report.json, report.html and history.edn, whatever the verdict.
-/// Errors: before anything starts, not_found (a program), invalid_argument (no client), denied,
-/// unsupported, and refused or busy (the directory); afterwards, those of writing the reports
+/// Errors: before anything starts, not_found (a program), invalid_argument (no client, or a missing
+/// program with its `install` command), denied, unsupported, and refused or busy (the directory);
+/// afterwards, those of writing the reports
 Result<Report> run(const Plan& plan, const RunOptions& options);
 
 /// The faults with their counters, the history's analysis and the verdict. It can contain text

@@ -20,6 +20,11 @@ class Sandbox {
     /// Errors: those of Process::start()
     static Result<Sandbox>
     start(const netns::Namespace& where, process::Options options, int input = -1);
+    /// `inside` runs last, in the process that becomes the program, and returns 0 or an errno. It
+    /// may only make async-signal-safe calls.
+    static Result<Sandbox> start(
+        const netns::Namespace& where, process::Options options, int input,
+        const std::function<int()>& inside);
     Sandbox(Sandbox&&) noexcept = default;
     ~Sandbox() { kill(); }
 

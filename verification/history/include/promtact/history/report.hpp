@@ -33,6 +33,26 @@ struct NamedText {
     std::string text{};
 };
 
+/// A bar on the timeline.
+struct Span {
+    std::string name{}; // drawn if it fits; always the tooltip
+    std::uint64_t begin_ns = 0;
+    std::uint64_t end_ns = 0;
+};
+
+/// A row of red bars above the plots, for something that went wrong.
+struct AlertRow {
+    std::string label{}; // at most 9 characters
+    std::vector<Span> spans{};
+};
+
+/// A section with a table, whose first row has the column names.
+struct NamedTable {
+    std::string name{};
+    std::string note{};
+    std::vector<std::vector<std::string>> rows{};
+};
+
 /// What is known about a run besides its history. Every field is optional.
 struct Run {
     std::string title{};
@@ -42,6 +62,9 @@ struct Run {
     std::vector<FaultWindow> faults{};
     std::vector<LeaderChange> leaders{}; // in order of time
     std::vector<NamedText> logs{};       // collapsed sections, such as the end of each node's log
+    std::vector<AlertRow> alerts{};
+    std::vector<Span> phases{}; // without load, hatched so that they do not look like outages
+    std::vector<NamedTable> findings{}; // shown below the timeline
 };
 
 /// The size of the page does not grow with the length of the history.

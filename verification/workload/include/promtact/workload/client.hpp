@@ -10,6 +10,7 @@
 
 #include <promtact/base/result.hpp>
 #include <promtact/history/history.hpp>
+#include <promtact/workload/call.hpp>
 
 namespace promtact::workload {
 
@@ -23,6 +24,10 @@ class Client {
     virtual Result<void> prepare() { return {}; }
     /// Sets `outcome`, `error` and the `value` of a read, within a bounded time.
     virtual Result<void> invoke(history::Operation& operation) = 0;
+    /// As invoke(), for the other workloads. Sets the outcome, the error and what was read.
+    virtual Result<void> call(const Spec& /*spec*/, Call& /*call*/) {
+        return Error{Errc::unsupported, 0, "this client has only registers"};
+    }
     /// The node's term (0 if it has no such notion) if it claims to be the leader.
     virtual Result<std::optional<std::uint64_t>> leader_term() = 0;
 };

@@ -16,6 +16,7 @@
 
 #include <promtact/base/units.hpp>
 #include <promtact/workload/client.hpp>
+#include <promtact/workload/generator.hpp>
 
 namespace promtact::workload {
 
@@ -29,6 +30,7 @@ struct Mix {
     std::uint64_t start_ns = 0;
     std::uint64_t end_ns = UINT64_MAX;
     std::uint64_t completed_min = 0; // after finish(), the client continues until it has this many
+    bool read_only = false;          // not even the write that proves recovery; `reads` is 100 %
 };
 
 /// A node that claims to be the leader.
@@ -37,6 +39,14 @@ struct Claim {
     std::uint64_t order = 0; // higher for a claim that was first seen later
     std::uint32_t node = 0;
     friend auto operator<=>(const Claim&, const Claim&) = default;
+};
+
+/// A time in which a node answered every status request with "leader": from the first such answer
+/// to the sending of the last such request.
+struct Tenure {
+    std::uint32_t node = 0;
+    std::uint64_t begin_ns = 0;
+    std::uint64_t end_ns = 0;
 };
 
 /// A client and the node that it talks to.
@@ -51,6 +61,8 @@ class Driver {
     explicit Driver(std::uint64_t seed) : seed_(seed) {}
     ~Driver() { stop(); }
 
+    /// Runs this workload instead of registers. Requires: no client was added
+    void use(const Spec& spec);
     /// The client repeats an unrecorded read until it succeeds, then waits for begin().
     void add_client(std::unique_ptr<Client> client, std::uint32_t node, const Mix& mix);
     /// A client that takes turns between nodes, with one operation in flight.
@@ -77,6 +89,8 @@ class Driver {
     /// The number of operations that have had a definite result.
     [[nodiscard]] std::uint64_t completed() const noexcept { return completed_; }
     [[nodiscard]] std::vector<Claim> claims();
+    /// Those that reach beyond begin(). Requires: stop() was called
+    [[nodiscard]] std::vector<Tenure> tenures() const;
     /// The first error of any client.
     Result<void> status();
     [[nodiscard]] std::uint64_t now_ns() const noexcept;
@@ -84,6 +98,8 @@ class Driver {
     [[nodiscard]] std::uint64_t read_back_ns() const noexcept { return read_back_ns_; }
     /// Requires: stop() was called
     std::vector<history::Operation> take_operations();
+    /// The same after use().
+    std::vector<Call> take_calls();
 
   private:
     enum class Phase : std::uint8_t { warming_up, running, finishing, stopped };
@@ -92,6 +108,7 @@ class Driver {
         std::uint64_t id = 0;
         Mix mix{};
         std::vector<history::Operation> operations{};
+        std::vector<Call> calls{}; // instead of operations, after use()
         std::map<std::string, std::optional<std::string>> last_seen{};
         std::size_t turn = 0; // the connection in use
         bool waiting = true;
@@ -113,12 +130,27 @@ class Driver {
     Result<bool> perform(Worker& worker, history::Operation operation);
     Result<void> observe(Client& client, std::uint32_t node);
     history::Operation generate(Worker& worker) const;
+    void stop_waiting(Worker& worker);
+    [[nodiscard]] std::vector<std::uint64_t> clients_of(std::uint32_t node) const;
+
+    // In driver_calls.cpp.
+    Result<void> work_on_calls(Worker& worker);
+    Result<void> warm_up_calls(Worker& worker);
+    Result<std::uint64_t> perform_next_call(Worker& worker);
+    Result<void> read_back_calls(Worker& worker);
+    Result<void> perform_final_call(Worker& worker, Call call);
+    Result<void> drain(Worker& worker);
+    Result<void> update_once(Worker& worker);
+    Result<bool> lock_and_unlock(Worker& worker, const Call& acquire, std::uint64_t hold_ns);
+    Result<bool> send_until_answered(Worker& worker, const Call& call);
+    Result<void> send(Worker& worker, Call call);
 
     std::uint64_t seed_;
     std::chrono::steady_clock::time_point origin_ = std::chrono::steady_clock::now();
     std::atomic<Phase> phase_ = Phase::warming_up;
     std::atomic<std::uint64_t> completed_ = 0;
     std::atomic<std::uint64_t> read_back_ns_ = UINT64_MAX;
+    std::atomic<bool> setup_claimed_ = false;
     std::deque<Worker> workers_{};
     std::vector<std::unique_ptr<Client>> observers_{};
     std::vector<std::thread> threads_{};
@@ -126,11 +158,13 @@ class Driver {
     std::condition_variable phase_changed_;
     std::map<std::uint32_t, Claim> claims_{};
     std::uint64_t claims_seen_ = 0;
+    std::map<std::uint64_t, Tenure> tenures_{}; // by Claim::order; times are of the steady clock
     std::map<std::string, std::uint64_t> written_{}; // by key: when it was last known to be intact
     std::optional<std::uint64_t> loss_ns_{};         // the last call of expect_loss()
     std::set<std::uint32_t> given_up_{};
     std::uint64_t meetings_ = 0; // completed rounds of rendezvous()
     Result<void> status_{};
+    std::optional<Generator> generator_{}; // its Spec never changes, and needs no lock
 };
 
 } // namespace promtact::workload

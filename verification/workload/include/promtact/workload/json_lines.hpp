@@ -9,10 +9,13 @@
 
 #include <promtact/base/result.hpp>
 #include <promtact/history/history.hpp>
+#include <promtact/workload/call.hpp>
 
 namespace promtact::workload {
 
 inline constexpr std::size_t reply_bytes_max = 65'536;
+/// For the workloads of call.hpp, where a read can return a whole set.
+inline constexpr std::size_t call_reply_bytes_max = 16U << 20;
 
 /// A request. `operation` is null for "open" and "status".
 struct Request {
@@ -35,5 +38,11 @@ std::string to_line(const Request& request);
 
 /// Errors: format, naming the column and the cause
 Result<Reply> parse_reply(std::string_view line, const Request& request);
+
+/// A request of the workloads in docs/WORKLOADS.md. It uses the `id` and `timeout` of `request`.
+std::string to_line(const Request& request, const Spec& spec, const Call& call);
+
+/// Sets the outcome, error and result of `call`. Errors: format; the outcome is then unchanged
+Result<void> parse_reply(std::string_view line, const Request& request, Type type, Call& call);
 
 } // namespace promtact::workload

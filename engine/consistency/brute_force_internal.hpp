@@ -1,0 +1,208 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// For tests: small random histories, and each level's definition as a search over executions. It
+// shares no code with the checker, and has no graph.
+#pragma once
+
+#include <algorithm>
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <span>
+#include <utility>
+#include <vector>
+
+#include <promtact/base/choice.h>
+#include <promtact/consistency/list_append.hpp>
+
+namespace promtact::consistency::brute_force {
+
+class Dice {
+  public:
+    explicit Dice(std::uint64_t seed) : seed_(seed) {}
+    std::size_t below(std::size_t bound) { return promtact_choose(seed_, 0, 0, draws_++) % bound; }
+
+  private:
+    std::uint64_t seed_;
+    std::uint64_t draws_ = 0;
+};
+
+inline constexpr std::size_t keys_max = 12;
+using Lists = std::array<std::vector<Value>, keys_max>;
+
+inline std::size_t slot(const Step& step) {
+    return static_cast<std::size_t>(step.key);
+}
+
+/// The transactions of a store that reads from any earlier state, and sometimes damages a result.
+class RandomHistory {
+  public:
+    explicit RandomHistory(std::uint64_t seed)
+        : dice_(seed), keys_(2 + dice_.below(4)), blind_(dice_.below(2) == 0) {
+        const std::size_t size = 2 + dice_.below(5);
+        std::vector<Lists> states(1);
+        for (std::size_t i = 0; i < size; ++i)
+            run_transaction(states);
+        for (std::size_t i = dice_.below(2) == 0 ? size : 0; i > 1; --i)
+            std::swap(transactions[i - 1], transactions[dice_.below(i)]);
+        std::array<std::uint64_t, 4> free_at{}; // by client
+        for (std::size_t i = 0; i < size; ++i) {
+            Call& call = transactions[i].call;
+            call.client = dice_.below(free_at.size());
+            call.begin = std::max<std::uint64_t>(free_at[call.client], i + dice_.below(2));
+            call.end = call.begin + dice_.below(5);
+            free_at[call.client] = call.end + 1;
+        }
+    }
+
+    std::vector<Transaction> transactions{};
+
+  private:
+    void run_transaction(std::vector<Lists>& states) {
+        Transaction& one = transactions.emplace_back();
+        const std::size_t luck = dice_.below(16);
+        one.call.outcome = luck == 0 ? Outcome::fail : luck < 3 ? Outcome::info : Outcome::ok;
+        Lists next = states.back();
+        Lists own;
+        std::size_t snapshot = dice_.below(2) == 0 ? states.size() - 1 : dice_.below(states.size());
+        for (std::size_t steps = 1 + dice_.below(4); steps > 0; --steps) {
+            Step& step = one.steps.emplace_back();
+            step.key = static_cast<Value>(dice_.below(keys_));
+            step.is_read = dice_.below(2) == 0 && !(blind_ && step.key == 0);
+            if (!step.is_read) {
+                step.element = ++elements_;
+                next[slot(step)].push_back(step.element);
+                own[slot(step)].push_back(step.element);
+                continue;
+            }
+            if (dice_.below(8) == 0) snapshot = dice_.below(states.size());
+            std::vector<Value>& list = lists_.emplace_back(states[snapshot][slot(step)]);
+            list.insert(list.end(), own[slot(step)].begin(), own[slot(step)].end());
+            if (dice_.below(20) == 0) damage(list);
+            step.list = list;
+        }
+        if (luck > 1 || dice_.below(3) == 0) states.push_back(next);
+    }
+
+    void damage(std::vector<Value>& list) {
+        const std::size_t how = list.empty() ? 0 : dice_.below(3);
+        if (how == 0) list.push_back(static_cast<Value>(1 + dice_.below(12)));
+        if (how == 1) std::swap(list.back(), list[dice_.below(list.size())]);
+        if (how == 2)
+            list.erase(list.begin() + static_cast<std::ptrdiff_t>(dice_.below(list.size())));
+    }
+
+    Dice dice_;
+    std::deque<std::vector<Value>> lists_{};
+    std::size_t keys_;
+    bool blind_; // nobody reads key 0
+    Value elements_ = 0;
+};
+
+/// Each transaction appends to its own key, and to some that nobody reads. It reads the keys of
+/// others, mostly too early, so that only the order of the unread appends is in question.
+inline std::vector<Transaction> blind_writers(std::uint64_t seed) {
+    static constexpr std::array<Value, 1> appended{1};
+    constexpr Value size = 7;
+    Dice dice(seed);
+    std::vector<Transaction> all;
+    for (Value own = 0; own < size; ++own) {
+        Transaction& one = all.emplace_back(Transaction{.call = {.outcome = Outcome::ok}});
+        one.call.end = dice.below(10);
+        for (Value key = 0; key < size; ++key) {
+            if (key == own || dice.below(4) != 0) continue;
+            const bool sees = key < own && dice.below(3) == 0;
+            one.steps.push_back({true, key, 0, std::span(appended).first(sees ? 1 : 0)});
+        }
+        one.steps.push_back({false, own, 1});
+        for (Value key = size; key < size + 4; ++key)
+            if (dice.below(3) == 0) one.steps.push_back({false, key, own});
+    }
+    return all;
+}
+
+/// Tries every order of commits, with any of the transactions of unknown outcome.
+class Executions {
+  public:
+    Executions(const std::vector<Transaction>& all, Level level) : all_(all), level_(level) {}
+
+    bool exists() {
+        bool complete = true;
+        for (std::size_t next = 0; next < all_.size(); ++next) {
+            const Outcome outcome = all_[next].call.outcome;
+            if (outcome == Outcome::fail || std::ranges::count(order_, next) > 0) continue;
+            complete &= outcome != Outcome::ok;
+            if (!may_commit(all_[next])) continue;
+            order_.push_back(next);
+            states_.push_back(states_.back());
+            for (const Step& step : all_[next].steps)
+                if (!step.is_read) states_.back()[slot(step)].push_back(step.element);
+            if (exists()) return true;
+            states_.pop_back();
+            order_.pop_back();
+        }
+        return complete;
+    }
+
+  private:
+    [[nodiscard]] bool must_see(const Call& later, const Call& earlier) const {
+        if (earlier.outcome != Outcome::ok || earlier.end >= later.begin) return false;
+        if (level_ == Level::strong_snapshot_isolation || level_ == Level::strict_serializable)
+            return true;
+        return earlier.client == later.client &&
+               (level_ == Level::strong_session_serializable ||
+                level_ == Level::strong_session_snapshot_isolation);
+    }
+
+    /// Whether step `at` reads a state plus the transaction's own appends.
+    [[nodiscard]] bool reads_from(const Transaction& one, std::size_t at, std::size_t state) const {
+        const Step& read = one.steps[at];
+        if (!read.is_read || one.call.outcome != Outcome::ok) return true;
+        std::vector<Value> list = states_[state][slot(read)];
+        for (std::size_t i = 0; i < at; ++i) {
+            if (one.steps[i].is_read || one.steps[i].key != read.key) continue;
+            if (states_[state][slot(read)] != states_.back()[slot(read)]) return false; // its lock
+            list.push_back(one.steps[i].element);
+        }
+        return std::ranges::equal(list, read.list);
+    }
+
+    [[nodiscard]] bool may_use_snapshot(const Transaction& one, std::size_t state) const {
+        const auto visible_end = order_.begin() + static_cast<std::ptrdiff_t>(state);
+        for (std::size_t other = 0; other < all_.size(); ++other) {
+            const bool visible = std::count(order_.begin(), visible_end, other) > 0;
+            if (!visible && must_see(one.call, all_[other].call)) return false;
+        }
+        for (std::size_t i = 0; i < one.steps.size(); ++i) {
+            const std::size_t key = slot(one.steps[i]);
+            if (!reads_from(one, i, state)) return false;
+            if (!one.steps[i].is_read && states_[state][key] != states_.back()[key]) return false;
+        }
+        return true;
+    }
+
+    [[nodiscard]] bool may_commit(const Transaction& one) const {
+        const auto any_state = [&](const auto& fits) {
+            for (std::size_t state = 0; state < states_.size(); ++state)
+                if (fits(state)) return true;
+            return false;
+        };
+        if (level_ >= Level::serializable) return may_use_snapshot(one, order_.size());
+        if (level_ != Level::read_committed)
+            return any_state([&](std::size_t state) { return may_use_snapshot(one, state); });
+        for (std::size_t i = 0; i < one.steps.size(); ++i) {
+            if (!any_state([&](std::size_t state) { return reads_from(one, i, state); }))
+                return false;
+        }
+        return true;
+    }
+
+    const std::vector<Transaction>& all_;
+    Level level_;
+    std::vector<std::size_t> order_{};
+    std::vector<Lists> states_{Lists{}}; // after each commit
+};
+
+} // namespace promtact::consistency::brute_force

@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// Checks a counter that clients add to and read.
+#pragma once
+
+#include <cstdint>
+#include <span>
+
+#include <promtact/consistency/report.hpp>
+
+namespace promtact::consistency {
+
+/// An add or a read.
+struct CounterOperation {
+    Call call{};
+    bool is_read = false;
+    std::int64_t value = 0; // what is added, which may be negative, or the result of an `ok` read
+};
+
+/// How check_counter() reads a history.
+struct CounterOptions {
+    std::int64_t initial = 0;
+};
+
+/// Takes operations in any order. A read must lie between the least and the greatest sum of the
+/// adds that may precede it. Anomalies: too-low, too-high, non-monotonic.
+/// Counts: those, and attempted, acknowledged and unread.
+Report check_counter(
+    std::span<const CounterOperation> operations, const CounterOptions& options = {},
+    const Names& names = {});
+
+} // namespace promtact::consistency

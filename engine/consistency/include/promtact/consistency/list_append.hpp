@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// Checks the isolation of transactions that append to lists and read them.
+// Sources: Kingsbury and Alvaro, Elle (VLDB 2020); Adya, Weak Consistency (1999); Cerone and
+// Gotsman, Analysing Snapshot Isolation (2016).
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string_view>
+#include <vector>
+
+#include <promtact/base/result.hpp>
+#include <promtact/consistency/report.hpp>
+
+namespace promtact::consistency {
+
+/// An append or a read. Lifetime: `list` outlives the check.
+struct Step {
+    bool is_read = false;
+    Value key = 0;
+    Value element = 0;             // of an append
+    std::span<const Value> list{}; // the result of a read; ignored unless the outcome is `ok`
+};
+
+/// Every list starts empty.
+struct Transaction {
+    Call call{};
+    std::vector<Step> steps{}; // in program order
+};
+
+/// `strong_session` adds the order of each client; `strong` and `strict` add real time.
+enum class Level : std::uint8_t {
+    read_committed,
+    snapshot_isolation,
+    strong_session_snapshot_isolation,
+    strong_snapshot_isolation,
+    serializable,
+    strong_session_serializable,
+    strict_serializable,
+};
+/// The name of each Level, by its value.
+inline constexpr std::array<std::string_view, 7> level_names{
+    "read-committed",
+    "snapshot-isolation",
+    "strong-session-snapshot-isolation",
+    "strong-snapshot-isolation",
+    "serializable",
+    "strong-session-serializable",
+    "strict-serializable"};
+/// Its entry in level_names.
+std::string_view to_string(Level level) noexcept;
+/// nullopt unless `name` is in level_names.
+std::optional<Level> level_from(std::string_view name) noexcept;
+
+/// What check_list_append() checks for.
+struct ListAppendOptions {
+    Level level = Level::strict_serializable;
+    /// Bounds the one search that is not linear: for snapshot isolation, that for an order of the
+    /// appends that nobody read.
+    std::uint64_t steps_max = 200'000'000;
+};
+
+/// Takes transactions in any order. Explanations call the transaction at index i "Ti".
+/// Errors: invalid_argument, if an element is appended twice to one key without failing.
+Result<Report> check_list_append(
+    std::span<const Transaction> transactions, const ListAppendOptions& options = {},
+    const Names& names = {});
+
+} // namespace promtact::consistency

@@ -1,0 +1,228 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// Sets, counters, queues and banks.
+#include <algorithm>
+#include <limits>
+#include <string>
+#include <vector>
+
+#include <gtest/gtest.h>
+
+#include <promtact/consistency/bank.hpp>
+#include <promtact/consistency/counter.hpp>
+#include <promtact/consistency/queue.hpp>
+#include <promtact/consistency/set.hpp>
+
+#include "brute_force_internal.hpp"
+
+namespace promtact::consistency {
+namespace invariants_test {
+
+using Values = std::vector<Value>;
+
+Call at(std::uint64_t begin, Outcome outcome = Outcome::ok) {
+    return {begin, outcome, 10 * begin, 10 * begin + 5};
+}
+
+Call random_call(brute_force::Dice& dice) {
+    const std::size_t luck = dice.below(6);
+    const std::uint64_t begin = dice.below(10);
+    const Outcome outcome = luck == 0 ? Outcome::fail : luck == 1 ? Outcome::info : Outcome::ok;
+    return {0, outcome, begin, begin + dice.below(4)};
+}
+
+bool precedes(const Call& first, const Call& second) {
+    return first.outcome == Outcome::ok && first.end < second.begin;
+}
+
+TEST(SetModel, CountsEachKindOfElement) {
+    const Values early{1};
+    const Values last{1, 2, 4, 5, 9, 9};
+    const std::vector<SetOperation> history{
+        {at(0), false, 1},
+        {at(1), false, 2},
+        {at(2), false, 3},
+        {at(3, Outcome::info), false, 4},
+        {at(4, Outcome::fail), false, 5},
+        {at(5), true, 0, early},
+        {at(6), true, 0, last},
+        {at(7), false, 6}};
+    const Report report = check_set(history);
+    EXPECT_EQ(
+        report.summary,
+        "1 lost, 1 unexpected, 1 failed-add, 1 duplicate, 1 stale; for example, client 2's add of "
+        "3 (operation 2) was acknowledged, but client 6's read (operation 6), the last one, lacks "
+        "it");
+    EXPECT_EQ(report.find("lost")->affected, std::vector<std::size_t>{2});
+    EXPECT_EQ(report.count("present"), 3U);
+    EXPECT_EQ(report.count("recovered"), 1U);
+    EXPECT_EQ(report.count("unread"), 1U);
+}
+
+TEST(SetModel, NeedsAFinalReadUnlessAllowed) {
+    const Values one{1};
+    std::vector<SetOperation> history{{at(0), false, 1}};
+    EXPECT_EQ(check_set(history, {.allow_unread = true}).verdict, Verdict::vacuous);
+    history.push_back({at(1), true, 0, {}});
+    history.push_back({at(2), true, 0, one});
+    EXPECT_EQ(check_set(history).verdict, Verdict::violation);
+    EXPECT_EQ(check_set(history, {.allow_stale = true}).verdict, Verdict::pass);
+    history.push_back({at(3), false, 2});
+    EXPECT_EQ(check_set(history, {.allow_stale = true}).verdict, Verdict::vacuous);
+    EXPECT_EQ(check_set(history, {true, true}).verdict, Verdict::pass);
+}
+
+/// Whether some instant of some add explains which reads have the element.
+bool has_instant(const std::vector<SetOperation>& all, Value element) {
+    const auto fits = [&](const SetOperation& one, std::uint64_t instant) {
+        if (one.call.outcome != Outcome::ok) return true;
+        if (!one.is_read) return one.element != element || instant <= one.call.end;
+        const bool has = std::ranges::count(one.elements, element) > 0;
+        return has ? instant <= one.call.end : one.call.begin <= instant;
+    };
+    for (std::uint64_t instant = 0; instant <= 20; ++instant) {
+        const bool added = std::ranges::any_of(all, [&](const SetOperation& one) {
+            return !one.is_read && one.element == element && one.call.outcome != Outcome::fail &&
+                   one.call.begin <= instant;
+        });
+        if ((added || instant == 20) &&
+            std::ranges::all_of(all, [&](const SetOperation& one) { return fits(one, instant); })) {
+            return true;
+        }
+    }
+    return false;
+}
+
+TEST(SetModel, AgreesWithBruteForce) {
+    const std::vector<Values> results{{}, {0}, {1}, {0, 1}, {1, 0}};
+    std::size_t passes = 0;
+    for (std::uint64_t seed = 0; seed < 5000; ++seed) {
+        brute_force::Dice dice(seed);
+        std::vector<SetOperation> history(2 + dice.below(5));
+        for (SetOperation& one : history) {
+            one = {random_call(dice), dice.below(2) == 0, static_cast<Value>(dice.below(2))};
+            one.elements = results[dice.below(results.size())];
+        }
+        const Verdict verdict = check_set(history).verdict;
+        ASSERT_EQ(verdict != Verdict::violation, has_instant(history, 0) && has_instant(history, 1))
+            << "seed " << seed;
+        passes += verdict == Verdict::pass ? 1 : 0;
+    }
+    EXPECT_GT(passes, 100U);
+}
+
+TEST(CounterModel, BoundsAreThoseOfEverySubsetOfTheAdds) {
+    for (std::uint64_t seed = 0; seed < 3000; ++seed) {
+        brute_force::Dice dice(seed);
+        std::vector<CounterOperation> history(4);
+        for (CounterOperation& one : history)
+            one = {random_call(dice), false, static_cast<Value>(dice.below(7)) - 2};
+        CounterOperation& read = history.back();
+        read.is_read = true;
+        read.call.outcome = Outcome::ok;
+        Values sums;
+        for (unsigned subset = 0; subset < 8; ++subset) {
+            Value sum = 1;
+            bool possible = true;
+            for (unsigned i = 0; i < 3; ++i) {
+                const Call& add = history[i].call;
+                const bool taken = (subset >> i & 1U) != 0;
+                possible &= taken ? add.outcome != Outcome::fail && !precedes(read.call, add)
+                                  : !precedes(add, read.call);
+                sum += taken ? history[i].value : 0;
+            }
+            if (possible) sums.push_back(sum);
+        }
+        const Report report = check_counter(history, {.initial = 1});
+        ASSERT_EQ(report.count("too-low") == 1, read.value < std::ranges::min(sums)) << seed;
+        ASSERT_EQ(report.count("too-high") == 1, read.value > std::ranges::max(sums)) << seed;
+    }
+}
+
+TEST(CounterModel, MayGoDownOnlyAfterANegativeAdd) {
+    std::vector<CounterOperation> history{
+        {at(0, Outcome::info), false, 1}, {at(2), true, 1}, {at(3), true, 0}};
+    EXPECT_NE(check_counter(history).find("non-monotonic"), nullptr);
+    history.push_back({at(1, Outcome::info), false, -1});
+    EXPECT_EQ(check_counter(history).verdict, Verdict::pass);
+}
+
+TEST(CounterModel, NeedsAReadAfterAnAddAndDoesNotOverflow) {
+    constexpr Value most = std::numeric_limits<Value>::max();
+    std::vector<CounterOperation> history{
+        {at(0), true, 0}, {at(1), false, most}, {at(2), false, most}};
+    EXPECT_EQ(check_counter(history).verdict, Verdict::vacuous);
+    history.push_back({at(3), true, -2});
+    EXPECT_TRUE(check_counter(history).summary.ends_with("allow only 18446744073709551614"));
+}
+
+TEST(QueueModel, AnElementIsLostOnceTheQueueRanEmpty) {
+    using enum QueueFunction;
+    const Values one{1};
+    std::vector<QueueOperation> history{
+        {at(0), enqueue, 1}, {at(1), enqueue, 2}, {at(2), dequeue, 0, one}};
+    EXPECT_EQ(check_queue(history).verdict, Verdict::vacuous);
+    EXPECT_EQ(check_queue(history, {.allow_unread = true}).verdict, Verdict::pass);
+    EXPECT_EQ(check_queue(history, {.drained = true}).count("lost"), 1U);
+    history.push_back({at(5), drain});
+    EXPECT_EQ(check_queue(history).find("lost")->affected, std::vector<std::size_t>{1});
+    history.push_back({at(6, Outcome::info), dequeue});
+    EXPECT_EQ(check_queue(history).count("lost"), 1U);
+    history.back().call = at(3, Outcome::info);
+    EXPECT_EQ(check_queue(history).verdict, Verdict::pass);
+    EXPECT_EQ(check_queue(history).count("unaccounted"), 1U);
+    history.push_back({at(4), enqueue, 3});
+    EXPECT_EQ(check_queue(history).count("lost"), 1U);
+    history.push_back({at(3, Outcome::info), drain});
+    EXPECT_EQ(check_queue(history).verdict, Verdict::vacuous);
+}
+
+TEST(QueueModel, EachDeliveryNeedsItsOwnEarlierEnqueue) {
+    using enum QueueFunction;
+    const auto draining = [](const Values& elements, const QueueOptions& options = {}) {
+        const std::vector<QueueOperation> history{
+            {at(0), enqueue, 1},
+            {at(1, Outcome::info), enqueue, 1},
+            {at(2, Outcome::fail), enqueue, 2},
+            {at(3), drain, 0, elements},
+            {at(4, Outcome::info), enqueue, 3}};
+        const Report report = check_queue(history, options);
+        return report.anomalies.empty() ? std::string(to_string(report.verdict))
+                                        : report.anomalies.front().type;
+    };
+    EXPECT_EQ(draining({1, 1}), "pass");
+    EXPECT_EQ(draining({1, 1, 1}), "duplicate");
+    EXPECT_EQ(draining({1, 1, 1}, {.allow_duplicate = true}), "pass");
+    EXPECT_EQ(draining({1, 2}), "failed-enqueue");
+    EXPECT_EQ(draining({1, 3}), "unexpected");
+}
+
+TEST(BankModel, ChecksEveryRead) {
+    const auto reading = [](const std::vector<Balance>& balances, const BankOptions& options = {}) {
+        const std::vector<BankOperation> history{
+            {at(0), true, {{0, 10}, {1, 0}}}, {at(1), false}, {at(2), true, balances}};
+        const Report report = check_bank(history, options);
+        return report.anomalies.empty() ? std::string(to_string(report.verdict))
+                                        : report.anomalies.front().type;
+    };
+    EXPECT_EQ(reading({{1, 3}, {0, 7}}), "pass");
+    EXPECT_EQ(reading({{1, 3}, {0, 7}}, {.total = 11}), "wrong-total");
+    EXPECT_EQ(reading({{0, 10}, {1, 0}}), "vacuous");
+    EXPECT_EQ(reading({{0, 10}, {1, 3}}), "wrong-total");
+    EXPECT_EQ(reading({{0, 10}}), "wrong-accounts");
+    EXPECT_EQ(reading({{0, 10}, {1, std::nullopt}}), "nil-balance");
+    EXPECT_EQ(reading({{0, 11}, {1, -1}}), "negative");
+    EXPECT_EQ(reading({{0, 11}, {1, -1}}, {.allow_negative = true}), "pass");
+}
+
+TEST(BankModel, NeedsAReadAfterATransferAndSomethingToCompare) {
+    std::vector<BankOperation> history{{at(1), true, {{0, 10}}}, {at(2), false}};
+    EXPECT_EQ(check_bank(history, {.total = 10}).verdict, Verdict::vacuous);
+    history.back().call = at(0);
+    EXPECT_EQ(check_bank(history, {.total = 10}).verdict, Verdict::pass);
+    EXPECT_EQ(check_bank(history).verdict, Verdict::vacuous);
+}
+
+} // namespace invariants_test
+} // namespace promtact::consistency

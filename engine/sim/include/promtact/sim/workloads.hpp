@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// The built-in workloads. A C++ node derives from ModelNode<SetModel, ...> or
+// ModelNode<ListAppendModel, ...>. A node in another language gets the JSON forms.
+#pragma once
+
+#include <any>
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include <promtact/base/json_reader.hpp>
+#include <promtact/base/result.hpp>
+#include <promtact/sim/workload_type.hpp>
+
+namespace promtact::sim {
+
+/// One set, initially empty. A read must return every element that was acknowledged before it.
+struct SetModel {
+    struct Input {
+        bool read = false;
+        std::int64_t element = 0; // of an add; unique in the run
+    };
+    struct Output {
+        std::vector<std::int64_t> elements{}; // of a read, in any order
+    };
+    static WorkloadType workload();
+};
+
+/// Transactions on lists, initially empty, checked at the workload's "consistency" level.
+struct ListAppendModel {
+    struct Step {
+        bool read = false;
+        std::int64_t key = 0;
+        std::int64_t element = 0; // of an append; unique in the run
+    };
+    struct Input {
+        std::vector<Step> steps{};
+    };
+    struct Output {
+        std::vector<std::vector<std::int64_t>> lists{}; // one for each read, in order
+    };
+    static WorkloadType workload();
+};
+
+/// For NodeOptions::workloads: the register, which is the default, then the two above.
+std::vector<WorkloadType> built_in_workloads();
+
+/// An operation in Jepsen's terms.
+struct JsonRequest {
+    std::string f{};     // "add", "read" or "txn"
+    std::string value{}; // JSON text: 7, null or [["append",1,7],["r",2,null]]
+};
+/// Requires: `input` is the Input of one of the models above
+JsonRequest to_json(const std::any& input);
+/// The Output for NodeBase::reply_with(). value: that of the reply; nullptr if it has none.
+/// Requires: as to_json(). Errors: format, saying what was expected
+Result<std::any> output_from_json(const std::any& input, const JsonValue* value);
+
+} // namespace promtact::sim

@@ -1,0 +1,208 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <csignal>
+#include <cstdlib>
+#include <cstring>
+#include <ctime>
+#include <utility>
+
+#include <fcntl.h>
+#include <poll.h>
+#include <unistd.h>
+
+#include <fmt/format.h>
+
+#include "child_internal.hpp"
+#include "host_inputs_internal.hpp"
+#include "wire_internal.hpp"
+
+namespace promtact::sim::program {
+namespace {
+
+using std::chrono::milliseconds;
+using std::chrono::steady_clock;
+
+constexpr std::size_t error_bytes_max = 64 << 10;
+constexpr milliseconds last_words_time{1000};
+
+std::vector<Child*>& all_children() {
+    static std::vector<Child*> all;
+    return all;
+}
+
+Result<void> open_pipe(UniqueFd& reader, UniqueFd& writer) {
+    std::array<int, 2> ends{};
+    if (::pipe2(ends.data(), O_CLOEXEC) != 0) return Error::from_errno(errno, "create a pipe");
+    reader = UniqueFd(ends[0]);
+    writer = UniqueFd(ends[1]);
+    return {};
+}
+
+/// Appends what can be read, and closes the descriptor at its end.
+void read_some(UniqueFd& from, std::string& text) {
+    std::array<char, 64 << 10> buffer; // as much as a pipe holds
+    const ssize_t got = ::read(from.get(), buffer.data(), buffer.size());
+    if (got > 0) text.append(buffer.data(), static_cast<std::size_t>(got));
+    if (got == 0 || (got < 0 && errno != EINTR)) from.reset();
+}
+
+/// Has the kernel send SIGKILL to the group once the pipe has no writer left. PR_SET_PDEATHSIG
+/// alone would spare what a wrapper such as `go run` has started.
+bool kill_on_hangup(int reader, int group) {
+    return ::fcntl(reader, F_SETOWN, -group) == 0 && ::fcntl(reader, F_SETSIG, SIGKILL) == 0 &&
+           ::fcntl(reader, F_SETFL, O_ASYNC) == 0;
+}
+
+std::string exit_text(int code) {
+    const bool signalled = code > 128 && code < 128 + NSIG;
+    if (!signalled) return fmt::format("exited with status {}", code);
+    return fmt::format("was killed by signal {} ({})", code - 128, ::strsignal(code - 128));
+}
+
+} // namespace
+
+Child::Child(std::uint64_t seconds) : owner_(::getpid()), limit_(seconds) {
+    all_children().push_back(this);
+}
+
+Child::~Child() {
+    end();
+    std::erase(all_children(), this);
+}
+
+Result<std::unique_ptr<Child>>
+Child::start(const std::vector<std::string>& argv, std::uint64_t seconds) {
+    auto child = std::make_unique<Child>(seconds);
+    UniqueFd output;
+    UniqueFd errors;
+    PROMTACT_TRY(open_pipe(child->input_reader_, child->input_));
+    PROMTACT_TRY(open_pipe(child->output_, output));
+    PROMTACT_TRY(open_pipe(child->error_output_, errors));
+    PROMTACT_TRY(open_pipe(child->lifeline_reader_, child->lifeline_));
+    if (::fcntl(child->input_.get(), F_SETFL, O_NONBLOCK) != 0)
+        return Error::from_errno(errno, "configure a pipe");
+    const int input = child->input_reader_.get();
+    const int lifeline = child->lifeline_reader_.get();
+    process::Options options{
+        .argv = argv, .out = output.get(), .err = errors.get(), .keep = {lifeline}};
+    options.before_exec = [input, lifeline] {
+        return ::dup2(input, STDIN_FILENO) >= 0 && kill_on_hangup(lifeline, ::getpid()) ? 0 : errno;
+    };
+    // Otherwise each Python process iterates over a set of strings in its own order.
+    if (std::getenv("PYTHONHASHSEED") == nullptr) options.environment = {"PYTHONHASHSEED=0"};
+    PROMTACT_TRY_ASSIGN(process::Process started, process::Process::start(options));
+    child->process_.emplace(std::move(started));
+    return child;
+}
+
+bool Child::usable() const {
+    return process_ && owner_ == ::getpid();
+}
+
+void Child::end() {
+    const OwnClockReads own;
+    if (process_ && !usable()) process_->release();
+    process_.reset();
+    lifeline_.reset();
+}
+
+bool Child::exchange(milliseconds time) {
+    if (!unsent_.empty()) {
+        const ssize_t sent = ::write(input_.get(), unsent_.data(), unsent_.size());
+        if (sent > 0) unsent_.erase(0, static_cast<std::size_t>(sent));
+    }
+    // stderr is polled after stdout, so whatever preceded an answer is seen with it.
+    std::array<pollfd, 3> ends{
+        {{output_.get(), POLLIN, 0},
+         {error_output_.get(), POLLIN, 0},
+         {unsent_.empty() ? -1 : input_.get(), POLLOUT, 0}}};
+    if (::poll(ends.data(), ends.size(), static_cast<int>(time.count())) <= 0) return false;
+    if (ends[0].revents != 0) read_some(output_, received_);
+    if (ends[1].revents != 0) read_some(error_output_, errors_);
+    if (errors_.size() > error_bytes_max) errors_.erase(0, errors_.size() - error_bytes_max);
+    return true;
+}
+
+Child::Reply Child::ask(std::string_view line) {
+    const OwnClockReads own;
+    errors_.clear();
+    unsent_.append(line).push_back('\n');
+    // Counted in slices, so that a stopped simulator (Ctrl-Z) does not blame the program.
+    constexpr milliseconds slice{100};
+    steady_clock::duration waited{};
+    for (std::size_t searched = 0;;) {
+        if (const std::size_t end = received_.find('\n', searched); end != std::string::npos) {
+            Reply reply{.text = received_.substr(0, end)};
+            received_.erase(0, end + 1);
+            return reply;
+        }
+        searched = received_.size();
+        if (searched > line_bytes_max) {
+            end();
+            return {Reply::Kind::ended, "wrote more than 16 MiB without a newline"};
+        }
+        if (!output_) return ended();
+        if (limit_.count() > 0 && waited >= limit_) return silent();
+        const auto before = steady_clock::now();
+        // What it has started may hold the pipes open.
+        if (!exchange(slice) && !process_->running() && !exchange({})) return ended();
+        waited += std::min<steady_clock::duration>(steady_clock::now() - before, 2 * slice);
+    }
+}
+
+void Child::collect_errors(milliseconds time) {
+    const auto deadline = steady_clock::now() + time;
+    unsent_.clear();
+    while (error_output_ && steady_clock::now() < deadline) {
+        exchange(milliseconds(10));
+        received_.clear();
+    }
+}
+
+Child::Reply Child::ended() {
+    collect_errors(last_words_time);
+    const auto exit = process_->wait(std::max<milliseconds>(limit_, last_words_time));
+    end();
+    return {Reply::Kind::ended, exit ? exit_text(exit->code) : "closed its standard output"};
+}
+
+Child::Reply Child::silent() {
+    std::string text = fmt::format(
+        "did not answer within {} s (--event-seconds){}", limit_.count(),
+        received_.empty() ? "" : ", apart from an unfinished line");
+    // Python then prints where it is.
+    static_cast<void>(process_->signal(SIGINT));
+    collect_errors(last_words_time);
+    end();
+    return {Reply::Kind::silent, std::move(text)};
+}
+
+void Child::dismiss() {
+    const OwnClockReads own;
+    input_.reset();
+    if (process_) collect_errors(last_words_time);
+    end();
+}
+
+void end_children() {
+    for (Child* child : all_children())
+        child->end();
+}
+
+std::chrono::nanoseconds children_cpu_time() {
+    const OwnClockReads own;
+    std::chrono::nanoseconds sum{};
+    for (const Child* child : all_children()) {
+        clockid_t clock{};
+        timespec time{};
+        if (child->usable() && ::clock_getcpuclockid(child->process_->pid(), &clock) == 0 &&
+            ::clock_gettime(clock, &time) == 0)
+            sum += std::chrono::seconds(time.tv_sec) + std::chrono::nanoseconds(time.tv_nsec);
+    }
+    return sum;
+}
+
+} // namespace promtact::sim::program

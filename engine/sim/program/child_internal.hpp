@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// One process of a node program, which answers each line with a line.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include <promtact/base/process.hpp>
+#include <promtact/base/result.hpp>
+#include <promtact/base/unique_fd.hpp>
+
+namespace promtact::sim::program {
+
+/// Belongs to the process that started it: after a fork the copy can only be destroyed. Its whole
+/// process group is killed when it is destroyed, or when its owner ends in any way. Main thread.
+class Child {
+  public:
+    struct Reply {
+        enum class Kind : std::uint8_t { line, ended, silent };
+        Kind kind = Kind::line;
+        std::string text{}; // the line, or what the program did instead: "exited with status 1"
+    };
+
+    /// seconds: how long it may take over one line; 0: no limit. Errors: of Process::start()
+    static Result<std::unique_ptr<Child>>
+    start(const std::vector<std::string>& argv, std::uint64_t seconds);
+    explicit Child(std::uint64_t seconds);
+    Child(const Child&) = delete;
+    Child& operator=(const Child&) = delete;
+    ~Child();
+
+    /// After any other reply than a line, the process is gone.
+    Reply ask(std::string_view line);
+    /// Ends it, after a moment in which it may finish what it is writing to stderr.
+    void dismiss();
+    /// What it wrote to stderr since the last call of ask() began; at most the last 64 KiB.
+    [[nodiscard]] const std::string& errors() const { return errors_; }
+    [[nodiscard]] bool usable() const;
+
+  private:
+    friend void end_children();
+    friend std::chrono::nanoseconds children_cpu_time();
+
+    /// Waits until the program reads, writes or ends. False if it does not within the time.
+    bool exchange(std::chrono::milliseconds time);
+    void collect_errors(std::chrono::milliseconds time);
+    Reply ended();
+    Reply silent();
+    void end();
+
+    int owner_;
+    std::chrono::seconds limit_;
+    std::optional<process::Process> process_{};
+    UniqueFd input_{};
+    UniqueFd input_reader_{}; // held, so that writing to a dead program raises no SIGPIPE
+    UniqueFd output_{};
+    UniqueFd error_output_{};
+    UniqueFd lifeline_reader_{};
+    UniqueFd lifeline_{};
+    std::string unsent_{};
+    std::string received_{};
+    std::string errors_{};
+};
+
+/// Kills and reaps all children of this process. Call it before _exit(), which leaves zombies.
+void end_children();
+/// Of those that are running; getrusage() counts the others.
+std::chrono::nanoseconds children_cpu_time();
+
+} // namespace promtact::sim::program

@@ -1,0 +1,270 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// The sim::Node that passes its events to a process and carries out the effects in the answer.
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include <promtact/harness/word.hpp>
+#include <promtact/sim/workloads.hpp>
+
+#include "run_internal.hpp"
+
+namespace promtact::sim::program {
+namespace {
+
+struct JsonMessage {
+    std::string body{};
+    [[nodiscard]] std::string describe() const { return body; }
+};
+
+/// An "agree" effect.
+struct Claim {
+    std::string property{};
+    std::string key{};
+    std::string value{};
+};
+
+std::string number_or_null(std::optional<std::uint64_t> number) {
+    return number ? std::to_string(*number) : "null";
+}
+
+std::string workload_name(const Scenario& scenario) {
+    const bool named = scenario.workload && !scenario.workload->type.empty();
+    return named ? scenario.workload->type : "register";
+}
+
+std::string model_fields(const std::any& input) {
+    const JsonRequest request = to_json(input);
+    return fmt::format(R"("f":"{}","value":{})", request.f, request.value);
+}
+
+std::string register_fields(const Request& request) {
+    const char* name = "delete";
+    if (request.command == Command::read) name = "read";
+    if (request.command == Command::write) name = "write";
+    if (request.command == Command::compare_and_set) name = "cas";
+    std::string fields = fmt::format(R"("f":"{}","key":{})", name, request.key);
+    if (request.command == Command::write || request.command == Command::compare_and_set)
+        fields += fmt::format(R"(,"value":{})", request.value);
+    if (request.command == Command::compare_and_set)
+        fields += R"(,"expected":)" + number_or_null(request.expected);
+    return fields;
+}
+
+class ProgramNode final : public Node<JsonMessage> {
+  public:
+    // The program is shared with the protocol.
+    explicit ProgramNode(const std::shared_ptr<Program>& program)
+        : run_(*program->current), incarnation_(run_.begin(id())) {}
+    ~ProgramNode() override { run_.end(incarnation_); }
+
+    void on_start() override;
+    void on_message(NodeId from, const JsonMessage& message) override {
+        handle("message", fmt::format(R"("from":{},"body":{})", from.value(), message.body));
+    }
+    void on_timer(std::uint64_t timer) override {
+        handle("timer", fmt::format(R"("timer":{})", timer));
+    }
+    void on_request(const Request& request) override;
+    [[nodiscard]] std::string describe() const override { return state_; }
+
+    [[nodiscard]] const Incarnation& incarnation() const { return incarnation_; }
+    [[nodiscard]] const std::vector<Claim>& claims() const { return claims_; }
+
+  private:
+    void handle(std::string_view event, const std::string& fields);
+    /// These return what is wrong with the effect; empty: nothing.
+    std::string apply(const Effect& effect);
+    std::string apply_reply(const Effect& effect);
+    std::string apply_to_files(const Effect& effect);
+    std::string apply_to_properties(const Effect& effect);
+
+    Run& run_;
+    Incarnation& incarnation_;
+    std::string state_{};
+    std::vector<Claim> claims_{};
+};
+
+void ProgramNode::on_start() {
+    std::string settings;
+    for (const auto& [name, value] : run_.scenario().settings) {
+        if (std::ranges::count(run_.hello().settings, name, &SettingRange::name) == 0) continue;
+        settings += fmt::format("{}{}:{}", settings.empty() ? "" : ",", json_string(name), value);
+    }
+    std::string contents;
+    for (const std::string& name : files().list()) {
+        contents += fmt::format(
+            R"({}{}:"{}")", contents.empty() ? "" : ",", json_string(name),
+            to_base64(files().read(name).value_or("")));
+    }
+    constexpr std::uint64_t seed_max = (std::uint64_t{1} << 53) - 1; // exact as a double
+    handle(
+        "start",
+        fmt::format(
+            R"("node":{},"nodes":{},"seed":{},"workload":"{}","settings":{{{}}},"files":{{{}}})",
+            id().value(), cluster_size(), random(0, seed_max), workload_name(run_.scenario()),
+            settings, contents));
+}
+
+void ProgramNode::on_request(const Request& request) {
+    run_.requests[request.id] = request;
+    const std::any* input = input_of(request);
+    handle(
+        "request", fmt::format(
+                       R"("request":{},"client":{},{})", request.id, request.client,
+                       input == nullptr ? register_fields(request) : model_fields(*input)));
+}
+
+void ProgramNode::handle(std::string_view event, const std::string& fields) {
+    Answer answer =
+        run_.ask(incarnation_, fmt::format(R"("event":"{}","now":{},{})", event, now(), fields));
+    for (std::size_t i = 0; i < answer.effects.size(); ++i) {
+        const std::string problem = apply(answer.effects[i]);
+        if (!problem.empty())
+            return run_.refuse_answer(incarnation_, fmt::format("effect {}: {}", i + 1, problem));
+    }
+    if (answer.state) state_ = *std::move(answer.state);
+}
+
+std::string ProgramNode::apply(const Effect& effect) {
+    if (effect.kind >= EffectKind::check) return apply_to_properties(effect);
+    if (effect.kind >= EffectKind::write) return apply_to_files(effect);
+    if (effect.kind >= EffectKind::reply) return apply_reply(effect);
+    if (effect.kind == EffectKind::send) {
+        if (effect.subject > cluster_size())
+            return fmt::format("there is no node {} among {}", effect.subject, cluster_size());
+        send(NodeId(static_cast<std::uint32_t>(effect.subject)), {effect.text});
+    }
+    if (effect.kind == EffectKind::broadcast) broadcast({effect.text});
+    if (effect.kind == EffectKind::set_timer) set_timer(effect.subject, effect.amount);
+    if (effect.kind == EffectKind::cancel_timer) cancel_timer(effect.subject);
+    return {};
+}
+
+std::string ProgramNode::apply_reply(const Effect& effect) {
+    const auto known = run_.requests.find(effect.subject);
+    if (known == run_.requests.end())
+        return fmt::format("no node has received a request {}", effect.subject);
+    const Request& request = known->second;
+    const JsonValue& value = effect.value;
+    if (effect.kind == EffectKind::reject) {
+        reject(request);
+    } else if (effect.kind == EffectKind::reply_unknown) {
+        reply_unknown(request);
+    } else if (const std::any* input = input_of(request)) {
+        Result<std::any> output = output_from_json(*input, &value);
+        if (!output) return harness::printable(output.error().context);
+        reply_with(request, *std::move(output));
+    } else if (request.command == Command::compare_and_set) {
+        if (value.kind != JsonKind::boolean) return R"(the "value" of a cas must be true or false)";
+        reply_cas(request, value.truth);
+    } else if (request.command != Command::read || value.kind == JsonKind::null) {
+        reply(request);
+    } else {
+        if (value.kind != JsonKind::integer || value.negative)
+            return R"(the "value" of a read must be an unsigned integer or null)";
+        reply(request, value.integer);
+    }
+    return {};
+}
+
+std::string ProgramNode::apply_to_files(const Effect& effect) {
+    using enum EffectKind;
+    const EffectKind kind = effect.kind;
+    const std::string& name = effect.name;
+    const bool needs_file =
+        kind == truncate || kind == sync || kind == rename || kind == remove || kind == sync_async;
+    if (needs_file && !std::ranges::binary_search(files().list(), name))
+        return "there is no file " + harness::shown(name);
+    const auto done = [this, token = effect.subject] {
+        handle("disk", fmt::format(R"("token":{})", token));
+    };
+    if (kind == write) files().write(name, effect.text);
+    if (kind == append) files().append(name, effect.text);
+    if (kind == truncate) files().truncate(name, effect.amount);
+    if (kind == sync) files().sync(name);
+    if (kind == rename) files().rename(name, effect.text);
+    if (kind == remove) files().remove(name);
+    if (kind == sync_directory) files().sync_directory();
+    if (kind == EffectKind::write_async) Node::write_async(name, effect.amount, effect.text, done);
+    if (kind == EffectKind::append_async) Node::append_async(name, effect.text, done);
+    if (kind == EffectKind::sync_async) Node::sync_async(name, done);
+    if (kind == EffectKind::sync_directory_async) Node::sync_directory_async(done);
+    return {};
+}
+
+std::string ProgramNode::apply_to_properties(const Effect& effect) {
+    const Hello& hello = run_.hello();
+    const auto undeclared = [&effect](std::string_view list) {
+        return fmt::format(
+            R"({} is not among the "{}" in the answer to hello)", harness::shown(effect.name),
+            list);
+    };
+    if (effect.kind == EffectKind::check) {
+        check(effect.holds, effect.name);
+    } else if (effect.kind == EffectKind::agree) {
+        if (std::ranges::count(hello.invariants, effect.name) == 0) return undeclared("invariants");
+        ++run_.claims[effect.name];
+        claims_.push_back({effect.name, effect.text, compact_json(effect.value, KeyOrder::sorted)});
+    } else if (effect.kind == EffectKind::reach) {
+        if (std::ranges::count(hello.goals, effect.name) == 0) return undeclared("goals");
+        reach(effect.name);
+    } else {
+        set_leader_term(effect.holds ? std::optional(effect.amount) : std::nullopt);
+    }
+    return {};
+}
+
+/// The invariant that each key has one value, on all nodes and throughout the run.
+class Agreement {
+  public:
+    explicit Agreement(std::string property) : property_(std::move(property)) {}
+
+    Holds operator()(const std::vector<const ProgramNode*>& nodes) {
+        for (const ProgramNode* node : nodes) {
+            const std::vector<Claim>& claims = node->claims();
+            for (std::size_t& next = seen_[&node->incarnation()]; next < claims.size(); ++next)
+                if (claims[next].property == property_) add(node->id(), claims[next]);
+        }
+        return conflict_;
+    }
+
+  private:
+    struct First {
+        NodeId node{};
+        std::string value{};
+    };
+
+    void add(NodeId node, const Claim& claim) {
+        const First& first = values_.try_emplace(claim.key, First{node, claim.value}).first->second;
+        if (first.value == claim.value || !conflict_.empty()) return;
+        conflict_ = fmt::format(
+            "for key {}, node {} has {} and node {} has {}", claim.key, first.node.value(),
+            first.value, node.value(), claim.value);
+    }
+
+    std::string property_;
+    std::map<const Incarnation*, std::size_t> seen_{}; // how many of its claims; never iterated
+    std::map<std::string, First> values_{};            // by key
+    std::string conflict_{};
+};
+
+} // namespace
+
+// The program is shared with the protocol.
+Protocol node_protocol_of(const std::shared_ptr<Program>& program) {
+    const Hello& hello = program->hello;
+    NodeOptions<ProgramNode> options{
+        .answer_within = hello.answer_within,
+        .goals = hello.goals,
+        .settings = hello.settings,
+        .workloads = built_in_workloads()};
+    for (const std::string& name : hello.invariants)
+        options.invariants.push_back({name, Agreement(name)});
+    return node_protocol(std::string(name_prefix) + hello.name, options, program);
+}
+
+} // namespace promtact::sim::program

@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// A node program as a protocol of the simulator: docs/NODE_PROTOCOL.md.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include <promtact/base/result.hpp>
+#include <promtact/sim/recording.hpp>
+#include <promtact/sim/session.hpp>
+
+namespace promtact::sim::program {
+
+struct Options {
+    std::vector<std::string> argv{};
+    std::uint64_t event_seconds = 10;
+    bool fresh_processes = false;
+    bool show_stderr = false;
+};
+
+/// Begins the protocol's name, so that a saved case never runs a built-in protocol instead.
+inline constexpr std::string_view name_prefix = "program.";
+/// The property of a run in which the program crashed, broke the protocol or was not deterministic.
+inline constexpr std::string_view failure_property = "node program";
+inline constexpr std::string_view nondeterminism_key = "nondeterminism";
+
+/// Runs the program once, to learn its name and properties. Errors: it cannot be started, or does
+/// not answer as it must
+Result<Protocol> protocol_of(const Options& options);
+
+/// Why such a failure is not shrunk; empty if it is.
+std::string_view why_not_shrunk(const Outcome& outcome);
+
+} // namespace promtact::sim::program

@@ -1,0 +1,342 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright the Promtact authors
+"""Node programs under the real commands. Usage: program_test.py PROMTACT [TEST...]"""
+import json
+import os
+import pathlib
+import re
+import signal
+import subprocess
+import sys
+import tempfile
+import textwrap
+import time
+import unittest
+
+PAGE = (pathlib.Path(__file__).resolve().parents[3] / "docs/NODE_PROTOCOL.md").read_text()
+PROMTACT = pathlib.Path(sys.argv.pop(1)).resolve()
+NODE = "-- python3 -S node.py"
+RING = """
+def on_start(self):
+    self.send(self.id % self.cluster_size + 1, 1)
+def on_message(self, sender, count):
+    self.check(count > 0, "counts are positive")
+    self.received(count)
+    if count < 20:
+        self.send(self.id % self.cluster_size + 1, count + 1)
+"""
+
+
+class Project(unittest.TestCase):
+    def setUp(self):
+        folder = tempfile.TemporaryDirectory()
+        self.addCleanup(folder.cleanup)
+        os.chdir(folder.name)
+        os.mkdir("bin")
+        os.symlink(PROMTACT, "bin/promtact")
+        os.symlink(sys.executable, "bin/python3")
+        self.environment = {**os.environ, "PATH": f"{folder.name}/bin:{os.environ['PATH']}"}
+
+    def shell(self, command, code=0):
+        done = subprocess.run(command, shell=True, text=True, env=self.environment,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+        self.assertEqual(done.returncode, code, f"{command}\n{done.stdout}")
+        return done.stdout
+
+    def node(self, methods, options="", top="", **scenario):
+        """Writes node.py, with a class of these methods, and s.json."""
+        if not os.path.exists("promtact_node.py"):
+            self.shell("promtact new p --template python && mv p/promtact_node.py .")
+        pathlib.Path("node.py").write_text(
+            f"import json, os, signal, sys, time\nfrom promtact_node import *\n{top}\n"
+            f"class N(Node):\n{textwrap.indent(textwrap.dedent(methods), '    ')}\n"
+            f"run(N, 'n', {options})\n")
+        pathlib.Path("s.json").write_text(
+            json.dumps({"seed": 1, "nodes": 2, "steps": 20, **scenario}))
+
+    def ring(self, received, top="", **scenario):
+        self.node(f"{RING}def received(self, count):\n    {received}", top=top, **scenario)
+
+    def simulate(self, code, flags=""):
+        return self.shell(f"promtact simulate -c s.json {flags} {NODE}", code)
+
+    def sweep(self, code, flags="", seeds=4):
+        return self.shell(f"promtact sweep -c s.json --jobs 1 --seeds {seeds} {flags} {NODE}", code)
+
+    def printed(self, label, output):
+        return re.findall(f"^{label}: +(.*)$", output, re.MULTILINE)[-1]
+
+    def expect(self, output, *parts):
+        for part in parts:
+            self.assertIn(part, output)
+
+
+class Page(Project):
+    def test_its_commands_work(self):
+        output = ""
+        for line in re.search("```sh\n(.*?)```", PAGE, re.DOTALL)[1].splitlines():
+            if line.startswith("cd "):
+                os.chdir(line[3:])
+                continue
+            line = line.replace(" sweep ", " sweep --jobs 1 --shrink-runs 0 ")
+            output += self.shell(line, int(line.partition("# exit ")[2] or 0))
+        self.expect(output, "lost an unsynced rename", "the same, event by event", "1 of 1 cases")
+        self.expect(pathlib.Path("bug.html").read_text(), "linearizable", "-- python3 node.py")
+
+
+class Commands(Project):
+    def test_printed_commands_work_and_a_case_never_runs_a_program_by_itself(self):
+        self.ring("self.check(count < 5, 'counts are small')")
+        self.shell("mv node.py \"it's -- a node.py\"")
+        node = "-- python3 -S \"it's -- a node.py\""
+        swept = self.shell(f"promtact sweep -c s.json --jobs 1 --corpus 'a -- b' {node}", 1)
+        self.expect(self.shell(self.printed("again", swept)), "the same, event by event")
+        self.shell(self.printed("view", swept) + " && rm failure.html")
+        self.expect(self.shell(f"promtact regress 'a -- b' {node}", 1), "counts are small")
+        simulated = self.shell(f"promtact simulate -c s.json {node}", 1)
+        self.shell(self.printed("view", simulated) + "; rm failure.html")
+        self.shell(self.printed("again", self.shell(self.printed("shrink", simulated))))
+
+        self.assertNotIn("node.py", pathlib.Path("shrunk.json").read_text())
+        for command in ("replay", "shrink --out o.json", "regress", "replay --"):
+            self.expect(self.shell(f"promtact {command} shrunk.json", 2), "is a node program")
+        other = """-- sh -c 'read l; echo "{\\"name\\":\\"other\\"}"'"""
+        self.expect(self.shell(f"promtact replay shrunk.json {other}", 2), "program.other")
+        self.expect(self.shell("promtact sweep -c p/scenario.json", 2), "is a node program")
+
+    def test_a_program_that_cannot_start_is_refused(self):
+        self.ring("pass", top="import missing_module")
+        self.expect(self.simulate(2), "exited with status 1", "hello", "No module named")
+        self.expect(self.shell("promtact sweep -c s.json -- ./absent", 2), "cannot be run")
+        self.expect(self.simulate(2, "--protocol paxos"), "exclude each other")
+        self.expect(self.shell("promtact simulate -c s.json --show-stderr", 2), "need -- COMMAND")
+
+    def test_logs_are_shown_once_on_request(self):
+        self.ring("print('got', count, '\\x1b')")
+        self.assertNotIn("got 3", self.simulate(0))
+        self.assertEqual(self.simulate(0, "--show-stderr").count("node 2: got 3 \\x1"), 1)
+
+    def test_large_lines_pass_in_both_directions(self):
+        self.node("""
+            def on_start(self):
+                self.send(1, "x" * 300000)
+            def on_message(self, sender, text):
+                print(text)
+                self.check(text == "x" * 300000, "intact")""")
+        self.simulate(0)
+
+
+class Errors(Project):
+    def test_a_crash_is_shrunk_and_replayed_with_its_stderr(self):
+        self.ring("assert count < 4, f'count {count} in process {os.getpid()}'", nodes=3)
+        output = self.sweep(1, "--corpus found")
+        self.expect(output, "verdict   error", "exited with status 1", '"body":4}', "shrunk:",
+                    "stderr: AssertionError: count 4")
+        self.expect(self.shell(self.printed("again", output)), "the same, event by event")
+        self.shell(f"promtact regress found {NODE}", 1)
+        self.ring("pass", nodes=3)
+        self.shell(f"promtact regress found {NODE}")
+
+    def test_each_breach_names_the_node_and_the_event(self):
+        for breach, cause in (
+                ("os.kill(os.getpid(), signal.SIGKILL)", "was killed by signal 9"),
+                ("os._exit(0)", "exited with status 0"),
+                ("os.write(OUT, b'debug\\n')", "not an answer"),
+                ("os.write(OUT, b'{\"seq\": 1}\\n')", "must be 4"),
+                ("os.write(OUT, b'x' * (17 << 20))", "16 MiB"),
+                ("self._emit(do='snd')", 'did you mean "send"'),
+                ("self.send(3, 1)", "effect 2: there is no node 3"),
+                ("self.files.sync('f')", 'there is no file "f"'),
+                ("self.reply(9)", "no node has received a request 9"),
+                ("self.reach('g')", 'not among the "goals"'),
+                ("self.agree('i', 1, 1)", 'not among the "invariants"')):
+            with self.subTest(breach):
+                self.ring(f"if (self.id, count) == (2, 3): print('last words'); {breach}",
+                          top="OUT = os.dup(1)")
+                self.expect(self.simulate(1), "verdict   error", "node 2 ", '"from":1,"body":3}',
+                            cause, "stderr: last words")
+
+    def test_a_hang_is_stuck(self):
+        # A shell starts at once, so the limit can be short.
+        self.ring("pass", nodes=1)
+        script = """read l; echo '{"name":"n"}'; read l; echo looping >&2; read l"""
+        pathlib.Path("hang.sh").write_text(script)
+        output = self.shell("promtact sweep -c s.json --seeds 1 --twin-every 0 --event-seconds 3 "
+                            "-- sh hang.sh", 1)
+        self.expect(output, "verdict   stuck", "node 1 did not answer within 3 s",
+                    '"event":"start"', "stderr: looping", "not shrunk", "--event-seconds 3 -- sh")
+
+    def test_no_process_outlives_the_command(self):
+        def is_running(pid):
+            try:
+                return pathlib.Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2][1] != "Z"
+            except (FileNotFoundError, ProcessLookupError):
+                return False
+
+        def wait_until(condition):
+            deadline = time.monotonic() + 120
+            while not condition():
+                self.assertLess(time.monotonic(), deadline)
+                time.sleep(0.01)
+
+        pathlib.Path("wrap.sh").write_text(
+            "sleep 999 </dev/null >/dev/null 2>&1 & echo $! $$ >>pids; python3 -S node.py")
+        for ending in (None, signal.SIGKILL):
+            self.ring("open('hangs', 'w'); time.sleep(999)" if ending else "pass")
+            command = "promtact sweep -c s.json --seeds 2 --jobs 2 --event-seconds 0 -- sh wrap.sh"
+            sweep = subprocess.Popen(command.split(), env=self.environment)
+            if ending:
+                wait_until(lambda: os.path.exists("hangs"))
+                sweep.send_signal(ending)
+            self.assertEqual(sweep.wait(), -ending if ending else 0)
+            pids = pathlib.Path("pids").read_text().split()
+            self.assertGreater(len(pids), 4)
+            wait_until(lambda: not any(map(is_running, pids)))
+
+
+class Determinism(Project):
+    RESTART = [{"type": "restart", "nodes": [1], "start": 10}]
+
+    def test_inputs_from_the_host_are_found(self):
+        for value in ("time.time_ns()", "os.urandom(8).hex()", "os.getpid()"):
+            with self.subTest(value):
+                self.ring(f"self.files.write('f', str({value}).encode())")
+                self.expect(self.simulate(1), "verdict   error", "is not deterministic", '"body":1')
+        self.ring("self.send(1, 20 + os.urandom(1)[0]) if count < 20 else None")
+        self.expect(self.sweep(1), "is not deterministic", "not shrunk")
+
+    def test_seeded_randomness_and_sets_of_strings_are_deterministic(self):
+        self.ring("self.files.write('f', str((self.random.random(), set('abcdefg'))).encode())",
+                  faults=self.RESTART)
+        self.expect(self.sweep(0), "1 run twice")
+
+    def test_a_leak_is_an_error_that_its_printed_command_repeats(self):
+        self.ring("SEEN.append(count); self.files.write('f', bytes(len(SEEN)))", top="SEEN = []")
+        output = self.sweep(1)
+        self.expect(output, "node 1 is not deterministic", "reused process")
+        self.expect(self.shell(self.printed("again", output), 1), "is not deterministic")
+        self.sweep(0, "--fresh-processes", seeds=2)
+
+    def test_a_leak_that_shows_only_in_other_runs_is_found(self):
+        self.node("""
+            def on_start(self):
+                SEEDS.add(self.random.random())
+                self.check(True, "it starts")
+            def describe(self):
+                return str(len(SEEDS) > 1)""", top="SEEDS = set()", nodes=1)
+        self.expect(self.sweep(1, "--twin-every 0"), "in a reused and in a new process")
+
+    def test_neither_memory_nor_a_real_file_stands_in_for_the_disk(self):
+        node = """
+            def on_start(self):
+                self.values = %s
+            def on_request(self, request):
+                if request.f == "write":
+                    self.values[str(request.key)] = request.value
+                    open("real", "w").write(json.dumps(self.values))
+                self.reply(request.id, self.values.get(str(request.key)))"""
+        for values in ("KEPT", "json.load(open('real'))"):
+            with self.subTest(values):
+                pathlib.Path("real").write_text("{}")
+                self.node(node % values, top="KEPT = {}", nodes=1, steps=40, faults=self.RESTART,
+                          workload={"clients": 2, "keys": 4, "compareAndSets": 0})
+                self.expect(self.sweep(1), "is not deterministic")
+
+
+class Features(Project):
+    def test_agreement_is_checked_across_nodes_and_restarts(self):
+        node = "def on_start(self):\n    %s"
+        restart = [{"type": "restart", "nodes": [1], "start": 5}]
+        for claim, code, text in (
+                ("self.agree('one value', 7, {'a': 1, 'b': 2} if self.id == 1 else "
+                 "{'b': 2, 'a': 1})", 0, "verdict   pass"),
+                ("self.agree('one value', 7, self.id)", 1, "verdict   fail"),
+                ("self.agree('one value', self.id, self.now)", 1, "verdict   fail"),
+                ("pass", 1, "verdict   vacuous")):
+            with self.subTest(claim):
+                self.node(node % claim, "invariants=['one value']", faults=restart)
+                self.expect(self.simulate(code), text, "one value")
+
+    def test_goals_settings_timers_and_leader_faults(self):
+        self.node("""
+            def on_start(self):
+                self.began = self.now
+                self.set_timer(1, self.settings["wait"])
+                self.set_timer(2, 1)
+                self.cancel_timer(2)
+                self.set_leader_term(1 if self.id == 2 else None)
+            def on_timer(self, timer):
+                self.check((timer, self.now - self.began) == (1, 3), "timers are exact")
+                if (self.id, self.began) == (2, 8):
+                    self.reach("the leader restarts")""",
+                  "goals=['the leader restarts'], settings={'wait': (1, 5)}", settings={"wait": 3},
+                  faults=[{"type": "restart", "nodes": ["leader"], "start": 8}])
+        self.expect(self.sweep(0), "the leader restarts: reached 4 times")
+
+    def test_the_helpers_files_are_those_of_the_simulator(self):
+        self.node("""
+            def on_start(self):
+                files = self.files
+                if self.now == 1:
+                    files.save("a", bytes(range(256)))
+                    files.append("a", b"cut")
+                    files.truncate("a", 257)
+                    files.write("gone", b"")
+                    files.remove("gone")
+                    files.write_async("a", 259, b"!", lambda: files.sync_async("a", self.synced))
+                else:
+                    self.synced()
+            def synced(self):
+                self.files.sync_directory_async(lambda: None)
+                found = [(name, self.files.read(name)) for name in self.files.names()]
+                self.check(found == [("a", bytes(range(256)) + b"c\\0\\0!")], "files are kept")""",
+                  nodes=1, steps=30, faults=[{"type": "restart", "nodes": [1], "start": 20}])
+        self.sweep(0)
+
+    def test_all_register_operations_are_checked(self):
+        node = """
+            def on_start(self):
+                self.values = {}
+            def on_request(self, request):
+                old = self.values.get(request.key)
+                swaps = request.f == "cas" and %s
+                if swaps or request.f in ("write", "delete"):
+                    self.values[request.key] = request.value
+                if request.id %% 7 == 0:
+                    return self.reply_unknown(request.id)
+                self.reply(request.id, swaps if request.f == "cas" else old)"""
+        scenario = {"nodes": 1, "steps": 100, "workload": {"keys": 2, "deletes": 100000}}
+        self.node(node % "old == request.expected", **scenario)
+        self.sweep(0)
+        self.node(node % "True", **scenario)
+        self.expect(self.sweep(1, "--shrink-runs 0"), "not linearizable")
+
+    def test_set_and_list_append_pass_on_one_copy_and_fail_on_two(self):
+        self.node("""
+            def on_start(self):
+                self.elements, self.lists = [], {}
+            def on_request(self, request):
+                if self.workload == "set":
+                    if request.f == "add":
+                        self.elements.append(request.value)
+                    return self.reply(request.id, self.elements)
+                for step in request.value:
+                    if step[0] == "append":
+                        self.lists.setdefault(step[1], []).append(step[2])
+                    else:
+                        step[2] = list(self.lists.get(step[1], []))
+                self.reply(request.id, request.value)""")
+        for workload in ("set", "list-append"):
+            for nodes, code, verdict in ((1, 0, "verdict   pass"), (2, 1, "verdict   fail")):
+                with self.subTest(workload=workload, nodes=nodes):
+                    pathlib.Path("s.json").write_text(json.dumps(
+                        {"seed": 1, "nodes": nodes, "steps": 40, "workload": {"type": workload}}))
+                    output = self.sweep(code, "--shrink-runs 100", seeds=2)
+                    self.expect(output, verdict, "shrunk:" if code else "")
+        self.node("def on_request(self, request):\n    self.reply(request.id, 'text')",
+                  workload={"type": "list-append"})
+        self.expect(self.simulate(1), "malformed answer: effect 1", '"f":"txn"')
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,283 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <algorithm>
+#include <cstdio>
+#include <utility>
+
+#include <unistd.h>
+
+#include <fmt/format.h>
+
+#include <promtact/base/error_text.hpp>
+#include <promtact/base/text.hpp>
+#include <promtact/harness/word.hpp>
+
+#include "run_internal.hpp"
+#include "step_watch_internal.hpp"
+
+namespace promtact::sim::program {
+namespace {
+
+using ReplyKind = Child::Reply::Kind;
+
+/// Processes of crashed nodes that a run keeps for the next one. Any more are ended.
+constexpr std::size_t spare_processes_max = 32;
+constexpr std::size_t transcript_bytes_max = std::size_t{256} << 20;
+/// A new process has no past that could falsify its run, so its audit is only an early warning.
+constexpr std::size_t new_process_events_audited = 1000;
+constexpr std::uint64_t events_per_process_start = 1000; // at about the same cost
+constexpr std::uint64_t audit_share = 8;                 // audits cost 1/8 of the runs
+
+std::string excerpt(std::string_view text, std::size_t from = 0) {
+    constexpr std::size_t most = 300;
+    return (from > 0 ? "..." : "") + harness::printable(text.substr(from, most)) +
+           (text.size() - from > most ? "..." : "");
+}
+
+std::vector<std::string_view> lines_of(std::string_view text) {
+    std::vector<std::string_view> lines;
+    while (!text.empty()) {
+        const std::string_view line = text.substr(0, text.find('\n'));
+        text.remove_prefix(std::min(text.size(), line.size() + 1));
+        if (!strings::trimmed(line).empty()) lines.push_back(line);
+    }
+    return lines;
+}
+
+/// Go names the cause first and Python last, so both ends are kept.
+std::string stderr_text(std::string_view errors) {
+    constexpr std::size_t head = 6;
+    constexpr std::size_t tail = 12;
+    const std::vector<std::string_view> lines = lines_of(errors);
+    std::string text;
+    for (std::size_t i = 0; i < lines.size(); ++i) {
+        std::string line(lines[i].substr(0, 160));
+        std::ranges::replace(line, '\t', ' ');
+        if (i < head || i + tail >= lines.size()) {
+            text += "\n  stderr: " + harness::printable(line);
+        } else if (i == head) {
+            text += fmt::format("\n  stderr: ({} more lines)", lines.size() - head - tail);
+        }
+    }
+    return text;
+}
+
+/// The line that tells one crash from another.
+std::string_view cause_of(std::string_view errors) {
+    const std::vector<std::string_view> lines = lines_of(errors);
+    const auto headline = std::ranges::find_if(lines, [](std::string_view line) {
+        return line.starts_with("panic: ") || line.starts_with("fatal error: ") ||
+               line.starts_with("Exception in thread ");
+    });
+    if (headline != lines.end()) return *headline;
+    return lines.empty() ? "" : lines.back();
+}
+
+/// Without numbers and addresses, which change while a case is shrunk.
+std::string key_of(std::string_view text) {
+    std::string key;
+    bool in_number = false;
+    for (const char c : text.substr(0, 200)) {
+        in_number = (c >= '0' && c <= '9') || (in_number && (c == 'x' || (c >= 'a' && c <= 'f')));
+        if (!in_number) key += c;
+    }
+    return harness::printable(key);
+}
+
+/// "exited with status 1", and the like, with what the user needs to know about it.
+std::string no_answer_text(const Child::Reply& reply, std::string_view event, const Child& child) {
+    return fmt::format(
+        "{}\n  event:  {}{}{}", reply.text, excerpt(event),
+        reply.kind == ReplyKind::silent ? "\n  hint:   flush stdout after each answer" : "",
+        stderr_text(child.errors()));
+}
+
+/// Ends the process.
+std::string
+bad_answer_text(const Incarnation::Exchange& exchange, const std::string& problem, Child& child) {
+    const bool stray = !strings::trimmed(exchange.reply.text).starts_with('{');
+    child.dismiss();
+    return fmt::format(
+        "{}\n  event:  {}\n  output: {}{}",
+        stray ? "wrote a line that is not an answer; log to stderr, not to stdout"
+              : "gave a malformed answer: " + problem,
+        excerpt(exchange.event), excerpt(exchange.reply.text), stderr_text(child.errors()));
+}
+
+/// Repeats the transcript. where: the kinds of the two processes
+std::optional<Failure> compare(const Incarnation& one, Child& other, std::string_view where) {
+    for (const Incarnation::Exchange& first : one.transcript) {
+        const Child::Reply second = other.ask(first.event);
+        StepWatch::note();
+        if (second.kind == first.reply.kind && second.text == first.reply.text) continue;
+        const auto same = static_cast<std::size_t>(
+            std::ranges::mismatch(first.reply.text, second.text).in1 - first.reply.text.begin());
+        const std::size_t from = same < 200 ? 0 : same - 100;
+        other.dismiss();
+        return Failure{
+            .key = std::string(nondeterminism_key),
+            .text = fmt::format(
+                "node {} is not deterministic: it answered the same events differently {}\n"
+                "  event:  {}\n  first:  {}\n  second: {}\n"
+                "  hint:   reset all state at \"start\"; use no clock, unseeded randomness or real "
+                "files{}",
+                one.node.value(), where, excerpt(first.event), excerpt(first.reply.text, from),
+                excerpt(second.text, from), stderr_text(other.errors()))};
+    }
+    return std::nullopt;
+}
+
+Failure not_started(NodeId node, const Error& error) {
+    return {
+        .key = std::string(nondeterminism_key), // it did start once
+        .text = fmt::format("node {} could not be started: {}", node.value(), error.context)};
+}
+
+} // namespace
+
+Result<std::unique_ptr<Child>> start_process(Program& program) {
+    const auto failed = [&program](const std::string& text) {
+        const std::string command = strings::joined(program.options.argv, " ");
+        return Error{Errc::invalid_argument, 0, harness::shown(command) + " " + text};
+    };
+    auto child = Child::start(program.options.argv, program.options.event_seconds);
+    if (!child) return failed("cannot be run: " + describe(child.error()));
+    const Incarnation::Exchange greeting{std::string(hello_event), (*child)->ask(hello_event)};
+    StepWatch::note();
+    if (greeting.reply.kind != ReplyKind::line)
+        return failed(no_answer_text(greeting.reply, greeting.event, **child));
+    if (program.hello_line.empty()) {
+        Result<Hello> hello = read_hello(greeting.reply.text);
+        if (!hello) return failed(bad_answer_text(greeting, hello.error().context, **child));
+        program.hello = *std::move(hello);
+        program.hello_line = greeting.reply.text;
+    } else if (greeting.reply.text != program.hello_line) {
+        return failed(
+            bad_answer_text(greeting, "it differs from that of the first process", **child));
+    }
+    return child;
+}
+
+Run::Run(Program& program, Scenario scenario) : program_(program), scenario_(std::move(scenario)) {
+    if (program_.counts.process != ::getpid()) program_.counts = {.process = ::getpid()};
+    std::erase_if(program_.idle, [](const auto& child) { return !child->usable(); });
+}
+
+Run::~Run() {
+    if (program_.options.fresh_processes) return;
+    for (Incarnation& one : incarnations_)
+        if (one.child && one.child->usable()) program_.idle.push_back(std::move(one.child));
+}
+
+Incarnation& Run::begin(NodeId node) {
+    Incarnation& one = incarnations_.emplace_back();
+    one.node = node;
+    if (failure_) return one;
+    one.reused = !program_.idle.empty();
+    if (one.reused) {
+        one.child = std::move(program_.idle.back());
+        program_.idle.pop_back();
+    } else if (auto child = start_process(program_)) {
+        one.child = *std::move(child);
+    } else {
+        failure_ = not_started(node, child.error());
+    }
+    return one;
+}
+
+void Run::end(Incarnation& one) {
+    const std::size_t kept = program_.options.fresh_processes ? 0 : spare_processes_max;
+    if (++ended_ > kept + scenario_.nodes) one.child.reset();
+}
+
+void Run::record(Incarnation& one) {
+    ++program_.counts.events;
+    if (program_.options.show_stderr && program_.counts.runs == 0) {
+        for (const std::string_view line : lines_of(one.child->errors())) {
+            log_ += fmt::format(
+                "step {}  node {}: {}\n", std::uint64_t{run_position.step}, one.node.value(),
+                harness::printable(line));
+        }
+    }
+    if (transcript_bytes_ > transcript_bytes_max) return;
+    if (!one.reused && one.events > new_process_events_audited) return;
+    transcript_bytes_ += sizeof one.last + one.last.event.size() + one.last.reply.text.size();
+    one.transcript.push_back(one.last);
+}
+
+Answer Run::ask(Incarnation& one, std::string_view fields) {
+    if (failure_) return {};
+    one.last.event = fmt::format(R"({{"seq":{},{}}})", ++one.events, fields);
+    const Child::Reply& reply = one.last.reply = one.child->ask(one.last.event);
+    record(one);
+    if (reply.kind == ReplyKind::line) {
+        Result<Answer> answer = read_answer(reply.text, one.events);
+        if (answer) return *std::move(answer);
+        refuse_answer(one, answer.error().context);
+        return {};
+    }
+    failure_ = Failure{
+        .verdict =
+            reply.kind == ReplyKind::silent ? engine::Verdict::stuck : engine::Verdict::error,
+        .key = reply.text + ": " + key_of(cause_of(one.child->errors())),
+        .text = fmt::format(
+            "node {} {}", one.node.value(), no_answer_text(reply, one.last.event, *one.child))};
+    return {};
+}
+
+void Run::refuse_answer(Incarnation& one, const std::string& problem) {
+    if (failure_) return;
+    failure_ = Failure{
+        .key = "answer: " + key_of(problem),
+        .text = fmt::format(
+            "node {} {}", one.node.value(), bad_answer_text(one.last, problem, *one.child))};
+}
+
+/// The first run has only new processes and the second reused ones. The first failure is audited
+/// so that a leak is not reported as a bug of the protocol.
+bool Run::is_audit_due(bool failed) {
+    Program::Counts& counts = program_.counts;
+    std::uint64_t cost = 0;
+    for (const Incarnation& one : incarnations_)
+        cost += events_per_process_start + one.transcript.size();
+    const bool first_failure = failed && ++counts.failures == 1;
+    const bool due = ++counts.runs <= 2 || first_failure || counts.events >= audit_share * cost;
+    if (due) counts.events = 0;
+    return due;
+}
+
+std::optional<Failure> Run::audit(std::size_t index) {
+    const Incarnation& one = incarnations_[index];
+    if (one.transcript.empty()) return std::nullopt;
+    if (one.reused || program_.options.fresh_processes) {
+        const auto child = start_process(program_);
+        if (!child) return not_started(one.node, child.error());
+        return compare(
+            one, **child, one.reused ? "in a reused and in a new process" : "in two new processes");
+    }
+    // Its own process shows what it left behind, and another what differs between processes.
+    for (const std::size_t other : {index, (index + 1) % incarnations_.size()}) {
+        Child* child = incarnations_[other].child.get();
+        if (child == nullptr || !child->usable()) continue;
+        if (auto found = compare(one, *child, "in a new and in a reused process")) return found;
+    }
+    return std::nullopt;
+}
+
+void Run::finish(bool violated) {
+    if (incarnations_.empty()) return;
+    std::fputs(log_.c_str(), stderr);
+    const bool pointless = failure_ && (failure_->verdict == engine::Verdict::stuck ||
+                                        failure_->key == nondeterminism_key);
+    if (!is_audit_due(violated || failure_) || pointless) return;
+    for (std::size_t i = 0; i < incarnations_.size(); ++i) {
+        // The audit of a new process adds nothing to the program's own failure.
+        if (failure_ && !incarnations_[i].reused) continue;
+        if (std::optional<Failure> found = audit(i)) {
+            failure_ = std::move(found);
+            return;
+        }
+    }
+}
+
+} // namespace promtact::sim::program

@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// The processes of one run, and the check that a reused process behaves like a new one.
+//
+// Starting an interpreter costs as much as a thousand events, so processes are reused. Within a
+// run each incarnation has a process of its own, so memory neither survives a crash nor reaches
+// another node. What a process keeps from an earlier run is found by the audit, which repeats an
+// incarnation's events in a process with another past and compares the answers.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include <promtact/sim/node.hpp>
+
+#include "child_internal.hpp"
+#include "program_internal.hpp"
+#include "wire_internal.hpp"
+
+namespace promtact::sim::program {
+
+class Run;
+
+/// What the runs of a protocol share. They take turns on one thread.
+struct Program {
+    Options options{};
+    Hello hello{};
+    std::string hello_line{};
+    std::vector<std::unique_ptr<Child>> idle{}; // each has served an incarnation
+    Run* current = nullptr;                     // whose step is in progress
+
+    /// Of this process: a fork starts again.
+    struct Counts {
+        int process = 0;
+        std::uint64_t runs = 0;
+        std::uint64_t failures = 0;
+        std::uint64_t events = 0; // since the last audit
+    };
+    Counts counts{};
+};
+
+struct Failure {
+    engine::Verdict verdict = engine::Verdict::error;
+    std::string key{}; // the same for the same bug in another run
+    std::string text{};
+};
+
+/// A node from one start to its crash.
+struct Incarnation {
+    struct Exchange {
+        std::string event{};
+        Child::Reply reply{};
+    };
+    NodeId node{};
+    std::unique_ptr<Child> child{};
+    bool reused = false; // its process has served an earlier run
+    std::uint64_t events = 0;
+    Exchange last{};
+    std::vector<Exchange> transcript{}; // from the first event, up to a limit
+};
+
+/// Starts a process and greets it. Sets hello_line if it is empty, and otherwise requires the same.
+Result<std::unique_ptr<Child>> start_process(Program& program);
+
+class Run {
+  public:
+    /// Lifetime: the program outlives it.
+    Run(Program& program, Scenario scenario);
+    Run(const Run&) = delete;
+    Run& operator=(const Run&) = delete;
+    ~Run();
+
+    /// Lifetime: as long as the run.
+    Incarnation& begin(NodeId node);
+    void end(Incarnation& one);
+    /// fields: the event's members after "seq". Once the run has failed, answers are empty.
+    Answer ask(Incarnation& one, std::string_view fields);
+    /// Fails the run because of the incarnation's last answer.
+    void refuse_answer(Incarnation& one, const std::string& problem);
+    /// After the last step. violated: a property stopped the run
+    void finish(bool violated);
+
+    [[nodiscard]] const std::optional<Failure>& failure() const { return failure_; }
+    [[nodiscard]] const Hello& hello() const { return program_.hello; }
+    [[nodiscard]] const Scenario& scenario() const { return scenario_; }
+
+    std::map<std::uint64_t, Request> requests{};   // by id; any node may answer
+    std::map<std::string, std::uint64_t> claims{}; // how many, by invariant
+
+  private:
+    void record(Incarnation& one);
+    [[nodiscard]] bool is_audit_due(bool failed);
+    std::optional<Failure> audit(std::size_t index);
+
+    Program& program_;
+    Scenario scenario_;
+    std::deque<Incarnation> incarnations_{};
+    std::size_t ended_ = 0;
+    std::size_t transcript_bytes_ = 0;
+    std::optional<Failure> failure_{};
+    std::string log_{}; // for Options::show_stderr
+};
+
+/// Constructs a node of program.current, and says what its hello asks for.
+Protocol node_protocol_of(const std::shared_ptr<Program>& program); // shared with the protocol
+
+} // namespace promtact::sim::program

@@ -1,0 +1,233 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include <promtact/base/model_storage.hpp>
+#include <promtact/base/text.hpp>
+#include <promtact/harness/word.hpp>
+
+#include "wire_internal.hpp"
+
+namespace promtact::sim::program {
+namespace {
+
+constexpr std::size_t names_max = 32; // of invariants, of goals and of settings
+constexpr std::size_t name_bytes_max = 200;
+constexpr std::size_t state_bytes_max = 1000;
+
+// In the order of EffectKind.
+constexpr std::array<std::string_view, 22> effect_names{
+    "send",          "broadcast",      "set_timer",
+    "cancel_timer",  "reply",          "reject",
+    "reply_unknown", "write",          "append",
+    "truncate",      "sync",           "rename",
+    "remove",        "sync_directory", "write_async",
+    "append_async",  "sync_async",     "sync_directory_async",
+    "check",         "agree",          "reach",
+    "leader"};
+static_assert(effect_names.size() == static_cast<std::size_t>(EffectKind::leader) + 1);
+
+Error first_problem(const JsonProblems& problems) {
+    const JsonProblem& first = problems.list().front();
+    return {
+        Errc::format, 0,
+        fmt::format("column {}: {}", first.at.column, harness::printable(first.message))};
+}
+
+/// Encoders write null for what is empty, so an optional field that is null counts as absent.
+bool is_given(ObjectReader& object, std::string_view name) {
+    const JsonValue* value = object.any(name);
+    return value != nullptr && value->kind != JsonKind::null;
+}
+
+bool is_label(std::string_view text) {
+    return !text.empty() && text.size() <= name_bytes_max && harness::unfit(text).empty();
+}
+
+constexpr std::string_view label_rule = "must be 1 to 200 bytes without control characters";
+
+std::string label_in(ObjectReader& object, std::string_view name) {
+    std::string text = object.require_string(name);
+    if (!is_label(text)) object.complain(name, label_rule);
+    return text;
+}
+
+std::string file_in(ObjectReader& object, std::string_view name) {
+    std::string text = object.require_string(name);
+    if (!disk::detail::is_component(text) || !harness::unfit(text).empty())
+        object.complain(name, "must be 1 to 255 bytes without a slash or control characters");
+    return text;
+}
+
+std::string data_in(ObjectReader& object) {
+    std::optional<std::string> bytes = from_base64(object.require_string("data"));
+    if (!bytes) object.complain("data", "must be base64 with padding");
+    return std::move(bytes).value_or("");
+}
+
+std::string json_in(ObjectReader& object, std::string_view name, KeyOrder order) {
+    if (const JsonValue* value = object.any(name)) return compact_json(*value, order);
+    object.complain(name, "is missing");
+    return {};
+}
+
+JsonValue value_in(ObjectReader& object) {
+    const JsonValue* value = object.any("value");
+    return value == nullptr ? JsonValue{} : *value;
+}
+
+void read_file_fields(ObjectReader& object, Effect& effect) {
+    using enum EffectKind;
+    const EffectKind kind = effect.kind;
+    if (kind != sync_directory && kind != sync_directory_async)
+        effect.name = file_in(object, "file");
+    if (kind == write || kind == append || kind == write_async || kind == append_async)
+        effect.text = data_in(object);
+    if (kind == rename) effect.text = file_in(object, "to");
+    if (kind == truncate) effect.amount = object.require_u64("size", 0, 1U << 30U);
+    if (kind == write_async) effect.amount = object.require_u64("offset", 0, 1U << 30U);
+    if (kind >= write_async) effect.subject = object.require_u64("token");
+}
+
+void read_fields(ObjectReader& object, Effect& effect) {
+    using enum EffectKind;
+    const EffectKind kind = effect.kind;
+    if (kind == send || kind == broadcast) {
+        if (kind == send) effect.subject = object.require_u64("to", 1, nodes_max);
+        effect.text = json_in(object, "body", KeyOrder::as_written);
+    } else if (kind == set_timer || kind == cancel_timer) {
+        effect.subject = object.require_u64("timer");
+        if (kind == set_timer) effect.amount = object.require_u64("ticks", 1);
+    } else if (kind == reply || kind == reject || kind == reply_unknown) {
+        effect.subject = object.require_u64("request");
+        if (kind == reply) effect.value = value_in(object);
+    } else if (kind == check) {
+        effect.name = label_in(object, "property");
+        effect.holds = object.require_bool("holds");
+    } else if (kind == agree) {
+        effect.name = label_in(object, "property");
+        effect.text = json_in(object, "key", KeyOrder::sorted);
+        if (object.any("value") == nullptr) object.complain("value", "is missing");
+        effect.value = value_in(object);
+    } else if (kind == reach) {
+        effect.name = label_in(object, "goal");
+    } else if (kind == leader) {
+        effect.holds = is_given(object, "term");
+        if (effect.holds) effect.amount = object.require_u64("term");
+    } else {
+        read_file_fields(object, effect);
+    }
+}
+
+Effect read_effect(const JsonValue& value, JsonProblems& problems) {
+    Effect effect;
+    ObjectReader object(value, problems);
+    const std::string name = object.require_string("do");
+    const auto known = std::ranges::find(effect_names, name);
+    if (known == effect_names.end()) {
+        const auto meant = harness::nearest(name, effect_names);
+        object.complain(
+            "do", fmt::format(
+                      "{} is not an effect; {}", harness::shown(name),
+                      meant ? fmt::format("did you mean \"{}\"?", *meant)
+                            : "use one of " + strings::joined(effect_names)));
+        return effect;
+    }
+    effect.kind = static_cast<EffectKind>(known - effect_names.begin());
+    read_fields(object, effect);
+    object.finish();
+    return effect;
+}
+
+/// The items of an optional array.
+const std::vector<JsonValue>& items_in(ObjectReader& object, std::string_view name) {
+    static const std::vector<JsonValue> none;
+    const JsonValue* array = is_given(object, name) ? object.require_array(name) : nullptr;
+    return array == nullptr ? none : array->children;
+}
+
+void require_distinct(ObjectReader& object, std::string_view name, std::vector<std::string> all) {
+    if (all.size() > names_max) object.complain(name, "has more than 32 items");
+    std::ranges::sort(all);
+    const auto twice = std::ranges::adjacent_find(all);
+    if (twice != all.end()) object.complain(name, "names " + harness::shown(*twice) + " twice");
+}
+
+std::vector<std::string> labels_in(ObjectReader& object, std::string_view name) {
+    std::vector<std::string> labels;
+    for (const JsonValue& item : items_in(object, name)) {
+        if (item.kind != JsonKind::text || !is_label(item.text))
+            object.complain(name, fmt::format("holds strings, which {}", label_rule));
+        labels.push_back(item.text);
+    }
+    require_distinct(object, name, labels);
+    return labels;
+}
+
+std::vector<SettingRange> settings_in(ObjectReader& object, JsonProblems& problems) {
+    std::vector<SettingRange> settings;
+    std::vector<std::string> names;
+    for (const JsonValue& item : items_in(object, "settings")) {
+        ObjectReader setting(item, problems);
+        SettingRange range{.name = label_in(setting, "name"), .low = setting.require_u64("min")};
+        range.high = setting.require_u64("max", range.low);
+        setting.finish();
+        names.push_back(range.name);
+        settings.push_back(std::move(range));
+    }
+    require_distinct(object, "settings", std::move(names));
+    return settings;
+}
+
+/// It becomes part of the names of saved cases.
+bool is_program_name(std::string_view name) {
+    constexpr std::string_view allowed =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_";
+    return !name.empty() && name.size() <= 64 &&
+           name.find_first_not_of(allowed) == std::string_view::npos;
+}
+
+} // namespace
+
+Result<Hello> read_hello(std::string_view line) {
+    JsonProblems problems;
+    const auto root = parse_json(line, problems, {.bytes_max = line_bytes_max});
+    if (!problems.empty()) return first_problem(problems);
+    ObjectReader object(*root, problems);
+    Hello hello{.name = object.require_string("name")};
+    if (!is_program_name(hello.name))
+        object.complain("name", "must be 1 to 64 letters, digits, - and _");
+    if (is_given(object, "answer_within"))
+        hello.answer_within = object.require_u64("answer_within", 0, 1'000'000'000);
+    hello.invariants = labels_in(object, "invariants");
+    hello.goals = labels_in(object, "goals");
+    hello.settings = settings_in(object, problems);
+    object.finish();
+    if (!problems.empty()) return first_problem(problems);
+    return hello;
+}
+
+Result<Answer> read_answer(std::string_view line, std::uint64_t seq) {
+    JsonProblems problems;
+    const auto root = parse_json(line, problems, {.bytes_max = line_bytes_max});
+    if (!problems.empty()) return first_problem(problems);
+    ObjectReader object(*root, problems);
+    if (object.require_u64("seq") != seq)
+        object.complain("seq", fmt::format("must be {}, as in the event", seq));
+    Answer answer;
+    for (const JsonValue& item : items_in(object, "effects"))
+        answer.effects.push_back(read_effect(item, problems));
+    if (is_given(object, "state")) {
+        const std::string state = object.require_string("state");
+        answer.state = harness::printable(std::string_view(state).substr(0, state_bytes_max));
+    }
+    object.finish();
+    if (!problems.empty()) return first_problem(problems);
+    return answer;
+}
+
+} // namespace promtact::sim::program

@@ -1,0 +1,83 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright the Promtact authors
+"""A client of NATS JetStream for the workload `set`. Each element is a subject of one stream."""
+
+import argparse
+import json
+import sys
+import time
+import uuid
+from typing import Any
+
+from chaos_client import Connection, Json, Rejected, Uncertain, serve
+
+STREAM = "elements"
+
+
+class JetStream:
+    def __init__(self, host: str) -> None:
+        self.connection = Connection(host, 4222)
+        self.inbox = "inbox." + uuid.uuid4().hex
+        self.requests = 0
+
+    def request(self, subject: str, body: Json, deadline: float) -> Any:
+        if self.connection.open(deadline):
+            self.connection.send(
+                f'CONNECT {{"verbose": false}}\r\nSUB {self.inbox}.* 1\r\n'.encode())
+        self.requests += 1
+        reply_to, text = f"{self.inbox}.{self.requests}", json.dumps(body)
+        self.connection.send(f"PUB {subject} {reply_to} {len(text)}\r\n{text}\r\n".encode())
+        while True:
+            words = self.connection.read_line().split()
+            if words[0] == "PING":
+                self.connection.send(b"PONG\r\n")
+            if words[0] != "MSG":
+                continue
+            payload = self.connection.read(int(words[-1]) + 2)
+            if words[1] == reply_to:
+                reply = json.loads(payload)
+                if "error" in reply:
+                    raise Uncertain(reply["error"]["description"])
+                return reply
+
+    def perform(self, request: Json, deadline: float) -> Json:
+        if request["f"] == "add":
+            self.request(f"{STREAM}.{request['value']}", {}, deadline)
+            return {}
+        # A new leader answers before it has applied its log. This publish waits for that.
+        self.request(f"{STREAM}.barrier", {}, deadline)
+        info = self.request(
+            "$JS.API.STREAM.INFO." + STREAM, {"subjects_filter": STREAM + ".*"}, deadline)
+        names = [subject.split(".")[1] for subject in info["state"].get("subjects", {})]
+        if "barrier" not in names:
+            raise Rejected("the answer came from a replica that lags")
+        return {"value": [int(name) for name in names if name != "barrier"]}
+
+    def create(self, replicas: int) -> None:
+        """Retries until the cluster has elected the leader that creates streams."""
+        stream = {"name": STREAM, "subjects": [STREAM + ".*"], "num_replicas": replicas}
+        for _ in range(30):
+            try:
+                self.request("$JS.API.STREAM.CREATE." + STREAM, stream, time.monotonic() + 1)
+                return
+            except (Rejected, Uncertain, OSError) as error:
+                print(error, file=sys.stderr)
+                self.connection.close()
+                time.sleep(0.3)
+        sys.exit("cannot create the stream")
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("host")
+    parser.add_argument("--create", type=int, metavar="REPLICAS", help="only create the stream")
+    arguments = parser.parse_args()
+    stream = JetStream(arguments.host)
+    if arguments.create:
+        stream.create(arguments.create)
+    else:
+        serve(stream.perform, stream.connection.close)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include "chaos_search.hpp"
+
+#include <promtact/base/durations.hpp>
+#include <promtact/sim/shard.hpp>
+
+namespace promtact::harness {
+
+ChaosSearchFlags::ChaosSearchFlags(FlagSet& flags) : flags_(flags) {
+    flags.number("faults", faults_, 0, 32, "search: random faults to add to each run");
+    flags.number("runs", runs_, 1, 1'000'000, "search: number of runs, over all shards");
+    flags.text("time", time_, "search: start runs for this long instead of --runs, such as 10m");
+    flags.text("kinds,weights", kinds_, "search: the kinds to draw, such as crash=5,pause,split");
+    flags.text(
+        "shard", shard_, "search: run part I/N; auto or auto/N asks MPI, Slurm or Kubernetes");
+    flags.text("shrink-time", shrink_time_, "search: time for shrinking a failure; 0: none");
+    flags.number("reruns", reruns_, 0, 1000, "search: how often to rerun the saved failure");
+    flags.text("save", save_, "search: file for the failing scenario; default: OUT/failure.json");
+}
+
+Result<std::optional<chaos::SearchOptions>> ChaosSearchFlags::options() const {
+    const auto bad = [](const std::string& cause) {
+        return Error{Errc::invalid_argument, 0, cause};
+    };
+    if (!kinds_.empty() && faults_ == 0)
+        return bad("--kinds needs --faults, the number of random faults per run");
+    if (!flags_.given("faults") && !flags_.given("runs") && time_.empty()) {
+        for (const std::string name : {"shard", "shrink-time", "reruns", "save"}) {
+            if (flags_.given(name))
+                return bad("--" + name + " needs a search: --faults, --runs or --time");
+        }
+        return std::optional<chaos::SearchOptions>{};
+    }
+    if (flags_.given("runs") && !time_.empty()) return bad("--runs and --time exclude each other");
+    const auto time = parse_duration(time_.empty() ? "0" : time_);
+    if (!time) return bad("--time: " + time.error().context);
+    if (!time_.empty() && time->count() == 0) return bad("--time 0: nothing would be run");
+    const auto shrink_time = parse_duration(shrink_time_);
+    if (!shrink_time) return bad("--shrink-time: " + shrink_time.error().context);
+    PROMTACT_TRY_ASSIGN(const sim::Shard shard, sim::parse_shard(shard_));
+    chaos::SearchOptions options{
+        .faults = static_cast<std::uint32_t>(faults_),
+        .kinds = kinds_,
+        .runs = runs_,
+        .time = *time,
+        .shard = shard.index,
+        .shards = shard.of,
+        .shrink_time = *shrink_time,
+        .reruns = reruns_};
+    options.save = path_for(save_, options);
+    return std::optional(std::move(options));
+}
+
+std::string
+ChaosSearchFlags::path_for(const std::string& path, const chaos::SearchOptions& options) const {
+    return sim::shard_path(path, {options.shard, options.shards}, shard_.starts_with("auto"));
+}
+
+} // namespace promtact::harness

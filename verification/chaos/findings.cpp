@@ -1,0 +1,154 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <algorithm>
+
+#include <fmt/core.h>
+
+#include "findings_internal.hpp"
+
+namespace promtact::chaos {
+namespace findings {
+namespace {
+
+constexpr std::size_t rows_max = 10;
+
+std::string seconds(std::uint64_t ns) {
+    return fmt::format("{:.2f} s", static_cast<double>(ns) / 1e9);
+}
+
+std::string both(const LeaderOverlap& overlap) {
+    return fmt::format("nodes {} and {}", overlap.first, overlap.second);
+}
+
+std::string lost_count(std::size_t count) {
+    return fmt::format("{} write{} lost", count, count == 1 ? "" : "s");
+}
+
+// Writes that were acknowledged without a gap of 5 % of the run between them.
+struct Burst {
+    std::uint64_t begin_ns = 0;
+    std::uint64_t end_ns = 0;
+    std::size_t count = 0;
+};
+
+std::vector<Burst> lost_bursts(const Report& report) {
+    std::vector<std::uint64_t> times;
+    times.reserve(report.lost_writes.size());
+    for (const LostWrite& lost : report.lost_writes)
+        times.push_back(report.history.operations[lost.write].end_ns);
+    std::ranges::sort(times);
+    std::vector<Burst> bursts;
+    for (const std::uint64_t time : times) {
+        if (bursts.empty() || time - bursts.back().end_ns > report.duration_ns / 20)
+            bursts.push_back({.begin_ns = time});
+        bursts.back().end_ns = time;
+        ++bursts.back().count;
+    }
+    return bursts;
+}
+
+std::string first_of(std::size_t count) {
+    return count > rows_max ? fmt::format(" These are the first {}.", rows_max) : "";
+}
+
+// An element of a set or queue has no key.
+std::string describe_write(const history::Operation& write) {
+    if (!write.value) return "delete " + write.key;
+    return (write.key.empty() ? "element " : write.key + " = ") + *write.value;
+}
+
+void add_lost_writes(history::Run& page, const Report& report) {
+    if (report.lost_writes.empty()) return;
+    history::AlertRow row{.label = "lost"};
+    for (const Burst& burst : lost_bursts(report))
+        row.spans.push_back({lost_count(burst.count), burst.begin_ns, burst.end_ns});
+    page.alerts.push_back(std::move(row));
+    history::NamedTable table{
+        .name = fmt::format("Lost writes: {}", report.lost_writes.size()),
+        .note = "Each was acknowledged, and a later read proves that it is gone." +
+                first_of(report.lost_writes.size()),
+        .rows = {{"write", "client", "through", "acknowledged", "missing on", "read at"}}};
+    for (std::size_t i = 0; i < std::min(report.lost_writes.size(), rows_max); ++i) {
+        const LostWrite& lost = report.lost_writes[i];
+        const history::Operation& write = report.history.operations[lost.write];
+        const history::Operation& read = report.history.operations[lost.read];
+        table.rows.push_back(
+            {describe_write(write), std::to_string(write.client), "node " + write.node,
+             seconds(write.end_ns),
+             "node " + read.node + (lost.on_some_nodes ? ", but not on all" : ""),
+             seconds(read.begin_ns)});
+    }
+    page.findings.push_back(std::move(table));
+}
+
+void add_leader_overlaps(history::Run& page, const Report& report) {
+    constexpr std::size_t drawn_max = 200;
+    if (report.leader_overlaps.empty()) return;
+    history::AlertRow row{.label = "2 leaders"};
+    history::NamedTable table{
+        .name = "Simultaneous leaders",
+        .note = "Both nodes kept answering that they lead. That alone is no violation: a deposed "
+                "leader may not know it yet." +
+                first_of(report.leader_overlaps.size()),
+        .rows = {{"leaders", "from", "to"}}};
+    for (const LeaderOverlap& one : report.leader_overlaps) {
+        if (row.spans.size() == drawn_max) break;
+        row.spans.push_back({both(one), one.begin_ns, one.end_ns});
+        if (row.spans.size() <= rows_max)
+            table.rows.push_back({both(one), seconds(one.begin_ns), seconds(one.end_ns)});
+    }
+    page.alerts.push_back(std::move(row));
+    page.findings.push_back(std::move(table));
+}
+
+} // namespace
+} // namespace findings
+
+std::vector<LeaderOverlap> find_leader_overlaps(std::vector<workload::Tenure> tenures) {
+    std::ranges::stable_sort(tenures, {}, &workload::Tenure::begin_ns);
+    std::vector<LeaderOverlap> overlaps;
+    std::vector<workload::Tenure> open;
+    for (const workload::Tenure& next : tenures) {
+        std::erase_if(open, [&](const auto& one) { return one.end_ns <= next.begin_ns; });
+        for (const workload::Tenure& one : open) {
+            overlaps.push_back(
+                {one.node, next.node, next.begin_ns, std::min(one.end_ns, next.end_ns)});
+        }
+        open.push_back(next);
+    }
+    return overlaps;
+}
+
+void add_findings(history::Run& page, const Report& report) {
+    findings::add_lost_writes(page, report);
+    findings::add_leader_overlaps(page, report);
+    if (report.load_end_ns)
+        page.phases.push_back({"read-back", *report.load_end_ns, report.duration_ns});
+}
+
+std::string findings_text(const Report& report) {
+    using findings::seconds;
+    constexpr std::size_t lines_max = 3;
+    std::string text;
+    const std::size_t overlaps = report.leader_overlaps.size();
+    for (std::size_t i = 0; i < std::min(overlaps, lines_max); ++i) {
+        const LeaderOverlap& one = report.leader_overlaps[i];
+        text += fmt::format(
+            "two leaders: {} from {} to {}\n", findings::both(one), seconds(one.begin_ns),
+            seconds(one.end_ns));
+    }
+    if (overlaps > lines_max) text += fmt::format("two leaders: {} more\n", overlaps - lines_max);
+    if (const auto bursts = findings::lost_bursts(report); !bursts.empty()) {
+        text += fmt::format(
+            "lost writes: {}, acknowledged from {} to {}\n", report.lost_writes.size(),
+            seconds(bursts.front().begin_ns), seconds(bursts.back().end_ns));
+    }
+    if (report.load_end_ns) {
+        text += fmt::format(
+            "read-back: from {} to {}, after the load has stopped\n", seconds(*report.load_end_ns),
+            seconds(report.duration_ns));
+    }
+    return text;
+}
+
+} // namespace promtact::chaos

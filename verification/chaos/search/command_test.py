@@ -1,0 +1,146 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright the Promtact authors
+"""Searches and JUnit files of `promtact chaos`, on a small store with a planted bug.
+
+Usage: command_test.py PROMTACT
+"""
+import json
+import os
+import pathlib
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+import unittest
+from xml.etree import ElementTree
+
+PROMTACT = os.path.abspath(sys.argv.pop(1))
+
+# The node is ready only after it has counted its start, so the bug does not depend on timing.
+NODE = r"""
+import os, socket, sys, time
+os.write(1, b"]]></system-err><b>&\x00\x1b[2J\xff\xef\xbf\xbf\r\n")
+if sys.argv[2] == "broken" and os.path.exists(sys.argv[1] + "/started"):
+    open(sys.argv[1] + "/amnesia", "w").close()
+open(sys.argv[1] + "/started", "w").close()
+server = socket.create_server((sys.argv[3], 9000))
+time.sleep(600)
+"""
+CLIENT = r"""
+while read -r line; do
+  key=${line#*'"key": "'}; file="$1/key-${key%%\"*}"; value=null
+  case $line in
+    *'"write"'*) value=${line#*'"value": '}; echo ${value%%,*} >"$file"; value=null;;
+    *'"read"'*) [ -e "$1/amnesia" -o ! -e "$file" ] || read -r value <"$file";;
+  esac
+  echo "{\"type\": \"ok\", \"value\": $value}"
+done
+"""
+NAME = "a <b> & \"c\" 'd' ]]> \u00e9"
+
+
+class Command(unittest.TestCase):
+    def setUp(self) -> None:
+        temporary = tempfile.TemporaryDirectory()
+        self.addCleanup(temporary.cleanup)
+        self.root = pathlib.Path(temporary.name)
+        (self.root / "db").mkdir()
+        (self.root / "db/node.py").write_text(NODE)
+        (self.root / "db/client.sh").write_text(CLIENT)
+
+    def scenario(self, mode: str, steps: int = 10, faults: str = "[]") -> None:
+        (self.root / "db/s.json").write_text(json.dumps({
+            "name": NAME, "seed": "1", "nodes": 1, "tick": "10ms", "steps": steps,
+            "faults": json.loads(faults),
+            "cluster": {
+                "command": [sys.executable, "-S", "node.py", "{data}", mode, "{address}"],
+                "ready": {"port": 9000, "timeout": "60s"},
+                "client": {"command": ["sh", "client.sh", "{data}"], "timeout": "60s",
+                           "minOperations": 20}}}))
+
+    def chaos(self, flags: str, code: int, config: str = "db/s.json") -> str:
+        done = subprocess.run([PROMTACT, "chaos", "--yes-really", "-c", config, *flags.split()],
+                              cwd=self.root, capture_output=True, text=True, check=False)
+        self.assertEqual(done.returncode, code, done.stdout + done.stderr)
+        return done.stdout if "--json" in flags else done.stdout + done.stderr
+
+    def junit(self, name: str, failures: int, errors: int) -> ElementTree.Element:
+        suite = ElementTree.parse(self.root / name).getroot()[0]
+        self.assertEqual([suite.get(key) for key in ("tests", "failures", "errors")],
+                         ["1", str(failures), str(errors)])
+        self.assertEqual([len(suite[0].findall(tag)) for tag in ("failure", "error")],
+                         [failures, errors])
+        return suite[0]
+
+    def test_a_search_finds_shrinks_and_saves_the_bug(self) -> None:
+        self.scenario("broken")
+        result = json.loads(self.chaos(
+            "--faults 4 --kinds restart,pause --reruns 2 --json --junit chaos-search/j.xml", 1))
+        failure = result["failure"]
+        self.assertEqual((result["verdict"], failure["violation"]), ("fail", "lost writes"))
+        self.assertEqual([fault["type"] for fault in failure["faults"]], ["restart"])
+        self.assertEqual((failure["reproduced"], failure["reruns"]), (2, 2))
+        self.assertTrue((self.root / failure["report"] / "report.html").exists())
+        self.assertEqual(self.junit("chaos-search/j.xml", 1, 0).get("name"), "search: " + NAME)
+
+        self.assertIn("lost", self.chaos("--junit j.xml", 1, failure["scenario"]))
+        case = self.junit("j.xml", 1, 0)
+        self.assertEqual(case.get("name"), NAME)
+        self.assertIn(r"]]></system-err><b>&\x00\x1b[2J\xff\xef\xbf\xbf\x0d",
+                      case.findtext("system-err", ""))
+
+    def test_a_correct_store_passes_and_the_summary_says_what_fired(self) -> None:
+        self.scenario("correct")
+        text = self.chaos("--faults 1 --kinds restart --runs 4 --seed 8 --shard 1/2 "
+                          "--out o{shard} --junit j{shard}.xml", 0)
+        for part in ("run 1/2, seed 0x9: pass", "run 2/2, seed 0xB: pass", "restart 2/2"):
+            self.assertIn(part.lower(), text.lower())
+        self.junit("j1.xml", 0, 0)
+        self.assertEqual(list((self.root / "o1/runs").iterdir()), [])
+        self.assertIn("covered: 1 run (1 pass)", self.chaos("--time 1ms", 0))
+
+    def test_junit_has_an_error_for_whatever_was_not_decided(self) -> None:
+        self.scenario("correct", faults='[{"type": "isolate", "nodes": 1}]')
+        for flags in ("", "--faults 1 --kinds restart --runs 1"):
+            self.assertIn("never fired", self.chaos(flags + " --junit j.xml", 1))
+            self.assertEqual(self.junit("j.xml", 0, 1)[0].get("type"), "vacuous")
+        self.chaos("--junit j.xml", 2, "missing.json")
+        self.assertIn("missing.json", self.junit("j.xml", 0, 1)[0].get("message", ""))
+
+    def test_bad_flags_start_nothing(self) -> None:
+        self.scenario("correct")
+        for flags, cause in [
+            ("--faults 1 --kinds split", "at least 2 nodes"),
+            ("--kinds crash", "--kinds needs --faults"),
+            ("--reruns 3", "needs a search"),
+            ("--runs 2 --time 1s", "exclude each other"),
+            ("--time 0", "--time"),
+            ("--runs 2 --shard 2/2", "--shard"),
+            ("--runs 2 --shard 2/3", "no run for shard 2"),
+            ("--runs 2 -- true", "command after --"),
+            ("--runs 2 --save db/s.json", "is read by this command"),
+            ("--junit db/node.py", "holds something else"),
+        ]:
+            self.assertIn(cause, self.chaos(flags, 2))
+        self.assertEqual(os.listdir(self.root), ["db"])
+
+    def test_an_interrupt_ends_the_nodes_and_is_no_pass(self) -> None:
+        self.scenario("correct", steps=60000)
+        with subprocess.Popen(
+                [PROMTACT, "chaos", "--yes-really", "-c", "db/s.json", "--runs", "9", "--json"],
+                cwd=self.root, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as search:
+            while search.poll() is None and not list(self.root.glob("*/runs/1/data/1/key-*")):
+                time.sleep(0.02)
+            search.send_signal(signal.SIGINT)
+            self.assertEqual(json.loads(search.communicate()[0])["verdict"], "invalid")
+        self.assertEqual(search.returncode, 130)
+        self.assertNotIn(str(self.root), subprocess.check_output(["ps", "-eww", "-o", "args"],
+                                                                 errors="replace"))
+        self.assertEqual(list((self.root / "chaos-search/runs").iterdir()), [])
+
+
+if os.geteuid() != 0:
+    print("skipped: needs root")
+    sys.exit(77)
+unittest.main()

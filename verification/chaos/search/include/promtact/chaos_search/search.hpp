@@ -1,0 +1,102 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// Runs a chaos scenario under random fault schedules, and shrinks the first failure.
+// docs/CHAOS_SEARCH.md is the guide.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <filesystem>
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include <promtact/chaos/run.hpp>
+
+namespace promtact::chaos {
+
+/// What to search, and for how long.
+struct SearchOptions {
+    std::filesystem::path file{};        // the scenario
+    std::uint32_t faults = 0;            // drawn for each run, besides those of the file
+    std::string kinds{};                 // "crash,split=3"; empty: the usual ones
+    std::optional<std::uint64_t> seed{}; // the first; by default the file's
+    std::uint64_t runs = 20;             // over all shards
+    std::chrono::nanoseconds time{};     // if not 0, replaces `runs`: no run starts after it
+    std::uint64_t shard = 0;             // runs every `shards`-th seed, starting with this one
+    std::uint64_t shards = 1;
+    std::chrono::nanoseconds shrink_time = std::chrono::minutes(3); // no run starts after it
+    std::uint64_t reruns = 5;                                       // of the saved scenario
+    std::filesystem::path save{}; // by default failure.json in run.out
+    /// `out` is the directory of the whole search, and `progress` gets one line for each run.
+    RunOptions run{};
+    std::function<Result<Report>(const Plan&, const RunOptions&)> runner = chaos::run;
+};
+
+/// One run with a drawn schedule.
+struct SearchRun {
+    std::uint64_t seed = 0;
+    Verdict verdict = Verdict::pass;
+    std::string reason{};
+    std::vector<std::string> faults{};
+    std::filesystem::path kept{}; // its output directory; empty if that was removed
+};
+
+/// What became of the drawn faults of one kind.
+struct KindCoverage {
+    std::string kind{};
+    std::uint64_t drawn = 0;
+    std::uint64_t fired = 0; // in runs that passed or failed
+};
+
+/// Runs of a saved scenario after shrinking.
+struct Reruns {
+    std::uint64_t faults = 0; // of the scenario
+    std::uint64_t count = 0;
+    std::uint64_t reproduced = 0; // showed the same violation
+};
+
+/// The failure at which a search stopped.
+struct SearchFailure {
+    std::uint64_t seed = 0;
+    std::string violation{}; // "lost writes", "the anomaly G2-item", "stuck", ...
+    std::uint64_t found_ns = 0;
+    std::uint64_t original_faults = 0;
+    std::filesystem::path original{};   // the scenario as it was drawn
+    std::filesystem::path scenario{};   // the shrunk one
+    std::vector<std::string> faults{};  // of `scenario`, as JSON
+    std::filesystem::path report{};     // the directory of a failed run of `scenario`
+    std::vector<std::string> reasons{}; // of that run
+    std::uint64_t shrink_runs = 0;
+    bool shrink_complete = false; // every candidate was tried
+    Reruns reruns{};
+    /// If the smallest schedule was unreliable, the one before it is rerun too. This is the one of
+    /// the two that was not saved.
+    std::optional<Reruns> alternative{};
+};
+
+/// The result of a search.
+struct SearchReport {
+    Verdict verdict = Verdict::pass;
+    std::vector<std::string> reasons{};
+    std::string name{};
+    std::uint64_t duration_ns = 0;
+    std::uint64_t operations = 0; // completed, in runs that passed or failed
+    std::vector<SearchRun> runs{};
+    std::vector<KindCoverage> kinds{};
+    std::optional<SearchFailure> failure{};
+};
+
+/// Writes search.json to the output directory, whatever the verdict.
+/// Errors: format or invalid_argument for the file or an option; refused or busy for the directory;
+/// those of run() in the first run; those of writing files
+Result<SearchReport> search(const SearchOptions& options);
+
+/// It can contain text from servers and clients, which the caller must escape for a terminal.
+std::string to_text(const SearchReport& report);
+/// Schema promtact.chaos-search/1.
+std::string to_json(const SearchReport& report, const SearchOptions& options);
+
+} // namespace promtact::chaos

@@ -1,0 +1,155 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <algorithm>
+
+#include <fmt/core.h>
+
+#include <promtact/base/numbers.hpp>
+#include <promtact/base/read_file.hpp>
+
+#include "schedule_internal.hpp"
+
+namespace promtact::chaos {
+namespace {
+
+namespace fs = std::filesystem;
+
+std::string json_quoted(std::string_view text) {
+    std::string out = "\"";
+    for (const char c : text) {
+        if (static_cast<unsigned char>(c) < 0x20) {
+            out += c == '\n' ? "\\n" : fmt::format("\\u{:04x}", static_cast<int>(c));
+            continue;
+        }
+        if (c == '"' || c == '\\') out += '\\';
+        out += c;
+    }
+    return out + '"';
+}
+
+std::string member_label(const JsonValue& parent, const JsonValue& child) {
+    return parent.kind == JsonKind::object ? json_quoted(child.name) + ": " : "";
+}
+
+// Whatever fits stays on one line.
+std::string json_block(const JsonValue& value, const std::string& indent) {
+    std::string line = json_line(value);
+    const bool fits = indent.size() + value.name.size() + line.size() <= 110;
+    if (value.children.empty() || (fits && value.name != "faults" && !indent.empty())) return line;
+    std::string text(1, line.front());
+    for (const JsonValue& child : value.children) {
+        text += &child == value.children.data() ? "\n" : ",\n";
+        text += indent + "  " + member_label(value, child) + json_block(child, indent + "  ");
+    }
+    return text + "\n" + indent + line.back();
+}
+
+// Relative if both are in one tree, so that the tree can be moved.
+std::string path_from(const fs::path& directory, const fs::path& target) {
+    std::error_code ignored;
+    const fs::path from = fs::weakly_canonical(directory, ignored);
+    const fs::path to = fs::weakly_canonical(target, ignored);
+    const auto shared = std::distance(from.begin(), std::ranges::mismatch(from, to).in1);
+    return (shared > 1 || from == to ? to.lexically_relative(from) : to).string();
+}
+
+} // namespace
+
+JsonValue json_text(std::string text) {
+    return {.kind = JsonKind::text, .text = std::move(text)};
+}
+
+JsonValue json_number(std::uint64_t number) {
+    return {.kind = JsonKind::integer, .integer = number};
+}
+
+void set_member(JsonValue& object, const std::string& name, JsonValue value) {
+    value.name = name;
+    const auto member = std::ranges::find(object.children, name, &JsonValue::name);
+    (member == object.children.end() ? object.children.emplace_back() : *member) = std::move(value);
+}
+
+std::string json_line(const JsonValue& value) {
+    switch (value.kind) {
+    case JsonKind::null:
+        return "null";
+    case JsonKind::boolean:
+        return value.truth ? "true" : "false";
+    case JsonKind::integer:
+        return fmt::format("{}{}", value.negative ? "-" : "", value.integer);
+    case JsonKind::real:
+        return value.text;
+    case JsonKind::text:
+        return json_quoted(value.text);
+    case JsonKind::array:
+    case JsonKind::object:
+        break;
+    }
+    std::string items;
+    for (const JsonValue& child : value.children) {
+        items.append(items.empty() ? "" : ", ")
+            .append(member_label(value, child) + json_line(child));
+    }
+    return value.kind == JsonKind::array ? fmt::format("[{}]", items)
+                                         : fmt::format("{{{}}}", items);
+}
+
+Result<ScenarioFile> ScenarioFile::load(const fs::path& file) {
+    PROMTACT_TRY_ASSIGN(const std::string text, read_text_file(file, Bytes{4U << 20}));
+    return read(text, file);
+}
+
+Result<ScenarioFile> ScenarioFile::read(std::string_view text, const fs::path& file) {
+    ScenarioFile loaded;
+    PROMTACT_TRY_ASSIGN(loaded.plan_, read_plan(text, file));
+    PROMTACT_TRY_ASSIGN(loaded.root_, read_json(text, file.string()));
+    loaded.schedule_.seed = loaded.plan_.scenario.seed;
+    if (const JsonValue* faults = loaded.root_.find("faults"))
+        loaded.schedule_.faults = faults->children;
+    std::error_code ignored;
+    const fs::path directory = fs::absolute(file, ignored).parent_path();
+    for (JsonValue& fault : loaded.schedule_.faults) {
+        if (const JsonValue* results = fault.find("results"))
+            set_member(fault, "results", json_text((directory / results->text).string()));
+    }
+    return loaded;
+}
+
+std::string ScenarioFile::text(const Schedule& schedule, const fs::path& path) const {
+    std::error_code ignored;
+    const fs::path directory = fs::absolute(path, ignored).parent_path();
+    JsonValue root{.kind = JsonKind::object};
+    set_member(root, "seed", json_text(format_seed(schedule.seed)));
+    set_member(root, "name", json_text(plan_.scenario.name));
+    for (const JsonValue& member : root_.children) {
+        if (root.find(member.name) == nullptr && member.name != "faults")
+            root.children.push_back(member);
+    }
+    if (const JsonValue* original = root_.find("cluster")) {
+        JsonValue cluster = *original;
+        std::erase_if(cluster.children, [](const auto& one) { return one.name == "directory"; });
+        if (const std::string there = path_from(directory, plan_.directory); there != ".")
+            set_member(cluster, "directory", json_text(there));
+        set_member(root, "cluster", std::move(cluster));
+    }
+    JsonValue faults{.kind = JsonKind::array, .children = schedule.faults};
+    for (JsonValue& fault : faults.children) {
+        if (const JsonValue* results = fault.find("results"))
+            set_member(fault, "results", json_text(path_from(directory, results->text)));
+    }
+    set_member(root, "faults", std::move(faults));
+    return json_block(root, "") + "\n";
+}
+
+Result<void> ScenarioFile::accepts(const JsonValue& fault) const {
+    const fs::path path = plan_.directory / "drawn";
+    const Result<Plan> plan = read_plan(text({.faults = {fault}}, path), path);
+    if (plan) return {};
+    std::string_view cause = plan.error().context;
+    cause = cause.substr(0, cause.find('\n'));
+    if (const auto end = cause.find(": ", path.string().size()); end != std::string_view::npos)
+        cause.remove_prefix(end + 2);
+    return Error{Errc::format, 0, std::string(cause)};
+}
+
+} // namespace promtact::chaos

@@ -1,0 +1,166 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// The decisions of a search, for sequences of run results that real clusters give only by chance.
+// command_test.py runs it on real processes.
+#include <gmock/gmock.h>
+
+#include <promtact/base/atomic_file.hpp>
+#include <promtact/chaos_search/search.hpp>
+
+#include "temporary_directory.hpp"
+
+namespace promtact::chaos {
+namespace search_test {
+
+using testing::HasSubstr;
+
+class ChaosSearch : public testing::Test {
+  protected:
+    // One letter for each run; the last one repeats.
+    static Report report_of(const Plan& plan, char letter) {
+        Report report;
+        if (letter != 'b') report.history.operations.resize(1);
+        for (const Fault& fault : plan.scenario.faults) {
+            const bool idle = letter == 'n' || (letter == 'h' && report.faults.size() == 1) ||
+                              (letter == 'o' && report.faults.empty());
+            report.faults.push_back({.fault = fault, .started = true, .fired = idle ? 0U : 1U});
+            if (idle) {
+                report.add(
+                    Verdict::vacuous, "fault \"" + report.faults.back().name() + "\" never fired");
+            }
+        }
+        if (letter == 'v') report.add(Verdict::vacuous, "no write succeeded");
+        if (letter == 'e') report.add(Verdict::error, "a client broke");
+        if (letter == 'i') report.add(Verdict::invalid, "the injector was late");
+        if (letter == 's' || letter == 'b') report.add(Verdict::stuck, "waited");
+        if (letter == 'x') report.add(Verdict::fail, "node 1 exited");
+        if (letter == 'l') {
+            report.add(Verdict::fail, "a write was lost");
+            report.lost_writes.resize(1);
+        }
+        if (letter == 'g' || letter == 'G') {
+            report.add(Verdict::fail, "a cycle");
+            report.analysis.verdict = lin::Verdict::violation;
+            auto& anomalies = report.workload.emplace().checked.emplace().report.anomalies;
+            anomalies.push_back({.type = letter == 'g' ? "G2-item" : "G1c"});
+        }
+        return report;
+    }
+
+    SearchReport searched(const std::string& letters, const std::string& own_faults = "") {
+        EXPECT_TRUE(write_file_atomic(
+            options.file,
+            R"({"seed": "10", "nodes": 3, "tick": "10ms", "steps": 100, "faults": [)" + own_faults +
+                "]}"));
+        runs = 0;
+        options.runner = [&](const Plan& plan, const RunOptions&) -> Result<Report> {
+            return report_of(plan, letters[std::min(runs++, letters.size() - 1)]);
+        };
+        return *search(options);
+    }
+
+    test_support::TemporaryDirectory directory;
+    SearchOptions options{
+        .file = directory / "s.json", .faults = 2, .runs = 6, .run = {.out = directory / "out"}};
+    std::size_t runs = 0;
+};
+
+TEST_F(ChaosSearch, PassesOnlyIfItsRunsShowedSomething) {
+    struct Row {
+        std::string letters;
+        Verdict verdict;
+        std::size_t runs;
+    };
+    for (const Row& row : std::vector<Row>{
+             {"p", Verdict::pass, 6},
+             {"h", Verdict::pass, 6}, // one of two drawn faults fired
+             {"n", Verdict::vacuous, 6},
+             {"vnvp", Verdict::pass, 6},
+             {"vvnnp", Verdict::vacuous, 6},
+             {"pip", Verdict::invalid, 6},
+             {"pep", Verdict::error, 6},
+             {"e", Verdict::error, 1},
+             {"pe", Verdict::error, 4},
+             {"b", Verdict::stuck, 1}}) {
+        const SearchReport report = searched(row.letters);
+        EXPECT_EQ(report.verdict, row.verdict) << row.letters;
+        EXPECT_EQ(runs, row.runs) << row.letters;
+        EXPECT_FALSE(report.failure) << row.letters;
+    }
+}
+
+TEST_F(ChaosSearch, AFaultOfTheFileAndEachListedKindMustFire) {
+    EXPECT_EQ(searched("o", R"({"type": "crash", "nodes": 1})").verdict, Verdict::vacuous);
+    options.kinds = "crash=1000000,pause";
+    const SearchReport report = searched("p");
+    EXPECT_EQ(report.verdict, Verdict::vacuous);
+    EXPECT_THAT(to_text(report), HasSubstr("fired/drawn: crash 12/12\n  not covered: pause"));
+}
+
+TEST_F(ChaosSearch, ShrinkingKeepsTheKindOfViolationAndCountsOnlyReruns) {
+    const SearchReport report = searched("plx");
+    ASSERT_TRUE(report.failure);
+    EXPECT_EQ(report.verdict, Verdict::fail);
+    EXPECT_EQ(report.failure->violation, "lost writes");
+    EXPECT_EQ(report.failure->seed, 11U);
+    EXPECT_EQ(load_plan(report.failure->scenario)->scenario.faults.size(), 2U);
+    EXPECT_THAT(to_text(report), HasSubstr("in 0 of 5 reruns"));
+
+    EXPECT_EQ(searched("gG").failure->faults.size(), 2U);
+    EXPECT_EQ(searched("g").failure->faults.size(), 0U);
+
+    options.shrink_time = {};
+    const SearchReport stuck = searched("sslpse");
+    EXPECT_EQ(stuck.verdict, Verdict::stuck);
+    EXPECT_THAT(to_text(stuck), HasSubstr("cut short"));
+    EXPECT_THAT(to_text(stuck), HasSubstr("in 2 of 5 reruns"));
+}
+
+// The failure, 2 runs with 1 fault, 2 with none, and the reruns of the last two schedules.
+TEST_F(ChaosSearch, AScheduleThatFailedByLuckGivesWayToThePreviousOne) {
+    const SearchReport better = searched("lllllplpppllllp");
+    EXPECT_EQ(load_plan(better.failure->scenario)->scenario.faults.size(), 1U);
+    EXPECT_THAT(
+        to_text(better), HasSubstr("4 of 5 reruns\n  another schedule, with 0 faults: in 1 of 5"));
+    const SearchReport same = searched("lllllplppplp");
+    EXPECT_EQ(load_plan(same.failure->scenario)->scenario.faults.size(), 0U);
+    EXPECT_THAT(
+        to_text(same), HasSubstr("1 of 5 reruns\n  another schedule, with 1 fault: in 1 of 5"));
+}
+
+TEST_F(ChaosSearch, AnInterruptIsNoPassAndKeepsAFinding) {
+    options.run.interrupted = [this] { return runs >= 3; };
+    EXPECT_EQ(searched("p").verdict, Verdict::invalid);
+    const SearchReport report = searched("pl");
+    EXPECT_EQ(report.verdict, Verdict::fail);
+    EXPECT_EQ(runs, 3U);
+    EXPECT_TRUE(load_plan(report.failure->scenario));
+    EXPECT_THAT(to_text(report), HasSubstr("reproduced: not measured"));
+}
+
+TEST_F(ChaosSearch, ShardsDivideTheSameRuns) {
+    options.runs = 7;
+    const SearchReport whole = searched("p");
+    options.shards = 3;
+    std::size_t total = 0;
+    for (options.shard = 0; options.shard < 3; ++options.shard) {
+        for (const SearchRun& run : searched("p").runs) {
+            EXPECT_EQ((run.seed - 10) % 3, options.shard);
+            EXPECT_EQ(run.faults, whole.runs.at(run.seed - 10).faults);
+            ++total;
+        }
+    }
+    EXPECT_EQ(total, 7U);
+}
+
+TEST_F(ChaosSearch, NeverRemovesItsScenarioOrForeignFiles) {
+    options.file = searched("l").failure->scenario;
+    EXPECT_THAT(search(options).error().context, HasSubstr("holds the scenario"));
+    options.run.out = options.run.out.parent_path();
+    EXPECT_THAT(search(options).error().context, HasSubstr("not from an earlier search"));
+    EXPECT_TRUE(load_plan(options.file));
+}
+
+} // namespace search_test
+} // namespace promtact::chaos

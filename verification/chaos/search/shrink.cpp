@@ -1,0 +1,113 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <algorithm>
+#include <set>
+
+#include "shrink_internal.hpp"
+
+namespace promtact::chaos {
+namespace {
+
+// How much evidence a candidate needs, and how much patience it gets.
+struct Trial {
+    int failures = 0;     // accept after this many
+    int first_misses = 0; // reject after this many without any failure
+    int misses = 0;       // reject after this many in all
+};
+constexpr Trial guess{.failures = 2, .first_misses = 1, .misses = 3};
+constexpr Trial removal{.failures = 2, .first_misses = 2, .misses = 3};
+// A shorter window is not worth a less reliable failure.
+constexpr Trial narrowing{.failures = 3, .first_misses = 1, .misses = 1};
+
+class ScheduleShrinker {
+  public:
+    ScheduleShrinker(Schedule failing, std::uint64_t steps, const ShrinkHooks& hooks)
+        : best_(std::move(failing)), steps_(steps), hooks_(hooks) {}
+
+    bool shrink() {
+        try_single_faults();
+        remove_faults();
+        for (std::size_t index = 0; index < best_.faults.size(); ++index)
+            if (halve_window(index)) halve_window(index);
+        return !out_of_time_;
+    }
+
+  private:
+    static std::uint64_t start_of(const JsonValue& fault) {
+        const JsonValue* start = fault.find("start");
+        return start != nullptr ? start->integer : 0;
+    }
+    // A restart is an instant, whatever its window.
+    [[nodiscard]] std::uint64_t length_of(const JsonValue& fault) const {
+        if (fault.find("type")->text == "restart") return 0;
+        const JsonValue* end = fault.find("end");
+        return std::min(end != nullptr ? end->integer : steps_, steps_) - start_of(fault);
+    }
+
+    bool attempt(const Schedule& candidate, const Trial& trial) {
+        for (int failures = 0, misses = 0; failures < trial.failures;) {
+            out_of_time_ = out_of_time_ || hooks_.out_of_time();
+            if (out_of_time_) return false;
+            ++(hooks_.fails(candidate) ? failures : misses);
+            if (misses >= (failures == 0 ? trial.first_misses : trial.misses)) return false;
+        }
+        best_ = candidate;
+        hooks_.accepted(best_);
+        return true;
+    }
+
+    // Most failures need one long fault, and this finds it in a few runs.
+    void try_single_faults() {
+        constexpr std::size_t guesses_max = 3;
+        if (best_.faults.size() < 2) return;
+        std::vector<JsonValue> faults = best_.faults;
+        std::ranges::stable_sort(faults, [this](const JsonValue& a, const JsonValue& b) {
+            return length_of(a) > length_of(b);
+        });
+        faults.resize(std::min(faults.size(), guesses_max));
+        for (const JsonValue& fault : faults)
+            if (attempt({best_.seed, {fault}}, guess)) return;
+    }
+
+    // Delta debugging: halves, then quarters, and so on. A rejected candidate is not run again.
+    void remove_faults() {
+        std::set<std::string> tried;
+        for (std::size_t size = std::max<std::size_t>(best_.faults.size() / 2, 1); size > 0;) {
+            bool smaller = false;
+            for (std::size_t at = 0; at < best_.faults.size();) {
+                Schedule rest{.seed = best_.seed};
+                std::string text;
+                for (std::size_t index = 0; index < best_.faults.size(); ++index) {
+                    if (index >= at && index < at + size) continue;
+                    text += json_line(rest.faults.emplace_back(best_.faults[index]));
+                }
+                const bool removed = tried.insert(text).second && attempt(rest, removal);
+                smaller = smaller || removed;
+                at += removed ? 0 : size;
+            }
+            if (size > 1 || !smaller) size /= 2;
+        }
+    }
+
+    bool halve_window(std::size_t index) {
+        const std::uint64_t length = length_of(best_.faults[index]);
+        if (length < std::max<std::uint64_t>(steps_ / 10, 2)) return false;
+        Schedule shorter = best_;
+        JsonValue& fault = shorter.faults[index];
+        set_member(fault, "end", json_number(start_of(fault) + length / 2));
+        return attempt(shorter, narrowing);
+    }
+
+    Schedule best_;
+    std::uint64_t steps_;
+    const ShrinkHooks& hooks_;
+    bool out_of_time_ = false;
+};
+
+} // namespace
+
+bool shrink_schedule(Schedule failing, std::uint64_t steps, const ShrinkHooks& hooks) {
+    return ScheduleShrinker(std::move(failing), steps, hooks).shrink();
+}
+
+} // namespace promtact::chaos

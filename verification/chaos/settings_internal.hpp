@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// Reads the fields of "cluster" that say how nodes and clients are started.
+#pragma once
+
+#include <promtact/base/json_reader.hpp>
+#include <promtact/chaos/plan.hpp>
+
+namespace promtact::chaos {
+
+inline constexpr std::string_view main_process = "main";
+inline constexpr std::string_view data_prefix = "{data}/";
+inline constexpr std::int64_t clock_shift_max_ns = 87'600 * 3'600'000'000'000; // ten years
+
+/// Notes every problem with its place, and leaves finish() to the owner of an ObjectReader.
+class SettingsReader {
+  public:
+    /// Requires: plan.scenario has been read
+    SettingsReader(JsonProblems& problems, Plan& plan) : problems_(problems), plan_(plan) {}
+
+    /// The field "command"; empty if there is none.
+    Command command(ObjectReader& fields);
+    /// Requires: cluster.command has been read
+    void read_nodes(ObjectReader& cluster);
+    /// Requires: cluster.client_command has been read
+    void read_clients(ObjectReader& client);
+    /// Reads the "process" of each fault, and sets the number of clients from their groups.
+    /// Requires: the cluster has been read, and the workload has its defaults
+    void connect(const JsonValue& root);
+
+  private:
+    void check_text(const JsonValue& at, const std::string& text);
+    Command words(ObjectReader& fields, std::string_view name);
+    Command required_command(ObjectReader& fields);
+    std::optional<std::vector<Command>> commands(ObjectReader& fields, std::string_view name);
+    std::optional<std::vector<std::uint32_t>> ids(ObjectReader& fields, std::string_view name);
+    std::optional<std::string> user(ObjectReader& fields);
+    std::optional<Readiness> readiness(ObjectReader& fields);
+    NamedTexts environment(ObjectReader& fields);
+    NamedTexts files(ObjectReader& fields);
+    std::string file_text(const JsonValue& value);
+    std::map<std::string, Sidecar> sidecars(ObjectReader& fields);
+    NodeSettings shared_fields(ObjectReader& fields);
+    void read_override(const JsonValue& value);
+    void check_start_order(ObjectReader& cluster);
+    void read_process(std::uint32_t id, const JsonValue& name);
+
+    JsonProblems& problems_;
+    Plan& plan_;
+};
+
+} // namespace promtact::chaos

@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <array>
+
+#include <gmock/gmock.h>
+
+#include <promtact/base/atomic_file.hpp>
+#include <promtact/chaos/plan.hpp>
+#include <promtact/scenario/read_scenario.hpp>
+
+#include "temporary_directory.hpp"
+
+namespace promtact::chaos {
+namespace settings_test {
+
+using testing::ElementsAre;
+using testing::HasSubstr;
+
+std::string file_with(const std::string& cluster, const std::string& rest = "") {
+    return R"({"seed": "1", "nodes": 3, "steps": 100, "tick": "10ms",
+        "cluster": {"command": ["db"], )" +
+           cluster + "}" + (rest.empty() ? "" : ", " + rest) + "}";
+}
+
+TEST(ChaosSettings, OverridesMergeInOrder) {
+    const test_support::TemporaryDirectory directory;
+    ASSERT_TRUE(write_file_atomic(directory / "b.in", "id {id}\n"));
+    const auto plan = read_plan(
+        file_with(R"("args": ["-a"], "env": {"A": "1", "B": "1"}, "ready": {"port": 1},
+            "files": {"a": ["x", "y"], "b": "z"}, "init": {"command": ["make"]}, "after": 1,
+            "overrides": [
+              {"nodes": [2, 3], "args": ["-b"], "env": {"B": "2"},
+               "files": {"b": {"from": "b.in"}}},
+              {"nodes": 3, "command": ["witness"], "init": [], "ready": {"port": 3}}])"),
+        directory / "s.json");
+    ASSERT_TRUE(plan) << plan.error().context;
+    const NodeSettings first = settings_of(plan->cluster, 1);
+    EXPECT_THAT(first.arguments, ElementsAre("-a"));
+    EXPECT_EQ(first.files, (NamedTexts{{"a", "x\ny\n"}, {"b", "z"}}));
+    EXPECT_TRUE(first.after->empty());
+    EXPECT_EQ(first.init->size(), 1U);
+    const NodeSettings third = settings_of(plan->cluster, 3);
+    EXPECT_THAT(third.command, ElementsAre("witness"));
+    EXPECT_THAT(third.arguments, ElementsAre("-a", "-b"));
+    EXPECT_EQ(third.environment, (NamedTexts{{"A", "1"}, {"B", "2"}}));
+    EXPECT_EQ(third.files.at("b"), "id {id}\n");
+    EXPECT_TRUE(third.init->empty());
+    EXPECT_EQ(third.ready->port, 3);
+}
+
+TEST(ChaosSettings, GroupsSeatTheirClientsOnTheirNodes) {
+    const auto plan = read_plan(
+        file_with(
+            R"("client": {"command": ["c"], "groups": [
+                {"count": 1, "nodes": [2, 3], "readOnly": true}, {"count": 2, "nodes": 1}]})",
+            R"("workload": {"keys": 2}, "proposeEvery": 10)"),
+        "s.json");
+    ASSERT_TRUE(plan) << plan.error().context;
+    EXPECT_EQ(plan->scenario.workload->clients, 3U);
+    const std::vector<ClientSeat> seats = client_seats(*plan);
+    ASSERT_EQ(seats.size(), 4U);
+    EXPECT_THAT(seats[0].nodes, ElementsAre(2, 3));
+    EXPECT_TRUE(seats[0].read_only);
+    for (std::size_t client = 1; client < seats.size(); ++client) {
+        EXPECT_THAT(seats[client].nodes, ElementsAre(1));
+        EXPECT_FALSE(seats[client].read_only);
+    }
+}
+
+TEST(ChaosSettings, RefusesBadFieldsByNameAndPlace) {
+    const std::string client = R"("client": {"command": ["c"], "groups": )";
+    const std::string on_two =
+        R"("overrides": [{"nodes": 2, "sidecars": {"s": {"command": ["s"]}}}])";
+    const std::vector<std::array<std::string, 3>> rows{
+        {R"("user": "")", "", "\"user\""},
+        {R"("env": {"A": 1})", "", "\"A\""},
+        {R"("env": {"A=B": ""})", "", "\"=\""},
+        {R"("env": {"A": "{ip}"})", "", "{ip}"},
+        {R"("files": {"../a": ""})", "", "\"../a\""},
+        {R"("files": {"/etc/a": ""})", "", "\"/etc/a\""},
+        {R"("files": {"{data}/": ""})", "", "\"{data}/\""},
+        {R"("files": {"a": 1})", "", "list of lines"},
+        {R"("files": {"a": ["{port}"]})", "", "{port}"},
+        {R"("files": {"a": {"from": "absent.in"}})", "", "absent.in"},
+        {R"("init": ["initdb", "{data}"])", "", "\"init\""},
+        {R"("setup": {})", "", "\"command\""},
+        {R"("after": "all")", "", "cycle"},
+        {R"("overrides": [{"nodes": 1, "after": 2}, {"nodes": 2, "after": 1}])", "", "cycle"},
+        {R"("overrides": [{"nodes": 4}])", "", "1 to 3"},
+        {R"("overrides": [{"nodes": []}])", "", "at least one"},
+        {R"("overrides": [{"args": []}])", "", "\"nodes\""},
+        {R"("overrides": [{"nodes": 1, "peer": ""}])", "", "\"peer\""},
+        {R"("sidecars": {"main": {"command": ["s"]}})", "", "\"main\""},
+        {R"("sidecars": {"a/b": {"command": ["s"]}})", "", "name of a sidecar"},
+        {on_two, R"("faults": [{"type": "crash", "nodes": 1, "process": "s"}])", "of node 1"},
+        {on_two, R"("faults": [{"type": "pause", "nodes": "others", "process": "t"}])", "any node"},
+        {on_two, R"("faults": [{"type": "power", "nodes": 2, "process": "s"}])", "\"process\""},
+        {client + R"([{"readOnly": true}]})", "", "\"readOnly\""},
+        {client + R"([{"count": 200}, {"count": 57}]})", "", "256"},
+        {client + R"([{"count": 2}]})", R"("workload": {"clients": 3})", "differs from the 2"}};
+    for (const auto& [cluster, rest, named] : rows) {
+        const auto plan = read_plan(file_with(cluster, rest), "s.json");
+        ASSERT_FALSE(plan) << cluster << rest;
+        EXPECT_THAT(plan.error().context, AllOf(HasSubstr("s.json:2:"), HasSubstr(named)));
+    }
+}
+
+TEST(ChaosSettings, TheSimulatorIgnoresTheClusterAndRefusesItsFaultsByName) {
+    const std::string cluster = R"("user": "u", "sidecars": {"s": {"command": ["s"]}})";
+    EXPECT_TRUE(scenario::read_scenario(file_with(cluster), "s"));
+    for (const auto& [fault, named] :
+         {std::pair(R"({"type": "crash", "nodes": 1, "process": "s"})", "\"process\""),
+          std::pair(R"({"type": "isolate", "nodes": "clients"})", "\"clients\"")}) {
+        const std::string text = file_with(cluster, std::string("\"faults\": [") + fault + "]");
+        const auto read = scenario::read_scenario(text, "s");
+        ASSERT_FALSE(read);
+        EXPECT_THAT(read.error().context, AllOf(HasSubstr(named), HasSubstr("promtact chaos")));
+    }
+}
+
+} // namespace settings_test
+} // namespace promtact::chaos

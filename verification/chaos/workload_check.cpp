@@ -1,0 +1,197 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include <fmt/core.h>
+#include <fmt/format.h>
+
+#include <promtact/base/text.hpp>
+
+#include "workload_check_internal.hpp"
+
+namespace promtact::chaos {
+namespace {
+
+using history::Outcome;
+using workload::Action;
+using workload::Call;
+using workload::Type;
+
+// For a lock, an operation of the model `mutex`. Otherwise only what the timeline shows.
+history::Operation outline_of(const Call& call) {
+    history::Operation operation = call.record;
+    operation.error.clear(); // recorded() would read it as the state of a register
+    if (call.action == Action::acquire || call.action == Action::release) {
+        const bool acquire = call.action == Action::acquire;
+        operation.function = acquire ? history::Function::acquire : history::Function::release;
+        operation.key = fmt::format("k{}", call.key);
+        if (!call.ok()) operation.outcome = Outcome::fail; // it did not enter its critical section
+        return operation;
+    }
+    if (operation.outcome == Outcome::mismatch) operation.outcome = Outcome::fail;
+    if (call.updates()) operation.function = history::Function::write;
+    if (call.updates() && call.steps.empty()) operation.value = std::to_string(call.value);
+    return operation;
+}
+
+std::string error_of(const Call& call) {
+    if (call.record.outcome != Outcome::mismatch) return call.record.error;
+    return call.action == Action::acquire ? "held by another client" : "insufficient funds";
+}
+
+std::string steps_json(const Call& call, bool results) {
+    std::vector<std::string> steps;
+    steps.reserve(call.steps.size());
+    for (const workload::ListStep& step : call.steps) {
+        if (step.append) {
+            steps.push_back(fmt::format(R"(["append",{},{}])", step.key, *step.append));
+        } else if (results) {
+            steps.push_back(fmt::format(R"(["r",{},[{}]])", step.key, fmt::join(step.list, ",")));
+        } else {
+            steps.push_back(fmt::format(R"(["r",{},null])", step.key));
+        }
+    }
+    return "[" + strings::joined(steps, ",") + "]";
+}
+
+std::string result_json(Type type, const Call& call) {
+    if (type == Type::list_append) return steps_json(call, true);
+    if (call.updates()) return {};
+    if (type == Type::set) return fmt::format("[{}]", fmt::join(call.result, ","));
+    if (type != Type::bank) return call.result.empty() ? "" : std::to_string(call.result[0]);
+    std::vector<std::string> balances;
+    balances.reserve(call.result.size());
+    for (const std::int64_t balance : call.result)
+        balances.push_back(fmt::format(R"("{}":{})", balances.size(), balance));
+    return "{" + strings::joined(balances, ",") + "}";
+}
+
+history::WorkloadOperation operation_of(Type type, const Call& call, std::uint64_t read_back_ns) {
+    const history::Operation& record = call.record;
+    history::WorkloadOperation operation{
+        .client = record.client,
+        .f = std::string(to_string(call.action)),
+        .outcome = record.outcome == Outcome::mismatch ? Outcome::fail : record.outcome,
+        .result = call.ok() ? result_json(type, call) : "",
+        .begin_ns = record.begin_ns,
+        .end_ns = record.end_ns,
+        .node = record.node,
+        .error = error_of(call)};
+    if (call.action == Action::txn) {
+        operation.value = steps_json(call, false);
+    } else if (call.action == Action::transfer) {
+        operation.value =
+            fmt::format(R"({{"from":{},"to":{},"amount":{}}})", call.key, call.to, call.value);
+    } else if (call.updates()) {
+        operation.value = std::to_string(call.value);
+    } else if (type == Type::queue && call.ok() && call.result.empty()) {
+        if (record.begin_ns < read_back_ns) return operation;
+        operation.f = "drain";
+        operation.result = "[]";
+    }
+    return operation;
+}
+
+history::WorkloadOptions options_of(const workload::Spec& spec, std::string& flags) {
+    history::WorkloadOptions options{.allow = spec.allow};
+    flags = fmt::format("--model {}", to_string(spec.type));
+    for (const std::string& anomaly : spec.allow)
+        flags += " --allow " + anomaly;
+    if (spec.type == Type::list_append) {
+        options.consistency = consistency::level_from(spec.consistency);
+        flags += " --consistency " + spec.consistency;
+    }
+    if (spec.type == Type::bank) {
+        options.total = spec.balance * spec.keys;
+        flags += fmt::format(" --total {}", *options.total);
+    }
+    return options;
+}
+
+// Pairs each lost element with the last read that lacks it.
+std::vector<LostWrite>
+lost_elements(std::span<const Call> calls, const consistency::Report& checked) {
+    const consistency::Anomaly* anomaly = checked.find("lost");
+    if (anomaly == nullptr) return {};
+    std::vector<std::size_t> pending = anomaly->affected;
+    std::vector<LostWrite> lost;
+    for (std::size_t read = calls.size(); read-- > 0 && !pending.empty();) {
+        if (calls[read].updates() || !calls[read].ok()) continue;
+        const std::set<std::int64_t> seen(calls[read].result.begin(), calls[read].result.end());
+        std::erase_if(pending, [&](std::size_t write) {
+            if (seen.contains(calls[write].value)) return false;
+            lost.push_back({.write = write, .read = read});
+            return true;
+        });
+    }
+    std::ranges::sort(lost, {}, &LostWrite::write);
+    return lost;
+}
+
+lin::Verdict as_analysis(consistency::Verdict verdict) {
+    switch (verdict) {
+    case consistency::Verdict::pass:
+        return lin::Verdict::linearizable;
+    case consistency::Verdict::violation:
+        return lin::Verdict::violation;
+    case consistency::Verdict::budget_exhausted:
+        return lin::Verdict::budget_exhausted;
+    case consistency::Verdict::vacuous:
+        break;
+    }
+    return lin::Verdict::vacuous;
+}
+
+Result<void> run_checker(
+    const workload::Spec& spec, std::span<const Call> calls, std::uint64_t read_back_ns,
+    Report& report) {
+    std::vector<history::WorkloadOperation> operations;
+    operations.reserve(calls.size());
+    for (const Call& call : calls)
+        operations.push_back(operation_of(spec.type, call, read_back_ns));
+    WorkloadResult& result = *report.workload;
+    const history::WorkloadOptions options = options_of(spec, result.check_flags);
+    PROMTACT_TRY_ASSIGN(result.edn, history::to_edn(operations));
+    if (calls.empty()) return {};
+    PROMTACT_TRY_ASSIGN(
+        const auto& checked, history::check_workload(operations, to_string(spec.type), options));
+    report.analysis.verdict = as_analysis(checked.report.verdict);
+    report.analysis.counts = checked.counts;
+    report.analysis.summary = checked.report.summary;
+    report.lost_writes = lost_elements(calls, checked.report);
+    result.checked = checked;
+    return {};
+}
+
+} // namespace
+
+void check_calls(
+    const workload::Spec& spec, std::vector<Call>& calls, std::uint64_t read_back_ns,
+    const lin::CheckOptions& limits, Report& report) {
+    // The order of recorded(), so that one index serves for both.
+    std::ranges::stable_sort(calls, {}, [](const Call& call) {
+        return std::pair(call.record.begin_ns, call.record.end_ns);
+    });
+    std::vector<history::Operation> outline(calls.size());
+    std::ranges::transform(calls, outline.begin(), outline_of);
+    report.history = history::recorded(std::move(outline));
+    for (std::size_t i = 0; i < calls.size(); ++i)
+        report.history.operations[i].error = error_of(calls[i]);
+    report.workload = WorkloadResult{.type = spec.type, .check_flags = "--model mutex"};
+    if (spec.type == Type::lock) {
+        report.analysis = history::check(report.history, limits);
+    } else if (const Result<void> ran = run_checker(spec, calls, read_back_ns, report); !ran) {
+        report.add(Verdict::error, "the history cannot be checked: " + ran.error().context);
+    }
+    if (report.analysis.verdict == lin::Verdict::budget_exhausted)
+        report.add(Verdict::budget_exhausted, report.analysis.summary);
+    if (report.analysis.verdict != lin::Verdict::violation) return;
+    // Whatever ended the run came after what its history shows.
+    const std::string prefix = spec.type == Type::lock ? "two clients held one lock: " : "";
+    report.reasons.insert(report.reasons.begin(), prefix + report.analysis.summary);
+    report.verdict = Verdict::fail;
+}
+
+} // namespace promtact::chaos

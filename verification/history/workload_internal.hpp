@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// A history of a set, counter, queue, bank or of transactions, as read from a file.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <deque>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include <promtact/consistency/bank.hpp>
+#include <promtact/history/workload.hpp>
+
+#include "events_internal.hpp"
+#include "workload_values_internal.hpp"
+
+namespace promtact::history::detail {
+
+/// In the order of workload_models.
+enum class Workload : std::uint8_t { set, counter, queue, bank, list_append };
+
+enum class Verb : std::uint8_t { read, add, enqueue, dequeue, drain, transfer, txn };
+inline constexpr std::array<std::string_view, 7> verb_names{
+    "read", "add", "enqueue", "dequeue", "drain", "transfer", "txn"};
+
+/// An operation. Texts are numbers of the ValueStore.
+struct Record {
+    consistency::Call call{};
+    Verb verb = Verb::read;
+    std::uint32_t line = 0;
+    std::uint64_t begin_ns = 0;
+    std::uint64_t end_ns = 0;
+    Value key = 0;
+    Value node = 0;
+    Value error = 0;
+    Value value = 0;                   // the argument; for a counter, also the result
+    std::span<const Value> elements{}; // the result, for a set or queue
+};
+
+struct WorkloadFile {
+    Workload workload = Workload::set;
+    ValueStore values;
+    std::deque<Record> records{};                              // in order of invocation
+    std::vector<consistency::Transaction> transactions{};      // by record, for list_append
+    std::vector<std::vector<consistency::Balance>> balances{}; // by record, for bank
+    bool keyed = false;
+    bool timed = true;
+    std::vector<FaultWindow> faults{};
+    std::vector<std::string> warnings{};
+    std::vector<Interval> by_time{}; // as in HistoryFile
+    std::uint64_t contradiction_line = 0;
+};
+
+/// Errors: format, as "LINE: cause".
+Result<WorkloadFile> read_workload(
+    std::string_view text, Workload workload, bool typed_values, std::optional<Order> order);
+
+/// Completes a report that has its model and the checker's result.
+void describe_workload(const WorkloadFile& file, bool outline, WorkloadReport& report);
+
+/// An <svg> element that needs no style sheet. Requires: `anomaly` has a cycle
+std::string cycle_svg(const consistency::Anomaly& anomaly, const WorkloadReport& report);
+
+/// Examples are shown up to this many operations.
+inline constexpr std::size_t cited_max = 24;
+
+/// Requires: it is among the first cited_max operations of an anomaly
+const CitedOperation& cited_at(const WorkloadReport& report, std::size_t index);
+
+} // namespace promtact::history::detail

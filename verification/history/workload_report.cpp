@@ -1,0 +1,309 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// The result of a consistency checker as text, JSON and HTML.
+#include <algorithm>
+#include <set>
+#include <unordered_map>
+#include <unordered_set>
+#include <utility>
+
+#include <fmt/core.h>
+
+#include <promtact/base/text.hpp>
+#include <promtact/lin/lanes.hpp>
+
+#include "page_internal.hpp"
+#include "wording_internal.hpp"
+#include "workload_internal.hpp"
+
+namespace promtact::history {
+namespace detail {
+namespace {
+
+using consistency::Anomaly;
+
+/// Joins the last few of `size` items.
+template <class Show>
+std::string show_last(std::size_t size, std::string_view separator, const Show& show) {
+    constexpr std::size_t shown_max = 8;
+    std::vector<std::string> words;
+    if (size > shown_max) words.emplace_back("...");
+    for (std::size_t i = size - std::min(size, shown_max); i < size; ++i)
+        words.push_back(show(i));
+    return strings::joined(words, separator);
+}
+
+std::string show_record(const WorkloadFile& file, std::size_t index) {
+    const Record& record = file.records[index];
+    const bool ok = record.call.outcome == consistency::Outcome::ok;
+    const auto list = [&](std::span<const Value> all) {
+        const auto show = [&](std::size_t i) { return file.values.show(all[i]); };
+        return '[' + show_last(all.size(), " ", show) + ']';
+    };
+    if (record.verb == Verb::txn) {
+        const std::vector<consistency::Step>& steps = file.transactions[index].steps;
+        return show_last(steps.size(), ", ", [&](std::size_t i) {
+            const std::string key = file.values.show(steps[i].key);
+            if (steps[i].is_read) return "read " + key + (ok ? " = " + list(steps[i].list) : "");
+            return "append " + file.values.show(steps[i].element) + " to " + key;
+        });
+    }
+    std::string verb(verb_names[static_cast<std::size_t>(record.verb)]);
+    if (record.verb == Verb::read && !ok) return verb;
+    if (file.workload == Workload::counter) return verb + ' ' + std::to_string(record.value);
+    if (record.verb == Verb::add || record.verb == Verb::enqueue || record.verb == Verb::transfer)
+        return verb + ' ' + file.values.show(record.value);
+    if (file.workload != Workload::bank) return verb + ' ' + list(record.elements);
+    const std::vector<consistency::Balance>& balances = file.balances[index];
+    return "read " + show_last(balances.size(), ", ", [&](std::size_t i) {
+               const auto& amount = balances[i].amount;
+               return file.values.show(balances[i].account) + ": " +
+                      (amount ? std::to_string(*amount) : "nil");
+           });
+}
+
+Operation outline_of(const WorkloadFile& file, const Record& record) {
+    constexpr std::array outcomes{Outcome::ok, Outcome::fail, Outcome::info};
+    return {
+        .client = record.call.client,
+        .function = record.verb == Verb::read ? Function::read : Function::write,
+        .outcome = outcomes[static_cast<std::size_t>(record.call.outcome)],
+        .key = file.values.text(record.key),
+        .value = std::string(verb_names[static_cast<std::size_t>(record.verb)]),
+        .begin_ns = record.begin_ns,
+        .end_ns = record.end_ns,
+        .node = file.values.text(record.node),
+        .error = file.values.text(record.error),
+        .begin = record.call.begin,
+        .end = record.call.end,
+        .line = record.line};
+}
+
+void count_records(const WorkloadFile& file, WorkloadReport& checked) {
+    std::unordered_set<std::uint64_t> clients;
+    std::unordered_map<Value, bool> keys; // whether a transaction read it
+    for (const Record& record : file.records) {
+        if (record.call.outcome == consistency::Outcome::ok) ++checked.counts.completed;
+        if (record.call.outcome == consistency::Outcome::fail) ++checked.counts.failed;
+        if (record.call.outcome == consistency::Outcome::info) ++checked.counts.unknown;
+        clients.insert(record.call.client);
+        if (record.verb != Verb::txn) keys.try_emplace(record.key);
+    }
+    for (const consistency::Transaction& one : file.transactions) {
+        const bool ok = one.call.outcome == consistency::Outcome::ok;
+        for (const consistency::Step& step : one.steps) {
+            bool& read = keys[step.key];
+            if (ok && !step.is_read) ++checked.coverage.updates;
+            if (ok && step.is_read && !std::exchange(read, true)) ++checked.coverage.keys;
+        }
+    }
+    checked.counts.clients = clients.size();
+    checked.counts.keys = keys.size();
+    checked.coverage.results = checked.report.results;
+    checked.coverage.updates += checked.report.count("acknowledged");
+    checked.coverage.unread_updates = checked.report.count("unread");
+}
+
+std::vector<std::size_t> cited_by(const Anomaly& anomaly) {
+    std::vector<std::size_t> indices;
+    for (const std::size_t index : anomaly.operations) {
+        if (indices.size() == cited_max) break;
+        if (std::ranges::count(indices, index) == 0) indices.push_back(index);
+    }
+    return indices;
+}
+
+Table example_table(const WorkloadReport& checked, const Anomaly& anomaly) {
+    Table table{{"name", "client", "operation", "outcome", "invoked", "completed", "node", "line"}};
+    const auto when = [&](std::uint64_t time) { return checked.timed ? show_time(time) : ""; };
+    for (const std::size_t index : cited_by(anomaly)) {
+        const CitedOperation& cited = cited_at(checked, index);
+        const Operation& one = cited.operation;
+        table.push_back(
+            {cited.f == "txn" ? fmt::format("T{}", index) : "", std::to_string(one.client),
+             cited.action, std::string(to_string(one.outcome)), when(one.begin_ns),
+             one.outcome == Outcome::info ? "" : when(one.end_ns),
+             one.node.empty() ? "" : show_value(one.node), std::to_string(one.line)});
+    }
+    return without_blank_columns(std::move(table));
+}
+
+std::string workload_model(const WorkloadReport& checked) {
+    return checked.model + (checked.consistency.empty() ? "" : ", " + checked.consistency);
+}
+
+std::string workload_counts(const consistency::Report& report) {
+    std::string text = counted(report.results, "result");
+    for (const consistency::Count& count : report.counts)
+        text += fmt::format(", {} {}", count.value, count.name);
+    return text;
+}
+
+std::string workload_text(const WorkloadReport& checked) {
+    const consistency::Report& report = checked.report;
+    std::string text = fmt::format(
+        "verdict     {}: {}\nmodel       {}\noperations  {}\ncovered     {}\n",
+        to_string(report.verdict), report.summary, workload_model(checked),
+        show_counts(checked.counts), workload_counts(report));
+    for (const std::string& warning : report.warnings)
+        text += "warning     " + warning + '\n';
+    for (const Anomaly& anomaly : report.anomalies) {
+        consistency::Report alone;
+        alone.anomalies = {anomaly};
+        text += '\n' + explain(alone) + text_table(example_table(checked, anomaly));
+    }
+    return text;
+}
+
+std::string example_lanes(const WorkloadReport& checked, const Anomaly& anomaly) {
+    std::vector<lin::LaneBar> bars;
+    for (const std::size_t index : cited_by(anomaly)) {
+        const CitedOperation& cited = cited_at(checked, index);
+        const Operation& one = cited.operation;
+        bars.push_back(
+            {.client = one.client,
+             .begin = one.begin,
+             .end = one.end,
+             .label = cited.f == "txn" ? fmt::format("T{}: {}", index, cited.action) : cited.action,
+             .tooltip = fmt::format("line {}", one.line),
+             .highlighted = true,
+             .unknown = one.outcome == Outcome::info});
+    }
+    return lin::lanes_svg(bars);
+}
+
+std::string workload_html(const WorkloadReport& checked) {
+    std::string html = fmt::format(
+        "<p class='note'>Operations: {}. Covered: {}. Model: {}.</p>\n",
+        show_counts(checked.counts), workload_counts(checked.report), workload_model(checked));
+    for (const Anomaly& anomaly : checked.report.anomalies) {
+        html += element("h2", fmt::format("{} ({})", anomaly.type, anomaly.count));
+        if (anomaly.cycle.empty()) {
+            html += element("p", anomaly.text);
+            html += "<div class='scroll'>" + example_lanes(checked, anomaly) + "</div>\n";
+        } else {
+            html += element(
+                "p", fmt::format(
+                         "Each of these {} transactions must precede the next, and the last "
+                         "the first.",
+                         anomaly.cycle.size()));
+            html += "<div class='scroll'>" + cycle_svg(anomaly, checked) + "</div>\n<ol>";
+            for (std::size_t i = 0; i < anomaly.cycle.size() && i < cited_max; ++i)
+                html += element("li", anomaly.cycle[i].text);
+            html += "</ol>\n";
+        }
+        html += html_table(example_table(checked, anomaly));
+    }
+    return html;
+}
+
+void write_cited(JsonWriter& json, const WorkloadReport& checked, const Anomaly& anomaly) {
+    for (const std::size_t index : cited_by(anomaly)) {
+        const CitedOperation& cited = cited_at(checked, index);
+        const Operation& one = cited.operation;
+        json.object_item();
+        json.field("index", index);
+        json.field("client", one.client);
+        json.field("f", cited.f);
+        json.field("key", one.key);
+        json.field("value", cited.action);
+        json.field("outcome", to_string(one.outcome));
+        if (checked.timed) {
+            json.field("begin_ns", one.begin_ns);
+            json.field("end_ns", one.end_ns);
+        }
+        if (!one.node.empty()) json.field("node", one.node);
+        json.field("line", one.line);
+        json.end();
+    }
+}
+
+void write_anomaly(JsonWriter& json, const WorkloadReport& checked, const Anomaly& anomaly) {
+    json.object_item();
+    json.field("type", anomaly.type);
+    json.field("count", anomaly.count);
+    json.field("text", anomaly.text);
+    json.array("operations");
+    write_cited(json, checked, anomaly);
+    json.end();
+    json.array("cycle");
+    for (const consistency::Dependency& step : anomaly.cycle) {
+        json.object_item();
+        json.field("from", step.from);
+        json.field("to", step.to);
+        json.field("kind", step.kind);
+        json.field("key", step.key);
+        json.field("text", step.text);
+        json.end();
+    }
+    json.end();
+    json.end();
+}
+
+} // namespace
+
+const CitedOperation& cited_at(const WorkloadReport& report, std::size_t index) {
+    return *std::ranges::lower_bound(report.cited, index, {}, &CitedOperation::index);
+}
+
+void describe_workload(const WorkloadFile& file, bool outline, WorkloadReport& report) {
+    count_records(file, report);
+    report.timed = report.outline.timed = file.timed;
+    report.faults = file.faults;
+    std::set<std::size_t> cited;
+    for (const Anomaly& anomaly : report.report.anomalies) {
+        for (const std::size_t index : cited_by(anomaly))
+            cited.insert(index);
+    }
+    for (const std::size_t index : cited) {
+        const Operation operation = outline_of(file, file.records[index]);
+        report.cited.push_back({index, *operation.value, show_record(file, index), operation});
+    }
+    report.text = workload_text(report);
+    report.html = workload_html(report);
+    if (!outline) return;
+    report.outline.operations.reserve(file.records.size());
+    for (const Record& record : file.records)
+        report.outline.operations.push_back(outline_of(file, record));
+}
+
+} // namespace detail
+
+void write_json(JsonWriter& json, const WorkloadReport& report) {
+    const consistency::Report& result = report.report;
+    json.field("verdict", to_string(result.verdict));
+    json.field("summary", result.summary);
+    if (!result.warnings.empty()) json.field("warning", strings::joined(result.warnings, "\n"));
+    json.field("model", report.model);
+    if (!report.consistency.empty()) json.field("consistency", report.consistency);
+    json.field_null("initial");
+    json.field("nil_reads", "absent");
+    detail::write_counts(json, report.counts, report.coverage);
+    json.object("counts");
+    for (const consistency::Count& count : result.counts)
+        json.field(count.name, count.value);
+    json.end();
+    json.field("key", report.key);
+    json.array("conflict");
+    if (!result.anomalies.empty()) detail::write_cited(json, report, result.anomalies.front());
+    json.end();
+    json.array("anomalies");
+    for (const consistency::Anomaly& anomaly : result.anomalies)
+        detail::write_anomaly(json, report, anomaly);
+    json.end();
+}
+
+std::string to_html(const WorkloadReport& report, const Run& run) {
+    const consistency::Report& result = report.report;
+    Analysis analysis{.summary = result.summary, .warning = strings::joined(result.warnings, "\n")};
+    if (!result.anomalies.empty() && !report.outline.operations.empty()) {
+        analysis.conflict = result.anomalies.front().operations;
+        std::sort(analysis.conflict.begin(), analysis.conflict.end());
+    }
+    const std::string body = detail::verdict_box(to_string(result.verdict), analysis, run);
+    const std::string title = run.title.empty() ? "Consistency report" : run.title;
+    return detail::page(title, body + report.html, report.outline, true, analysis, run);
+}
+
+} // namespace promtact::history

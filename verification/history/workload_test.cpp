@@ -1,0 +1,249 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <algorithm>
+#include <filesystem>
+#include <fstream>
+#include <sstream>
+#include <string>
+#include <tuple>
+#include <utility>
+#include <vector>
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <promtact/base/env.hpp>
+#include <promtact/base/read_file.hpp>
+#include <promtact/base/text.hpp>
+#include <promtact/history/workload.hpp>
+
+#include "store_internal.hpp"
+
+namespace promtact::history {
+namespace workload_test {
+
+using consistency::Level;
+using ::testing::HasSubstr;
+using ::testing::Not;
+using ::testing::StartsWith;
+
+std::string event(const std::string& type, const std::string& f, const std::string& rest) {
+    return "{:process 0, :type :" + type + ", :f :" + f + ", :value " + rest + "}\n";
+}
+
+std::string op(const std::string& f, const std::string& argument, const std::string& result = "") {
+    return event("invoke", f, argument) + event("ok", f, result.empty() ? argument : result);
+}
+
+/// "VERDICT: SUMMARY", or the error. Without a model, it is detected.
+std::string
+outcome(std::string text, std::string_view model = "", const WorkloadOptions& options = {}) {
+    if (model.empty()) model = detect_workload(text);
+    const auto checked = check_workload(std::move(text), "h", model, options);
+    if (!checked) return checked.error().context;
+    return std::string(to_string(checked->report.verdict)) + ": " + checked->report.summary;
+}
+
+TEST(Workload, DetectsTheModel) {
+    for (auto [text, model] : std::vector<std::pair<std::string, std::string>>{
+             {op("read", "nil", "[]") + op("add", "1"), "set"},
+             {op("add", "1") + op("read", "nil", "1"), "counter"},
+             {op("add", "[:k 1]") + op("read", "[:k nil]", "[:k 1]"), "counter"},
+             {op("dequeue", "nil"), "queue"},
+             {op("Enqueue", "1") + op("enqueue", "2"), "queue"},
+             {op("read", "nil", "{0 1}") + op("transfer", "{:from 0 :to 1 :amount 1}"), "bank"},
+             {op("txn", "[[:r 1 nil]]") + op("txn", "[[:append 1 1]]"), "list-append"},
+             {op("txn", "[[:r 1 nil]]") + op("txn", "[[:w 1 1]]"), ""},
+             {op("read", "nil", "1") + op("write", "1") + op("add", "1"), ""}}) {
+        EXPECT_EQ(detect_workload(text), model) << text;
+    }
+}
+
+TEST(Workload, EveryFormatGivesTheSameVerdict) {
+    const std::string expected =
+        "violation: 1 lost: client 0's add of a (line 1) was "
+        "acknowledged, but client 0's read (line 3), the last one, lacks it";
+    EXPECT_EQ(outcome(op("add", ":a") + op("read", "nil", "#{}")), expected);
+    EXPECT_EQ(
+        outcome(
+            "0\t:invoke\t:add\t:a\n0\t:ok\t:add\t:a\n0\t:invoke\t:read\tnil\n0\t:ok\t:read\t#{}"),
+        expected);
+    EXPECT_EQ(
+        outcome(R"([{"process":0,"type":"invoke","f":"add","value":"a"},
+                    {"process":0,"type":"ok","f":"add","value":"a"},
+                    {"process":0,"type":"invoke","f":"read"},
+                    {"process":0,"type":"ok","f":"read","value":[]}])"),
+        expected);
+}
+
+TEST(Workload, RefusesBadInputWithItsLine) {
+    const std::string append = op("txn", "[[:append 1 1]]");
+    for (const auto& [text, model, message] :
+         std::vector<std::tuple<std::string, std::string, std::string>>{
+             {append, "rw-register", "the model \"rw-register\" is not supported"},
+             {op("txn", "[[:w 1 1]]"), "list-append", "or rw-register transaction history"},
+             {append + op("txn", "[[:r 1 nil]]", "[[:r 1 1]]"), "list-append", "h:4: a step is"},
+             {append + append, "list-append", "(line 3) both append 1 to key 1"},
+             {op("txn", "[[:append 1 1]]", "[[:append 1 2]]"), "list-append", "h:2: the list of"},
+             {op("txn", "[[:cas 1 1]]"), "list-append", "h:1: a step is"},
+             {event("ok", "txn", "[[:append 1 1]]"), "list-append", "h:1: process 0 has no"},
+             {append, "set", "give --model list-append"},
+             {op("write", "1"), "set", "h:1: write belongs to the model cas-register"},
+             {op("add", "1") + op("read", "nil", "1"), "set", "give --model counter"},
+             {op("add", "1") + op("remove", "1"), "set", "h:3: f is \"remove\""},
+             {op("add", "1", "2"), "set", "h:2: value differs"},
+             {op("add", "1.5"), "counter", "h:1: value is \"1.5\"; expected a 64-bit integer"},
+             {op("read", "nil", "{0 :x}"), "bank", "h:2: a balance is"},
+             {"0 :invoke :add 1\n0 ok add 1\n", "set", "h:2: expected PROCESS"},
+             {"a,b\n", "queue", "h:1: not a history"}}) {
+        EXPECT_THAT(outcome(text, model), HasSubstr(message)) << text;
+    }
+    EXPECT_THAT(outcome("", "set", {.total = 1}), HasSubstr("total does not apply"));
+    EXPECT_THAT(outcome("", "set", {.allow = {"lost"}}), HasSubstr("cannot allow \"lost\""));
+}
+
+TEST(Workload, AHistoryThatCheckedNothingIsVacuous) {
+    for (const std::string_view model : workload_models)
+        EXPECT_THAT(outcome("", model), StartsWith("vacuous")) << model;
+    const std::string read = op("add", "1") + op("read", "nil", "[1]");
+    EXPECT_THAT(outcome(read), StartsWith("pass"));
+    EXPECT_THAT(outcome(read, "set", {.completed_min = 3}), StartsWith("vacuous"));
+    EXPECT_THAT(outcome(read + op("add", "2"), "set", {.completed_min = 0}), StartsWith("vacuous"));
+    EXPECT_THAT(outcome(read + op("add", "2"), "set-full"), StartsWith("pass"));
+}
+
+TEST(Workload, KeysAreIndependent) {
+    const std::string adds = op("add", "[:a 1]") + op("add", "[:b 2]");
+    const std::string first = op("read", "[:a nil]", "[:a [1]]");
+    EXPECT_THAT(outcome(adds + first + op("read", "[:b nil]", "[:b [2]]")), StartsWith("pass"));
+    EXPECT_EQ(outcome(adds + first), "vacuous: key b: no read completed");
+    EXPECT_THAT(
+        outcome(adds + first + op("read", "[:b nil]", "[:b []]")),
+        StartsWith("violation: key b: 1 lost: client 0's add of 2 (line 3)"));
+}
+
+TEST(Workload, TypesMatterOnlyOnRequest) {
+    const std::string text = op("add", "1") + op("read", "nil", "[\"1\"]");
+    EXPECT_THAT(outcome(text), StartsWith("pass"));
+    EXPECT_THAT(outcome(text, "set", {.typed_values = true}), StartsWith("violation"));
+    EXPECT_THAT(outcome(op("add", "1") + op("read", "nil", "[\"01\"]")), StartsWith("violation"));
+}
+
+TEST(Workload, RefusesAVerdictThatDependsOnTheOrder) {
+    const std::string text = "{:process 0 :type :invoke :f :add :value 1 :time 1}\n"
+                             "{:process 1 :type :invoke :f :read :time 3}\n"
+                             "{:process 0 :type :ok :f :add :value 1 :time 2}\n"
+                             "{:process 1 :type :ok :f :read :value 0 :time 4}\n";
+    EXPECT_THAT(outcome(text), HasSubstr("vacuous by the file's order and violation by the times"));
+    EXPECT_THAT(outcome(text, "counter", {.order = Order::time}), StartsWith("violation"));
+}
+
+TEST(Workload, ChecksALiveRunAndKeepsItsTextAsText) {
+    const std::string key = R"("<b>\u001b")";
+    const std::vector<WorkloadOperation> run{
+        {2, "txn", Outcome::ok, "", R"([["r",)" + key + R"(,null],["append","y",1]])",
+         R"([["r",)" + key + R"(,[]],["append","y",1]])", 20, 40, "n2"},
+        {1, "txn", Outcome::ok, "", R"([["r","y",null],["append",)" + key + ",1]]", "", 10, 30},
+        {1, "txn", Outcome::fail, "", R"([["r","y",null]])", "", 30, 50, "n1", "not-found"}};
+    EXPECT_THAT(*to_edn(run), HasSubstr(R"(:f :txn, :value [[:r "y" nil] [:append "<b>)"));
+    const auto checked = check_workload(run, "list-append", {.consistency = Level::serializable});
+    ASSERT_TRUE(checked) << checked.error().context;
+    EXPECT_EQ(checked->report.summary, "1 G2-item: T0 -rw-> T1 -rw-> T0");
+    EXPECT_EQ(checked->counts.failed, 1U);
+    EXPECT_EQ(checked->outline.operations[1].node, "n2");
+    const std::string page = to_html(*checked, {});
+    EXPECT_THAT(page, HasSubstr("rw on key y: T0 did not see the append of T1"));
+    EXPECT_THAT(page, HasSubstr("Throughput"));
+    EXPECT_THAT(page, Not(HasSubstr("<b>")));
+    EXPECT_THAT(checked->text, Not(HasSubstr("\x1B")));
+    JsonWriter json;
+    write_json(json, *checked);
+    EXPECT_THAT(json.finish(), HasSubstr(R"("kind": "rw")"));
+}
+
+TEST(Workload, ReadsTheJsonOfALiveBankAndQueue) {
+    const std::vector<WorkloadOperation> bank{
+        {1, "transfer", Outcome::ok, "", R"({"from":0,"to":1,"amount":5})", "", 1, 2},
+        {1, "read", Outcome::ok, "", "", R"({"0":5,"1":4})", 2, 3}};
+    EXPECT_THAT(*to_edn(bank), HasSubstr("{:from 0 :to 1 :amount 5}"));
+    EXPECT_THAT(check_workload(bank, "bank", {.total = 10})->text, HasSubstr("of 9, not 10"));
+    std::vector<WorkloadOperation> queue{
+        {1, "enqueue", Outcome::ok, "", "7", "", 1, 2},
+        {1, "drain", Outcome::info, "", "", "[7]", 3, 4},
+        {1, "drain", Outcome::ok, "", "", "[]", 5, 6}};
+    EXPECT_THAT(check_workload(queue, "queue")->text, StartsWith("verdict     pass"));
+    queue[0].value = "7}";
+    EXPECT_THAT(check_workload(queue, "queue").error().context, HasSubstr("not JSON"));
+}
+
+TEST(Workload, ASimulatedStorePassesExactlyItsLevels) {
+    using detail::Isolation;
+    for (const auto& [isolation, strongest] : std::vector<std::pair<Isolation, std::size_t>>{
+             {Isolation::none, 0}, {Isolation::snapshots, 4}, {Isolation::serial, 7}}) {
+        const std::string text = detail::SimulatedStore(isolation, 1).run(2000);
+        for (std::size_t level = 0; level < consistency::level_names.size(); ++level) {
+            EXPECT_THAT(
+                outcome(text, "", {.consistency = static_cast<Level>(level)}),
+                StartsWith(level < strongest ? "pass" : "violation"))
+                << consistency::level_names[level];
+        }
+    }
+}
+
+/// The checks that a cell of models/INDEX.md gives a verdict for: a level, and that verdict.
+std::vector<std::pair<std::string, std::string>> published_verdicts(const std::string& cell) {
+    const auto word_after = [](const std::string& text, std::string_view mark) {
+        const std::size_t at = text.find(mark);
+        if (at == std::string::npos) return std::string();
+        const std::string rest = text.substr(at + mark.size());
+        return rest.substr(0, rest.find_first_of(" ]"));
+    };
+    std::vector<std::pair<std::string, std::string>> verdicts;
+    std::istringstream parts(cell);
+    for (std::string part; std::getline(parts, part, ';');) {
+        const std::string level =
+            word_after(part, ":consistency-models [:") + word_after(part, " for ");
+        if (part.find(":consistency-models nil") != std::string::npos) continue;
+        const bool has_options = part.find("→ ") != std::string::npos;
+        verdicts.emplace_back(
+            level == "repeatable-read" ? "serializable" : level,
+            word_after(part, has_options ? "→ " : ""));
+    }
+    return verdicts;
+}
+
+// models/INDEX.md has a table with the file, model, verdicts and a note in columns 1, 4, 5 and 6.
+TEST(Workload, PublicHistoriesGetTheirPublishedVerdicts) {
+    const auto data = environment_value("PROMTACT_TEST_DATA");
+    const auto folder = std::filesystem::path(data.value_or("")) / "models";
+    std::ifstream index(folder / "INDEX.md");
+    if (!data || !index) GTEST_SKIP() << "PROMTACT_TEST_DATA has no models/INDEX.md";
+    std::size_t checks = 0;
+    for (std::string line; std::getline(index, line);) {
+        std::vector<std::string> cells;
+        std::istringstream row(line);
+        for (std::string cell; std::getline(row, cell, '|');)
+            cells.emplace_back(strings::trimmed(cell));
+        if (cells.size() < 7 || cells[6] == "unpaired") continue;
+        if (std::ranges::count(workload_models, cells[4]) == 0) continue;
+        const std::string text = *read_text_file(folder / cells[1], Bytes{1U << 26U});
+        for (const auto& [level, verdict] : published_verdicts(cells[5])) {
+            WorkloadOptions options{.consistency = consistency::level_from(level)};
+            if (!level.empty() && !options.consistency) continue;
+            const std::string found = outcome(text, cells[4], options);
+            ++checks;
+            // Jepsen calls a history valid in which nothing was read.
+            if (verdict == "valid" && found == "vacuous: no read completed") continue;
+            EXPECT_THAT(
+                found, StartsWith(
+                           verdict == "valid"     ? "pass"
+                           : verdict == "invalid" ? "violation"
+                                                  : "vacuous"))
+                << cells[1] << ' ' << level;
+        }
+    }
+    EXPECT_GT(checks, 0U);
+}
+
+} // namespace workload_test
+} // namespace promtact::history

@@ -1,0 +1,141 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <charconv>
+#include <string>
+
+#include <fmt/core.h>
+
+#include <promtact/base/json_reader.hpp>
+#include <promtact/base/text.hpp>
+#include <promtact/workload/json_lines.hpp>
+
+namespace promtact::workload {
+namespace {
+
+std::string arguments_of(const Spec& spec, const Call& call) {
+    switch (call.action) {
+    case Action::setup:
+        if (spec.type != Type::bank) return {};
+        return fmt::format(R"("accounts": {}, "balance": {}, )", spec.keys, spec.balance);
+    case Action::read:
+    case Action::dequeue:
+        return {};
+    case Action::add:
+    case Action::enqueue:
+        return fmt::format(R"("value": {}, )", call.value);
+    case Action::transfer:
+        return fmt::format(
+            R"("from": {}, "to": {}, "amount": {}, )", call.key, call.to, call.value);
+    case Action::acquire:
+    case Action::release:
+        return fmt::format(R"("key": "k{}", "token": {}, )", call.key, call.value);
+    case Action::txn:
+        break;
+    }
+    std::vector<std::string> steps;
+    steps.reserve(call.steps.size());
+    for (const ListStep& step : call.steps) {
+        steps.push_back(
+            step.append ? fmt::format(R"(["append", {}, {}])", step.key, *step.append)
+                        : fmt::format(R"(["r", {}, null])", step.key));
+    }
+    return "\"value\": [" + strings::joined(steps, ", ") + "], ";
+}
+
+// Many servers return numbers as text, so that is accepted too.
+std::int64_t read_integer(const JsonValue& value, JsonProblems& problems) {
+    std::string digits = value.kind == JsonKind::text ? value.text : "";
+    if (value.kind == JsonKind::integer)
+        digits = (value.negative ? "-" : "") + std::to_string(value.integer);
+    std::int64_t number = 0;
+    const char* const end = digits.data() + digits.size();
+    const auto parsed = std::from_chars(digits.data(), end, number);
+    if (parsed.ec != std::errc{} || parsed.ptr != end)
+        problems.add(value.at, "expected a signed 64-bit integer");
+    return number;
+}
+
+std::vector<std::int64_t> read_integers(const JsonValue& value, JsonProblems& problems) {
+    std::vector<std::int64_t> numbers;
+    if (value.kind != JsonKind::array) problems.add(value.at, "expected an array of integers");
+    numbers.reserve(value.children.size());
+    for (const JsonValue& item : value.children)
+        numbers.push_back(read_integer(item, problems));
+    return numbers;
+}
+
+void read_steps(const JsonValue& value, Call& call, JsonProblems& problems) {
+    if (value.kind != JsonKind::array || value.children.size() != call.steps.size()) {
+        return problems.add(
+            value.at, fmt::format("expected the {} steps of the request", call.steps.size()));
+    }
+    for (std::size_t i = 0; i < call.steps.size(); ++i) {
+        ListStep& step = call.steps[i];
+        const JsonValue& given = value.children[i];
+        const auto& parts = given.children;
+        const bool same = given.kind == JsonKind::array && parts.size() == 3 &&
+                          parts[0].text == (step.append ? "append" : "r") &&
+                          read_integer(parts[1], problems) == static_cast<std::int64_t>(step.key) &&
+                          (!step.append || read_integer(parts[2], problems) == *step.append);
+        if (!same) {
+            problems.add(given.at, fmt::format("expected step {} of the request", i + 1));
+        } else if (!step.append) {
+            // Not null: a client that returns the request unchanged must not seem to have read.
+            step.list = read_integers(parts[2], problems);
+        }
+    }
+}
+
+void read_result(ObjectReader& fields, Type type, Call& call, JsonProblems& problems) {
+    if (call.action != Action::read && call.action != Action::dequeue && call.action != Action::txn)
+        return;
+    const JsonValue* value = fields.any("value");
+    if (value == nullptr) return fields.complain("value", "is missing");
+    if (call.action == Action::txn) return read_steps(*value, call, problems);
+    if (type == Type::set || type == Type::bank) {
+        call.result = read_integers(*value, problems);
+    } else if (type == Type::counter || value->kind != JsonKind::null) {
+        call.result = {read_integer(*value, problems)};
+    }
+}
+
+history::Outcome read_call_outcome(ObjectReader& fields, Action action) {
+    const std::string type = fields.require_string("type");
+    if (type == "ok") return history::Outcome::ok;
+    if (type == "fail") return history::Outcome::fail;
+    if (type == "mismatch" && (action == Action::acquire || action == Action::transfer))
+        return history::Outcome::mismatch;
+    if (type != "info")
+        fields.complain("type", "must be ok, fail, info or, for an acquire or transfer, mismatch");
+    return history::Outcome::info;
+}
+
+} // namespace
+
+std::string to_line(const Request& request, const Spec& spec, const Call& call) {
+    return fmt::format(
+        "{{\"id\": {}, \"workload\": \"{}\", \"f\": \"{}\", {}\"timeoutMs\": {}}}\n", request.id,
+        to_string(spec.type), to_string(call.action), arguments_of(spec, call),
+        request.timeout.count());
+}
+
+Result<void> parse_reply(std::string_view line, const Request& request, Type type, Call& call) {
+    const std::string source = "reply to " + std::string(to_string(call.action));
+    PROMTACT_TRY_ASSIGN(const JsonValue root, read_json(line, source));
+    if (root.kind != JsonKind::object) return Error{Errc::format, 0, source + ": not an object"};
+    JsonProblems problems;
+    ObjectReader fields(root, problems);
+    if (fields.optional_u64("id").value_or(request.id) != request.id)
+        fields.complain("id", "is not that of the request, " + std::to_string(request.id));
+    const history::Outcome outcome = read_call_outcome(fields, call.action);
+    if (outcome == history::Outcome::ok) {
+        read_result(fields, type, call, problems);
+    } else if (const JsonValue* error = fields.any("error")) {
+        call.record.error = error->text.substr(0, 200);
+    }
+    if (!problems.empty()) return problems.to_error(source);
+    call.record.outcome = outcome;
+    return {};
+}
+
+} // namespace promtact::workload

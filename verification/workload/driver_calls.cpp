@@ -1,0 +1,200 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// The parts of Driver that run the workloads of call.hpp.
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include <promtact/workload/driver.hpp>
+
+namespace promtact::workload {
+namespace {
+
+constexpr std::uint64_t call_pause_ns = 50'000'000;
+constexpr std::uint64_t final_hold_ns_max = 100'000'000;
+
+} // namespace
+
+void Driver::use(const Spec& spec) {
+    PROMTACT_ASSERT(workers_.empty());
+    generator_.emplace(spec, seed_);
+}
+
+std::vector<Call> Driver::take_calls() {
+    PROMTACT_ASSERT(threads_.empty());
+    std::vector<Call> all;
+    for (Worker& worker : workers_)
+        std::ranges::move(std::exchange(worker.calls, {}), std::back_inserter(all));
+    return all;
+}
+
+// The call becomes the last of worker.calls, even if the client broke.
+Result<void> Driver::send(Worker& worker, Call call) {
+    const Connection& connection = worker.connections[worker.turn];
+    PROMTACT_TRY(connection.client->prepare());
+    Call& sent = worker.calls.emplace_back(std::move(call));
+    sent.record.client = worker.id;
+    sent.record.node = std::to_string(connection.node);
+    sent.record.begin_ns = now_ns();
+    Result<void> invoked = connection.client->call(generator_->spec(), sent);
+    sent.record.end_ns = now_ns();
+    const std::lock_guard lock(mutex_);
+    worker.last_error = sent.record.error;
+    return invoked;
+}
+
+// Returns false if the run ended first.
+Result<bool> Driver::send_until_answered(Worker& worker, const Call& call) {
+    for (Phase phase = phase_; phase != Phase::stopped && !has_given_up(worker); phase = phase_) {
+        PROMTACT_TRY(send(worker, call));
+        if (worker.calls.back().record.completed()) return true;
+        sleep(phase, call_pause_ns);
+    }
+    return false;
+}
+
+Result<void> Driver::warm_up_calls(Worker& worker) {
+    const bool bank = generator_->spec().type == Type::bank;
+    if (bank && !worker.mix.read_only && !setup_claimed_.exchange(true))
+        PROMTACT_TRY(send_until_answered(worker, {.action = Action::setup}));
+    for (;;) {
+        PROMTACT_TRY_ASSIGN(const bool answered, send_until_answered(worker, generator_->probe()));
+        if (!answered || generator_->is_initial(worker.calls.back())) break;
+        if (!bank) return Error{Errc::exists, 0, "found data; the cluster must start empty"};
+        {
+            const std::lock_guard lock(mutex_);
+            worker.last_error = "the balances are not those of \"setup\"";
+        }
+        sleep(Phase::warming_up, call_pause_ns);
+    }
+    return {};
+}
+
+// The history shows who was in the critical section: a client enters it when an acquire returns
+// `ok`, and has left it when it asks for the release, whatever the answer. Unknown outcomes would
+// each excuse one overlap of two holders.
+Result<bool> Driver::lock_and_unlock(Worker& worker, const Call& acquire, std::uint64_t hold_ns) {
+    const Phase phase = phase_;
+    PROMTACT_TRY(send(worker, acquire));
+    const history::Outcome outcome = worker.calls.back().record.outcome;
+    const bool held = outcome == history::Outcome::ok;
+    if (!held && outcome != history::Outcome::info) return false;
+    if (held)
+        sleep(phase, phase == Phase::running ? hold_ns : std::min(hold_ns, final_hold_ns_max));
+    const std::size_t release = worker.calls.size();
+    const Result<bool> released = send_until_answered(
+        worker, {.action = Action::release, .value = acquire.value, .key = acquire.key});
+    worker.calls.resize(std::min(worker.calls.size(), release + (held ? 1 : 0)));
+    if (worker.calls.size() > release) worker.calls.back().record.outcome = history::Outcome::ok;
+    if (!released) return released.error();
+    return held;
+}
+
+Result<std::uint64_t> Driver::perform_next_call(Worker& worker) {
+    Call call;
+    {
+        const std::lock_guard lock(mutex_);
+        call = generator_->next(worker.mix.reads);
+    }
+    const std::size_t position = worker.calls.size();
+    if (call.action == Action::acquire) {
+        PROMTACT_TRY(lock_and_unlock(worker, call, generator_->spec().hold_ns));
+    } else {
+        PROMTACT_TRY(send(worker, std::move(call)));
+    }
+    if (!worker.calls[position].record.completed()) return std::uint64_t{0};
+    ++completed_;
+    return std::uint64_t{1};
+}
+
+Result<void> Driver::drain(Worker& worker) {
+    std::uint64_t left = 0; // bounds the drain of a queue that repeats its elements for ever
+    {
+        const std::lock_guard lock(mutex_);
+        left = 2 * static_cast<std::uint64_t>(generator_->unique()) + 100;
+    }
+    for (; left > 0; --left) {
+        PROMTACT_TRY_ASSIGN(
+            const bool answered, send_until_answered(worker, {.action = Action::dequeue}));
+        if (!answered || worker.calls.back().result.empty()) break;
+        ++completed_;
+    }
+    return {};
+}
+
+Result<void> Driver::perform_final_call(Worker& worker, Call call) {
+    if (call.action == Action::dequeue) return drain(worker);
+    if (call.action != Action::acquire) {
+        PROMTACT_TRY(send_until_answered(worker, call));
+        ++completed_;
+        return {};
+    }
+    for (Phase phase = phase_; phase != Phase::stopped && !has_given_up(worker); phase = phase_) {
+        {
+            const std::lock_guard lock(mutex_);
+            call.value = generator_->unique();
+        }
+        PROMTACT_TRY_ASSIGN(const bool held, lock_and_unlock(worker, call, 0));
+        if (held) break;
+        sleep(phase, call_pause_ns);
+    }
+    ++completed_;
+    return {};
+}
+
+// The clients of one node divide the final calls between them.
+Result<void> Driver::read_back_calls(Worker& worker) {
+    if (read_back_ns_ == UINT64_MAX) return {};
+    const std::vector<Call> calls = generator_->final_calls();
+    for (std::size_t turn = 0; turn < worker.connections.size(); ++turn) {
+        take_turn(worker, turn);
+        const std::vector<std::uint64_t> sharing = clients_of(worker.connections[turn].node);
+        for (std::size_t i = 0; i < calls.size(); ++i) {
+            if (sharing[i % sharing.size()] == worker.id)
+                PROMTACT_TRY(perform_final_call(worker, calls[i]));
+        }
+    }
+    return {};
+}
+
+// Not recorded: it follows every read. A lock has shown that it works in the read-back.
+Result<void> Driver::update_once(Worker& worker) {
+    if (generator_->spec().type == Type::lock || worker.mix.read_only) return {};
+    const std::size_t recorded = worker.calls.size();
+    Result<void> sent;
+    for (Phase phase = phase_; phase != Phase::stopped && !has_given_up(worker); phase = phase_) {
+        Call call;
+        {
+            const std::lock_guard lock(mutex_);
+            call = generator_->next(Ppm{});
+        }
+        sent = send(worker, std::move(call));
+        if (!sent || worker.calls.back().record.completed()) break;
+        sleep(phase, call_pause_ns);
+    }
+    worker.calls.resize(recorded);
+    return sent;
+}
+
+Result<void> Driver::work_on_calls(Worker& worker) {
+    for (std::size_t turn = 0; turn < worker.connections.size(); ++turn) {
+        take_turn(worker, turn);
+        const Result<void> ready = warm_up_calls(worker);
+        worker.calls.clear();
+        PROMTACT_TRY(ready);
+    }
+    stop_waiting(worker);
+    while (phase_ == Phase::warming_up)
+        sleep(Phase::warming_up, call_pause_ns);
+    PROMTACT_TRY(load(worker));
+    rendezvous(worker);
+    PROMTACT_TRY(read_back_calls(worker));
+    rendezvous(worker);
+    take_turn(worker, 0);
+    PROMTACT_TRY(update_once(worker));
+    stop_waiting(worker);
+    return {};
+}
+
+} // namespace promtact::workload
