@@ -73,7 +73,7 @@ if(PROMTACT_TOOLS)
 endif()
 if(PROMTACT_TESTS)
   add_subdirectory(examples)
-  add_subdirectory(verification)
+  add_subdirectory(tools)
 endif()
 
 promtact_cold(promtact promtact_cli promtact_gates promtact_harness promtact_scenario raft_interaction_files

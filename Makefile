@@ -77,7 +77,7 @@ gates: binary ## qualify this host and record it (DIRECTORY=/data, HOST_ONLY=1, 
 	  $(if $(DURATION),--duration "$$DURATION") $(if $(filter-out 0,$(HOST_ONLY)),--host-only)
 
 bench: release ## micro-benchmarks and the storage ladder; JSON in build/bench
-	@verification/run_bench.sh
+	@tools/run_bench.sh
 
 evidence: binary ## regenerate every document that shows figures, from results/
 	@$(PROMTACT) evidence render
@@ -106,17 +106,17 @@ fuzz: ## run every fuzz target for FUZZ_SECONDS each (default 30)
 	@FUZZ_SECONDS=$(FUZZ_SECONDS) verification/run_fuzz.sh
 
 fmt: ## format every C++, C and BPF file in place
-	@python3 verification/tidy.py --fix format
+	@python3 tools/tidy.py --fix format
 
 lint: ## house rules, format, headers, shell, spelling; clang-tidy, flake8 and mypy on new code
 	@.ci/setup --for lint
-	@python3 verification/tidy.py
+	@python3 tools/tidy.py
 
 lint-full: ## the same, headers and clang-tidy over the whole tree
-	@python3 verification/tidy.py --all
+	@python3 tools/tidy.py --all
 
 coverage: ## line and branch coverage of the tests; report in build/coverage
-	@verification/run_coverage.sh
+	@tools/run_coverage.sh
 
 asan: ## tests under clang with address and undefined-behaviour sanitizers
 	@$(MAKE) --no-print-directory test PRESET=asan
@@ -139,7 +139,7 @@ test-kernels: binary ## run the host gates on Debian's stock kernels under QEMU;
 	@verification/kernels/run.sh $(PROMTACT) docs/KERNELS.md
 
 dist: ## source archive of the last commit with its checksum, in dist/
-	@verification/run_dist.sh
+	@tools/run_dist.sh
 
 clean: ## remove build trees and archives; results/ is never touched
 	@rm -rf build dist
@@ -148,4 +148,4 @@ ci: ## exactly what continuous integration runs
 	@.ci/run
 
 nightly: release ## run the long campaigns (SET=nightly|release, LIST=1 only lists, ONLY=name); resumable
-	@verification/nightly $(if $(SET),--set '$(SET)') $(if $(LIST),--list) $(if $(ONLY),--only '$(ONLY)')
+	@tools/nightly $(if $(SET),--set '$(SET)') $(if $(LIST),--list) $(if $(ONLY),--only '$(ONLY)')

@@ -20,7 +20,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
 sys.dont_write_bytecode = True
-sys.path.insert(0, str(ROOT / "verification"))
+sys.path.insert(0, str(ROOT / "tools"))
 
 from tidy_rules import cache, includes  # type: ignore # noqa: E402
 from tidy_rules.tree import Tree  # type: ignore # noqa: E402

@@ -41,7 +41,7 @@ endif()
 function(promtact_workflow_tests label)
   foreach(case IN LISTS ARGN)
     promtact_script_test(Workflow.${case} LABELS ${label} workflow
-      COMMAND verification/workflow_test.sh ${case} "${PROJECT_BINARY_DIR}")
+      COMMAND tools/workflow_test.sh ${case} "${PROJECT_BINARY_DIR}")
   endforeach()
 endfunction()
 if(PROMTACT_TOOLS AND NOT PROMTACT_SANITIZE) # sanitizers exceed the time limits of gates and shrinking

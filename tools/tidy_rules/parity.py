@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
-"""verification/parity.txt: the earlier Go implementation's tests and defects, mapped to ours."""
+"""tools/parity.txt: the earlier Go implementation's tests and defects, mapped to ours."""
 
 import fnmatch
 import json
@@ -9,7 +9,7 @@ import subprocess
 
 from .tree import Finding
 
-PARITY = "verification/parity.txt"
+PARITY = "tools/parity.txt"
 TOPICS = ("engine", "wal", "raft", "service", "chaos", "verification")
 WEAKNESSES = [f"GO{n:02}" for n in range(1, 90)] + [f"SD{n:02}" for n in range(1, 20)]
 

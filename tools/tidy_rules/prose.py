@@ -19,7 +19,7 @@ WORKPLACE = [
 ]
 TEXT_SUFFIXES = (".cpp", ".hpp", ".c", ".h", ".py", ".sh", ".cmake", ".md", ".txt", ".json",
                  ".in", "Makefile")
-SELF = ("verification/tidy_rules/", "verification/tidy_test.py")
+SELF = ("tools/tidy_rules/", "tools/tidy_test.py")
 TYPE = re.compile(r"^(?:template\s*<[^;{]*>\s*)?(?:enum\s+)?(?:class|struct|union)\s+"
                   r"(?:\[\[\w+\]\]\s*)?(?:alignas\([^)]*\)\s*)?(\w+)[^;()]*$", re.DOTALL)
 FUNCTION = re.compile(r"\b([a-z_]\w*)\s*\([^;{}]*\)\s*(?:const|noexcept|->[^;{]*|\s)*$", re.DOTALL)
@@ -133,7 +133,8 @@ def check_readmes(tree):
     units = {source.path.split("/")[0] for source in tree.files("CMakeLists.txt")
              if source.path.count("/") == 1}
     for unit in sorted(units | {path.split("/")[0] for path in tree.paths
-                                if path.startswith(("results/", "verification/", "docs/"))}):
+                                if path.startswith(("results/", "verification/", "tools/",
+                                                    "docs/"))}):
         if unit in ("cmake", "docs") or tree.exists(f"{unit}/README.md"):
             continue
         yield Finding(f"{unit}/", 0, "readme",

@@ -6,7 +6,7 @@
 # built before hides a missing package; this does not. An argument that ends in .deb is installed
 # with apt instead, and `promtact gates` then runs outside the clone.
 #
-#   verification/bare_debian.sh [target or package ...]      for example: gates test
+#   tools/bare_debian.sh [target or package ...]      for example: gates test
 #
 # Environment: MIRROR (default: the first http(s) Debian mirror of this machine's apt sources),
 # SUITE (bookworm, the default, is Debian 12; trixie is Debian 13),
