@@ -18,7 +18,7 @@ promtact_library(raft_service UNIT raft/service SOURCES
   disk/capacity.cpp replica/digest_watch.cpp replica/founding.cpp replica/reports.cpp
   disk/private_tmp.cpp net/connection.cpp net/credentials.cpp net/http.cpp net/peers.cpp net/server.cpp
   replica/members.cpp replica/replica.cpp replica/requests.cpp replica/snapshots.cpp replica/status.cpp
-  disk/host.cpp
+  disk/empty_directory.cpp disk/host.cpp
   DEPENDS promtact::raft_wire
   PRIVATE promtact::raft_kv promtact::raft_store promtact::wal_tools ${ring} PkgConfig::PROMETHEUS Threads::Threads)
 if(NOT TARGET promtact_raft_service)

@@ -24,7 +24,6 @@
 #include <promtact/base/list_directory.hpp>
 #include <promtact/base/log.hpp>
 #include <promtact/base/read_file.hpp>
-#include <promtact/base/storage_directory.hpp>
 #ifdef PROMTACT_SERVICE_URING
 #include <promtact/uring/uring_storage.hpp>
 #endif
@@ -32,6 +31,7 @@
 #include "disk/backup_file.hpp"
 #include "disk/capacity.hpp"
 #include "disk/disk.hpp"
+#include "disk/empty_directory.hpp"
 #include "disk/thread_storage.hpp"
 
 namespace promtact::service {
@@ -180,18 +180,7 @@ class SystemHost final : public Host {
         return sync_directory(std::filesystem::path(path).parent_path());
     }
     Result<void> reset_directory(const std::string& path) override {
-        if (::mkdir(path.c_str(), 0700) == 0) return {};
-        if (errno != EEXIST) return Error::from_errno(errno, "create " + path);
-        // The directory stays. Without a journal, a removed one can come back after a power cut,
-        // with entries that lead to the files which have taken its inodes since.
-        PROMTACT_TRY_ASSIGN(auto directory, StorageDirectory::open(path, {}));
-        PROMTACT_TRY_ASSIGN(const auto names, list_directory(path));
-        const std::string attempt = "empty " + path;
-        for (const std::string& name : names) {
-            const std::int64_t result = directory.perform({.kind = IoKind::unlink, .name = name});
-            if (result < 0) return Error::from_errno(static_cast<int>(-result), attempt);
-        }
-        return sync_directory(path);
+        return make_empty_directory(path);
     }
 
     Result<std::string_view> open_storage(

@@ -7,11 +7,8 @@
 #include <filesystem>
 #include <optional>
 #include <string>
-#include <system_error>
 #include <utility>
 #include <vector>
-
-#include <sys/stat.h>
 
 #include <promtact/base/atomic_file.hpp>
 #include <promtact/base/bytes.hpp>
@@ -20,6 +17,7 @@
 #include <promtact/base/log.hpp>
 #include <promtact/base/read_file.hpp>
 
+#include "disk/empty_directory.hpp"
 #include "disk/remains.hpp"
 
 namespace promtact::service {
@@ -74,7 +72,6 @@ Result<void> replace_snapshots(
 Result<void>
 write_rebuilt_log(const std::string& path, const Remains& remains, raft_store::StoreOptions store) {
     const std::string partial = path + partial_log;
-    if (::mkdir(partial.c_str(), 0700) != 0) return Error::from_errno(errno, "create " + partial);
     PROMTACT_TRY_ASSIGN(const auto files, FileStorage::open(partial, {}));
     store.log.uuid = wire::random_cluster_id();
     store.log.entropy = load_le<std::uint64_t>(wire::random_cluster_id(), 0);
@@ -95,12 +92,13 @@ Result<bool> rebuild_store(const std::string& path, const raft_store::StoreOptio
         remains->note.floor.index <= remains->configuration_index) {
         return false;
     }
-    std::error_code ignored; // mkdir reports it
-    std::filesystem::remove_all(path + partial_log, ignored);
+    PROMTACT_TRY(make_empty_directory(path + partial_log));
     if (!snapshot) PROMTACT_TRY(replace_snapshots(*images, path + "/snapshots", store));
-    const Result<void> written = write_rebuilt_log(path, *remains, store);
-    std::filesystem::remove_all(path + partial_log, ignored);
-    PROMTACT_TRY(written);
+    if (const Result<void> written = write_rebuilt_log(path, *remains, store); !written) {
+        // The disk may be full, and the first error is the one to report.
+        static_cast<void>(make_empty_directory(path + partial_log).has_value());
+        return written.error();
+    }
     PROMTACT_TRY(install_rebuilt_log(path));
     return true;
 }

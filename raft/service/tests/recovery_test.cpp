@@ -199,6 +199,23 @@ TEST_F(ServiceRecovery, TwoMembersWithDamagedOldEntriesAreRepairedByTheThird) {
     EXPECT_TRUE(fs::exists(data(1) / "wal.damaged/SUPER"));
 }
 
+TEST_F(ServiceRecovery, TheDirectoryOfAnInterruptedRebuildIsEmptiedAndUsedAgain) {
+    launch(3);
+    for (const char* value : {"value-1", "value-2", "value-3"})
+        put_on({1, 2, 3}, value);
+    stop_all();
+    flip(data(1) / "wal", "value-1");
+    const fs::perms marked = fs::perms::owner_all | fs::perms::group_exec;
+    fs::create_directory(data(1) / "wal.partial");
+    fs::permissions(data(1) / "wal.partial", marked);
+    std::ofstream(data(1) / "wal.partial/SUPER") << "half written";
+    start(1);
+    start(2);
+    start(3);
+    expect_repaired("value-3");
+    EXPECT_EQ(fs::status(data(1) / "wal").permissions(), marked);
+}
+
 TEST_F(ServiceRecovery, NobodyLeadsWhenEveryCopyOfAnEntryIsDamaged) {
     launch(3);
     for (const char* value : {"value-1", "value-2", "value-3"})

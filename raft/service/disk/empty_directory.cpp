@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include "disk/empty_directory.hpp"
+
+#include <cerrno>
+#include <cstdint>
+
+#include <sys/stat.h>
+
+#include <promtact/base/atomic_file.hpp>
+#include <promtact/base/list_directory.hpp>
+#include <promtact/base/storage_directory.hpp>
+
+namespace promtact::service {
+
+Result<void> make_empty_directory(const std::string& path) {
+    if (::mkdir(path.c_str(), 0700) == 0) return {};
+    if (errno != EEXIST) return Error::from_errno(errno, "create " + path);
+    PROMTACT_TRY_ASSIGN(auto directory, StorageDirectory::open(path, {}));
+    PROMTACT_TRY_ASSIGN(const auto names, list_directory(path));
+    const std::string attempt = "empty " + path;
+    for (const std::string& name : names) {
+        const std::int64_t result = directory.perform({.kind = IoKind::unlink, .name = name});
+        if (result < 0) return Error::from_errno(static_cast<int>(-result), attempt);
+    }
+    return sync_directory(path);
+}
+
+} // namespace promtact::service
