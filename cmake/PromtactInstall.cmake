@@ -9,6 +9,17 @@ if(PROJECT_IS_TOP_LEVEL)
   set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME runtime)
 endif()
 
+# promtact finds its helper programs from its own path.
+cmake_path(SET PROMTACT_LIBEXEC NORMALIZE "${CMAKE_INSTALL_BINDIR}/../libexec/promtact")
+# Install-time code that sets doc and libexec to the paths that users will see. CPack stages /usr in the build tree.
+string(CONFIGURE [[
+set(doc_from_prefix "@CMAKE_INSTALL_DATADIR@/doc/promtact")
+set(libexec "@PROMTACT_LIBEXEC@")
+string(REGEX REPLACE "^.*/_CPack_Packages/.*/usr$" "/usr" prefix "${CMAKE_INSTALL_PREFIX}")
+get_filename_component(prefix "${prefix}/" ABSOLUTE)
+cmake_path(ABSOLUTE_PATH doc_from_prefix BASE_DIRECTORY "${prefix}" OUTPUT_VARIABLE doc)
+cmake_path(ABSOLUTE_PATH libexec BASE_DIRECTORY "${prefix}")]] PROMTACT_INSTALL_PATHS @ONLY)
+
 # The pkg-config file of one library: its archive, our libraries it uses, and the third-party modules.
 function(promtact_write_pkg_config name links)
   get_target_property(type promtact_${name} TYPE)

@@ -29,8 +29,9 @@ function(promtact_umbrella target)
   if(NOT CMAKE_CROSSCOMPILING)
     set(manuals "${PROJECT_BINARY_DIR}/manuals")
     list(JOIN arg_LINKS " " names)
+    install(CODE "${PROMTACT_INSTALL_PATHS}")
     install(CODE "execute_process(COMMAND \"${PROJECT_SOURCE_DIR}/cmake/generate_manuals.sh\"
-  \"$<TARGET_FILE:${target}>\" \"${manuals}\" ${PROJECT_VERSION} ${names} COMMAND_ERROR_IS_FATAL ANY)")
+  \"$<TARGET_FILE:${target}>\" \"${manuals}\" ${PROJECT_VERSION} \"\${doc}\" ${names} COMMAND_ERROR_IS_FATAL ANY)")
     install(DIRECTORY "${manuals}/man1" DESTINATION "${CMAKE_INSTALL_MANDIR}")
     install(DIRECTORY "${manuals}/completions" DESTINATION "${CMAKE_INSTALL_DATADIR}/bash-completion")
     install(CODE "file(REMOVE_RECURSE \"${manuals}\")") # under sudo they would belong to root

@@ -3,10 +3,10 @@
 # Copyright the Promtact authors
 #
 # Writes man pages and bash completion from the program's own help, so that they cannot drift.
-# usage: generate_manuals.sh PROMTACT OUTPUT_DIRECTORY VERSION [OTHER_NAME...]
+# usage: generate_manuals.sh PROMTACT OUTPUT_DIRECTORY VERSION DOC_DIRECTORY [OTHER_NAME...]
 set -euo pipefail
-program=$1 out=$2 version=$3
-shift 3
+program=$1 out=$2 version=$3 doc=$4
+shift 4
 mkdir -p "$out"/{man1,completions}
 
 # `version -h` exits 2 for compatibility.
@@ -15,7 +15,7 @@ help_of() { env -i "$program" "$@" -h </dev/null || [[ $* == version ]]; }
 # verbs_of COMMAND_LINE: the words that may follow it, from the help on stdin.
 verbs_of() {
   awk -v prefix="$1 " '
-    /^[^ ]/ { section = $1 }
+    /^[^ ]/ { section = /commands:$/ ? "commands:" : $1 }
     section ~ /^(commands|verbs|operations|actions|modes):$/ && /^  [a-z]/ && $1 != "promtact" { print $1 }
     section == "usage:" && (at = index($0, prefix)) {
       split(substr($0, at + length(prefix)), words, " ")
@@ -59,7 +59,8 @@ entries() {
     END { print "  [" q key " -" q "]=" q "--help" flags q }' <<<"$2"
 }
 
-top=$(help_of)
+# The program that is asked is not installed yet: `mutants` will not run, and the guides will have moved.
+top=$(help_of | sed '/^  mutants /d; /^The guides /,$d')
 {
   echo 'declare -gA _promtact_words=('
   entries promtact "$top"
@@ -107,6 +108,13 @@ BASH
 } >"$out/completions/promtact"
 {
   page promtact "qualify hosts and test replicated systems" <<<"$top"
+  roff .SH <<FILES
+files:
+The guides and examples are in $doc; start with README.md. Paths that begin with docs/ are below it.
+Commands that name examples/ need a copy of it:
+
+  cp -r $doc/examples .
+FILES
   echo '.SH SEE ALSO'
   verbs_of promtact <<<"$top" | sed 's/.*/.BR promtact\\-& (1)/'
 } >"$out/man1/promtact.1"

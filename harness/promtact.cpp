@@ -4,9 +4,12 @@
 // The commands this build offers, and main. A command is one line here and one file in commands/.
 #include <algorithm>
 #include <csignal>
+#include <filesystem>
 #include <string>
+#include <system_error>
 #include <vector>
 
+#include <promtact/base/process.hpp>
 #include <promtact/cluster/local_cluster.hpp>
 #include <promtact/harness/command.hpp>
 #include <promtact/harness/umbrella.hpp>
@@ -17,6 +20,7 @@
 #include "commands/chaos.hpp"
 #include "commands/check.hpp"
 #include "commands/client/commands.hpp"
+#include "commands/mutants.hpp"
 #include "commands/powercut.hpp"
 #include "commands/serve.hpp"
 #include "commands/verify.hpp"
@@ -25,6 +29,35 @@
 #include <paxos/protocol.hpp>
 
 namespace promtact::harness {
+namespace {
+
+std::vector<CommandGroup> command_groups() {
+    CommandGroup maintainers{"maintainer commands", {"evidence"}};
+    if (mutants_built()) maintainers.names.emplace_back("mutants");
+    return {
+        {"host qualification commands", {"gates", "probe", "bench"}},
+        {"simulation and model checking commands",
+         {"new", "simulate", "sweep", "shrink", "replay", "diff", "regress", "verify"}},
+        {"chaos and power cut commands", {"chaos", "powercut", "check"}},
+        {"service and log commands", {"serve", "cluster", "ctl", "backup", "wal"}},
+        {"general commands", {"version"}},
+        maintainers,
+        {"legacy commands", {"sim", "seeds", "raw-bench", "uring-bench"}}};
+}
+
+/// Where the docs/ and examples/ that the help names are.
+std::string guides_footer() {
+    const std::filesystem::path guides =
+        (process::this_program().parent_path() / "../share/doc/promtact").lexically_normal();
+    std::error_code absent;
+    if (!std::filesystem::is_directory(guides / "examples", absent))
+        return "The guides are in docs/ of the source tree, and the examples in examples/.\n";
+    return "The guides and examples are in " + guides.string() +
+           "; start with README.md.\nCommands that name examples/ need a copy of it: cp -r " +
+           (guides / "examples").string() + " .\n";
+}
+
+} // namespace
 
 std::span<const Command> commands() {
     static const std::vector<Command> table = [] {
@@ -87,6 +120,10 @@ int main(int argc, char** argv) {
     static_cast<void>(std::signal(SIGXFSZ, SIG_IGN));
     promtact::cluster::server_program() = promtact::process::this_program();
     const std::vector<std::string> words(argv, argv + argc);
-    return promtact::harness::run_umbrella(
-        words, {.name = "promtact", .commands = promtact::harness::commands()});
+    namespace harness = promtact::harness;
+    return harness::run_umbrella(
+        words, {.name = "promtact",
+                .commands = harness::commands(),
+                .groups = harness::command_groups(),
+                .footer = harness::guides_footer()});
 }

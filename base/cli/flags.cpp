@@ -12,6 +12,7 @@
 #include <fmt/format.h>
 
 #include <promtact/base/assert.hpp>
+#include <promtact/base/durations.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/harness/flags.hpp>
@@ -28,13 +29,16 @@ constexpr std::size_t help_indent = 6;
 
 struct Flag {
     std::vector<std::string> names{}; // without dashes; the last one is the canonical name
-    std::string shows{};              // "<number>", "" for a boolean
+    std::string shows{};              // "FILE", "" for a boolean
     std::string about{};              // sentence, range and default
     bool boolean = false;
     bool given = false;
     std::vector<std::string>* list = nullptr; // the target of a repeatable flag
 
     const std::string& name() const { return names.back(); }
+    bool answers_to(std::string_view name) const {
+        return std::ranges::find(names, name) != names.end();
+    }
 };
 
 struct Positionals {
@@ -86,6 +90,25 @@ std::string_view why_no_number(std::string_view value, const Error& error) {
     return "which is not a whole number (decimal, or 0x, 0o, 0b)";
 }
 
+/// The range and default of a number. A bound that only the integer type sets is left out, and so
+/// is a default that stands for "not given".
+std::string range_and_default(std::uint64_t min, std::uint64_t max, std::uint64_t fallback) {
+    const bool bounded = max < UINT32_MAX;
+    std::string out;
+    if (bounded) out = fmt::format(", {} to {}", min, max);
+    if (!bounded && min > 1) out = fmt::format(", at least {}", min);
+    if (fallback < min || fallback > max || (!bounded && fallback == max)) return out;
+    return out + fmt::format(" (default {})", fallback);
+}
+
+/// A duration as a number of units, if it is a whole one.
+std::optional<std::uint64_t> whole_units(std::string_view text, std::chrono::seconds unit) {
+    if (text == "0") return 0;
+    const Result<std::chrono::nanoseconds> time = parse_duration(text);
+    if (!time || (*time % unit).count() != 0) return std::nullopt;
+    return static_cast<std::uint64_t>(*time / unit);
+}
+
 /// Go's spellings of a boolean value.
 std::optional<bool> parse_boolean(std::string_view text) {
     for (const std::string_view yes : {"1", "t", "T", "true", "TRUE", "True"})
@@ -118,10 +141,12 @@ struct FlagSet::State {
     }
 
     std::size_t add(std::string_view names, Flag flag) {
-        flag.names = split_names(names);
+        const std::size_t equals = names.find('=');
+        if (equals != std::string_view::npos) flag.shows = names.substr(equals + 1);
+        flag.names = split_names(names.substr(0, equals));
         for (const std::string& name : flag.names) {
             for (const Flag& other : flags)
-                PROMTACT_ASSERT(std::ranges::find(other.names, name) == other.names.end());
+                PROMTACT_ASSERT(!other.answers_to(name));
         }
         flags.push_back(std::move(flag));
         return flags.size() - 1;
@@ -241,7 +266,7 @@ FlagSet::~FlagSet() = default;
 void FlagSet::text(std::string_view name, std::string& target, std::string_view help) {
     const std::string fallback = target.empty() ? "" : fmt::format(" (default {})", target);
     const std::size_t flag =
-        state_->add(name, {.shows = "<text>", .about = std::string(help) + fallback});
+        state_->add(name, {.shows = "TEXT", .about = std::string(help) + fallback});
     state_->connect(
         flag, [](std::string&) { return std::string(); },
         [&target](const std::string& value) { target = value; });
@@ -250,15 +275,15 @@ void FlagSet::text(std::string_view name, std::string& target, std::string_view 
 void FlagSet::texts(
     std::string_view name, std::vector<std::string>& target, std::string_view help) {
     state_->add(
-        name, {.shows = "<text>", .about = std::string(help) + " (repeatable)", .list = &target});
+        name, {.shows = "TEXT", .about = std::string(help) + " (repeatable)", .list = &target});
 }
 
 void FlagSet::number(
     std::string_view name, std::uint64_t& target, std::uint64_t min, std::uint64_t max,
     std::string_view help) {
     PROMTACT_ASSERT(min <= max);
-    const std::string about = fmt::format("{}, {} to {} (default {})", help, min, max, target);
-    const std::size_t flag = state_->add(name, {.shows = "<number>", .about = about});
+    const std::string about = std::string(help) + range_and_default(min, max, target);
+    const std::size_t flag = state_->add(name, {.shows = "NUMBER", .about = about});
     state_->connect(
         flag,
         [state = state_.get(), flag, min, max](std::string& value) {
@@ -269,6 +294,40 @@ void FlagSet::number(
             return state->refuse(flag, value, fmt::format("{}; allowed: {} to {}", why, min, max));
         },
         [&target](const std::string& value) { target = parse_u64(value).value_or(target); });
+}
+
+void FlagSet::duration(
+    std::string_view names, std::uint64_t& target, std::chrono::seconds unit, std::uint64_t min,
+    std::uint64_t max, std::string_view help) {
+    const std::vector<std::string> both = split_names(names);
+    PROMTACT_ASSERT(both.size() == 2);
+    PROMTACT_ASSERT(min <= max);
+    const auto text = [unit](std::uint64_t count) {
+        return count == 0 ? "0" : format_duration(unit * static_cast<std::int64_t>(count));
+    };
+    const std::string range = fmt::format("{} to {} in steps of {}", text(min), text(max), text(1));
+    const std::string about = fmt::format(
+        "{}; {} (default {}); -{} takes a plain number", help, range, text(target), both[1]);
+    const std::size_t flag = state_->add(names, {.shows = "DURATION", .about = about});
+    state_->connect(
+        flag,
+        [=, &target, state = state_.get()](std::string& value) {
+            const auto given = std::ranges::find(state->assignments, flag, &Assignment::flag);
+            const bool plain = given->spelled.ends_with(both[1]);
+            std::optional<std::uint64_t> count = whole_units(value, unit);
+            if (plain) {
+                const Result<std::uint64_t> number = parse_u64(value);
+                count = number ? std::optional(*number) : std::nullopt;
+            }
+            if (!count || *count < min || *count > max) {
+                const std::string allowed = plain ? fmt::format("a number from {} to {}", min, max)
+                                                  : "a duration from " + range;
+                return state->refuse(flag, value, "but must be " + allowed);
+            }
+            target = *count;
+            return std::string();
+        },
+        [](const std::string&) {});
 }
 
 void FlagSet::flag(std::string_view name, bool& target, std::string_view help) {
@@ -342,15 +401,16 @@ std::optional<int> FlagSet::parse(std::span<const std::string> arguments) {
 
 bool FlagSet::given(std::string_view name) const {
     for (const Flag& flag : state_->flags)
-        if (std::ranges::find(flag.names, name) != flag.names.end()) return flag.given;
+        if (flag.answers_to(name)) return flag.given;
     PROMTACT_UNREACHABLE(); // asked for a flag that was never registered
 }
 
 std::optional<std::string>
 FlagSet::given_besides(std::initializer_list<std::string_view> names) const {
     for (const Assignment& assignment : state_->assignments) {
-        const std::string& name = state_->flags[assignment.flag].name();
-        if (std::ranges::find(names, name) == names.end()) return assignment.spelled;
+        const Flag& flag = state_->flags[assignment.flag];
+        const auto named = [&flag](std::string_view name) { return flag.answers_to(name); };
+        if (std::ranges::none_of(names, named)) return assignment.spelled;
     }
     return std::nullopt;
 }

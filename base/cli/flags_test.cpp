@@ -167,9 +167,9 @@ usage: promtact sample [flags] <gate...>
   Gates to run.
 
 flags (-name value, -name=value; one dash or two):
-  -p, -path <text>
+  -p, -path TEXT
       file to write (default /tmp/x)
-  -operations <number>
+  -operations NUMBER
       operations to run, 1 to 1000000 (default 1000)
   -keep
       keep the file
@@ -179,6 +179,50 @@ flags (-name value, -name=value; one dash or two):
 exit codes:
   0  done
 )");
+}
+
+TEST(Flags, ShowTheKindOfAValueAndOnlyRangesThatMeanSomething) {
+    std::string file;
+    std::uint64_t any = 7;
+    std::uint64_t last = UINT64_MAX;
+    std::uint64_t unset = 0;
+    FlagSet flags("promtact kinds", "kinds");
+    flags.text("c,config=FILE", file, "file");
+    flags.number("any", any, 0, UINT64_MAX, "any");
+    flags.number("last", last, 2, UINT64_MAX, "last");
+    flags.number("unset", unset, 1, 9, "unset");
+
+    EXPECT_THAT(
+        flags.evaluate(Words{"-h"}).out,
+        testing::EndsWith("  -c, -config FILE\n      file\n"
+                          "  -any NUMBER\n      any (default 7)\n"
+                          "  -last NUMBER\n      last, at least 2\n"
+                          "  -unset NUMBER\n      unset, 1 to 9\n"));
+    EXPECT_EQ(flags.evaluate(Words{"-config", "a"}).exit, std::nullopt);
+    EXPECT_EQ(file, "a");
+    EXPECT_EQ(flags.given_besides({"c"}), std::nullopt);
+    EXPECT_EQ(flags.given_besides({"any"}), "-config");
+}
+
+TEST(Flags, TakeADurationUnderOneNameAndANumberUnderTheOther) {
+    const auto parsed = [](const Words& words) {
+        std::uint64_t minutes = 5;
+        FlagSet flags("promtact time", "time");
+        flags.duration("timeout,minutes", minutes, std::chrono::minutes{1}, 0, 120, "limit");
+        const FlagSet::Outcome outcome = flags.evaluate(words);
+        return outcome.exit ? outcome.err : std::to_string(minutes);
+    };
+    EXPECT_EQ(parsed({}), "5");
+    EXPECT_EQ(parsed({"--timeout", "1h30m"}), "90");
+    EXPECT_EQ(parsed({"-timeout=0"}), "0");
+    EXPECT_EQ(parsed({"--minutes", "7"}), "7");
+    for (const char* bad : {"7", "90s", "3h", "soon"}) {
+        EXPECT_THAT(parsed({"-timeout", bad}), testing::HasSubstr("from 0 to 2h in steps of 1m"))
+            << bad;
+    }
+    for (const char* bad : {"7m", "121"})
+        EXPECT_THAT(parsed({"-minutes", bad}), testing::HasSubstr("number from 0 to 120")) << bad;
+    EXPECT_THAT(parsed({"-minutes=1", "-timeout=1m"}), testing::HasSubstr("twice"));
 }
 
 TEST(Flags, WrapLongHelpTexts) {

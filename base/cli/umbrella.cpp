@@ -106,15 +106,25 @@ int dispatch(std::span<const std::string> argv, const Program& program) {
 } // namespace
 
 std::string usage(const Program& program) {
-    std::string out = fmt::format("usage: {} <command> [flags]\n\ncommands:\n", program.name);
     std::size_t width = 12;
-    for (const Command& command : program.commands)
+    CommandGroup all{.title = "commands"};
+    for (const Command& command : program.commands) {
         width = std::max(width, command.name.size());
-    for (const Command& command : program.commands)
-        out += fmt::format("  {:<{}}  {}\n", command.name, width, command.summary);
-    return out +
-           fmt::format(
-               "\nRun `{0} <command> -h` or `{0} help <command>` for its flags.\n", program.name);
+        all.names.push_back(command.name);
+    }
+    std::string out = fmt::format("usage: {} <command> [flags]\n", program.name);
+    const std::span<const CommandGroup> ungrouped(&all, 1);
+    for (const CommandGroup& group : program.groups.empty() ? ungrouped : program.groups) {
+        std::string rows;
+        for (const std::string_view name : group.names) {
+            if (const Command* command = find(program.commands, name))
+                rows += fmt::format("  {:<{}}  {}\n", name, width, command->summary);
+        }
+        if (!rows.empty()) out += fmt::format("\n{}:\n{}", group.title, rows);
+    }
+    return out + fmt::format(
+                     "\nRun `{0} <command> -h` or `{0} help <command>` for its flags.\n{1}",
+                     program.name, program.footer);
 }
 
 int run_umbrella(std::span<const std::string> argv, const Program& program) {

@@ -60,6 +60,17 @@ TEST(Umbrella, KnowsTheCommandVersionByItsFlag) {
     EXPECT_THAT(ran.seen, testing::ElementsAre("-json"));
 }
 
+TEST(Umbrella, ListsOnlyGroupedCommandsThatItHas) {
+    const std::vector<CommandGroup> groups{
+        {"host commands", {"probe", "absent", "gates"}}, {"empty commands", {"absent"}}};
+
+    EXPECT_EQ(
+        usage({.name = "p", .commands = table, .groups = groups, .footer = "Last.\n"}),
+        "usage: p <command> [flags]\n\nhost commands:\n  probe         ask what it offers\n"
+        "  gates         qualify this host\n\n"
+        "Run `p <command> -h` or `p help <command>` for its flags.\nLast.\n");
+}
+
 TEST(Umbrella, AnswersToALinkName) {
     for (const char* name : {"promtact-probe", "/usr/bin/promtact-probe", "./promtact-probe"}) {
         const Ran ran = run({name, "help", "-x"});

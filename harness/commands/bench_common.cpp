@@ -43,10 +43,11 @@ int bench_exit_code(const std::vector<gates::GateRecord>& records) {
 }
 
 void add_bench_flags(FlagSet& flags, BenchCommon& common) {
-    flags.text("dir,directory", common.directory, "directory for the test file");
-    flags.text("out", common.out, "folder of campaigns to add the result to; default: write none");
-    flags.text("host", common.host, "slug that names this host in results; default: derived");
-    flags.text("seed", common.seed, "seed of the resampling");
+    flags.text("directory,dir=DIR", common.directory, "directory for the test file");
+    flags.text(
+        "out=DIR", common.out, "folder of campaigns to add the result to; default: write none");
+    flags.text("host=NAME", common.host, "slug that names this host in results; default: derived");
+    flags.text("seed=SEED", common.seed, "seed of the resampling");
     flags.flag("json", common.json, "print the result as JSON instead of a table");
 }
 

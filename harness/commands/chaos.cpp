@@ -193,11 +193,13 @@ int run(std::span<const std::string> arguments) {
     FlagSet flags(
         "promtact chaos",
         "Run a cluster in isolated network namespaces under faults, and check its history.");
-    flags.text("c,config", job.config, "scenario file");
-    flags.text("out", out, "directory for reports, logs and node data; of a search: chaos-search");
-    flags.text("seed", seed_text, "overrides the seed of the scenario, at which a search starts");
+    flags.text("c,config=FILE", job.config, "scenario file");
+    flags.text(
+        "out=DIR", out, "directory for reports, logs and node data; of a search: chaos-search");
+    flags.text(
+        "seed=SEED", seed_text, "overrides the seed of the scenario, at which a search starts");
     flags.flag("json", job.json, "print report.json or search.json instead of the summary");
-    flags.text("junit", job.junit, "also write the result to this file as JUnit XML");
+    flags.text("junit=FILE", job.junit, "also write the result to this file as JUnit XML");
     flags.flag(
         "yes-really", confirmed, "confirm creating namespaces and running the scenario's commands");
     ChaosSearchFlags search(flags);

@@ -104,15 +104,20 @@ struct ChaosLink::Policy {
 };
 
 ChaosLink::ChaosLink(FlagSet& flags) {
-    flags.text("delay", delay_, "one link: delay of packets that leave the peer");
-    flags.text("loss", loss_, "one link: percent lost after they leave the peer");
-    flags.text("xdp-drop", xdp_drop_, "one link: percent dropped at the peer's XDP ingress");
-    flags.text("tc-drop", tc_drop_, "one link: percent of the peer's packets dropped by TC");
+    flags.text("delay=DURATION", delay_, "one link: delay of packets that leave the peer");
+    flags.text("loss=PERCENT", loss_, "one link: percent lost after they leave the peer");
     flags.text(
-        "tc-corrupt", tc_corrupt_, "one link: percent of the peer's packets corrupted by TC");
-    flags.text("block-source", block_source_, "one link: source address dropped at XDP");
-    flags.text("block-destination", block_destination_, "one link: destination dropped at XDP");
-    flags.text("bpf-object", bpf_object_, "one link: ignored, since the programs are built in");
+        "xdp-drop=PERCENT", xdp_drop_, "one link: percent dropped at the peer's XDP ingress");
+    flags.text(
+        "tc-drop=PERCENT", tc_drop_, "one link: percent of the peer's packets dropped by TC");
+    flags.text(
+        "tc-corrupt=PERCENT", tc_corrupt_,
+        "one link: percent of the peer's packets corrupted by TC");
+    flags.text("block-source=ADDRESS", block_source_, "one link: source address dropped at XDP");
+    flags.text(
+        "block-destination=ADDRESS", block_destination_, "one link: destination dropped at XDP");
+    flags.text(
+        "bpf-object=FILE", bpf_object_, "one link: ignored, since the programs are built in");
 }
 
 Result<ChaosLink::Policy> ChaosLink::policy(std::uint64_t seed) const {

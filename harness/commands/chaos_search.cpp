@@ -10,13 +10,18 @@ namespace promtact::harness {
 ChaosSearchFlags::ChaosSearchFlags(FlagSet& flags) : flags_(flags) {
     flags.number("faults", faults_, 0, 32, "search: random faults to add to each run");
     flags.number("runs", runs_, 1, 1'000'000, "search: number of runs, over all shards");
-    flags.text("time", time_, "search: start runs for this long instead of --runs, such as 10m");
-    flags.text("kinds,weights", kinds_, "search: the kinds to draw, such as crash=5,pause,split");
     flags.text(
-        "shard", shard_, "search: run part I/N; auto or auto/N asks MPI, Slurm or Kubernetes");
-    flags.text("shrink-time", shrink_time_, "search: time for shrinking a failure; 0: none");
+        "duration,time=DURATION", time_,
+        "search: start runs for this long instead of --runs, such as 10m");
+    flags.text(
+        "weights,kinds=LIST", kinds_, "search: the kinds to draw, such as crash=5,pause,split");
+    flags.text(
+        "shard=I/N", shard_, "search: run part I/N; auto or auto/N asks MPI, Slurm or Kubernetes");
+    flags.text(
+        "shrink-time=DURATION", shrink_time_, "search: time for shrinking a failure; 0: none");
     flags.number("reruns", reruns_, 0, 1000, "search: how often to rerun the saved failure");
-    flags.text("save", save_, "search: file for the failing scenario; default: OUT/failure.json");
+    flags.text(
+        "save=FILE", save_, "search: file for the failing scenario; default: OUT/failure.json");
 }
 
 Result<std::optional<chaos::SearchOptions>> ChaosSearchFlags::options() const {

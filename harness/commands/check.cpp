@@ -235,10 +235,12 @@ int run_check(std::span<const std::string> arguments) {
     std::vector<std::string> models{"auto", "cas-register", "kv", "mutex"};
     models.insert(models.end(), history::workload_models.begin(), history::workload_models.end());
     set.choice("model", flags.model, models, "the data type");
-    set.text("consistency", flags.consistency, "the level for list-append; see below");
-    set.texts("allow", flags.allow, "tolerate stale, unread, duplicate or negative");
-    set.text("total", flags.total, "the sum of a bank's accounts; default: that of the first read");
-    set.text("initial", flags.initial, "initial value of every key; nil for absent");
+    set.text("consistency=LEVEL", flags.consistency, "the level for list-append; see below");
+    set.texts("allow=ANOMALY", flags.allow, "tolerate stale, unread, duplicate or negative");
+    set.text(
+        "total=NUMBER", flags.total,
+        "the sum of a bank's accounts; default: that of the first read");
+    set.text("initial=VALUE", flags.initial, "initial value of every key; nil for absent");
     set.choice("nil-reads", flags.nil_reads, {"absent", "any"}, "what a read of nil matches");
     set.choice(
         "failed-cas", flags.failed_cas, {"auto", "mismatch", "ignore"},
@@ -247,13 +249,13 @@ int run_check(std::span<const std::string> arguments) {
     set.choice(
         "order", flags.order, {"auto", "file", "time"},
         "what orders the events; auto: both must give one verdict");
-    set.text("timeout", flags.timeout, "time limit of the search; 0 for none");
+    set.text("timeout=DURATION", flags.timeout, "time limit of the search; 0 for none");
     set.number(
         "max-states", flags.max_states, 1, 1'000'000'000, "state limit, which bounds the memory");
     set.number(
         "min-completed", flags.min_completed, 0, 1'000'000'000,
         "a history with fewer completed operations is vacuous");
-    set.text("html", flags.html, "write a self-contained report to this file");
+    set.text("html=FILE", flags.html, "write a self-contained report to this file");
     set.flag("json", flags.json, "print one JSON object");
     set.footer(check_footer);
     if (const auto exit = set.parse(arguments)) return *exit;

@@ -59,7 +59,7 @@ std::optional<int> parse(
     std::string_view verb, std::string_view summary, std::span<const std::string> arguments,
     EvidenceOptions& options) {
     FlagSet flags("promtact evidence " + std::string(verb), summary);
-    flags.text("root", options.root, "the tree that holds results/");
+    flags.text("root=DIR", options.root, "the tree that holds results/");
     flags.footer(
         "examples:\n  promtact evidence " + std::string(verb) + "\n  promtact evidence " +
         std::string(verb) + R"( --root ../tree

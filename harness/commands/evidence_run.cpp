@@ -190,16 +190,19 @@ int run(const EvidenceRunOptions& options, std::span<const std::string> words) {
 int evidence_run_command(std::span<const std::string> words) {
     EvidenceRunOptions options;
     FlagSet flags("promtact evidence run", "Runs a command and records its outcome as a result.");
-    flags.text("id", options.id, "snake_case name of the result");
+    flags.text("id=NAME", options.id, "snake_case name of the result");
     flags.choice(
         "tier", options.tier, {"kernel", "storage", "network", "protocol", "model"},
         "section of the evidence page");
-    flags.text("title", options.title, "short description of the check");
-    flags.text("qualifies", options.qualifies, "source folders it covers, separated by commas");
-    flags.text("out", options.out, "folder of campaigns to add the result to; default: write none");
-    flags.text("host", options.host, "slug that names this host in results; default: derived");
-    flags.text("log", options.log, "file for the command's output");
-    flags.number("minutes", options.minutes, 1, 2880, "time allowed");
+    flags.text("title=TITLE", options.title, "short description of the check");
+    flags.text(
+        "qualifies=LIST", options.qualifies, "source folders it covers, separated by commas");
+    flags.text(
+        "out=DIR", options.out, "folder of campaigns to add the result to; default: write none");
+    flags.text("host=NAME", options.host, "slug that names this host in results; default: derived");
+    flags.text("log=FILE", options.log, "file for the command's output");
+    flags.duration(
+        "timeout,minutes", options.minutes, std::chrono::minutes{1}, 1, 2880, "time limit");
     flags.positionals("command", options.command, 1, 256, "the command and its arguments");
     flags.footer(evidence_run_footer);
     if (const auto exit = flags.parse(words.subspan(1))) return *exit;

@@ -133,27 +133,29 @@ int print_text(const std::string& text) {
 }
 
 void add_run_flags(FlagSet& flags, RunOptions& options) {
-    flags.text("host", options.host, "slug that names this host in results; default: derived");
-    flags.text("out", options.out, "folder that holds one folder of campaigns per host");
+    flags.text("host=NAME", options.host, "slug that names this host in results; default: derived");
+    flags.text("out=DIR", options.out, "folder that holds one folder of campaigns per host");
     flags.choice("class", options.gate_class, {"quick", "full"}, "how much to run and to sample");
     flags.flag(
         "host-only", options.host_only, "test only this host's kernel, disk and network stack");
     flags.text(
-        "duration", options.duration,
+        "duration=DURATION", options.duration,
         "how long to measure the disk; default: 15s, or 1m with -class full");
     flags.flag("strict", options.strict, "exit 77 when a gate of a whole campaign is grey");
     flags.flag("json", options.json, "print one JSON object instead of lines");
     flags.text(
-        "directory,dir", options.directory,
+        "directory,dir=DIR", options.directory,
         "directory whose storage to test; default: -out if given, else the current one");
     flags.text(
-        "max-p99", options.max_p99,
+        "max-p99=DURATION", options.max_p99,
         "fail if durable writes stall, or their p99 latency exceeds this, e.g. 10ms");
-    flags.text("device", options.device, "block device for durable_write_block; ERASES IT");
-    flags.text("confirm-destroy", options.confirm_destroy, "\"ERASE:<canonical path of -device>\"");
+    flags.text("device=DEVICE", options.device, "block device for durable_write_block; ERASES IT");
+    flags.text(
+        "confirm-destroy=ERASE:DEVICE", options.confirm_destroy,
+        "\"ERASE:<canonical path of -device>\"");
     flags.number("expected-size", options.expected_size, 0, UINT64_MAX, "size of -device in bytes");
     options.peers.add_to(flags);
-    flags.text("seed", options.seed, "seed of every random choice");
+    flags.text("seed=SEED", options.seed, "seed of every random choice");
     flags.positionals("GATE", options.gates, 0, 64, "gates to run; default: all of the class");
     flags.footer(run_footer);
 }
@@ -382,7 +384,7 @@ int explain_command(std::span<const std::string> arguments) {
     std::vector<std::string> names;
     FlagSet flags("promtact gates explain", "Explains one gate.");
     flags.text(
-        "results", results,
+        "results=DIRS", results,
         "result folders, separated by colons; default: PROMTACT_RESULTS, or results/hosts and "
         "~/.local/state/promtact/hosts");
     flags.positionals("GATE", names, 1, 1, "the gate");
@@ -425,16 +427,19 @@ int reap_namespaces() {
 }
 
 int reap_command(std::span<const std::string> arguments) {
-    std::string out{default_hosts};
+    std::string out;
     std::string directory;
     FlagSet flags("promtact gates reap", "Removes what killed runs left behind, and only that.");
     flags.text(
-        "out", out, "the -out of the killed run; without ./results: ~/.local/state/promtact/hosts");
-    flags.text("directory,dir", directory, "the -directory of the killed run");
+        "out=DIR", out,
+        "the -out of the killed run; default: results/hosts if it exists, else "
+        "~/.local/state/promtact/hosts");
+    flags.text("directory,dir=DIR", directory, "the -directory of the killed run");
     flags.footer(
         "examples:\n  promtact gates reap --directory /var/lib/data\n\n" + std::string(look_exits));
     if (const std::optional<int> code = flags.parse(arguments); code.has_value()) return *code;
     if (directory.empty()) directory = gates::default_storage_directory();
+    if (out.empty()) out = default_hosts;
     if (!flags.given("out") && file_kind(out) == FileKind::absent &&
         file_kind(gates::user_results_folder()) == FileKind::directory)
         out = gates::user_results_folder();

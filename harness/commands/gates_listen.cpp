@@ -51,8 +51,9 @@ int run_gates_listen(std::span<const std::string> arguments) {
     std::string lifetime = "1h";
     FlagSet flags(
         "promtact gates listen", "Answers `gates --peer` and `gates plug-pull` of other hosts.");
-    flags.text("address", options.address, "HOST or HOST:PORT of this host; default port: 7420");
-    flags.text("lifetime", lifetime, "exit after this time, at most 24h");
+    flags.text(
+        "address=ADDRESS", options.address, "HOST or HOST:PORT of this host; default port: 7420");
+    flags.text("duration,lifetime=DURATION", lifetime, "exit after this time, at most 24h");
     flags.footer(gates_listen::footer);
     if (const std::optional<int> code = flags.parse(arguments)) return *code;
     if (options.address.empty()) return fail("-address is required", 2);

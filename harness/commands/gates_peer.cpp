@@ -39,9 +39,11 @@ void hide_tokens(const std::vector<gates::Peer>& peers, std::vector<std::string>
 } // namespace gates_peer
 
 void PeerFlags::add_to(FlagSet& flags) {
-    flags.texts("peer", addresses, "HOST:PORT of a `promtact gates listen` on another host");
     flags.texts(
-        "token", tokens, "that it printed: one for all, or one per -peer; default: PROMTACT_TOKEN");
+        "peer=ADDRESS", addresses, "HOST:PORT of a `promtact gates listen` on another host");
+    flags.texts(
+        "token=TOKEN", tokens,
+        "that it printed: one for all, or one per -peer; default: PROMTACT_TOKEN");
 }
 
 Result<std::vector<gates::Peer>> PeerFlags::peers() const {

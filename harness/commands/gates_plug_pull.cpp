@@ -66,7 +66,7 @@ struct Target {
     std::string directory{};
 
     void add_to(FlagSet& flags) {
-        flags.text("directory,dir", directory, "directory on the disk to test");
+        flags.text("directory,dir=DIR", directory, "directory on the disk to test");
         listener.add_to(flags);
         flags.footer(footer);
     }
@@ -107,7 +107,7 @@ int write_blocks(std::span<const std::string> arguments) {
     FlagSet flags(
         "promtact gates plug-pull write", "Writes to a 32 MiB file until the power is cut.");
     target.add_to(flags);
-    flags.text("duration", duration, "give up if the power is still on after this time");
+    flags.text("duration=DURATION", duration, "give up if the power is still on after this time");
     if (const std::optional<int> code = flags.parse(arguments)) return *code;
     const Result<gates::Peer> peer = target.peer();
     if (!peer) return fail(peer.error().context, 2);
@@ -140,8 +140,8 @@ int verify_blocks(std::span<const std::string> arguments) {
         "promtact gates plug-pull verify",
         "Runs the gate plug_pull, and removes the writer's files if it passes.");
     target.add_to(flags);
-    flags.text("out", forwarded, "as for `promtact gates run`");
-    flags.text("host", forwarded, "as for `promtact gates run`");
+    flags.text("out=DIR", forwarded, "as for `promtact gates run`");
+    flags.text("host=NAME", forwarded, "as for `promtact gates run`");
     flags.flag("json", json, "print one JSON object instead of lines");
     if (const std::optional<int> code = flags.parse(arguments)) return *code;
     const Result<gates::Peer> peer = target.peer();

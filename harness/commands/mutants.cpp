@@ -3,6 +3,8 @@
 //
 // mutants: the scoreboard. Mistakes are built only into a program of the tests, which does the
 // work.
+#include "mutants.hpp"
+
 #include <algorithm>
 #include <cstdio>
 #include <filesystem>
@@ -11,6 +13,7 @@
 
 #include <unistd.h>
 
+#include <promtact/base/process.hpp>
 #include <promtact/harness/command.hpp>
 #include <promtact/harness/flags.hpp>
 
@@ -19,24 +22,31 @@ namespace {
 
 /// Where the program that knows all flags is missing.
 constexpr std::string_view mutants_footer =
-    R"(All flags are those of raft_mutants, which is not built beside this program.
+    R"(This command needs the source tree. It runs raft_mutants, a second build of Raft that is not
+installed and is not beside this program. From the root of the source tree:
 
 examples:
-  cmake --build DIR --target raft_mutants
-  promtact mutants R1 Q3
+  make build TARGET='promtact raft_mutants'
+  build/dev/bin/promtact mutants R1 Q3
 
 exit codes:
   77  unsupported: raft_mutants is not built
 )";
 constexpr int exit_unsupported = 77;
 
+std::string mutants_program() {
+    return (process::this_program().parent_path() / "raft_mutants").string();
+}
+
 } // namespace
 
+bool mutants_built() {
+    return ::access(mutants_program().c_str(), X_OK) == 0;
+}
+
 int run_mutants(std::span<const std::string> arguments) {
-    std::error_code failed;
-    const std::filesystem::path self = std::filesystem::read_symlink("/proc/self/exe", failed);
-    const std::string program = (self.parent_path() / "raft_mutants").string();
-    if (!failed && ::access(program.c_str(), X_OK) == 0) {
+    const std::string program = mutants_program();
+    if (mutants_built()) {
         std::vector<std::string> words{program, "score"};
         words.insert(words.end(), arguments.begin(), arguments.end());
         std::vector<char*> argv;
@@ -60,7 +70,8 @@ int run_mutants(std::span<const std::string> arguments) {
     }
     std::fputs(
         ("promtact mutants: unsupported: " + program +
-         " is not built (cmake --build DIR --target raft_mutants)\n")
+         " is not built (cmake --build DIR --target raft_mutants). It is not installed: build and "
+         "run it in the source tree.\n")
             .c_str(),
         stderr);
     return exit_unsupported;

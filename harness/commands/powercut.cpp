@@ -39,23 +39,27 @@ exit codes:
 
 struct Setting {
     std::string_view flag;
+    std::string_view shows;
     std::string_view field;
     std::string_view help;
 };
 
 constexpr std::array<Setting, 12> settings{{
-    {"writer", "writer", "shell command that writes below {data} until it is killed"},
-    {"checker", "checker", "shell command that checks the acknowledged lines against {data}"},
-    {"setup", "setup", "shell command that prepares each new disk"},
-    {"cuts", "cuts", "number of power cuts (default 20)"},
-    {"fs", "fs", "ext4 (default), ext4-nojournal, xfs, btrfs, several with commas, or all"},
-    {"sector", "sector", "writes tear at multiples of 512 (default) or 4096 bytes"},
-    {"cuts-per-disk", "cutsPerDisk", "cuts before the disk is replaced (default 10)"},
-    {"load", "load", "longest time from the writer's first line to the cut (default 100ms)"},
-    {"timeout", "timeout", "for the writer's first line, and for the checker (default 30s)"},
-    {"size", "size", "size of the disk (default 1GiB)"},
-    {"memory", "memory", "memory that the disk's contents may take (default 2GiB)"},
-    {"seed", "seed", "decides where cuts land and which writes survive (default 1)"},
+    {"writer", "COMMAND", "writer", "shell command that writes below {data} until it is killed"},
+    {"checker", "COMMAND", "checker",
+     "shell command that checks the acknowledged lines against {data}"},
+    {"setup", "COMMAND", "setup", "shell command that prepares each new disk"},
+    {"cuts", "NUMBER", "cuts", "number of power cuts (default 20)"},
+    {"fs", "LIST", "fs", "ext4 (default), ext4-nojournal, xfs, btrfs, several with commas, or all"},
+    {"sector", "NUMBER", "sector", "writes tear at multiples of 512 (default) or 4096 bytes"},
+    {"cuts-per-disk", "NUMBER", "cutsPerDisk", "cuts before the disk is replaced (default 10)"},
+    {"load", "DURATION", "load",
+     "longest time from the writer's first line to the cut (default 100ms)"},
+    {"timeout", "DURATION", "timeout",
+     "for the writer's first line, and for the checker (default 30s)"},
+    {"size", "SIZE", "size", "size of the disk (default 1GiB)"},
+    {"memory", "SIZE", "memory", "memory that the disk's contents may take (default 2GiB)"},
+    {"seed", "SEED", "seed", "decides where cuts land and which writes survive (default 1)"},
 }};
 
 int report_error(const Error& error, bool json) {
@@ -119,11 +123,14 @@ int run(std::span<const std::string> arguments) {
     FlagSet flags(
         "promtact powercut",
         "Cut the power under a program, and check that it kept what it acknowledged.");
-    flags.text("c,config", config, "JSON file with the commands and settings");
-    for (std::size_t i = 0; i < settings.size(); ++i)
-        flags.text(settings[i].flag, values[i], settings[i].help);
-    flags.text("out", out, "directory that receives a failure's disk image and logs");
-    flags.text("recheck", saved, "check the disk in a failure's directory again");
+    flags.text("c,config=FILE", config, "JSON file with the commands and settings");
+    for (std::size_t i = 0; i < settings.size(); ++i) {
+        flags.text(
+            std::string(settings[i].flag) + "=" + std::string(settings[i].shows), values[i],
+            settings[i].help);
+    }
+    flags.text("out=DIR", out, "directory that receives a failure's disk image and logs");
+    flags.text("recheck=DIR", saved, "check the disk in a failure's directory again");
     flags.flag("json", json, "print the report as JSON");
     flags.footer(footer);
     if (const auto exit = flags.parse(arguments)) return *exit;

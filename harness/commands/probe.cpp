@@ -134,9 +134,9 @@ int run_probe(std::span<const std::string> arguments) {
     FlagSet flags("promtact probe", "report this host's kernel features and privileges");
     flags.number("entries", options.entries, 1, 32768, "size of the test ring");
     flags.text(
-        "directory,dir", options.directory,
+        "directory,dir=DIR", options.directory,
         "where storage gates would put their files; default: the current directory");
-    flags.text("results", options.results, "folders with gate results, separated by colons");
+    flags.text("results=DIRS", options.results, "folders with gate results, separated by colons");
     flags.flag("report", options.report, "print the report after the verdict");
     flags.flag("json", options.json, "print one JSON document instead of text");
     flags.footer(probe_footer);

@@ -89,10 +89,11 @@ std::string raw_json(
 int run_raw_bench(std::span<const std::string> arguments) {
     RawBenchOptions options;
     FlagSet flags("promtact raw-bench", "Measures durable 4 KiB writes to a block device.");
-    flags.text("device", options.device, "the device; ITS CONTENT IS DESTROYED");
-    flags.text("confirm-destroy", options.confirm_destroy, "\"ERASE:<canonical path>\"");
+    flags.text("device=DEVICE", options.device, "the device; ITS CONTENT IS DESTROYED");
+    flags.text(
+        "confirm-destroy=ERASE:DEVICE", options.confirm_destroy, "\"ERASE:<canonical path>\"");
     flags.number("expected-size", options.expected_size, 0, UINT64_MAX, "its size in bytes");
-    flags.text("operations", options.operations, "writes, 1 to 1000000");
+    flags.text("operations=NUMBER", options.operations, "writes, 1 to 1000000");
     flags.number("start-block", options.start_block, 0, UINT64_MAX, "first block of 4096 bytes");
     flags.flag("json", options.json, "print one JSON object");
     flags.footer(raw_bench_footer);

@@ -53,25 +53,28 @@ struct ServeFlags {
     std::string results{};
 
     void declare(FlagSet& flags) {
-        flags.text("c,config", config, "cluster file shared by all nodes");
+        flags.text("c,config=FILE", config, "cluster file shared by all nodes");
         flags.number("id", node.id, 0, wire::member_id_max, "the member to run (required)");
         flags.choice("io", io, {"auto", "uring", "pwrite"}, "how to write the WAL");
         flags.choice("log-level", log_level, {"info", "warn"}, "least severe events to log");
         flags.flag(
             "require-qualified", require_qualified, "start only if the gates qualified the disk");
-        flags.text("results", results, "folders with gate results, separated by colons");
-        flags.text("peer-address", node.peer, "without -config: host:port for other members");
-        flags.text("client-address", node.client, "without -config: host:port for clients");
-        flags.text("http-address", node.http, "without -config: host:port for health and metrics");
-        flags.text("data-dir", node.data_dir, "without -config: data directory");
-        flags.text("peers", peers, "without -config: the members, as 1=host:port,2=host:port");
-        flags.text("tick", tick, "without -config: tick interval");
+        flags.text("results=DIRS", results, "folders with gate results, separated by colons");
+        flags.text(
+            "peer-address=ADDRESS", node.peer, "without -config: host:port for other members");
+        flags.text("client-address=ADDRESS", node.client, "without -config: host:port for clients");
+        flags.text(
+            "http-address=ADDRESS", node.http, "without -config: host:port for health and metrics");
+        flags.text("data-dir=DIR", node.data_dir, "without -config: data directory");
+        flags.text("peers=LIST", peers, "without -config: the members, as 1=host:port,2=host:port");
+        flags.text("tick=DURATION", tick, "without -config: tick interval");
         flags.number(
             "election-ticks", election_ticks, 0, 10'000,
             "without -config: election timeout; 0 means 10");
         flags.number(
             "queue-capacity", queue_capacity, 0, 1U << 16, "without -config: requests in flight");
-        flags.text("request-timeout", request_timeout, "without -config: time limit per request");
+        flags.text(
+            "request-timeout=DURATION", request_timeout, "without -config: time limit per request");
         flags.number(
             "snapshot-entries", snapshot_entries, 0, 1'000'000'000,
             "without -config: entries between snapshots; 0: by size");

@@ -121,8 +121,9 @@ std::string as_json(const UringBenchOptions& options, const bench::BlockRunResul
 int run_uring_bench(std::span<const std::string> arguments) {
     UringBenchOptions options;
     FlagSet flags("promtact uring-bench", "Measures durable 4 KiB writes to a file.");
-    flags.text("path", options.path, "the file; see below for what happens to an existing one");
-    flags.text("operations", options.operations, "writes, 1 to 1000000");
+    flags.text(
+        "file,path=FILE", options.path, "the file; see below for what happens to an existing one");
+    flags.text("operations=NUMBER", options.operations, "writes, 1 to 1000000");
     flags.flag("keep", options.keep, "keep the file");
     flags.flag("json", options.json, "print one JSON object");
     flags.footer(uring_bench_footer);

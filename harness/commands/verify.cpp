@@ -25,7 +25,7 @@ Trace validation needs release 1.8.0 or later; 1.7.4 runs the models and mutants
 examples:
   promtact verify --jar tla2tools.jar --model smoke
   promtact verify --model traces --seed 1000 -json
-  promtact verify --spec verification/tla --model all --record results/tla
+  promtact verify --model all --out tla-results
 
 exit codes:
   0  every search was complete and found no violation, and every mutant was rejected
@@ -114,14 +114,16 @@ Result<int> verify_request(VerifyRequest& request) {
 int run_verify(std::span<const std::string> arguments) {
     VerifyRequest request;
     FlagSet flags("promtact verify", "check the TLA+ model of Raft, and the core against it");
-    flags.text("model", request.models, "names or groups from -list, or all");
+    flags.text("model=LIST", request.models, "names or groups from -list, or all");
     flags.flag("list", request.list, "list the checks without running them");
-    flags.text("jar", request.jar, "path of tla2tools.jar; default: $TLA2TOOLS_JAR");
-    flags.text("spec", request.spec, "directory of the specification; default: the built-in copy");
-    flags.text("record", request.record, "directory in which to save NAME.json for each check");
-    flags.text("timeout", request.timeout, "time limit for each check");
-    flags.number("workers", request.run.workers, 0, 1024, "TLC threads; 0: one for each core");
-    flags.number("seed", request.run.seed, 0, UINT64_MAX, "first seed for trace validation");
+    flags.text("jar=FILE", request.jar, "path of tla2tools.jar; default: $TLA2TOOLS_JAR");
+    flags.text(
+        "spec=DIR", request.spec, "directory of the specification; default: the built-in copy");
+    flags.text(
+        "out,record=DIR", request.record, "directory in which to save NAME.json for each check");
+    flags.text("timeout=DURATION", request.timeout, "time limit for each check");
+    flags.number("jobs,workers", request.run.workers, 0, 1024, "TLC threads; 0: one for each core");
+    flags.number("seed=SEED", request.run.seed, 0, UINT64_MAX, "first seed for trace validation");
     flags.number("runs", request.run.runs, 1, 1000, "simulated runs for trace validation");
     flags.flag("counterexample", request.counterexample, "print counterexamples of mutants too");
     flags.flag("json", request.json, "print one JSON object");

@@ -176,7 +176,7 @@ int wal_append(std::span<const std::string> words) {
     Given given;
     FlagSet flags("promtact wal append", "Adds records to a log and prints their LSNs.");
     flags.positionals("directory", given.paths, 1, 1, "log directory");
-    flags.text("file", given.file, "one record: the content of this file");
+    flags.text("file=FILE", given.file, "one record: the content of this file");
     flags.flag("hex", given.hex, "records are given in hexadecimal");
     flags.number("type", given.type, 0, UINT16_MAX, "type of each record");
     flags.number("flags", given.flags, 0, UINT16_MAX, "flags of each record");

@@ -47,19 +47,20 @@ struct Flags {
 
 void define(harness::FlagSet& set, Flags& flags) {
     set.positionals("id", flags.only, 0, 1000, "mutants to run; default: all");
-    set.text("scenarios", flags.scenarios, "folder with the raft-*.json scenarios");
-    set.text("strategies", flags.strategies, "random, swarm, pct, guided; several with commas");
-    set.text("limit", flags.limit, "CPU time limit per mutant and strategy");
-    set.text("from", flags.from, "first seed");
+    set.text("scenarios=DIR", flags.scenarios, "folder with the raft-*.json scenarios");
+    set.text(
+        "strategies=LIST", flags.strategies, "random, swarm, pct, guided; several with commas");
+    set.text("timeout,limit=DURATION", flags.limit, "CPU time limit per mutant and strategy");
+    set.text("from=SEED", flags.from, "first seed");
     set.number("faults", flags.faults, 0, 1000, "faults drawn for each seed");
     set.number("jobs", flags.jobs, 1, 1024, "processes");
     set.number("shrink-runs", flags.shrink_runs, 0, 1'000'000, "run limit for shrinking");
     set.number("witnesses", flags.witnesses, 0, 1000, "failing runs to check against all oracles");
     set.text(
-        "out", flags.out,
+        "out=PATH", flags.out,
         "scoreboard file, or a folder of hosts; mutants already scored are skipped unless named");
     set.text(
-        "again", flags.again,
+        "again=FILE", flags.again,
         "rerun mutants that this scoreboard shows as quickly killed, on the same scenarios");
     set.number("count", flags.count, 1, 1000, "with --again: how many, chosen by --from");
     set.footer("examples:\n"

@@ -27,7 +27,7 @@ struct Device {
 // group, so the node alone proves nothing.
 constexpr Device devices[] = {
     {"loop_control", "loop-control", "CONFIG_BLK_DEV_LOOP", "loop devices for durable_write_block"},
-    {"fuse", "fuse", "CONFIG_FUSE_FS", "filesystems with injected faults"},
+    {"fuse", "fuse", "CONFIG_FUSE_FS", "the modelled disk of power cuts"},
     {"tun", "net/tun", "CONFIG_TUN", "user-space packet relays"},
 };
 

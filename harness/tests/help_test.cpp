@@ -2,8 +2,13 @@
 // Copyright the Promtact authors
 //
 // The help of the binary that was built: a golden list of commands, and every command's own page.
+#include <algorithm>
 #include <filesystem>
+#include <map>
+#include <set>
 #include <sstream>
+#include <string>
+#include <vector>
 
 #include <fmt/format.h>
 #include <gmock/gmock.h>
@@ -32,7 +37,7 @@ Finish ask(std::vector<std::string> argv) {
     return finish ? *finish : Finish{};
 }
 
-/// Names in the first column under "commands:".
+/// Names in the first column under the headings that end in "commands:".
 std::vector<std::string> listed_commands() {
     std::istringstream lines(ask({"promtact", "help"}).out);
     std::vector<std::string> names;
@@ -41,7 +46,7 @@ std::vector<std::string> listed_commands() {
         if (listing && line.starts_with("  ")) {
             names.push_back(line.substr(2, line.find(' ', 2) - 2));
         } else {
-            listing = line == "commands:";
+            listing = line.ends_with("commands:");
         }
     }
     return names;
@@ -53,8 +58,87 @@ TEST(Help, MatchesTheGoldenList) {
     const Result<std::string> golden = read_text_file(path, Bytes{1U << 16U});
     ASSERT_TRUE(golden.has_value()) << path;
 
-    EXPECT_EQ(ask({"promtact", "help"}).out, *golden)
-        << "when the commands changed on purpose: " << built("promtact") << " help > " << path;
+    std::string help = ask({"promtact", "help"}).out;
+    const std::size_t mutants = help.find("  mutants ");
+    EXPECT_EQ(mutants != std::string::npos, fs::exists(built("raft_mutants")));
+    if (mutants != std::string::npos) help.erase(mutants, help.find('\n', mutants) + 1 - mutants);
+    EXPECT_EQ(help, *golden) << "when the commands changed on purpose: " << built("promtact")
+                             << " help | grep -v '^  mutants' > " << path;
+}
+
+std::vector<std::string> words_of(const std::string& line) {
+    std::istringstream stream(line);
+    std::vector<std::string> words;
+    for (std::string word; stream >> word;)
+        words.push_back(word.ends_with(',') ? word.substr(0, word.size() - 1) : word);
+    return words;
+}
+
+/// The help of every command, and of every verb that it names, by command line.
+std::map<std::string, std::string> all_pages() {
+    std::map<std::string, std::string> pages;
+    for (const std::string& name : listed_commands()) {
+        const std::string page = ask({"promtact", name, "-h"}).out;
+        pages[name] = page;
+        if (page.find("\nflags (") != std::string::npos) continue;
+        std::istringstream lines(page);
+        for (std::string line; std::getline(lines, line);) {
+            std::vector<std::string> words = words_of(line);
+            if (words.size() < 3 || !line.starts_with("  ")) continue;
+            const std::string verb = words[0] == "promtact" ? words[2] : words[0];
+            if (verb[0] < 'a' || verb[0] > 'z' || pages.contains(name + " " + verb)) continue;
+            pages[name + " " + verb] = ask({"promtact", name, verb, "-h"}).out;
+        }
+    }
+#ifdef PROMTACT_KERNEL
+    for (const std::string verb : {"write", "verify"})
+        pages["gates plug-pull " + verb] = ask({"promtact", "gates", "plug-pull", verb, "-h"}).out;
+#endif
+    return pages;
+}
+
+/// What is wrong with a line such as "  -jobs, -workers NUMBER". harness/README.md has the table.
+std::string flag_problem(const std::string& line) {
+    static const std::set<std::string> older{
+        "-delay-max", "-dir",     "-folder", "-kinds",      "-lifetime", "-minutes",
+        "-node",      "-output",  "-path",   "-picture",    "-record",   "-seeds",
+        "-threads",   "-through", "-time",   "-time-limit", "-workers"};
+    static const std::map<std::string, std::string> kinds{
+        {"-c", "FILE"},      {"-directory", "DIR"}, {"-duration", "DURATION"},
+        {"-file", "FILE"},   {"-html", "FILE"},     {"-jobs", "NUMBER"},
+        {"-runs", "NUMBER"}, {"-seed", "SEED"},     {"-timeout", "DURATION"}};
+    const std::vector<std::string> words = words_of(line);
+    const std::string& name = words.front();
+    if (older.contains(name) || name.ends_with("-seconds")) return "lacks the common name";
+    if (name == "-config" || (name == "-c" && words[1] != "-config")) return "is not -c, -config";
+    if (name == "-directory" && words[1] != "-dir") return "lacks -dir";
+    if (words.back() == "TEXT") return "does not say what its value is";
+    if (kinds.contains(name) && kinds.at(name) != words.back())
+        return "takes another kind of value";
+    return "";
+}
+
+TEST(Help, GivesAFlagTheSameNameInEveryCommand) {
+    std::map<std::string, std::size_t> flags;
+    for (const auto& [command, page] : all_pages()) {
+        std::istringstream lines(page.substr(std::min(page.find("\nflags ("), page.size())));
+        for (std::string line; std::getline(lines, line) && !line.starts_with("examples:");) {
+            if (line.starts_with("  -")) {
+                ++flags[command];
+                EXPECT_EQ(flag_problem(line), "") << command << line;
+            }
+            for (const char* type_limit : {"4294967295", "4611686018", "9223372036", "1844674407"})
+                EXPECT_EQ(line.find(type_limit), std::string::npos) << command << line;
+        }
+    }
+    for (const char* command : {"sweep", "cluster", "wal dump"})
+        EXPECT_GT(flags[command], 5U) << command;
+#ifdef PROMTACT_KERNEL
+    for (const char* command : {"gates run", "bench storage", "evidence run"})
+        EXPECT_GT(flags[command], 5U) << command;
+#endif
+    EXPECT_NE(flag_problem("  -workers NUMBER"), "");
+    EXPECT_NE(flag_problem("  -timeout NUMBER"), "");
 }
 
 TEST(Help, OfEveryCommandIsComplete) {
@@ -112,12 +196,6 @@ TEST(Help, OfEveryVerbIsComplete) {
 TEST(Help, OfEveryCommandRefusesAnUnknownFlag) {
     for (const std::string& name : listed_commands()) {
         const Finish refused = ask({"promtact", name, "--no-such-flag"});
-        // raft_mutants parses that command's flags, and only `make mutants` builds it.
-        if (name == "mutants" && !fs::exists(built("raft_mutants"))) {
-            EXPECT_EQ(refused.exit, 77);
-            EXPECT_THAT(refused.err, HasSubstr("--target raft_mutants"));
-            continue;
-        }
         EXPECT_EQ(refused.exit, 2) << name;
         EXPECT_EQ(refused.out, "") << name;
         EXPECT_THAT(refused.err, HasSubstr("\"--no-such-flag\"")) << name;

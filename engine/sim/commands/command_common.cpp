@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <cerrno>
+#include <chrono>
 #include <cstdio>
 #include <filesystem>
 
@@ -86,8 +87,9 @@ void add_protocol_flag(harness::FlagSet& flags, const Tool& tool, std::string& n
         "protocol", name, names, "protocol to run (default: the scenario's, or the first)");
 }
 void add_step_seconds_flag(harness::FlagSet& flags, std::uint64_t& seconds) {
-    flags.number(
-        "step-seconds", seconds, 0, 86'400, "time limit per step in seconds; 0 disables it");
+    flags.duration(
+        "step-timeout,step-seconds", seconds, std::chrono::seconds{1}, 0, 86'400,
+        "time limit per step; 0: none");
 }
 const Protocol* find_protocol(const Tool& tool, const std::string& name) {
     for (const Protocol& protocol : tool.protocols)

@@ -58,7 +58,7 @@ int run_new(const Tool& tool, std::span<const std::string> arguments) {
     std::string kind = "cluster";
     harness::FlagSet set(tool.program + " new", "Creates a project that tests your own code.");
     set.positionals("directory", directories, 1, 1, "a new or empty directory");
-    set.text("name", name, "project name; default: the directory's name");
+    set.text("name=NAME", name, "project name; default: the directory's name");
     add_template_flag(set, kind);
     set.footer(footer(
         tool, {"new abd --template register", "new ../quorum-test --name quorum"},

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
+#include <chrono>
 #include <filesystem>
 #include <fstream>
 #include <utility>
@@ -37,8 +38,8 @@ ProgramArguments::ProgramArguments(std::span<const std::string> arguments)
 }
 
 void ProgramArguments::define(harness::FlagSet& set, bool one_run) {
-    set.number(
-        "event-seconds", options_.event_seconds, 0, 86'400,
+    set.duration(
+        "event-timeout,event-seconds", options_.event_seconds, std::chrono::seconds{1}, 0, 86'400,
         "with -- COMMAND (docs/NODE_PROTOCOL.md): time limit per event; 0: none");
     set.flag(
         "fresh-processes", options_.fresh_processes,

@@ -3,6 +3,7 @@
 //
 // regress: runs saved failures against the present protocol and exits by their verdicts.
 #include <algorithm>
+#include <chrono>
 
 #include <fmt/format.h>
 
@@ -219,8 +220,10 @@ int run_regress(const Tool& tool, std::span<const std::string> arguments) {
         tool.program + " regress", "Runs saved failures and succeeds only if none of them fails.");
     set.positionals(
         "path", flags.paths, 1, 65'536, "a saved case, or a folder to search for *.json");
-    set.text("protocol", flags.protocol, "protocol to run instead of the one each case names");
-    set.number("case-seconds", flags.case_seconds, 0, 86'400, "time limit per case; 0: none");
+    set.text("protocol=NAME", flags.protocol, "protocol to run instead of the one each case names");
+    set.duration(
+        "timeout,case-seconds", flags.case_seconds, std::chrono::seconds{1}, 0, 86'400,
+        "time limit per case; 0: none");
     set.flag("json", flags.json, "print JSON");
     set.footer(footer(tool, {"regress found", "regress found -- python3 node.py"}, verdict_exits));
     ProgramArguments nodes(arguments);

@@ -96,7 +96,7 @@ int run_replay(const Tool& built_in, std::span<const std::string> arguments) {
     set.positionals("file", flags.paths, 1, 1, "written by --record, sweep or shrink");
     add_step_seconds_flag(set, flags.step_seconds);
     set.flag("story", flags.story, "print the trace");
-    set.text("html", flags.html, "write an HTML trace viewer to this file");
+    set.text("html=FILE", flags.html, "write an HTML trace viewer to this file");
     set.flag("verbose", flags.verbose, "also print counters, all goals and more events");
     set.flag("json", flags.json, "print JSON");
     set.footer(footer(

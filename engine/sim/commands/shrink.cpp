@@ -91,14 +91,14 @@ int shrink_command(const Tool& tool, std::span<const std::string> arguments) {
     harness::FlagSet set(
         tool.program + " shrink", "Reduces a failing run to a small case with the same failure.");
     set.positionals("file", flags.paths, 0, 1, "a recorded case; or give -c and --seed");
-    set.text("c,config", flags.config, "the scenario file");
-    set.text("seed", flags.seed, "override the scenario's seed");
+    set.text("c,config=FILE", flags.config, "the scenario file");
+    set.text("seed=SEED", flags.seed, "override the scenario's seed");
     add_protocol_flag(set, tool, flags.protocol);
-    set.text("out", flags.out, "output file (default shrunk.json)");
+    set.text("out=FILE", flags.out, "output file (default shrunk.json)");
     set.number("runs", flags.runs, 1, 10'000'000, "maximum number of candidate runs");
-    set.number(
-        "run-seconds", flags.run_seconds, 0, 86'400,
-        "time limit per run in seconds; 0 disables it");
+    set.duration(
+        "timeout,run-seconds", flags.run_seconds, std::chrono::seconds{1}, 0, 86'400,
+        "time limit per run; 0: none");
     set.footer(footer(
         tool, {"shrink -c scenario.json --seed 0x4A2C --out small.json", "shrink case.json"},
         "  0  the case was shrunk\n  1  the run does not fail\n  2  usage or a bad file\n"

@@ -27,7 +27,7 @@ int run_sim(const Tool& tool, std::span<const std::string> arguments) {
     std::uint64_t delay = 5;
     harness::FlagSet set(
         tool.program + " sim", "Runs one seed with a client command every 31 steps.");
-    set.text("seed", seed, "any 64-bit value");
+    set.text("seed=SEED", seed, "any 64-bit value");
     set.number("steps", steps, 1, steps_limit, "length of the run");
     set.number("nodes", nodes, 1, nodes_max, "cluster size");
     set.number("drop-permille", drop, 0, Permille::one, "message loss rate, per thousand");
@@ -69,7 +69,7 @@ int run_seeds(const Tool& tool, std::span<const std::string> arguments) {
     set.number("from", from, 0, ~std::uint64_t{0} - 1, "first seed");
     set.number("to", to, 0, ~std::uint64_t{0} - 1, "last seed");
     set.number("steps", steps, 1, steps_limit, "length of each run");
-    set.number("workers", workers, 1, 1024, "worker processes; default: one per core");
+    set.number("jobs,workers", workers, 1, 1024, "worker processes; default: one per core");
     set.footer(
         footer(tool, {"seeds --from 1 --to 1000"}, "  0  pass\n  1  a seed failed\n  2  usage\n"));
     if (const auto exit = set.parse(arguments)) return *exit;

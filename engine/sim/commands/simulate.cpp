@@ -125,11 +125,12 @@ int run_simulate(const Tool& tool, std::span<const std::string> arguments) {
     SimulateFlags flags;
     harness::FlagSet set(
         tool.program + " simulate", "Runs one seed of a scenario and checks every property.");
-    set.text("c,config", flags.config, "the scenario file; see docs/SCENARIO.md");
-    set.text("seed", flags.seed, "override the scenario's seed");
+    set.text("c,config=FILE", flags.config, "the scenario file; see docs/SCENARIO.md");
+    set.text("seed=SEED", flags.seed, "override the scenario's seed");
     add_protocol_flag(set, tool, flags.protocol);
-    set.text("record", flags.record, "save the run to this file for replay, shrink and diff");
-    set.text("html", flags.html, "write an HTML trace viewer to this file");
+    set.text(
+        "out,record=FILE", flags.record, "save the run to this file for replay, shrink and diff");
+    set.text("html=FILE", flags.html, "write an HTML trace viewer to this file");
     add_step_seconds_flag(set, flags.step_seconds);
     set.flag("twin", flags.twin, "run twice and compare events to detect nondeterminism");
     set.flag("verbose", flags.verbose, "also print counters, all goals and more events");

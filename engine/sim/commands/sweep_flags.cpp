@@ -12,14 +12,16 @@
 namespace promtact::sim {
 
 void define(harness::FlagSet& set, const Tool& tool, SweepFlags& flags) {
-    set.text("c,config", flags.config, "the scenario file; see docs/SCENARIO.md");
+    set.text("c,config=FILE", flags.config, "the scenario file; see docs/SCENARIO.md");
     add_protocol_flag(set, tool, flags.protocol);
-    set.text("from", flags.from, "first seed");
-    set.number("seeds", flags.seeds, 1, std::uint64_t{1} << 60, "number of seeds, over all shards");
-    set.text("time", flags.time, "run for this long instead of --seeds, such as 60s");
+    set.text("from=SEED", flags.from, "first seed");
+    set.number(
+        "runs,seeds", flags.seeds, 1, std::uint64_t{1} << 60, "number of seeds, over all shards");
+    set.text(
+        "duration,time=DURATION", flags.time, "run for this long instead of --seeds, such as 60s");
     set.number("jobs", flags.jobs, 1, 1024, "worker processes; default: one per core");
     set.text(
-        "shard", flags.shard,
+        "shard=I/N", flags.shard,
         "run part I/N (from 0); auto or auto/N reads it from MPI, Slurm or Kubernetes");
     std::vector<std::string> names;
     names.reserve(all_strategies.size() + 1);
@@ -28,26 +30,28 @@ void define(harness::FlagSet& set, const Tool& tool, SweepFlags& flags) {
     names.emplace_back(exhaustive_name);
     set.choice("strategy", flags.strategy, names, "search strategy; see docs/CAMPAIGNS.md");
     set.number("faults", flags.faults, 0, 1000, "random faults to add to each run");
-    set.text("weights", flags.weights, "weights of the random faults, such as crash=5,pause=1");
+    set.text(
+        "weights=LIST", flags.weights, "weights of the random faults, such as crash=5,pause=1");
     set.number(
-        "delay-max", flags.delay_max, 0, 1'000'000,
+        "max-delay,delay-max", flags.delay_max, 0, 1'000'000,
         "largest maxDelay that swarm and guided may choose, in steps");
     set.text(
-        "bounds", flags.bounds,
+        "bounds=LIST", flags.bounds,
         "bounds of an exhaustive search: a file, or key=value,... with the keys " + bound_names());
     set.number(
         "twin-every", flags.twin_every, 0, std::uint64_t{1} << 60,
         "run one seed in this many twice to check determinism; 0: never");
     set.text(
-        "out", flags.out, "file for checkpoints and the result; {shard} becomes the shard index");
+        "out=FILE", flags.out,
+        "file for checkpoints and the result; {shard} becomes the shard index");
     set.flag("resume", flags.resume, "continue from the checkpoint in --out");
-    set.text("corpus", flags.corpus, "directory in which to save the first failure, shrunk");
+    set.text("corpus=DIR", flags.corpus, "directory in which to save the first failure, shrunk");
     set.number(
         "shrink-runs", flags.shrink_runs, 0, 10'000'000,
         "run limit for shrinking a failure; 0: do not shrink");
-    set.text("shrink-time", flags.shrink_time, "CPU time limit for shrinking a failure");
-    set.number(
-        "seed-seconds", flags.seed_seconds, 0, 86'400,
+    set.text("shrink-time=DURATION", flags.shrink_time, "CPU time limit for shrinking a failure");
+    set.duration(
+        "timeout,seed-seconds", flags.seed_seconds, std::chrono::seconds{1}, 0, 86'400,
         "time limit per seed, after which the run is stuck; 0: none");
     set.flag("keep-going", flags.keep_going, "continue after a failure");
     set.flag("verbose", flags.verbose, "also list the goals that the verdict does not depend on");

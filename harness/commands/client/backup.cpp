@@ -137,10 +137,11 @@ int run_backup(std::span<const std::string> arguments) {
     remote::BackupCommand backup;
     FlagSet& flags = backup.flags;
     flags.positionals("MODE", backup.words, 0, 1, "create, verify or restore");
-    flags.text("mode", backup.mode, "the same as MODE, but prints nothing");
-    flags.text("file", backup.file, "the backup file");
-    flags.text("backup-dir", backup.backup_dir, "instead of -file: a directory for state.backup");
-    flags.text("data-dir", backup.data_dir, "the data directory of a stopped node");
+    flags.text("mode=MODE", backup.mode, "the same as MODE, but prints nothing");
+    flags.text("file=FILE", backup.file, "the backup file");
+    flags.text(
+        "backup-dir=DIR", backup.backup_dir, "instead of -file: a directory for state.backup");
+    flags.text("data-dir=DIR", backup.data_dir, "the data directory of a stopped node");
     backup.target.add_flags(flags);
     flags.flag("stale", backup.stale, "back up one member's state without a quorum");
     flags.flag("json", backup.json, "print JSON");

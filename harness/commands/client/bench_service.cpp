@@ -2,6 +2,7 @@
 // Copyright the Promtact authors
 //
 // promtact bench service: measures the key-value service, alone or beside etcd.
+#include <chrono>
 #include <cstdio>
 
 #include <promtact/base/error_text.hpp>
@@ -46,7 +47,9 @@ int run_bench_service(std::span<const std::string> arguments) {
     add_bench_flags(flags, common);
     flags.choice("peer", peer, {"none", "etcd"}, "system to compare with");
     flags.number("clients", options.clients, 1, 1000, "concurrent clients");
-    flags.number("seconds", seconds, 1, 600, "per workload and system");
+    flags.duration(
+        "duration,seconds", seconds, std::chrono::seconds{1}, 1, 600,
+        "time per workload and system");
     flags.number("value-bytes", options.value_bytes, 1, 8192, "size of a value");
     flags.number("keys", options.keys, 1, 100'000'000, "size of the large key space");
     flags.flag("basic", options.basic, "skip overload, the large key space and TLS");

@@ -170,14 +170,15 @@ int run_cluster(std::span<const std::string> arguments) {
     remote::ClusterCommand command;
     FlagSet& flags = command.flags;
     flags.positionals("ACTION", command.words, 1, 1, "up, status, kill, pause, start, add or down");
-    flags.text("dir", command.directory, "directory for the cluster file, data and logs");
+    flags.text(
+        "directory,dir=DIR", command.directory, "directory for the cluster file, data and logs");
     flags.number("nodes", command.layout.nodes, 1, wire::members_max, "up: size of a new cluster");
     flags.flag("tls", command.layout.tls, "up: generate certificates and use mutual TLS");
-    flags.text("restore", command.restore, "up: create the cluster from this backup file");
+    flags.text("restore=FILE", command.restore, "up: create the cluster from this backup file");
     flags.flag("leader", command.leader, "select the current leader");
-    flags.number("node", command.node, 0, wire::member_id_max, "select this node");
+    flags.number("id,node", command.node, 0, wire::member_id_max, "select this node");
     flags.flag("all", command.all, "select all running nodes");
-    flags.text("timeout", command.timeout, "time limit for each wait");
+    flags.text("timeout=DURATION", command.timeout, "time limit for each wait");
     flags.flag("json", command.json, "print JSON");
     flags.footer(remote::cluster_footer);
     if (const auto exit = flags.parse(arguments)) return *exit;

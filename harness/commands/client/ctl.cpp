@@ -139,10 +139,11 @@ class Ctl {
         target_.add_flags(flags_);
         flags_.flag("json", json_, "print JSON");
         flags_.flag("hex", hex_, "keys and values are hexadecimal, in arguments and output");
-        flags_.text("value-file", value_file_, "read the new value from this file; - is stdin");
+        flags_.text(
+            "value-file=FILE", value_file_, "read the new value from this file; - is stdin");
         flags_.flag("raw", raw_, "get: print the exact bytes, without a newline");
         flags_.flag("stale", request_.stale, "read without a quorum; not linearizable");
-        flags_.text("prefix", prefix_, "range: only keys that begin with this");
+        flags_.text("prefix=KEY", prefix_, "range: only keys that begin with this");
         flags_.number("limit", limit_, 0, UINT32_MAX, "range: number of keys (0: all)");
         flags_.flag("force", request_.force, "skip the safety checks of a membership change");
         numeric_.add_flags(flags_);

@@ -24,13 +24,13 @@ std::string message_of(const Error& error) {
 } // namespace
 
 void Target::add_flags(FlagSet& flags) {
-    flags.text("c,config", config, "cluster file");
-    flags.text("address", address, "client addresses, separated by commas");
+    flags.text("c,config=FILE", config, "cluster file");
+    flags.text("address=ADDRESS", address, "client addresses, separated by commas");
     flags.number("id", id, 0, wire::member_id_max, "use this node of the cluster file");
-    flags.text("timeout", timeout, "time limit, including retries");
-    flags.text("ca", tls.ca, "TLS: CA certificate; overrides the cluster file");
-    flags.text("cert", tls.cert, "TLS: client certificate");
-    flags.text("tls-key", tls.key, "TLS: private key of the client certificate");
+    flags.text("timeout=DURATION", timeout, "time limit, including retries");
+    flags.text("ca=FILE", tls.ca, "TLS: CA certificate; overrides the cluster file");
+    flags.text("cert=FILE", tls.cert, "TLS: client certificate");
+    flags.text("tls-key=FILE", tls.key, "TLS: private key of the client certificate");
 }
 
 Result<void> Target::load_file() {

@@ -7,6 +7,7 @@
 // UTF-8 or holds a control character, and a positional word the command does not take are errors.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <initializer_list>
 #include <memory>
@@ -29,6 +30,7 @@ class FlagSet {
     FlagSet& operator=(const FlagSet&) = delete;
 
     /// `name` is given without dashes; alternatives are separated by commas ("c,config").
+    /// It may end with what the help shows for the value ("c,config=FILE").
     void text(std::string_view name, std::string& target, std::string_view help);
     /// A flag that may be repeated; each value is appended.
     void texts(std::string_view name, std::vector<std::string>& target, std::string_view help);
@@ -36,6 +38,11 @@ class FlagSet {
     void number(
         std::string_view name, std::uint64_t& target, std::uint64_t min, std::uint64_t max,
         std::string_view help);
+    /// A time, stored as a whole number of `unit` in [min, max]. Of the two names
+    /// ("timeout,seconds") the first takes a duration such as 90s, and the second that number.
+    void duration(
+        std::string_view names, std::uint64_t& target, std::chrono::seconds unit, std::uint64_t min,
+        std::uint64_t max, std::string_view help);
     void flag(std::string_view name, bool& target, std::string_view help);
     void choice(
         std::string_view name, std::string& target, std::vector<std::string> allowed,

@@ -7,15 +7,25 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include <promtact/harness/command.hpp>
 
 namespace promtact::harness {
 
+/// Commands that the help lists under one heading, in this order.
+struct CommandGroup {
+    std::string_view title{};              // "legacy commands"
+    std::vector<std::string_view> names{}; // those that the program lacks are skipped
+};
+
 /// A binary and what it can do.
 struct Program {
     std::string_view name{};
     std::span<const Command> commands{}; // sorted by name
+    /// With groups, a command that is in none of them runs but is not listed.
+    std::span<const CommandGroup> groups{};
+    std::string_view footer{}; // the last lines of the help
 };
 
 /// The text of `promtact help`.
