@@ -3,18 +3,31 @@
 #
 # The guides, and the Debian packages promtact (component runtime) and promtact-dev (component dev).
 
-# The guides keep their places in the tree, so that the links between them work.
 set(doc "${CMAKE_INSTALL_DATADIR}/doc/promtact")
-set(patterns base docs ebpf engine gates harness netns raft results uring verification wal)
-list(TRANSFORM patterns APPEND "/*.md")
-list(APPEND patterns docs/images/*.png)
-file(GLOB_RECURSE guides RELATIVE "${PROJECT_SOURCE_DIR}" ${patterns})
-foreach(guide IN LISTS guides ITEMS README.md CHANGELOG.md SECURITY.md)
-  cmake_path(GET guide PARENT_PATH folder)
-  install(FILES "${guide}" DESTINATION "${doc}/${folder}" OPTIONAL)
-endforeach()
-install(DIRECTORY examples DESTINATION "${doc}" USE_SOURCE_PERMISSIONS PATTERN build EXCLUDE)
+install(CODE "set(source [[${PROJECT_SOURCE_DIR}]])\n${PROMTACT_INSTALL_PATHS}")
+install(CODE [[
+cmake_path(ABSOLUTE_PATH doc_from_prefix BASE_DIRECTORY "${CMAKE_INSTALL_PREFIX}" OUTPUT_VARIABLE staged)
+message(STATUS "Installing: $ENV{DESTDIR}${staged}")
+execute_process(COMMAND python3 "${source}/cmake/install_guides.py"
+                        "${source}" "$ENV{DESTDIR}${staged}" "${doc}" "${libexec}"
+                OUTPUT_VARIABLE guides OUTPUT_STRIP_TRAILING_WHITESPACE RESULT_VARIABLE failed)
+if(failed)
+  message(FATAL_ERROR "Could not install the guides, which needs python3: ${failed}")
+endif()
+string(REPLACE "\n" ";" guides "${guides}")
+list(TRANSFORM guides PREPEND "${staged}/")
+list(APPEND CMAKE_INSTALL_MANIFEST_FILES ${guides})]])
 install(FILES NOTICE DESTINATION "${doc}" RENAME copyright)
+
+# Programs that `promtact verify` and the guides run.
+foreach(program IN ITEMS paxos_mutants raft_mutant_traces)
+  if(TARGET ${program})
+    get_target_property(on_request ${program} EXCLUDE_FROM_ALL)
+    if(NOT on_request)
+      install(TARGETS ${program} RUNTIME DESTINATION "${PROMTACT_LIBEXEC}")
+    endif()
+  endif()
+endforeach()
 
 # The archives are static, so their users need the development packages of all that they link.
 set(development libxxhash-dev pkg-config)
@@ -37,9 +50,12 @@ set(CPACK_DEB_COMPONENT_INSTALL ON)
 set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 set(CPACK_DEBIAN_RUNTIME_PACKAGE_NAME promtact)
 set(CPACK_DEBIAN_RUNTIME_PACKAGE_SHLIBDEPS ON)
-set(CPACK_DEBIAN_RUNTIME_PACKAGE_SUGGESTS "fio, promtact-dev")
+set(CPACK_DEBIAN_RUNTIME_PACKAGE_RECOMMENDS "e2fsprogs, python3")
+set(CPACK_DEBIAN_RUNTIME_PACKAGE_SUGGESTS "btrfs-progs, default-jre-headless, etcd-server, fio, promtact-dev, xfsprogs")
 set(CPACK_DEBIAN_RUNTIME_DESCRIPTION "Host gates, a deterministic simulator and a Raft reference, with guides.")
 set(CPACK_DEBIAN_DEV_PACKAGE_SECTION libdevel)
-set(CPACK_DEBIAN_DEV_PACKAGE_SUGGESTS "cmake, g++, libgtest-dev")
+set(CPACK_DEBIAN_DEV_PACKAGE_RECOMMENDS "cmake, g++, make")
+set(CPACK_DEBIAN_DEV_PACKAGE_SUGGESTS libgtest-dev)
 set(CPACK_DEBIAN_DEV_DESCRIPTION "Headers, static libraries, and CMake and pkg-config files.")
+set(CPACK_POST_BUILD_SCRIPTS "${CMAKE_CURRENT_LIST_DIR}/PromtactInstalledSize.cmake")
 include(CPack)

@@ -4,6 +4,7 @@
 # The consumer projects are tests of the package: built from a clean install tree and inside another project.
 promtact_script_test(consumer.find_package LABELS consumer slow TIMEOUT 900
   COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/consumers_test.sh" find_package "${PROJECT_BINARY_DIR}")
+set_tests_properties(consumer.find_package PROPERTIES RESOURCE_LOCK install)
 promtact_script_test(consumer.fetchcontent LABELS consumer slow
   COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/consumers_test.sh" fetchcontent "${PROJECT_SOURCE_DIR}")
 promtact_script_test(consumer.pure LABELS consumer

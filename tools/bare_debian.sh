@@ -4,13 +4,16 @@
 #
 # Runs make targets on a clone of the last commit in a minimal Debian chroot. A machine that has
 # built before hides a missing package; this does not. An argument that ends in .deb is installed
-# with apt instead, and `promtact gates` then runs outside the clone.
+# with apt instead. `promtact gates` and the quick starts of the installed guides then run while the
+# clone is hidden; those that compile need promtact-dev among the packages.
 #
 #   tools/bare_debian.sh [target or package ...]      for example: gates test
 #
 # Environment: MIRROR (default: the first http(s) Debian mirror of this machine's apt sources),
 # SUITE (bookworm, the default, is Debian 12; trixie is Debian 13),
-# CHROOT (default: a temporary folder that is removed), KEEP=1 keeps it.
+# CHROOT (default: a temporary folder that is removed), KEEP=1 keeps it,
+# SKIP (a regular expression of quick start commands to leave out),
+# TLA2TOOLS_JAR (without it the quick starts of `promtact verify` are skipped).
 # Exits 0 when everything worked, 1 when not, 77 when this machine cannot do it.
 set -euo pipefail
 repository=$(cd "$(dirname "$0")/.." && pwd)
@@ -49,6 +52,9 @@ mkdir "$root/src/dist"
 for target in "$@"; do
   if [[ $target == *.deb ]]; then cp "$target" "$root/src/dist"; fi
 done
+printf '%s' "${SKIP-}" >"$root/skip"
+rm -f "$root/tla2tools.jar"
+if [[ -n ${TLA2TOOLS_JAR-} ]]; then cp "$TLA2TOOLS_JAR" "$root/tla2tools.jar"; fi
 # Packages must not start servers: the chroot shares this machine's network.
 printf '#!/bin/sh\nexit 101\n' | install /dev/stdin "$root/usr/sbin/policy-rc.d"
 echo "bare_debian: base system and clone after $((SECONDS - began)) s"
@@ -59,8 +65,29 @@ export HOME=/root PATH=/usr/sbin:/usr/bin:/sbin:/bin LC_ALL=C.UTF-8
 cd /src
 if compgen -G 'dist/*.deb' >/dev/null; then
   apt-get update -q
-  DEBIAN_FRONTEND=noninteractive apt-get install -qy --no-install-recommends ./dist/*.deb
-  (cd /srv && promtact gates)
+  add() { DEBIAN_FRONTEND=noninteractive apt-get install -qy --no-install-recommends "$@"; }
+  add ./dist/*.deb
+  cp tools/quick_starts.py /
+  cd /srv
+  mount -t tmpfs tmpfs /src
+  promtact gates
+  # What the packages recommend, and the servers that the guides name.
+  # shellcheck disable=SC2046
+  add $(dpkg-query -W -f '${Recommends} ' 'promtact*' | tr -d ,) etcd-server redis-server
+  skip=$(cat /skip)
+  if [[ -d /usr/include/promtact ]] && apt-cache show libraft-dev | grep -q '^Version: 0\.15'; then
+    add libraft-dev
+  else
+    skip+="${skip:+|}libraft"
+  fi
+  [[ -d /usr/include/promtact ]] || skip+='|cmake |example_queue'
+  if [[ -e /tla2tools.jar ]]; then
+    add default-jre-headless
+    export TLA2TOOLS_JAR=/tla2tools.jar
+  fi
+  python3 /quick_starts.py /usr/share/doc/promtact --skip "$skip"
+  umount /src
+  cd /src
 fi
 for target in "$@"; do
   [[ $target != *.deb ]] || continue

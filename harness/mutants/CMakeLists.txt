@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
 #
-# Raft built a second time, with the mutants of catalogue.txt as switches. Nothing that is installed links it.
+# Raft built a second time, with the mutants of catalogue.txt as switches. No installed library contains it.
 if(NOT PROJECT_IS_TOP_LEVEL OR NOT TARGET promtact_raft_sim)
   return()
 endif()
@@ -51,8 +51,13 @@ endif()
 # nothing from that library.
 list(FILTER generated INCLUDE REGEX "/(raft_core_[^/]*|mutants[.]cpp)$")
 promtact_executable(raft_mutant_traces SOURCES traces_main.cpp ${generated} DEPENDS promtact::model promtact::raft)
-set_target_properties(raft_mutant_traces PROPERTIES EXCLUDE_FROM_ALL TRUE
-                      RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/bin")
+set_target_properties(raft_mutant_traces PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/bin")
+if(PROMTACT_SANITIZE OR NOT PROMTACT_INSTALL) # otherwise it is installed, for `promtact verify --model all`
+  set_target_properties(raft_mutant_traces PROPERTIES EXCLUDE_FROM_ALL TRUE)
+endif()
+if(TARGET raft_mutated_sources) # or a parallel make would run the generator twice at once
+  add_dependencies(raft_mutant_traces raft_mutated_sources)
+endif()
 promtact_cold(raft_mutant_traces)
 
 if(PROMTACT_TESTS)

@@ -47,7 +47,12 @@ Result<fs::path> make_working_directory(const fs::path& scratch) {
 }
 
 fs::path mutant_exporter() {
-    return process::this_program().parent_path() / "raft_mutant_traces";
+    const fs::path folder = process::this_program().parent_path();
+    fs::path built = folder / "raft_mutant_traces";
+    fs::path installed = folder.parent_path() / "libexec/promtact/raft_mutant_traces";
+    if (file_kind(built) != FileKind::regular && file_kind(installed) == FileKind::regular)
+        return installed;
+    return built;
 }
 
 Result<std::string> traces_for(const Check& check, const RunOptions& options) {
