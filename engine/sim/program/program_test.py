@@ -111,6 +111,14 @@ class Commands(Project):
         self.expect(self.simulate(2, "--protocol paxos"), "exclude each other")
         self.expect(self.shell("promtact simulate -c s.json --show-stderr", 2), "need -- COMMAND")
 
+    def test_corruption_that_would_never_reach_the_program_is_refused(self):
+        fault = {"type": "corrupt", "probability": 500000}
+        self.ring("pass", faults=[fault])
+        self.simulate(0)
+        self.ring("pass", faults=[{**fault, "detected": False}])
+        for output in (self.simulate(2), self.sweep(2)):
+            self.expect(output, "s.json:1:", "cannot be sent corrupted messages")
+
     def test_logs_are_shown_once_on_request(self):
         self.ring("print('got', count, '\\x1b')")
         self.assertNotIn("got 3", self.simulate(0))
@@ -198,12 +206,21 @@ class Determinism(Project):
     RESTART = [{"type": "restart", "nodes": [1], "start": 10}]
 
     def test_inputs_from_the_host_are_found(self):
-        for value in ("time.time_ns()", "os.urandom(8).hex()", "os.getpid()"):
+        for value in ("os.urandom(8).hex()", "os.getpid()"):
             with self.subTest(value):
                 self.ring(f"self.files.write('f', str({value}).encode())")
                 self.expect(self.simulate(1), "verdict   error", "is not deterministic", '"body":1')
         self.ring("self.send(1, 20 + os.urandom(1)[0]) if count < 20 else None")
         self.expect(self.sweep(1), "is not deterministic", "not shrunk")
+
+    def test_a_timeout_on_the_hosts_clock_is_an_error(self):
+        top = "import datetime, logging\nfrom time import monotonic"
+        for clock in ("time.time()", "monotonic()", "datetime.datetime.now().timestamp()"):
+            with self.subTest(clock):
+                self.ring(f"self.check({clock} < 1e18, 'no timeout')", top=top)
+                self.expect(self.simulate(1), "verdict   error", "the host's clock; use self.now")
+        self.ring("logging.warning('on %s', datetime.datetime(2024, 1, count))", top=top)
+        self.expect(self.simulate(0, "--show-stderr"), "on 2024-01-03")
 
     def test_seeded_randomness_and_sets_of_strings_are_deterministic(self):
         self.ring("self.files.write('f', str((self.random.random(), set('abcdefg'))).encode())",
