@@ -38,6 +38,11 @@ if(NOT PROMTACT_SANITIZE) # the sweep is many times slower there
     COMMAND python3 examples/libraft/sweep_test.py ${libraft_sim})
 endif()
 
+if(PROMTACT_TOOLS AND NOT PROMTACT_SANITIZE)
+  promtact_script_test(GoNode.PassesAndItsBugIsFound LABELS unit script sim
+    COMMAND python3 examples/go_node/sweep_test.py "$<TARGET_FILE:promtact>")
+endif()
+
 # The documented workflows, end to end.
 function(promtact_workflow_tests label)
   foreach(case IN LISTS ARGN)

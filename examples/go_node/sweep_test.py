@@ -1,0 +1,58 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright the Promtact authors
+"""The Go example of docs/NODE_PROTOCOL.md. Usage: sweep_test.py PROMTACT; skipped without Go."""
+import os
+import pathlib
+import shutil
+import subprocess
+import sys
+import tempfile
+import unittest
+
+HERE = pathlib.Path(__file__).parent
+PROMTACT = str(pathlib.Path(sys.argv.pop(1)).resolve())
+SWEEP = (PROMTACT, "sweep", "-c", "scenario.json", "--jobs", "1", "--seeds", "5")
+if not (shutil.which("go") and shutil.which("gofmt")):
+    print("skipped: no Go (apt-get install golang-go)")
+    sys.exit(77)
+
+
+class GoNode(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.folder = tempfile.TemporaryDirectory()
+        cls.addClassCleanup(cls.folder.cleanup)
+        for source in (*HERE.glob("*.go"), HERE / "go.mod", HERE / "scenario.json"):
+            shutil.copy(source, cls.folder.name)
+        cls.output(0, "go", "build", "-o", "caspaxos", ".")
+
+    @classmethod
+    def output(cls, code: int, *command: str) -> str:
+        # The home directory may be missing or read-only.
+        cache = {"GOCACHE": f"{cls.folder.name}/.cache", "GOPATH": f"{cls.folder.name}/.go"}
+        done = subprocess.run(command, cwd=cls.folder.name, env={**os.environ, **cache}, text=True,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
+        if done.returncode != code:
+            raise AssertionError(f"{command} exited with {done.returncode}:\n{done.stdout}")
+        return done.stdout
+
+    def test_gofmt_and_go_vet_find_nothing(self) -> None:
+        self.assertEqual(self.output(0, "gofmt", "-d", "node.go", "protocol.go"), "")
+        self.output(0, "go", "vet", ".")
+
+    def test_it_passes_under_faults(self) -> None:
+        self.output(0, *SWEEP, "--faults", "3", "--", "./caspaxos")
+
+    def test_its_bug_is_found_and_shrunk_to_a_case_that_the_fix_passes(self) -> None:
+        buggy = ("--", "./caspaxos", "-retry-changes")
+        # The run limit ends the shrinking, so the case is the same on every host.
+        limits = ("--shrink-runs", "30", "--shrink-time", "250s")
+        report = self.output(1, *SWEEP, "--corpus", "found", *limits, *buggy)
+        self.assertIn("fail: not linearizable", report)
+        self.assertRegex(report, r"shrunk: .* steps 1000 -> \d{1,3},")
+        self.output(1, PROMTACT, "regress", "found", *buggy)
+        self.output(0, PROMTACT, "regress", "found", "--", "./caspaxos")
+
+
+if __name__ == "__main__":
+    unittest.main()
