@@ -146,6 +146,19 @@ TEST_F(ChaosDisk, AFullDiskThatTheNodeNeverNoticesIsVacuous) {
     expect(until_it_works(words), 1, {"verdict: vacuous", "0 nodes ran out of space"});
 }
 
+TEST_F(ChaosDisk, TheCapacityOfAFullDiskIsThereAtEveryMomentAndNoMore) {
+    // Watches the free space without a pause, so it sees the moment of filling.
+    const std::string eager = R"sh(exec python3 -c '
+import os, sys
+while all(os.statvfs(sys.argv[1]).f_bavail >= 1024 for _ in range(1000)):
+    with open("beats", "a") as beats:
+        beats.write("x")' "$1")sh";
+    const Words roomy = node(eager, disk_fault(R"("full", "capacity": "8MiB")"));
+    expect(until_it_works(roomy), 1, {"verdict: vacuous", "0 nodes ran out of space"});
+    const std::string tight = disk_fault(R"("full", "capacity": "16KiB")", 6000);
+    expect(shell(node(appender, tight), "sleep 60"), 1, {"1 node ran out of space", "code 9"});
+}
+
 TEST_F(ChaosDisk, BitRotCountsWhenTheNodeReadsIt) {
     const std::string write = R"sh(head -c 65536 /dev/urandom | tee copy >"$1/f"; sync "$1/f"; )sh";
     const std::string rot = disk_fault(R"("bitrot", "probability": 100000)", 20);

@@ -56,7 +56,18 @@ NodeDisk::create(const Plan& plan, const std::filesystem::path& out, std::uint32
     const UniqueFd data(::open(volume.data().c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
     if (::fchmod(data.get(), 0700) != 0 || ::syncfs(data.get()) != 0)
         return Error::from_errno(errno, "prepare " + volume.data().string());
-    return NodeDisk(plan, out, node, std::move(volume));
+    NodeDisk disk(plan, out, node, std::move(volume));
+    // What a full disk still calls free can only be measured while no node writes to it.
+    const auto leaves_space = [&plan](const auto& entry) {
+        return entry.second == DiskAction::full &&
+               std::get<DiskParams>(plan.faults.at(entry.first).params).capacity.value > 0;
+    };
+    if (std::ranges::any_of(plan.disk_actions, leaves_space)) {
+        PROMTACT_TRY(disk.fill_completely());
+        PROMTACT_TRY(disk.volume_.fill(false));
+        if (::syncfs(data.get()) != 0) return Error::from_errno(errno, "sync a new disk");
+    }
+    return disk;
 }
 
 void NodeDisk::start(std::uint32_t id, DiskAction action, const DiskParams& params) {
@@ -203,17 +214,26 @@ Result<void> NodeDisk::rot(std::uint32_t id, Applied& fault) {
 
 // Leaves `capacity` and one block, so that it shows when the node has used up the space.
 Result<void> NodeDisk::fill(Bytes capacity) {
-    const std::filesystem::path path = data().parent_path() / "spare";
-    const UniqueFd spare(::open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
-    const std::uint64_t bytes = std::min(capacity.value, plan_->cluster.disk->size.value);
-    if (!spare) return Error::from_errno(errno, "create " + path.string());
-    // It fails if the capacity exceeds the free space, which then simply stays.
-    if (::fallocate(spare.get(), 0, 0, static_cast<off_t>(bytes + block_bytes)) == 0)
-        PROMTACT_TRY(volume_.fill(true));
-    filled_ = true;
-    blocks_when_full_ = std::min<std::uint64_t>(free_blocks(data()), 256);
     std::error_code missing;
     log_checked_ = std::filesystem::file_size(node_log(out_, node_), missing);
+    if (capacity.value == 0) {
+        PROMTACT_TRY(fill_completely());
+    } else {
+        const std::uint64_t bytes = std::min(capacity.value, plan_->cluster.disk->size.value);
+        PROMTACT_TRY(volume_.fill(true, bytes + (blocks_when_full_ + 1) * block_bytes));
+    }
+    filled_ = true;
+    return {};
+}
+
+// Every write fails for a moment, and then one block is free.
+Result<void> NodeDisk::fill_completely() {
+    const std::filesystem::path path = data().parent_path() / "spare";
+    const UniqueFd spare(::open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
+    if (!spare) return Error::from_errno(errno, "create " + path.string());
+    // It fails if the disk is full already.
+    if (::fallocate(spare.get(), 0, 0, block_bytes) == 0) PROMTACT_TRY(volume_.fill(true));
+    blocks_when_full_ = std::min<std::uint64_t>(free_blocks(data()), 256);
     if (::ftruncate(spare.get(), 0) != 0 || ::fsync(spare.get()) != 0)
         return Error::from_errno(errno, "truncate " + path.string());
     return {};

@@ -71,6 +71,7 @@ class NodeDisk {
     Result<void> begin(std::uint32_t id, Applied& fault);
     Result<void> rot(std::uint32_t id, Applied& fault);
     Result<void> fill(Bytes capacity);
+    Result<void> fill_completely();
     bool ran_out_of_space();
 
     const Plan* plan_;

@@ -7,6 +7,7 @@
 
 #include <fcntl.h>
 #include <sys/ioctl.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include <linux/fiemap.h>
@@ -45,7 +46,7 @@ void add_written_extents(const std::filesystem::path& path, std::vector<Extent>&
 
 } // namespace
 
-Result<std::uint64_t> Volume::fill(bool full) {
+Result<std::uint64_t> Volume::fill(bool full, std::uint64_t spare) {
     PROMTACT_ASSERT(state_->mounted); // otherwise this would fill the host's disk
     const std::filesystem::path path = state_->mount_point / "ballast";
     if (!full) {
@@ -56,7 +57,13 @@ Result<std::uint64_t> Volume::fill(bool full) {
     if (!ballast) return Error::from_errno(errno, "create " + path.string());
     off_t size = 0;
     for (off_t step = off_t{1} << 30; step >= 4096;) {
-        if (::fallocate(ballast.get(), 0, size, step) == 0) {
+        struct statvfs status {};
+        if (::fstatvfs(ballast.get(), &status) != 0)
+            return Error::from_errno(errno, "stat " + path.string());
+        const std::uint64_t free = status.f_bavail * status.f_frsize;
+        if (spare > 0 && free < spare + static_cast<std::uint64_t>(step)) {
+            step /= 2;
+        } else if (::fallocate(ballast.get(), 0, size, step) == 0) {
             size += step;
         } else if (errno == ENOSPC) {
             step /= 2;

@@ -140,7 +140,8 @@ class Volume {
     /// Stays in force across cuts.
     void set(const Behaviour& behaviour) noexcept;
     /// Takes all free space with a file outside data(), or gives it back. Returns the bytes taken.
-    Result<std::uint64_t> fill(bool full);
+    /// With `spare`, `df` goes down to that many bytes, and a writer never finds the disk full.
+    Result<std::uint64_t> fill(bool full, std::uint64_t spare = 0);
     /// Flips one bit on the disk, in a nonzero block of a file below data(), and evicts that file
     /// from the page cache. Returns the file. Errors: not_found if no such block has reached the
     /// disk; unsupported on btrfs.
