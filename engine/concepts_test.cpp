@@ -61,6 +61,8 @@ TEST(Plan, EveryProblemIsNamedAtOnce) {
         {.kind = FaultKind::mtu, .params = MtuParams{}},
         {.kind = FaultKind::rate, .params = RateParams{.bits_per_second = 8}},
         {.kind = FaultKind::disk, .a = {NodeId(1)}, .params = DiskParams{}},
+        {.kind = FaultKind::corrupt, .params = CorruptParams{.detected = false}},
+        {.kind = FaultKind::corrupt, .params = CorruptParams{}},
     };
     EXPECT_EQ(
         problems(faults, {}),
@@ -73,6 +75,7 @@ TEST(Plan, EveryProblemIsNamedAtOnce) {
             "4: a rate needs the wire to have size()",
             "4: it is in wall time, and the run does not say how long a step is (tick)",
             "5: the cluster has no disks",
+            "6: \"detected\": false needs the wire to have corrupt()",
         }));
 }
 

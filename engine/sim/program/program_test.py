@@ -117,7 +117,7 @@ class Commands(Project):
         self.simulate(0)
         self.ring("pass", faults=[{**fault, "detected": False}])
         for output in (self.simulate(2), self.sweep(2)):
-            self.expect(output, "s.json:1:", "cannot be sent corrupted messages")
+            self.expect(output, "s.json:1:", '"detected": false needs')
 
     def test_logs_are_shown_once_on_request(self):
         self.ring("print('got', count, '\\x1b')")

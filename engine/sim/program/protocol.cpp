@@ -4,8 +4,6 @@
 // The session around a cluster of program nodes, which ends the run when the program fails.
 #include <algorithm>
 #include <utility>
-#include <variant>
-#include <vector>
 
 #include <sys/resource.h>
 
@@ -102,17 +100,6 @@ void allow_many_descriptors() {
     static_cast<void>(::setrlimit(RLIMIT_NOFILE, &limit));
 }
 
-/// The network would drop these messages, and a pass would suggest that the program detects damage.
-void refuse_undetected_corruption(const Case& run, std::vector<engine::PlanProblem>& problems) {
-    for (std::size_t i = 0; i < run.scenario.faults.size(); ++i) {
-        const auto* corrupt = std::get_if<CorruptParams>(&run.scenario.faults[i].params);
-        if (corrupt == nullptr || corrupt->detected) continue;
-        problems.push_back(
-            {.fault = i,
-             .text = R"(a node program cannot be sent corrupted messages ("detected": false))"});
-    }
-}
-
 } // namespace
 
 Result<Protocol> protocol_of(const Options& options) {
@@ -122,11 +109,6 @@ Result<Protocol> protocol_of(const Options& options) {
     if (const auto child = start_process(*program); !child) return child.error();
     const Protocol nodes = node_protocol_of(program);
     Protocol protocol = nodes;
-    protocol.problems = [of_nodes = nodes.problems](const Case& run) {
-        std::vector<engine::PlanProblem> problems = of_nodes(run);
-        refuse_undetected_corruption(run, problems);
-        return problems;
-    };
     protocol.start = [program, nodes](const Case& run) -> std::unique_ptr<Session> {
         return std::make_unique<ProgramSession>(program, nodes, run);
     };

@@ -89,6 +89,10 @@ class PlanCheck {
             say("a rate needs the wire to have size()", {Hook::size});
         if (fault.kind == FaultKind::disk && !abilities_.disk)
             say("the cluster has no disks", {Hook::disk});
+        // The messages would be dropped, and a pass would suggest that the protocol detects damage.
+        const auto* corrupt = std::get_if<CorruptParams>(&fault.params);
+        if (corrupt != nullptr && !corrupt->detected && !abilities_.corrupt)
+            say(R"("detected": false needs the wire to have corrupt())", {Hook::corrupt});
         const auto* delay = std::get_if<DelayParams>(&fault.params);
         if (delay != nullptr && delay->shape == DelayShape::table && delay->quantiles.empty())
             say("its table is empty");
