@@ -3,11 +3,13 @@
 #include <algorithm>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include <promtact/consistency/bank.hpp>
 
 #include "findings_internal.hpp"
+#include "ledger_internal.hpp"
 
 namespace promtact::consistency {
 namespace detail {
@@ -69,6 +71,13 @@ void check_balances(
     }
 }
 
+/// Whether every transfer says what it moves, and the reads are fit to be compared with that.
+bool has_ledger(std::span<const BankOperation> all, Findings& findings) {
+    const auto damaged = [&](std::string_view type) { return findings.at(type).count > 0; };
+    return !damaged("wrong-total") && !damaged("wrong-accounts") && !damaged("nil-balance") &&
+           std::ranges::all_of(all, [](const auto& one) { return one.is_read || one.transfer; });
+}
+
 } // namespace
 } // namespace detail
 
@@ -88,7 +97,9 @@ Report check_bank(
     Report report{
         .results = reads.size(),
         .counts = {{"attempted", attempted}, {"acknowledged", acknowledged}}};
-    detail::Findings findings({"wrong-total", "wrong-accounts", "nil-balance", "negative"}, names);
+    detail::Findings findings(
+        {"wrong-total", "wrong-accounts", "nil-balance", "negative", "wrong-balance"}, names);
+    if (options.allow_wrong_balance) findings.allow("wrong-balance");
     if (options.allow_negative) findings.allow("negative");
     detail::Sum total = options.total.value_or(0);
     if (!reads.empty() && !options.total) {
@@ -97,6 +108,10 @@ Report check_bank(
             "no total was given, so that of the first read is assumed: " + detail::decimal(total));
     }
     if (!reads.empty()) detail::check_balances(operations, reads, total, findings);
+    if (!reads.empty() && detail::has_ledger(operations, findings)) {
+        std::string warning = detail::check_ledger(operations, reads, options, findings);
+        if (!warning.empty()) report.warnings.push_back(std::move(warning));
+    }
     findings.count_types(report);
 
     const auto too_early = [&](std::size_t i) { return operations[i].call.end < first_transfer; };

@@ -75,6 +75,59 @@ void check_monotonic(
     }
 }
 
+/// What a read has beyond all acknowledged adds that it can have seen comes from adds with an
+/// unknown outcome. They have taken effect, so they must not hide a later loss.
+class Surplus {
+  public:
+    struct Witness {
+        std::uint64_t time = 0;
+        Sum amount = 0;
+        std::size_t read = no_operation;
+    };
+
+    /// Requires: no add is negative
+    void measure(
+        std::span<const CounterOperation> all, const std::vector<std::size_t>& reads,
+        std::int64_t initial) {
+        RunningTotals begun;
+        for (const CounterOperation& one : all)
+            if (!one.is_read && one.call.outcome == Outcome::ok)
+                begun.add(one.call.begin, one.value);
+        begun.accumulate();
+        std::vector<std::size_t> by_end = reads;
+        std::ranges::stable_sort(by_end, {}, [&](std::size_t i) { return all[i].call.end; });
+        for (const std::size_t read : by_end) {
+            const std::uint64_t end = all[read].call.end;
+            const Sum amount = Sum{all[read].value} - initial - begun.through(end).up;
+            if (amount > records_.back().amount) records_.push_back({end, amount, read});
+        }
+    }
+    [[nodiscard]] Witness before(std::uint64_t time) const {
+        return *(
+            std::ranges::lower_bound(
+                records_.begin() + 1, records_.end(), time, {}, &Witness::time) -
+            1);
+    }
+
+  private:
+    std::vector<Witness> records_{Witness{}}; // ascending in time and amount
+};
+
+/// Requires: `read` is at least `low`, the sum of the acknowledged adds before it
+void check_surplus(
+    std::span<const CounterOperation> all, std::size_t read, Sum low, const Surplus& surplus,
+    Findings& findings) {
+    const Surplus::Witness seen = surplus.before(all[read].call.begin);
+    // A read that is lower than its witness is non-monotonic.
+    if (all[read].value >= low + seen.amount || all[read].value < all[seen.read].value) return;
+    Anomaly* const first = findings.add("too-low");
+    if (first == nullptr) return;
+    first->operations = {seen.read, read};
+    first->text = concat(
+        {counter_result(all, seen.read, findings), ", then ", counter_result(all, read, findings),
+         ", but the adds in between require at least ", decimal(low + seen.amount)});
+}
+
 } // namespace
 } // namespace detail
 
@@ -100,12 +153,16 @@ Report check_counter(
     certain.accumulate();
 
     detail::Findings findings({"too-low", "too-high", "non-monotonic"}, names);
+    const bool grows = possible.through(detail::never).down == 0;
+    detail::Surplus surplus;
+    if (grows) surplus.measure(operations, reads, options.initial);
     for (const std::size_t read : reads) {
         const CounterOperation& one = operations[read];
         const detail::Totals must = certain.before(one.call.begin);
         const detail::Totals may = possible.through(one.call.end);
         const detail::Sum low = options.initial + must.up + may.down;
         const detail::Sum high = options.initial + may.up + must.down;
+        if (low <= one.value) detail::check_surplus(operations, read, low, surplus, findings);
         if (low <= one.value && one.value <= high) continue;
         if (Anomaly* const first = findings.add(one.value < low ? "too-low" : "too-high")) {
             first->operations = {read};
@@ -114,8 +171,7 @@ Report check_counter(
                           (low == high ? "" : " to " + detail::decimal(high));
         }
     }
-    if (possible.through(detail::never).down == 0)
-        detail::check_monotonic(operations, reads, findings);
+    if (grows) detail::check_monotonic(operations, reads, findings);
 
     Report report{
         .results = reads.size(),

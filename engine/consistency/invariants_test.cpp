@@ -148,6 +148,38 @@ TEST(CounterModel, MayGoDownOnlyAfterANegativeAdd) {
     EXPECT_EQ(check_counter(history).verdict, Verdict::pass);
 }
 
+TEST(CounterModel, AnUnknownAddThatWasReadHidesNoLoss) {
+    std::vector<CounterOperation> history{
+        {at(0, Outcome::info), false, 5}, {at(1), true, 5}, {at(2), false, 2}, {at(3), true, 5}};
+    EXPECT_TRUE(check_counter(history).summary.ends_with("require at least 7"));
+    history.back().value = 7;
+    EXPECT_EQ(check_counter(history).verdict, Verdict::pass);
+}
+
+/// A call that takes effect at `instant`, or not at all if the result is false.
+bool call_around(std::uint64_t instant, brute_force::Dice& dice, Call& call) {
+    const std::size_t luck = dice.below(8);
+    const Outcome outcome = luck == 0 ? Outcome::fail : luck < 3 ? Outcome::info : Outcome::ok;
+    call = {0, outcome, 10 + instant - dice.below(4), 10 + instant + dice.below(4)};
+    return luck > 1;
+}
+
+TEST(CounterModel, AcceptsEveryLinearizableHistory) {
+    for (std::uint64_t seed = 0; seed < 1000; ++seed) {
+        brute_force::Dice dice(seed);
+        std::vector<CounterOperation> history(20);
+        Value sum = 3;
+        for (std::size_t i = 0; i < history.size(); ++i) {
+            CounterOperation& one = history[i];
+            const bool happens = call_around(i, dice, one.call);
+            one.is_read = dice.below(2) == 0;
+            one.value = one.is_read ? sum : static_cast<Value>(dice.below(6));
+            if (happens && !one.is_read) sum += one.value;
+        }
+        ASSERT_NE(check_counter(history, {.initial = 3}).verdict, Verdict::violation) << seed;
+    }
+}
+
 TEST(CounterModel, NeedsAReadAfterAnAddAndDoesNotOverflow) {
     constexpr Value most = std::numeric_limits<Value>::max();
     std::vector<CounterOperation> history{
@@ -222,6 +254,74 @@ TEST(BankModel, NeedsAReadAfterATransferAndSomethingToCompare) {
     history.back().call = at(0);
     EXPECT_EQ(check_bank(history, {.total = 10}).verdict, Verdict::pass);
     EXPECT_EQ(check_bank(history).verdict, Verdict::vacuous);
+}
+
+BankOperation moving(const Call& call, const Transfer& transfer) {
+    return {.call = call, .transfer = transfer};
+}
+
+TEST(BankModel, FinalBalancesMustFollowFromTheTransfers) {
+    std::vector<BankOperation> history{
+        {at(0), true, {{0, 10}, {1, 10}}},
+        moving(at(1), {0, 1, 3}),
+        moving(at(2, Outcome::info), {0, 1, 5}),
+        moving(at(3, Outcome::fail), {0, 1, 1}),
+        moving(at(4), {1, 0, 1}),
+        {at(5), true}};
+    for (Value left = 0; left < 10; ++left) {
+        history.back().balances = {{0, left}, {1, 20 - left}};
+        const bool right = left == 8 || left == 3;
+        EXPECT_EQ(check_bank(history).verdict, right ? Verdict::pass : Verdict::violation) << left;
+        EXPECT_EQ(check_bank(history, {.allow_wrong_balance = true}).verdict, Verdict::pass);
+    }
+    EXPECT_EQ(
+        check_bank(history).summary,
+        "1 wrong-balance: client 5's read (operation 5) has 1 more in account 0 than the "
+        "acknowledged transfers leave there, and 1 unknown or concurrent transfer cannot explain "
+        "the balances");
+    history.push_back({at(6), true, {{0, 8}, {1, 12}}});
+    EXPECT_EQ(check_bank(history).verdict, Verdict::pass);
+    history[5].is_final = true;
+    EXPECT_EQ(check_bank(history).count("wrong-balance"), 1U);
+}
+
+TEST(BankModel, FindsALostTransferAmongUnknownOnesAndRaisesNoFalseAlarm) {
+    std::size_t found = 0;
+    for (std::uint64_t seed = 0; seed < 300; ++seed) {
+        brute_force::Dice dice(seed);
+        std::vector<Balance> now{{0, 100}, {1, 100}, {2, 100}, {3, 100}, {4, 100}};
+        std::vector<BankOperation> history(60);
+        for (std::size_t i = 0; i < history.size(); ++i) {
+            BankOperation& one = history[i];
+            const bool happens = call_around(i, dice, one.call);
+            one.is_read = dice.below(3) == 0;
+            one.balances = now;
+            if (one.is_read) continue;
+            const std::size_t from = dice.below(5);
+            const std::size_t to = dice.below(5);
+            const Value amount = static_cast<Value>(dice.below(110)) - 10;
+            one.transfer = {now[from].account, now[to].account, amount};
+            now[from].amount = now[from].amount.value_or(0) - (happens ? amount : 0);
+            now[to].amount = now[to].amount.value_or(0) + (happens ? amount : 0);
+        }
+        const BankOptions known{.allow_negative = true, .initial = 100};
+        ASSERT_NE(check_bank(history, known).verdict, Verdict::violation) << seed;
+        ASSERT_NE(check_bank(history, {.allow_negative = true}).verdict, Verdict::violation)
+            << seed;
+        history.push_back(moving(at(9), {0, 1, 37}));
+        history.push_back({at(10), true, now});
+        found += check_bank(history, known).count("wrong-balance");
+    }
+    EXPECT_GT(found, 290U);
+}
+
+TEST(BankModel, WarnsIfTooManyOutcomesAreUnknown) {
+    std::vector<BankOperation> history(300, moving(at(0, Outcome::info), {0, 1, 1}));
+    history.push_back(moving(at(1), {0, 1, 1}));
+    history.push_back({at(2), true, {{0, 5}, {1, 15}}});
+    EXPECT_EQ(
+        check_bank(history, {.total = 20, .initial = 10}).warnings,
+        std::vector<std::string>{"300 unknown or concurrent transfers could hide a lost one"});
 }
 
 } // namespace invariants_test

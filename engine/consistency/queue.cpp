@@ -57,7 +57,9 @@ class QueueChecker {
         }
         if (dequeued_ == 0) gap = "no element was dequeued";
         findings_.conclude(
-            report, gap, "no element is known to be lost, and only enqueued ones came out");
+            report, gap,
+            "no element is known to be lost, and only enqueued ones came out; order is not "
+            "checked");
         return report;
     }
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// Checks that transfers between accounts neither create nor destroy money.
+// Checks that transfers between accounts neither create nor destroy money, and are not lost.
 #pragma once
 
 #include <cstdint>
@@ -21,21 +21,34 @@ struct Balance {
     friend bool operator==(const Balance&, const Balance&) = default;
 };
 
+/// What a transfer moves.
+struct Transfer {
+    Value from = 0;
+    Value to = 0;
+    std::int64_t amount = 0;
+};
+
 /// A transfer, or a read of all accounts.
 struct BankOperation {
     Call call{};
     bool is_read = false;
-    std::vector<Balance> balances{}; // the result of an `ok` read
+    std::vector<Balance> balances{};    // the result of an `ok` read
+    std::optional<Transfer> transfer{}; // unless every transfer has it, only totals are checked
+    /// Of a read: it must show every transfer that precedes it. If no read is final, the last is.
+    bool is_final = false;
 };
 
 /// What check_bank() assumes and tolerates.
 struct BankOptions {
     std::optional<std::int64_t> total{}; // unset: that of the first read, with a warning
     bool allow_negative = false;
+    bool allow_wrong_balance = false;
+    std::optional<std::int64_t> initial{}; // of each account; unset: start from the first read
 };
 
-/// Takes operations in any order. Anomalies: wrong-total, wrong-accounts, nil-balance, negative.
-/// Counts: those, and attempted and acknowledged.
+/// Takes operations in any order. Anomalies: wrong-total, wrong-accounts, nil-balance, negative,
+/// and wrong-balance for a final read that the transfers do not explain. Counts: those, and
+/// attempted and acknowledged.
 Report check_bank(
     std::span<const BankOperation> operations, const BankOptions& options = {},
     const Names& names = {});
