@@ -9,6 +9,7 @@
 
 #include <promtact/base/text.hpp>
 
+#include "read_back_internal.hpp"
 #include "workload_check_internal.hpp"
 
 namespace promtact::chaos {
@@ -161,7 +162,16 @@ Result<void> run_checker(
     report.analysis.counts = checked.counts;
     report.analysis.summary = checked.report.summary;
     report.lost_writes = lost_elements(calls, checked.report);
-    result.checked = checked;
+    history::WorkloadReport& kept = result.checked.emplace(checked);
+    if (report.analysis.verdict == lin::Verdict::violation) return {};
+    ReadBack read_back = check_read_back(spec, calls, read_back_ns);
+    for (std::string& warning : read_back.warnings) {
+        kept.text += "warning     " + warning + "\n";
+        kept.report.warnings.push_back(std::move(warning));
+    }
+    if (read_back.violation.empty()) return {};
+    report.analysis.verdict = lin::Verdict::violation;
+    report.analysis.summary = std::move(read_back.violation);
     return {};
 }
 

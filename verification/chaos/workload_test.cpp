@@ -53,10 +53,10 @@ TEST_P(ChaosWorkload, GivesItsVerdictAndSoDoesItsHistory) {
         R"(}, "cluster": {"command": ["sleep", "1000"], "ready": {"timeout": "60s"}, "client": {
         "timeout": "30s", "rate": 1000, "minOperations": 30, "command": ["python3", "-S", ")" +
         test_source_path("verification/chaos/testdata/workload_subject.py") +
-        R"(", "{data}/../store", ")" + row.bug + R"("]}})");
+        R"(", "{data}/../store", ")" + row.bug + R"(", "{id}"]}})");
     expect(words, row.verdict == "pass" ? 0 : 1, {"verdict: " + row.verdict, row.text});
     EXPECT_THAT(text_of(out + "/report.html"), HasSubstr("Timeline"));
-    if (row.verdict != "vacuous") {
+    if (row.verdict != "vacuous" && row.text.find("the read-back") == std::string::npos) {
         EXPECT_EQ(check_saved_history(), row.verdict == "pass" ? 0 : 1);
     }
 }
@@ -81,7 +81,8 @@ INSTANTIATE_TEST_SUITE_P(
             "drained through 0 of 2 nodes"},
         Subject{"Bank", R"("type": "bank")", "none", "pass", "--total 500"},
         Subject{"BankCreatesMoney", R"("type": "bank")", "drop", "fail", "\nwrong-total: "},
-        Subject{"BankDoesNothing", R"("type": "bank")", "ignore", "vacuous", "saw money move"},
+        Subject{"BankLosesATransfer", R"("type": "bank")", "forget", "fail", "in the read-back, "},
+        Subject{"BankDoesNothing", R"("type": "bank")", "ignore", "fail", "in the read-back, "},
         Subject{"Lock", R"("type": "lock")", "none", "pass", "through 2 of 2 nodes"},
         Subject{"LockIsShared", R"("type": "lock")", "share", "fail", "two clients held one lock"},
         Subject{"Lists", lists, "none", "pass", "read back through 2 of 2 nodes"},
@@ -188,6 +189,37 @@ Words gaps_of(const std::string& fields, std::vector<Call> calls) {
     return cover_calls(plan, calls, 100, report);
 }
 
+Words reasons_of(const std::string& fields, std::vector<Call> calls) {
+    Report report;
+    check_calls(*plan_with(fields)->workload, calls, 100, {}, report);
+    EXPECT_EQ(report.verdict, report.reasons.empty() ? Verdict::pass : Verdict::fail);
+    return report.reasons;
+}
+
+TEST(WorkloadReadBack, EveryNodeMustHaveTheWholeSetEvenIfReadsMayBeStale) {
+    const auto reasons = [](std::uint64_t stale_begins) {
+        return reasons_of(
+            R"("type": "set", "allow": ["stale"])",
+            {at(0, 1, 2, {.action = Action::add, .value = 7}), at(0, stale_begins, 102, {}),
+             at(1, 103, 104, {.result = {7}})});
+    };
+    EXPECT_THAT(reasons(99), ElementsAre());
+    EXPECT_THAT(reasons(101), ElementsAre(HasSubstr("through node 1 lacks 1 of the acknowledged")));
+}
+
+TEST(WorkloadReadBack, SomeNodeMustHaveEachCommittedAppendAtEveryLevel) {
+    const auto reasons = [](std::vector<std::int64_t> last) {
+        return reasons_of(
+            lists + R"(, "consistency": "serializable")",
+            {at(0, 1, 2, {.action = Action::txn, .steps = {{.append = 1}}}),
+             at(0, 3, 4, {.action = Action::txn, .steps = {{.append = 2}}}),
+             at(0, 101, 102, {.action = Action::txn, .steps = {{.list = {1}}}}),
+             at(1, 103, 104, {.action = Action::txn, .steps = {{.list = std::move(last)}}})});
+    };
+    EXPECT_THAT(reasons({1, 2}), ElementsAre());
+    EXPECT_THAT(reasons({1}), ElementsAre(HasSubstr("on every node; the first is 2 to key 0")));
+}
+
 TEST(WorkloadCoverage, ALockMustBeAskedForWhileItIsHeld) {
     const auto gaps = [](std::uint64_t second_begins) {
         return gaps_of(
@@ -209,6 +241,16 @@ TEST(WorkloadCoverage, TransactionsMustConflictAndReadWhatWasAppended) {
     EXPECT_THAT(gaps(3, {1}), ElementsAre());
     EXPECT_THAT(gaps(6, {1}), ElementsAre(HasSubstr("overlapped")));
     EXPECT_THAT(gaps(3, {}), ElementsAre(HasSubstr("both read an element and appended")));
+}
+
+TEST(WorkloadCoverage, ABankMustShowMoneyMove) {
+    EXPECT_THAT(
+        gaps_of(
+            R"("type": "bank", "keys": 2)",
+            {at(0, 1, 2, {.action = Action::transfer, .value = 5, .key = 0, .to = 1}),
+             at(0, 3, 4, {.action = Action::transfer, .value = 5, .key = 1, .to = 0}),
+             at(0, 101, 102, {.result = {100, 100}})}),
+        ElementsAre("no read saw money move"));
 }
 
 TEST(WorkloadCoverage, AQueueMustDeliverDuringTheLoad) {

@@ -25,6 +25,8 @@ std::vector<std::string> violations_of(const Report& report) {
     if (report.workload && report.workload->checked) {
         for (const auto& anomaly : report.workload->checked->report.anomalies)
             kinds.push_back("the anomaly " + anomaly.type);
+        if (kinds.empty() && report.analysis.verdict == lin::Verdict::violation)
+            kinds.emplace_back("a wrong read-back");
     } else if (report.analysis.verdict == lin::Verdict::violation || !report.lost_writes.empty()) {
         kinds.emplace_back(report.workload ? "two holders of a lock" : "not linearizable");
     }

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
-"""usage: workload_subject.py FILE BUG
+"""usage: workload_subject.py FILE BUG NODE
 
 A client whose whole store is FILE, under a lock. BUG is "none" or one of:
   drop    every 5th update is acknowledged but lost; a transfer then loses only its debit
@@ -8,7 +8,8 @@ A client whose whole store is FILE, under a lock. BUG is "none" or one of:
   repeat  the first element is dequeued twice
   endless a dequeue never removes its element
   share   every acquire succeeds
-  lag     a read, or a transaction that only reads, misses the last update
+  lag     on node 2, a read, or a transaction that only reads, misses the last update
+  forget  the first transfer is acknowledged but lost as a whole
 """
 
 import copy
@@ -19,7 +20,7 @@ import time
 from typing import Any
 
 Json = dict[str, Any]
-FILE, BUG = sys.argv[1:]
+FILE, BUG, NODE = sys.argv[1:]
 
 
 def transact(steps: list[list[Any]], lists: Json) -> Json:
@@ -44,6 +45,8 @@ def apply(request: Json, data: Json, dropped: bool) -> Json:
         keep = BUG == "endless" or (BUG == "repeat" and items and not data.get("repeated"))
         data["repeated"] = data.get("repeated") or bool(items)
         return {"value": (items[0] if keep else items.pop(0)) if items else None}
+    elif f == "transfer" and BUG == "forget" and not data.get("forgotten"):
+        data["forgotten"] = True
     elif f == "transfer" and BUG != "ignore":
         if items[request["from"]] < request["amount"] and not dropped:
             return {"type": "mismatch"}
@@ -71,7 +74,7 @@ def perform(request: Json) -> Json:
         state = json.loads(file.read() or json.dumps({"updates": 0, "now": empty, "old": empty}))
         if updates:
             state.update(updates=state["updates"] + 1, old=copy.deepcopy(state["now"]))
-        data = state["old" if BUG == "lag" and not updates else "now"]
+        data = state["old" if BUG == "lag" and NODE == "2" and not updates else "now"]
         reply = apply(request, data, BUG == "drop" and updates and state["updates"] % 5 == 0)
         file.truncate(0)
         file.write(json.dumps(state))
