@@ -90,9 +90,10 @@ class Surplus {
         std::span<const CounterOperation> all, const std::vector<std::size_t>& reads,
         std::int64_t initial) {
         RunningTotals begun;
-        for (const CounterOperation& one : all)
+        for (const CounterOperation& one : all) {
             if (!one.is_read && one.call.outcome == Outcome::ok)
                 begun.add(one.call.begin, one.value);
+        }
         begun.accumulate();
         std::vector<std::size_t> by_end = reads;
         std::ranges::stable_sort(by_end, {}, [&](std::size_t i) { return all[i].call.end; });
