@@ -9,7 +9,7 @@ promtact_library(gates SOURCES record/gate.cpp evidence/text_table.cpp evidence/
   evidence/freshness.cpp record/qualification.cpp evidence/compare.cpp evidence/evidence.cpp evidence/evidence_check.cpp
   evidence/evidence_host.cpp evidence/evidence_pages.cpp evidence/evidence_section.cpp evidence/evidence_scores.cpp
   evidence/scoreboard.cpp evidence/scoreboard_catalogue.cpp evidence/scoreboard_check.cpp evidence/figure_lint.cpp
-  evidence/evidence_standing.cpp
+  evidence/evidence_standing.cpp evidence/checkout_path.cpp evidence/evidence_overview.cpp
   evidence/svg_chart.cpp evidence/evidence_readme.cpp
   report/disk_verdict.cpp report/latency_plot.cpp
   report/html_report.cpp report/storage_stack.cpp report/summary.cpp runner/resource_limits.cpp
@@ -22,5 +22,5 @@ promtact_test(gates FILES evidence/format_test.cpp record/record_test.cpp record
   evidence/freshness_test.cpp record/qualification_test.cpp evidence/compare_test.cpp evidence/evidence_test.cpp
   evidence/evidence_check_test.cpp evidence/scoreboard_test.cpp evidence/figure_lint_test.cpp
   evidence/svg_chart_test.cpp evidence/evidence_accept_test.cpp report/summary_test.cpp
-  record/storage_qualification_test.cpp report/network_summary_test.cpp
+  record/storage_qualification_test.cpp report/network_summary_test.cpp evidence/checkout_path_test.cpp
   DEPENDS promtact::gates)

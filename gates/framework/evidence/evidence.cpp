@@ -9,6 +9,7 @@
 #include <promtact/base/list_directory.hpp>
 #include <promtact/base/read_file.hpp>
 
+#include "checkout_path_internal.hpp"
 #include "evidence_files_internal.hpp"
 #include "evidence_pages_internal.hpp"
 
@@ -154,6 +155,12 @@ Findings accept_campaigns(const fs::path& root, History& history) {
                 kept.insert({one->campaign.host, one->campaign.name});
         }
     }
+    for (const CampaignName& name : kept) {
+        if (const auto done = remove_checkout_path(root, name, findings); !done) {
+            findings.problems.push_back(describe(done.error()));
+            return findings;
+        }
+    }
     // The list is written first, so that it never names a deleted campaign.
     const std::string list = to_json(std::vector<CampaignName>(kept.begin(), kept.end()));
     if (const auto done = write_file_atomic(root / accepted_file, std::string_view(list)); !done) {
@@ -180,8 +187,10 @@ render_evidence(const Evidence& evidence, std::span<const GateEntry> catalog) {
     std::vector<Document> documents{
         {"results/EVIDENCE.md", evidence_page(evidence)},
         {"results/STATUS.md", status_page(evidence, catalog)}};
-    for (const HostEvidence& host : hosts_of(evidence)) {
-        for (Document& document : host_documents(host))
+    const std::vector<HostEvidence> hosts = hosts_of(evidence);
+    const std::vector<Headline> headlines = shown_headlines(evidence, across_hosts(hosts));
+    for (const HostEvidence& host : hosts) {
+        for (Document& document : host_documents(host, headlines))
             documents.push_back(std::move(document));
     }
     for (const HostScores& board : evidence.boards)

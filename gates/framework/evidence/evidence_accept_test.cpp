@@ -124,10 +124,10 @@ TEST_F(EvidenceAccept, AnInconclusiveRunEndsTheClaimOfAnEarlierPass) {
 TEST_F(EvidenceAccept, TheOverviewShowsTheSummaryOrTheChosenTextNotTheFirstHistogram) {
     record("full", Verdict::pass);
     accept();
-    EXPECT_THAT(tree.read("results/EVIDENCE.md"), HasSubstr("| good | pass | 500 of 500 |"));
+    EXPECT_THAT(tree.read("results/EVIDENCE.md"), HasSubstr("#good-pass) | pass | 500 of 500 |"));
     headline("{rate} on {cpus} cores");
     accept();
-    EXPECT_THAT(tree.read("results/EVIDENCE.md"), HasSubstr("| good | pass | 5 on 2 cores |"));
+    EXPECT_THAT(tree.read("results/EVIDENCE.md"), HasSubstr("#good-pass) | pass | 5 on 2 cores |"));
 }
 
 TEST_F(EvidenceAccept, AQuickFailureReplacesTheClaimOfAFullPass) {
@@ -167,6 +167,20 @@ TEST_F(EvidenceAccept, TheReadmeShowsEightResultsAndNamesEveryFailure) {
     EXPECT_THAT(
         tree.read("README.md"),
         AllOf(HasSubstr("gate8.json"), Not(HasSubstr("gate9.json")), HasSubstr("`gate9` (**fail")));
+}
+
+TEST_F(EvidenceAccept, OnlyHeadlineResultsHavePictures) {
+    record("full", Verdict::pass);
+    record("full", Verdict::pass, "other");
+    accept();
+    EXPECT_NE(tree.read("results/hosts/test-host/figures/other.latency.svg"), "");
+    headline("{rate}");
+    accept();
+    EXPECT_NE(tree.read("results/hosts/test-host/figures/good.latency.svg"), "");
+    EXPECT_EQ(tree.read("results/hosts/test-host/figures/other.latency.svg"), "");
+    EXPECT_THAT(
+        tree.read("results/hosts/test-host/README.md"),
+        AllOf(HasSubstr("### other: pass"), Not(HasSubstr("figures/other"))));
 }
 
 TEST_F(EvidenceAccept, AHeadlineMustNameARecordedMeasurement) {

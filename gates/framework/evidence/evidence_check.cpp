@@ -8,7 +8,9 @@
 
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/read_file.hpp>
+#include <promtact/base/text.hpp>
 
+#include "checkout_path_internal.hpp"
 #include "evidence_files_internal.hpp"
 #include "evidence_pages_internal.hpp"
 
@@ -90,6 +92,22 @@ void check_all_campaigns(const fs::path& root, const Evidence& evidence, Finding
     }
 }
 
+// Depends on the working tree and on the depth of the clone, so no page may show it.
+void note_stale_results(const Evidence& evidence, Findings& findings) {
+    for (const HostEvidence& host : hosts_of(evidence)) {
+        std::vector<std::string> stale;
+        for (const StandingResult& result : host.results) {
+            if (result.latest().freshness().state == Freshness::State::stale)
+                stale.push_back(result.record().id);
+        }
+        if (stale.empty()) continue;
+        findings.notes.push_back(
+            host.newest().host + ": the code of " + std::to_string(stale.size()) + " of " +
+            std::to_string(host.results.size()) +
+            " results has changed since they were recorded: " + strings::joined(stale));
+    }
+}
+
 } // namespace
 
 Findings check_evidence(
@@ -115,6 +133,9 @@ Findings check_evidence(
             stray.string() + ": nothing renders it: " + std::string(repair));
     }
     check_readme(root, evidence, findings);
+    for (const AcceptedCampaign& one : evidence.campaigns)
+        check_checkout_path(root, {one.campaign.host, one.campaign.name}, findings);
+    note_stale_results(evidence, findings);
     check_all_campaigns(root, evidence, findings);
     check_scoreboards(root, evidence, history, oracles, findings);
     return findings;

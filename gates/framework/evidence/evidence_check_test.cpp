@@ -147,7 +147,9 @@ TEST(EvidenceCheck, ASourceEditOrANumberInProseIsNoProblem) {
     history.changed = {"uring/ring.cpp"};
     tree.write("docs/x.md", "The header has 8 bytes.\n");
     EXPECT_THAT(tree.read("results/STATUS.md"), HasSubstr("| 2026-11-29, ccccccc |"));
-    EXPECT_THAT(tree.check(history).problems, IsEmpty());
+    const Findings findings = tree.check(history);
+    EXPECT_THAT(findings.problems, IsEmpty());
+    EXPECT_THAT(findings.notes, Contains(HasSubstr("since they were recorded: good, grey_one")));
 }
 
 TEST(EvidenceCheck, MissingHistoryIsOnlyANote) {

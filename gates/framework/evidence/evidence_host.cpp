@@ -75,7 +75,7 @@ class HostPage {
     explicit HostPage(const HostEvidence& host)
         : host_(host), folder_(fs::path("results/hosts") / host.newest().host) {}
 
-    std::vector<Document> render() {
+    std::vector<Document> render(const std::vector<Headline>& headlines) {
         const Campaign& newest = host_.newest();
         std::string text = generated_banner() + "# " + newest.host +
                            "\n\nNewest accepted campaign: " + newest.name + ", " +
@@ -83,6 +83,7 @@ class HostPage {
                            facts_table(newest.facts) + "\n## Results\n\n";
         for (const StandingResult& result : host_.results) {
             text += standing_sections(result, "###");
+            if (std::ranges::count(headlines, result.record().id, &Headline::result) == 0) continue;
             for (const Measurement& measurement : result.record().measurements)
                 text += pictures(result, measurement);
         }
@@ -143,9 +144,9 @@ class HostPage {
 
 } // namespace
 
-std::vector<Document> host_documents(const HostEvidence& host) {
+std::vector<Document> host_documents(const HostEvidence& host, const std::vector<Headline>& headlines) {
     PROMTACT_ASSERT(!host.campaigns.empty());
-    return HostPage(host).render();
+    return HostPage(host).render(headlines);
 }
 
 } // namespace promtact::gates

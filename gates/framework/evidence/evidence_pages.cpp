@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// EVIDENCE.md, STATUS.md and the figures block of the README.
+// STATUS.md and the figures block of the README.
 #include <algorithm>
 #include <set>
 
@@ -12,34 +12,6 @@
 
 namespace promtact::gates {
 namespace {
-
-std::string key_result(const Evidence& evidence, const StandingResult& result) {
-    if (result.latest().record().verdict != Verdict::pass) return standing_reason(result);
-    return headline_text(evidence, result).value_or({}); // render_readme() reports the error
-}
-
-std::string summary_table(const Evidence& evidence, const HostEvidence& host) {
-    TextTable table({"area", "result", "verdict", "headline", "date, commit", "kernel"});
-    for (const StandingResult& result : host.results) {
-        const StandingResult latest = result.latest();
-        const GateRecord& record = latest.record();
-        table.row(
-            {record.tier, markdown_escaped(record.id), standing_cell(result),
-             key_result(evidence, result), date_and_commit(record),
-             markdown_escaped(latest.accepted->campaign.facts.kernel.release)});
-    }
-    return table.markdown();
-}
-
-std::string host_line(const Campaign& campaign) {
-    const HostFacts& facts = campaign.facts;
-    return "Host [" + campaign.host + "](hosts/" + campaign.host + "/README.md): " +
-           markdown_escaped(
-               facts.machine.cpu_model + ", " + std::to_string(facts.machine.cpus) +
-               " processors, Linux " + facts.kernel.release + ", " + facts.storage.filesystem +
-               " on " + facts.storage.device + " (" + facts.storage.write_cache + ")") +
-           ". Newest campaign " + campaign.name + " of " + campaign_time(campaign.name) + ".\n\n";
-}
 
 void status_rows(
     TextTable& table, std::string_view capability, const GateInfo& info,
@@ -71,23 +43,6 @@ std::size_t count_of(std::string_view text, std::string_view part) {
 }
 
 } // namespace
-
-std::string evidence_page(const Evidence& evidence) {
-    std::string text =
-        generated_banner() +
-        "# Evidence\n\nEvery figure below comes from a result file of an accepted "
-        "campaign. A grey or inconclusive run decided nothing and is never a pass.\n\n";
-    const std::vector<HostEvidence> hosts = hosts_of(evidence);
-    if (hosts.empty()) return text + std::string(nothing_yet);
-    for (const HostEvidence& host : hosts) {
-        text += "## " + host.newest().host + "\n\n" + host_line(host.newest()) +
-                summary_table(evidence, host) + "\n";
-        for (const StandingResult& result : host.results)
-            text += standing_sections(result, "###");
-    }
-    text.pop_back();
-    return text;
-}
 
 std::string status_page(const Evidence& evidence, std::span<const GateEntry> catalog) {
     std::string text = generated_banner() +

@@ -23,6 +23,10 @@ std::vector<StandingResult> across_hosts(const std::vector<HostEvidence>& hosts)
 /// its summary. Errors: format, for a name that the result does not have
 Result<std::string> headline_text(const Evidence& evidence, const StandingResult& result);
 
+/// The rows of the README: the first headlines that have one of `results`.
+std::vector<Headline>
+shown_headlines(const Evidence& evidence, const std::vector<StandingResult>& results);
+
 /// "2026-11-29, 0123456"
 std::string date_and_commit(const GateRecord& record);
 
@@ -48,12 +52,14 @@ std::string standing_reason(const StandingResult& result);
 /// result_section() of the latest run, and of the last pass or failure if that is older.
 std::string standing_sections(const StandingResult& result, std::string_view level);
 
+/// One table per host. The details of a result are on the page of its host.
 std::string evidence_page(const Evidence& evidence);
 std::string status_page(const Evidence& evidence, std::span<const GateEntry> catalog);
 /// Mistakes put into Raft, and who found them, beside the page of the host.
 inline constexpr std::string_view scores_page_name = "MUTANTS.md";
 Document scores_page(const HostScores& board);
-/// The page of one host and its pictures.
-std::vector<Document> host_documents(const HostEvidence& host);
+/// The page of one host, and the pictures of its results that are among `headlines`.
+std::vector<Document>
+host_documents(const HostEvidence& host, const std::vector<Headline>& headlines);
 
 } // namespace promtact::gates

@@ -56,6 +56,13 @@ std::string host_tally(const HostEvidence& host) {
            (others.empty() ? "" : " The others: " + strings::joined(others) + ".") + "\n";
 }
 
+const StandingResult*
+find_standing(const std::vector<StandingResult>& results, std::string_view id) {
+    for (const StandingResult& result : results)
+        if (result.record().id == id) return &result;
+    return nullptr;
+}
+
 } // namespace
 
 Result<std::vector<Headline>> load_headlines(const std::filesystem::path& root) {
@@ -112,6 +119,20 @@ Result<std::string> headline_text(const Evidence& evidence, const StandingResult
     return markdown_escaped(text + std::string(rest));
 }
 
+std::vector<Headline>
+shown_headlines(const Evidence& evidence, const std::vector<StandingResult>& results) {
+    std::vector<Headline> headlines = evidence.headlines;
+    if (headlines.empty()) {
+        for (const StandingResult& result : results)
+            headlines.push_back({.result = result.record().id, .label = result.record().title});
+    }
+    std::erase_if(headlines, [&](const Headline& headline) {
+        return find_standing(results, headline.result) == nullptr;
+    });
+    headlines.resize(std::min(headlines.size(), headlines_max));
+    return headlines;
+}
+
 Result<std::string> headline_block(const Evidence& evidence) {
     const std::vector<HostEvidence> hosts = hosts_of(evidence);
     if (hosts.empty()) return std::string(nothing_yet);
@@ -120,18 +141,9 @@ Result<std::string> headline_block(const Evidence& evidence) {
             PROMTACT_TRY(headline_cell(evidence, result));
     }
     const std::vector<StandingResult> results = across_hosts(hosts);
-    std::vector<Headline> headlines = evidence.headlines;
-    if (headlines.empty()) {
-        for (const StandingResult& result : results)
-            headlines.push_back({.result = result.record().id, .label = result.record().title});
-    }
     TextTable table({"Check", "Result", "Recorded"});
-    std::size_t rows = 0;
-    for (const Headline& headline : headlines) {
-        const auto found = std::find_if(results.begin(), results.end(), [&](const auto& result) {
-            return result.record().id == headline.result;
-        });
-        if (found == results.end()) continue;
+    for (const Headline& headline : shown_headlines(evidence, results)) {
+        const StandingResult* found = find_standing(results, headline.result);
         const GateRecord& record = found->latest().record();
         const Campaign& campaign = found->latest().accepted->campaign;
         PROMTACT_TRY_ASSIGN(const std::string outcome, headline_cell(evidence, *found));
@@ -140,7 +152,6 @@ Result<std::string> headline_block(const Evidence& evidence) {
              outcome + (record.sample == "quick" ? " (quick run)" : ""),
              "[" + date_and_commit(record) + "](results/hosts/" + campaign.host + "/" +
                  campaign.name + "/" + record.id + ".json)"});
-        if (++rows == headlines_max) break;
     }
     std::string text = table.markdown();
     for (const HostEvidence& host : hosts)

@@ -18,6 +18,7 @@ using fakes::Tree;
 using testing::AllOf;
 using testing::HasSubstr;
 using testing::IsEmpty;
+using testing::Not;
 
 TEST(Evidence, ChecksCleanAfterRendering) {
     Tree tree;
@@ -53,11 +54,42 @@ TEST(Evidence, SaysWhatAResultDoesNotEstablishAndKeepsGreyGrey) {
     EXPECT_THAT(
         tree.read("results/EVIDENCE.md"),
         AllOf(
-            HasSubstr("Does not establish: anything about this host"),
-            HasSubstr("grey: unsupported"), HasSubstr("needs CONFIG\\_NET\\_SCH\\_NETEM"),
+            HasSubstr("(hosts/test-host/README.md#grey_one-grey-unsupported) | grey: unsupported"),
+            HasSubstr("A \\| B &lt;C&gt;"), Not(HasSubstr("Does not establish"))));
+    EXPECT_THAT(
+        tree.read("results/hosts/test-host/README.md"),
+        AllOf(
+            HasSubstr("Command: `promtact gates`"), HasSubstr("Does not establish: anything about this host"),
+            HasSubstr("### grey\\_one: grey: unsupported"), HasSubstr("needs CONFIG\\_NET\\_SCH\\_NETEM"),
             HasSubstr("observed fail (it is off)"), HasSubstr("A \\| B &lt;C&gt;")));
     EXPECT_THAT(tree.read("results/STATUS.md"), HasSubstr("| uring | good | pass | test-host |"));
     EXPECT_THAT(tree.read("README.md"), AllOf(HasSubstr("500 of 500"), HasSubstr("\n\nend\n")));
+}
+
+TEST(Evidence, MarksResultsOfOtherCommitsWithTheirAgeWhateverTheHistorySays) {
+    Tree tree;
+    const auto add = [&](const char* id, char commit, const char* started) {
+        const auto edit = [&](GateRecord& record) {
+            record.id = id;
+            record.run.commit = std::string(40, commit);
+            record.run.started_at = started;
+        };
+        tree.add(1000, edit, false);
+    };
+    add("weeks", 'a', "2026-11-01T12:00:00Z");
+    add("same_commit", 'd', "2026-11-20T12:00:00Z");
+    add("newest", 'd', "2026-11-29T12:00:00Z");
+    add("hour", 'b', "2026-11-29T10:30:00Z");
+    add("minutes", 'c', "2026-11-29T11:55:00Z");
+    FakeHistory history;
+    tree.render(history);
+    for (const char* cells :
+         {"is of 2026-11-29, ddddddd.", "| 2026-11-01, aaaaaaa | 28 days older |",
+          "| 2026-11-20, ddddddd |  |", "| 2026-11-29, ddddddd |  |",
+          "| 2026-11-29, bbbbbbb | 1 hour older |", "| 2026-11-29, ccccccc | under 1 hour older |"})
+        EXPECT_THAT(tree.read("results/EVIDENCE.md"), HasSubstr(cells));
+    NoHistory none;
+    EXPECT_THAT(tree.check(none).problems, IsEmpty());
 }
 
 TEST(Evidence, DrawsCurvesOfEarlierCampaignsBesideTheNewest) {

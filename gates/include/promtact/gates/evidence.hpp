@@ -72,8 +72,8 @@ Evidence load_evidence(
 
 /// Rewrites accepted.json to name the campaigns under results/hosts that hold a standing result
 /// (see hosts_of), and deletes the superseded ones. A campaign from a dirty tree or an unrelated
-/// commit stays on disk, unaccepted, with a note. If any campaign is damaged or missing, nothing
-/// changes.
+/// commit stays on disk, unaccepted, with a note. Paths inside the checkout become relative in the
+/// accepted ones. If any campaign is damaged or missing, nothing changes.
 Findings accept_campaigns(const std::filesystem::path& root, History& history);
 
 /// All documents but the README: EVIDENCE.md, STATUS.md, a page and pictures per host. Pure.
@@ -89,8 +89,8 @@ write_documents(const std::filesystem::path& root, const std::vector<Document>& 
 
 /// Everything `promtact evidence check` holds against the tree: load_evidence's findings, documents
 /// that differ from their JSON (first differing line), stray generated files, broken campaigns
-/// anywhere under results/hosts, and what check_scoreboards()
-/// finds. oracles: all that judge Raft
+/// anywhere under results/hosts, a checkout's absolute path in an accepted one, and what
+/// check_scoreboards() finds. oracles: all that judge Raft
 Findings check_evidence(
     const std::filesystem::path& root, std::span<const GateEntry> catalog, History& history,
     std::span<const std::string_view> oracles = {});
