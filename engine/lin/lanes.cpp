@@ -5,6 +5,7 @@
 #include <tuple>
 #include <vector>
 
+#include <promtact/base/markup.hpp>
 #include <promtact/lin/lanes.hpp>
 
 namespace promtact::lin {
@@ -47,17 +48,7 @@ std::vector<Extent> lay_out(std::span<const LaneBar> bars) {
 } // namespace
 
 std::string escape_markup(std::string_view text) {
-    constexpr std::string_view special = "&<>\"'";
-    constexpr std::string_view entities[] = {"&amp;", "&lt;", "&gt;", "&quot;", "&#39;"};
-    std::string out;
-    for (const char c : text) {
-        if (const std::size_t at = special.find(c); at != std::string_view::npos) {
-            out += entities[at];
-        } else {
-            out += c;
-        }
-    }
-    return out;
+    return markup::escaped(text);
 }
 
 std::string lanes_svg(std::span<const LaneBar> bars) {

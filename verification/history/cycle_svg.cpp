@@ -7,7 +7,7 @@
 
 #include <fmt/core.h>
 
-#include <promtact/lin/lanes.hpp>
+#include <promtact/base/markup.hpp>
 
 #include "workload_internal.hpp"
 
@@ -42,7 +42,7 @@ std::string transaction_box(const CitedOperation& cited, std::size_t top, std::s
         "<text x='{4}' y='{10}' font-family='monospace'>{11}</text>\n",
         box_left, top, width, box_height, box_left + 12, top + 19, cited.index, one.client,
         one.line, one.outcome == Outcome::info ? ", unknown outcome" : "", top + 38,
-        lin::escape_markup(cited.action));
+        markup::escaped(cited.action));
 }
 
 /// From the box at `top` to the next one, or around to the first.
@@ -59,8 +59,7 @@ std::string arrow(std::size_t top, bool closes, std::string_view colour, std::st
     return fmt::format(
         "<path d='M{0} {1}{2}' fill='none' stroke='{3}' stroke-width='2'/><path d='{4}' "
         "fill='{3}'/>\n<text x='{5}' y='{6}' fill='{3}'>{7}</text>\n",
-        arrow_left, start, line, colour, head, arrow_left + 14, start + 25,
-        lin::escape_markup(label));
+        arrow_left, start, line, colour, head, arrow_left + 14, start + 25, markup::escaped(label));
 }
 
 } // namespace

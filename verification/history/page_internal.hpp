@@ -13,8 +13,7 @@
 
 namespace promtact::history::detail {
 
-/// `text` is plain text, as are the cells of a table.
-std::string element(std::string_view tag, std::string_view text);
+/// The cells are plain text.
 std::string html_table(const Table& table);
 
 /// `checked` is the verdict of the history. Uses the summary and the warnings of `analysis`.

@@ -6,6 +6,7 @@
 
 #include <fmt/core.h>
 
+#include <promtact/base/markup.hpp>
 #include <promtact/history/report.hpp>
 #include <promtact/lin/lanes.hpp>
 
@@ -16,30 +17,11 @@
 namespace promtact::history {
 namespace {
 
-using detail::element;
 using detail::html_table;
+using markup::element;
 
-constexpr std::string_view page_head = R"(<!doctype html>
-<html lang="en">
-<meta charset="utf-8">
-<meta name="viewport" content="width=device-width, initial-scale=1">
-<meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'">
-<style>
-body { font: 15px/1.5 system-ui, sans-serif; color: #1c2330; background: #fff;
-       max-width: 1100px; margin: 24px auto; padding: 0 16px; overflow-wrap: break-word }
-h1 { font-size: 24px; margin: 0 0 12px }
-h2 { font-size: 18px; margin: 28px 0 6px }
-p { margin: 4px 0 }
-.verdict { border-left: 6px solid; background: #f6f7f9; padding: 8px 16px }
-.verdict strong { font-size: 20px }
-.verdict p { color: #1c2330 }
-.good { color: #1b7a3d } .bad { color: #c62828 } .undecided { color: #946200 }
+constexpr std::string_view timeline_css = R"(
 .ok { color: #2f74c0 } .fail { color: #6b7280 } .info { color: #d9480f }
-.note { color: #566070; font-size: 13px }
-.scroll, pre { overflow-x: auto; margin: 8px 0 }
-pre { background: #f6f7f9; padding: 8px; font-size: 12px }
-table { border-collapse: collapse; font-size: 14px; font-variant-numeric: tabular-nums }
-th, td { text-align: left; padding: 3px 24px 3px 0; border-bottom: 1px solid #e2e5ea }
 .timeline { min-width: 800px; font-size: 12px }
 .timeline text, .bar { fill: currentColor }
 .heading { font-weight: 600; font-size: 14px }
@@ -51,7 +33,6 @@ th, td { text-align: left; padding: 3px 24px 3px 0; border-bottom: 1px solid #e2
 .election { stroke: #6741d9; stroke-dasharray: 4 3 }
 .conflict { stroke: #c62828; stroke-width: 2 }
 .dots { stroke: currentColor; stroke-width: 3; stroke-linecap: round; opacity: .75 }
-</style>
 )";
 
 std::string table_section(std::string_view title, const detail::Table& table) {
@@ -166,10 +147,6 @@ std::string run_sections(const Run& run) {
 
 namespace detail {
 
-std::string element(std::string_view tag, std::string_view text) {
-    return fmt::format("<{0}>{1}</{0}>", tag, lin::escape_markup(text));
-}
-
 std::string html_table(const Table& table) {
     std::string html = "<div class='scroll'><table>\n";
     for (const auto& row : table) {
@@ -201,9 +178,7 @@ std::string verdict_box(std::string_view checked, const Analysis& analysis, cons
 std::string page(
     std::string_view title, std::string_view body, const History& history, bool outline,
     const Analysis& analysis, const Run& run) {
-    std::string html(page_head);
-    html += element("title", title) + element("h1", title);
-    html += body;
+    std::string html(body);
     if (history.timed && !history.operations.empty()) {
         html += fmt::format(
             "<h2>Timeline</h2><p class='note'><span class='ok'>● completed</span> &nbsp; "
@@ -213,13 +188,12 @@ std::string page(
             detail::timeline_svg(history, analysis, run));
     }
     for (const NamedTable& one : run.findings) {
-        html += element("h2", one.name) + "<p class='note'>" + lin::escape_markup(one.note) +
-                "</p>\n" + html_table(one.rows);
+        html += element("h2", one.name) + element("p", one.note, "note") + html_table(one.rows);
     }
     if (history.timed)
         html += table_section("Latency by operation", latency_table(history, outline));
     html += table_section("Most frequent errors", error_table(history));
-    return html + run_sections(run) + "</html>\n";
+    return markup::page(title, timeline_css, html + run_sections(run));
 }
 
 } // namespace detail
@@ -229,7 +203,7 @@ std::string to_html(const History& history, const Analysis& analysis, const Run&
     body += fmt::format(
         "<p class='note'>Operations: {}. Covered: {}. Model: {}.</p>\n",
         detail::show_counts(analysis.counts), detail::show_coverage(analysis),
-        lin::escape_markup(detail::show_model(history)));
+        markup::escaped(detail::show_model(history)));
     if (!analysis.conflict.empty() || !history.timed) body += lanes_section(history, analysis);
     const std::string title = run.title.empty() ? "Linearizability report" : run.title;
     return detail::page(title, body, history, false, analysis, run);

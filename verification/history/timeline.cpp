@@ -8,7 +8,8 @@
 
 #include <fmt/core.h>
 
-#include <promtact/lin/lanes.hpp>
+#include <promtact/base/chart_axis.hpp>
+#include <promtact/base/markup.hpp>
 
 #include "timeline_internal.hpp"
 #include "wording_internal.hpp"
@@ -30,24 +31,17 @@ std::size_t series_of(const Operation& operation) {
     return operation.completed() ? 0 : operation.outcome == Outcome::fail ? 1 : 2;
 }
 
-/// The smallest of 1, 2, 5, 10, 20, ... and their fractions that is at least `least`.
-double round_step(double least) {
-    const double power = std::pow(10, std::floor(std::log10(least)));
-    for (const double factor : {1.0, 2.0, 5.0})
-        if (factor * power >= least) return factor * power;
-    return 10 * power;
-}
-
-std::string axis_duration(double nanoseconds) {
-    if (nanoseconds == 0) return "0";
+std::string axis_duration(std::uint64_t tick) {
+    if (tick == 0) return "0";
+    const auto nanoseconds = static_cast<double>(tick);
     if (nanoseconds >= 1e9) return fmt::format("{:g} s", nanoseconds / 1e9);
     if (nanoseconds >= 1e6) return fmt::format("{:g} ms", nanoseconds / 1e6);
     return fmt::format("{:g} µs", nanoseconds / 1e3);
 }
 
-double log_latency(const Operation& operation) {
-    const std::uint64_t latency = operation.end_ns - operation.begin_ns;
-    return std::log10(std::max(1.0, static_cast<double>(latency)));
+/// Its coordinates are depths below the top of a plot.
+markup::Axis vertical_axis(markup::Scale scale, std::uint64_t low, std::uint64_t high) {
+    return {scale, low, high, static_cast<std::int64_t>(plot_height), 0};
 }
 
 /// Draws from top to bottom.
@@ -97,7 +91,7 @@ class Timeline {
     void text(double left, double y, std::string_view style, std::string_view content) {
         svg_ += fmt::format(
             "<text class='{}' x='{:.1f}' y='{:.1f}'>{}</text>\n", style, left, y,
-            lin::escape_markup(content));
+            markup::escaped(content));
     }
     void
     box(double left, double right, double y, double height, std::string_view style,
@@ -105,14 +99,14 @@ class Timeline {
         svg_ += fmt::format(
             "<rect class='{}' x='{:.1f}' y='{:.1f}' width='{:.1f}' height='{:.1f}'>"
             "<title>{}</title></rect>\n",
-            style, left, y, std::max(2.0, right - left), height, lin::escape_markup(tooltip));
+            style, left, y, std::max(2.0, right - left), height, markup::escaped(tooltip));
     }
     void vertical(double left, std::string_view style) {
         svg_ += fmt::format(
             "<path class='{}' d='M{:.1f} {:.1f}v{}'/>\n", style, left, top_, plot_height);
     }
-    void level(double share, std::string_view label) {
-        const double y = top_ + plot_height * (1 - share);
+    void level(std::int64_t depth, std::string_view label) {
+        const double y = top_ + static_cast<double>(depth);
         svg_ += fmt::format("<path class='grid' d='M{} {:.1f}h{}'/>\n", plot_left, y, plot_width);
         text(plot_left - 8, y + 4, "end", label);
     }
@@ -183,11 +177,12 @@ class Timeline {
             box(x(phase.begin_ns), x(phase.end_ns), top_, plot_height, "idle", phase.name);
         for (const FaultWindow& fault : run_.faults)
             box(x(fault.begin_ns), x(fault.end_ns), top_, plot_height, "shade", fault.name);
-        const double step = round_step(span_ / 12);
-        for (int tick = 0; tick * step <= span_; ++tick) {
-            const double left = plot_left + plot_width * tick * step / span_;
+        const markup::Axis time(
+            markup::Scale::time, 0, end_ - origin_, 0, static_cast<std::int64_t>(plot_width));
+        for (const std::uint64_t tick : time.ticks(80)) {
+            const double left = plot_left + static_cast<double>(time.at(tick));
             vertical(left, "grid");
-            text(left, top_ + plot_height + 16, "middle", axis_duration(tick * step));
+            text(left, top_ + plot_height + 16, "middle", axis_duration(tick));
         }
     }
     void end_plot() {
@@ -204,24 +199,23 @@ class Timeline {
     /// A scatter plot on a grid, so that its size is bounded and no outlier is sampled away.
     void draw_latency() {
         begin_plot("Latency");
-        double low = 9;
-        double high = 0;
+        std::uint64_t low = 1'000'000'000;
+        std::uint64_t high = 0;
         for (const Operation& operation : history_.operations) {
-            low = std::min(low, std::floor(log_latency(operation)));
-            high = std::max(high, std::ceil(log_latency(operation)));
+            low = std::min(low, operation.end_ns - operation.begin_ns);
+            high = std::max(high, operation.end_ns - operation.begin_ns);
         }
-        const double decades = std::max(1.0, high - low);
-        for (int decade = 0; decade <= decades; ++decade)
-            level(decade / decades, axis_duration(std::pow(10, low + decade)));
+        const markup::Axis axis = vertical_axis(markup::Scale::decades, low, std::max(low, high));
+        for (const std::uint64_t tick : axis.ticks(14))
+            level(axis.at(tick), axis_duration(tick));
         constexpr std::size_t cell = 3;
         constexpr auto columns = static_cast<std::size_t>(plot_width) / cell + 1;
         constexpr auto rows = static_cast<std::size_t>(plot_height) / cell + 1;
         std::vector<std::array<bool, series_names.size()>> drawn(columns * rows);
         std::array<std::string, series_names.size()> dots;
         for (const Operation& operation : history_.operations) {
-            const double depth = 1 - (log_latency(operation) - low) / decades;
             const auto left = static_cast<std::size_t>(plot_width * fraction(operation.begin_ns));
-            const auto y = static_cast<std::size_t>(plot_height * depth);
+            const auto y = static_cast<std::size_t>(axis.at(operation.end_ns - operation.begin_ns));
             const std::size_t series = series_of(operation);
             if (!std::exchange(drawn[y / cell * columns + left / cell][series], true))
                 dots[series] += fmt::format("M{} {}h0", left, y);
@@ -246,10 +240,12 @@ class Timeline {
             rate[series_of(operation)] += 1e9 * buckets / span_;
             peak = std::max(peak, rate[0] + rate[1] + rate[2]);
         }
-        const double step = round_step(peak / 5);
-        const double steps = std::ceil(peak / step);
-        for (int tick = 0; tick <= steps; ++tick)
-            level(tick / steps, fmt::format("{:g}", tick * step));
+        // In tenths, because a slow history has less than 1 operation per second.
+        const double tenths = std::ceil(std::min(10 * peak, 1e18));
+        const markup::Axis axis =
+            vertical_axis(markup::Scale::linear, 0, static_cast<std::uint64_t>(tenths));
+        for (const std::uint64_t tick : axis.ticks(30))
+            level(axis.at(tick), fmt::format("{:g}", static_cast<double>(tick) / 10));
         const double width = plot_width / buckets;
         for (std::size_t bucket = 0; bucket < count; ++bucket) {
             const double left = plot_left + width * static_cast<double>(bucket);
@@ -257,7 +253,7 @@ class Timeline {
             for (std::size_t series = 0; series < series_names.size(); ++series) {
                 const double rate = rates[bucket][series];
                 if (rate == 0) continue;
-                const double height = std::max(1.0, plot_height * rate / (steps * step));
+                const double height = std::max(1.0, plot_height * 10 * rate / tenths);
                 y -= height;
                 box(left, left + width - 1, y, height, fmt::format("bar {}", series_names[series]),
                     fmt::format("{:.1f} per second", rate));

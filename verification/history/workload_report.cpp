@@ -10,6 +10,7 @@
 
 #include <fmt/core.h>
 
+#include <promtact/base/markup.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/lin/lanes.hpp>
 
@@ -178,19 +179,19 @@ std::string workload_html(const WorkloadReport& checked) {
         "<p class='note'>Operations: {}. Covered: {}. Model: {}.</p>\n",
         show_counts(checked.counts), workload_counts(checked.report), workload_model(checked));
     for (const Anomaly& anomaly : checked.report.anomalies) {
-        html += element("h2", fmt::format("{} ({})", anomaly.type, anomaly.count));
+        html += markup::element("h2", fmt::format("{} ({})", anomaly.type, anomaly.count));
         if (anomaly.cycle.empty()) {
-            html += element("p", anomaly.text);
+            html += markup::element("p", anomaly.text);
             html += "<div class='scroll'>" + example_lanes(checked, anomaly) + "</div>\n";
         } else {
-            html += element(
+            html += markup::element(
                 "p", fmt::format(
                          "Each of these {} transactions must precede the next, and the last "
                          "the first.",
                          anomaly.cycle.size()));
             html += "<div class='scroll'>" + cycle_svg(anomaly, checked) + "</div>\n<ol>";
             for (std::size_t i = 0; i < anomaly.cycle.size() && i < cited_max; ++i)
-                html += element("li", anomaly.cycle[i].text);
+                html += markup::element("li", anomaly.cycle[i].text);
             html += "</ol>\n";
         }
         html += html_table(example_table(checked, anomaly));

@@ -11,9 +11,9 @@
 
 #include <promtact/base/atomic_file.hpp>
 #include <promtact/base/error_text.hpp>
+#include <promtact/base/markup.hpp>
 #include <promtact/base/read_file.hpp>
 #include <promtact/base/sha256.hpp>
-#include <promtact/gates/svg_chart.hpp>
 #include <promtact/gates/temp_directory.hpp>
 
 #include "checkout_path_internal.hpp"
@@ -116,7 +116,7 @@ Result<void> write_relative(const fs::path& directory, const std::vector<Campaig
 
 std::string without_checkout_path(std::string_view text, std::string_view checkout) {
     const std::vector<std::string> spellings{
-        std::string(checkout), xml_escaped(checkout), inside_json_string(checkout)};
+        std::string(checkout), markup::escaped(checkout), inside_json_string(checkout)};
     std::string out;
     for (std::size_t at = 0; at < text.size();) {
         const std::size_t length =

@@ -144,7 +144,8 @@ class HostPage {
 
 } // namespace
 
-std::vector<Document> host_documents(const HostEvidence& host, const std::vector<Headline>& headlines) {
+std::vector<Document>
+host_documents(const HostEvidence& host, const std::vector<Headline>& headlines) {
     PROMTACT_ASSERT(!host.campaigns.empty());
     return HostPage(host).render(headlines);
 }

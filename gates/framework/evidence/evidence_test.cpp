@@ -59,9 +59,11 @@ TEST(Evidence, SaysWhatAResultDoesNotEstablishAndKeepsGreyGrey) {
     EXPECT_THAT(
         tree.read("results/hosts/test-host/README.md"),
         AllOf(
-            HasSubstr("Command: `promtact gates`"), HasSubstr("Does not establish: anything about this host"),
-            HasSubstr("### grey\\_one: grey: unsupported"), HasSubstr("needs CONFIG\\_NET\\_SCH\\_NETEM"),
-            HasSubstr("observed fail (it is off)"), HasSubstr("A \\| B &lt;C&gt;")));
+            HasSubstr("Command: `promtact gates`"),
+            HasSubstr("Does not establish: anything about this host"),
+            HasSubstr("### grey\\_one: grey: unsupported"),
+            HasSubstr("needs CONFIG\\_NET\\_SCH\\_NETEM"), HasSubstr("observed fail (it is off)"),
+            HasSubstr("A \\| B &lt;C&gt;")));
     EXPECT_THAT(tree.read("results/STATUS.md"), HasSubstr("| uring | good | pass | test-host |"));
     EXPECT_THAT(tree.read("README.md"), AllOf(HasSubstr("500 of 500"), HasSubstr("\n\nend\n")));
 }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
+#include <promtact/base/markup.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/gates/format.hpp>
 #include <promtact/gates/network_summary.hpp>
@@ -11,30 +12,17 @@
 namespace promtact::gates {
 namespace {
 
-constexpr std::string_view page_head = R"(<!doctype html>
-<html lang="en"><head><meta charset="utf-8">
-<meta name="viewport" content="width=device-width, initial-scale=1">
-<style>
-body { font: 15px/1.5 system-ui, sans-serif; color: #1f2328; background: #fff;
-       max-width: 64rem; margin: 2rem auto; padding: 0 1rem; overflow-wrap: anywhere; }
-table { border-collapse: collapse; width: 100%; margin: .5rem 0 1rem; }
-th, td { text-align: left; vertical-align: top; padding: .2rem .5rem; }
-th { width: 25%; font-weight: 500; color: #59636e; }
-tr, details { border-top: 1px solid #e1e4e8; }
-summary { cursor: pointer; padding: .35rem 0; }
-summary b { display: inline-block; width: 7.5rem; }
-summary code { display: inline-block; width: 12rem; }
-figure { margin: 1rem 0; overflow-x: auto; }
-svg { width: 100%; min-width: 52rem; }
-.answer { font-size: 1.15rem; padding: .7rem 1rem; border-left: 5px solid; background: #f6f8fa; }
-.good { color: #116329; } .bad { color: #b3261e; } .grey { color: #59636e; }
-</style>
-)";
+using markup::element;
 
-std::string element(const std::string& tag, std::string_view text, const std::string& style = {}) {
-    return "<" + tag + (style.empty() ? "" : " class=\"" + style + "\"") + ">" + xml_escaped(text) +
-           "</" + tag + ">";
-}
+constexpr std::string_view gate_report_css = R"(table { width: 100%; margin: 8px 0 16px }
+th { width: 25%; font-weight: 500; color: #566070 }
+th, td, summary { overflow-wrap: anywhere }
+details { border-top: 1px solid #e2e5ea }
+summary { padding: 6px 0 }
+summary b { display: inline-block; width: 120px }
+summary code { display: inline-block; width: 192px }
+.verdict { font-size: 18px }
+)";
 
 std::string table_of(const std::vector<NamedFact>& rows) {
     std::string html = "<table>\n";
@@ -45,21 +33,18 @@ std::string table_of(const std::vector<NamedFact>& rows) {
     return html + "</table>\n";
 }
 
-std::string figure_of(const std::string& svg) {
-    return svg.empty() ? "" : "<figure>" + svg + "</figure>\n";
-}
-
 std::string storage_section(const StorageSummary& summary) {
     std::string html = element("h2", "Storage for a consensus log") + table_of(summary.lines());
     if (summary.latency.count() == 0) return html;
     const DiskMeasurement& disk = summary.disk;
-    html += figure_of(latency_plot(disk, disk.overwrites, "Overwrites over time (promtactd)"));
-    html += figure_of(latency_plot(disk, disk.appends, "Appends over time (etcd)"));
+    html += markup::figure(latency_plot(disk, disk.overwrites, "Overwrites over time (promtactd)"));
+    html += markup::figure(latency_plot(disk, disk.appends, "Appends over time (etcd)"));
     std::vector<Curve> curves{{"overwrites", &summary.latency}};
     if (disk.appends.latency.count() > 0)
         curves.insert(curves.begin(), {"appends", &disk.appends.latency});
-    html += figure_of(histogram_svg(summary.latency, "Latency of a synced 4 KiB overwrite", "ns"));
-    return html + figure_of(cdf_svg(curves, "Cumulative distribution", "ns"));
+    html +=
+        markup::figure(histogram_svg(summary.latency, "Latency of a synced 4 KiB overwrite", "ns"));
+    return html + markup::figure(cdf_svg(curves, "Cumulative distribution", "ns"));
 }
 
 std::string gate_section(const GateRecord& record) {
@@ -82,7 +67,7 @@ std::string gate_section(const GateRecord& record) {
     const std::string style = bad ? "bad" : is_grey(record.verdict) ? "grey" : "good";
     return std::string(bad ? "<details open>" : "<details>") + "<summary>" +
            element("b", to_string(record.verdict), style) + element("code", record.id) +
-           xml_escaped(record.verdict == Verdict::pass ? record.summary : record.reason) +
+           markup::escaped(record.verdict == Verdict::pass ? record.summary : record.reason) +
            "</summary>\n" + table_of(rows) + "</details>\n";
 }
 
@@ -105,14 +90,12 @@ std::string host_section(const RunOutcome& outcome) {
 } // namespace
 
 std::string html_report(const RunOutcome& outcome) {
-    const std::string title = "Gate report: " + outcome.host;
-    std::string html =
-        std::string(page_head) + element("title", title) + "</head>\n<body>" + element("h1", title);
+    std::string html;
     for (const StorageSummary& summary : summarize_storage(outcome)) {
         if (const auto& answer = summary.qualification) {
             html += element(
                 "p", "This host is " + host_answer(*answer),
-                answer->qualified ? "answer good" : "answer bad");
+                answer->qualified ? "verdict good" : "verdict bad");
         }
         html += storage_section(summary);
     }
@@ -121,7 +104,8 @@ std::string html_report(const RunOutcome& outcome) {
     html += element("h2", "Gates");
     for (const GateRecord& record : outcome.records)
         html += gate_section(record);
-    return html + host_section(outcome) + "</body></html>\n";
+    return markup::page(
+        "Gate report: " + outcome.host, gate_report_css, html + host_section(outcome));
 }
 
 } // namespace promtact::gates

@@ -4,12 +4,12 @@
 
 #include <fmt/core.h>
 
+#include <promtact/base/markup.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/chaos/sandbox.hpp>
 #include <promtact/chaos_search/junit.hpp>
 #include <promtact/harness/word.hpp>
-#include <promtact/lin/lanes.hpp>
 
 namespace promtact::chaos {
 namespace {
@@ -22,7 +22,7 @@ std::string xml_line(std::string_view line) {
         for (auto at = text.find(raw); at != std::string::npos; at = text.find(raw, at))
             text.replace(at, 3, shown);
     }
-    return lin::escape_markup(text);
+    return markup::escaped(text);
 }
 
 std::string xml_lines(std::string_view text) {
