@@ -89,18 +89,6 @@ int exit_of(engine::Verdict verdict) noexcept {
     }
 }
 
-std::string for_shell(const std::string& word) {
-    const auto plain = [](char c) {
-        return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-               std::string_view("_./-:=,+@%").find(c) != std::string_view::npos;
-    };
-    if (!word.empty() && std::all_of(word.begin(), word.end(), plain)) return word;
-    std::string quoted = "'";
-    for (const char c : word)
-        quoted += c == '\'' ? std::string("'\\''") : std::string(1, c);
-    return quoted + "'";
-}
-
 std::string
 text_of(const std::string& protocol, const Case& run, const RunReport& report, bool verbose) {
     const Scenario& scenario = run.scenario;
@@ -155,7 +143,7 @@ std::string nodes_text(const RunReport& report) {
 }
 
 std::string commands_text(const std::string& command) {
-    // Flags go before the " -- " that begins a node program, outside the quotes of for_shell().
+    // Flags go before the " -- " that begins a node program, outside the quotes of shell_word().
     std::size_t at = 0;
     for (bool quoted = false; at < command.size(); ++at) {
         if (!quoted && command.compare(at, 4, " -- ") == 0) break;

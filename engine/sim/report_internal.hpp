@@ -57,7 +57,5 @@ std::string story_of(const Protocol& protocol, const Recording& recording, bool 
 
 /// The exit code of a verdict.
 int exit_of(engine::Verdict verdict) noexcept;
-/// A word as a shell takes it.
-std::string for_shell(const std::string& word);
 
 } // namespace promtact::sim

@@ -11,6 +11,7 @@
 
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/numbers.hpp>
+#include <promtact/base/shell_word.hpp>
 #include <promtact/scenario/read_scenario.hpp>
 #include <promtact/sim/crash.hpp>
 
@@ -60,11 +61,11 @@ int reporting_crashes(const Tool& tool, const std::function<int(const Tool&)>& c
 std::string called(const Tool& tool) {
     std::error_code failed;
     const std::filesystem::path self = std::filesystem::read_symlink("/proc/self/exe", failed);
-    if (failed || self.filename() != tool.program) return for_shell(tool.program);
+    if (failed || self.filename() != tool.program) return shell_word(tool.program);
     const std::filesystem::path near = std::filesystem::proximate(self, failed);
     const bool below = !failed && near.begin()->string() != "..";
-    if (!below) return for_shell(self.string());
-    return for_shell(near.has_parent_path() ? near.string() : "./" + near.string());
+    if (!below) return shell_word(self.string());
+    return shell_word(near.has_parent_path() ? near.string() : "./" + near.string());
 }
 
 std::string

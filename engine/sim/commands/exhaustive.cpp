@@ -11,6 +11,7 @@
 #include <promtact/base/clock.hpp>
 #include <promtact/base/durations.hpp>
 #include <promtact/base/progress.hpp>
+#include <promtact/base/shell_word.hpp>
 
 #include "command_common_internal.hpp"
 #include "exhaustive_internal.hpp"
@@ -59,9 +60,9 @@ Result<SearchReport> carry_out(
 
 std::string same_search(const Tool& tool, const ExhaustiveFlags& flags) {
     std::string command = fmt::format(
-        "{} sweep -c {} --strategy {}", called(tool), for_shell(flags.config), exhaustive_name);
-    if (tool.protocols.size() > 1) command += " --protocol " + for_shell(flags.protocol);
-    return flags.bounds.empty() ? command : command + " --bounds " + for_shell(flags.bounds);
+        "{} sweep -c {} --strategy {}", called(tool), shell_word(flags.config), exhaustive_name);
+    if (tool.protocols.size() > 1) command += " --protocol " + shell_word(flags.protocol);
+    return flags.bounds.empty() ? command : command + " --bounds " + shell_word(flags.bounds);
 }
 
 /// Where the path is kept for replay. Named by its last state: the same violation, the same name.
@@ -101,7 +102,7 @@ int run_exhaustive(const Tool& tool, ExhaustiveFlags flags) {
     if (has_path(*report) && !flags.corpus.empty()) {
         const Result<std::string> kept = keep(flags, *report);
         if (!kept) return refuse(tool, kept.error());
-        again = fmt::format("{} replay {}", called(tool), for_shell(*kept));
+        again = fmt::format("{} replay {}", called(tool), shell_word(*kept));
     }
     if (!flags.out.empty()) {
         const auto saved = write_file_atomic(flags.out, write_search(*report));

@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include <promtact/base/shell_word.hpp>
 #include <promtact/sim/skeleton.hpp>
 
 #include "command_common_internal.hpp"
@@ -80,7 +81,7 @@ int run_new(const Tool& tool, std::span<const std::string> arguments) {
     std::string text;
     for (const std::filesystem::path& path : *written)
         text += "wrote " + path.string() + "\n";
-    text += fmt::format("\nnext:\n  cd {}\n{}", for_shell(directory.string()), chosen->next);
+    text += fmt::format("\nnext:\n  cd {}\n{}", shell_word(directory.string()), chosen->next);
     std::fputs(text.c_str(), stdout);
     return 0;
 }

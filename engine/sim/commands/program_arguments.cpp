@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 
 #include <promtact/base/process.hpp>
+#include <promtact/base/shell_word.hpp>
 
 #include "program_arguments_internal.hpp"
 #include "report_internal.hpp"
@@ -65,7 +66,7 @@ Result<Tool> ProgramArguments::tool(const Tool& built_in, std::string* protocol)
         return usage("--protocol and -- COMMAND exclude each other");
     suffix += " --";
     for (const std::string& word : options_.argv)
-        suffix += " " + for_shell(word);
+        suffix += " " + shell_word(word);
     PROMTACT_TRY_ASSIGN(Protocol nodes, program::protocol_of(options_));
     if (protocol != nullptr) *protocol = nodes.name;
     return Tool{built_in.program, {std::move(nodes)}, std::move(suffix)};

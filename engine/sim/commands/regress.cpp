@@ -11,6 +11,7 @@
 #include <promtact/base/list_directory.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/base/read_file.hpp>
+#include <promtact/base/shell_word.hpp>
 #include <promtact/sim/crash.hpp>
 #include <promtact/sim/twin.hpp>
 
@@ -198,7 +199,7 @@ int run_cases(const Tool& tool, const RegressFlags& flags, const std::vector<std
         if (one->evaluations && one->verdict == engine::Verdict::pass)
             detail += fmt::format("\n          evaluations of its property: {}", *one->evaluations);
         std::fputs(
-            fmt::format("{:<9} {}{}\n", to_string(one->verdict), for_shell(file), detail).c_str(),
+            fmt::format("{:<9} {}{}\n", to_string(one->verdict), shell_word(file), detail).c_str(),
             stdout);
     }
     json.end();

@@ -7,6 +7,7 @@
 
 #include <promtact/base/atomic_file.hpp>
 #include <promtact/base/read_file.hpp>
+#include <promtact/base/shell_word.hpp>
 #include <promtact/sim/crash.hpp>
 #include <promtact/sim/shrink.hpp>
 #include <promtact/sim/viewer.hpp>
@@ -59,7 +60,7 @@ int replay_case(const Tool& tool, const ReplayFlags& flags, const Recording& kep
         now.outcome.text = kept.outcome.text;
     const auto difference = first_difference(kept, now);
     const std::string command =
-        fmt::format("{} replay {}{}", called(tool), for_shell(path), tool.command_suffix);
+        fmt::format("{} replay {}{}", called(tool), shell_word(path), tool.command_suffix);
     if (flags.json) {
         JsonWriter out;
         out.field("schema", "promtact.replay/1");

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include <promtact/base/atomic_file.hpp>
+#include <promtact/base/shell_word.hpp>
 
 #include "program_arguments_internal.hpp"
 #include "small_case_internal.hpp"
@@ -81,7 +82,7 @@ int shrink_given(const Tool& tool, const ShrinkFlags& flags) {
     if (found.file.empty()) return 1;
     if (const auto saved = write_file_atomic(flags.out, found.file); !saved)
         return refuse(tool, saved.error());
-    const std::string replay = called(tool) + " replay " + for_shell(flags.out);
+    const std::string replay = called(tool) + " replay " + shell_word(flags.out);
     std::fputs(commands_text(replay + tool.command_suffix).c_str(), stdout);
     return InterruptGuard::seen() ? exit_interrupted : 0;
 }

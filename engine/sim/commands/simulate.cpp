@@ -6,6 +6,7 @@
 
 #include <promtact/base/atomic_file.hpp>
 #include <promtact/base/numbers.hpp>
+#include <promtact/base/shell_word.hpp>
 #include <promtact/sim/twin.hpp>
 #include <promtact/sim/viewer.hpp>
 
@@ -37,9 +38,9 @@ bool is_failure(const RunReport& report) {
 std::string
 with_run(const Tool& tool, const SimulateFlags& flags, const Case& run, std::string_view command) {
     std::string text = fmt::format(
-        "{} {} -c {} --seed {}", called(tool), command, for_shell(flags.config),
+        "{} {} -c {} --seed {}", called(tool), command, shell_word(flags.config),
         format_seed(run.scenario.seed));
-    if (tool.protocols.size() > 1) text += " --protocol " + for_shell(flags.protocol);
+    if (tool.protocols.size() > 1) text += " --protocol " + shell_word(flags.protocol);
     return text;
 }
 

@@ -15,6 +15,7 @@
 #include <promtact/base/durations.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/base/progress.hpp>
+#include <promtact/base/shell_word.hpp>
 #include <promtact/scenario/read_scenario.hpp>
 #include <promtact/sim/crash.hpp>
 #include <promtact/sim/sweep.hpp>
@@ -100,7 +101,7 @@ Result<void> may_begin(const SweepFlags& flags) {
 /// The command that runs the seed again as this sweep did.
 std::string again(const Tool& tool, const SweepFlags& flags, std::uint64_t seed) {
     std::string text = fmt::format(
-        "{} sweep -c {} --from {}", called(tool), for_shell(flags.config), format_seed(seed));
+        "{} sweep -c {} --from {}", called(tool), shell_word(flags.config), format_seed(seed));
     if (tool.protocols.size() > 1) text += " --protocol " + flags.protocol;
     if (flags.strategy != "random") text += " --strategy " + flags.strategy;
     if (flags.faults > 0) text += fmt::format(" --faults {}", flags.faults);
@@ -183,7 +184,7 @@ Result<void> keep_failure(
             fmt::format("{}-{}-{}.json", protocol.name, format_seed(seed), name);
         PROMTACT_TRY(write_file_atomic(path, kept.file));
         next = commands_text(fmt::format(
-            "{} replay {}{}", called(tool), for_shell(path.string()), tool.command_suffix));
+            "{} replay {}{}", called(tool), shell_word(path.string()), tool.command_suffix));
     }
     std::fputs(next.c_str(), out);
     return {};
