@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
+#include <array>
 #include <csignal>
 #include <thread>
 
 #include <fcntl.h>
+#include <poll.h>
+#include <unistd.h>
 
 #include <gtest/gtest.h>
 
@@ -29,7 +32,9 @@ TEST(Process, PassesArgumentsEnvironmentAndDirectoryUnchanged) {
 }
 
 TEST(Process, NamesTheStepThatFailed) {
-    EXPECT_EQ(run({.argv = {"promtact-no-such-program"}}).error().code, Errc::not_found);
+    const Error missing = run({.argv = {"promtact-no-such-program"}}).error();
+    EXPECT_EQ(missing.code, Errc::not_found);
+    EXPECT_EQ(missing.context, "run promtact-no-such-program");
     EXPECT_EQ(
         run({.argv = {"true"}, .directory = "/dev/null"}).error().context,
         "enter the working directory of true");
@@ -43,6 +48,30 @@ TEST(Process, InheritsOnlyTheDescriptorsListed) {
     EXPECT_EQ(run(options)->exit_code, 1);
     options.keep = {file.get()};
     EXPECT_EQ(run(options)->exit_code, 0);
+}
+
+TEST(Process, AKeptDescriptorStaysCloseOnExecForUs) {
+    const UniqueFd file(::open("/dev/null", O_RDONLY | O_CLOEXEC));
+    const std::string path = "/proc/self/fd/" + std::to_string(file.get());
+    EXPECT_EQ(run({.argv = {"test", "-e", path}, .keep = {file.get()}})->exit_code, 0);
+    EXPECT_NE(::fcntl(file.get(), F_GETFD) & FD_CLOEXEC, 0);
+}
+
+TEST(Process, ASignalAdds128ToTheExitCode) {
+    EXPECT_EQ(run({.argv = {"sh", "-c", "kill -TERM $$"}})->exit_code, 128 + SIGTERM);
+}
+
+TEST(Process, ALimitAlsoKillsWhatTheProgramStarted) {
+    std::array<int, 2> ends{};
+    ASSERT_EQ(::pipe2(ends.data(), O_CLOEXEC), 0);
+    const UniqueFd read_end{ends[0]};
+    UniqueFd write_end{ends[1]};
+    const auto holder = run(
+        {.argv = {"sh", "-c", "sleep 120 & yes"}, .keep = {write_end.get()}}, {.output_max = 1000});
+    ASSERT_FALSE(holder);
+    write_end.reset();
+    pollfd closed{.fd = read_end.get(), .events = POLLIN, .revents = 0};
+    EXPECT_EQ(::poll(&closed, 1, 30'000), 1) << "somebody still holds the pipe";
 }
 
 TEST(Process, LimitsApplyEvenAfterTheProgramClosesItsOutput) {

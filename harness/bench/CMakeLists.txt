@@ -4,7 +4,7 @@
 # The measuring engine of uring-bench, raw-bench and bench.
 promtact_library(harness_bench
   UNIT base/cli
-  SOURCES block_run.cpp commit_path.cpp fio.cpp job.cpp ladder.cpp peer.cpp picture.cpp process.cpp
+  SOURCES block_run.cpp commit_path.cpp fio.cpp job.cpp ladder.cpp peer.cpp picture.cpp
           report.cpp statistics.cpp store_peer.cpp wal_comparison.cpp wal_loop_run.cpp wal_recovery.cpp
           wal_report.cpp wal_run.cpp
           zero_file.cpp
@@ -14,7 +14,7 @@ promtact_library(harness_bench
   PRIVATE promtact::cli fmt::fmt ${CMAKE_DL_LIBS})
 target_include_directories(promtact_harness_bench PUBLIC "$<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/harness>")
 promtact_test(harness_bench
-  FILES block_run_test.cpp fio_test.cpp peer_test.cpp process_test.cpp report_test.cpp statistics_test.cpp
+  FILES block_run_test.cpp fio_test.cpp peer_test.cpp report_test.cpp statistics_test.cpp
         store_peer_test.cpp wal_report_test.cpp service_report_test.cpp
   DEPENDS promtact::harness_bench)
 promtact_test(harness_bench KIND kernel FILES job_kernel_test.cpp wal_recovery_kernel_test.cpp

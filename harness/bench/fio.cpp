@@ -11,8 +11,8 @@
 #include <promtact/base/huge_pages.hpp>
 #include <promtact/base/json_reader.hpp>
 #include <promtact/base/numbers.hpp>
+#include <promtact/base/process.hpp>
 
-#include "bench/process.hpp"
 #include "bench/statistics.hpp"
 
 namespace promtact::harness::bench {
@@ -169,7 +169,7 @@ Result<FioFigures> parse_fio(std::string_view json, std::uint64_t operations, bo
 }
 
 Result<std::string> fio_version() {
-    auto output = run_process({"fio", "--version"});
+    auto output = process::run({.argv = {"fio", "--version"}});
     if (!output && output.error().code == Errc::not_found)
         return Error{Errc::unsupported, output.error().sys_errno, absent};
     if (!output) return std::move(output).error();
@@ -181,10 +181,9 @@ Result<std::string> fio_version() {
 Result<FioFigures> run_fio(const ScratchFile& file, const FioJob& job) {
     PROMTACT_TRY_ASSIGN(const UniqueFd shared, file.reopen(O_RDWR));
     const std::string path = "/proc/self/fd/" + std::to_string(shared.get());
-    auto output = run_process(
-        fio_words(path, job), {.timeout = std::chrono::minutes(5),
-                               .keep = {shared.get()},
-                               .environment = fio_environment(job)});
+    auto output = process::run(
+        {.argv = fio_words(path, job), .environment = fio_environment(job), .keep = {shared.get()}},
+        {.timeout = std::chrono::minutes(5)});
     if (!output && output.error().code == Errc::not_found)
         return Error{Errc::unsupported, output.error().sys_errno, absent};
     if (!output) return std::move(output).error();

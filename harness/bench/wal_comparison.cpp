@@ -4,15 +4,14 @@
 
 #include <algorithm>
 #include <array>
-#include <cerrno>
 #include <chrono>
-#include <cstdlib>
 #include <limits>
 #include <memory>
 #include <thread>
 #include <utility>
 
 #include <promtact/base/scratch_file.hpp>
+#include <promtact/gates/temp_directory.hpp>
 
 #include "bench/job.hpp"
 
@@ -23,30 +22,6 @@ namespace fs = std::filesystem;
 
 constexpr std::uint64_t fio_region_bytes = std::uint64_t{64} << 20;
 constexpr std::uint32_t wal_rounds_max = 4; // of a row whose interval contains its limit
-
-// A directory for the logs, gone afterwards.
-class BenchDirectory {
-  public:
-    static Result<BenchDirectory> make(const fs::path& where) {
-        std::string pattern = (where / "promtact-wal-bench-XXXXXX").string();
-        if (::mkdtemp(pattern.data()) == nullptr)
-            return Error::from_errno(errno, "make a directory in " + where.string());
-        return BenchDirectory(pattern);
-    }
-    BenchDirectory(BenchDirectory&& other) noexcept : path_(std::exchange(other.path_, {})) {}
-    BenchDirectory& operator=(BenchDirectory&&) = delete;
-    BenchDirectory(const BenchDirectory&) = delete;
-    BenchDirectory& operator=(const BenchDirectory&) = delete;
-    ~BenchDirectory() {
-        std::error_code ignored;
-        if (!path_.empty()) fs::remove_all(path_, ignored);
-    }
-    [[nodiscard]] const fs::path& path() const noexcept { return path_; }
-
-  private:
-    explicit BenchDirectory(fs::path path) : path_(std::move(path)) {}
-    fs::path path_;
-};
 
 // The two fronts of the log, each with a directory of its own.
 class Fronts {
@@ -165,7 +140,7 @@ Result<StoreRow> measure_store(
     row.limits = {
         .operations_ratio_ppm_min = writers == 64 ? peer.ratio_ppm_min : 0,
         .p50_ratio_ppm_max = std::numeric_limits<std::uint64_t>::max()};
-    PROMTACT_TRY_ASSIGN(const BenchDirectory place, BenchDirectory::make(directory));
+    PROMTACT_TRY_ASSIGN(const auto place, gates::TempDirectory::create(directory));
     PROMTACT_TRY_ASSIGN(const auto store, peer.open(place.path(), writers, row.version));
     const std::uint64_t each = std::max<std::uint64_t>(10, wal_plan.scale);
     PeerPlan plan;
@@ -252,7 +227,7 @@ PeerLimits limits_of(const WalJob& job) noexcept {
 }
 
 Result<WalComparison> compare_wal(const WalPlan& plan) {
-    PROMTACT_TRY_ASSIGN(const BenchDirectory directory, BenchDirectory::make(plan.directory));
+    PROMTACT_TRY_ASSIGN(const auto directory, gates::TempDirectory::create(plan.directory));
     PROMTACT_TRY_ASSIGN(const Fronts fronts, Fronts::open(directory.path(), plan));
     PROMTACT_TRY_ASSIGN(
         const ScratchFile file,

@@ -16,13 +16,13 @@
 #include <promtact/base/atomic_file.hpp>
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/numbers.hpp>
+#include <promtact/base/process.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/gates/format.hpp>
 #include <promtact/gates/host_facts.hpp>
 #include <promtact/harness/flags.hpp>
 #include <promtact/harness/word.hpp>
 
-#include "bench/process.hpp"
 #include "bench/report.hpp"
 #include "commands/started.hpp"
 
@@ -107,8 +107,8 @@ std::string summary_line(const std::vector<std::string>& lines, const gates::Gat
 }
 
 // What the command said, put into the record; its exit code.
-Result<int> judge(
-    const Result<bench::ProcessOutput>& output, std::uint64_t minutes, gates::GateRecord& record) {
+Result<int>
+judge(const Result<process::Output>& output, std::uint64_t minutes, gates::GateRecord& record) {
     if (!output && output.error().code == Errc::timeout) {
         record.verdict = gates::Verdict::fail;
         record.reason = "not finished within " + std::to_string(minutes) + " minutes";
@@ -163,8 +163,8 @@ int run(const EvidenceRunOptions& options, std::span<const std::string> words) {
     if (const auto named = check_names(record, words); !named)
         return fail_evidence_run(describe(named.error()), 2);
     const Started started;
-    const auto output = bench::run_process(
-        options.command,
+    const auto output = process::run(
+        {.argv = options.command, .input = ""},
         {.timeout = std::chrono::minutes(options.minutes), .output_max = std::size_t{256} << 20});
     if (output && !options.log.empty()) {
         if (const auto logged = write_file_atomic(options.log, output->out + output->err); !logged)
