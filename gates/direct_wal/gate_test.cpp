@@ -9,28 +9,15 @@ namespace promtact::gates {
 namespace {
 
 using ::testing::HasSubstr;
-namespace fs = std::filesystem;
 
 class DirectWalGate : public testing::StorageGate {};
 
 TEST_F(DirectWalGate, PassesHereAndLeavesNothing) {
-    const auto report = run(&run_direct_wal, false);
-
-    PROMTACT_NEEDS_REPORT(report);
-    EXPECT_EQ(report->verdict, Verdict::pass) << report->reason;
-    EXPECT_NE(report->summary, "");
-    EXPECT_FALSE(report->parameters.empty());
-    EXPECT_FALSE(report->measurements.empty());
-    EXPECT_TRUE(nothing_is_left());
+    expect_pass(&run_direct_wal);
 }
 
 TEST_F(DirectWalGate, ItsControlFailsForTheInjectedReason) {
-    const auto report = run(&run_direct_wal, true);
-
-    PROMTACT_NEEDS_REPORT(report);
-    EXPECT_EQ(report->verdict, Verdict::fail);
-    EXPECT_THAT(report->reason, HasSubstr("block"));
-    EXPECT_TRUE(nothing_is_left());
+    expect_control_fails(&run_direct_wal, HasSubstr("block"));
 }
 
 TEST_F(DirectWalGate, LeavesNothingWhenKilledAtEachPoint) {
@@ -44,24 +31,11 @@ TEST_F(DirectWalGate, LeavesNothingWhenKilledAtRandomTimes) {
 }
 
 TEST_F(DirectWalGate, ATargetInMemoryIsUnsupportedByName) {
-    options_.directory = "/dev/shm";
-    const auto report = run(&run_direct_wal, false);
-
-    ASSERT_FALSE(report);
-    if (report.error().code == Errc::not_found) GTEST_SKIP() << "needs /dev/shm";
-    EXPECT_EQ(report.error().code, Errc::unsupported);
-    EXPECT_THAT(report.error().context, HasSubstr("/dev/shm"));
+    expect_memory_is_unsupported(&run_direct_wal);
 }
 
 TEST_F(DirectWalGate, AMissingDirectoryIsNamed) {
-    const fs::path real = options_.directory;
-    options_.directory = real / "absent";
-    const auto report = run(&run_direct_wal, false);
-    options_.directory = real;
-
-    ASSERT_FALSE(report);
-    EXPECT_EQ(report.error().code, Errc::not_found);
-    EXPECT_THAT(report.error().context, HasSubstr("absent"));
+    expect_missing_directory_is_named(&run_direct_wal);
 }
 
 } // namespace

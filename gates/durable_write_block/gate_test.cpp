@@ -16,23 +16,11 @@ namespace fs = std::filesystem;
 class DurableWriteBlockGate : public testing::StorageGate {};
 
 TEST_F(DurableWriteBlockGate, PassesHereAndLeavesNothing) {
-    const auto report = run(&run_durable_write_block, false);
-
-    PROMTACT_NEEDS_REPORT(report);
-    EXPECT_EQ(report->verdict, Verdict::pass) << report->reason;
-    EXPECT_NE(report->summary, "");
-    EXPECT_FALSE(report->parameters.empty());
-    EXPECT_FALSE(report->measurements.empty());
-    EXPECT_TRUE(nothing_is_left());
+    expect_pass(&run_durable_write_block);
 }
 
 TEST_F(DurableWriteBlockGate, ItsControlFailsForTheInjectedReason) {
-    const auto report = run(&run_durable_write_block, true);
-
-    PROMTACT_NEEDS_REPORT(report);
-    EXPECT_EQ(report->verdict, Verdict::fail);
-    EXPECT_THAT(report->reason, HasSubstr("flushes reached it"));
-    EXPECT_TRUE(nothing_is_left());
+    expect_control_fails(&run_durable_write_block, HasSubstr("flushes reached it"));
 }
 
 TEST_F(DurableWriteBlockGate, LeavesNothingWhenKilledAtEachPoint) {

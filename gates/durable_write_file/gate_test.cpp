@@ -17,23 +17,11 @@ namespace fs = std::filesystem;
 class DurableWriteFileGate : public testing::StorageGate {};
 
 TEST_F(DurableWriteFileGate, PassesHereAndLeavesNothing) {
-    const auto report = run(&run_durable_write_file, false);
-
-    PROMTACT_NEEDS_REPORT(report);
-    EXPECT_EQ(report->verdict, Verdict::pass) << report->reason;
-    EXPECT_NE(report->summary, "");
-    EXPECT_FALSE(report->parameters.empty());
-    EXPECT_FALSE(report->measurements.empty());
-    EXPECT_TRUE(nothing_is_left());
+    expect_pass(&run_durable_write_file);
 }
 
 TEST_F(DurableWriteFileGate, ItsControlFailsForTheInjectedReason) {
-    const auto report = run(&run_durable_write_file, true);
-
-    PROMTACT_NEEDS_REPORT(report);
-    EXPECT_EQ(report->verdict, Verdict::fail);
-    EXPECT_THAT(report->reason, HasSubstr("flushes reached it"));
-    EXPECT_TRUE(nothing_is_left());
+    expect_control_fails(&run_durable_write_file, HasSubstr("flushes reached it"));
 }
 
 TEST_F(DurableWriteFileGate, LeavesNothingWhenKilledAtEachPoint) {

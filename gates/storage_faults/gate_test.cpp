@@ -14,22 +14,13 @@ using ::testing::StartsWith;
 class StorageFaultsGate : public testing::StorageGate {};
 
 TEST_F(StorageFaultsGate, PassesHereAndLeavesNothing) {
-    const auto report = run(&run_storage_faults, false);
-
-    PROMTACT_NEEDS_REPORT(report);
-    EXPECT_EQ(report->verdict, Verdict::pass) << report->reason;
-    EXPECT_NE(report->summary, "");
-    EXPECT_TRUE(nothing_is_left());
+    expect_pass(&run_storage_faults);
 }
 
 TEST_F(StorageFaultsGate, ItsControlFailsForTheInjectedReason) {
-    const auto report = run(&run_storage_faults, true);
-
-    PROMTACT_NEEDS_REPORT(report);
-    EXPECT_EQ(report->verdict, Verdict::fail);
-    EXPECT_THAT(report->reason, StartsWith("write is short, position 0: "));
-    EXPECT_THAT(report->reason, HasSubstr("reopening fails"));
-    EXPECT_TRUE(nothing_is_left());
+    expect_control_fails(
+        &run_storage_faults,
+        ::testing::AllOf(StartsWith("write is short, position 0: "), HasSubstr("reopening fails")));
 }
 
 TEST_F(StorageFaultsGate, LeavesNothingWhenKilledAtEachPoint) {
@@ -38,13 +29,7 @@ TEST_F(StorageFaultsGate, LeavesNothingWhenKilledAtEachPoint) {
 }
 
 TEST_F(StorageFaultsGate, ATargetInMemoryIsUnsupportedByName) {
-    options_.directory = "/dev/shm";
-    const auto report = run(&run_storage_faults, false);
-
-    ASSERT_FALSE(report);
-    if (report.error().code == Errc::not_found) GTEST_SKIP() << "needs /dev/shm";
-    EXPECT_EQ(report.error().code, Errc::unsupported);
-    EXPECT_THAT(report.error().context, HasSubstr("/dev/shm"));
+    expect_memory_is_unsupported(&run_storage_faults);
 }
 
 } // namespace

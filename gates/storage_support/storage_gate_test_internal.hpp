@@ -17,6 +17,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <promtact/base/choice.h>
@@ -39,6 +40,19 @@ inline std::string first_line(const fs::path& path) {
     std::getline(file, line);
     return line;
 }
+
+/// Skips when the host lacks what the body needs; fails on any other error.
+/// Evaluates the run once; skips, with the reason, where the host cannot answer.
+#define PROMTACT_NEEDS_REPORT(report)                                                              \
+    do {                                                                                           \
+        const auto& needed = (report);                                                             \
+        if (!needed &&                                                                             \
+            (needed.error().code == Errc::unsupported || needed.error().code == Errc::denied)) {   \
+            GTEST_SKIP() << "needs " << describe(needed.error());                                  \
+        }                                                                                          \
+        ASSERT_TRUE(needed) << describe(needed.error());                                           \
+        if (is_grey(needed->verdict)) GTEST_SKIP() << "needs " << needed->reason;                  \
+    } while (false)
 
 class StorageGate : public ::testing::Test {
   protected:
@@ -82,6 +96,46 @@ class StorageGate : public ::testing::Test {
             std::this_thread::sleep_for(std::chrono::milliseconds(2));
         }
         return true;
+    }
+
+    // The expect_ functions may skip, so a test calls one of them and does nothing else.
+    void expect_pass(GateBody body) {
+        const auto report = run(body, false);
+
+        PROMTACT_NEEDS_REPORT(report);
+        EXPECT_EQ(report->verdict, Verdict::pass) << report->reason;
+        EXPECT_NE(report->summary, "");
+        EXPECT_FALSE(report->parameters.empty());
+        EXPECT_FALSE(report->measurements.empty());
+        EXPECT_TRUE(nothing_is_left());
+    }
+
+    void expect_control_fails(GateBody body, const ::testing::Matcher<std::string>& reason) {
+        const auto report = run(body, true);
+
+        PROMTACT_NEEDS_REPORT(report);
+        EXPECT_EQ(report->verdict, Verdict::fail);
+        EXPECT_THAT(report->reason, reason);
+        EXPECT_TRUE(nothing_is_left());
+    }
+
+    void expect_memory_is_unsupported(GateBody body) {
+        options_.directory = "/dev/shm";
+        const auto report = run(body, false);
+
+        ASSERT_FALSE(report);
+        if (report.error().code == Errc::not_found) GTEST_SKIP() << "needs /dev/shm";
+        EXPECT_EQ(report.error().code, Errc::unsupported);
+        EXPECT_THAT(report.error().context, ::testing::HasSubstr("/dev/shm"));
+    }
+
+    void expect_missing_directory_is_named(GateBody body) {
+        options_.directory /= "absent";
+        const auto report = run(body, false);
+
+        ASSERT_FALSE(report);
+        EXPECT_EQ(report.error().code, Errc::not_found);
+        EXPECT_THAT(report.error().context, ::testing::HasSubstr("absent"));
     }
 
     enum class Ended : std::uint8_t { killed, before_the_point, otherwise };
@@ -148,18 +202,5 @@ class StorageGate : public ::testing::Test {
     GateOptions options_;
     std::vector<std::string> steps_;
 };
-
-/// Skips when the host lacks what the body needs; fails on any other error.
-/// Evaluates the run once; skips, with the reason, where the host cannot answer.
-#define PROMTACT_NEEDS_REPORT(report)                                                              \
-    do {                                                                                           \
-        const auto& needed = (report);                                                             \
-        if (!needed &&                                                                             \
-            (needed.error().code == Errc::unsupported || needed.error().code == Errc::denied)) {   \
-            GTEST_SKIP() << "needs " << describe(needed.error());                                  \
-        }                                                                                          \
-        ASSERT_TRUE(needed) << describe(needed.error());                                           \
-        if (is_grey(needed->verdict)) GTEST_SKIP() << "needs " << needed->reason;                  \
-    } while (false)
 
 } // namespace promtact::gates::testing

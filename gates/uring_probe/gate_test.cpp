@@ -13,23 +13,11 @@ using ::testing::HasSubstr;
 class UringProbeGate : public testing::StorageGate {};
 
 TEST_F(UringProbeGate, PassesHereAndLeavesNothing) {
-    const auto report = run(&run_uring_probe, false);
-
-    PROMTACT_NEEDS_REPORT(report);
-    EXPECT_EQ(report->verdict, Verdict::pass) << report->reason;
-    EXPECT_NE(report->summary, "");
-    EXPECT_FALSE(report->parameters.empty());
-    EXPECT_FALSE(report->measurements.empty());
-    EXPECT_TRUE(nothing_is_left());
+    expect_pass(&run_uring_probe);
 }
 
 TEST_F(UringProbeGate, ItsControlFailsForTheInjectedReason) {
-    const auto report = run(&run_uring_probe, true);
-
-    PROMTACT_NEEDS_REPORT(report);
-    EXPECT_EQ(report->verdict, Verdict::fail);
-    EXPECT_THAT(report->reason, HasSubstr("write a registered buffer"));
-    EXPECT_TRUE(nothing_is_left());
+    expect_control_fails(&run_uring_probe, HasSubstr("write a registered buffer"));
 }
 
 TEST_F(UringProbeGate, LeavesNothingWhenKilledAtEachPoint) {

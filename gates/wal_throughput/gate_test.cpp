@@ -50,12 +50,7 @@ TEST_F(WalThroughputGate, TheCeilingHasHugePagesLikeTheLog) {
 }
 
 TEST_F(WalThroughputGate, ItsControlFailsForTheInjectedReason) {
-    const auto report = run(&run_wal_throughput, true);
-
-    PROMTACT_NEEDS_REPORT(report);
-    EXPECT_EQ(report->verdict, Verdict::fail);
-    EXPECT_THAT(report->reason, HasSubstr("of the ceiling"));
-    EXPECT_TRUE(nothing_is_left());
+    expect_control_fails(&run_wal_throughput, HasSubstr("of the ceiling"));
 }
 
 TEST_F(WalThroughputGate, LeavesNothingWhenKilledAtEachPoint) {
