@@ -1,14 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// Every field of the schema given wrongly in every way, with the answer that is kept beside it.
-// PROMTACT_UPDATE_GOLDEN=1 writes the answers instead of comparing them.
+// Every field of the schema given wrongly in every way. The scenarios are generated; the expected
+// messages are checked in. PROMTACT_UPDATE_GOLDEN=1 writes the messages, for review in the diff.
 #include <cstdlib>
 #include <fstream>
 #include <sstream>
+#include <string>
+#include <vector>
 
 #include <gtest/gtest.h>
 
+#include <promtact/base/process.hpp>
+#include <promtact/base/read_file.hpp>
 #include <promtact/scenario/read_scenario.hpp>
 
 #include "test_paths.hpp"
@@ -19,52 +23,43 @@ namespace {
 struct Case {
     std::string name{};
     std::string text{};
-    std::string answer{};
 };
 
-std::string file_of_cases() {
-    return test_source_path("engine/scenario/testdata/bad_scenarios.txt");
-}
-
-std::vector<Case> read_cases() {
-    std::ifstream file(file_of_cases());
+std::vector<Case> cases_in(const std::string& generated) {
+    std::istringstream lines(generated);
     std::vector<Case> cases;
-    std::string* part = nullptr;
-    for (std::string line; std::getline(file, line);) {
+    for (std::string line; std::getline(lines, line);) {
         if (line.starts_with("## ")) {
             cases.push_back({.name = line.substr(3)});
-            part = &cases.back().text;
-        } else if (line == "--") {
-            part = &cases.back().answer;
-        } else {
-            *part += line + "\n";
+        } else if (!cases.empty()) {
+            cases.back().text += line + "\n";
         }
     }
     return cases;
 }
 
-std::string answer_to(const std::string& text) {
-    const auto read = read_scenario(text, "file");
-    return read ? "accepted\n" : read.error().context + "\n";
-}
-
 TEST(BadScenarios, EachIsRefusedWithItsAnswer) {
-    const std::vector<Case> cases = read_cases();
+    const std::string folder = test_source_path("engine/scenario/testdata/");
+    const auto generated =
+        process::run({.argv = {"python3", folder + "bad_scenarios.py", "--cases"}});
+    ASSERT_TRUE(generated) << generated.error().context;
+    ASSERT_EQ(generated->exit_code, 0) << generated->err;
+    const std::vector<Case> cases = cases_in(generated->out);
     ASSERT_GE(cases.size(), 300U);
-    const bool update = std::getenv("PROMTACT_UPDATE_GOLDEN") != nullptr;
-    std::ostringstream updated;
+
+    std::string answers;
     for (const Case& one : cases) {
-        SCOPED_TRACE(one.name);
-        const std::string answer = answer_to(one.text);
-        EXPECT_NE(answer, "accepted\n");
-        EXPECT_TRUE(answer.starts_with("file:")) << answer;
-        if (update) {
-            updated << "## " << one.name << "\n" << one.text << "--\n" << answer;
-        } else {
-            EXPECT_EQ(answer, one.answer);
-        }
+        const auto read = read_scenario(one.text, "file");
+        const std::string answer = read ? "accepted" : read.error().context;
+        EXPECT_TRUE(answer.starts_with("file:")) << one.name << ": " << answer << "\n" << one.text;
+        std::istringstream lines(answer);
+        for (std::string line; std::getline(lines, line);)
+            answers += one.name + " => " + line + "\n";
     }
-    if (update) std::ofstream(file_of_cases()) << updated.str();
+
+    const std::string golden = folder + "bad_scenario_answers.txt";
+    if (std::getenv("PROMTACT_UPDATE_GOLDEN") != nullptr) std::ofstream(golden) << answers;
+    EXPECT_EQ(answers, read_text_file(golden, Bytes{1U << 20}).value_or({}));
 }
 
 } // namespace

@@ -1,12 +1,11 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
-"""Writes bad_scenarios.txt and the tables of docs/SCENARIO.md from scenario.schema.json.
+"""Derives invalid scenarios and the tables of docs/SCENARIO.md from scenario.schema.json.
 
-For every field of the schema: a wrong type, a value below and above its range, the field twice,
-the field missing where it is required, and for every object one unknown field. What each must be
-answered is kept in the same file and compared by bad_scenarios_test.cpp; PROMTACT_UPDATE_GOLDEN=1
-makes that test write the answers, to be read before they are kept.
+--cases prints the scenarios for bad_scenarios_test.cpp. For every field of the schema: a wrong
+type, a value below and above its range, the field twice, the field missing where it is required,
+and for every object one unknown field. Without a flag the tables are written; --check compares.
 """
 import json
 import pathlib
@@ -14,7 +13,6 @@ import sys
 
 HERE = pathlib.Path(__file__).parent
 SCHEMA = HERE.parent / "scenario.schema.json"
-CASES = HERE / "bad_scenarios.txt"
 DOCUMENT = HERE.parents[2] / "docs" / "SCENARIO.md"
 BASE = [("seed", "0x4A2C"), ("nodes", 3), ("steps", 100)]
 schema = json.loads(SCHEMA.read_text())
@@ -111,22 +109,6 @@ def cases():
             yield f"{kind}: {what}", document(BASE)[:-3] + faults
 
 
-def answers():
-    """name -> the answer kept so far."""
-    kept = {}
-    if CASES.exists():
-        for block in CASES.read_text().split("## ")[1:]:
-            name, rest = block.split("\n", 1)
-            kept[name] = rest.split("--\n", 1)[1]
-    return kept
-
-
-def rendered_cases():
-    kept = answers()
-    blocks = [f"## {name}\n{body}--\n{kept.get(name, '')}" for name, body in cases()]
-    return "".join(blocks)
-
-
 def unit_of(field):
     number = integer_part(field)
     plain = ", ".join(field["enum"]) if "enum" in field else "/".join(sorted(types_of(field)))
@@ -177,15 +159,12 @@ def rendered_document():
 
 
 def main():
-    wanted = {CASES: rendered_cases(), DOCUMENT: rendered_document()}
-    stale = [path for path, content in wanted.items()
-             if not path.exists() or path.read_text() != content]
-    if "--check" in sys.argv:
-        for path in stale:
-            print(f"{path} does not follow scenario.schema.json: run {sys.argv[0]}")
-        sys.exit(1 if stale else 0)
-    for path in stale:
-        path.write_text(wanted[path])
+    if "--cases" in sys.argv:
+        sys.stdout.write("".join(f"## {name}\n{body}" for name, body in cases()))
+    elif "--check" not in sys.argv:
+        DOCUMENT.write_text(rendered_document())
+    elif DOCUMENT.read_text() != rendered_document():
+        sys.exit(f"{DOCUMENT} does not follow scenario.schema.json: run {sys.argv[0]}")
 
 
 main()
