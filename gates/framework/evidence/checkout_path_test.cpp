@@ -61,7 +61,7 @@ TEST(CheckoutPath, FailsTheCheckUntilAcceptRemovesIt) {
     for (const bool here : {true, false}) {
         fakes::Tree tree;
         fakes::FakeHistory history;
-        const fs::path checkout = here ? fs::canonical(tree.root()) : "/home/ada/promtact";
+        const fs::path checkout = here ? fs::canonical(tree.root()) : "/other/clone";
         const std::string inside = here ? "build/x" : "results/hosts";
         const CampaignName name = record_with(tree, checkout / inside);
         const fs::path place = fakes::place_of(name);
