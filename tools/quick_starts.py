@@ -20,7 +20,7 @@ PAGES = {"README.md": 99, "docs/README.md": 99, "docs/CHAOS.md": 1, "docs/EXISTI
          "docs/FINDINGS.md": 1, "docs/MODELS.md": 1, "docs/NODE_PROTOCOL.md": 1,
          "docs/POWER_CUTS.md": 1, "docs/SERVICE_SIMULATION.md": 1, "docs/SPEC.md": 1,
          "docs/TUTORIAL.md": 1}
-FINDS_A_BUG = re.compile(r"#.*(\bexits? 1\b|: fails$)|--protocol (x\d|forgets-)|replay found/"
+FINDS_A_BUG = re.compile(r"#.*(\bexits? 1\b|: fails$)|--protocol (x\d|forgets-)"
                          r"|^[^#]*(sqlite-off|stale-read|no-fsync|redis-failover|write-skew)"
                          r"|sweep -c abd/")
 
