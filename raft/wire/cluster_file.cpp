@@ -218,6 +218,7 @@ Result<ClusterFile> load_cluster_file(const std::string& path) {
     for (NodeConfig& node : file.nodes)
         resolve(node.data_dir, node.cert, node.key);
     if (file.tls) resolve(file.tls->ca, file.tls->cert, file.tls->key);
+    file.origin.path = path;
     return file;
 }
 

@@ -85,10 +85,10 @@ bool TlsRemote::verify(X509_STORE_CTX* check) {
     const bool vouched_for = trust->has_key_of(issuer);
     const bool member = member_in(leaf) != 0;
     if (member && !vouched_for) {
-        refusal = label_of(leaf) + " names a member, but its issuer, " + label_of(issuer) +
+        refusal = label_of(leaf) + ": it names a member, but its issuer, " + label_of(issuer) +
                   ", is not in the CA file";
     } else if (!member && trust->has_key_of(leaf) && X509_check_ca(leaf) != 0) {
-        refusal = label_of(leaf) + " is a CA that can issue members, so it cannot be a client";
+        refusal = label_of(leaf) + ": a CA that can issue members cannot be a client";
     } else {
         if (vouched_for) name = common_name_of(leaf);
         return true;

@@ -162,12 +162,11 @@ Result<std::size_t> Server::consume(const ConnectionRef& c, std::span<const std:
 
 bool Server::refuse_administration(const ConnectionRef& c, const wire::Frame& frame) {
     constexpr std::size_t op_offset = sizeof(wire::Request::id);
-    if (cluster_.admins.empty() || frame.version == 1 || frame.payload.size() <= op_offset)
-        return false;
+    if (admins_.empty() || frame.version == 1 || frame.payload.size() <= op_offset) return false;
     const auto op = static_cast<wire::Op>(frame.payload[op_offset]);
     if (!is_administration(op)) return false;
     const std::string name = c->tls ? c->tls->remote_name() : "";
-    if (!name.empty() && std::ranges::count(cluster_.admins, name) != 0) return false;
+    if (!name.empty() && std::ranges::count(admins_, name) != 0) return false;
     if (++reports_[c->port] <= reports_per_second) {
         log_event(
             LogLevel::warn, "administration refused",

@@ -14,6 +14,7 @@
 #include <promtact/base/clock.hpp>
 #include <promtact/base/log.hpp>
 #include <promtact/base/read_file.hpp>
+#include <promtact/base/text.hpp>
 
 #include "disk/private_tmp.hpp"
 
@@ -113,6 +114,31 @@ void Server::reload_certificates() {
     const wire::TlsContext before = tls_->context();
     tls_->reload();
     recheck_sessions(before);
+    reload_admins();
+}
+
+/// Each request is checked against the list, so a change also applies to open connections.
+void Server::reload_admins() {
+    const std::string& path = cluster_.origin.path;
+    if (path.empty()) return;
+    auto file = wire::load_cluster_file(path);
+    // Such a file has no list either, which must not open administration to every client.
+    if (file && !file->tls) file = bad_option(path + " has no \"tls\" section");
+    if (!file) {
+        return log_event(
+            LogLevel::error, "cannot reload tls.admins; the previous list stays in use",
+            {{"node", options_.id}, {"reason", file.error().context}});
+    }
+    if (file->admins == admins_) return;
+    admins_ = std::move(file->admins);
+    if (admins_.empty()) {
+        return log_event(
+            LogLevel::warn, "tls.admins was removed; every client may administer",
+            {{"node", options_.id}});
+    }
+    log_event(
+        LogLevel::info, "tls.admins reloaded",
+        {{"node", options_.id}, {"admins", strings::joined(admins_)}});
 }
 
 /// Connections survive a reload, unless it withdrew the CA that they relied on.

@@ -132,6 +132,7 @@ class Server final : public Network {
     [[nodiscard]] ConnectionRef least_needed_client() const;
     void await_signal();
     void reload_certificates();
+    void reload_admins();
     void recheck_sessions(const wire::TlsContext& before);
     void watch(Event& event);
     void tick();
@@ -168,6 +169,7 @@ class Server final : public Network {
 
     const ServerOptions& options_;
     const wire::ClusterFile& cluster_;
+    std::vector<std::string> admins_ = cluster_.admins; // until SIGHUP
     asio::io_context io_{1};
     asio::steady_timer timer_{io_};
     std::optional<asio::signal_set> signals_{};

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <csignal>
 #include <filesystem>
+#include <fstream>
 
 #include <unistd.h>
 
@@ -252,6 +253,44 @@ TEST_F(ServiceTls, SighupRotatesTheCaAndSurvivesBadFiles) {
     ASSERT_EQ(::kill(::getpid(), SIGHUP), 0);
     EXPECT_TRUE(is_closed_by_server(old));
     EXPECT_TRUE(newer.call({}, patience()));
+}
+
+TEST_F(ServiceTls, SighupReloadsAdminsAndSurvivesBadFiles) {
+    sh("authority ca; member 1 ca; plain client ca; plain operator ca");
+    declare_secure();
+    const std::string path = directory.path() / "cluster.json";
+    std::ofstream(path) << to_json(file);
+    file = *wire::load_cluster_file(path);
+    launch_with_signals();
+    const auto reload = [&](const std::string& text, const std::string& logged) {
+        std::ofstream(path) << text;
+        ASSERT_EQ(::kill(::getpid(), SIGHUP), 0);
+        ASSERT_TRUE(logs(logged));
+    };
+    const auto administers = [](client::Connection& connection) {
+        const auto response = connection.call({.op = Op::member_remove, .member = 9}, patience());
+        EXPECT_TRUE(response);
+        return response && response->message.find("tls.admins") == std::string::npos;
+    };
+    auto ordinary = connect_as("client", node().client);
+    auto named = connect_as("operator", node().client);
+    EXPECT_TRUE(administers(ordinary));
+
+    wire::ClusterFile edited = file;
+    edited.admins = {"operator"};
+    reload(to_json(edited), "tls.admins reloaded");
+    EXPECT_FALSE(administers(ordinary));
+    EXPECT_TRUE(administers(named));
+
+    reload("{", "the previous list stays in use");
+    edited.tls.reset();
+    edited.nodes[0].cert = edited.nodes[0].key = "";
+    reload(to_json(edited), "cluster.json has no");
+    EXPECT_FALSE(administers(ordinary));
+    EXPECT_TRUE(administers(named));
+
+    reload(to_json(file), "every client may administer");
+    EXPECT_TRUE(administers(ordinary));
 }
 
 TEST_F(ServiceTls, SighupWithoutTlsIsHarmless) {

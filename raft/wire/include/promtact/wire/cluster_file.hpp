@@ -33,6 +33,12 @@ struct NodeConfig {
     friend bool operator==(const NodeConfig&, const NodeConfig&) = default;
 };
 
+/// Where load_cluster_file() read a file; empty otherwise. It is no setting, so all compare equal.
+struct ClusterFileOrigin {
+    std::string path{};
+    friend bool operator==(const ClusterFileOrigin&, const ClusterFileOrigin&) { return true; }
+};
+
 struct ClusterFile {
     std::string name{};
     std::optional<ClusterId> cluster_id{};
@@ -56,6 +62,8 @@ struct ClusterFile {
     std::optional<std::uint64_t> quota_bytes{};
     /// After any unclean shutdown, assume that the disk may have lost its last synced writes.
     bool strict_recovery = false;
+    /// A server reads `admins` from there again on SIGHUP.
+    ClusterFileOrigin origin{};
 
     /// nullptr if there is no such node.
     [[nodiscard]] const NodeConfig* find(std::uint64_t node) const noexcept;
