@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <filesystem>
 #include <functional>
+#include <memory>
 
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -111,6 +112,17 @@ publish_backup(const std::string& file, const std::function<Result<void>(int fd)
     return published;
 }
 
+Result<std::unique_ptr<Disk>>
+open_for_backup(const DataDirectory& directory, const std::string& data_dir) {
+    auto disk = directory.open_disk(IoMode::pwrite);
+    if (disk || disk.error().code != Errc::corrupt) return disk;
+    return Error{
+        Errc::corrupt, 0,
+        data_dir + " is damaged: " + disk.error().context +
+            "; see \"Power cuts and damaged files\" in OPERATIONS.md to save what precedes the "
+            "damage"};
+}
+
 } // namespace
 
 BackupEncoder::BackupEncoder(const wire::ClusterId& cluster, raft::Index index, raft::Term term) {
@@ -149,7 +161,7 @@ Result<BackupInfo> verify_backup(const std::string& file) {
 Result<BackupInfo> backup_data_directory(const std::string& data_dir, const std::string& file) {
     PROMTACT_TRY_ASSIGN(DataDirectory directory, DataDirectory::lock(data_dir));
     PROMTACT_TRY(directory.load_identity());
-    PROMTACT_TRY_ASSIGN(const auto disk, directory.open_disk(IoMode::pwrite));
+    PROMTACT_TRY_ASSIGN(const auto disk, open_for_backup(directory, data_dir));
     const raft::Recovered recovered = disk->store().take_recovered();
     State state;
     if (recovered.snapshot.index > 0) {

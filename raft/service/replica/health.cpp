@@ -33,7 +33,10 @@ std::string describe_wait(const raft::Core& core, const Network& network) {
     for (const raft::NodeId id : members_of(members))
         if (members.is_voter(id) && !reachable(id)) absent.push_back(id);
     const auto& awaited = core.awaited_voters();
-    if (absent.empty() && awaited) absent = *awaited;
+    if (absent.empty() && awaited && !awaited->empty()) {
+        return "no leader: logs are damaged; every voter is connected, but there is no vote from " +
+               name_members(*awaited);
+    }
     const bool damaged = awaited || core.possible_loss();
     if (absent.empty()) {
         return damaged ? "no leader: logs are damaged, and no member is known to hold every entry"

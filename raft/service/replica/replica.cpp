@@ -54,6 +54,7 @@ Result<void> Replica::start(const raft::Recovered& recovered) {
         PROMTACT_TRY_ASSIGN(state_, load_state(store().snapshots().read()));
     }
     PROMTACT_TRY(founding_.begin(cluster_, directory_.identity(), core_.term() == 0));
+    synced_ = recovered.hard.reached;
     addresses_ = state_.addresses;
     PROMTACT_TRY(note_addresses(recovered.entries));
     const wire::Member self = address_of(options_.id);

@@ -150,6 +150,7 @@ class Replica final : public Node {
     [[nodiscard]] std::string_view why_state_is_suspect() const;
 
     // status.cpp
+    [[nodiscard]] bool lacks_synced_entries() const;
     [[nodiscard]] std::string_view role() const;
     [[nodiscard]] wire::NodeStatus status() const;
 
@@ -168,6 +169,7 @@ class Replica final : public Node {
     std::optional<Time> shutdown_deadline_{};
     raft::NodeId successor_ = 0; // at shutdown
 
+    raft::LogPosition synced_{}; // how far a damaged log had reached; from recovery
     Founding founding_{};
     DigestWatch digests_{};
     Quota quota_{};

@@ -181,6 +181,12 @@ void Replica::dispatch(const Caller& caller, wire::Request& request) {
     if (operation_of(op)) return write(caller, request);
     if (op == Op::get && request.key.empty())
         return reject(caller, Status::invalid, "the key is empty");
+    if (op == Op::backup && request.stale && lacks_synced_entries()) {
+        return reject(
+            caller, Status::no_leader, // sends the client to another member
+            "this member's log was damaged and lacks synced entries; back up another member, or "
+            "stop this one and use -data-dir");
+    }
     auto& queue = request.stale ? confirmed_ : unconfirmed_;
     queue.push_back(
         {caller, std::move(request.key), std::move(request.end), request.limit, read_batch_});

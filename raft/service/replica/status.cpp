@@ -113,6 +113,11 @@ void Latencies::add(std::chrono::nanoseconds latency) {
     sum += latency;
 }
 
+bool Replica::lacks_synced_entries() const {
+    const raft::LogPosition end{core_.log().last_term(), core_.log().last()};
+    return core_.possible_loss() && end < synced_;
+}
+
 std::string_view Replica::role() const {
     if (diverged()) return "diverged";
     if (leads()) return "leader";

@@ -8,6 +8,7 @@
 #include <string>
 
 #include <promtact/base/read_file.hpp>
+#include <promtact/service/backup.hpp>
 
 #include "fixture_internal.hpp"
 
@@ -228,6 +229,43 @@ TEST_F(ServiceRecovery, NobodyLeadsWhenEveryCopyOfAnEntryIsDamaged) {
     EXPECT_TRUE(logs("no member is known to hold every entry"));
     for (const std::uint64_t id : {1U, 2U, 3U})
         EXPECT_EQ(status(id).leader, 0U);
+}
+
+TEST_F(ServiceRecovery, AConnectedVoterThatWithholdsItsVoteIsNotCalledMissing) {
+    crash_after("new value", true);
+    flip(data(1) / "wal", "old");
+    erase_from(2, "new value");
+    for (const std::uint64_t id : {1U, 2U, 3U})
+        start(id);
+    EXPECT_TRUE(logs("every voter is connected, but there is no vote from member"));
+}
+
+TEST_F(ServiceRecovery, NoBackupOfADamagedMemberPassesForComplete) {
+    launch(3);
+    for (const char* value : {"value-1", "value-2", "value-3"})
+        put_on({1, 2, 3}, value);
+    stop_all();
+    flip(data(1) / "wal", "value-2");
+    const std::string backup = directory.path() / "backup";
+    const auto unopened = backup_data_directory(data(1), backup);
+    ASSERT_FALSE(unopened);
+    EXPECT_THAT(unopened.error().context, HasSubstr(data(1).string() + " is damaged"));
+
+    const wire::Request stale_backup{.op = Op::backup, .stale = true};
+    start(1);
+    ASSERT_TRUE(eventually([&] { return status(1).id == 1; }));
+    const wire::Response refused = ask(stale_backup);
+    EXPECT_EQ(refused.status, Status::no_leader);
+    EXPECT_THAT(refused.message, HasSubstr("lacks synced entries"));
+    stop(1);
+    const auto offline = backup_data_directory(data(1), backup);
+    ASSERT_TRUE(offline);
+    EXPECT_TRUE(offline->possible_loss);
+
+    for (const std::uint64_t id : {1U, 2U, 3U})
+        start(id);
+    expect_repaired("value-3");
+    EXPECT_EQ(ask(stale_backup).status, Status::ok);
 }
 
 TEST_F(ServiceRecovery, AMemberWithoutAnIntactSnapshotIsRepaired) {
