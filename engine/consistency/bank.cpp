@@ -97,8 +97,7 @@ Report check_bank(
     Report report{
         .results = reads.size(),
         .counts = {{"attempted", attempted}, {"acknowledged", acknowledged}}};
-    detail::Findings findings(
-        {"wrong-total", "wrong-accounts", "nil-balance", "negative", "wrong-balance"}, names);
+    detail::Findings findings({"wrong-total", "wrong-accounts", "nil-balance", "negative"}, names);
     if (options.allow_wrong_balance) findings.allow("wrong-balance");
     if (options.allow_negative) findings.allow("negative");
     detail::Sum total = options.total.value_or(0);
@@ -109,6 +108,7 @@ Report check_bank(
     }
     if (!reads.empty()) detail::check_balances(operations, reads, total, findings);
     if (!reads.empty() && detail::has_ledger(operations, findings)) {
+        findings.at("wrong-balance"); // has a count only if it is checked
         std::string warning = detail::check_ledger(operations, reads, options, findings);
         if (!warning.empty()) report.warnings.push_back(std::move(warning));
     }

@@ -315,6 +315,13 @@ TEST(BankModel, FindsALostTransferAmongUnknownOnesAndRaisesNoFalseAlarm) {
     EXPECT_GT(found, 290U);
 }
 
+TEST(BankModel, CountsWrongBalancesOnlyIfTransfersSayWhatTheyMove) {
+    std::vector<BankOperation> history{{at(0), false}, {at(1), true, {{0, 9}, {1, 11}}}};
+    EXPECT_EQ(check_bank(history).counts.back().name, "negative");
+    history[0].transfer = {0, 1, 1};
+    EXPECT_EQ(check_bank(history).counts.back().name, "wrong-balance");
+}
+
 TEST(BankModel, WarnsIfTooManyOutcomesAreUnknown) {
     std::vector<BankOperation> history(300, moving(at(0, Outcome::info), {0, 1, 1}));
     history.push_back(moving(at(1), {0, 1, 1}));
