@@ -106,7 +106,8 @@ history::WorkloadOptions options_of(const workload::Spec& spec, std::string& fla
     }
     if (spec.type == Type::bank) {
         options.total = spec.balance * spec.keys;
-        flags += fmt::format(" --total {}", *options.total);
+        options.initial = spec.balance;
+        flags += fmt::format(" --total {} --initial {}", *options.total, spec.balance);
     }
     return options;
 }
@@ -166,6 +167,7 @@ Result<void> run_checker(
     if (report.analysis.verdict == lin::Verdict::violation) return {};
     ReadBack read_back = check_read_back(spec, calls, read_back_ns);
     for (std::string& warning : read_back.warnings) {
+        if (std::ranges::count(kept.report.warnings, warning) > 0) continue;
         kept.text += "warning     " + warning + "\n";
         kept.report.warnings.push_back(std::move(warning));
     }

@@ -56,7 +56,7 @@ TEST_P(ChaosWorkload, GivesItsVerdictAndSoDoesItsHistory) {
         R"(", "{data}/../store", ")" + row.bug + R"(", "{id}"]}})");
     expect(words, row.verdict == "pass" ? 0 : 1, {"verdict: " + row.verdict, row.text});
     EXPECT_THAT(text_of(out + "/report.html"), HasSubstr("Timeline"));
-    if (row.verdict != "vacuous" && row.text.find("the read-back") == std::string::npos) {
+    if (row.verdict != "vacuous") {
         EXPECT_EQ(check_saved_history(), row.verdict == "pass" ? 0 : 1);
     }
 }
@@ -81,8 +81,8 @@ INSTANTIATE_TEST_SUITE_P(
             "drained through 0 of 2 nodes"},
         Subject{"Bank", R"("type": "bank")", "none", "pass", "--total 500"},
         Subject{"BankCreatesMoney", R"("type": "bank")", "drop", "fail", "\nwrong-total: "},
-        Subject{"BankLosesATransfer", R"("type": "bank")", "forget", "fail", "in the read-back, "},
-        Subject{"BankDoesNothing", R"("type": "bank")", "ignore", "fail", "in the read-back, "},
+        Subject{"BankLosesATransfer", R"("type": "bank")", "forget", "fail", "\nwrong-balance: "},
+        Subject{"BankDoesNothing", R"("type": "bank")", "ignore", "fail", "\nwrong-balance: "},
         Subject{"Lock", R"("type": "lock")", "none", "pass", "through 2 of 2 nodes"},
         Subject{"LockIsShared", R"("type": "lock")", "share", "fail", "two clients held one lock"},
         Subject{"Lists", lists, "none", "pass", "read back through 2 of 2 nodes"},

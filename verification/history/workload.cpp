@@ -66,7 +66,7 @@ Result<WorkloadPlan> plan_for(std::string_view model, const WorkloadOptions& opt
     std::string_view misplaced;
     if (options.consistency && !is(Workload::list_append)) misplaced = "consistency";
     if (options.total && !is(Workload::bank)) misplaced = "total";
-    if (options.initial && !is(Workload::counter)) misplaced = "initial";
+    if (options.initial && !is(Workload::counter) && !is(Workload::bank)) misplaced = "initial";
     if (!misplaced.empty()) {
         return refusal(
             fmt::format("the option {} does not apply to the model {}", misplaced, model));
@@ -74,10 +74,10 @@ Result<WorkloadPlan> plan_for(std::string_view model, const WorkloadOptions& opt
     for (const std::string& one : options.allow) {
         if (is(Workload::set) && (one == "stale" || one == "unread")) continue;
         if (is(Workload::queue) && (one == "duplicate" || one == "unread")) continue;
-        if (is(Workload::bank) && one == "negative") continue;
+        if (is(Workload::bank) && (one == "negative" || one == "wrong-balance")) continue;
         return refusal(fmt::format(
             "the model {} cannot allow {}; a set can allow stale and unread, a queue duplicate and "
-            "unread, and a bank negative",
+            "unread, and a bank negative and wrong-balance",
             model, harness::shown(one)));
     }
     return plan;
@@ -124,9 +124,14 @@ Report check_object(
     }
     if (plan.workload == Workload::bank) {
         const auto operations = converted(indices, [&](std::size_t i) {
-            return consistency::BankOperation{all[i].call, is_read(i), file.balances[i]};
+            return consistency::BankOperation{
+                all[i].call, is_read(i), file.balances[i], file.transfers[i]};
         });
-        return check_bank(operations, {plan.options.total, plan.allows("negative")}, names);
+        return check_bank(
+            operations,
+            {plan.options.total, plan.allows("negative"), plan.allows("wrong-balance"),
+             plan.options.initial},
+            names);
     }
     const auto operations = converted(indices, [&](std::size_t i) {
         auto function = consistency::QueueFunction::enqueue;

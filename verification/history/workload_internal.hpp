@@ -45,9 +45,10 @@ struct Record {
 struct WorkloadFile {
     Workload workload = Workload::set;
     ValueStore values;
-    std::deque<Record> records{};                              // in order of invocation
-    std::vector<consistency::Transaction> transactions{};      // by record, for list_append
-    std::vector<std::vector<consistency::Balance>> balances{}; // by record, for bank
+    std::deque<Record> records{};                                  // in order of invocation
+    std::vector<consistency::Transaction> transactions{};          // by record, for list_append
+    std::vector<std::vector<consistency::Balance>> balances{};     // by record, for bank
+    std::vector<std::optional<consistency::Transfer>> transfers{}; // likewise
     bool keyed = false;
     bool timed = true;
     std::vector<FaultWindow> faults{};

@@ -251,7 +251,10 @@ class WorkloadReader {
             .key = keyed ? file_.values.number(*event.key) : none_,
             .node = text_of(*event.node),
             .error = none_});
-        if (file_.workload == Workload::bank) file_.balances.emplace_back();
+        if (file_.workload == Workload::bank) {
+            file_.balances.emplace_back();
+            file_.transfers.push_back(transfer_of(*event.value));
+        }
         if (is_list_append()) {
             PROMTACT_TRY(read_steps(event, false));
             file_.transactions.push_back({.steps = steps_});
@@ -259,6 +262,21 @@ class WorkloadReader {
             PROMTACT_TRY_ASSIGN(record.value, argument_of(event));
         }
         return {};
+    }
+
+    std::optional<consistency::Transfer> transfer_of(const Form& value) {
+        if (value.kind != Form::Kind::map) return std::nullopt;
+        std::optional<Value> from;
+        std::optional<Value> to;
+        std::optional<std::int64_t> amount;
+        for (const Form* item = value.first(); item != value.sibling(); item = item->sibling()) {
+            const std::string_view name = name_of(*std::exchange(item, item->sibling()));
+            if (name == "from") from = file_.values.number(*item);
+            if (name == "to") to = file_.values.number(*item);
+            if (name == "amount") amount = integer_of(*item);
+        }
+        if (!from || !to || !amount) return std::nullopt;
+        return consistency::Transfer{*from, *to, *amount};
     }
 
     Value text_of(const Form& form) {

@@ -122,6 +122,17 @@ TEST(Workload, KeysAreIndependent) {
         StartsWith("violation: key b: 1 lost: client 0's add of 2 (line 3)"));
 }
 
+TEST(Workload, ABankMustNotLoseAWholeTransfer) {
+    const std::string transfer = op("transfer", "{:from 0 :to 1 :amount 3}");
+    const std::string rest = transfer + op("read", "nil", "{0 7, 1 13}");
+    const std::string first = op("read", "nil", "{0 10, 1 10}");
+    EXPECT_THAT(outcome(first + rest), StartsWith("pass"));
+    const std::string lost = first + transfer + rest;
+    EXPECT_THAT(outcome(lost), StartsWith("violation: 1 wrong-balance"));
+    EXPECT_THAT(outcome(lost, "bank", {.allow = {"wrong-balance"}}), StartsWith("pass"));
+    EXPECT_THAT(outcome(transfer + rest, "bank", {.initial = 10}), StartsWith("violation"));
+}
+
 TEST(Workload, TypesMatterOnlyOnRequest) {
     const std::string text = op("add", "1") + op("read", "nil", "[\"1\"]");
     EXPECT_THAT(outcome(text), StartsWith("pass"));
