@@ -25,46 +25,26 @@ FINDINGS = {
     "nats-power": ("lost", "nats-crash"),
 }
 SKIPPED = 77
-# This anomaly needs a failover within its partition. A Sentinel that was not scheduled for 2 s does
-# nothing for the next 30 s (TILT mode), which the partition outlasts with this tick.
-PATIENT_TICKS = {"redis-failover": "600ms"}
 
 
 class Unavailable(Exception):
     """This host cannot run the scenario."""
 
 
-def with_tick(file: Path, tick: str, folder: str) -> Path:
-    scenario = json.loads(file.read_text())
-    scenario["tick"] = tick
-    scenario["cluster"]["directory"] = str(file.parent)
-    copy = Path(folder, file.name)
-    copy.write_text(json.dumps(scenario))
-    return copy
-
-
-def run(promtact: str, scenario: str, anomaly: str, tick: str = "") -> tuple[float, str]:
+def run(promtact: str, scenario: str, anomaly: str) -> tuple[float, str]:
     """Returns the seconds that the command took, and its reason. An empty anomaly means a pass."""
-    with tempfile.TemporaryDirectory() as folder:
-        file, out = EXAMPLES / f"{scenario}.json", f"{folder}/out"
-        if tick:
-            file = with_tick(file, tick, folder)
+    with tempfile.TemporaryDirectory() as out:
         start = time.monotonic()
-        ran = subprocess.run([promtact, "chaos", "-c", file, "--yes-really", "--out", out],
-                             capture_output=True, text=True)
+        ran = subprocess.run(
+            [promtact, "chaos", "-c", EXAMPLES / f"{scenario}.json", "--yes-really", "--out", out],
+            capture_output=True, text=True)
         seconds = time.monotonic() - start
         if ran.returncode == SKIPPED or (ran.returncode == 2 and "apt-get install" in ran.stderr):
             raise Unavailable(ran.stderr.strip())
         wrong = f"{scenario} must show {anomaly or 'nothing'}:\n{ran.stdout}{ran.stderr}"
-        if ran.returncode not in (0, 1):
-            sys.exit(wrong)
-        report = json.loads(Path(out, "report.json").read_text())
-        untested = report["verdict"] == "pass" and report["leader_changes"] == 0
-        if untested and scenario in PATIENT_TICKS and not tick:
-            print("  no failover happened, so the partition is made longer", flush=True)
-            return run(promtact, scenario, anomaly, PATIENT_TICKS[scenario])
         if ran.returncode != (1 if anomaly else 0):
             sys.exit(wrong)
+        report = json.loads(Path(out, "report.json").read_text())
         found = [one["type"] for one in report["history"].get("anomalies", [])]
         found += [reason.split(":")[0] for reason in report["reasons"]]
         if anomaly and (report["verdict"] != "fail" or anomaly not in found):

@@ -10,9 +10,10 @@ namespace promtact::sim::detail {
 namespace {
 
 std::string call_text(const Call& call) {
-    if (call.outcome != HistoryPhase::ok)
+    if (call.outcome != HistoryPhase::ok) {
         return fmt::format(
             "client {}'s \"{}\" (outcome unknown)", call.client, call.invocation.text);
+    }
     return fmt::format(
         "client {}'s \"{}: {}\" at step {}", call.client, call.invocation.text, call.output_text,
         call.end_step.value());

@@ -43,8 +43,9 @@ bool read_step(
     if (json_integer(item.children[1]) != step.key) return false;
     if (!step.read) return json_integer(item.children[2]) == step.element;
     auto list = json_integers(item.children[2]);
-    if (list) output.lists.push_back(*std::move(list));
-    return list.has_value();
+    if (!list) return false;
+    output.lists.push_back(*std::move(list));
+    return true;
 }
 
 Error bad_value(const std::string& expected) {

@@ -236,7 +236,7 @@ int run_check(std::span<const std::string> arguments) {
     models.insert(models.end(), history::workload_models.begin(), history::workload_models.end());
     set.choice("model", flags.model, models, "the data type");
     set.text("consistency=LEVEL", flags.consistency, "the level for list-append; see below");
-    set.texts("allow=ANOMALY", flags.allow, "tolerate stale, unread, duplicate or negative");
+    set.texts("allow=ANOMALY", flags.allow, "tolerate an anomaly such as stale or unread");
     set.text(
         "total=NUMBER", flags.total,
         "the sum of a bank's accounts; default: that of the first read");

@@ -27,7 +27,7 @@ constexpr std::string_view serve_footer = R"(examples:
   promtactd -config examples/cluster.json -id 3
   promtactd -id 1 -peer-address 127.0.0.1:9101 -client-address 127.0.0.1:9201 -data-dir node1
 
-SIGHUP reloads the certificates.
+SIGHUP reloads the certificates and tls.admins.
 
 exit codes:
   0  stopped by SIGTERM or SIGINT

@@ -63,7 +63,7 @@ std::string point_to_cause(const std::filesystem::path& file) {
     constexpr std::array<std::string_view, 6> signs{"fatal", "panic",  "[ftl]", "not defined",
                                                     "error", "invalid"}; // best first
     const std::string text = read_text_file(file, Bytes{64U << 10}).value_or(log_tail(file));
-    const std::string ending = point_to_log(file);
+    std::string ending = point_to_log(file);
     std::string lower = text;
     for (char& letter : lower)
         letter = static_cast<char>(std::tolower(static_cast<unsigned char>(letter)));

@@ -61,11 +61,10 @@ Result<std::uint64_t> Volume::fill(bool full, std::uint64_t spare) {
         if (::fstatvfs(ballast.get(), &status) != 0)
             return Error::from_errno(errno, "stat " + path.string());
         const std::uint64_t free = status.f_bavail * status.f_frsize;
-        if (spare > 0 && free < spare + static_cast<std::uint64_t>(step)) {
-            step /= 2;
-        } else if (::fallocate(ballast.get(), 0, size, step) == 0) {
+        const bool fits = spare == 0 || free >= spare + static_cast<std::uint64_t>(step);
+        if (fits && ::fallocate(ballast.get(), 0, size, step) == 0) {
             size += step;
-        } else if (errno == ENOSPC) {
+        } else if (!fits || errno == ENOSPC) {
             step /= 2;
         } else if (errno != EINTR) {
             return Error::from_errno(errno, "allocate " + path.string());

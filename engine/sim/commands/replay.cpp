@@ -129,9 +129,10 @@ int run_replay(const Tool& built_in, std::span<const std::string> arguments) {
         return refuse(tool, path + ": " + unknown_protocol(tool, kept->protocol));
     // A plain replay crashes in this process, for debuggers and sanitizers. A sanitizer exits
     // without a signal, though, and would leave no report or page.
-    if (is_crash(kept->outcome) && (flags.story || flags.json || !flags.html.empty()))
+    if (is_crash(kept->outcome) && (flags.story || flags.json || !flags.html.empty())) {
         return replay_case(
             {tool.program, {isolated(*protocol)}, tool.command_suffix}, flags, *kept);
+    }
     return reporting_crashes(tool, [&](const Tool& one) { return replay_case(one, flags, *kept); });
 }
 

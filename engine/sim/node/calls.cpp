@@ -20,9 +20,10 @@ void NodeBase::reply_with(const Request& request, std::any output) {
     detail::CallLog* calls = host_.world_.calls.get();
     if (calls == nullptr) return host_.misuse("reply_with() in the register workload: use reply()");
     const Call* call = calls->find(request.id);
-    if (call == nullptr)
+    if (call == nullptr) {
         return host_.misuse(
             "reply to request " + std::to_string(request.id) + ", which nobody sent");
+    }
     const auto answer = calls->answer(*call, std::move(output));
     if (!answer) return host_.misuse("the reply does not fit \"" + call->invocation.text + "\"");
     host_.effects_.emplace_back(*answer);

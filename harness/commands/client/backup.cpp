@@ -103,7 +103,7 @@ struct BackupCommand {
         if (info.possible_loss) {
             std::fputs(
                 "promtact backup: warning: the end of this node's log was damaged, so its last "
-                "writes may be missing; prefer the backup of another member\n",
+                "writes may be missing; compare with the backups of the other members\n",
                 stderr);
         }
         if (json) {
