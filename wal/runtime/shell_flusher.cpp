@@ -114,12 +114,17 @@ void Log::Flusher::turn(std::unique_lock<std::mutex>& lock) {
     core_->pump(now_ns(), gathers ? LogCore::Group::gather : LogCore::Group::commit);
     settle();
     const auto busy = [this] { return !calls_.empty() || mailbox_->in_flight() > 0; };
-    if (gathers || !busy()) {
+    // Syncs on this thread cannot overlap, so closing a frame between the write and the sync of the
+    // one before would only split the threads into two groups.
+    const bool committing = gathers && released_ == 0 && opened_.blocking != nullptr && busy() &&
+                            entries_.front().group != core_->group();
+    if (!committing && (gathers || !busy())) {
         gather(lock);
         core_->pump(now_ns());
         settle();
     }
-    if (mailbox_->take_requests(requests_) > 0 && gathers) committed_at_ns_ = now_ns();
+    if (mailbox_->take_requests(requests_) > 0 && gathers && !committing)
+        committed_at_ns_ = now_ns();
     if (busy()) {
         work(lock);
     } else if (started_ && !over()) { // before that, nobody could wake us
