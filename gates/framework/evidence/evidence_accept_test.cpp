@@ -183,6 +183,17 @@ TEST_F(EvidenceAccept, OnlyHeadlineResultsHavePictures) {
         AllOf(HasSubstr("### other: pass"), Not(HasSubstr("figures/other"))));
 }
 
+TEST_F(EvidenceAccept, OnlyANeutralHeadlineStandsBesideAFailure) {
+    record("full", Verdict::fail);
+    headline("all is well");
+    accept();
+    EXPECT_THAT(tree.read("README.md"), HasSubstr("| **fail**: the reason |"));
+    tree.write("results/headlines.json", R"({"schema": "promtact.headlines/1", "headlines": [
+        {"result": "good", "label": "Good", "text": "so fast", "neutral": true}]})");
+    accept();
+    EXPECT_THAT(tree.read("README.md"), HasSubstr("| **fail**: so fast |"));
+}
+
 TEST_F(EvidenceAccept, AHeadlineMustNameARecordedMeasurement) {
     record("full", Verdict::pass);
     accept();

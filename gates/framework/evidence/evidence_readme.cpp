@@ -35,9 +35,16 @@ std::optional<std::string> named_value(const StandingResult& result, const std::
     return std::nullopt;
 }
 
-// The text of a headline describes a pass, so any other verdict shows its reason instead.
+// The text of most headlines describes a pass, so any other verdict shows its reason instead.
 Result<std::string> headline_cell(const Evidence& evidence, const StandingResult& result) {
     if (result.latest().record().verdict == Verdict::pass) return headline_text(evidence, result);
+    const bool neutral = std::ranges::any_of(evidence.headlines, [&](const Headline& one) {
+        return one.result == result.record().id && one.neutral;
+    });
+    if (neutral && result.later == nullptr && result.record().verdict == Verdict::fail) {
+        if (const auto text = headline_text(evidence, result))
+            return standing_cell(result) + ": " + *text;
+    }
     return standing_cell(result) + ": " + standing_reason(result);
 }
 
@@ -83,7 +90,8 @@ Result<std::vector<Headline>> load_headlines(const std::filesystem::path& root) 
             headlines.push_back(
                 {.result = fields.require_string("result"),
                  .label = fields.require_string("label"),
-                 .text = fields.optional_string("text").value_or("")});
+                 .text = fields.optional_string("text").value_or(""),
+                 .neutral = fields.optional_bool("neutral").value_or(false)});
             fields.finish();
         }
     }

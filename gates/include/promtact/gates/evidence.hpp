@@ -42,7 +42,8 @@ struct HostScores {
 struct Headline {
     std::string result{}; // id of a gate or benchmark
     std::string label{};
-    std::string text{}; // {name}: a measurement, parameter or peer; empty: the result's summary
+    std::string text{};   // {name}: a measurement, parameter or peer; empty: the result's summary
+    bool neutral = false; // the text claims no pass, so it also describes a failure
 };
 
 struct Evidence {
