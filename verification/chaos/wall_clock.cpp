@@ -3,26 +3,10 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
-#include <csignal>
-#include <cstddef>
 #include <cstring>
-#include <ctime>
-#include <map>
 
-#include <elf.h>
-#include <sys/prctl.h>
-#include <sys/ptrace.h>
 #include <sys/socket.h>
-#include <sys/syscall.h>
 #include <sys/uio.h>
-#include <sys/user.h>
-#include <sys/wait.h>
-#include <unistd.h>
-
-#include <linux/audit.h>
-#include <linux/filter.h>
-#include <linux/futex.h>
-#include <linux/seccomp.h>
 
 #include <promtact/scenario/roles.hpp>
 
@@ -31,221 +15,8 @@
 namespace promtact::chaos {
 namespace {
 
-#if defined(__x86_64__)
-
-constexpr std::int64_t wall_second_ns = 1'000'000'000;
-
-constexpr sock_filter load_word(std::uint32_t offset) {
-    return {BPF_LD | BPF_W | BPF_ABS, 0, 0, offset};
-}
-
-constexpr sock_filter load_argument(std::uint32_t index, std::uint32_t half = 0) {
-    return load_word(std::uint32_t{offsetof(seccomp_data, args)} + 8 * index + 4 * half);
-}
-
-// Async-signal-safe. Returns 0 or an errno.
-int stop_at_wall_clock_calls() {
-    enum Line : std::uint8_t { reading = 8, sleeping = 12, waiting = 16, allow = 22, trace = 23 };
-    constexpr std::uint8_t next = 0;
-    // The jumps are written with line numbers, and made relative below.
-    const auto is = [](std::uint32_t value, std::uint8_t yes, std::uint8_t no) {
-        return sock_filter{BPF_JMP | BPF_JEQ | BPF_K, yes, no, value};
-    };
-    const auto has = [](std::uint32_t bit, std::uint8_t yes, std::uint8_t no) {
-        return sock_filter{BPF_JMP | BPF_JSET | BPF_K, yes, no, bit};
-    };
-    std::array<sock_filter, trace + 1> code{
-        load_word(offsetof(seccomp_data, arch)),
-        is(AUDIT_ARCH_X86_64, next, allow),
-        load_word(offsetof(seccomp_data, nr)),
-        is(SYS_gettimeofday, trace, next),
-        is(SYS_time, trace, next),
-        is(SYS_clock_gettime, reading, next),
-        is(SYS_clock_nanosleep, sleeping, next),
-        is(SYS_futex, waiting, allow),
-        load_argument(0), // reading
-        is(CLOCK_REALTIME, trace, next),
-        is(CLOCK_REALTIME_COARSE, trace, next),
-        is(CLOCK_TAI, trace, allow),
-        load_argument(0), // sleeping
-        is(CLOCK_REALTIME, next, allow),
-        load_argument(1),
-        has(TIMER_ABSTIME, trace, allow),
-        load_argument(1), // waiting, if there is a deadline
-        has(FUTEX_CLOCK_REALTIME, next, allow),
-        load_argument(3),
-        is(0, next, trace),
-        load_argument(3, 1),
-        is(0, allow, trace),
-        sock_filter{BPF_RET | BPF_K, 0, 0, SECCOMP_RET_ALLOW},
-        sock_filter{BPF_RET | BPF_K, 0, 0, SECCOMP_RET_TRACE}};
-    int following = 0;
-    for (sock_filter& line : code) {
-        ++following;
-        if (line.jt != next) line.jt = static_cast<std::uint8_t>(line.jt - following);
-        if (line.jf != next) line.jf = static_cast<std::uint8_t>(line.jf - following);
-    }
-    const sock_fprog filter{code.size(), code.data()};
-    return ::prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &filter) == 0 ? 0 : errno;
-}
-
-template <class T>
-bool read_from(pid_t thread, std::uint64_t address, T& value) {
-    const iovec ours{&value, sizeof value};
-    const iovec theirs{reinterpret_cast<void*>(address), sizeof value};
-    return ::process_vm_readv(thread, &ours, 1, &theirs, 1, 0) == sizeof value;
-}
-
-template <class T>
-bool write_to(pid_t thread, std::uint64_t address, T value) {
-    const iovec ours{&value, sizeof value};
-    const iovec theirs{reinterpret_cast<void*>(address), sizeof value};
-    return ::process_vm_writev(thread, &ours, 1, &theirs, 1, 0) == sizeof value;
-}
-
-// Never before 1970, and without overflow for a deadline that means "never".
-timespec shifted(timespec time, std::int64_t ns) {
-    if (time.tv_sec > INT64_MAX / 2) return time;
-    const std::int64_t fraction = time.tv_nsec + ns % wall_second_ns + wall_second_ns;
-    const std::int64_t seconds = time.tv_sec + ns / wall_second_ns + fraction / wall_second_ns - 1;
-    return seconds < 0 ? timespec{} : timespec{seconds, fraction % wall_second_ns};
-}
-
-// Serves every thread of one sandbox. ptrace ties it to the thread that has called attach().
-class ClockTracer {
-  public:
-    explicit ClockTracer(WallClock::State& state) : state_(state) {}
-
-    static int attach(pid_t program) {
-        constexpr long options = PTRACE_O_TRACESECCOMP | PTRACE_O_TRACEEXEC | PTRACE_O_TRACEFORK |
-                                 PTRACE_O_TRACEVFORK | PTRACE_O_TRACECLONE | PTRACE_O_TRACESYSGOOD |
-                                 PTRACE_O_EXITKILL;
-        return ::ptrace(PTRACE_SEIZE, program, nullptr, options) == 0 ? 0 : errno;
-    }
-
-    // Until the last of them has exited.
-    void serve() {
-        for (;;) {
-            int status = 0;
-            const pid_t thread = ::waitpid(-1, &status, __WALL | __WNOTHREAD);
-            if (thread < 0 && errno != EINTR) return;
-            if (thread < 0) continue;
-            if (WIFSTOPPED(status)) {
-                resume(thread, WSTOPSIG(status), status >> 16);
-            } else {
-                replaced_.erase(thread);
-            }
-        }
-    }
-
-  private:
-    using Registers = user_regs_struct;
-
-    void resume(pid_t thread, int signal, int event) {
-        const bool call_ended = signal == (SIGTRAP | 0x80);
-        if (event == PTRACE_EVENT_STOP && signal != SIGTRAP) { // paused, until SIGCONT
-            ::ptrace(PTRACE_LISTEN, thread, nullptr, nullptr);
-            return;
-        }
-        Registers registers{};
-        const bool ours = call_ended || event == PTRACE_EVENT_EXEC || event == PTRACE_EVENT_SECCOMP;
-        if (ours && ::ptrace(PTRACE_GETREGS, thread, nullptr, &registers) != 0) return; // killed
-        if (event == PTRACE_EVENT_EXEC) {
-            replaced_.erase(thread);
-            if (!hide_vdso(thread, registers)) note_miss(thread);
-        } else if (ours) {
-            call_ended ? restore_deadline(thread, registers) : intercept(thread, registers);
-            ::ptrace(PTRACE_SETREGS, thread, nullptr, &registers);
-        }
-        const long delivered = ours || event != 0 ? 0 : signal;
-        const auto request = replaced_.contains(thread) ? PTRACE_SYSCALL : PTRACE_CONT;
-        ::ptrace(request, thread, nullptr, delivered);
-    }
-
-    // A thread that a fault has just killed has missed nothing.
-    void note_miss(pid_t thread) {
-        Registers unused{};
-        if (::ptrace(PTRACE_GETREGS, thread, nullptr, &unused) == 0) state_.missed = true;
-    }
-
-    // The stack has argc, the arguments, the environment and the auxiliary vector.
-    static bool hide_vdso(pid_t thread, const Registers& registers) {
-        constexpr std::uint64_t code_segment_64 = 0x33;
-        std::uint64_t word = 0;
-        if (registers.cs != code_segment_64 || !read_from(thread, registers.rsp, word))
-            return false;
-        std::uint64_t at = registers.rsp + 8 * (word + 2);
-        for (word = 1; word != 0; at += 8)
-            if (!read_from(thread, at, word)) return false;
-        for (Elf64_auxv_t entry{}; read_from(thread, at, entry); at += sizeof entry) {
-            if (entry.a_type == AT_NULL) return true;
-            if (entry.a_type != AT_SYSINFO_EHDR) continue;
-            // Without its ELF header it is also useless to those who look in /proc/self/auxv.
-            ::ptrace(PTRACE_POKEDATA, thread, entry.a_un.a_val, nullptr);
-            return write_to(thread, at, Elf64_auxv_t{AT_IGNORE, {0}});
-        }
-        return false;
-    }
-
-    void intercept(pid_t thread, Registers& registers) {
-        const std::uint64_t call = registers.orig_rax;
-        if (call == SYS_futex || call == SYS_clock_nanosleep)
-            return translate_deadline(thread, registers);
-        ++state_.reads; // first, so that a read that is counted after a jump has seen it
-        timespec now{};
-        const auto clock = static_cast<clockid_t>(registers.rdi);
-        ::clock_gettime(call == SYS_clock_gettime ? clock : CLOCK_REALTIME, &now);
-        now = shifted(now, state_.offset_ns);
-        const auto fill = [thread](std::uint64_t address, auto value) {
-            return address == 0 || write_to(thread, address, value);
-        };
-        bool written = false;
-        if (call == SYS_clock_gettime) {
-            written = write_to(thread, registers.rsi, now);
-        } else if (call == SYS_time) {
-            written = fill(registers.rdi, now.tv_sec);
-        } else {
-            written = fill(registers.rdi, timeval{now.tv_sec, now.tv_nsec / 1000}) &&
-                      fill(registers.rsi, std::array<int, 2>{}); // the time zone
-        }
-        const std::int64_t result = call == SYS_time ? now.tv_sec : 0;
-        registers.rax = static_cast<std::uint64_t>(written ? result : -EFAULT);
-        registers.orig_rax = UINT64_MAX; // the kernel skips the call
-    }
-
-    static auto& deadline_of(Registers& registers) {
-        return registers.orig_rax == SYS_futex ? registers.r10 : registers.rdx;
-    }
-
-    // The kernel compares a deadline with the host's clock. Untranslated, a timed wait on a
-    // condition variable would last as much longer or shorter as the clock is off.
-    void translate_deadline(pid_t thread, Registers& registers) {
-        const int operation = static_cast<int>(registers.rsi) & FUTEX_CMD_MASK;
-        if (registers.orig_rax == SYS_futex && operation == FUTEX_WAIT) return; // it is relative
-        auto& address = deadline_of(registers);
-        timespec deadline{};
-        if (!read_from(thread, address, deadline) || deadline.tv_sec < 0 || deadline.tv_nsec < 0 ||
-            deadline.tv_nsec >= wall_second_ns) {
-            return; // the kernel refuses it
-        }
-        constexpr std::uint64_t red_zone = 128;
-        const std::uint64_t copy = registers.rsp - red_zone - sizeof deadline;
-        if (!write_to(thread, copy, shifted(deadline, -state_.offset_ns))) return note_miss(thread);
-        replaced_[thread] = address;
-        address = copy;
-    }
-
-    void restore_deadline(pid_t thread, Registers& registers) {
-        if (const auto original = replaced_.extract(thread))
-            deadline_of(registers) = original.mapped();
-    }
-
-    WallClock::State& state_;
-    std::map<pid_t, std::uint64_t> replaced_{}; // by thread in a wait: where its own deadline is
-};
-
 // The program asks to be traced with one byte, to which the kernel adds its pid as we see it.
-void trace_requester(int channel, WallClock::State& state) {
+void trace_requester(int channel, process::TracedClock& state) {
     char byte = 0;
     iovec data{&byte, 1};
     alignas(cmsghdr) std::array<char, CMSG_SPACE(sizeof(ucred))> control{};
@@ -256,9 +27,9 @@ void trace_requester(int channel, WallClock::State& state) {
     if (got != 1 || message.msg_controllen < CMSG_LEN(sizeof(ucred))) return;
     ucred sender{};
     std::memcpy(&sender, control.data() + CMSG_LEN(0), sizeof sender);
-    const int error = ClockTracer::attach(sender.pid);
+    const int error = process::attach_clock_tracer(sender.pid);
     ::send(channel, &error, sizeof error, MSG_NOSIGNAL);
-    if (error == 0) ClockTracer(state).serve();
+    if (error == 0) process::serve_clock_calls(state);
 }
 
 // Async-signal-safe. Returns 0 or an errno.
@@ -266,18 +37,8 @@ int request_tracing(int channel) {
     int error = EPIPE;
     if (::send(channel, "", 1, MSG_NOSIGNAL) != 1 || ::recv(channel, &error, sizeof error, 0) < 0)
         return errno;
-    return error != 0 ? error : stop_at_wall_clock_calls();
+    return error != 0 ? error : process::stop_at_clock_calls(process::Clocks::wall);
 }
-
-#else
-
-void trace_requester(int, WallClock::State&) {}
-
-int request_tracing(int) {
-    return ENOSYS;
-}
-
-#endif
 
 } // namespace
 

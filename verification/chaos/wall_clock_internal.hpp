@@ -1,10 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// A wall clock of its own for each node. Time namespaces do not cover CLOCK_REALTIME, and a
-// preloaded library misses static and Go programs. So the node's processes start without the vDSO,
-// a seccomp filter stops the system calls that involve the wall clock, and a tracer thread answers
-// them.
+// A wall clock of its own for each node, which a tracer thread answers.
 #pragma once
 
 #include <atomic>
@@ -12,6 +9,7 @@
 #include <list>
 #include <thread>
 
+#include <promtact/base/clock_tracer.hpp>
 #include <promtact/chaos/plan.hpp>
 #include <promtact/chaos/sandbox.hpp>
 
@@ -27,13 +25,6 @@ Result<void> check_clock_support(const Plan& plan, const netns::Namespace& where
 /// Lifetime: every sandbox that it has started must have been killed before it is destroyed.
 class WallClock {
   public:
-    /// What the tracers share with the owner.
-    struct State {
-        std::atomic<std::int64_t> offset_ns = 0;
-        std::atomic<std::uint64_t> reads = 0;
-        std::atomic<bool> missed = false;
-    };
-
     WallClock() = default;
     WallClock(const WallClock&) = delete;
     WallClock& operator=(const WallClock&) = delete;
@@ -55,7 +46,7 @@ class WallClock {
         std::atomic<bool> done = false;
         std::thread thread{};
     };
-    State state_{};
+    process::TracedClock state_{};
     std::list<Tracer> tracers_{}; // one for each sandbox
 };
 

@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// Shifts the clocks of an unmodified program and its descendants. Time namespaces do not cover
+// CLOCK_REALTIME, and a preloaded library misses static and Go programs. So the processes start
+// without the vDSO, a seccomp filter stops the system calls that involve a clock, and a tracer
+// answers them. Functions that return an int give 0 or an errno, which is ENOSYS unless the
+// architecture is x86-64.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+
+namespace promtact::process {
+
+/// What a tracer shares with the owner of the clock. It may lie in shared memory.
+struct TracedClock {
+    std::atomic<std::int64_t> offset_ns = 0;
+    std::atomic<std::uint64_t> reads = 0;
+    std::atomic<bool> missed = false; // a process may have used the host's clock, as 32-bit ones do
+};
+
+/// Which clocks are shifted. With `all`, those of CPU time count the tracer's and not the caller's.
+enum class Clocks : std::uint8_t { wall, all };
+
+/// Makes the calling thread the tracer of a process that has yet to execute the program.
+int attach_clock_tracer(int pid);
+/// For that process to call once it is traced. Async-signal-safe.
+/// Requires: CAP_SYS_ADMIN or PR_SET_NO_NEW_PRIVS
+int stop_at_clock_calls(Clocks clocks);
+/// Answers the calls of what this thread traces, until the last of it has exited.
+void serve_clock_calls(TracedClock& clock);
+
+/// All of the above for Options::before_exec, with all clocks and without privileges. The started
+/// Process becomes the tracer, and the program its child. The tracer exits with the program's
+/// status, and kills the program on SIGTERM.
+/// Requires: the clock is in shared memory, and the caller of Process::start() has no other threads
+int fork_under_clock_tracer(TracedClock& clock);
+
+} // namespace promtact::process
