@@ -61,6 +61,9 @@ constexpr std::array known{
         "there is no Rust adapter: implement the C++ interfaces of promtact::engine"},
     EnvVariable{
         "PROMTACT_SEEDS", EnvStatus::ignored, "use PROMTACT_RAFT_SEEDS or `promtact seeds`"},
+    EnvVariable{
+        "PROMTACT_SKIP_CLOCK_CHECK", EnvStatus::read,
+        "1: a node program may pass without the check for timeouts on the host's clock"},
     EnvVariable{"PROMTACT_TEST_DATA", EnvStatus::reserved, "folder of public data for the tests"},
     EnvVariable{"PROMTACT_TOKEN", EnvStatus::read, "token of gates listen, --peer and plug-pull"},
     EnvVariable{

@@ -78,7 +78,7 @@ endif()
 promtact_test(sim_program FILES program/wire_test.cpp DEPENDS promtact::sim_main)
 promtact_fuzz(sim program/answer_fuzz.cpp DEPENDS promtact::sim_main)
 if(PROMTACT_TOOLS AND NOT PROMTACT_SANITIZE)
-  foreach(suite IN ITEMS Page Commands Errors Determinism Features)
+  foreach(suite IN ITEMS Page Commands Errors Determinism HostClocks Features)
     promtact_script_test(NodeProgram.${suite} LABELS unit script sim
       COMMAND python3 engine/sim/program/program_test.py "$<TARGET_FILE:promtact>" ${suite})
   endforeach()

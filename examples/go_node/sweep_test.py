@@ -3,6 +3,7 @@
 """The Go example of docs/NODE_PROTOCOL.md. Usage: sweep_test.py PROMTACT; skipped without Go."""
 import os
 import pathlib
+import platform
 import shutil
 import subprocess
 import sys
@@ -15,6 +16,9 @@ SWEEP = (PROMTACT, "sweep", "-c", "scenario.json", "--jobs", "1", "--seeds", "5"
 if not (shutil.which("go") and shutil.which("gofmt")):
     print("skipped: no Go (apt-get install golang-go)")
     sys.exit(77)
+SHIFTS_CLOCKS = platform.machine() == "x86_64"
+if not SHIFTS_CLOCKS:
+    os.environ["PROMTACT_SKIP_CLOCK_CHECK"] = "1"
 
 
 class GoNode(unittest.TestCase):
@@ -42,6 +46,23 @@ class GoNode(unittest.TestCase):
 
     def test_it_passes_under_faults(self) -> None:
         self.output(0, *SWEEP, "--faults", "3", "--", "./caspaxos")
+
+    @unittest.skipUnless(SHIFTS_CLOCKS, "needs x86-64")
+    def test_its_bug_behind_a_timeout_on_the_hosts_clock_does_not_pass(self) -> None:
+        source = (HERE / "protocol.go").read_text()
+        for old, new in (
+                ('\t"os"\n', '\t"os"\n\t"time"\n'),
+                ("\tvar n *node\n", "\tvar n *node\n\tvar began time.Time\n"),
+                ("n = start(e, *retryChanges)", "n, began = start(e, *retryChanges), time.Now()"),
+                ("n.onTimer()", "n.retryChanges = time.Since(began) > time.Hour; n.onTimer()")):
+            self.assertIn(old, source)
+            source = source.replace(old, new)
+        folder = pathlib.Path(self.folder.name, "late")
+        folder.mkdir()
+        (folder / "protocol.go").write_text(source)
+        shutil.copy(HERE / "node.go", folder)
+        self.output(0, "go", "build", "-o", "late/caspaxos", "./late")
+        self.assertIn("the host's clock jumped", self.output(1, *SWEEP, "--", "late/caspaxos"))
 
     def test_its_bug_is_found_and_shrunk_to_a_case_that_the_fix_passes(self) -> None:
         buggy = ("--", "./caspaxos", "-retry-changes")

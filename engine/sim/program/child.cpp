@@ -7,10 +7,12 @@
 #include <cstdlib>
 #include <cstring>
 #include <ctime>
+#include <memory>
 #include <utility>
 
 #include <fcntl.h>
 #include <poll.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 #include <fmt/format.h>
@@ -70,12 +72,19 @@ Child::Child(std::uint64_t seconds) : owner_(::getpid()), limit_(seconds) {
 
 Child::~Child() {
     end();
+    if (clock_ != nullptr) ::munmap(clock_, sizeof *clock_);
     std::erase(all_children(), this);
 }
 
 Result<std::unique_ptr<Child>>
-Child::start(const std::vector<std::string>& argv, std::uint64_t seconds) {
+Child::start(const std::vector<std::string>& argv, std::uint64_t seconds, ClockKind clocks) {
     auto child = std::make_unique<Child>(seconds);
+    if (clocks == ClockKind::shifted) {
+        void* shared = ::mmap(
+            nullptr, sizeof *clock_, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+        if (shared == MAP_FAILED) return Error::from_errno(errno, "map a clock");
+        child->clock_ = std::construct_at(static_cast<process::TracedClock*>(shared));
+    }
     UniqueFd output;
     UniqueFd errors;
     PROMTACT_TRY(open_pipe(child->input_reader_, child->input_));
@@ -88,8 +97,9 @@ Child::start(const std::vector<std::string>& argv, std::uint64_t seconds) {
     const int lifeline = child->lifeline_reader_.get();
     process::Options options{
         .argv = argv, .out = output.get(), .err = errors.get(), .keep = {lifeline}};
-    options.before_exec = [input, lifeline] {
-        return ::dup2(input, STDIN_FILENO) >= 0 && kill_on_hangup(lifeline, ::getpid()) ? 0 : errno;
+    options.before_exec = [input, lifeline, clock = child->clock_] {
+        if (::dup2(input, STDIN_FILENO) < 0 || !kill_on_hangup(lifeline, ::getpid())) return errno;
+        return clock == nullptr ? 0 : process::fork_under_clock_tracer(*clock);
     };
     // Otherwise each Python process iterates over a set of strings in its own order.
     if (std::getenv("PYTHONHASHSEED") == nullptr) options.environment = {"PYTHONHASHSEED=0"};
@@ -105,6 +115,8 @@ bool Child::usable() const {
 void Child::end() {
     const OwnClockReads own;
     if (process_ && !usable()) process_->release();
+    // The tracer then reaps the program, which would otherwise be left to init.
+    if (usable() && clock_ != nullptr) process_->terminate(last_words_time);
     process_.reset();
     lifeline_.reset();
 }

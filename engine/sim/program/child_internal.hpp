@@ -12,11 +12,15 @@
 #include <string_view>
 #include <vector>
 
+#include <promtact/base/clock_tracer.hpp>
 #include <promtact/base/process.hpp>
 #include <promtact/base/result.hpp>
 #include <promtact/base/unique_fd.hpp>
 
 namespace promtact::sim::program {
+
+/// A process with `shifted` clocks runs under a tracer, which makes each read of a clock slow.
+enum class ClockKind : std::uint8_t { host, shifted };
 
 /// Belongs to the process that started it: after a fork the copy can only be destroyed. Its whole
 /// process group is killed when it is destroyed, or when its owner ends in any way. Main thread.
@@ -30,7 +34,7 @@ class Child {
 
     /// seconds: how long it may take over one line; 0: no limit. Errors: of Process::start()
     static Result<std::unique_ptr<Child>>
-    start(const std::vector<std::string>& argv, std::uint64_t seconds);
+    start(const std::vector<std::string>& argv, std::uint64_t seconds, ClockKind clocks);
     explicit Child(std::uint64_t seconds);
     Child(const Child&) = delete;
     Child& operator=(const Child&) = delete;
@@ -43,6 +47,8 @@ class Child {
     /// What it wrote to stderr since the last call of ask() began; at most the last 64 KiB.
     [[nodiscard]] const std::string& errors() const { return errors_; }
     [[nodiscard]] bool usable() const;
+    /// Null unless its clocks are shifted.
+    [[nodiscard]] process::TracedClock* clock() { return clock_; }
 
   private:
     friend void end_children();
@@ -57,6 +63,7 @@ class Child {
 
     int owner_;
     std::chrono::seconds limit_;
+    process::TracedClock* clock_ = nullptr; // a mapping that is shared with the tracer
     std::optional<process::Process> process_{};
     UniqueFd input_{};
     UniqueFd input_reader_{}; // held, so that writing to a dead program raises no SIGPIPE

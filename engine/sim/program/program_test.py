@@ -1,11 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
 """Node programs under the real commands. Usage: program_test.py PROMTACT [TEST...]"""
+import ctypes
 import json
 import os
 import pathlib
+import platform
 import re
 import signal
+import struct
 import subprocess
 import sys
 import tempfile
@@ -15,6 +18,9 @@ import unittest
 
 PAGE = (pathlib.Path(__file__).resolve().parents[3] / "docs/NODE_PROTOCOL.md").read_text()
 PROMTACT = pathlib.Path(sys.argv.pop(1)).resolve()
+SHIFTS_CLOCKS = platform.machine() == "x86_64"
+if not SHIFTS_CLOCKS:
+    os.environ["PROMTACT_SKIP_CLOCK_CHECK"] = "1"
 NODE = "-- python3 -S node.py"
 RING = """
 def on_start(self):
@@ -37,9 +43,9 @@ class Project(unittest.TestCase):
         os.symlink(sys.executable, "bin/python3")
         self.environment = {**os.environ, "PATH": f"{folder.name}/bin:{os.environ['PATH']}"}
 
-    def shell(self, command, code=0):
+    def shell(self, command, code=0, **options):
         done = subprocess.run(command, shell=True, text=True, env=self.environment,
-                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, **options)
         self.assertEqual(done.returncode, code, f"{command}\n{done.stdout}")
         return done.stdout
 
@@ -258,6 +264,92 @@ class Determinism(Project):
                 self.node(node % values, top="KEPT = {}", nodes=1, steps=40, faults=self.RESTART,
                           workload={"clients": 2, "keys": 4, "compareAndSets": 0})
                 self.expect(self.sweep(1), "is not deterministic")
+
+
+@unittest.skipUnless(SHIFTS_CLOCKS, "needs x86-64")
+class HostClocks(Project):
+    """Programs without the helper, whose check fails once a timeout has expired."""
+    FOUND = ("verdict   error", "node 1 is not deterministic", "the host's clock jumped forward")
+    C_NODE = r"""
+        #include <stdio.h>
+        #include <stdlib.h>
+        #include <time.h>
+        int main(int argc, char** argv) {
+            char line[999];
+            struct timespec start, now;
+            for (int seq; fgets(line, sizeof line, stdin); fflush(stdout)) {
+                if (sscanf(line, "{\"seq\":%d", &seq) != 1) {
+                    puts("{\"name\":\"n\"}");
+                    continue;
+                }
+                clock_gettime(atoi(argv[1]), &now);
+                if (seq == 1) start = now;
+                printf("{\"seq\":%d,\"effects\":[{\"do\":\"set_timer\",\"timer\":1,\"ticks\":1},"
+                       "{\"do\":\"check\",\"property\":\"p\",\"holds\":%s}]}\n",
+                       seq, now.tv_sec - start.tv_sec < 86400 ? "true" : "false");
+            }
+        }"""
+
+    def script(self, holds, steps=5):
+        pathlib.Path("s.json").write_text(json.dumps({"seed": 1, "nodes": 2, "steps": steps}))
+        pathlib.Path("node.py").write_text(textwrap.dedent(f"""
+            import json, sys, threading, time
+            for line in sys.stdin:
+                event = json.loads(line)
+                answer = dict(name="n")
+                if event["event"] == "start":
+                    start = time.time()
+                if event["event"] != "hello":
+                    answer = dict(seq=event["seq"], effects=[
+                        dict(do="set_timer", timer=1, ticks=1),
+                        dict(do="check", property="p", holds={holds})])
+                print(json.dumps(answer), flush=True)"""))
+
+    def test_a_timeout_is_found_on_each_clock_of_a_static_program(self):
+        self.script("True")
+        pathlib.Path("node.c").write_text(self.C_NODE)
+        self.shell("cc -static -o node node.c")
+        for clock in (time.CLOCK_REALTIME, time.CLOCK_MONOTONIC, time.CLOCK_BOOTTIME,
+                      time.CLOCK_MONOTONIC_RAW, time.CLOCK_PROCESS_CPUTIME_ID):
+            with self.subTest(clock):
+                self.expect(self.shell(f"promtact simulate -c s.json -- ./node {clock}", 1),
+                            *self.FOUND)
+
+    def test_a_timeout_is_found_behind_a_wrapper_and_by_the_printed_command(self):
+        self.script("time.time() - start < 3600")
+        output = self.shell("promtact sweep -c s.json --jobs 1 --seeds 1 --twin-every 0 "
+                            "-- sh -c 'python3 -S node.py; exit'", 1)
+        self.expect(output, *self.FOUND, '"holds": false', "not shrunk")
+        self.expect(self.shell(self.printed("again", output), 1), *self.FOUND)
+
+    def test_a_timeout_late_in_a_run_is_found(self):
+        self.script("event['seq'] < 1100 or time.time() - start < 3600", steps=1200)
+        for flags in ("", "--fresh-processes"):
+            self.expect(self.simulate(1, flags), "the host's clock jumped forward")
+
+    def test_time_stamps_in_logs_and_timed_waits_pass(self):
+        self.script("not (print(time.time(), time.monotonic(), file=sys.stderr) or "
+                    "time.sleep(0.001) or threading.Event().wait(0.001))")
+        self.assertNotIn("unchecked", self.sweep(0, seeds=2))
+
+    def test_a_host_without_ptrace_gives_no_pass_unless_the_check_is_waived(self):
+        def deny_ptrace():
+            # Classic BPF: load the number of the call; if it is ptrace, EPERM; otherwise allow.
+            code = ctypes.create_string_buffer(struct.pack(
+                "HBBI" * 4, 0x20, 0, 0, 0, 0x15, 0, 1, 101, 6, 0, 0, 0x50001, 6, 0, 0, 0x7fff0000))
+            prctl, word = ctypes.CDLL(None).prctl, ctypes.c_ulong
+            assert prctl(38, word(1), word(0), word(0), word(0)) == 0  # PR_SET_NO_NEW_PRIVS
+            assert prctl(22, word(2), struct.pack("HP", 4, ctypes.addressof(code))) == 0  # seccomp
+
+        self.script("True")
+        for command in ("simulate", "sweep --jobs 1 --seeds 2"):
+            output = self.shell(f"promtact {command} -c s.json {NODE}", 1, preexec_fn=deny_ptrace)
+            self.expect(output, "vacuous", "timeout on the host's clock", "SKIP_CLOCK_CHECK=1")
+        command = f"promtact simulate -c s.json {NODE}"
+        self.expect(self.shell(f"PROMTACT_SKIP_CLOCK_CHECK=1 {command}", preexec_fn=deny_ptrace),
+                    "verdict   pass", "unchecked", "timeout on the host's clock")
+        self.script("False")
+        self.expect(self.shell(command, 1, preexec_fn=deny_ptrace), "verdict   fail")
 
 
 class Features(Project):

@@ -9,6 +9,8 @@
 
 #include <fmt/format.h>
 
+#include <promtact/base/env.hpp>
+
 #include "run_internal.hpp"
 
 namespace promtact::sim::program {
@@ -43,6 +45,13 @@ class ProgramSession final : public Session {
             const auto claims = run_.claims.find(name);
             one.evaluations = claims == run_.claims.end() ? 0 : claims->second;
             if (one.evaluations == 0) one.unchecked = R"(no node had an "agree" effect for it)";
+        }
+        if (!program_->clocks_unchecked.empty()) {
+            all.push_back(
+                {.name = std::string(failure_property),
+                 .unchecked =
+                     "it may have a timeout on the host's clock: " + program_->clocks_unchecked,
+                 .required = !program_->clock_check_waived});
         }
         return all;
     }
@@ -100,13 +109,31 @@ void allow_many_descriptors() {
     static_cast<void>(::setrlimit(RLIMIT_NOFILE, &limit));
 }
 
+/// Greets the program, and finds out whether audits can shift its clocks.
+Result<void> try_program(Program& program) {
+    program.clock_check_waived = environment_value("PROMTACT_SKIP_CLOCK_CHECK") == "1";
+    if (program.clock_check_waived) {
+        program.clocks_unchecked = "PROMTACT_SKIP_CLOCK_CHECK is set";
+    } else {
+        const auto child = start_process(program, ClockKind::shifted);
+        if (child && !(*child)->clock()->missed) return {};
+        const std::string cause = child ? "it is a 32-bit program" : child.error().context;
+        program.clocks_unchecked = fmt::format(
+            "the check for that needs x86-64, ptrace and seccomp, and under it {}; set "
+            "PROMTACT_SKIP_CLOCK_CHECK=1 to pass without it",
+            cause.substr(0, cause.find('\n')));
+    }
+    if (const auto child = start_process(program); !child) return child.error();
+    return {};
+}
+
 } // namespace
 
 Result<Protocol> protocol_of(const Options& options) {
     allow_many_descriptors();
     const auto program = std::make_shared<Program>(); // shared by the protocol and its sessions
     program->options = options;
-    if (const auto child = start_process(*program); !child) return child.error();
+    PROMTACT_TRY(try_program(*program));
     const Protocol nodes = node_protocol_of(program);
     Protocol protocol = nodes;
     protocol.start = [program, nodes](const Case& run) -> std::unique_ptr<Session> {

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
+#include <chrono>
+#include <cstdint>
 #include <cstdio>
 #include <utility>
 
@@ -23,10 +25,15 @@ using ReplyKind = Child::Reply::Kind;
 /// Processes of crashed nodes that a run keeps for the next one. Any more are ended.
 constexpr std::size_t spare_processes_max = 32;
 constexpr std::size_t transcript_bytes_max = std::size_t{256} << 20;
-/// A new process has no past that could falsify its run, so its audit is only an early warning.
+/// A new process has no past that could falsify its run, so the search for leaks is only an
+/// early warning there.
 constexpr std::size_t new_process_events_audited = 1000;
 constexpr std::uint64_t events_per_process_start = 1000; // at about the same cost
 constexpr std::uint64_t audit_share = 8;                 // audits cost 1/8 of the runs
+/// Longer than a day, and no multiple of a unit in which a program may round the time.
+constexpr std::chrono::milliseconds clock_jump_max{90'061'001};
+/// The jumps of a long run are shorter, which keeps dates and counts of nanoseconds in range.
+constexpr std::chrono::milliseconds clock_jumps_sum_max = std::chrono::years(8);
 
 std::string excerpt(std::string_view text, std::size_t from = 0) {
     constexpr std::size_t most = 300;
@@ -104,9 +111,20 @@ bad_answer_text(const Incarnation::Exchange& exchange, const std::string& proble
         excerpt(exchange.event), excerpt(exchange.reply.text), stderr_text(child.errors()));
 }
 
-/// Repeats the transcript. where: the kinds of the two processes
-std::optional<Failure> compare(const Incarnation& one, Child& other, std::string_view where) {
-    for (const Incarnation::Exchange& first : one.transcript) {
+struct Repeat {
+    std::string_view where{};        // how the two processes differ
+    std::chrono::nanoseconds jump{}; // before each event, of clocks that are shifted
+    std::size_t events_max = SIZE_MAX;
+};
+
+std::optional<Failure> compare(const Incarnation& one, Child& other, const Repeat& repeat) {
+    const std::string_view hint =
+        other.clock() != nullptr
+            ? R"(a timeout on the host's clock never expires in a run; use "now" and "set_timer")"
+            : R"(reset all state at "start"; use no clock, unseeded randomness or real files)";
+    for (std::size_t i = 0; i < std::min(one.transcript.size(), repeat.events_max); ++i) {
+        const Incarnation::Exchange& first = one.transcript[i];
+        if (other.clock() != nullptr) other.clock()->offset_ns += repeat.jump.count();
         const Child::Reply second = other.ask(first.event);
         StepWatch::note();
         if (second.kind == first.reply.kind && second.text == first.reply.text) continue;
@@ -119,10 +137,10 @@ std::optional<Failure> compare(const Incarnation& one, Child& other, std::string
             .text = fmt::format(
                 "node {} is not deterministic: it answered the same events differently {}\n"
                 "  event:  {}\n  first:  {}\n  second: {}\n"
-                "  hint:   reset all state at \"start\"; use no clock, unseeded randomness or real "
-                "files{}",
-                one.node.value(), where, excerpt(first.event), excerpt(first.reply.text, from),
-                excerpt(second.text, from), stderr_text(other.errors()))};
+                "  hint:   {}{}",
+                one.node.value(), repeat.where, excerpt(first.event),
+                excerpt(first.reply.text, from), excerpt(second.text, from), hint,
+                stderr_text(other.errors()))};
     }
     return std::nullopt;
 }
@@ -135,12 +153,12 @@ Failure not_started(NodeId node, const Error& error) {
 
 } // namespace
 
-Result<std::unique_ptr<Child>> start_process(Program& program) {
+Result<std::unique_ptr<Child>> start_process(Program& program, ClockKind clocks) {
     const auto failed = [&program](const std::string& text) {
         const std::string command = strings::joined(program.options.argv, " ");
         return Error{Errc::invalid_argument, 0, harness::shown(command) + " " + text};
     };
-    auto child = Child::start(program.options.argv, program.options.event_seconds);
+    auto child = Child::start(program.options.argv, program.options.event_seconds, clocks);
     if (!child) return failed("cannot be run: " + describe(child.error()));
     const Incarnation::Exchange greeting{std::string(hello_event), (*child)->ask(hello_event)};
     StepWatch::note();
@@ -200,7 +218,7 @@ void Run::record(Incarnation& one) {
         }
     }
     if (transcript_bytes_ > transcript_bytes_max) return;
-    if (!one.reused && one.events > new_process_events_audited) return;
+    ++transcript_events_;
     transcript_bytes_ += sizeof one.last + one.last.event.size() + one.last.reply.text.size();
     one.transcript.push_back(one.last);
 }
@@ -246,22 +264,43 @@ bool Run::is_audit_due(bool failed) {
     return due;
 }
 
-std::optional<Failure> Run::audit(std::size_t index) {
+/// Starts the process unless `child` has one. Only a difference is examined with the host's clocks.
+std::optional<Failure>
+Run::audit_in_new_process(const Incarnation& one, std::unique_ptr<Child>& child) {
+    std::optional<Failure> shifted;
+    if (program_.clocks_unchecked.empty()) {
+        if (!child) {
+            auto started = start_process(program_, ClockKind::shifted);
+            if (!started) return not_started(one.node, started.error());
+            child = *std::move(started);
+        }
+        const auto jump = std::min(clock_jump_max, clock_jumps_sum_max / transcript_events_);
+        shifted = compare(one, *child, {"when the host's clock jumped forward between them", jump});
+        if (!shifted) return std::nullopt;
+    }
+    const auto plain = start_process(program_);
+    if (!plain) return not_started(one.node, plain.error());
+    std::optional<Failure> found = compare(
+        one, **plain, {one.reused ? "in a reused and in a new process" : "in two new processes"});
+    return found ? found : shifted;
+}
+
+std::optional<Failure> Run::audit(std::size_t index, std::unique_ptr<Child>& spare) {
     const Incarnation& one = incarnations_[index];
     if (one.transcript.empty()) return std::nullopt;
     if (one.reused || program_.options.fresh_processes) {
-        const auto child = start_process(program_);
-        if (!child) return not_started(one.node, child.error());
-        return compare(
-            one, **child, one.reused ? "in a reused and in a new process" : "in two new processes");
+        std::unique_ptr<Child> own;
+        return audit_in_new_process(one, own);
     }
     // Its own process shows what it left behind, and another what differs between processes.
     for (const std::size_t other : {index, (index + 1) % incarnations_.size()}) {
         Child* child = incarnations_[other].child.get();
         if (child == nullptr || !child->usable()) continue;
-        if (auto found = compare(one, *child, "in a new and in a reused process")) return found;
+        const Repeat repeat{
+            .where = "in a new and in a reused process", .events_max = new_process_events_audited};
+        if (auto found = compare(one, *child, repeat)) return found;
     }
-    return std::nullopt;
+    return program_.clocks_unchecked.empty() ? audit_in_new_process(one, spare) : std::nullopt;
 }
 
 void Run::finish(bool violated) {
@@ -270,10 +309,11 @@ void Run::finish(bool violated) {
     const bool pointless = failure_ && (failure_->verdict == engine::Verdict::stuck ||
                                         failure_->key == nondeterminism_key);
     if (!is_audit_due(violated || failure_) || pointless) return;
+    std::unique_ptr<Child> spare;
     for (std::size_t i = 0; i < incarnations_.size(); ++i) {
         // The audit of a new process adds nothing to the program's own failure.
         if (failure_ && !incarnations_[i].reused) continue;
-        if (std::optional<Failure> found = audit(i)) {
+        if (std::optional<Failure> found = audit(i, spare)) {
             failure_ = std::move(found);
             return;
         }

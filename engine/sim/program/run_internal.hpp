@@ -6,7 +6,8 @@
 // Starting an interpreter costs as much as a thousand events, so processes are reused. Within a
 // run each incarnation has a process of its own, so memory neither survives a crash nor reaches
 // another node. What a process keeps from an earlier run is found by the audit, which repeats an
-// incarnation's events in a process with another past and compares the answers.
+// incarnation's events in a process with another past and compares the answers. The clocks of
+// that process jump between events, so that a timeout on the host's clock changes an answer.
 #pragma once
 
 #include <cstdint>
@@ -35,6 +36,8 @@ struct Program {
     std::string hello_line{};
     std::vector<std::unique_ptr<Child>> idle{}; // each has served an incarnation
     Run* current = nullptr;                     // whose step is in progress
+    std::string clocks_unchecked{};             // why audits cannot shift the clocks, if so
+    bool clock_check_waived = false;
 
     /// Of this process: a fork starts again.
     struct Counts {
@@ -67,7 +70,7 @@ struct Incarnation {
 };
 
 /// Starts a process and greets it. Sets hello_line if it is empty, and otherwise requires the same.
-Result<std::unique_ptr<Child>> start_process(Program& program);
+Result<std::unique_ptr<Child>> start_process(Program& program, ClockKind clocks = ClockKind::host);
 
 class Run {
   public:
@@ -97,13 +100,17 @@ class Run {
   private:
     void record(Incarnation& one);
     [[nodiscard]] bool is_audit_due(bool failed);
-    std::optional<Failure> audit(std::size_t index);
+    /// spare: a process with shifted clocks, which the audits of new processes share
+    std::optional<Failure> audit(std::size_t index, std::unique_ptr<Child>& spare);
+    std::optional<Failure>
+    audit_in_new_process(const Incarnation& one, std::unique_ptr<Child>& child);
 
     Program& program_;
     Scenario scenario_;
     std::deque<Incarnation> incarnations_{};
     std::size_t ended_ = 0;
     std::size_t transcript_bytes_ = 0;
+    std::int64_t transcript_events_ = 0;
     std::optional<Failure> failure_{};
     std::string log_{}; // for Options::show_stderr
 };
