@@ -3,7 +3,7 @@
 #
 # Promtact: options, then one add_subdirectory per unit in layer order (cmake/layers.txt).
 cmake_minimum_required(VERSION 3.25)
-project(promtact VERSION 0.1.0 LANGUAGES C CXX
+project(promtact VERSION 0.2.0 LANGUAGES C CXX
         DESCRIPTION "Kernel-first systems toolkit structured around hardware gates")
 
 option(PROMTACT_KERNEL "Build the units that touch the kernel (uring, ebpf, netns, gates)" ${PROJECT_IS_TOP_LEVEL})
@@ -78,7 +78,22 @@ endif()
 
 promtact_cold(promtact promtact_cli promtact_gates promtact_harness promtact_scenario raft_interaction_files
               raft_mutants)
-promtact_cold(promtact_chaos promtact_durability promtact_workload)
+promtact_cold(promtact_chaos promtact_chaos_search promtact_cluster promtact_durability promtact_ebpf promtact_gate_peer
+              promtact_netns promtact_powercut promtact_wal_tools promtact_workload)
+promtact_merge(promtact commands client harness)
+promtact_merge(promtact_base os core json markup process)
+promtact_merge(promtact_gate_catalog COLD network cluster_failover gates peer power_cut)
+promtact_merge(promtact_gates record evidence report runner)
+promtact_merge(promtact_harness harness probe)
+promtact_merge(promtact_harness_bench bench service)
+promtact_merge(promtact_model model trace)
+promtact_merge(promtact_raft_service replica disk net)
+promtact_merge(promtact_sim_main sim node program)
+promtact_merge(promtact_sim_main COLD commands case_edits.cpp crash_probe.cpp folds.cpp history_report.cpp search_file.cpp
+               shrink_near.cpp skeleton.cpp skeleton_files.cpp story.cpp sweep_file.cpp timeline.cpp viewer.cpp
+               viewer_page.cpp workloads_json.cpp)
+promtact_merge(promtact_wal core format legacy storage)
+promtact_merge(promtact_wal_uring runtime legacy)
 promtact_finish_targets()
 promtact_check_registered_tests()
 promtact_install_package()

@@ -20,23 +20,52 @@ function(promtact_unity target)
     if(NOT group)
       cmake_path(GET source PARENT_PATH folder)
       cmake_path(GET folder FILENAME group)
-      set_source_files_properties("${source}" TARGET_DIRECTORY ${target} PROPERTIES UNITY_GROUP "${group}")
     endif()
+    cmake_path(GET source FILENAME name)
+    foreach(member IN ITEMS ${group} ${name})
+      get_target_property(merged ${target} PROMTACT_MERGED_${member})
+      if(merged)
+        set(group ${merged})
+      endif()
+    endforeach()
+    set_source_files_properties("${source}" TARGET_DIRECTORY ${target} PROPERTIES UNITY_GROUP "${group}")
   endforeach()
   set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_MODE GROUP)
   # g++ treats an included .cpp file as a header and warns about its anonymous namespaces.
   target_compile_options(${target} PRIVATE $<$<COMPILE_LANG_AND_ID:CXX,GNU>:-Wno-subobject-linkage>)
 endfunction()
 
+string(TOUPPER "${CMAKE_BUILD_TYPE}" type)
+if(CMAKE_CXX_FLAGS_${type} MATCHES "-O2")
+  set(PROMTACT_COLD_FLAGS -Og)
+endif()
+
 # promtact_cold(<target>...): code that parses flags or formats reports and is on no measured path. -Og compiles it
 # faster than -O2.
 function(promtact_cold)
-  string(TOUPPER "${CMAKE_BUILD_TYPE}" type)
   foreach(target IN LISTS ARGN)
-    if(TARGET ${target} AND CMAKE_CXX_FLAGS_${type} MATCHES "-O2")
-      set_property(TARGET ${target} APPEND PROPERTY COMPILE_OPTIONS -Og)
+    if(TARGET ${target})
+      set_property(TARGET ${target} APPEND PROPERTY COMPILE_OPTIONS ${PROMTACT_COLD_FLAGS})
     endif()
   endforeach()
+endfunction()
+
+# promtact_merge(<target> [COLD] <group or file name>...): compiles these as one translation unit, named after the first.
+# COLD is promtact_cold() for that unit alone.
+function(promtact_merge target)
+  cmake_parse_arguments(PARSE_ARGV 1 arg COLD "" "")
+  if(NOT TARGET ${target})
+    return()
+  endif()
+  list(GET arg_UNPARSED_ARGUMENTS 0 group)
+  foreach(member IN LISTS arg_UNPARSED_ARGUMENTS)
+    set_property(TARGET ${target} PROPERTY PROMTACT_MERGED_${member} ${group})
+  endforeach()
+  if(arg_COLD AND PROMTACT_COLD_FLAGS AND NOT (PROMTACT_EDIT AND target MATCHES "${PROMTACT_EDIT}"))
+    get_target_property(binary ${target} BINARY_DIR)
+    set_source_files_properties("${binary}/CMakeFiles/${target}.dir/Unity/unity_${group}_cxx.cxx"
+                                TARGET_DIRECTORY ${target} PROPERTIES COMPILE_OPTIONS ${PROMTACT_COLD_FLAGS})
+  endif()
 endfunction()
 
 # Called once, when every target has all its sources.

@@ -100,7 +100,8 @@ function(promtact_install_package)
   set(PROMTACT_COMPONENTS "${libraries}")
   configure_package_config_file("${PROJECT_SOURCE_DIR}/cmake/promtactConfig.cmake.in"
                                 "${PROJECT_BINARY_DIR}/promtactConfig.cmake" INSTALL_DESTINATION "${destination}")
-  write_basic_package_version_file("${PROJECT_BINARY_DIR}/promtactConfigVersion.cmake" COMPATIBILITY SameMinorVersion)
+  # A project that asks for 0.1 must still find this release.
+  write_basic_package_version_file("${PROJECT_BINARY_DIR}/promtactConfigVersion.cmake" COMPATIBILITY SameMajorVersion)
   install(FILES "${PROJECT_BINARY_DIR}/promtactConfig.cmake" "${PROJECT_BINARY_DIR}/promtactConfigVersion.cmake"
                 "${PROJECT_SOURCE_DIR}/cmake/PromtactDependencies.cmake" DESTINATION "${destination}")
 endfunction()

@@ -66,7 +66,7 @@ TEST(EngineStorm, WhatWaitsForAPausedNodeIsUnderWay) {
     storm.first = 40;
     EXPECT_FALSE(engine.run(2));
     EXPECT_EQ(engine.stop()->verdict, Verdict::stuck);
-    EXPECT_EQ(engine.stop()->text, "50 messages are under way");
+    EXPECT_EQ(engine.stop()->text, "50 messages are in flight");
 }
 
 } // namespace

@@ -207,7 +207,7 @@ std::optional<engine::Broken> Bounds::look_at_logs() {
         const std::uint64_t kept =
             kept_for_paused(engine_.config(), engine_.now(), cluster_.nodes().size());
         if (under_way > under_way_max_ + kept)
-            return broken(property, number(under_way) + " messages are under way");
+            return broken(property, number(under_way) + " messages are in flight");
     }
     const Settings& settings = cluster_.settings();
     if (settings.snapshot_every == 0 || !may_compact_) return std::nullopt;

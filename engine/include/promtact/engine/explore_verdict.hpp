@@ -50,7 +50,7 @@ judge_search(ExploreReport& report, const ExploreBounds& bounds, std::span<const
         return is(
             Verdict::budget_exhausted, std::to_string(report.cut) + " states had more than " +
                                            std::to_string(bounds.under_way) +
-                                           " messages under way");
+                                           " messages in flight");
     }
     for (const ExploredGoal& goal : report.goals)
         if (!goal.reached) return is(Verdict::vacuous, "goal not reached: " + goal.sentence);

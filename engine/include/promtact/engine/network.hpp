@@ -185,7 +185,7 @@ class Network {
                                 std::to_string(route.to.value()) + " within one step");
     }
     [[gnu::cold, gnu::noinline]] void halt_congested() {
-        log_->halt(Verdict::stuck, std::to_string(under_way()) + " messages are under way");
+        log_->halt(Verdict::stuck, std::to_string(under_way()) + " messages are in flight");
     }
     [[gnu::noinline]] void
     send_disturbed(std::uint32_t from, std::uint32_t to, std::uint64_t number, Message& message) {
