@@ -130,13 +130,16 @@ tsan: ## tests under g++ with the thread sanitizer
 install: release ## install the release build (PREFIX=/usr/local, DESTDIR=)
 	@cmake --install build/release --prefix '$(PREFIX)'
 
-.PHONY: deb test-kernels
+.PHONY: deb test-kernels test-arm64
 deb: release ## build the Debian packages promtact and promtact-dev into dist/
 	@cd build/release && umask 022 && cpack
 	@mkdir -p dist && mv build/release/promtact*.deb dist/ && ls dist/*.deb
 
 test-kernels: binary ## run the host gates on Debian's stock kernels under QEMU; writes docs/KERNELS.md
 	@verification/kernels/run.sh $(PROMTACT) docs/KERNELS.md
+
+test-arm64: binary ## cross-build for arm64 and compare the example scenarios under qemu-aarch64
+	@verification/arm64.sh $(PROMTACT)
 
 dist: ## source archive of the last commit with its checksum, in dist/
 	@tools/run_dist.sh

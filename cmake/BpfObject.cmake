@@ -30,7 +30,7 @@ function(promtact_bpf_object name file)
   set(skeleton "${directory}/${name}.skel.h")
   set(multiarch)
   if(CMAKE_C_LIBRARY_ARCHITECTURE OR CMAKE_CXX_LIBRARY_ARCHITECTURE)
-    set(multiarch "-I/usr/include/${CMAKE_CXX_LIBRARY_ARCHITECTURE}")
+    set(multiarch "-I${CMAKE_SYSROOT}/usr/include/${CMAKE_CXX_LIBRARY_ARCHITECTURE}")
   endif()
   file(MAKE_DIRECTORY "${directory}")
   add_custom_command(
