@@ -37,7 +37,8 @@ endfunction()
 
 string(TOUPPER "${CMAKE_BUILD_TYPE}" type)
 if(CMAKE_CXX_FLAGS_${type} MATCHES "-O2")
-  set(PROMTACT_COLD_FLAGS -Og)
+  # At -Og, g++ cannot inline what xxHash 0.8.2 and later mark always_inline.
+  set(PROMTACT_COLD_FLAGS -Og -DXXH_NO_INLINE_HINTS=1)
 endif()
 
 # promtact_cold(<target>...): code that parses flags or formats reports and is on no measured path. -Og compiles it
@@ -64,7 +65,7 @@ function(promtact_merge target)
   if(arg_COLD AND PROMTACT_COLD_FLAGS AND NOT (PROMTACT_EDIT AND target MATCHES "${PROMTACT_EDIT}"))
     get_target_property(binary ${target} BINARY_DIR)
     set_source_files_properties("${binary}/CMakeFiles/${target}.dir/Unity/unity_${group}_cxx.cxx"
-                                TARGET_DIRECTORY ${target} PROPERTIES COMPILE_OPTIONS ${PROMTACT_COLD_FLAGS})
+                                TARGET_DIRECTORY ${target} PROPERTIES COMPILE_OPTIONS "${PROMTACT_COLD_FLAGS}")
   endif()
 endfunction()
 
