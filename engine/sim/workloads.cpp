@@ -6,6 +6,7 @@
 #include <map>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <promtact/consistency/list_append.hpp>
 #include <promtact/consistency/set.hpp>
