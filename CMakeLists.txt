@@ -4,7 +4,7 @@
 # Promtact: options, then one add_subdirectory per unit in layer order (cmake/layers.txt).
 cmake_minimum_required(VERSION 3.25)
 project(promtact VERSION 0.2.0 LANGUAGES C CXX
-        DESCRIPTION "Kernel-first systems toolkit structured around hardware gates")
+        DESCRIPTION "Finds lost writes and consistency bugs in replicated systems")
 
 option(PROMTACT_KERNEL "Build the units that touch the kernel (uring, ebpf, netns, gates)" ${PROJECT_IS_TOP_LEVEL})
 option(PROMTACT_TOOLS "Build the gates and the promtact binary" ${PROJECT_IS_TOP_LEVEL})

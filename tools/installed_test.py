@@ -131,7 +131,8 @@ class Installed(unittest.TestCase):
         java = self.work / "java"
         java.write_text(f"#!/bin/sh\n{shutil.which('cp')} traces.ndjson '{self.work}'\n")
         java.chmod(0o755)
-        self.shell("promtact verify --jar tlc.jar --model E1,all --runs 3", 2)
+        self.shell("promtact verify --jar tlc.jar --model E1,all --runs 3 --out new/tla", 2)
+        self.assertTrue((self.work / "new/tla").is_dir())
         self.assertEqual(len((self.work / "traces.ndjson").read_text().splitlines()), 3)
 
 

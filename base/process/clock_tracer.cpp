@@ -6,13 +6,18 @@
 #include <cstddef>
 #include <ctime>
 #include <map>
+#include <set>
 
 #include <elf.h>
 #include <fcntl.h>
 #include <sys/prctl.h>
 #include <sys/ptrace.h>
+#include <sys/resource.h>
 #include <sys/syscall.h>
+#include <sys/sysinfo.h>
 #include <sys/time.h>
+#include <sys/times.h>
+#include <sys/timex.h>
 #include <sys/uio.h>
 #include <sys/user.h>
 #include <sys/wait.h>
@@ -80,13 +85,18 @@ class ClockTracer {
             } else if (thread == program) {
                 return status;
             } else {
-                replaced_.erase(thread);
+                forget(thread);
             }
         }
     }
 
   private:
     using Registers = user_regs_struct;
+
+    void forget(pid_t thread) {
+        replaced_.erase(thread);
+        reading_.erase(thread);
+    }
 
     void resume(pid_t thread, int signal, int event) {
         const bool call_ended = signal == (SIGTRAP | 0x80);
@@ -98,15 +108,15 @@ class ClockTracer {
         const bool ours = call_ended || event == PTRACE_EVENT_EXEC || event == PTRACE_EVENT_SECCOMP;
         if (ours && ::ptrace(PTRACE_GETREGS, thread, nullptr, &registers) != 0) return; // killed
         if (event == PTRACE_EVENT_EXEC) {
-            replaced_.erase(thread);
+            forget(thread);
             if (!hide_vdso(thread, registers)) note_miss(thread);
         } else if (ours) {
-            call_ended ? restore_deadline(thread, registers) : intercept(thread, registers);
+            call_ended ? finish_call(thread, registers) : intercept(thread, registers);
             ::ptrace(PTRACE_SETREGS, thread, nullptr, &registers);
         }
         const long delivered = ours || event != 0 ? 0 : signal;
-        const auto request = replaced_.contains(thread) ? PTRACE_SYSCALL : PTRACE_CONT;
-        ::ptrace(request, thread, nullptr, delivered);
+        const bool stops_after_call = replaced_.contains(thread) || reading_.contains(thread);
+        ::ptrace(stops_after_call ? PTRACE_SYSCALL : PTRACE_CONT, thread, nullptr, delivered);
     }
 
     // A thread that a fault has just killed has missed nothing.
@@ -139,8 +149,15 @@ class ClockTracer {
         if (call == SYS_futex || call == SYS_clock_nanosleep)
             return translate_deadline(thread, registers);
         ++state_.reads; // first, so that a read that is counted after a jump has seen it
-        timespec now{};
         const auto clock = static_cast<clockid_t>(registers.rdi);
+        // A negative id names the clock of a device, or the CPU time of a given process.
+        const bool answered_here = call == SYS_gettimeofday || call == SYS_time ||
+                                   (call == SYS_clock_gettime && clock >= 0);
+        if (!answered_here) {
+            reading_.insert(thread);
+            return;
+        }
+        timespec now{};
         // The simulator replaces the C library's function.
         if (::syscall(
                 SYS_clock_gettime, call == SYS_clock_gettime ? clock : CLOCK_REALTIME, &now) != 0)
@@ -187,13 +204,44 @@ class ClockTracer {
         address = copy;
     }
 
-    void restore_deadline(pid_t thread, Registers& registers) {
+    void finish_call(pid_t thread, Registers& registers) {
         if (const auto original = replaced_.extract(thread))
             deadline_of(registers) = original.mapped();
+        if (reading_.erase(thread) != 0 && static_cast<std::int64_t>(registers.rax) >= 0)
+            shift_result(thread, registers);
+    }
+
+    // Of a call that the kernel has answered. Whole seconds are enough to make a timeout expire.
+    void shift_result(pid_t thread, Registers& registers) {
+        constexpr std::int64_t ticks_per_second = 100; // USER_HZ
+        const std::int64_t seconds = state_.offset_ns / wall_second_ns;
+        const auto add = [&](std::uint64_t result, std::size_t field, std::int64_t amount) {
+            std::int64_t value = 0;
+            if (result != 0 && read_from(thread, result + field, value))
+                write_to(thread, result + field, value + amount);
+        };
+        switch (registers.orig_rax) {
+        case SYS_times:
+            registers.rax += static_cast<std::uint64_t>(seconds * ticks_per_second);
+            add(registers.rdi, offsetof(tms, tms_utime), seconds * ticks_per_second);
+            return add(registers.rdi, offsetof(tms, tms_stime), seconds * ticks_per_second);
+        case SYS_getrusage:
+            add(registers.rsi, offsetof(rusage, ru_utime), seconds);
+            return add(registers.rsi, offsetof(rusage, ru_stime), seconds);
+        case SYS_sysinfo:
+            return add(registers.rdi, offsetof(struct sysinfo, uptime), seconds);
+        case SYS_adjtimex:
+            return add(registers.rdi, offsetof(timex, time), seconds);
+        case SYS_clock_adjtime:
+            return add(registers.rsi, offsetof(timex, time), seconds);
+        default:
+            return add(registers.rsi, offsetof(timespec, tv_sec), seconds);
+        }
     }
 
     TracedClock& state_;
     std::map<pid_t, std::uint64_t> replaced_{}; // by thread in a wait: where its own deadline is
+    std::set<pid_t> reading_{};                 // threads in a call whose result is to be shifted
 };
 
 volatile std::sig_atomic_t traced_program = 0; // set only in a tracer process
@@ -224,7 +272,7 @@ int attach_clock_tracer(int pid) {
 
 int stop_at_clock_calls(Clocks clocks) {
     const bool all = clocks == Clocks::all;
-    enum Line : std::uint8_t { reading = 8, sleeping = 12, waiting = 16, allow = 22, trace = 23 };
+    enum Line : std::uint8_t { reading = 13, sleeping = 17, waiting = 21, allow = 27, trace = 28 };
     constexpr std::uint8_t next = 0;
     // The jumps are written with line numbers, and made relative below.
     const auto is = [](std::uint32_t value, std::uint8_t yes, std::uint8_t no) {
@@ -238,6 +286,7 @@ int stop_at_clock_calls(Clocks clocks) {
         return all ? sock_filter{BPF_JMP | BPF_JGT | BPF_K, no, yes, CLOCK_TAI}
                    : is(CLOCK_REALTIME, yes, no);
     };
+    const std::uint8_t trace_all = all ? trace : allow;
     constexpr std::uint32_t absolute_waits = 8; // set in FUTEX_WAIT_BITSET, not in FUTEX_WAIT
     std::array<sock_filter, trace + 1> code{
         load_word(offsetof(seccomp_data, arch)),
@@ -245,11 +294,16 @@ int stop_at_clock_calls(Clocks clocks) {
         load_word(offsetof(seccomp_data, nr)),
         is(SYS_gettimeofday, trace, next),
         is(SYS_time, trace, next),
-        is(SYS_clock_gettime, reading, next),
+        is(SYS_times, trace_all, next),
+        is(SYS_getrusage, trace_all, next),
+        is(SYS_sysinfo, trace_all, next),
+        is(SYS_adjtimex, trace_all, next),
+        is(SYS_clock_adjtime, trace_all, next),
+        is(SYS_clock_gettime, all ? trace : reading, next),
         is(SYS_clock_nanosleep, sleeping, next),
         is(SYS_futex, waiting, allow),
         load_argument(0), // reading
-        is_shifted(trace, next),
+        is(CLOCK_REALTIME, trace, next),
         is(CLOCK_REALTIME_COARSE, trace, next),
         is(CLOCK_TAI, trace, allow),
         load_argument(0), // sleeping

@@ -44,7 +44,7 @@ usage:
 `promtact bench storage -h` lists the flags.
 
 examples:
-  promtact bench storage -directory /var/lib/data -picture ladder.html
+  promtact bench storage -directory /var/lib/data -html ladder.html
   promtact bench compare-fio -sync fdatasync
 
 exit codes:
@@ -60,7 +60,7 @@ constexpr std::string_view storage_footer =
 only. The command measures and gives no verdict.
 
 examples:
-  promtact bench storage -directory /var/lib/data -picture ladder.html
+  promtact bench storage -directory /var/lib/data -html ladder.html
 
 exit codes:
   0   measured

@@ -55,6 +55,9 @@ Result<int> verify_checks(
     const VerifyRequest& request, const model::Specification& files,
     const std::vector<model::Check>& checks) {
     PROMTACT_TRY_ASSIGN(const model::Tlc tlc, model::find_tlc(request.jar));
+    std::error_code failed;
+    if (!request.record.empty()) std::filesystem::create_directories(request.record, failed);
+    if (failed) return Error::from_errno(failed.value(), request.record);
     for (const model::Check& check : checks) {
         PROMTACT_TRY(model::check_available(tlc, check));
         PROMTACT_TRY(may_write({{request.record_path(check), "promtact.verify/"}}));

@@ -34,7 +34,7 @@ constexpr std::array project_templates{
         cmake_steps},
     ProjectTemplate{
         "python", "python", "the same in Python, without a compiler",
-        "  promtact sweep -c scenario.json --seeds 50 -- python3 node.py\n"},
+        "  promtact sweep -c scenario.json --runs 50 -- python3 node.py\n"},
     ProjectTemplate{"cluster", "", "a low-level C++ adapter", cmake_steps},
     ProjectTemplate{
         "chaos", "chaos", "a scenario and a Python client for a real cluster",

@@ -63,7 +63,7 @@ int shrink_given(const Tool& tool, const ShrinkFlags& flags) {
             if (const auto why = program::why_not_shrunk(outcome); !why.empty())
                 return pass({.words = fmt::format("{}\nnot shrunk: {}\n", outcome.text, why)});
             const MonotonicClock clock;
-            SmallCases cases(protocol, flags.runs, clock, pass);
+            SmallCases cases(protocol, clock, pass);
             ShrinkOptions options{.runs_max = flags.runs};
             options.give_up = [&flags](unsigned) {
                 limit_run(flags.run_seconds);

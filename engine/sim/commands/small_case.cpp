@@ -21,13 +21,12 @@ constexpr std::chrono::seconds pass_every{1};
 
 } // namespace
 
-SmallCases::SmallCases(
-    const Protocol& protocol, std::uint64_t runs_max, const Clock& clock, Pass pass)
+SmallCases::SmallCases(const Protocol& protocol, const Clock& clock, Pass pass)
     : protocol_(protocol), clock_(clock), pass_(std::move(pass)),
-      bar_("shrink", runs_max, clock, Progress::for_stderr()) {}
+      bar_("shrink", 0, clock, Progress::for_stderr()) {}
 
 void SmallCases::hear(const ShrinkState& state, std::uint64_t before) {
-    bar_.update(before + state.runs, "");
+    bar_.update(before + state.runs, "runs");
     const bool smaller = !weight_ || state.now.weight() < *weight_;
     if (!smaller || clock_.now() - passed_at_ < pass_every) return;
     pass(

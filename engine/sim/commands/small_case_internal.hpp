@@ -30,7 +30,7 @@ class SmallCases {
     using Pass = std::function<void(const SmallCase& smallest)>;
 
     /// Lifetime of the protocol and the clock: outlive it.
-    SmallCases(const Protocol& protocol, std::uint64_t runs_max, const Clock& clock, Pass pass);
+    SmallCases(const Protocol& protocol, const Clock& clock, Pass pass);
 
     /// For ShrinkOptions::progress. before: runs spent until then
     void hear(const ShrinkState& state, std::uint64_t before = 0);

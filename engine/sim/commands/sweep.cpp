@@ -144,7 +144,7 @@ Result<SmallCase> first_failure(
     PROMTACT_TRY_ASSIGN(const std::chrono::nanoseconds time, parse_duration(flags.shrink_time));
     const auto work = [&](const Protocol& subject, const SmallCases::Pass& pass) {
         const MonotonicClock clock;
-        SmallCases cases(subject, flags.shrink_runs, clock, pass);
+        SmallCases cases(subject, clock, pass);
         const auto small = smallest_failure(
             subject, report.scenario, options.strategy, failure,
             {.runs = flags.shrink_runs,

@@ -59,7 +59,7 @@ void define(harness::FlagSet& set, const Tool& tool, SweepFlags& flags) {
     set.positionals("file", flags.merged, 0, 65'536, "results of shards to merge");
     set.footer(footer(
         tool,
-        {"sweep -c scenario.json --seeds 100000 --corpus found",
+        {"sweep -c scenario.json --runs 100000 --corpus found",
          "sweep -c scenario.json --strategy swarm --faults 4 --time 60s",
          "sweep -c scenario.json -- python3 node.py",
          "sweep -c scenario.json --shard auto --out part{shard}.json", "sweep part*.json",

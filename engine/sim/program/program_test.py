@@ -273,27 +273,50 @@ class HostClocks(Project):
     C_NODE = r"""
         #include <stdio.h>
         #include <stdlib.h>
+        #include <string.h>
+        #include <sys/resource.h>
+        #include <sys/syscall.h>
+        #include <sys/sysinfo.h>
+        #include <sys/times.h>
+        #include <sys/timex.h>
         #include <time.h>
+        #include <unistd.h>
+        static long seconds(const char* source) {
+            struct timespec now;
+            struct tms spent;
+            struct rusage usage;
+            struct sysinfo host;
+            struct timex ntp = {0};
+            clockid_t id = atoi(source);
+            if (!strcmp(source, "elapsed")) return times(NULL) / 100;
+            if (!strcmp(source, "times")) return times(&spent), spent.tms_utime / 100;
+            if (!strcmp(source, "rusage")) return getrusage(0, &usage), usage.ru_utime.tv_sec;
+            if (!strcmp(source, "sysinfo")) return sysinfo(&host), host.uptime;
+            if (!strcmp(source, "ntp")) return ntp_adjtime(&ntp), ntp.time.tv_sec;
+            if (!strcmp(source, "adjtimex")) return syscall(SYS_adjtimex, &ntp), ntp.time.tv_sec;
+            if (!strcmp(source, "cpu")) clock_getcpuclockid(getpid(), &id);
+            return clock_gettime(id, &now), now.tv_sec;
+        }
         int main(int argc, char** argv) {
             char line[999];
-            struct timespec start, now;
+            long start = 0;
             for (int seq; fgets(line, sizeof line, stdin); fflush(stdout)) {
                 if (sscanf(line, "{\"seq\":%d", &seq) != 1) {
                     puts("{\"name\":\"n\"}");
                     continue;
                 }
-                clock_gettime(atoi(argv[1]), &now);
+                long now = seconds(argv[1]);
                 if (seq == 1) start = now;
                 printf("{\"seq\":%d,\"effects\":[{\"do\":\"set_timer\",\"timer\":1,\"ticks\":1},"
                        "{\"do\":\"check\",\"property\":\"p\",\"holds\":%s}]}\n",
-                       seq, now.tv_sec - start.tv_sec < 86400 ? "true" : "false");
+                       seq, now - start < 86400 ? "true" : "false");
             }
         }"""
 
     def script(self, holds, steps=5):
         pathlib.Path("s.json").write_text(json.dumps({"seed": 1, "nodes": 2, "steps": steps}))
         pathlib.Path("node.py").write_text(textwrap.dedent(f"""
-            import json, sys, threading, time
+            import json, os, sys, threading, time
             for line in sys.stdin:
                 event = json.loads(line)
                 answer = dict(name="n")
@@ -310,7 +333,8 @@ class HostClocks(Project):
         pathlib.Path("node.c").write_text(self.C_NODE)
         self.shell("cc -static -o node node.c")
         for clock in (time.CLOCK_REALTIME, time.CLOCK_MONOTONIC, time.CLOCK_BOOTTIME,
-                      time.CLOCK_MONOTONIC_RAW, time.CLOCK_PROCESS_CPUTIME_ID):
+                      time.CLOCK_MONOTONIC_RAW, time.CLOCK_PROCESS_CPUTIME_ID,
+                      "elapsed", "times", "rusage", "sysinfo", "ntp", "adjtimex", "cpu"):
             with self.subTest(clock):
                 self.expect(self.shell(f"promtact simulate -c s.json -- ./node {clock}", 1),
                             *self.FOUND)
@@ -328,7 +352,7 @@ class HostClocks(Project):
             self.expect(self.simulate(1, flags), "the host's clock jumped forward")
 
     def test_time_stamps_in_logs_and_timed_waits_pass(self):
-        self.script("not (print(time.time(), time.monotonic(), file=sys.stderr) or "
+        self.script("not (print(time.time(), time.monotonic(), os.times(), file=sys.stderr) or "
                     "time.sleep(0.001) or threading.Event().wait(0.001))")
         self.assertNotIn("unchecked", self.sweep(0, seeds=2))
 

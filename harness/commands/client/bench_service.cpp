@@ -16,7 +16,7 @@ namespace promtact::harness {
 namespace {
 
 constexpr std::string_view bench_service_footer =
-    R"(Runs three members of each system on loopback, with their data below -dir and fsync on. Each
+    R"(Runs three members of each system on loopback, with their data below -directory and fsync on. Each
 client has one connection to the leader and one request in flight. Overload, a large key space and
 TLS are then measured for Promtact alone.
 
@@ -24,8 +24,8 @@ Targets: 5 times etcd's puts and linearizable gets, with a lower p99; at most 0.
 with one client; an idle node below 50 MiB; flat memory under overload.
 
 examples:
-  promtact bench service --peer etcd --dir /var/tmp
-  promtact bench service --basic --clients 256 --seconds 2
+  promtact bench service --peer etcd --directory /var/tmp
+  promtact bench service --basic --clients 256 --duration 2s
 
 exit codes:
   0   all targets were met

@@ -23,16 +23,16 @@ using Ids = std::vector<std::uint64_t>;
 constexpr std::string_view cluster_footer = R"(actions:
   up       create the cluster, or restart and resume its nodes; returns when a leader exists
   status   show the state of every node
-  kill     send SIGKILL to -leader, -node N or -all
-  pause    send SIGSTOP to -leader, -node N or -all
-  start    restart or resume -node N, without waiting for a leader
+  kill     send SIGKILL to -leader, -id N or -all
+  pause    send SIGSTOP to -leader, -id N or -all
+  start    restart or resume -id N, without waiting for a leader
   add      start one more node and make it a voter
   down     stop all nodes and keep their data
 
 examples:
-  promtact cluster up --dir demo --nodes 3
-  promtact cluster kill --dir demo --leader
-  promtact cluster down --dir demo
+  promtact cluster up --directory demo --nodes 3
+  promtact cluster kill --directory demo --leader
+  promtact cluster down --directory demo
 
 exit codes:
   0   done
@@ -75,7 +75,7 @@ struct ClusterCommand {
             return usage_error("unknown action " + shown(action) + "; see promtact cluster -h");
         PROMTACT_TRY(only_flags(
             flags, {"nodes", "tls", "restore", "leader", "node", "all"}, known->second, action));
-        if (directory.empty()) return usage_error("-dir is required");
+        if (directory.empty()) return usage_error("-directory is required");
         PROMTACT_TRY_ASSIGN(launch.timeout, parse_timeout(timeout));
         if (action == "up") return up();
         PROMTACT_TRY_ASSIGN(LocalCluster local, LocalCluster::open(directory, launch));
@@ -142,7 +142,7 @@ struct ClusterCommand {
 
     Result<Ids> selected(LocalCluster& local) {
         if (int{leader} + int{all} + int{node != 0} != 1)
-            return usage_error("give one of -leader, -node and -all");
+            return usage_error("give one of -leader, -id and -all");
         if (all) return local.running();
         if (leader) {
             PROMTACT_TRY_ASSIGN(node, local.leader());
