@@ -89,9 +89,9 @@ promtact_merge(promtact_harness_bench bench service)
 promtact_merge(promtact_model model trace)
 promtact_merge(promtact_raft_service replica disk net)
 promtact_merge(promtact_sim_main sim node program)
-promtact_merge(promtact_sim_main COLD commands case_edits.cpp crash_probe.cpp folds.cpp history_report.cpp search_file.cpp
-               shrink_near.cpp skeleton.cpp skeleton_files.cpp story.cpp sweep_file.cpp timeline.cpp viewer.cpp
-               viewer_page.cpp workloads_json.cpp)
+promtact_merge(promtact_sim_main COLD commands case_edits.cpp crash_probe.cpp folds.cpp history_report.cpp
+               search_file.cpp shrink_near.cpp skeleton.cpp skeleton_files.cpp story.cpp sweep_file.cpp timeline.cpp
+               viewer.cpp viewer_page.cpp workloads_json.cpp)
 promtact_merge(promtact_wal core format legacy storage)
 promtact_merge(promtact_wal_uring runtime legacy)
 promtact_finish_targets()

@@ -51,8 +51,8 @@ function(promtact_cold)
   endforeach()
 endfunction()
 
-# promtact_merge(<target> [COLD] <group or file name>...): compiles these as one translation unit, named after the first.
-# COLD is promtact_cold() for that unit alone.
+# promtact_merge(<target> [COLD] <group or file name>...): compiles these as one translation unit, named after the
+# first. COLD is promtact_cold() for that unit alone.
 function(promtact_merge target)
   cmake_parse_arguments(PARSE_ARGV 1 arg COLD "" "")
   if(NOT TARGET ${target})
