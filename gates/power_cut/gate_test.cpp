@@ -126,6 +126,18 @@ TEST_F(PowerCutGate, CutsThatMeetNothingAreVacuous) {
     EXPECT_EQ(rig_.tally.vacuity(), "nothing was acknowledged");
 }
 
+// XFS sends many flushes that have nothing to write, and a short run could meet only those.
+TEST_F(PowerCutGate, AShortRunFindsUnflushedDataWithAnySeed) {
+    if (const auto usable = powercut::check_host(FileSystem::xfs); !usable)
+        GTEST_SKIP() << usable.error().context;
+    Rig rig(scratch_.path(), FileSystem::xfs, seed());
+    for (int run = 0; run < 24; ++run) {
+        rig.tally = {};
+        ASSERT_EQ(problem(cut_snapshots(rig, 2)), "");
+        EXPECT_EQ(rig.tally.vacuity(), "") << run;
+    }
+}
+
 TEST_F(PowerCutGate, TheLogNeedsItsSyncs) {
     EXPECT_THAT(problem(cut_log(rig_, 30, true)), HasSubstr("after cut"));
     EXPECT_FALSE(rig_.broken());

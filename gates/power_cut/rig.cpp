@@ -53,8 +53,7 @@ Result<void> run_until_cut(
     for (std::uint64_t done = 0; done < writes_max && rig.powered(); ++done) {
         if (done == before_trigger) {
             if (schedule == 2) break;
-            const Trigger::At at = rig.draw(3) == 0 ? Trigger::At::write : Trigger::At::flush;
-            rig.disk().arm({.at = at, .count = 1 + rig.draw(12), .hold = false});
+            rig.disk().arm(draw_trigger(rig, boot, 12, false));
         }
         PROMTACT_TRY(workload.write());
     }
@@ -145,6 +144,14 @@ Result<void> Rig::reboot(std::optional<Keep> keep, std::size_t count) {
     if (all.torn_writes > 0) ++tally.with_torn_writes;
     if (all.inside_flush) ++tally.inside_flush;
     return {};
+}
+
+Trigger draw_trigger(Rig& rig, std::uint64_t boot, std::uint64_t count_max, bool hold) {
+    return {
+        .at = rig.draw(3) == 0 ? Trigger::At::write : Trigger::At::flush,
+        .count = 1 + rig.draw(count_max),
+        .hold = hold,
+        .needs_unflushed_data = boot == 1};
 }
 
 Result<void> cut_workload(Rig& rig, Workload& workload, std::uint64_t cuts) {

@@ -91,6 +91,10 @@ class Workload {
     virtual void stop() = 0;
 };
 
+/// A cut under load, at one of the next writes or flushes. That of boot 1 waits for unflushed data,
+/// so that even the shortest run is not vacuous by chance.
+powercut::Trigger draw_trigger(Rig& rig, std::uint64_t boot, std::uint64_t count_max, bool hold);
+
 /// Cuts in turn during creation or recovery, at a drawn write or flush, and just after an
 /// acknowledgement.
 Result<void> cut_workload(Rig& rig, Workload& workload, std::uint64_t cuts);

@@ -59,7 +59,6 @@ class ServiceRun {
     }
 
     Result<void> run_until_cut(std::uint64_t boot) {
-        using powercut::Trigger;
         PROMTACT_TRY(open(boot));
         powercut::Volume& first = rig_.disk(rig_.draw(Rig::disks));
         if (boot % 3 == 0) {
@@ -74,8 +73,7 @@ class ServiceRun {
                     rig_.disk(disk).set({.ignores_flushes = true});
                 PROMTACT_TRY(serve(3));
             }
-            const Trigger::At at = rig_.draw(3) == 0 ? Trigger::At::write : Trigger::At::flush;
-            first.arm({.at = at, .count = 1 + rig_.draw(20)});
+            first.arm(draw_trigger(rig_, boot, 20, true));
         }
         const auto deadline = std::chrono::steady_clock::now() + service_patience;
         while (first.powered() && local_->running().size() == Rig::disks) {

@@ -37,6 +37,7 @@ class Media {
     /// Visits the nonzero pages as the last cut left them.
     void each_page_at_cut(
         const std::function<void(std::uint64_t offset, std::span<const std::byte>)>& visit) const;
+    [[nodiscard]] bool has_unflushed_writes() const noexcept { return !unflushed_.empty(); }
     [[nodiscard]] std::uint64_t memory_bytes() const noexcept;
 
   private:

@@ -75,7 +75,7 @@ class Server {
 
     // These two return 0 or an errno.
     int write(std::uint64_t offset, std::span<const std::byte> bytes) {
-        if (!panel_.off && ++panel_.writes >= panel_.cut_at_write) panel_.off = true;
+        if (!panel_.off) count(panel_.writes);
         const bool powered = await_turn(panel_.write_us, 0);
         if (powered && panel_.failing && chance(panel_.failing_ppm)) return fail();
         if (media_.memory_bytes() + 4 * bytes.size() > setup_.memory_max_bytes) {
@@ -90,7 +90,7 @@ class Server {
     int flush() {
         if (!panel_.off) {
             panel_.cut_inside_flush = true;
-            if (++panel_.flushes >= panel_.cut_at_flush) panel_.off = true;
+            count(panel_.flushes);
         }
         constexpr auto usual_us = static_cast<std::uint64_t>(Behaviour{}.flush_time.count());
         if (!await_turn(panel_.flush_us, usual_us)) return 0;
@@ -129,6 +129,15 @@ class Server {
     }
 
   private:
+    // Cuts the power if this request is the one that a trigger waits for.
+    void count(Panel::Number& requests) {
+        ++requests;
+        const bool due =
+            panel_.writes >= panel_.cut_at_write || panel_.flushes >= panel_.cut_at_flush;
+        if (due && (!panel_.cut_needs_unflushed_data || media_.has_unflushed_writes()))
+            panel_.off = true;
+    }
+
     bool chance(std::uint64_t ppm) {
         return ChoiceStream(0, Purpose::disk_fault, 0).below({++draws_}, 1'000'000) < ppm;
     }

@@ -20,6 +20,7 @@ struct Panel {
     std::atomic<bool> cut_inside_flush{false};
     Number cut_at_write{UINT64_MAX}; // the value of `writes` at which the power fails
     Number cut_at_flush{UINT64_MAX};
+    std::atomic<bool> cut_needs_unflushed_data{false};
 
     Number flush_us{0};
     Number write_us{0};

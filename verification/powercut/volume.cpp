@@ -121,6 +121,7 @@ void Volume::arm(const Trigger& trigger) noexcept {
     Panel& panel = state_->disk.panel();
     const bool flush = trigger.at == Trigger::At::flush;
     panel.hold = trigger.hold;
+    panel.cut_needs_unflushed_data = trigger.needs_unflushed_data;
     panel.cut_at_write = flush ? UINT64_MAX : panel.writes + trigger.count;
     panel.cut_at_flush = flush ? panel.flushes + trigger.count : UINT64_MAX;
 }

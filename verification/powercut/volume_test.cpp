@@ -100,6 +100,21 @@ TEST_P(PowercutVolume, ACutInsideAFlushHoldsItAndDiscardsIt) {
     EXPECT_NE(get(file("a")), "lost");
 }
 
+TEST_P(PowercutVolume, ACutCanWaitForUnflushedData) {
+    for (const Trigger::At at : {Trigger::At::write, Trigger::At::flush}) {
+        for (std::uint64_t count = 1; count <= 3; ++count) {
+            ASSERT_EQ(put(file("a"), "text", true), 0);
+            volume_->arm({.at = at, .count = count, .hold = false, .needs_unflushed_data = true});
+            for (int n = 0; n < 10 && volume_->powered(); ++n)
+                ASSERT_EQ(put(file("a"), "text", true), 0);
+            EXPECT_FALSE(volume_->powered());
+            const auto cut = volume_->power_on(Keep::nothing, 1);
+            ASSERT_TRUE(cut);
+            EXPECT_GT(cut->unflushed_bytes, 0U) << count;
+        }
+    }
+}
+
 TEST_P(PowercutVolume, TearsNoFinerThanTheFileSystemSurvives) {
     volume_->set({.ignores_flushes = true});
     ASSERT_EQ(put(file("a"), std::string(1 << 20, 'x'), true), 0);

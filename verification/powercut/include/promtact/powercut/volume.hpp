@@ -79,6 +79,9 @@ struct Trigger {
     At at = At::flush;
     std::uint64_t count = 1; // 1: the next such request, which does not take effect
     bool hold = true;        // false: as if release() followed at once
+    /// Puts the cut off until a write or flush finds earlier writes unflushed. Many flushes of a
+    /// journalling file system have nothing to write.
+    bool needs_unflushed_data = false;
 };
 
 /// How to make a volume.
