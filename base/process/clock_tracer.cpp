@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <csignal>
 #include <cstddef>
 #include <ctime>
 #include <map>
+#include <optional>
 #include <set>
+#include <utility>
 
 #include <elf.h>
 #include <fcntl.h>
@@ -18,8 +21,6 @@
 #include <sys/time.h>
 #include <sys/times.h>
 #include <sys/timex.h>
-#include <sys/uio.h>
-#include <sys/user.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -30,6 +31,11 @@
 
 #include <promtact/base/clock_tracer.hpp>
 
+#if defined(__x86_64__)
+#include "kernel_timeouts_internal.hpp"
+#include "thread_states_internal.hpp"
+#endif
+
 namespace promtact::process {
 
 #if defined(__x86_64__)
@@ -38,26 +44,8 @@ namespace {
 
 constexpr std::int64_t wall_second_ns = 1'000'000'000;
 
-constexpr sock_filter load_word(std::uint32_t offset) {
-    return {BPF_LD | BPF_W | BPF_ABS, 0, 0, offset};
-}
-
-constexpr sock_filter load_argument(std::uint32_t index, std::uint32_t half = 0) {
-    return load_word(std::uint32_t{offsetof(seccomp_data, args)} + 8 * index + 4 * half);
-}
-
-template <class T>
-bool read_from(pid_t thread, std::uint64_t address, T& value) {
-    const iovec ours{&value, sizeof value};
-    const iovec theirs{reinterpret_cast<void*>(address), sizeof value};
-    return ::process_vm_readv(thread, &ours, 1, &theirs, 1, 0) == sizeof value;
-}
-
-template <class T>
-bool write_to(pid_t thread, std::uint64_t address, T value) {
-    const iovec ours{&value, sizeof value};
-    const iovec theirs{reinterpret_cast<void*>(address), sizeof value};
-    return ::process_vm_writev(thread, &ours, 1, &theirs, 1, 0) == sizeof value;
+bool is_valid(timespec time) { // otherwise the kernel refuses it
+    return time.tv_sec >= 0 && time.tv_nsec >= 0 && time.tv_nsec < wall_second_ns;
 }
 
 // Never before 1970, and without overflow for a deadline that means "never".
@@ -68,34 +56,93 @@ timespec shifted(timespec time, std::int64_t ns) {
     return seconds < 0 ? timespec{} : timespec{seconds, fraction % wall_second_ns};
 }
 
+std::int64_t monotonic_ns() {
+    timespec now{};
+    ::syscall(SYS_clock_gettime, CLOCK_MONOTONIC, &now);
+    return now.tv_sec * wall_second_ns + now.tv_nsec;
+}
+
+sigset_t only_sigchld() {
+    sigset_t set;
+    ::sigemptyset(&set);
+    ::sigaddset(&set, SIGCHLD);
+    return set;
+}
+
 // Serves every thread of one program. ptrace ties it to the thread that has attached.
 class ClockTracer {
   public:
-    explicit ClockTracer(TracedClock& state) : state_(state) {}
+    // With a program, it also serves jump_clocks(), for which SIGCHLD must be blocked.
+    explicit ClockTracer(TracedClock& state, pid_t program = 0) : state_(state), program_(program) {
+        if (program != 0) threads_.add(program);
+    }
 
-    // Until the last of them has exited, or `program`, whose wait status it then returns.
-    int serve(pid_t program) {
-        for (;;) {
-            int status = 0;
-            const pid_t thread = ::waitpid(-1, &status, __WALL | __WNOTHREAD);
-            if (thread < 0 && errno != EINTR) return 0;
-            if (thread < 0) continue;
-            if (WIFSTOPPED(status)) {
-                resume(thread, WSTOPSIG(status), status >> 16);
-            } else if (thread == program) {
-                return status;
-            } else {
-                forget(thread);
+    // Until the last of them has exited, or the program, whose wait status it then returns.
+    int serve() {
+        const sigset_t wake = only_sigchld();
+        while (!status_) {
+            if (state_.jumping != 0) {
+                jump();
+            } else if (!serve_one(state_.may_wait ? WNOHANG : 0) && !status_) {
+                ::sigwaitinfo(&wake, nullptr);
             }
         }
+        return *status_;
     }
 
   private:
-    using Registers = user_regs_struct;
+    struct Replaced {
+        std::size_t index = 0;
+        std::uint64_t value = 0;
+    };
 
-    void forget(pid_t thread) {
+    // False if no thread has stopped or exited.
+    bool serve_one(int flags) {
+        int status = 0;
+        const pid_t thread = ::waitpid(-1, &status, __WALL | __WNOTHREAD | flags);
+        if (thread < 0 && errno == EINTR) return true;
+        if (thread < 0) status_ = status_.value_or(0);
+        if (thread <= 0) return false;
+        if (WIFSTOPPED(status)) {
+            resume(thread, WSTOPSIG(status), status >> 16);
+        } else if (thread == program_) {
+            status_ = status;
+        } else {
+            forget(thread, true);
+        }
+        return true;
+    }
+
+    void jump() {
+        await_blocked();
+        state_.offset_ns += state_.jump_ns;
+        if (!status_ && !timeouts_.expire()) state_.missed = true;
+        await_blocked();
+        state_.jumping = 0;
+        ::syscall(SYS_futex, &state_.jumping, FUTEX_WAKE, 1);
+    }
+
+    void await_blocked() {
+        const sigset_t wake = only_sigchld();
+        const std::int64_t deadline = monotonic_ns() + patience_ns_;
+        while (!status_) {
+            if (!serve_one(WNOHANG)) {
+                if (threads_.all_blocked()) return;
+                const timespec moment{0, 20'000};
+                ::sigtimedwait(&wake, nullptr, &moment);
+            }
+            if (monotonic_ns() < deadline) continue;
+            patience_ns_ = std::max<std::int64_t>(patience_ns_ / 2, 1'000'000);
+            return;
+        }
+    }
+
+    void forget(pid_t thread, bool exited) {
         replaced_.erase(thread);
         reading_.erase(thread);
+        waiting_.erase(thread);
+        timeouts_.forget(thread, exited);
+        if (exited) threads_.remove(thread);
     }
 
     void resume(pid_t thread, int signal, int event) {
@@ -108,15 +155,46 @@ class ClockTracer {
         const bool ours = call_ended || event == PTRACE_EVENT_EXEC || event == PTRACE_EVENT_SECCOMP;
         if (ours && ::ptrace(PTRACE_GETREGS, thread, nullptr, &registers) != 0) return; // killed
         if (event == PTRACE_EVENT_EXEC) {
-            forget(thread);
+            forget(thread, false);
             if (!hide_vdso(thread, registers)) note_miss(thread);
         } else if (ours) {
             call_ended ? finish_call(thread, registers) : intercept(thread, registers);
             ::ptrace(PTRACE_SETREGS, thread, nullptr, &registers);
+        } else if (program_ != 0 && event >= PTRACE_EVENT_FORK && event <= PTRACE_EVENT_CLONE) {
+            unsigned long created = 0;
+            ::ptrace(PTRACE_GETEVENTMSG, thread, nullptr, &created);
+            threads_.add(static_cast<pid_t>(created));
+            state_.may_wait = true;
+        } else if (program_ != 0 && event == 0 && signal == SIGSEGV && answer_rdtsc(thread)) {
+            signal = 0;
         }
         const long delivered = ours || event != 0 ? 0 : signal;
-        const bool stops_after_call = replaced_.contains(thread) || reading_.contains(thread);
+        const bool stops_after_call =
+            replaced_.contains(thread) || reading_.contains(thread) || waiting_.contains(thread);
         ::ptrace(stops_after_call ? PTRACE_SYSCALL : PTRACE_CONT, thread, nullptr, delivered);
+    }
+
+    // False if the thread has faulted at something other than rdtsc or rdtscp.
+    bool answer_rdtsc(pid_t thread) {
+        Registers registers{};
+        std::array<std::uint8_t, 2> opcode{};
+        std::uint8_t third = 0;
+        if (::ptrace(PTRACE_GETREGS, thread, nullptr, &registers) != 0 ||
+            !read_from(thread, registers.rip, opcode) || opcode[0] != 0x0f) {
+            return false;
+        }
+        const bool with_cpu =
+            opcode[1] == 0x01 && read_from(thread, registers.rip + 2, third) && third == 0xf9;
+        if (opcode[1] != 0x31 && !with_cpu) return false;
+        constexpr std::uint64_t ticks_per_ns_max = 6;
+        const std::uint64_t ticks =
+            __builtin_ia32_rdtsc() +
+            ticks_per_ns_max * static_cast<std::uint64_t>(state_.offset_ns.load());
+        registers.rax = ticks & UINT32_MAX;
+        registers.rdx = ticks >> 32;
+        if (with_cpu) registers.rcx = 0;
+        registers.rip += with_cpu ? 3 : 2;
+        return ::ptrace(PTRACE_SETREGS, thread, nullptr, &registers) == 0;
     }
 
     // A thread that a fault has just killed has missed nothing.
@@ -146,8 +224,10 @@ class ClockTracer {
 
     void intercept(pid_t thread, Registers& registers) {
         const std::uint64_t call = registers.orig_rax;
-        if (call == SYS_futex || call == SYS_clock_nanosleep)
-            return translate_deadline(thread, registers);
+        if (const auto timeout = timeout_argument(registers))
+            return intercept_wait(thread, registers, *timeout);
+        if (sets_timer(registers)) return intercept_timer(thread, registers);
+        if (call == SYS_futex) return; // an operation whose fourth argument is no timeout
         ++state_.reads; // first, so that a read that is counted after a jump has seen it
         const auto clock = static_cast<clockid_t>(registers.rdi);
         // A negative id names the clock of a device, or the CPU time of a given process.
@@ -180,33 +260,55 @@ class ClockTracer {
         registers.orig_rax = UINT64_MAX; // the kernel skips the call
     }
 
-    static auto& deadline_of(Registers& registers) {
-        return registers.orig_rax == SYS_futex ? registers.r10 : registers.rdx;
+    // Until the call ends, an argument points to a copy of `value` below the thread's stack.
+    template <class T>
+    void substitute(pid_t thread, Registers& registers, std::size_t index, const T& value) {
+        constexpr std::uint64_t red_zone = 128;
+        const std::uint64_t copy = registers.rsp - red_zone - sizeof value;
+        if (!write_to(thread, copy, value)) return note_miss(thread);
+        replaced_[thread] = {index, std::exchange(argument(registers, index), copy)};
     }
 
     // The kernel compares a deadline with the host's clock. Untranslated, a timed wait on a
     // condition variable would last as much longer or shorter as the clock is off.
-    void translate_deadline(pid_t thread, Registers& registers) {
-        const int operation = static_cast<int>(registers.rsi) & FUTEX_CMD_MASK;
-        const bool no_deadline = operation == FUTEX_WAIT || operation == FUTEX_WAKE_BITSET ||
-                                 operation == FUTEX_CMP_REQUEUE_PI;
-        if (registers.orig_rax == SYS_futex && no_deadline) return;
-        auto& address = deadline_of(registers);
-        timespec deadline{};
-        if (!read_from(thread, address, deadline) || deadline.tv_sec < 0 || deadline.tv_nsec < 0 ||
-            deadline.tv_nsec >= wall_second_ns) {
-            return; // the kernel refuses it
+    void intercept_wait(pid_t thread, Registers& registers, TimeoutArgument timeout) {
+        using Form = TimeoutArgument::Form;
+        auto& given = argument(registers, timeout.index);
+        if (program_ != 0) {
+            state_.may_wait = true;
+            waiting_.insert(thread);
+            if (timeouts_.begin_wait(thread, registers, timeout)) {
+                if (timeout.form != Form::milliseconds)
+                    return substitute(thread, registers, timeout.index, timespec{});
+                replaced_[thread] = {timeout.index, std::exchange(given, 0)};
+            }
         }
-        constexpr std::uint64_t red_zone = 128;
-        const std::uint64_t copy = registers.rsp - red_zone - sizeof deadline;
-        if (!write_to(thread, copy, shifted(deadline, -state_.offset_ns))) return note_miss(thread);
-        replaced_[thread] = address;
-        address = copy;
+        timespec deadline{};
+        if (timeout.form == Form::deadline && read_from(thread, given, deadline) &&
+            is_valid(deadline)) {
+            substitute(thread, registers, timeout.index, shifted(deadline, -state_.offset_ns));
+        }
+    }
+
+    void intercept_timer(pid_t thread, Registers& registers) {
+        state_.may_wait = true;
+        timeouts_.note_timer(thread, registers, state_.offset_ns);
+        const bool has_flags =
+            registers.orig_rax != SYS_alarm && registers.orig_rax != SYS_setitimer;
+        if (!has_flags || (registers.rsi & TIMER_ABSTIME) == 0) return;
+        itimerspec setting{};
+        timespec& deadline = setting.it_value;
+        const auto disarms = [&] { return deadline.tv_sec == 0 && deadline.tv_nsec == 0; };
+        if (!read_from(thread, registers.rdx, setting) || !is_valid(deadline) || disarms()) return;
+        deadline = shifted(deadline, -state_.offset_ns);
+        if (disarms()) deadline.tv_nsec = 1;
+        substitute(thread, registers, 2, setting);
     }
 
     void finish_call(pid_t thread, Registers& registers) {
         if (const auto original = replaced_.extract(thread))
-            deadline_of(registers) = original.mapped();
+            argument(registers, original.mapped().index) = original.mapped().value;
+        if (waiting_.erase(thread) != 0) timeouts_.end_wait(thread, registers);
         if (reading_.erase(thread) != 0 && static_cast<std::int64_t>(registers.rax) >= 0)
             shift_result(thread, registers);
     }
@@ -240,8 +342,14 @@ class ClockTracer {
     }
 
     TracedClock& state_;
-    std::map<pid_t, std::uint64_t> replaced_{}; // by thread in a wait: where its own deadline is
-    std::set<pid_t> reading_{};                 // threads in a call whose result is to be shifted
+    pid_t program_;
+    std::optional<int> status_{};
+    std::map<pid_t, Replaced> replaced_{}; // by thread in a call: the argument that it gave
+    std::set<pid_t> reading_{};            // threads in a call whose result is to be shifted
+    std::set<pid_t> waiting_{};            // threads in a wait that timeouts_ follows
+    KernelTimeouts timeouts_{};
+    ThreadStates threads_{};
+    std::int64_t patience_ns_ = 2 * wall_second_ns;
 };
 
 volatile std::sig_atomic_t traced_program = 0; // set only in a tracer process
@@ -257,7 +365,9 @@ volatile std::sig_atomic_t traced_program = 0; // set only in a tracer process
         for (long fd = ::sysconf(_SC_OPEN_MAX); fd-- > 0;)
             ::close(static_cast<int>(fd));
     }
-    const int status = ClockTracer(clock).serve(program);
+    const sigset_t wake = only_sigchld();
+    ::sigprocmask(SIG_BLOCK, &wake, nullptr);
+    const int status = ClockTracer(clock, program).serve();
     ::_exit(WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status));
 }
 
@@ -329,7 +439,7 @@ int stop_at_clock_calls(Clocks clocks) {
 }
 
 void serve_clock_calls(TracedClock& clock) {
-    ClockTracer(clock).serve(0);
+    ClockTracer(clock).serve();
 }
 
 int fork_under_clock_tracer(TracedClock& clock) {
@@ -344,7 +454,26 @@ int fork_under_clock_tracer(TracedClock& clock) {
     if (::read(attached[0], &error, sizeof error) < 0) return errno;
     if (error != 0) return error;
     if (::prctl(PR_SET_NO_NEW_PRIVS, 1L, 0L, 0L, 0L) != 0) return errno;
-    return stop_at_clock_calls(Clocks::all);
+    if (::prctl(PR_SET_TSC, long{PR_TSC_SIGSEGV}) != 0) return errno;
+    error = stop_at_timeouts();
+    return error != 0 ? error : stop_at_clock_calls(Clocks::all);
+}
+
+void jump_clocks(Process& tracer, TracedClock& clock, std::chrono::nanoseconds time) {
+    if (!clock.may_wait) {
+        clock.offset_ns += time.count();
+        return;
+    }
+    clock.jump_ns = time.count();
+    clock.jumping = 1;
+    if (!tracer.signal(SIGCHLD)) return;
+    // The limit is for a tracer that the program has stopped.
+    for (int slices = 0; slices < 100; ++slices) {
+        const timespec slice{0, 100'000'000};
+        ::syscall(SYS_futex, &clock.jumping, FUTEX_WAIT, 1, &slice);
+        if (clock.jumping == 0 || !tracer.running()) return;
+    }
+    clock.missed = true;
 }
 
 #else
@@ -362,6 +491,8 @@ void serve_clock_calls(TracedClock&) {}
 int fork_under_clock_tracer(TracedClock&) {
     return ENOSYS;
 }
+
+void jump_clocks(Process&, TracedClock&, std::chrono::nanoseconds) {}
 
 #endif
 

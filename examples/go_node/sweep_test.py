@@ -47,22 +47,34 @@ class GoNode(unittest.TestCase):
     def test_it_passes_under_faults(self) -> None:
         self.output(0, *SWEEP, "--faults", "3", "--", "./caspaxos")
 
-    @unittest.skipUnless(SHIFTS_CLOCKS, "needs x86-64")
-    def test_its_bug_behind_a_timeout_on_the_hosts_clock_does_not_pass(self) -> None:
+    def expect_no_pass_with(self, variable: str, at_start: str, expired: str) -> None:
+        """The example's bug, but only after a timeout on the host's clock."""
         source = (HERE / "protocol.go").read_text()
-        for old, new in (
-                ('\t"os"\n', '\t"os"\n\t"time"\n'),
-                ("\tvar n *node\n", "\tvar n *node\n\tvar began time.Time\n"),
-                ("n = start(e, *retryChanges)", "n, began = start(e, *retryChanges), time.Now()"),
-                ("n.onTimer()", "n.retryChanges = time.Since(began) > time.Hour; n.onTimer()")):
+        start = "n = start(e, *retryChanges)"
+        for old, new in (('\t"os"\n', '\t"os"\n\t"time"\n'),
+                         ("\tvar n *node\n", f"\tvar n *node\n\tvar {variable}\n"),
+                         (start, f"{start}; {at_start}"),
+                         ("n.onTimer()", f"n.retryChanges = {expired}; n.onTimer()")):
             self.assertIn(old, source)
             source = source.replace(old, new)
         folder = pathlib.Path(self.folder.name, "late")
-        folder.mkdir()
+        folder.mkdir(exist_ok=True)
         (folder / "protocol.go").write_text(source)
         shutil.copy(HERE / "node.go", folder)
         self.output(0, "go", "build", "-o", "late/caspaxos", "./late")
         self.assertIn("the host's clock jumped", self.output(1, *SWEEP, "--", "late/caspaxos"))
+
+    @unittest.skipUnless(SHIFTS_CLOCKS, "needs x86-64")
+    def test_its_bug_behind_a_timeout_on_the_hosts_clock_does_not_pass(self) -> None:
+        self.expect_no_pass_with("began time.Time", "began = time.Now()",
+                                 "time.Since(began) > time.Hour")
+
+    @unittest.skipUnless(SHIFTS_CLOCKS, "needs x86-64")
+    def test_its_bug_behind_a_timer_of_the_runtime_does_not_pass(self) -> None:
+        self.expect_no_pass_with(
+            "late chan bool",
+            "c := make(chan bool, 1); late = c; time.AfterFunc(time.Hour, func() { c <- true })",
+            "len(late) > 0")
 
     def test_its_bug_is_found_and_shrunk_to_a_case_that_the_fix_passes(self) -> None:
         buggy = ("--", "./caspaxos", "-retry-changes")

@@ -192,6 +192,11 @@ Child::Reply Child::silent() {
     return {Reply::Kind::silent, std::move(text)};
 }
 
+void Child::jump(std::chrono::nanoseconds time) {
+    const OwnClockReads own;
+    if (process_) process::jump_clocks(*process_, *clock_, time);
+}
+
 void Child::dismiss() {
     const OwnClockReads own;
     input_.reset();

@@ -42,6 +42,8 @@ class Child {
 
     /// After any other reply than a line, the process is gone.
     Reply ask(std::string_view line);
+    /// Lets time pass for it. Requires: its clocks are shifted
+    void jump(std::chrono::nanoseconds time);
     /// Ends it, after a moment in which it may finish what it is writing to stderr.
     void dismiss();
     /// What it wrote to stderr since the last call of ask() began; at most the last 64 KiB.

@@ -7,6 +7,7 @@ import os
 import pathlib
 import platform
 import re
+import shlex
 import signal
 import struct
 import subprocess
@@ -17,6 +18,7 @@ import time
 import unittest
 
 PAGE = (pathlib.Path(__file__).resolve().parents[3] / "docs/NODE_PROTOCOL.md").read_text()
+WAITING_NODE = pathlib.Path(__file__).resolve().with_name("waiting_node.c")
 PROMTACT = pathlib.Path(sys.argv.pop(1)).resolve()
 SHIFTS_CLOCKS = platform.machine() == "x86_64"
 if not SHIFTS_CLOCKS:
@@ -294,6 +296,9 @@ class HostClocks(Project):
             if (!strcmp(source, "sysinfo")) return sysinfo(&host), host.uptime;
             if (!strcmp(source, "ntp")) return ntp_adjtime(&ntp), ntp.time.tv_sec;
             if (!strcmp(source, "adjtimex")) return syscall(SYS_adjtimex, &ntp), ntp.time.tv_sec;
+            unsigned cpu;
+            if (!strcmp(source, "rdtsc")) return __builtin_ia32_rdtsc() / 4000000000;
+            if (!strcmp(source, "rdtscp")) return __builtin_ia32_rdtscp(&cpu) / 4000000000;
             if (!strcmp(source, "cpu")) clock_getcpuclockid(getpid(), &id);
             return clock_gettime(id, &now), now.tv_sec;
         }
@@ -334,10 +339,46 @@ class HostClocks(Project):
         self.shell("cc -static -o node node.c")
         for clock in (time.CLOCK_REALTIME, time.CLOCK_MONOTONIC, time.CLOCK_BOOTTIME,
                       time.CLOCK_MONOTONIC_RAW, time.CLOCK_PROCESS_CPUTIME_ID,
-                      "elapsed", "times", "rusage", "sysinfo", "ntp", "adjtimex", "cpu"):
+                      "elapsed", "times", "rusage", "sysinfo", "ntp", "adjtimex", "cpu",
+                      "rdtsc", "rdtscp"):
             with self.subTest(clock):
                 self.expect(self.shell(f"promtact simulate -c s.json -- ./node {clock}", 1),
                             *self.FOUND)
+
+    def build_waiting_node(self):
+        self.script("True")
+        self.shell(f"cc -static -pthread -o node {shlex.quote(str(WAITING_NODE))}")
+
+    def test_a_timeout_that_the_kernel_keeps_is_found_and_an_unused_one_passes(self):
+        self.build_waiting_node()
+        for wait in ("sleep", "nanosleep", "until", "condition", "futex", "poll", "ppoll",
+                     "select", "epoll", "sigtimedwait", "interrupted", "stdin", "alarm",
+                     "itimer", "timer", "timer_thread", "timerfd", "timerfd_until"):
+            with self.subTest(wait):
+                command = f"promtact simulate -c s.json -- ./node {wait}"
+                self.expect(self.shell(f"{command} used", 1), *self.FOUND, '"holds":false')
+                self.assertNotIn("unchecked", self.shell(f"{command} unused"))
+
+    def test_waits_that_no_jump_should_end_pass(self):
+        self.build_waiting_node()
+        for wait in ("endless", "watchdog", "expired", "short_deadline", "spin"):
+            with self.subTest(wait):
+                output = self.shell(f"promtact simulate -c s.json -- ./node {wait} used")
+                self.assertNotIn("unchecked", output)
+
+    def test_a_timer_out_of_reach_gives_no_pass(self):
+        self.build_waiting_node()
+        output = self.shell("promtact simulate -c s.json -- ./node polled used", 1)
+        self.expect(output, "verdict   error", "a timer that the check cannot fire")
+
+    def test_a_timer_that_the_next_event_cancels_is_found(self):
+        self.script("not fired if event['seq'] != 3 else "
+                    "not (timer := threading.Timer(60, fired.append, [1])).start()")
+        text = pathlib.Path("node.py").read_text()
+        pathlib.Path("node.py").write_text(
+            "fired, timer = [], None" + text + "\n    if timer and event.get('seq') != 3:"
+            "\n        timer.cancel()")
+        self.expect(self.simulate(1), *self.FOUND, '"seq":4')
 
     def test_a_timeout_is_found_behind_a_wrapper_and_by_the_printed_command(self):
         self.script("time.time() - start < 3600")

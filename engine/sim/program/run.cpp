@@ -124,7 +124,7 @@ std::optional<Failure> compare(const Incarnation& one, Child& other, const Repea
             : R"(reset all state at "start"; use no clock, unseeded randomness or real files)";
     for (std::size_t i = 0; i < std::min(one.transcript.size(), repeat.events_max); ++i) {
         const Incarnation::Exchange& first = one.transcript[i];
-        if (other.clock() != nullptr) other.clock()->offset_ns += repeat.jump.count();
+        if (other.clock() != nullptr) other.jump(repeat.jump);
         const Child::Reply second = other.ask(first.event);
         StepWatch::note();
         if (second.kind == first.reply.kind && second.text == first.reply.text) continue;
@@ -149,6 +149,17 @@ Failure not_started(NodeId node, const Error& error) {
     return {
         .key = std::string(nondeterminism_key), // it did start once
         .text = fmt::format("node {} could not be started: {}", node.value(), error.context)};
+}
+
+// Not vacuous, because a sweep would then pass on the strength of its unaudited runs.
+Failure out_of_reach(NodeId node) {
+    return {
+        .key = std::string(nondeterminism_key),
+        .text = fmt::format(
+            "node {} may have a timeout on the host's clock: it has a timer that the check cannot "
+            "fire, or has started a 32-bit process\n"
+            "  hint:   set PROMTACT_SKIP_CLOCK_CHECK=1 to run without the check",
+            node.value())};
 }
 
 } // namespace
@@ -276,6 +287,7 @@ Run::audit_in_new_process(const Incarnation& one, std::unique_ptr<Child>& child)
         }
         const auto jump = std::min(clock_jump_max, clock_jumps_sum_max / transcript_events_);
         shifted = compare(one, *child, {"when the host's clock jumped forward between them", jump});
+        if (!shifted && child->clock()->missed) return out_of_reach(one.node);
         if (!shifted) return std::nullopt;
     }
     const auto plain = start_process(program_);

@@ -9,7 +9,10 @@
 #pragma once
 
 #include <atomic>
+#include <chrono>
 #include <cstdint>
+
+#include <promtact/base/process.hpp>
 
 namespace promtact::process {
 
@@ -18,6 +21,11 @@ struct TracedClock {
     std::atomic<std::int64_t> offset_ns = 0;
     std::atomic<std::uint64_t> reads = 0;
     std::atomic<bool> missed = false; // a process may have used the host's clock, as 32-bit ones do
+
+    // For jump_clocks().
+    std::atomic<bool> may_wait = false; // the program has started a thread, a timed wait or a timer
+    std::atomic<std::int64_t> jump_ns = 0;
+    std::atomic<std::uint32_t> jumping = 0; // a futex, which the tracer clears
 };
 
 /// Which clocks are shifted. With `all`, those of CPU time count the tracer's and not the caller's.
@@ -33,8 +41,12 @@ void serve_clock_calls(TracedClock& clock);
 
 /// All of the above for Options::before_exec, with all clocks and without privileges. The started
 /// Process becomes the tracer, and the program its child. The tracer exits with the program's
-/// status, and kills the program on SIGTERM.
+/// status, and kills the program on SIGTERM. It also shifts `rdtsc`, and refuses io_uring.
 /// Requires: the clock is in shared memory, and the caller of Process::start() has no other threads
 int fork_under_clock_tracer(TracedClock& clock);
+/// Lets time pass for such a program. Once all its threads are blocked, its clocks jump, its timed
+/// waits end and its timers fire. Returns when they are blocked again. Threads that never block are
+/// waited for less and less.
+void jump_clocks(Process& tracer, TracedClock& clock, std::chrono::nanoseconds time);
 
 } // namespace promtact::process

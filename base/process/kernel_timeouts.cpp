@@ -1,0 +1,268 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#if defined(__x86_64__)
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <cmath>
+#include <csignal>
+#include <ctime>
+#include <fstream>
+#include <string>
+#include <vector>
+
+#include <sys/prctl.h>
+#include <sys/ptrace.h>
+#include <sys/syscall.h>
+#include <sys/time.h>
+#include <sys/timerfd.h>
+#include <unistd.h>
+
+#include <linux/audit.h>
+#include <linux/futex.h>
+
+#include <promtact/base/unique_fd.hpp>
+
+#include "kernel_timeouts_internal.hpp"
+
+namespace promtact::process {
+namespace {
+
+using Form = TimeoutArgument::Form;
+
+struct WaitCall {
+    std::uint32_t number = 0;
+    TimeoutArgument timeout{};
+};
+
+constexpr std::array<WaitCall, 15> wait_calls{
+    {{SYS_nanosleep, {0}},
+     {SYS_clock_nanosleep, {2}},
+     {SYS_futex, {3}},
+     {SYS_poll, {2, Form::milliseconds}},
+     {SYS_ppoll, {2}},
+     {SYS_select, {4}},
+     {SYS_pselect6, {4}},
+     {SYS_epoll_wait, {3, Form::milliseconds}},
+     {SYS_epoll_pwait, {3, Form::milliseconds}},
+     {SYS_epoll_pwait2, {3}},
+     {SYS_rt_sigtimedwait, {2}},
+     {SYS_semtimedop, {3}},
+     {SYS_io_getevents, {4}},
+     {SYS_mq_timedsend, {4, Form::deadline}},
+     {SYS_mq_timedreceive, {4, Form::deadline}}}};
+constexpr std::array<std::uint32_t, 4> timer_calls{
+    SYS_alarm, SYS_setitimer, SYS_timer_settime, SYS_timerfd_settime};
+
+// Results that only a tracer sees. Unless a signal handler runs, the kernel repeats the call after
+// the first, and continues it through restart_syscall after the second.
+constexpr std::int64_t restart_call = -514;  // ERESTARTNOHAND
+constexpr std::int64_t continue_call = -516; // ERESTART_RESTARTBLOCK
+
+// Programs say "never" with a duration of over 10 years, or a deadline after the year 2160.
+bool is_endless(double seconds, Form form) {
+    return seconds > (form == Form::deadline ? 6e9 : 3.2e8);
+}
+
+double seconds_of(timespec time) {
+    return static_cast<double>(time.tv_sec) + static_cast<double>(time.tv_nsec) / 1e9;
+}
+
+double host_seconds(clockid_t clock) {
+    timespec now{};
+    ::syscall(SYS_clock_gettime, clock, &now); // the simulator replaces the C library's function
+    return seconds_of(now);
+}
+
+pid_t process_of(pid_t thread) {
+    std::ifstream status("/proc/" + std::to_string(thread) + "/status");
+    for (std::string line; std::getline(status, line);)
+        if (line.starts_with("Tgid:")) return std::stoi(line.substr(5));
+    return thread;
+}
+
+// Each of these is true unless the timer may exist and was not fired.
+bool fire_interval_timer(pid_t process, int which) {
+    ::kill(process, which == ITIMER_REAL ? SIGALRM : which == ITIMER_PROF ? SIGPROF : SIGVTALRM);
+    return true;
+}
+
+// An entry reads: ID: 0, signal: 14/00000000000000ff, notify: signal/tid.123, ClockID: 1
+bool fire_posix_timer(pid_t process, int id) {
+    const std::string directory = "/proc/" + std::to_string(process);
+    std::ifstream timers(directory + "/timers");
+    if (!timers) return ::kill(process, 0) != 0;
+    for (std::string word, number, signal, notify; timers >> word;) {
+        if (word != "ID:" || !(timers >> number >> word >> signal >> word >> notify)) continue;
+        if (number != std::to_string(id)) continue;
+        if (notify.starts_with("none")) return false; // the program polls it with timer_gettime
+        siginfo_t info{};
+        info.si_signo = std::stoi(signal);
+        info.si_code = SI_TIMER;
+        info.si_timerid = id;
+        info.si_ptr =
+            reinterpret_cast<void*>(std::stoull(signal.substr(signal.find('/') + 1), nullptr, 16));
+        const int target = std::stoi(notify.substr(notify.find('.') + 1));
+        const long sent =
+            notify.find("/tid.") != std::string::npos
+                ? ::syscall(SYS_rt_tgsigqueueinfo, process, target, info.si_signo, &info)
+                : ::syscall(SYS_rt_sigqueueinfo, process, info.si_signo, &info);
+        return sent == 0 || errno == ESRCH;
+    }
+    return true;
+}
+
+bool fire_descriptor_timer(pid_t process, int descriptor) {
+    const UniqueFd handle(static_cast<int>(::syscall(SYS_pidfd_open, process, 0)));
+    const UniqueFd timer(
+        handle ? static_cast<int>(::syscall(SYS_pidfd_getfd, handle.get(), descriptor, 0)) : -1);
+    if (!timer) return errno == ESRCH || errno == EBADF;
+    itimerspec setting{};
+    if (::timerfd_gettime(timer.get(), &setting) != 0 || seconds_of(setting.it_value) <= 0)
+        return true; // it has been closed, or has expired
+    setting.it_value = {0, 1};
+    return ::timerfd_settime(timer.get(), 0, &setting, nullptr) == 0;
+}
+
+} // namespace
+
+std::optional<TimeoutArgument> timeout_argument(const Registers& registers) {
+    const auto* call = std::ranges::find(wait_calls, registers.orig_rax, &WaitCall::number);
+    if (call == wait_calls.end()) return std::nullopt;
+    TimeoutArgument timeout = call->timeout;
+    if (call->number == SYS_clock_nanosleep && (registers.rsi & TIMER_ABSTIME) != 0)
+        timeout.form = Form::deadline;
+    if (call->number != SYS_futex) return timeout;
+    switch (static_cast<int>(registers.rsi) & FUTEX_CMD_MASK) {
+    case FUTEX_WAIT:
+        return timeout;
+    case FUTEX_WAIT_BITSET:
+    case FUTEX_WAIT_REQUEUE_PI:
+    case FUTEX_LOCK_PI:
+    case FUTEX_LOCK_PI2:
+        return TimeoutArgument{timeout.index, Form::deadline};
+    default:
+        return std::nullopt;
+    }
+}
+
+bool sets_timer(const Registers& registers) {
+    return std::ranges::find(timer_calls, registers.orig_rax) != timer_calls.end();
+}
+
+int stop_at_timeouts() {
+    // Jumps count the instructions that they skip.
+    const auto is = [](std::uint32_t value, std::uint8_t yes, std::uint8_t no) {
+        return sock_filter{BPF_JMP | BPF_JEQ | BPF_K, yes, no, value};
+    };
+    const auto answer = [](std::uint32_t action) {
+        return sock_filter{BPF_RET | BPF_K, 0, 0, action};
+    };
+    const sock_filter allow = answer(SECCOMP_RET_ALLOW);
+    const sock_filter trace = answer(SECCOMP_RET_TRACE);
+    std::vector<sock_filter> code{
+        load_word(offsetof(seccomp_data, arch)),
+        is(AUDIT_ARCH_X86_64, 1, 0),
+        allow,
+        load_word(offsetof(seccomp_data, nr)),
+        is(SYS_io_uring_setup, 0, 1),
+        answer(SECCOMP_RET_ERRNO | ENOSYS)};
+    for (const std::uint32_t number : timer_calls)
+        code.insert(code.end(), {is(number, 0, 1), trace});
+    for (const auto& [number, timeout] : wait_calls) {
+        const auto index = static_cast<std::uint32_t>(timeout.index);
+        const sock_filter negative{BPF_JMP | BPF_JGT | BPF_K, 0, 1, INT32_MAX};
+        if (timeout.form == Form::milliseconds) {
+            code.insert(
+                code.end(),
+                {is(number, 0, 5), load_argument(index), is(0, 1, 0), negative, allow, trace});
+        } else {
+            code.insert(
+                code.end(), {is(number, 0, 6), load_argument(index), is(0, 0, 3),
+                             load_argument(index, 1), is(0, 0, 1), allow, trace});
+        }
+    }
+    code.push_back(allow);
+    const sock_fprog filter{static_cast<std::uint16_t>(code.size()), code.data()};
+    return ::prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &filter) == 0 ? 0 : errno;
+}
+
+bool KernelTimeouts::begin_wait(pid_t thread, Registers& registers, TimeoutArgument timeout) {
+    if (const auto earlier = waits_.extract(thread); earlier && earlier.mapped() == Wait::restarted)
+        return true;
+    std::time_t seconds = 0; // the first member of both timespec and timeval
+    const bool pointer = timeout.form != Form::milliseconds;
+    if (pointer && !read_from(thread, argument(registers, timeout.index), seconds)) return false;
+    if (!is_endless(static_cast<double>(seconds), timeout.form)) waits_[thread] = Wait::blocked;
+    return false;
+}
+
+void KernelTimeouts::end_wait(pid_t thread, Registers& registers) {
+    const auto result = static_cast<std::int64_t>(registers.rax);
+    const auto wait = waits_.extract(thread);
+    if (!wait) return;
+    const bool expired = wait.mapped() == Wait::interrupted &&
+                         (result == restart_call || result == continue_call || result == -EINTR);
+    // restart_syscall would hide the rest of the wait from the filter.
+    if (expired || result == continue_call)
+        registers.rax = static_cast<std::uint64_t>(restart_call);
+    if (expired) waits_[thread] = Wait::restarted;
+}
+
+void KernelTimeouts::forget(pid_t thread, bool exited) {
+    waits_.erase(thread);
+    if (!exited) return;
+    std::erase_if(timers_, [&](const auto& timer) { return std::get<0>(timer.first) == thread; });
+}
+
+void KernelTimeouts::note_timer(pid_t thread, const Registers& registers, std::int64_t offset_ns) {
+    const std::uint64_t call = registers.orig_rax;
+    itimerspec setting{};
+    TimerKind kind = TimerKind::interval;
+    if (call == SYS_alarm) {
+        setting.it_value.tv_sec = static_cast<std::uint32_t>(registers.rdi);
+    } else if (call != SYS_setitimer) {
+        kind = call == SYS_timer_settime ? TimerKind::posix : TimerKind::descriptor;
+        read_from(thread, registers.rdx, setting);
+    } else if (read_from(thread, registers.rsi, setting)) { // an itimerval
+        setting.it_value.tv_nsec *= 1000;
+    }
+    const int number = call == SYS_alarm ? ITIMER_REAL : static_cast<int>(registers.rdi);
+    const TimerId id{process_of(thread), kind, number};
+    timers_.erase(id);
+    double left = seconds_of(setting.it_value);
+    if (left <= 0) return;
+    if (kind != TimerKind::interval && (registers.rsi & TIMER_ABSTIME) != 0) {
+        // The call does not name the clock, but only a date is this large.
+        const clockid_t clock = left > 1e9 ? CLOCK_REALTIME : CLOCK_MONOTONIC;
+        left -= host_seconds(clock) + static_cast<double>(offset_ns) / 1e9;
+    }
+    if (is_endless(left, Form::duration)) return;
+    const bool periodic = seconds_of(setting.it_interval) > 0;
+    timers_[id] = periodic ? HUGE_VAL : host_seconds(CLOCK_MONOTONIC) + left;
+}
+
+bool KernelTimeouts::expire() {
+    for (auto& [thread, wait] : waits_) {
+        if (wait != Wait::blocked) continue;
+        wait = Wait::interrupted;
+        ::ptrace(PTRACE_INTERRUPT, thread, nullptr, nullptr);
+    }
+    bool all = true;
+    const double now = host_seconds(CLOCK_MONOTONIC);
+    for (const auto& [id, over] : timers_) {
+        const auto [process, kind, number] = id;
+        if (over < now) continue;
+        const auto fire = kind == TimerKind::interval ? fire_interval_timer
+                          : kind == TimerKind::posix  ? fire_posix_timer
+                                                      : fire_descriptor_timer;
+        all = fire(process, number) && all;
+    }
+    std::erase_if(timers_, [](const auto& timer) { return std::isfinite(timer.second); });
+    return all;
+}
+
+} // namespace promtact::process
+
+#endif
