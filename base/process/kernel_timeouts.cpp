@@ -9,6 +9,7 @@
 #include <csignal>
 #include <ctime>
 #include <fstream>
+#include <sstream>
 #include <string>
 #include <vector>
 
@@ -77,9 +78,13 @@ double host_seconds(clockid_t clock) {
 
 pid_t process_of(pid_t thread) {
     std::ifstream status("/proc/" + std::to_string(thread) + "/status");
-    for (std::string line; std::getline(status, line);)
-        if (line.starts_with("Tgid:")) return std::stoi(line.substr(5));
-    return thread;
+    std::string line;
+    while (std::getline(status, line) && !line.starts_with("Tgid:")) {
+    }
+    pid_t process = 0;
+    std::istringstream(line) >> line >> process;
+    // /proc may be that of another PID namespace.
+    return ::syscall(SYS_tgkill, process, thread, 0) == 0 ? process : thread;
 }
 
 // Each of these is true unless the timer may exist and was not fired.
@@ -88,29 +93,29 @@ bool fire_interval_timer(pid_t process, int which) {
     return true;
 }
 
-// An entry reads: ID: 0, signal: 14/00000000000000ff, notify: signal/tid.123, ClockID: 1
 bool fire_posix_timer(pid_t process, int id) {
-    const std::string directory = "/proc/" + std::to_string(process);
-    std::ifstream timers(directory + "/timers");
+    std::ifstream timers("/proc/" + std::to_string(process) + "/timers");
     if (!timers) return ::kill(process, 0) != 0;
-    for (std::string word, number, signal, notify; timers >> word;) {
-        if (word != "ID:" || !(timers >> number >> word >> signal >> word >> notify)) continue;
-        if (number != std::to_string(id)) continue;
-        if (notify.starts_with("none")) return false; // the program polls it with timer_gettime
-        siginfo_t info{};
-        info.si_signo = std::stoi(signal);
-        info.si_code = SI_TIMER;
-        info.si_timerid = id;
-        info.si_ptr =
-            reinterpret_cast<void*>(std::stoull(signal.substr(signal.find('/') + 1), nullptr, 16));
-        const int target = std::stoi(notify.substr(notify.find('.') + 1));
-        const long sent =
-            notify.find("/tid.") != std::string::npos
-                ? ::syscall(SYS_rt_tgsigqueueinfo, process, target, info.si_signo, &info)
-                : ::syscall(SYS_rt_sigqueueinfo, process, info.si_signo, &info);
-        return sent == 0 || errno == ESRCH;
+    std::string line;
+    while (std::getline(timers, line) && line != "ID: " + std::to_string(id)) {
     }
-    return true;
+    if (!timers) return true; // it has been deleted
+    // The next lines read "signal: 14/00000000000000ff" and "notify: signal/tid.123".
+    siginfo_t info{};
+    std::uintptr_t value = 0;
+    std::string notify;
+    pid_t target = 0;
+    char slash = 0;
+    timers >> line >> info.si_signo >> slash >> std::hex >> value >> std::dec >> line >> std::ws;
+    std::getline(timers, notify, '.') >> target;
+    if (!timers || notify.starts_with("none")) return false; // polled with timer_gettime
+    info.si_code = SI_TIMER;
+    info.si_timerid = id;
+    info.si_ptr = reinterpret_cast<void*>(value);
+    const long sent = notify.ends_with("/tid")
+                          ? ::syscall(SYS_rt_tgsigqueueinfo, process, target, info.si_signo, &info)
+                          : ::syscall(SYS_rt_sigqueueinfo, process, info.si_signo, &info);
+    return sent == 0 || errno == ESRCH;
 }
 
 bool fire_descriptor_timer(pid_t process, int descriptor) {
