@@ -56,12 +56,6 @@ timespec shifted(timespec time, std::int64_t ns) {
     return seconds < 0 ? timespec{} : timespec{seconds, fraction % wall_second_ns};
 }
 
-std::int64_t monotonic_ns() {
-    timespec now{};
-    ::syscall(SYS_clock_gettime, CLOCK_MONOTONIC, &now);
-    return now.tv_sec * wall_second_ns + now.tv_nsec;
-}
-
 sigset_t only_sigchld() {
     sigset_t set;
     ::sigemptyset(&set);
@@ -72,7 +66,7 @@ sigset_t only_sigchld() {
 // Serves every thread of one program. ptrace ties it to the thread that has attached.
 class ClockTracer {
   public:
-    // With a program, it also serves jump_clocks(), for which SIGCHLD must be blocked.
+    // With a program, it also serves pass_time(), for which SIGCHLD must be blocked.
     explicit ClockTracer(TracedClock& state, pid_t program = 0) : state_(state), program_(program) {
         if (program != 0) threads_.add(program);
     }
@@ -81,8 +75,8 @@ class ClockTracer {
     int serve() {
         const sigset_t wake = only_sigchld();
         while (!status_) {
-            if (state_.jumping != 0) {
-                jump();
+            if (state_.stepping != 0) {
+                step();
             } else if (!serve_one(state_.may_wait ? WNOHANG : 0) && !status_) {
                 ::sigwaitinfo(&wake, nullptr);
             }
@@ -104,6 +98,7 @@ class ClockTracer {
         if (thread < 0) status_ = status_.value_or(0);
         if (thread <= 0) return false;
         if (WIFSTOPPED(status)) {
+            if (state_.stepping != 0) ++stops_[thread];
             resume(thread, WSTOPSIG(status), status >> 16);
         } else if (thread == program_) {
             status_ = status;
@@ -113,27 +108,27 @@ class ClockTracer {
         return true;
     }
 
-    void jump() {
+    void step() {
         await_blocked();
-        state_.offset_ns += state_.jump_ns;
-        if (!status_ && !timeouts_.expire()) state_.missed = true;
+        stops_.clear();
+        state_.offset_ns += state_.step_ns;
+        if (!status_ && !timeouts_.expire(state_.step_ns)) state_.missed = true;
         await_blocked();
-        state_.jumping = 0;
-        ::syscall(SYS_futex, &state_.jumping, FUTEX_WAKE, 1);
+        std::uint64_t most = 0;
+        for (const auto& [thread, stops] : stops_)
+            most = std::max(most, stops);
+        state_.step_stops = most;
+        state_.stepping = 0;
+        ::syscall(SYS_futex, &state_.stepping, FUTEX_WAKE, 1);
     }
 
     void await_blocked() {
         const sigset_t wake = only_sigchld();
-        const std::int64_t deadline = monotonic_ns() + patience_ns_;
         while (!status_) {
-            if (!serve_one(WNOHANG)) {
-                if (threads_.all_blocked()) return;
-                const timespec moment{0, 20'000};
-                ::sigtimedwait(&wake, nullptr, &moment);
-            }
-            if (monotonic_ns() < deadline) continue;
-            patience_ns_ = std::max<std::int64_t>(patience_ns_ / 2, 1'000'000);
-            return;
+            if (serve_one(WNOHANG)) continue;
+            if (threads_.all_blocked()) return;
+            const timespec moment{0, 20'000};
+            ::sigtimedwait(&wake, nullptr, &moment);
         }
     }
 
@@ -349,7 +344,7 @@ class ClockTracer {
     std::set<pid_t> waiting_{};            // threads in a wait that timeouts_ follows
     KernelTimeouts timeouts_{};
     ThreadStates threads_{};
-    std::int64_t patience_ns_ = 2 * wall_second_ns;
+    std::map<pid_t, std::uint64_t> stops_{}; // by thread, since time last passed
 };
 
 volatile std::sig_atomic_t traced_program = 0; // set only in a tracer process
@@ -455,25 +450,29 @@ int fork_under_clock_tracer(TracedClock& clock) {
     if (error != 0) return error;
     if (::prctl(PR_SET_NO_NEW_PRIVS, 1L, 0L, 0L, 0L) != 0) return errno;
     if (::prctl(PR_SET_TSC, long{PR_TSC_SIGSEGV}) != 0) return errno;
+    // With slack, a loop that is behind its deadlines would sleep a little, and seem to be blocked.
+    if (::prctl(PR_SET_TIMERSLACK, 1L) != 0) return errno;
     error = stop_at_timeouts();
     return error != 0 ? error : stop_at_clock_calls(Clocks::all);
 }
 
-void jump_clocks(Process& tracer, TracedClock& clock, std::chrono::nanoseconds time) {
-    if (!clock.may_wait) {
+std::optional<std::uint64_t> pass_time(
+    Process& tracer, TracedClock& clock, std::chrono::nanoseconds time,
+    std::chrono::milliseconds limit) {
+    if (!clock.may_wait) { // the tracer then listens only to the program
         clock.offset_ns += time.count();
-        return;
+        return 0;
     }
-    clock.jump_ns = time.count();
-    clock.jumping = 1;
-    if (!tracer.signal(SIGCHLD)) return;
-    // The limit is for a tracer that the program has stopped.
-    for (int slices = 0; slices < 100; ++slices) {
+    clock.step_ns = time.count();
+    clock.stepping = 1;
+    if (!tracer.signal(SIGCHLD)) return 0;
+    // Counted in slices, so that a caller that was stopped (Ctrl-Z) does not blame the program.
+    for (std::int64_t waited_ms = 0; waited_ms < limit.count(); waited_ms += 100) {
         const timespec slice{0, 100'000'000};
-        ::syscall(SYS_futex, &clock.jumping, FUTEX_WAIT, 1, &slice);
-        if (clock.jumping == 0 || !tracer.running()) return;
+        ::syscall(SYS_futex, &clock.stepping, FUTEX_WAIT, 1, &slice);
+        if (clock.stepping == 0 || !tracer.running()) return clock.step_stops.load();
     }
-    clock.missed = true;
+    return std::nullopt;
 }
 
 #else
@@ -492,7 +491,10 @@ int fork_under_clock_tracer(TracedClock&) {
     return ENOSYS;
 }
 
-void jump_clocks(Process&, TracedClock&, std::chrono::nanoseconds) {}
+std::optional<std::uint64_t>
+pass_time(Process&, TracedClock&, std::chrono::nanoseconds, std::chrono::milliseconds) {
+    return std::nullopt;
+}
 
 #endif
 

@@ -13,6 +13,7 @@
 #include <string>
 #include <vector>
 
+#include <sys/ioctl.h>
 #include <sys/prctl.h>
 #include <sys/ptrace.h>
 #include <sys/syscall.h>
@@ -87,12 +88,11 @@ pid_t process_of(pid_t thread) {
     return ::syscall(SYS_tgkill, process, thread, 0) == 0 ? process : thread;
 }
 
-// Each of these is true unless the timer may exist and was not fired.
-bool fire_interval_timer(pid_t process, int which) {
+void fire_interval_timer(pid_t process, int which) {
     ::kill(process, which == ITIMER_REAL ? SIGALRM : which == ITIMER_PROF ? SIGPROF : SIGVTALRM);
-    return true;
 }
 
+// These two are true unless the timer may exist and was not fired.
 bool fire_posix_timer(pid_t process, int id) {
     std::ifstream timers("/proc/" + std::to_string(process) + "/timers");
     if (!timers) return ::kill(process, 0) != 0;
@@ -118,7 +118,7 @@ bool fire_posix_timer(pid_t process, int id) {
     return sent == 0 || errno == ESRCH;
 }
 
-bool fire_descriptor_timer(pid_t process, int descriptor) {
+bool fire_descriptor_timer(pid_t process, int descriptor, std::int64_t passed_ns) {
     const UniqueFd handle(static_cast<int>(::syscall(SYS_pidfd_open, process, 0)));
     const UniqueFd timer(
         handle ? static_cast<int>(::syscall(SYS_pidfd_getfd, handle.get(), descriptor, 0)) : -1);
@@ -126,6 +126,11 @@ bool fire_descriptor_timer(pid_t process, int descriptor) {
     itimerspec setting{};
     if (::timerfd_gettime(timer.get(), &setting) != 0 || seconds_of(setting.it_value) <= 0)
         return true; // it has been closed, or has expired
+    if (const double period = seconds_of(setting.it_interval); period > 0) {
+        constexpr unsigned long set_ticks = _IOW('T', 0, std::uint64_t); // TFD_IOC_SET_TICKS
+        auto ticks = 1 + static_cast<std::uint64_t>(static_cast<double>(passed_ns) / 1e9 / period);
+        return ::ioctl(timer.get(), set_ticks, &ticks) == 0;
+    }
     setting.it_value = {0, 1};
     return ::timerfd_settime(timer.get(), 0, &setting, nullptr) == 0;
 }
@@ -248,7 +253,7 @@ void KernelTimeouts::note_timer(pid_t thread, const Registers& registers, std::i
     timers_[id] = periodic ? HUGE_VAL : host_seconds(CLOCK_MONOTONIC) + left;
 }
 
-bool KernelTimeouts::expire() {
+bool KernelTimeouts::expire(std::int64_t passed_ns) {
     for (auto& [thread, wait] : waits_) {
         if (wait != Wait::blocked) continue;
         wait = Wait::interrupted;
@@ -259,10 +264,9 @@ bool KernelTimeouts::expire() {
     for (const auto& [id, over] : timers_) {
         const auto [process, kind, number] = id;
         if (over < now) continue;
-        const auto fire = kind == TimerKind::interval ? fire_interval_timer
-                          : kind == TimerKind::posix  ? fire_posix_timer
-                                                      : fire_descriptor_timer;
-        all = fire(process, number) && all;
+        if (kind == TimerKind::interval) fire_interval_timer(process, number);
+        if (kind == TimerKind::posix) all &= fire_posix_timer(process, number);
+        if (kind == TimerKind::descriptor) all &= fire_descriptor_timer(process, number, passed_ns);
     }
     std::erase_if(timers_, [](const auto& timer) { return std::isfinite(timer.second); });
     return all;

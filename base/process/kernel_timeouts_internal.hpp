@@ -39,8 +39,8 @@ class KernelTimeouts {
     void note_timer(pid_t thread, const Registers& registers, std::int64_t offset_ns);
     /// After execve, which keeps timers, or the thread's exit.
     void forget(pid_t thread, bool exited);
-    /// Ends each wait, and fires each timer once. False if a timer is out of reach.
-    [[nodiscard]] bool expire();
+    /// Ends each wait and fires each timer, however long. False if a timer is out of reach.
+    [[nodiscard]] bool expire(std::int64_t passed_ns);
 
   private:
     enum class Wait : std::uint8_t { blocked, interrupted, restarted };

@@ -192,9 +192,20 @@ Child::Reply Child::silent() {
     return {Reply::Kind::silent, std::move(text)};
 }
 
-void Child::jump(std::chrono::nanoseconds time) {
+// A loop with a fixed rate makes up for every period that a step skips. So steps grow only while
+// no thread does much after them.
+bool Child::pass_time(std::chrono::nanoseconds most) {
+    constexpr std::int64_t stops_wanted = 256;
     const OwnClockReads own;
-    if (process_) process::jump_clocks(*process_, *clock_, time);
+    if (!process_) return true;
+    step_ = std::min(step_, most);
+    const milliseconds limit = limit_.count() > 0 ? limit_ : milliseconds::max();
+    const auto stops = process::pass_time(*process_, *clock_, step_, limit);
+    if (!stops) return false;
+    const auto made = std::max(static_cast<std::int64_t>(*stops), stops_wanted / 2);
+    step_ = std::max<std::chrono::nanoseconds>(step_ * stops_wanted / made, milliseconds(10));
+    exchange({}); // a thread that waits for room on stderr would seem to have finished
+    return true;
 }
 
 void Child::dismiss() {

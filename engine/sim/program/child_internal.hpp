@@ -42,8 +42,9 @@ class Child {
 
     /// After any other reply than a line, the process is gone.
     Reply ask(std::string_view line);
-    /// Lets time pass for it. Requires: its clocks are shifted
-    void jump(std::chrono::nanoseconds time);
+    /// Advances its clocks by a step of at most `most`, ends its waits, and lets its threads react.
+    /// False if they do not all block within the time for a line. Requires: its clocks are shifted
+    [[nodiscard]] bool pass_time(std::chrono::nanoseconds most);
     /// Ends it, after a moment in which it may finish what it is writing to stderr.
     void dismiss();
     /// What it wrote to stderr since the last call of ask() began; at most the last 64 KiB.
@@ -66,6 +67,7 @@ class Child {
     int owner_;
     std::chrono::seconds limit_;
     process::TracedClock* clock_ = nullptr; // a mapping that is shared with the tracer
+    std::chrono::nanoseconds step_ = std::chrono::seconds(1);
     std::optional<process::Process> process_{};
     UniqueFd input_{};
     UniqueFd input_reader_{}; // held, so that writing to a dead program raises no SIGPIPE

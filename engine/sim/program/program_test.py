@@ -353,7 +353,8 @@ class HostClocks(Project):
         self.build_waiting_node()
         for wait in ("sleep", "nanosleep", "until", "condition", "futex", "poll", "ppoll",
                      "select", "epoll", "sigtimedwait", "interrupted", "stdin", "alarm",
-                     "itimer", "timer", "timer_thread", "timerfd", "timerfd_until"):
+                     "itimer", "timer", "timer_thread", "timerfd", "timerfd_until",
+                     "timerfd_ticks", "ticks"):
             with self.subTest(wait):
                 command = f"promtact simulate -c s.json -- ./node {wait}"
                 self.expect(self.shell(f"{command} used", 1), *self.FOUND, '"holds":false')
@@ -361,15 +362,34 @@ class HostClocks(Project):
 
     def test_waits_that_no_jump_should_end_pass(self):
         self.build_waiting_node()
-        for wait in ("endless", "watchdog", "expired", "short_deadline", "spin"):
+        for wait in ("endless", "watchdog", "expired", "short_deadline", "fixed_rate"):
             with self.subTest(wait):
                 output = self.shell(f"promtact simulate -c s.json -- ./node {wait} used")
                 self.assertNotIn("unchecked", output)
 
-    def test_a_timer_out_of_reach_gives_no_pass(self):
+    def test_a_program_that_cannot_be_checked_gives_no_pass(self):
         self.build_waiting_node()
-        output = self.shell("promtact simulate -c s.json -- ./node polled used", 1)
-        self.expect(output, "verdict   error", "a timer that the check cannot fire")
+        for wait, limit, cause in (("polled", "10s", "a timer that the check cannot fire"),
+                                   ("spin", "2s", "its threads did not all block")):
+            command = f"promtact simulate -c s.json --event-timeout {limit} -- ./node {wait} used"
+            self.expect(self.shell(command, 1), "verdict   error", cause, "SKIP_CLOCK_CHECK=1")
+            self.expect(self.shell(f"PROMTACT_SKIP_CLOCK_CHECK=1 {command}"), "unchecked")
+
+    def test_a_loop_with_a_fixed_rate_does_not_hide_a_timeout_on_its_thread(self):
+        self.script("(due.append(time.monotonic() + 30) if event['seq'] == 3 else "
+                    "due.clear() if event['seq'] == 5 else None) or not fired")
+        pathlib.Path("node.py").write_text(textwrap.dedent("""
+            import sys, threading, time
+            due, fired = [], []
+            def scheduler(tick):
+                while True:
+                    time.sleep(max(0, tick - time.monotonic()))
+                    print("alive", file=sys.stderr)
+                    fired.extend(at for at in due if at <= tick)
+                    tick += 1
+            threading.Thread(target=scheduler, args=[time.monotonic()], daemon=True).start()""")
+            + pathlib.Path("node.py").read_text())
+        self.expect(self.simulate(1), *self.FOUND)
 
     def test_a_timer_that_the_next_event_cancels_is_found(self):
         self.script("not fired if event['seq'] != 3 else "

@@ -34,6 +34,12 @@ constexpr std::uint64_t audit_share = 8;                 // audits cost 1/8 of t
 constexpr std::chrono::milliseconds clock_jump_max{90'061'001};
 /// The jumps of a long run are shorter, which keeps dates and counts of nanoseconds in range.
 constexpr std::chrono::milliseconds clock_jumps_sum_max = std::chrono::years(8);
+/// Longer than most timeouts, and short enough for a loop with a fixed rate to catch up.
+constexpr std::chrono::milliseconds time_step_max{121'001};
+/// For timeouts that count ticks and that events reset. etcd's election timeout has up to 20.
+constexpr std::size_t steps_per_idle_period = 32;
+constexpr std::size_t idle_periods_per_run = 8;
+constexpr std::size_t single_steps_per_run = 1000;
 
 std::string excerpt(std::string_view text, std::size_t from = 0) {
     constexpr std::size_t most = 300;
@@ -111,11 +117,40 @@ bad_answer_text(const Incarnation::Exchange& exchange, const std::string& proble
         excerpt(exchange.event), excerpt(exchange.reply.text), stderr_text(child.errors()));
 }
 
+// Not vacuous, because a sweep would then pass on the strength of its unaudited runs.
+Failure out_of_reach(NodeId node, std::string_view cause) {
+    return {
+        .key = std::string(nondeterminism_key),
+        .text = fmt::format(
+            "node {} may have a timeout on the host's clock: {}\n"
+            "  hint:   set PROMTACT_SKIP_CLOCK_CHECK=1 to run without this check",
+            node.value(), cause)};
+}
+
 struct Repeat {
     std::string_view where{};        // how the two processes differ
     std::chrono::nanoseconds jump{}; // before each event, of clocks that are shifted
+    /// Unless 0, time passes in steps that end waits, spread over this many events of the run.
+    std::size_t stepped_events = 0;
     std::size_t events_max = SIZE_MAX;
 };
+
+/// False if the threads of the process do not come to rest.
+bool advance_clocks(Child& child, const Repeat& repeat, std::size_t event) {
+    if (repeat.stepped_events == 0) {
+        child.clock()->offset_ns += repeat.jump.count();
+        return true;
+    }
+    const auto is_one_of = [&](std::size_t per_run) {
+        return event > 0 && (event - 1) % (1 + repeat.stepped_events / per_run) == 0;
+    };
+    const std::size_t steps = is_one_of(idle_periods_per_run)   ? steps_per_idle_period
+                              : is_one_of(single_steps_per_run) ? 1
+                                                                : 0;
+    for (std::size_t made = 0; made < steps; ++made)
+        if (!child.pass_time(repeat.jump)) return false;
+    return true;
+}
 
 std::optional<Failure> compare(const Incarnation& one, Child& other, const Repeat& repeat) {
     const std::string_view hint =
@@ -124,7 +159,8 @@ std::optional<Failure> compare(const Incarnation& one, Child& other, const Repea
             : R"(reset all state at "start"; use no clock, unseeded randomness or real files)";
     for (std::size_t i = 0; i < std::min(one.transcript.size(), repeat.events_max); ++i) {
         const Incarnation::Exchange& first = one.transcript[i];
-        if (other.clock() != nullptr) other.jump(repeat.jump);
+        if (other.clock() != nullptr && !advance_clocks(other, repeat, i))
+            return out_of_reach(one.node, "its threads did not all block within --event-timeout");
         const Child::Reply second = other.ask(first.event);
         StepWatch::note();
         if (second.kind == first.reply.kind && second.text == first.reply.text) continue;
@@ -149,17 +185,6 @@ Failure not_started(NodeId node, const Error& error) {
     return {
         .key = std::string(nondeterminism_key), // it did start once
         .text = fmt::format("node {} could not be started: {}", node.value(), error.context)};
-}
-
-// Not vacuous, because a sweep would then pass on the strength of its unaudited runs.
-Failure out_of_reach(NodeId node) {
-    return {
-        .key = std::string(nondeterminism_key),
-        .text = fmt::format(
-            "node {} may have a timeout on the host's clock: it has a timer that the check cannot "
-            "fire, or has started a 32-bit process\n"
-            "  hint:   set PROMTACT_SKIP_CLOCK_CHECK=1 to run without the check",
-            node.value())};
 }
 
 } // namespace
@@ -275,19 +300,35 @@ bool Run::is_audit_due(bool failed) {
     return due;
 }
 
-/// Starts the process unless `child` has one. Only a difference is examined with the host's clocks.
-std::optional<Failure>
-Run::audit_in_new_process(const Incarnation& one, std::unique_ptr<Child>& child) {
-    std::optional<Failure> shifted;
-    if (program_.clocks_unchecked.empty()) {
+/// Long jumps find timeouts that read a clock, and short steps those that wait.
+std::optional<Failure> Run::audit_clocks(const Incarnation& one, ShiftedProcesses& processes) {
+    Repeat repeat{
+        "when the host's clock jumped forward between them",
+        std::min(clock_jump_max, clock_jumps_sum_max / transcript_events_)};
+    for (std::unique_ptr<Child>& child : processes) {
         if (!child) {
             auto started = start_process(program_, ClockKind::shifted);
             if (!started) return not_started(one.node, started.error());
             child = *std::move(started);
         }
-        const auto jump = std::min(clock_jump_max, clock_jumps_sum_max / transcript_events_);
-        shifted = compare(one, *child, {"when the host's clock jumped forward between them", jump});
-        if (!shifted && child->clock()->missed) return out_of_reach(one.node);
+        if (auto found = compare(one, *child, repeat)) return found;
+        if (child->clock()->missed) {
+            return out_of_reach(
+                one.node, "it has a timer that the check cannot fire, or a 32-bit process");
+        }
+        if (!child->clock()->may_wait) break;
+        repeat.jump = std::min<std::chrono::nanoseconds>(repeat.jump, time_step_max);
+        repeat.stepped_events = static_cast<std::size_t>(transcript_events_);
+    }
+    return std::nullopt;
+}
+
+/// Only a difference is examined with the host's clocks.
+std::optional<Failure>
+Run::audit_in_new_process(const Incarnation& one, ShiftedProcesses& processes) {
+    std::optional<Failure> shifted;
+    if (program_.clocks_unchecked.empty()) {
+        shifted = audit_clocks(one, processes);
         if (!shifted) return std::nullopt;
     }
     const auto plain = start_process(program_);
@@ -297,11 +338,11 @@ Run::audit_in_new_process(const Incarnation& one, std::unique_ptr<Child>& child)
     return found ? found : shifted;
 }
 
-std::optional<Failure> Run::audit(std::size_t index, std::unique_ptr<Child>& spare) {
+std::optional<Failure> Run::audit(std::size_t index, ShiftedProcesses& spare) {
     const Incarnation& one = incarnations_[index];
     if (one.transcript.empty()) return std::nullopt;
     if (one.reused || program_.options.fresh_processes) {
-        std::unique_ptr<Child> own;
+        ShiftedProcesses own;
         return audit_in_new_process(one, own);
     }
     // Its own process shows what it left behind, and another what differs between processes.
@@ -321,7 +362,7 @@ void Run::finish(bool violated) {
     const bool pointless = failure_ && (failure_->verdict == engine::Verdict::stuck ||
                                         failure_->key == nondeterminism_key);
     if (!is_audit_due(violated || failure_) || pointless) return;
-    std::unique_ptr<Child> spare;
+    ShiftedProcesses spare;
     for (std::size_t i = 0; i < incarnations_.size(); ++i) {
         // The audit of a new process adds nothing to the program's own failure.
         if (failure_ && !incarnations_[i].reused) continue;

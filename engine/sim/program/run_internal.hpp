@@ -7,9 +7,10 @@
 // run each incarnation has a process of its own, so memory neither survives a crash nor reaches
 // another node. What a process keeps from an earlier run is found by the audit, which repeats an
 // incarnation's events in a process with another past and compares the answers. The clocks of
-// that process jump between events, so that a timeout on the host's clock changes an answer.
+// that process advance between events, so that a timeout on the host's clock changes an answer.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <deque>
 #include <map>
@@ -98,12 +99,16 @@ class Run {
     std::map<std::string, std::uint64_t> claims{}; // how many, by invariant
 
   private:
+    /// One for long jumps and one for short steps; each is started when it is first needed.
+    using ShiftedProcesses = std::array<std::unique_ptr<Child>, 2>;
+
     void record(Incarnation& one);
     [[nodiscard]] bool is_audit_due(bool failed);
-    /// spare: a process with shifted clocks, which the audits of new processes share
-    std::optional<Failure> audit(std::size_t index, std::unique_ptr<Child>& spare);
+    /// spare: shared by the audits of new processes
+    std::optional<Failure> audit(std::size_t index, ShiftedProcesses& spare);
     std::optional<Failure>
-    audit_in_new_process(const Incarnation& one, std::unique_ptr<Child>& child);
+    audit_in_new_process(const Incarnation& one, ShiftedProcesses& processes);
+    std::optional<Failure> audit_clocks(const Incarnation& one, ShiftedProcesses& processes);
 
     Program& program_;
     Scenario scenario_;

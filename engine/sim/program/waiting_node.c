@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// A node for program_test.py with a timeout of 10 minutes that reads no clock when it expires.
+// A node for program_test.py with a timeout of minutes that reads no clock when it expires.
 //   node WAIT used|unused
 // WAIT names the kernel's mechanism. With `used`, the node's check fails after the timeout.
 #define _GNU_SOURCE
@@ -27,6 +27,8 @@
 static const struct timespec timeout = {600, 0};
 static const char* chosen;
 static atomic_int expired;
+static atomic_int ticks; // since the last event
+static int ticker = -1;
 
 static int is(const char* name) {
     return strcmp(chosen, name) == 0;
@@ -87,6 +89,13 @@ static int wait_once(void) {
         const int ready = select(ends[0] + 1, &readers, NULL, NULL, &(struct timeval){600, 0});
         return ready == 0 && !FD_ISSET(ends[0], &readers);
     }
+    while (is("ticks") && ticks++ < 20)
+        sleep(60);
+    if (is("ticks")) return 1;
+    for (struct timespec next = from_now(CLOCK_MONOTONIC, 0); is("fixed_rate"); ++next.tv_sec) {
+        clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &next, NULL);
+        fputs("alive\n", stderr);
+    }
     while (is("spin"))
         setpriority(PRIO_PROCESS, 0, 19); // spares the tests that run beside this one
     return 0;
@@ -110,6 +119,9 @@ static void start_timeout(void) {
     } else if (is("timer") || is("timer_thread") || is("polled")) {
         timer_create(CLOCK_MONOTONIC, &notice, &timer);
         timer_settime(timer, 0, &(struct itimerspec){.it_value = timeout}, NULL);
+    } else if (is("timerfd_ticks")) {
+        ticker = timerfd_create(CLOCK_MONOTONIC, TFD_NONBLOCK);
+        timerfd_settime(ticker, 0, &(struct itimerspec){{10, 0}, {10, 0}}, NULL);
     } else if (is("expired")) {
         ualarm(1000, 0);
         while (!expired) {
@@ -140,6 +152,9 @@ int main(int argc, char** argv) {
         if (is("short_deadline")) await_timerfd(TFD_TIMER_ABSTIME, from_now(CLOCK_MONOTONIC, 0));
         if (seq == 1) start_timeout();
         if (is("watchdog")) alarm(0);
+        uint64_t periods = 0;
+        if (read(ticker, &periods, sizeof periods) > 0 && periods >= 10) expired = 1;
+        ticks = 0;
         printf(
             "{\"seq\":%d,\"effects\":[{\"do\":\"set_timer\",\"timer\":1,\"ticks\":1},"
             "{\"do\":\"check\",\"property\":\"p\",\"holds\":%s}]}\n",

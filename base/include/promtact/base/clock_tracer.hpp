@@ -11,6 +11,7 @@
 #include <atomic>
 #include <chrono>
 #include <cstdint>
+#include <optional>
 
 #include <promtact/base/process.hpp>
 
@@ -22,10 +23,11 @@ struct TracedClock {
     std::atomic<std::uint64_t> reads = 0;
     std::atomic<bool> missed = false; // a process may have used the host's clock, as 32-bit ones do
 
-    // For jump_clocks().
+    // For pass_time().
     std::atomic<bool> may_wait = false; // the program has started a thread, a timed wait or a timer
-    std::atomic<std::int64_t> jump_ns = 0;
-    std::atomic<std::uint32_t> jumping = 0; // a futex, which the tracer clears
+    std::atomic<std::int64_t> step_ns = 0;
+    std::atomic<std::uint32_t> stepping = 0; // a futex, which the tracer clears
+    std::atomic<std::uint64_t> step_stops = 0;
 };
 
 /// Which clocks are shifted. With `all`, those of CPU time count the tracer's and not the caller's.
@@ -44,9 +46,12 @@ void serve_clock_calls(TracedClock& clock);
 /// status, and kills the program on SIGTERM. It also shifts `rdtsc`, and refuses io_uring.
 /// Requires: the clock is in shared memory, and the caller of Process::start() has no other threads
 int fork_under_clock_tracer(TracedClock& clock);
-/// Lets time pass for such a program. Once all its threads are blocked, its clocks jump, its timed
-/// waits end and its timers fire. Returns when they are blocked again. Threads that never block are
-/// waited for less and less.
-void jump_clocks(Process& tracer, TracedClock& clock, std::chrono::nanoseconds time);
+/// Lets time pass for such a program. Once all its threads are blocked, its clocks advance, its
+/// timed waits end and its timers fire. Returns when the threads are blocked again, with the number
+/// of stops that the busiest one has made for the tracer. Empty if that takes longer than `limit`;
+/// the call may then not be repeated.
+std::optional<std::uint64_t> pass_time(
+    Process& tracer, TracedClock& clock, std::chrono::nanoseconds time,
+    std::chrono::milliseconds limit);
 
 } // namespace promtact::process
