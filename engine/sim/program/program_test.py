@@ -378,7 +378,7 @@ class HostClocks(Project):
     def test_a_loop_with_a_fixed_rate_does_not_hide_a_timeout_on_its_thread(self):
         self.script("(due.append(time.monotonic() + 30) if event['seq'] == 3 else "
                     "due.clear() if event['seq'] == 5 else None) or not fired")
-        pathlib.Path("node.py").write_text(textwrap.dedent("""
+        top = textwrap.dedent("""
             import sys, threading, time
             due, fired = [], []
             def scheduler(tick):
@@ -388,7 +388,7 @@ class HostClocks(Project):
                     fired.extend(at for at in due if at <= tick)
                     tick += 1
             threading.Thread(target=scheduler, args=[time.monotonic()], daemon=True).start()""")
-            + pathlib.Path("node.py").read_text())
+        pathlib.Path("node.py").write_text(top + pathlib.Path("node.py").read_text())
         self.expect(self.simulate(1), *self.FOUND)
 
     def test_a_timer_that_the_next_event_cancels_is_found(self):
