@@ -398,7 +398,8 @@ class HostClocks(Project):
         pathlib.Path("node.py").write_text(
             "fired, timer = [], None" + text + "\n    if timer and event.get('seq') != 3:"
             "\n        timer.cancel()")
-        self.expect(self.simulate(1), *self.FOUND, '"seq":4')
+        # A jump can also end the wait, at event 4 or 5, if it comes while the thread is starting.
+        self.expect(self.simulate(1), *self.FOUND, '"holds": false')
 
     def test_a_timeout_is_found_behind_a_wrapper_and_by_the_printed_command(self):
         self.script("time.time() - start < 3600")
