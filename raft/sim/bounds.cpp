@@ -217,7 +217,9 @@ std::optional<engine::Broken> Bounds::look_at_logs() {
     const std::uint64_t meanwhile = settings.wal ? applied_lately() : 0;
     for (const Member& member : cluster_.members()) {
         const raft::Core& core = member.core();
-        if (core.configuration().voters.empty()) continue; // it cannot make a snapshot
+        // A new member can make no snapshot until it has applied a configuration.
+        if (core.snapshot().configuration.voters.empty() && !core.snapshot_at(core.applied()))
+            continue;
         const raft::Index kept = core.applied() - std::min(core.applied(), core.log().base());
         if (kept > more * (settings.snapshot_every + settings.raft.trailing_entries) + meanwhile)
             return broken(property, who(core.id()) + " keeps " + number(kept) + " applied entries");

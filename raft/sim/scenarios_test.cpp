@@ -118,6 +118,16 @@ TEST(RaftScenarios, ACorruptPromotionLosesNoCommittedEntry) {
     EXPECT_EQ(report.verdict, engine::Verdict::pass) << report.text;
 }
 
+TEST(RaftScenarios, RareCorrectRunsRaiseNoAlarm) {
+    for (const std::string name : {"replaced-by-older-entries", "late-first-configuration"}) {
+        const auto scenario =
+            scenario::load_scenario(test_source_path("raft/sim/testdata/" + name + ".json"));
+        ASSERT_TRUE(scenario.has_value()) << name;
+        const sim::RunReport report = run_case(protocol(), {.scenario = *scenario});
+        EXPECT_EQ(report.verdict, engine::Verdict::pass) << name << ": " << report.text;
+    }
+}
+
 // Users pin these hashes. They were printed by commit 6b73aed; README.md lists the exceptions.
 TEST(RaftScenarios, KeepTheirReleasedTraceHashes) {
     std::ifstream pins(test_source_path("raft/sim/testdata/released-traces.txt"));

@@ -32,13 +32,12 @@ std::pair<raft::Term, raft::Index> end_of(const raft::Image& image) {
 }
 
 /// Writes that were under way may have come further than was known; nothing may be less.
-bool has_lost(const raft::Image& known, const raft::Image& found) {
+bool has_lost(const raft::Image& known, const raft::Image& found, bool shortened) {
     const raft::HardState& before = known.hard;
     const raft::HardState& after = found.hard;
     const bool vote =
         after.term == before.term && before.vote != raft::no_node && after.vote != before.vote;
-    return after.term < before.term || vote ||
-           (end_of(found) < end_of(known) && !after.possible_loss);
+    return after.term < before.term || vote || (shortened && !after.possible_loss);
 }
 
 } // namespace
@@ -62,6 +61,22 @@ SimStore::Start SimStore::start_model(const StartFaults& faults) {
     return {.shortened = end_of(disk) < before};
 }
 
+void SimStore::crash_wal() {
+    wal_->kill();
+    raft::Image known = image();
+    while (store_->pending() > 0) {
+        store_->complete(1);
+        if (image().snapshot.index != known.snapshot.index)
+            in_flight_.emplace(image().snapshot.term, image().snapshot.index);
+        for (const auto& [index, entry] : image().entries) {
+            const auto durable = known.entries.find(index);
+            if (durable == known.entries.end() || durable->second.term != entry.term)
+                in_flight_.emplace(entry.term, index);
+        }
+    }
+    reopen(std::move(known));
+}
+
 SimStore::Start SimStore::start(const StartFaults& faults) {
     if (!wal_) return start_model(faults);
     if (faults.corrupt) wal_->corrupt_tail(*faults.corrupt);
@@ -69,9 +84,13 @@ SimStore::Start SimStore::start(const StartFaults& faults) {
     const auto found = wal_->open();
     if (!found) return {.opened = false};
     raft::Image image = image_of(*found);
+    // A leader may replace a follower's entries with older ones, which moves the log's end back.
+    const bool shortened =
+        end_of(image) < end_of(this->image()) && !in_flight_.contains(end_of(image));
+    in_flight_.clear();
     const Start start{
-        .lost = has_lost(this->image(), image),
-        .shortened = end_of(image) < end_of(this->image()),
+        .lost = has_lost(this->image(), image, shortened),
+        .shortened = shortened,
         .lost_snapshot = image.snapshot.index < this->image().snapshot.index,
         .incarnation = wal_->store().incarnation()};
     reopen(std::move(image));

@@ -12,6 +12,7 @@
 #include <deque>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <vector>
 
@@ -91,10 +92,7 @@ class SimStore {
     /// Of the batch under way some parts are kept, of the others nothing.
     void crash() {
         kept_.clear();
-        if (wal_) {
-            wal_->kill();
-            return reopen(raft::Image(image()));
-        }
+        if (wal_) return crash_wal();
         if (store_->pending() > 0) {
             store_->complete_in_part(
                 static_cast<std::size_t>(tears_.between({batches_}, 0, parts_max)));
@@ -135,6 +133,7 @@ class SimStore {
     [[nodiscard]] const raft::Image& image() const noexcept { return store_->image(); }
 
   private:
+    void crash_wal();
     /// A batch is written in so many parts at most.
     static constexpr std::uint64_t parts_max = 8;
 
@@ -169,6 +168,8 @@ class SimStore {
     std::uint64_t batches_ = 0; // of all lives: positions of choices
     std::vector<Kept> kept_{};  // older snapshots that are being sent
     std::unique_ptr<WalDisk> wal_{};
+    /// Entries and snapshots in flight in a crash since the last start, which the disk may have.
+    std::set<std::pair<raft::Term, raft::Index>> in_flight_{};
 };
 
 } // namespace promtact::raft_sim
