@@ -16,6 +16,7 @@ Result<void> Replica::on_report(std::uint64_t member, const wire::Frame& frame) 
     PROMTACT_TRY_ASSIGN(const wire::Report report, wire::decode_report(frame.payload));
     digests_.hear(member, report);
     quota_.set(member, report.quota_bytes);
+    quota_.update(core_.configuration());
     const auto& known = directory_.identity().instances;
     const auto is_known = [&known](const wire::Instance& one) {
         return known.contains(one.member);

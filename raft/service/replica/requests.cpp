@@ -216,9 +216,12 @@ void Replica::write(const Caller& caller, const wire::Request& request) {
 bool Replica::fits_quota(const Caller& caller, const kv::Command& command) {
     if (caller.op != wire::Op::put && caller.op != wire::Op::compare_and_set) return true;
     const std::uint64_t used = Quota::used(state_.machine);
-    const std::uint64_t waiting = staged_.size() + proposals_.size();
+    // Every unapplied entry may add a key, including committed ones and those of earlier leaders.
+    const raft::Log& log = core_.log();
+    const raft::Index applied = std::max(state_.machine.applied(), log.base());
+    const std::uint64_t waiting = staged_.size() + (log.last() - applied);
     const std::uint64_t promised =
-        used + staged_bytes_ + core_.uncommitted_bytes() + waiting * Quota::key_overhead;
+        used + staged_bytes_ + log.bytes(applied + 1, log.last()) + waiting * Quota::key_overhead;
     const std::uint64_t most = command.key.size() + command.value.size() + Quota::key_overhead;
     if (promised + most <= quota_.limit()) return true; // spares the lookup
     const std::uint64_t growth = Quota::growth(state_.machine, command);

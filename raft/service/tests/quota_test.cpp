@@ -3,9 +3,98 @@
 #include <filesystem>
 
 #include "fixture_internal.hpp"
+#include "replica/node.hpp"
 
 namespace promtact::service {
 namespace quota_test {
+
+/// A cluster of one whose turns the test runs, so that it decides when a request arrives.
+struct SteppedQuota : Service, Network {
+    static constexpr std::size_t value_bytes = 600'000; // a turn applies only one such write
+
+    ServerOptions options{};
+    std::unique_ptr<Node> replica;
+    wire::Bytes responses;
+
+    wire::Bytes* response_buffer(ConnectionId) override { return &responses; }
+    [[nodiscard]] bool congested(ConnectionId) const override { return false; }
+    wire::Bytes* peer_buffer(std::uint64_t, bool) override { return nullptr; }
+    [[nodiscard]] bool connected(std::uint64_t) const override { return false; }
+    void flush() override {}
+    [[nodiscard]] NetworkStats stats() const override { return {}; }
+
+    void open_with_room_for(std::uint64_t values) {
+        declare(1);
+        file.segment_bytes = 16U << 20;
+        file.quota_bytes = values * value_bytes + 10'000;
+        options = {.cluster = file, .id = 1};
+        replica = *Node::open(options, *this);
+    }
+    void put(std::size_t key) {
+        wire::Bytes frame;
+        wire::encode(
+            wire::Request{
+                .op = Op::put, .key = std::to_string(key), .value = std::string(value_bytes, 'v')},
+            frame);
+        replica->on_request(1, **wire::parse_frame(frame));
+    }
+    [[nodiscard]] std::vector<Status> answers() const {
+        std::vector<Status> all;
+        for (std::span<const std::byte> rest = responses; !rest.empty();) {
+            const wire::Frame frame = **wire::parse_frame(rest);
+            all.push_back(wire::decode_response(frame.payload)->status);
+            rest = rest.subspan(frame.size());
+        }
+        return all;
+    }
+    bool turn_until(const std::function<bool()>& done) {
+        return eventually([&] {
+            replica->on_wal_event();
+            replica->turn();
+            return done();
+        });
+    }
+    [[nodiscard]] bool is_zero(const std::string& name) const {
+        return replica->metrics().find("\n" + name + " 0\n") != std::string::npos;
+    }
+    bool elected() {
+        return turn_until([&] {
+            replica->on_tick();
+            return !is_zero("promtact_is_leader");
+        });
+    }
+    std::ptrdiff_t stored_of(std::size_t sent) {
+        EXPECT_TRUE(turn_until([&] { return answers().size() == sent; }));
+        return std::ranges::count(answers(), Status::ok);
+    }
+};
+
+TEST_F(SteppedQuota, CountsWritesThatAreCommittedButNotApplied) {
+    open_with_room_for(4);
+    ASSERT_TRUE(elected());
+    for (std::size_t key = 0; key < 4; ++key)
+        put(key);
+    ASSERT_TRUE(turn_until([&] { return !answers().empty(); }));
+    ASSERT_LT(answers().size(), 4U);
+    put(4);
+    EXPECT_EQ(stored_of(5), 4);
+}
+
+TEST_F(SteppedQuota, CountsWritesThatARestartHasNotReplayed) {
+    open_with_room_for(4);
+    ASSERT_TRUE(elected());
+    for (std::size_t key = 0; key < 4; ++key)
+        put(key);
+    ASSERT_EQ(stored_of(4), 4);
+    ASSERT_TRUE(replica->close());
+    replica.reset();
+    responses.clear();
+    replica = *Node::open(options, *this);
+    ASSERT_TRUE(elected());
+    ASSERT_TRUE(turn_until([&] { return !is_zero("promtact_quota_used_bytes"); }));
+    put(4);
+    EXPECT_EQ(stored_of(1), 0);
+}
 
 TEST_F(Service, AFullQuotaRefusesGrowthAndNothingElse) {
     const std::string value(10'000, 'v');
