@@ -68,6 +68,7 @@ struct Service : ::testing::Test {
     std::map<std::uint64_t, Running> running;
     std::mutex mutex; // guards log
     std::string log;
+    std::size_t log_skipped = 0;
 
     void SetUp() override {
         set_log_sink(
@@ -98,6 +99,10 @@ struct Service : ::testing::Test {
         EXPECT_EQ(::getsockname(fd, reinterpret_cast<sockaddr*>(&address), &size), 0);
         return "127.0.0.1:" + std::to_string(ntohs(address.sin_port));
     }
+
+    /// For tests that an election would disturb: a busy host can stall a thread for longer than the
+    /// usual timeout.
+    void keep_the_leader() { file.election_ticks = 200; }
 
     void declare(std::uint64_t count) {
         for (std::uint64_t id = file.nodes.size() + 1; id <= count; ++id) {
@@ -170,10 +175,15 @@ struct Service : ::testing::Test {
         EXPECT_TRUE(line >> value) << name;
         return value;
     }
+    /// Makes logs() ignore what has been logged so far.
+    void skip_log() {
+        const std::scoped_lock lock(mutex);
+        log_skipped = log.size();
+    }
     bool logs(const std::string& text) {
         return eventually([&] {
             const std::scoped_lock lock(mutex);
-            return log.find(text) != std::string::npos;
+            return log.find(text, log_skipped) != std::string::npos;
         });
     }
 };

@@ -129,6 +129,7 @@ TEST_F(Service, AFullQuotaRefusesGrowthAndNothingElse) {
 }
 
 TEST_F(Service, ConcurrentWritesStayWithinTheSmallestQuota) {
+    keep_the_leader();
     declare(2);
     for (const std::uint64_t id : {1U, 2U}) {
         file.quota_bytes = id * 50'000;

@@ -77,6 +77,7 @@ struct ServiceRecovery : Service {
             server.stop = true;
         while (!running.empty())
             stop(running.begin()->first);
+        skip_log();
     }
     void lead(std::uint64_t id) {
         ASSERT_TRUE(
@@ -280,9 +281,9 @@ TEST_F(ServiceRecovery, AMemberWithoutAnIntactSnapshotIsRepaired) {
         start(3);
         expect_repaired("value");
         lead(3);
+        EXPECT_TRUE(logs("rebuilt the damaged store"));
         stop_all();
     }
-    EXPECT_TRUE(logs("rebuilt the damaged store"));
 }
 
 TEST_F(ServiceRecovery, ALeaderRewritesARottenSnapshotThatAFollowerNeeds) {

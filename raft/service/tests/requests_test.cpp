@@ -19,6 +19,7 @@ std::map<Status, int> burst(const std::string& address, const wire::Request& req
 }
 
 TEST_F(Service, PipelinedRequestsShareSyncsAndReadRounds) {
+    keep_the_leader();
     launch(3);
     const std::uint64_t leader = status().leader;
     EXPECT_EQ(burst(node(leader).client, {.op = Op::put, .key = "k"}, 1000)[Status::ok], 1000);

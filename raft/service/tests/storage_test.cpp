@@ -80,6 +80,7 @@ TEST_F(ServiceStorage, WritesContinueWhileEverySnapshotSyncHangs) {
 }
 
 TEST_F(ServiceStorage, ASlowFollowerUnderLoadNeedsOnlyOneSnapshot) {
+    keep_the_leader();
     file.snapshot_entries = 5;
     launch(3);
     stop(3);
