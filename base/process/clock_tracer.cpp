@@ -34,6 +34,7 @@
 #if defined(__x86_64__)
 #include "kernel_timeouts_internal.hpp"
 #include "thread_states_internal.hpp"
+#include "unshifted_time_internal.hpp"
 #endif
 
 namespace promtact::process {
@@ -222,6 +223,10 @@ class ClockTracer {
         if (const auto timeout = timeout_argument(registers))
             return intercept_wait(thread, registers, *timeout);
         if (sets_timer(registers)) return intercept_timer(thread, registers);
+        if (const auto source = unshifted_time_of(thread, registers)) {
+            if (*source != UnshiftedTime::none) state_.unshifted = *source;
+            return;
+        }
         if (call == SYS_futex) return; // an operation whose fourth argument is no timeout
         ++state_.reads; // first, so that a read that is counted after a jump has seen it
         const auto clock = static_cast<clockid_t>(registers.rdi);
@@ -453,6 +458,7 @@ int fork_under_clock_tracer(TracedClock& clock) {
     // With slack, a loop that is behind its deadlines would sleep a little, and seem to be blocked.
     if (::prctl(PR_SET_TIMERSLACK, 1L) != 0) return errno;
     error = stop_at_timeouts();
+    if (error == 0) error = stop_at_unshifted_time();
     return error != 0 ? error : stop_at_clock_calls(Clocks::all);
 }
 

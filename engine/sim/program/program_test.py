@@ -362,7 +362,8 @@ class HostClocks(Project):
 
     def test_waits_that_no_jump_should_end_pass(self):
         self.build_waiting_node()
-        for wait in ("endless", "watchdog", "expired", "short_deadline", "fixed_rate"):
+        for wait in ("endless", "watchdog", "expired", "short_deadline", "fixed_rate",
+                     "endless_socket"):
             with self.subTest(wait):
                 output = self.shell(f"promtact simulate -c s.json -- ./node {wait} used")
                 self.assertNotIn("unchecked", output)
@@ -370,10 +371,18 @@ class HostClocks(Project):
     def test_a_program_that_cannot_be_checked_gives_no_pass(self):
         self.build_waiting_node()
         for wait, limit, cause in (("polled", "10s", "a timer that the check cannot fire"),
+                                   ("socket", "10s", "it sets SO_RCVTIMEO"),
                                    ("spin", "2s", "its threads did not all block")):
             command = f"promtact simulate -c s.json --event-timeout {limit} -- ./node {wait} used"
             self.expect(self.shell(command, 1), "verdict   error", cause, "SKIP_CLOCK_CHECK=1")
             self.expect(self.shell(f"PROMTACT_SKIP_CLOCK_CHECK=1 {command}"), "unchecked")
+
+    def test_a_program_that_reads_the_time_from_a_file_gives_no_pass(self):
+        for text in ("open('/proc/uptime').read()", "os.popen('cd /proc; cat uptime').read()"):
+            self.script(f"float({text}.split()[0]) < 1e9", steps=2)
+            self.expect(self.simulate(1), "verdict   error", "such as /proc/uptime")
+        self.script("bool(open('/proc/version').read())", steps=2)
+        self.assertNotIn("unchecked", self.simulate(0))
 
     def test_a_loop_with_a_fixed_rate_does_not_hide_a_timeout_on_its_thread(self):
         self.script("(due.append(time.monotonic() + 30) if event['seq'] == 3 else "

@@ -127,6 +127,15 @@ Failure out_of_reach(NodeId node, std::string_view cause) {
             node.value(), cause)};
 }
 
+/// Empty if the tracer has controlled every source of time that it saw.
+std::string_view why_out_of_reach(const process::TracedClock& clock) {
+    if (clock.unshifted == process::UnshiftedTime::clock_file)
+        return "it opens a file that tells the time, such as /proc/uptime";
+    if (clock.unshifted == process::UnshiftedTime::socket_timeout)
+        return "it sets SO_RCVTIMEO or SO_SNDTIMEO, which the check cannot make expire";
+    return clock.missed ? "it has a timer that the check cannot fire, or a 32-bit process" : "";
+}
+
 struct Repeat {
     std::string_view where{};        // how the two processes differ
     std::chrono::nanoseconds jump{}; // before each event, of clocks that are shifted
@@ -312,10 +321,8 @@ std::optional<Failure> Run::audit_clocks(const Incarnation& one, ShiftedProcesse
             child = *std::move(started);
         }
         if (auto found = compare(one, *child, repeat)) return found;
-        if (child->clock()->missed) {
-            return out_of_reach(
-                one.node, "it has a timer that the check cannot fire, or a 32-bit process");
-        }
+        if (const auto cause = why_out_of_reach(*child->clock()); !cause.empty())
+            return out_of_reach(one.node, cause);
         if (!child->clock()->may_wait) break;
         repeat.jump = std::min<std::chrono::nanoseconds>(repeat.jump, time_step_max);
         repeat.stepped_events = static_cast<std::size_t>(transcript_events_);

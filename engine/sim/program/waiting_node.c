@@ -16,6 +16,7 @@
 #include <sys/epoll.h>
 #include <sys/resource.h>
 #include <sys/select.h>
+#include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/time.h>
 #include <sys/timerfd.h>
@@ -88,6 +89,11 @@ static int wait_once(void) {
         FD_SET(ends[0], &readers);
         const int ready = select(ends[0] + 1, &readers, NULL, NULL, &(struct timeval){600, 0});
         return ready == 0 && !FD_ISSET(ends[0], &readers);
+    }
+    if ((is("socket") || is("endless_socket")) && socketpair(AF_UNIX, SOCK_STREAM, 0, ends) == 0) {
+        const struct timeval limit = {is("socket") ? 600 : 0, 0};
+        setsockopt(ends[0], SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit);
+        return read(ends[0], &word, 1) < 0;
     }
     while (is("ticks") && ticks++ < 20)
         sleep(60);

@@ -17,11 +17,15 @@
 
 namespace promtact::process {
 
+/// A source of time that no tracer can shift: a file such as /proc/uptime, or a socket's timeout.
+enum class UnshiftedTime : std::uint8_t { none, clock_file, socket_timeout };
+
 /// What a tracer shares with the owner of the clock. It may lie in shared memory.
 struct TracedClock {
     std::atomic<std::int64_t> offset_ns = 0;
     std::atomic<std::uint64_t> reads = 0;
     std::atomic<bool> missed = false; // a process may have used the host's clock, as 32-bit ones do
+    std::atomic<UnshiftedTime> unshifted{}; // the last one used under fork_under_clock_tracer()
 
     // For pass_time().
     std::atomic<bool> may_wait = false; // the program has started a thread, a timed wait or a timer

@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#if defined(__x86_64__)
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <string_view>
+
+#include <sys/prctl.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+#include <sys/time.h>
+
+#include <linux/audit.h>
+
+#include "unshifted_time_internal.hpp"
+
+namespace promtact::process {
+namespace {
+
+bool names_clock_file(pid_t thread, std::uint64_t address) {
+    // Two pieces, because the path may end just before a page that is not mapped.
+    constexpr std::uint64_t page = 4096;
+    std::array<char, 64> text{};
+    const std::size_t wanted = text.size() - 1;
+    const std::size_t first = std::min<std::size_t>(wanted, page - address % page);
+    const iovec ours{text.data(), wanted};
+    const std::array<iovec, 2> theirs{
+        {{reinterpret_cast<void*>(address), first},
+         {reinterpret_cast<void*>(address + first), wanted - first}}};
+    ::process_vm_readv(thread, &ours, 1, theirs.data(), theirs.size(), 0);
+    const std::string_view path(text.data());
+    return path == "uptime" || path.ends_with("proc/uptime") || path == "/proc/timer_list" ||
+           path == "/proc/driver/rtc" || path.starts_with("/dev/rtc") ||
+           path.starts_with("/sys/class/rtc/");
+}
+
+bool sets_socket_timeout(pid_t thread, const Registers& registers) {
+    constexpr std::array options{
+        SO_RCVTIMEO_OLD, SO_SNDTIMEO_OLD, SO_RCVTIMEO_NEW, SO_SNDTIMEO_NEW};
+    timeval timeout{};
+    return static_cast<int>(registers.rsi) == SOL_SOCKET &&
+           std::ranges::count(options, static_cast<int>(registers.rdx)) != 0 &&
+           read_from(thread, registers.r10, timeout) &&
+           (timeout.tv_sec != 0 || timeout.tv_usec != 0);
+}
+
+} // namespace
+
+int stop_at_unshifted_time() {
+    // Jumps count the instructions that they skip.
+    const auto is = [](std::uint32_t value, std::uint8_t yes, std::uint8_t no) {
+        return sock_filter{BPF_JMP | BPF_JEQ | BPF_K, yes, no, value};
+    };
+    std::array code{
+        load_word(offsetof(seccomp_data, arch)),
+        is(AUDIT_ARCH_X86_64, 0, 5),
+        load_word(offsetof(seccomp_data, nr)),
+        is(SYS_open, 4, 0),
+        is(SYS_openat, 3, 0),
+        is(SYS_openat2, 2, 0),
+        is(SYS_setsockopt, 1, 0),
+        sock_filter{BPF_RET | BPF_K, 0, 0, SECCOMP_RET_ALLOW},
+        sock_filter{BPF_RET | BPF_K, 0, 0, SECCOMP_RET_TRACE}};
+    const sock_fprog filter{code.size(), code.data()};
+    return ::prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &filter) == 0 ? 0 : errno;
+}
+
+std::optional<UnshiftedTime> unshifted_time_of(pid_t thread, const Registers& registers) {
+    using enum UnshiftedTime;
+    switch (registers.orig_rax) {
+    case SYS_open:
+        return names_clock_file(thread, registers.rdi) ? clock_file : none;
+    case SYS_openat:
+    case SYS_openat2:
+        return names_clock_file(thread, registers.rsi) ? clock_file : none;
+    case SYS_setsockopt:
+        return sets_socket_timeout(thread, registers) ? socket_timeout : none;
+    default:
+        return std::nullopt;
+    }
+}
+
+} // namespace promtact::process
+
+#endif
