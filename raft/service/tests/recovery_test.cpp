@@ -72,9 +72,15 @@ struct ServiceRecovery : Service {
         for (const std::uint64_t id : ids)
             ASSERT_TRUE(eventually([&] { return status(id).applied >= reply.index; }));
     }
+    /// The leader stops last. Its leadership transfer would add an entry to only some of the logs.
     void stop_all() {
-        for (auto& [id, server] : running)
-            server.stop = true;
+        std::vector<std::uint64_t> followers;
+        for (const auto& [id, server] : running)
+            if (status(id).role != "leader") followers.push_back(id);
+        for (const std::uint64_t id : followers)
+            running[id].stop = true;
+        for (const std::uint64_t id : followers)
+            stop(id);
         while (!running.empty())
             stop(running.begin()->first);
         skip_log();
