@@ -81,6 +81,25 @@ void add_lost_writes(history::Run& page, const Report& report) {
     page.findings.push_back(std::move(table));
 }
 
+void add_cut_changes(history::Run& page, const Report& report) {
+    constexpr std::size_t listed_max = 200;
+    history::NamedTable table{
+        .name = "Files that power cuts changed",
+        .note = "What the node saw before the cut, against what it found afterwards.",
+        .rows = {{"cut", "at", "node", "changes"}}};
+    for (const FaultReport& fault : report.faults) {
+        for (const auto& [node, changes] : changes_by_node(fault, rows_max)) {
+            table.rows.push_back(
+                {fault.name(), seconds(fault.begin_ns), std::to_string(node), changes});
+        }
+    }
+    if (table.rows.size() > listed_max + 1) {
+        table.rows.resize(listed_max + 1);
+        table.note += " report.json has the later cuts.";
+    }
+    if (table.rows.size() > 1) page.findings.push_back(std::move(table));
+}
+
 void add_leader_overlaps(history::Run& page, const Report& report) {
     constexpr std::size_t drawn_max = 200;
     if (report.leader_overlaps.empty()) return;
@@ -119,8 +138,22 @@ std::vector<LeaderOverlap> find_leader_overlaps(std::vector<workload::Tenure> te
     return overlaps;
 }
 
+std::map<std::uint32_t, std::string>
+changes_by_node(const FaultReport& cut, std::size_t listed_max) {
+    std::map<std::uint32_t, std::string> lines;
+    std::map<std::uint32_t, std::size_t> counts;
+    for (const CutChange& change : cut.changes) {
+        const std::size_t count = ++counts[change.node];
+        if (count <= listed_max) lines[change.node] += (count > 1 ? "; " : "") + change.text;
+    }
+    for (const auto& [node, count] : counts)
+        if (count > listed_max) lines[node] += fmt::format("; {} more", count - listed_max);
+    return lines;
+}
+
 void add_findings(history::Run& page, const Report& report) {
     findings::add_lost_writes(page, report);
+    findings::add_cut_changes(page, report);
     findings::add_leader_overlaps(page, report);
     if (report.load_end_ns)
         page.phases.push_back({"read-back", *report.load_end_ns, report.duration_ns});

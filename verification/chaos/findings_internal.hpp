@@ -4,6 +4,8 @@
 // What the reports show beside the history: lost writes, simultaneous leaders and the read-back.
 #pragma once
 
+#include <map>
+
 #include <promtact/chaos/run.hpp>
 #include <promtact/workload/driver.hpp>
 
@@ -11,6 +13,10 @@ namespace promtact::chaos {
 
 /// In order of time.
 std::vector<LeaderOverlap> find_leader_overlaps(std::vector<workload::Tenure> tenures);
+
+/// The first `listed_max` changes of a power cut on each node, as one line.
+std::map<std::uint32_t, std::string>
+changes_by_node(const FaultReport& cut, std::size_t listed_max);
 
 /// Adds timeline rows and tables, of a size that does not grow with the history.
 void add_findings(history::Run& page, const Report& report);

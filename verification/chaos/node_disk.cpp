@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include <promtact/base/choice.hpp>
+#include <promtact/base/error_text.hpp>
 
 #include "node_disk_internal.hpp"
 #include "output_internal.hpp"
@@ -37,6 +38,34 @@ std::uint64_t allocated_blocks(const std::filesystem::path& directory) {
             bytes += static_cast<std::uint64_t>(status.st_blocks) * 512;
     }
     return bytes / block_bytes;
+}
+
+// Names first, because one undone rename often explains the rest.
+std::vector<std::string>
+changes_since(const Result<powercut::FileTree>& before, const std::filesystem::path& directory) {
+    auto all = before ? powercut::describe_changes(*before, directory) : before.error();
+    if (!all) return {"its files could not be compared: " + describe(all.error())};
+    std::vector<std::string> renames;
+    std::vector<std::string> names;
+    std::vector<std::string> contents;
+    for (std::string& text : *all) {
+        if (text.ends_with(" was compared only in part")) continue;
+        const bool content = text.ends_with(" bytes") || text.ends_with(" differ");
+        auto& kind = text.starts_with("the cut undid") ? renames : content ? contents : names;
+        kind.push_back(std::move(text));
+    }
+    renames.insert(renames.end(), names.begin(), names.end());
+    renames.insert(renames.end(), contents.begin(), contents.end());
+    return renames;
+}
+
+std::vector<std::string> shortened(std::vector<std::string> changes) {
+    constexpr std::size_t changes_max = 100;
+    if (changes.size() <= changes_max) return changes;
+    const std::size_t more = changes.size() - (changes_max - 1);
+    changes.resize(changes_max);
+    changes.back() = std::to_string(more) + " more changes are not listed";
+    return changes;
 }
 
 } // namespace
@@ -113,6 +142,30 @@ bool NodeDisk::impaired() const {
            any_active(DiskAction::eio) || any_active(DiskAction::full);
 }
 
+bool NodeDisk::may_block() const {
+    return impaired() || volume_.flush_hold() != powercut::FlushHold::none;
+}
+
+std::uint64_t NodeDisk::syncs() const {
+    return volume_.counters().flushes;
+}
+
+std::uint64_t NodeDisk::unflushed_bytes() const {
+    return volume_.counters().unflushed_bytes;
+}
+
+void NodeDisk::hold_next_sync() {
+    volume_.hold_next_flush();
+}
+
+bool NodeDisk::holds_sync() const {
+    return volume_.flush_hold() == powercut::FlushHold::holding;
+}
+
+void NodeDisk::release_sync() {
+    volume_.release_flush();
+}
+
 bool NodeDisk::needs_remount() const {
     const auto failing = [](const auto& entry) {
         return entry.second.wanted && entry.second.action == DiskAction::eio;
@@ -154,7 +207,7 @@ powercut::Behaviour NodeDisk::behaviour() const {
 void NodeDisk::update_counters() {
     // Listing a directory can wait for the disk.
     std::error_code error;
-    if (!used_ && mounted_ && !impaired())
+    if (!used_ && mounted_ && !may_block())
         used_ = !std::filesystem::is_empty(data(), error) && !error;
     for (auto& entry : faults_) {
         Applied& fault = entry.second;
@@ -180,8 +233,10 @@ Result<void> NodeDisk::apply() {
         const DiskAction action = entry.second.action;
         return changes(entry) && (action == DiskAction::full || action == DiskAction::bitrot);
     };
-    if (std::ranges::any_of(faults_, touches_files))
+    if (std::ranges::any_of(faults_, touches_files)) {
+        release_sync();
         volume_.set({.ignores_flushes = any_active(DiskAction::lost)});
+    }
     for (auto& [id, fault] : faults_) {
         if (fault.active && !fault.wanted) fault.flushes_at_end = volume_.counters().flushes;
         if (!std::exchange(fault.active, fault.wanted) && fault.wanted)
@@ -275,6 +330,8 @@ void NodeDisk::count(std::uint32_t id, FaultReport& report) const {
     report.injected += fault.injected;
     report.unflushed_bytes += fault.cut.unflushed_bytes;
     report.kept_bytes += fault.cut.kept_bytes;
+    for (const std::string& text : fault.changes)
+        report.changes.push_back({node_, text});
     if (fault.action == DiskAction::bitrot) {
         if (fault.injected > 0) report.fired += counter(fault.action) - fault.counter_at_start;
     } else if (fault.action == DiskAction::lost ? fault.exposed : used_) {
@@ -286,11 +343,21 @@ void NodeDisk::power_off() {
     volume_.power_off();
 }
 
+// The disk is off, so nothing that this causes can reach it.
+Result<powercut::FileTree> NodeDisk::capture() const {
+    // A read of ours that returned a flipped bit would count as the node's, and excuse its exit.
+    const bool rotten = volume_.counters().flipped_bits > 0;
+    constexpr std::uint64_t compared_bytes_max = std::uint64_t{16} << 20;
+    return powercut::capture_tree(data(), durable_, rotten ? 0 : compared_bytes_max);
+}
+
 Result<void> NodeDisk::power_on(std::optional<std::uint32_t> id) {
     if (!mounted_) return {};
     const std::uint64_t seed =
         ChoiceStream(plan_->scenario.seed, Purpose::disk_tear, id.value_or(0)).bits({node_});
+    release_sync();
     update_counters(); // the page cache still shows what the cut takes away
+    const Result<powercut::FileTree> before = id ? capture() : powercut::FileTree{};
     for (auto& entry : faults_) {
         Applied& fault = entry.second;
         const bool unflushed = fault.active || fault.flushes_at_end == volume_.counters().flushes;
@@ -309,6 +376,8 @@ Result<void> NodeDisk::power_on(std::optional<std::uint32_t> id) {
     failed_at_mount_ = counter(DiskAction::eio);
     PROMTACT_TRY(volume_.mount());
     mounted_ = true;
+    if (id) faults_[*id].changes = shortened(changes_since(before, data()));
+    durable_ = powercut::list_tree(data()).value_or({});
     PROMTACT_TRY(restore_free_space());
     // A fault that ends in this step must not hit the new file system.
     for (auto& entry : faults_)
@@ -319,6 +388,7 @@ Result<void> NodeDisk::power_on(std::optional<std::uint32_t> id) {
 
 void NodeDisk::save() {
     using Copy = std::filesystem::copy_options;
+    release_sync();
     volume_.set({});
     const std::string name = std::to_string(node_);
     if (was_cut_) static_cast<void>(volume_.save_image(out_ / "disks" / (name + ".img")));

@@ -40,6 +40,21 @@ class NodeDisk {
     /// Errors: corrupt if the file system does not mount; busy
     Result<void> power_on(std::optional<std::uint32_t> id);
 
+    // Any thread may call these five. None of them waits for the disk.
+    /// Only grows: the flush requests of the block device, or the sync calls on `posix`.
+    [[nodiscard]] std::uint64_t syncs() const;
+    /// What a cut could lose now in the disk's cache, or in the `posix` model.
+    [[nodiscard]] std::uint64_t unflushed_bytes() const;
+    /// Leaves the next sync unanswered until release_sync() or a power cut, after which it has had
+    /// no effect. A block device passes over flushes that have nothing to write. While a sync is
+    /// held, any use of data() may block, also listing it.
+    void hold_next_sync();
+    [[nodiscard]] bool holds_sync() const;
+    /// Also withdraws a hold that no sync has met.
+    void release_sync();
+
+    /// A process may be waiting for the disk for as long as the schedule says, and cannot die.
+    [[nodiscard]] bool may_block() const;
     /// A fault delays or fails requests now.
     [[nodiscard]] bool impaired() const;
     /// An `eio` fault has ended and left a file system that must be mounted again.
@@ -61,6 +76,7 @@ class NodeDisk {
         std::uint64_t flushes_at_end = 0; // `lost`
         bool exposed = false;             // `lost`: a cut came before the next real flush
         powercut::Cut cut{};              // `power`
+        std::vector<std::string> changes{};
     };
     NodeDisk(const Plan& plan, std::filesystem::path out, std::uint32_t node, powercut::Volume made)
         : plan_(&plan), out_(std::move(out)), node_(node), volume_(std::move(made)) {}
@@ -74,12 +90,14 @@ class NodeDisk {
     Result<void> fill_completely();
     Result<void> restore_free_space();
     bool ran_out_of_space();
+    [[nodiscard]] Result<powercut::FileTree> capture() const;
 
     const Plan* plan_;
     std::filesystem::path out_;
     std::uint32_t node_;
     powercut::Volume volume_;
     std::map<std::uint32_t, Applied> faults_{};
+    powercut::FileTree durable_{}; // at the last mount
     bool mounted_ = true;
     bool was_cut_ = false;
     bool used_ = false;                 // the node has created a file here

@@ -190,7 +190,7 @@ Result<void> Nodes::start_missing() {
 }
 
 bool Nodes::kill(Node& node, Service& service) {
-    if (node.disk && node.disk->impaired()) {
+    if (node.disk && node.disk->may_block()) {
         // A process cannot die while it waits for its disk, and the schedule must go on.
         return service.killed = true;
     }
@@ -284,6 +284,7 @@ Result<void> Nodes::power_on(std::uint32_t id, std::optional<std::uint32_t> faul
 void Nodes::kill_all() {
     setup_.current.reset();
     for (Node& node : nodes_) {
+        if (node.disk) node.disk->release_sync();
         node.init.current.reset();
         for (Service& service : node.services) {
             service.probe = {};

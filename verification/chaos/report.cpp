@@ -67,6 +67,15 @@ std::string_view type_of(const FaultReport& fault) {
     return fault.disk == DiskAction::power ? "power" : to_string(fault.fault.kind);
 }
 
+std::string changed_nodes(const FaultReport& fault) {
+    std::vector<NodeId> nodes;
+    for (const CutChange& change : fault.changes)
+        if (nodes.empty() || nodes.back().value() != change.node) nodes.emplace_back(change.node);
+    if (nodes.empty()) return "no change to a file was found";
+    return (nodes.size() == 1 ? "files changed on node " : "files changed on nodes ") +
+           node_list(nodes);
+}
+
 std::string disk_evidence(const FaultReport& fault) {
     const auto counted = [](std::uint64_t count, std::string_view one, std::string_view many) {
         return fmt::format("{} {}", count, count == 1 ? one : many);
@@ -75,9 +84,7 @@ std::string disk_evidence(const FaultReport& fault) {
     switch (fault.disk) {
     case DiskAction::power:
         if (fault.fired == 0) return "no node had written to {data}";
-        return fmt::format(
-            "{} lost power; the disks kept {} of {} unflushed bytes",
-            counted(fault.fired, "node", "nodes"), fault.kept_bytes, fault.unflushed_bytes);
+        return counted(fault.fired, "node", "nodes") + " lost power; " + changed_nodes(fault);
     case DiskAction::slow:
         return requests + " delayed";
     case DiskAction::stall:
@@ -127,6 +134,14 @@ void write_faults(JsonWriter& json, const Report& report) {
         if (fault.disk == DiskAction::power) {
             json.field("unflushed_bytes", fault.unflushed_bytes);
             json.field("kept_bytes", fault.kept_bytes);
+            json.array("changes");
+            for (const CutChange& change : fault.changes) {
+                json.object_item();
+                json.field("node", change.node);
+                json.field("text", change.text);
+                json.end();
+            }
+            json.end();
         }
         json.end();
     }
@@ -236,6 +251,7 @@ std::string report_json(const Plan& plan, const RunOptions& options, const Repor
     json.field("schema", "promtact.chaos/1");
     json.field("verdict", to_string(report.verdict));
     json.strings("reasons", report.reasons);
+    json.strings("causes", report.causes);
     json.field("name", plan.scenario.name);
     json.field("seed", format_seed(plan.scenario.seed));
     json.field("nodes", plan.scenario.nodes);
@@ -362,6 +378,8 @@ std::string to_text(const Report& report) {
             static_cast<double>(fault.end_ns) / 1e9);
         text += fmt::format(
             "{:<24} {:>15}  {}\n", fault.name(), fault.started ? window : "", fault.evidence());
+        for (const auto& [node, changes] : changes_by_node(fault, 4))
+            text += fmt::format("  node {}: {}\n", node, changes);
     }
     for (const std::string& exit : report.allowed_exits)
         text += "allowed: " + exit + "\n";
@@ -381,6 +399,9 @@ std::string to_text(const Report& report) {
     text += fmt::format("verdict: {}\n", to_string(report.verdict));
     for (const std::string& reason : report.reasons)
         text += "  " + reason + "\n";
+    if (!report.causes.empty()) text += "evidence:\n";
+    for (const std::string& cause : report.causes)
+        text += "  " + cause + "\n";
     return text;
 }
 

@@ -5,9 +5,11 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <span>
+#include <vector>
 
 #include <dirent.h>
 #include <fcntl.h>
@@ -98,18 +100,25 @@ std::vector<unsigned char> cached_pages(int file, std::uint64_t size, std::uint6
     return cached;
 }
 
+// The bytes that may still be hashed.
+struct HashBudget {
+    std::uint64_t all = 0;
+    std::uint64_t uncached = uncached_bytes_max;
+};
+
 // A page that is not cached has reached the disk. Direct writes may still be unflushed there.
-void hash_file(const std::filesystem::path& path, FileState& state, std::uint64_t& uncached_left) {
+void hash_file(const std::filesystem::path& path, FileState& state, HashBudget& left) {
     const UniqueFd file = open_unnoticed(path);
     ::posix_fadvise(file.get(), 0, 0, POSIX_FADV_RANDOM);
     const auto page = static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
     const std::uint64_t end = std::min(state.size, hashed_offset_max);
     const std::vector<unsigned char> cached = cached_pages(file.get(), end, page);
-    for (std::uint64_t offset = 0; offset < end; offset += hashed_block_bytes) {
+    for (std::uint64_t offset = 0; offset < end && left.all > 0; offset += hashed_block_bytes) {
         if ((cached[offset / page] & 1U) == 0) {
-            if (uncached_left == 0) continue;
-            uncached_left -= hashed_block_bytes;
+            if (left.uncached == 0) continue;
+            left.uncached -= hashed_block_bytes;
         }
+        left.all -= std::min(left.all, hashed_block_bytes);
         const std::uint64_t length = std::min(hashed_block_bytes, state.size - offset);
         if (const auto hash = hash_block(file.get(), offset, length))
             state.blocks.push_back({offset, *hash});
@@ -131,15 +140,26 @@ Result<FileTree> list_tree(const std::filesystem::path& root) {
 }
 
 Result<FileTree> capture_tree(const std::filesystem::path& root, const FileTree& durable) {
+    return capture_tree(root, durable, UINT64_MAX);
+}
+
+Result<FileTree>
+capture_tree(const std::filesystem::path& root, const FileTree& durable, std::uint64_t bytes_max) {
     PROMTACT_TRY_ASSIGN(FileTree tree, list_tree(root));
     const PathIndex known = paths_by_identity(durable);
-    std::uint64_t uncached_left = uncached_bytes_max;
-    for (auto& [path, state] : tree) {
+    std::vector<FileTree::value_type*> changed;
+    for (auto& entry : tree) {
+        FileState& state = entry.second;
         const auto old = known.find(state.identity);
         state.inherited = old != known.end();
         if (state.inherited && durable.at(old->second).changed_ns == state.changed_ns) continue;
-        if (state.size > 0) hash_file(root / path, state, uncached_left);
+        if (state.size > 0) changed.push_back(&entry);
     }
+    std::ranges::stable_sort(
+        changed, std::greater(), [](const auto* entry) { return entry->second.changed_ns; });
+    HashBudget left{.all = bytes_max};
+    for (auto* entry : changed)
+        hash_file(root / entry->first, entry->second, left);
     return tree;
 }
 

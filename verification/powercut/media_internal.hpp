@@ -40,6 +40,7 @@ class Media {
         bool pinned = false) const;
     void pin(bool pinned);
     [[nodiscard]] bool has_unflushed_writes() const noexcept { return !unflushed_.empty(); }
+    [[nodiscard]] std::uint64_t unflushed_bytes() const noexcept { return unflushed_bytes_; }
     [[nodiscard]] std::uint64_t memory_bytes() const noexcept;
 
   private:

@@ -83,6 +83,7 @@ class Server {
             return EIO;
         }
         media_.write(offset, bytes, powered);
+        if (powered) panel_.unflushed_bytes = media_.unflushed_bytes();
         panel_.memory_peak_bytes = std::max(panel_.memory_peak_bytes.load(), media_.memory_bytes());
         return 0;
     }
@@ -90,6 +91,9 @@ class Server {
     int flush() {
         if (!panel_.off) {
             panel_.cut_inside_flush = true;
+            FlushHold wanted = FlushHold::wanted;
+            if (media_.has_unflushed_writes())
+                panel_.flush_hold.compare_exchange_strong(wanted, FlushHold::holding);
             count(panel_.flushes);
         }
         constexpr auto usual_us = static_cast<std::uint64_t>(Behaviour{}.flush_time.count());
@@ -100,6 +104,7 @@ class Server {
             ++panel_.ignored_flushes;
         } else {
             media_.flush();
+            panel_.unflushed_bytes = 0;
         }
         return 0;
     }
@@ -110,6 +115,7 @@ class Server {
         switch (order.kind) {
         case Order::Kind::cut: {
             const Cut cut = media_.cut(static_cast<Keep>(order.keep), order.seed);
+            panel_.unflushed_bytes = 0;
             return answer(&cut, sizeof cut);
         }
         case Order::Kind::flip_bit: {
@@ -169,9 +175,11 @@ class Server {
         for (std::uint64_t naps = 1;; ++naps) {
             const std::uint64_t us = slow ? takes_us.load() : std::min(takes_us.load(), usual_us);
             const auto left = began + microseconds(us) - steady_clock::now();
+            // In this order, so that a hold that ends after a cut does not let the flush through.
+            const bool held = panel_.flush_hold == FlushHold::holding;
             const bool off = panel_.off;
             if (off && !panel_.hold) return false;
-            if (!off && !panel_.stalled && left.count() <= 0) return true;
+            if (!off && !held && !panel_.stalled && left.count() <= 0) return true;
             if (!off && panel_.stalled && !std::exchange(stalled, true)) ++panel_.stalls;
             const steady_clock::duration nap = microseconds(off ? 100 : 1000);
             std::this_thread::sleep_for(left.count() > 0 ? std::min(left, nap) : nap);

@@ -41,6 +41,9 @@ struct Panel {
     Number rotten_reads{0};
     Number memory_peak_bytes{0};
     std::atomic<bool> out_of_memory{false};
+
+    Number unflushed_bytes{0};
+    std::atomic<FlushHold> flush_hold{FlushHold::none};
 };
 
 /// One message on the control socket. The reply to `cut` is a Cut and the reply to `flip_bit` a

@@ -127,6 +127,19 @@ void Volume::arm(const Trigger& trigger) noexcept {
     panel.cut_at_flush = flush ? panel.flushes + trigger.count : UINT64_MAX;
 }
 
+void Volume::hold_next_flush() noexcept {
+    FlushHold none = FlushHold::none;
+    state_->disk.panel().flush_hold.compare_exchange_strong(none, FlushHold::wanted);
+}
+
+FlushHold Volume::flush_hold() const noexcept {
+    return state_->disk.panel().flush_hold;
+}
+
+void Volume::release_flush() noexcept {
+    state_->disk.panel().flush_hold = FlushHold::none;
+}
+
 bool Volume::powered() const noexcept {
     return !state_->disk.panel().off;
 }
@@ -173,6 +186,7 @@ Result<Cut> Volume::settle(Keep keep, std::uint64_t seed) {
     PROMTACT_TRY(drop_cache());
     cut.inside_flush = disk.panel().cut_inside_flush.exchange(false);
     disk.panel().cut_at_write = disk.panel().cut_at_flush = UINT64_MAX;
+    release_flush();
     disk.panel().off = false;
     state_->formatted_only = false;
     PROMTACT_TRY(disk.healthy());
@@ -228,7 +242,8 @@ Counters Volume::counters() const noexcept {
         .ignored_flushes = panel.ignored_flushes,
         .flipped_bits = panel.flipped_bits,
         .rotten_reads = panel.rotten_reads,
-        .memory_peak_bytes = panel.memory_peak_bytes};
+        .memory_peak_bytes = panel.memory_peak_bytes,
+        .unflushed_bytes = panel.unflushed_bytes};
 }
 
 Result<void> Volume::healthy() {

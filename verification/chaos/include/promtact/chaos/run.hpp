@@ -26,6 +26,12 @@ enum class Verdict : std::uint8_t {
 std::string_view to_string(Verdict verdict) noexcept;
 int exit_code(Verdict verdict) noexcept;
 
+/// One thing that a power cut did to a node's files.
+struct CutChange {
+    std::uint32_t node = 0;
+    std::string text{}; // "`log` went from 616 to 0 bytes"
+};
+
 /// What became of one fault.
 struct FaultReport {
     Fault fault{}; // with its roles resolved, if it started
@@ -41,6 +47,7 @@ struct FaultReport {
     std::uint64_t kept_bytes = 0;      // of those
     std::string process{};             // the one that was hit; empty: all of a node's
     std::string not_reached{};         // why a clock fault does not count as fired
+    std::vector<CutChange> changes{};  // of a power cut; for each node, those of names come first
 
     [[nodiscard]] std::string name() const;     // "split 1,2 | 3,4,5"
     [[nodiscard]] std::string evidence() const; // "412 packets dropped"
@@ -70,6 +77,19 @@ struct LostWrite {
     std::size_t write = 0;
     std::size_t read = 0;
     bool on_some_nodes = false; // others had it in the read-back
+    /// The last read that returned the update before it went missing; unset if none did. With
+    /// `on_some_nodes`, this and `first_missing` went through the node of `read`.
+    std::optional<std::size_t> last_seen{};
+    std::optional<std::size_t> first_missing{}; // the first read after that; unset: `read`
+};
+
+/// A process of a node that ended by itself and may not.
+struct NodeExit {
+    std::uint32_t node = 0;
+    std::string process{};     // "main", or the name of a sidecar
+    int code = 0;              // 128 + n after signal n
+    std::uint64_t time_ns = 0; // when it was noticed
+    std::string log_line{};    // that reads most like a cause, since the process last started
 };
 
 /// A time in which two nodes both kept answering that they lead. It does not affect the verdict.
@@ -112,6 +132,10 @@ struct Report {
     /// When the load was told to stop for the read-back, if the run got that far.
     std::optional<std::uint64_t> load_end_ns{};
     std::string no_fresh_keys{}; // why a run of registers wrote none
+    /// Sentences that set a failure beside the faults around it and the files that they changed.
+    /// They state an order in time, and prove no cause. Empty unless it is `fail` or `stuck`.
+    std::vector<std::string> causes{};
+    std::vector<NodeExit> exits{};
 
     /// Records a reason not to pass.
     void add(Verdict found, std::string reason);

@@ -45,6 +45,9 @@ Result<FileTree> list_tree(const std::filesystem::path& root);
 /// mount. It hashes their cached pages, and up to 8 MiB that it must read from the disk.
 /// Call it when the program is dead, and after Volume::release(): a held disk answers no read.
 Result<FileTree> capture_tree(const std::filesystem::path& root, const FileTree& durable = {});
+/// The same, but it hashes at most `bytes_max` in all, and the files that changed last first.
+Result<FileTree>
+capture_tree(const std::filesystem::path& root, const FileTree& durable, std::uint64_t bytes_max);
 
 /// One sentence for each difference between a captured tree and the files now below `root`, such as
 /// "the cut undid the rename of `tmp` to `db`". Contents differ in whole blocks. Control characters

@@ -71,7 +71,11 @@ struct Counters {
     std::uint64_t flipped_bits = 0;
     std::uint64_t rotten_reads = 0; // reads that returned a flipped bit
     std::uint64_t memory_peak_bytes = 0;
+    std::uint64_t unflushed_bytes = 0; // no total: what is in the disk's cache now
 };
+
+/// See Volume::hold_next_flush().
+enum class FlushHold : std::uint8_t { none, wanted, holding };
 
 /// A cut that the disk makes by itself, at an exact request.
 struct Trigger {
@@ -107,8 +111,8 @@ Result<void> isolate_mounts();
 /// alive after release() is told that its discarded writes are durable.
 ///
 /// A mount namespace copied from ours must be a slave (MS_SLAVE), or it keeps the volume mounted.
-/// power_off(), arm(), powered(), release(), set() and counters() may be called from any thread;
-/// the rest from one thread at a time, inside the namespace.
+/// power_off(), arm(), powered(), release(), set(), counters() and the three calls that hold a
+/// flush may be called from any thread; the rest from one thread at a time, inside the namespace.
 class Volume {
   public:
     /// Formats and mounts. Errors: those of check_host(); invalid_argument; io if mkfs fails;
@@ -125,6 +129,12 @@ class Volume {
     void power_off() noexcept;
     /// Replaces any earlier trigger.
     void arm(const Trigger& trigger) noexcept;
+    /// Leaves the next flush that finds unflushed writes unanswered, and all requests behind it,
+    /// until release_flush() or a cut. After a cut that flush has had no effect.
+    void hold_next_flush() noexcept;
+    [[nodiscard]] FlushHold flush_hold() const noexcept;
+    /// Also withdraws a hold that no flush has met.
+    void release_flush() noexcept;
     /// False from a cut until settle().
     [[nodiscard]] bool powered() const noexcept;
     /// After a cut: completes requests again, and discards their effect.
