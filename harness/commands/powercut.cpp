@@ -53,11 +53,12 @@ struct Setting {
     std::string_view help;
 };
 
-constexpr std::array<Setting, 17> settings{{
+constexpr std::array<Setting, 18> settings{{
     {"writer", "COMMAND", "writer", "shell command that writes below {data} until it is killed"},
     {"checker", "COMMAND", "checker",
      "shell command that checks the acknowledged lines against {data}"},
     {"setup", "COMMAND", "setup", "shell command that prepares each new disk"},
+    {"root", "PATH", "root", "directory or container image in which the commands run"},
     {"cuts", "NUMBER", "cuts", "number of power cuts (default 20)"},
     {"fs", "LIST", "fs",
      "ext4 (default), ext4-nojournal, xfs, btrfs, all of those, or posix; several with commas"},
@@ -196,7 +197,7 @@ int run(std::span<const std::string> all) {
     if (const auto exit = flags.parse(arguments)) return *exit;
     const auto other = flags.given_besides(
         {"recheck", "c", "config", "writer", "checker", "timeout", "memory", "json", "html",
-         "junit"});
+         "junit", "root"});
     if (!saved.empty() && (other || !command.empty())) {
         return report_error(
             {Errc::invalid_argument, 0, other.value_or("a command") + " has no use with --recheck"},

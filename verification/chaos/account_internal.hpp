@@ -10,6 +10,7 @@
 #include <sys/types.h>
 
 #include <promtact/base/result.hpp>
+#include <promtact/chaos/root.hpp>
 
 namespace promtact::chaos {
 
@@ -22,6 +23,9 @@ struct Account {
 
     /// Errors: not_found
     static Result<Account> named(const std::string& name);
+    /// By the root's /etc/passwd and /etc/group. `name` may also be "UID" or "UID:GID".
+    /// Errors: not_found
+    static Result<Account> named(const std::string& name, const Root& root);
     /// Gives up root for good. Async-signal-safe. Returns 0 or an errno.
     [[nodiscard]] int become() const noexcept;
 };

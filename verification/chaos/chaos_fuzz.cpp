@@ -29,8 +29,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     const auto plan = chaos::read_plan(text, "fuzz.json");
     if (!plan) return 0;
     PROMTACT_ASSERT(plan->scenario.tick_ns > 0);
-    const chaos::Placeholders known{{"id", ""},    {"address", ""}, {"hostname", ""},
-                                    {"peers", ""}, {"data", ""},    {"config", ""}};
+    const chaos::Placeholders known{{"id", ""},   {"address", ""}, {"hostname", ""}, {"peers", ""},
+                                    {"data", ""}, {"config", ""},  {"members", ""}};
     for (std::uint32_t node = 1; node <= plan->scenario.nodes; ++node) {
         const chaos::NodeSettings settings = chaos::settings_of(plan->cluster, node);
         for (const std::string& word : settings.command)
@@ -39,6 +39,13 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
             PROMTACT_ASSERT(!file.first.starts_with('/') && !file.first.starts_with("../"));
             PROMTACT_ASSERT(chaos::expand(file.second, known).has_value());
         }
+    }
+    for (const chaos::OperatorAction& action : plan->cluster.actions) {
+        PROMTACT_ASSERT(action.node >= 1 && action.node <= plan->scenario.nodes);
+        PROMTACT_ASSERT(action.command.empty() != (action.kind == chaos::ActionKind::run));
+        PROMTACT_ASSERT(action.starts || !action.changes);
+        for (const std::string& word : action.command)
+            PROMTACT_ASSERT(chaos::expand(word, known).has_value());
     }
     for (const chaos::ClientSeat& seat : chaos::client_seats(*plan)) {
         PROMTACT_ASSERT(!seat.nodes.empty());

@@ -209,6 +209,11 @@ TEST_F(ChaosExample, EtcdPasses) {
     EXPECT_GE(report().find("leader_changes")->integer, 1U);
 }
 
+TEST_F(ChaosExample, EtcdReplacesAMember) {
+    if (!process::find_program("etcd")) GTEST_SKIP() << "needs etcd-server";
+    expect(example("etcd-replace"), 0, {"through 3 of 4 nodes", "node 3 was retired"});
+}
+
 TEST_F(ChaosExample, SerializableReadsOfEtcdAreCaught) {
     if (!process::find_program("etcd")) GTEST_SKIP() << "needs etcd-server";
     expect(example("etcd-stale-reads"), 1, {"verdict: fail", "not linearizable"});

@@ -8,6 +8,7 @@
 #include <promtact/base/numbers.hpp>
 #include <promtact/scenario/kernel.hpp>
 
+#include "actions_internal.hpp"
 #include "coverage_internal.hpp"
 
 namespace promtact::chaos {
@@ -48,6 +49,8 @@ bool was_kept_away(const Report& report, std::uint32_t id) {
         if (one.fired > 0 && keeps_away(one.fault, NodeId(id), report.coverage.nodes.size()))
             windows.emplace(one.begin_ns, std::min(one.end_ns, last));
     }
+    for (const auto& [begin, end] : absences(report, id))
+        windows.emplace(begin, std::min(end, last));
     std::uint64_t away = 0;
     std::uint64_t counted_to = first;
     for (const auto& [begin, end] : windows) {
@@ -144,14 +147,20 @@ std::string describe_idle_nodes(const Report& report) {
     std::string text;
     for (std::uint32_t id = 1; id <= report.coverage.nodes.size(); ++id) {
         const NodeCoverage& node = report.coverage.nodes[id - 1];
-        if (node.updates > 0) continue;
         const std::string name = "node " + std::to_string(id);
+        if (was_retired(report, id)) {
+            text += "; " + name + " was retired";
+            continue;
+        }
+        if (node.updates > 0) continue;
         if (!node.has_clients) {
             text += "; " + name + " has no clients";
             continue;
         }
         text += node.reads == 0 && was_kept_away(report, id)
-                    ? "; " + name + " served nothing while faults kept it away"
+                    ? "; " + name + " served nothing while " +
+                          (absences(report, id).empty() ? "faults" : "faults or actions") +
+                          " kept it away"
                     : "; no update went through " + name;
     }
     return text;

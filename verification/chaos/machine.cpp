@@ -14,6 +14,8 @@
 #include <promtact/base/read_file.hpp>
 #include <promtact/chaos/machine.hpp>
 
+#include "root_path_internal.hpp"
+
 namespace promtact::chaos {
 namespace {
 
@@ -28,11 +30,6 @@ Result<UniqueFd> open_path(const fs::path& path, int flags) {
     UniqueFd fd(::open(path.c_str(), flags | O_CLOEXEC));
     if (!fd) return Error::from_errno(errno, "open " + path.string());
     return fd;
-}
-
-// It reaches the file even after a mount has covered it.
-fs::path path_of(const UniqueFd& fd) {
-    return "/proc/thread-self/fd/" + std::to_string(fd.get());
 }
 
 Result<void> bind_mount(const fs::path& from, const fs::path& to) {
@@ -105,17 +102,17 @@ make_private(const fs::path& directory, const std::vector<fs::path>& visible, in
     PROMTACT_TRY_ASSIGN(const UniqueFd covered, open_path(directory, O_PATH));
     const mode_t mode = static_cast<mode_t>(fs::status(directory, ignored).permissions());
     PROMTACT_TRY(mount_tmpfs(directory, (mode & S_IWOTH) != 0 ? "mode=1777" : "mode=755"));
-    imitate_directories(path_of(covered), directory, imitated_depth);
+    imitate_directories(descriptor_path(covered), directory, imitated_depth);
     fs::path bound = "-";
     for (const fs::path& path : visible) {
         if (!is_below(path, directory) || path == bound || is_below(path, bound)) continue;
         fs::path relative;
         for (const fs::path& part : path.lexically_relative(directory)) {
             relative /= part;
-            imitate(path_of(covered) / relative, directory / relative);
+            imitate(descriptor_path(covered) / relative, directory / relative);
         }
         if (fs::is_symlink(path, ignored)) continue;
-        const Result<void> made = bind_mount(path_of(covered) / relative, path);
+        const Result<void> made = bind_mount(descriptor_path(covered) / relative, path);
         // Other programs replace their temporary files at any time, and may mount anything there.
         if (!made && made.error().sys_errno == ENOSPC) return made.error();
         bound = path;
@@ -166,7 +163,7 @@ Result<void> cover_files(const std::vector<Cover>& covers) {
         const fs::path source = scratch / covers[i].file.filename();
         PROMTACT_TRY(write_file_atomic(source, covers[i].text));
         ::chmod(source.c_str(), 0644);
-        PROMTACT_TRY(bind_mount(source, path_of(targets[i])));
+        PROMTACT_TRY(bind_mount(source, descriptor_path(targets[i])));
     }
     return checked(::umount2(scratch.c_str(), MNT_DETACH), "unmount a tmpfs from /dev");
 }
@@ -221,15 +218,22 @@ Result<Machine> Machine::for_node(const netns::Fabric& fabric, std::uint32_t id)
     machine.name_ = host_name(id);
     machine.visible_ = visible_;
     const auto build = [&]() -> Result<void> {
+        PROMTACT_TRY(machine.unshare());
+        return machine.boot();
+    };
+    PROMTACT_TRY(run(fabric.host(id), build));
+    return machine;
+}
+
+Result<void>
+Machine::run(const netns::Namespace& where, const std::function<Result<void>()>& body) const {
+    return netns::run_inside(where, [&]() -> Result<void> {
         // A thread cannot change its mount namespace while it shares its root with others.
         PROMTACT_TRY(checked(::unshare(CLONE_FS), "unshare the root directory"));
         if (const int error = enter(); error != 0)
             return Error::from_errno(error, "enter " + name_);
-        PROMTACT_TRY(machine.unshare());
-        return machine.boot();
-    };
-    PROMTACT_TRY(netns::run_inside(fabric.host(id), build));
-    return machine;
+        return body();
+    });
 }
 
 // Moves the calling thread, which ends soon, into new namespaces.

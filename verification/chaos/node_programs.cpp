@@ -4,6 +4,7 @@
 // What a node's programs start with: paths, environment, account, files and one-time commands.
 #include <algorithm>
 #include <cerrno>
+#include <utility>
 
 #include <fcntl.h>
 #include <sys/mount.h>
@@ -20,8 +21,8 @@
 namespace promtact::chaos {
 namespace {
 
-// An account may be unable to reach the output directory, for example below /root. So its node
-// sees the two directories here, in its private /run.
+// An account may be unable to reach the output directory, for example below /root, and a root
+// does not contain it. So such a node sees the two directories here, in its private /run.
 constexpr const char* shown_root = "/run/promtact-node";
 constexpr const char* shown_data = "/run/promtact-node/data";
 constexpr const char* shown_config = "/run/promtact-node/config";
@@ -62,11 +63,15 @@ Placeholders Nodes::placeholders(std::uint32_t id, View view) const {
             {"hostname", host_name(node)}};
     };
     std::vector<std::string> peers;
-    for (std::uint32_t peer = 1; peer <= nodes_.size(); ++peer)
+    std::vector<std::string> members;
+    for (std::uint32_t peer = 1; peer <= nodes_.size(); ++peer) {
         peers.push_back(*expand(plan_.cluster.peer, identity(peer)));
+        if (nodes_[peer - 1].orders.member) members.push_back(peers.back());
+    }
     Placeholders values = identity(id);
     values["peers"] = strings::joined(peers, ",");
-    const bool shown = view == View::node && nodes_[id - 1].has_accounts;
+    values["members"] = strings::joined(members, ",");
+    const bool shown = view == View::node && nodes_[id - 1].relocated;
     values["data"] = shown ? shown_data : data(id).string();
     values["config"] = shown ? shown_config : config(id).string();
     return values;
@@ -85,7 +90,7 @@ process::Options Nodes::program(
 }
 
 std::function<int()> Nodes::show_directories(std::uint32_t id) const {
-    if (!nodes_[id - 1].has_accounts) return [] { return 0; };
+    if (!nodes_[id - 1].relocated) return [] { return 0; };
     return [own_data = data(id), own_config = config(id)] {
         const bool shown =
             make_mount_point(shown_root) && ::chmod(shown_root, 0755) == 0 &&
@@ -96,13 +101,15 @@ std::function<int()> Nodes::show_directories(std::uint32_t id) const {
     };
 }
 
-Result<Sandbox> Nodes::launch(std::uint32_t id, const Service& service, const Command& words) {
+Result<Sandbox> Nodes::launch(
+    std::uint32_t id, const Service& service, const Command& words, const std::string& log_name) {
     Node& node = nodes_[id - 1];
     const NamedTexts& environment = service.settings.environment;
     const bool built_in =
         plan_.cluster.command.empty() && &words == &node.services[0].settings.command;
-    process::Options options =
-        program(words, environment, placeholders(id, View::node), "node-" + service.label);
+    process::Options options = program(
+        words, environment, placeholders(id, View::node),
+        log_name.empty() ? "node-" + service.label : log_name);
     if (built_in) {
         const std::string file = (options_.out / "cluster.json").string();
         options.argv.insert(
@@ -116,28 +123,57 @@ Result<Sandbox> Nodes::launch(std::uint32_t id, const Service& service, const Co
             if (!environment.contains(name)) options.environment.push_back(name + "=" + value);
     }
     node.machine->place(options);
+    std::optional<RootProgram> rooted;
+    if (node.root) rooted.emplace(*node.root, options, shares(id));
     const std::function<int()> show = show_directories(id);
     const auto inside = [&] {
-        const int error = show();
-        return error == 0 && service.account ? service.account->become() : error;
+        int error = rooted ? rooted->enter() : show();
+        if (error == 0 && service.account) error = service.account->become();
+        return error == 0 && rooted ? rooted->exec() : error;
     };
     const netns::Namespace& where = fabric_.host(id);
     Result<Sandbox> started = node.clock ? node.clock->start(where, std::move(options), inside)
                                          : Sandbox::start(where, std::move(options), -1, inside);
     if (started) return started;
-    Error error = started.error();
+    Error error = rooted ? rooted->explain(started.error()) : started.error();
     error.context = service.title + ": " + error.context;
     if (service.account) error.context += " as " + service.account->name;
     return error;
 }
 
-Result<void> Nodes::create_directories(std::uint32_t id) {
+std::vector<Share> Nodes::shares(std::uint32_t id) const {
+    return {
+        {data(id), shown_data},
+        {config(id), shown_config},
+        {plan_.directory, root_scenario_directory}};
+}
+
+Result<void> Nodes::boot(std::uint32_t id) {
     Node& node = nodes_[id - 1];
-    for (Service& service : node.services) {
-        if (!service.settings.user) continue;
-        PROMTACT_TRY_ASSIGN(service.account, Account::named(*service.settings.user));
-        node.has_accounts = true;
+    PROMTACT_TRY_ASSIGN(node.machine, clients_->for_node(fabric_, id));
+    return node.root ? node.root->mount(*node.machine, fabric_.host(id), shares(id))
+                     : Result<void>{};
+}
+
+Result<void> Nodes::resolve_settings(std::uint32_t id) {
+    Node& node = nodes_[id - 1];
+    node.root.reset();
+    if (const std::filesystem::path source = node.settings.root.value_or(""); !source.empty()) {
+        PROMTACT_TRY_ASSIGN(node.root, Root::open(source));
+        node.relocated = true;
     }
+    for (Service& service : node.services) {
+        const std::optional<std::string>& user = service.settings.user;
+        if (!user) continue;
+        PROMTACT_TRY_ASSIGN(
+            service.account, node.root ? Account::named(*user, *node.root) : Account::named(*user));
+        node.relocated = true;
+    }
+    return {};
+}
+
+Result<void> Nodes::create_directories(std::uint32_t id) {
+    const Node& node = nodes_[id - 1];
     for (const std::filesystem::path& directory : {data(id), config(id)}) {
         std::error_code error;
         std::filesystem::create_directories(directory, error);
@@ -145,13 +181,13 @@ Result<void> Nodes::create_directories(std::uint32_t id) {
         ::chmod(directory.c_str(), 0700); // several databases insist on it
         PROMTACT_TRY(give_to(node.services[0].account, directory));
     }
-    return write_files(id, false);
+    return write_files(id, node.settings.files, false);
 }
 
-Result<void> Nodes::write_files(std::uint32_t id, bool in_data) {
+Result<void> Nodes::write_files(std::uint32_t id, const NamedTexts& files, bool in_data) {
     const Node& node = nodes_[id - 1];
     const std::optional<Account>& owner = node.services[0].account;
-    for (const auto& [name, text] : node.settings.files) {
+    for (const auto& [name, text] : files) {
         if (name.starts_with(data_prefix) != in_data) continue;
         const std::filesystem::path relative = name.substr(in_data ? data_prefix.size() : 0);
         std::filesystem::path path = in_data ? data(id) : config(id);
@@ -193,22 +229,35 @@ Result<bool> Nodes::advance(
 Result<void> Nodes::release(std::uint32_t id, Service& service) {
     Node& node = nodes_[id - 1];
     const auto is_ready = [this](std::uint32_t other) {
-        return nodes_[other - 1].services[0].ready;
+        return nodes_[other - 1].services[0].ready || nodes_[other - 1].orders.down;
     };
-    if (!std::ranges::all_of(service.settings.after, is_ready)) return {};
+    // After startup, the order of the actions decides.
+    if (!started_ && !std::ranges::all_of(service.settings.after, is_ready)) return {};
     if (!service.is(main_process)) {
         service.released = node.services[0].released;
         return {};
     }
+    if (!data_at_hand(id)) return {};
+    if (std::exchange(node.orders.dirty, false)) PROMTACT_TRY(empty_directories(id));
     const std::vector<Command> init = node.settings.init.value_or(std::vector<Command>{});
     const auto start = [&](const Command& words) { return launch(id, service, words); };
-    PROMTACT_TRY_ASSIGN(
-        service.released,
-        advance(node.init, init, "init of " + service.title, node_log(options_.out, id), start));
+    const Result<bool> done =
+        advance(node.init, init, "init of " + service.title, node_log(options_.out, id), start);
+    if (!done && started_) {
+        node.init.current.reset();
+        node.orders.failure = done.error().context;
+        node.orders.down = node.orders.dirty = true;
+        return {};
+    }
+    PROMTACT_TRY_ASSIGN(service.released, Result<bool>(done));
     if (!service.released) return {};
-    PROMTACT_TRY(write_files(id, true));
-    if (!node.disk) return {};
-    // A power cut is to test the server, and must not undo its installation.
+    PROMTACT_TRY(write_files(id, node.settings.files, true));
+    return sync_data(id);
+}
+
+// A power cut is to test the server, and must not undo its installation or a wipe.
+Result<void> Nodes::sync_data(std::uint32_t id) {
+    if (!nodes_[id - 1].disk) return {};
     const UniqueFd directory(::open(data(id).c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
     if (::syncfs(directory.get()) == 0) return {};
     return Error::from_errno(errno, "sync " + data(id).string());

@@ -2,9 +2,6 @@
 // Copyright the Promtact authors
 #include <algorithm>
 #include <csignal>
-#include <set>
-
-#include <sys/socket.h>
 
 #include <promtact/base/atomic_file.hpp>
 #include <promtact/base/text.hpp>
@@ -27,79 +24,7 @@ std::string endpoint(std::uint32_t id, std::uint16_t port) {
     return Fabric::address(id).text() + ":" + std::to_string(port);
 }
 
-Result<bool> accepts_connections(const Fabric& fabric, std::uint32_t id, std::uint16_t port) {
-    return netns::run_inside(fabric.host(Fabric::clients), [&]() -> Result<bool> {
-        const UniqueFd fd(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
-        if (!fd) return Error::from_errno(errno, "open a socket");
-        const timeval patience{0, 100'000};
-        ::setsockopt(fd.get(), SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof patience);
-        sockaddr_storage node{};
-        const socklen_t size = Fabric::address(id).socket_address(port, node);
-        return ::connect(fd.get(), reinterpret_cast<sockaddr*>(&node), size) == 0;
-    });
-}
-
-// Every command of the plan, by the field that gives it.
-std::set<std::pair<std::string, Command>> commands_of(const Plan& plan) {
-    std::set<std::pair<std::string, Command>> all;
-    const auto add = [&all](const std::string& field, Command words, const Command& more = {}) {
-        if (words.empty()) return;
-        words.insert(words.end(), more.begin(), more.end());
-        all.emplace("cluster." + field, std::move(words));
-    };
-    const Cluster& cluster = plan.cluster;
-    for (std::uint32_t id = 1; id <= plan.scenario.nodes; ++id) {
-        const NodeSettings node = settings_of(cluster, id);
-        add("command", node.command, node.arguments);
-        add("ready.command", node.ready->command);
-        for (const Command& words : node.init.value_or(std::vector<Command>{}))
-            add("init", words);
-        for (const auto& [name, sidecar] : node.sidecars) {
-            add("sidecars." + name + ".command", sidecar.command);
-            add("sidecars." + name + ".ready.command", sidecar.ready.command);
-        }
-    }
-    for (const Command& words : cluster.setup)
-        add("setup", words);
-    add("client.command", cluster.client_command);
-    for (const ClientGroup& group : cluster.client_groups)
-        add("client.command", cluster.client_command, group.arguments);
-    return all;
-}
-
-HostFiles host_files(const Plan& plan, const RunOptions& options) {
-    HostFiles files{.used = {plan.directory, options.out}};
-    const auto add = [&files](const std::string& program, const std::vector<std::string>& words) {
-        if (const auto found = process::find_program(program)) files.used.push_back(*found);
-        files.words.insert(files.words.end(), words.begin(), words.end());
-    };
-    for (const auto& [field, words] : commands_of(plan))
-        add(locate(plan, words[0]), words);
-    if (plan.cluster.command.empty()) add(options.server, {});
-    if (!options.command.empty()) {
-        std::error_code ignored;
-        add(options.command[0], options.command);
-        files.used.push_back(std::filesystem::current_path(ignored));
-    }
-    return files;
-}
-
 } // namespace
-
-Result<void> check_programs(const Plan& plan, const RunOptions& options) {
-    for (const auto& [field, words] : commands_of(plan)) {
-        if (!expand(words[0], {})) continue; // it differs from node to node
-        if (!process::find_program(locate(plan, words[0])))
-            return Error{Errc::not_found, 0, field + ": executable \"" + words[0] + "\""};
-    }
-    for (const NodeSettings& settings : plan.cluster.settings) {
-        if (settings.user) PROMTACT_TRY(Account::named(*settings.user));
-        for (const auto& entry : settings.sidecars)
-            if (entry.second.user) PROMTACT_TRY(Account::named(*entry.second.user));
-    }
-    if (!options.command.empty()) PROMTACT_TRY(process::find_program(options.command[0]));
-    return {};
-}
 
 Nodes::Nodes(const Plan& plan, const RunOptions& options, const Fabric& fabric)
     : plan_(plan), options_(options), fabric_(fabric), nodes_(fabric.nodes()) {
@@ -108,18 +33,35 @@ Nodes::Nodes(const Plan& plan, const RunOptions& options, const Fabric& fabric)
         const NodeSettings& all = node.settings = settings_of(plan.cluster, id);
         if (needs_own_clock(plan, id)) node.clock.emplace().jump(all.clock_offset_ns.value_or(0));
         const std::string number = std::to_string(id);
-        Sidecar server{
-            all.command, all.user, all.environment, *all.ready,
-            all.after.value_or(std::vector<std::uint32_t>{})};
-        server.command.insert(server.command.end(), all.arguments.begin(), all.arguments.end());
-        if (all.command.empty() && server.ready.port == 0) server.ready.port = service_client_port;
-        node.services.push_back({std::string(main_process), "node " + number, number, server});
-        for (auto [name, sidecar] : all.sidecars) {
-            if (!sidecar.user) sidecar.user = all.user;
-            sidecar.environment.insert(all.environment.begin(), all.environment.end());
+        node.services.push_back({std::string(main_process), "node " + number, number});
+        for (const auto& entry : all.sidecars) {
+            const std::string& name = entry.first;
             node.services.push_back(
-                {name, "sidecar " + name + " of node " + number, number + "-" + name, sidecar});
+                {name, "sidecar " + name + " of node " + number, number + "-" + name});
         }
+        configure(node);
+        node.orders.down = starts_late(plan.cluster, id);
+        node.orders.member = !node.orders.down;
+    }
+    // The paths in a node's files and commands must stay valid when an action changes its root.
+    for (const OperatorAction& action : plan.cluster.actions) {
+        if (action.changes && (action.changes->root || action.changes->user))
+            nodes_[action.node - 1].relocated = true;
+    }
+}
+
+// Derives the settings of each process from those of the node.
+void Nodes::configure(Node& node) {
+    const NodeSettings& all = node.settings;
+    Sidecar& server = node.services[0].settings = {
+        all.command, all.user, all.environment, *all.ready,
+        all.after.value_or(std::vector<std::uint32_t>{})};
+    server.command.insert(server.command.end(), all.arguments.begin(), all.arguments.end());
+    if (all.command.empty() && server.ready.port == 0) server.ready.port = service_client_port;
+    for (std::size_t i = 1; i < node.services.size(); ++i) {
+        Sidecar& sidecar = node.services[i].settings = all.sidecars.at(node.services[i].name);
+        if (!sidecar.user) sidecar.user = all.user;
+        sidecar.environment.insert(all.environment.begin(), all.environment.end());
     }
 }
 
@@ -142,7 +84,8 @@ Result<void> Nodes::create_disks() {
 }
 
 Result<void> Nodes::prepare() {
-    PROMTACT_TRY_ASSIGN(clients_, Machine::for_clients(fabric_, host_files(plan_, options_)));
+    PROMTACT_TRY_ASSIGN(const HostFiles files, host_files(plan_, options_));
+    PROMTACT_TRY_ASSIGN(clients_, Machine::for_clients(fabric_, files));
     // Elections take 250 to 500 ms, and snapshots are frequent so that short runs exercise them.
     wire::ClusterFile file{
         .name = "chaos",
@@ -151,7 +94,8 @@ Result<void> Nodes::prepare() {
         .segment_bytes = 1U << 20,
         .insecure = true};
     for (std::uint32_t id = 1; id <= nodes_.size(); ++id) {
-        PROMTACT_TRY_ASSIGN(nodes_[id - 1].machine, clients_->for_node(fabric_, id));
+        PROMTACT_TRY(resolve_settings(id));
+        PROMTACT_TRY(boot(id));
         PROMTACT_TRY(create_directories(id));
         file.nodes.push_back(
             {.id = id,
@@ -174,6 +118,7 @@ Result<void> Nodes::start_missing() {
                 service.killed = false;
             }
             service.impaired |= impaired;
+            if (node.orders.down) continue;
             if (!service.released) PROMTACT_TRY(release(id, service));
             if (!service.released || service.process || service.crashes > 0) continue;
             if (given_up(id) || (service.excused && impaired)) continue;
@@ -182,7 +127,8 @@ Result<void> Nodes::start_missing() {
             PROMTACT_TRY_ASSIGN(Sandbox started, launch(id, service, service.settings.command));
             service.process.emplace(std::move(started));
             service.ready = false;
-            service.probe = {};
+            service.probe.port = {};
+            service.probe.command.abandon();
             if (service.pauses > 0) service.process->pause();
         }
     }
@@ -242,6 +188,7 @@ Result<void> Nodes::cut_power(
         Node& node = nodes_[cut.first - 1];
         for (Service& service : node.services)
             if (service.process) service.process->send_kill();
+        interrupt_orders(node, false);
         for (const auto& [sandbox, killed] : node.users.running) {
             *killed = true;
             sandbox->send_kill();
@@ -259,6 +206,7 @@ Result<void> Nodes::cut_power(
 
 Result<void> Nodes::power_on(std::uint32_t id, std::optional<std::uint32_t> fault) {
     Node& node = nodes_[id - 1];
+    interrupt_orders(node, true);
     for (Service& service : node.services) {
         service.probe = {};
         if (!service.process) continue;
@@ -268,7 +216,7 @@ Result<void> Nodes::power_on(std::uint32_t id, std::optional<std::uint32_t> faul
             service.process.reset();
         service.killed = false;
     }
-    PROMTACT_TRY_ASSIGN(node.machine, clients_->for_node(fabric_, id));
+    PROMTACT_TRY(boot(id));
     const Result<void> mounted = node.disk->power_on(fault);
     if (mounted) return {};
     Error error = mounted.error();
@@ -286,6 +234,7 @@ void Nodes::kill_all() {
     for (Node& node : nodes_) {
         if (node.disk) node.disk->release_sync();
         node.init.current.reset();
+        node.orders.command.reset();
         for (Service& service : node.services) {
             service.probe = {};
             service.process.reset();
@@ -323,6 +272,7 @@ std::string Nodes::unexpected_exit() {
         Node& node = nodes_[id - 1];
         for (Service& service : node.services) {
             if (!service.process || service.killed || !service.process->exit_code()) continue;
+            if (take_ordered_exit(node, service)) continue;
             std::string exit = service.title + " " + describe_exit(*service.process->exit_code());
             const std::filesystem::path file = log("node-" + service.label);
             if (!service.impaired && !(node.disk && node.disk->damaged()))
@@ -344,7 +294,7 @@ std::string Nodes::unexpected_exit() {
 Result<std::string> Nodes::probe(std::uint32_t id, Service& service) {
     const Readiness& ready = service.settings.ready;
     if (ready.port != 0) {
-        PROMTACT_TRY_ASSIGN(const bool open, accepts_connections(fabric_, id, ready.port));
+        PROMTACT_TRY_ASSIGN(const bool open, service.probe.port.poll(fabric_, id, ready.port));
         if (!open) return "port " + std::to_string(ready.port) + " accepts no connection";
     }
     if (ready.command.empty()) return std::string();
@@ -352,12 +302,43 @@ Result<std::string> Nodes::probe(std::uint32_t id, Service& service) {
         ready.command, plan_.cluster.client_environment, placeholders(id, View::node),
         "ready-" + service.label);
     nodes_[id - 1].machine->place(check);
-    PROMTACT_TRY_ASSIGN(
-        const bool passed, service.probe.poll(
-                               fabric_.host(Fabric::clients), check, plan_.cluster.ready_timeout,
-                               show_directories(id)));
-    if (passed) return std::string();
-    return check.argv[0] + " " + service.probe.outcome() + point_to_log(check.log);
+    std::optional<RootProgram> rooted;
+    std::function<int()> inside = show_directories(id);
+    if (const std::optional<Root>& root = nodes_[id - 1].root; root && ready.in_root) {
+        rooted.emplace(*root, check, shares(id));
+        inside = [&rooted] {
+            const int error = rooted->enter();
+            return error != 0 ? error : rooted->exec();
+        };
+    }
+    const Result<bool> passed = service.probe.command.poll(
+        fabric_.host(Fabric::clients), check, plan_.cluster.ready_timeout, inside);
+    if (!passed) return rooted ? rooted->explain(passed.error()) : passed.error();
+    if (*passed) return std::string();
+    return check.argv[0] + " " + service.probe.command.outcome() + point_to_log(check.log);
+}
+
+bool Nodes::ready(std::uint32_t id) const {
+    return std::ranges::all_of(nodes_[id - 1].services, [](const Service& one) {
+        return one.process && !one.killed && one.ready;
+    });
+}
+
+Result<void> Nodes::poll_readiness() {
+    for (std::uint32_t id = 1; id <= nodes_.size(); ++id)
+        PROMTACT_TRY(poll_readiness(id));
+    return {};
+}
+
+Result<void> Nodes::poll_readiness(std::uint32_t id) {
+    const auto now = std::chrono::steady_clock::now();
+    for (Service& service : nodes_[id - 1].services) {
+        if (service.ready || !service.running() || now < service.next_probe) continue;
+        service.next_probe = now + std::chrono::milliseconds(20);
+        PROMTACT_TRY_ASSIGN(const std::string missing, probe(id, service));
+        service.ready = missing.empty();
+    }
+    return {};
 }
 
 Result<std::string> Nodes::waiting_for() {
@@ -365,7 +346,7 @@ Result<std::string> Nodes::waiting_for() {
     std::string first;
     std::string held_back; // by one of the others, which is then the better explanation
     for (std::uint32_t id = 1; id <= nodes_.size(); ++id) {
-        if (given_up(id)) continue;
+        if (given_up(id) || nodes_[id - 1].orders.down) continue;
         Node& node = nodes_[id - 1];
         if (node.init.current && first.empty()) {
             first = "init of node " + std::to_string(id) + " to finish" +

@@ -20,8 +20,14 @@
 
 namespace promtact::chaos {
 
-/// Errors: not_found, naming the field, if a program or an account of the run does not exist
+/// Also unpacks the plan's images.
+/// Errors: not_found, naming the field, if a program or an account of the run does not exist;
+/// those of Root::open()
 Result<void> check_programs(const Plan& plan, const RunOptions& options);
+/// Errors: denied or unsupported if this host cannot mount the plan's roots
+Result<void> check_root_support(const Plan& plan, const netns::Fabric& fabric);
+/// What the programs of the run need from the host.
+Result<HostFiles> host_files(const Plan& plan, const RunOptions& options);
 
 /// A path is relative to the scenario file; a bare name is left to be looked up in PATH.
 std::string locate(const Plan& plan, const std::string& program);
@@ -72,6 +78,11 @@ class Nodes {
     void end_pause(std::uint32_t id, std::string_view process = {});
     /// Whether the node's server runs, whatever its sidecars do.
     [[nodiscard]] bool running(std::uint32_t id) const;
+    /// Whether each of the node's processes has passed its readiness check since it last started.
+    [[nodiscard]] bool ready(std::uint32_t id) const;
+    /// Advances the readiness checks of running processes, at most every 20 ms, and never waits for
+    /// one. Requires: startup has ended
+    Result<void> poll_readiness();
 
     /// A node that was allowed to exit and cannot start on its damaged disk.
     [[nodiscard]] bool given_up(std::uint32_t id) const;
@@ -91,6 +102,33 @@ class Nodes {
     /// Starts the command that replaces the workload.
     Result<Sandbox> start_command() const;
 
+    // What Actions does to a node, in actions_nodes.cpp. None of these waits for a process, and
+    // those that return a bool return false if they must be called again later.
+    /// Sends SIGTERM. From now on the node is not restarted, and its exits are no failure.
+    bool order_stop(std::uint32_t id);
+    void order_kill(std::uint32_t id);
+    /// Once no process is left: how the server ended. Requires: order_stop()
+    std::optional<std::string> stop_outcome(std::uint32_t id);
+    void retire(std::uint32_t id) { nodes_[id - 1].orders.member = false; }
+    /// Requires: the node has stopped
+    Result<bool> erase(std::uint32_t id);
+    /// Applies the action's settings, and lets start_missing() start the node.
+    Result<bool> order_start(const OperatorAction& action);
+    /// Since order_start(): whether the node has become ready, or why its start failed. The node
+    /// then stays down until retry_start().
+    Result<bool> poll_start(std::uint32_t id);
+    [[nodiscard]] const std::string& start_failure(std::uint32_t id) const {
+        return nodes_[id - 1].orders.failure;
+    }
+    void retry_start(std::uint32_t id);
+    /// What the node still lacks to be ready.
+    Result<std::string> start_obstacle(std::uint32_t id);
+    void allow_exit(std::uint32_t id) { nodes_[id - 1].orders.may_exit = true; }
+    /// Starts the action's command, unless it is running or its node is down and it needs the node.
+    /// Returns its exit code once. One that a power cut has killed starts again.
+    Result<std::optional<int>>
+    poll_command(const OperatorAction& action, const std::string& log_name);
+
   private:
     /// The server of a node, or a sidecar.
     struct Service {
@@ -100,7 +138,8 @@ class Nodes {
         Sidecar settings{};
         std::optional<Account> account{};
         std::optional<Sandbox> process{};
-        ReadyCommand probe{};
+        ReadyProbe probe{};
+        std::chrono::steady_clock::time_point next_probe{};
         std::uint32_t crashes = 0;
         std::uint32_t pauses = 0;
         bool released = false; // nothing delays its first start any more
@@ -120,6 +159,19 @@ class Nodes {
         std::size_t done = 0;
         std::optional<Sandbox> current{};
     };
+    /// What actions have told a node.
+    struct Orders {
+        bool member = true;    // it has been started, and not retired
+        bool down = false;     // nothing starts on it, and an exit is no failure
+        bool may_exit = false; // it is then `down`
+        bool starting = false; // from order_start() until it is ready
+        bool on_trial = false; // an exit while `starting` may be a mistake in the scenario
+        bool dirty = false;    // its `init` was interrupted
+        std::string failure{}; // of a start
+        std::string exit{};    // how its server ended while `down`
+        std::optional<Sandbox> command{};
+        bool command_needs_node = false;
+    };
     struct Node {
         NodeSettings settings{};
         std::optional<NodeDisk> disk{};
@@ -128,9 +180,11 @@ class Nodes {
         std::optional<WallClock> clock{}; // before the processes, which it must outlive
         std::deque<Service> services{};   // the server comes first
         Steps init{};
-        bool has_accounts = false;
+        bool relocated = false; // it has an account or a root, so {data} and {config} are in /run
+        std::optional<Root> root{};
+        Orders orders{};
     };
-    /// Whose paths {data} and {config} expand to. They differ on a node that has accounts.
+    /// Whose paths {data} and {config} expand to. They differ on a relocated node.
     enum class View : std::uint8_t { clients, node };
 
     // node_programs.cpp
@@ -144,9 +198,17 @@ class Nodes {
     /// For Sandbox::start(): gives a program the node's view of {data} and {config}.
     [[nodiscard]] std::function<int()> show_directories(std::uint32_t id) const;
     /// Runs `words` on the node, with the account and the environment of `service`.
-    Result<Sandbox> launch(std::uint32_t id, const Service& service, const Command& words);
+    Result<Sandbox> launch(
+        std::uint32_t id, const Service& service, const Command& words,
+        const std::string& log_name = {});
+    /// Gives the node a new machine, with its root.
+    Result<void> boot(std::uint32_t id);
+    [[nodiscard]] std::vector<Share> shares(std::uint32_t id) const;
+    /// Opens the root and finds the accounts that the node's settings name.
+    Result<void> resolve_settings(std::uint32_t id);
     Result<void> create_directories(std::uint32_t id);
-    Result<void> write_files(std::uint32_t id, bool in_data);
+    Result<void> write_files(std::uint32_t id, const NamedTexts& files, bool in_data);
+    Result<void> sync_data(std::uint32_t id);
     /// Returns whether all have succeeded. `what` names the commands in an error.
     static Result<bool> advance(
         Steps& steps, const std::vector<Command>& commands, const std::string& what,
@@ -155,8 +217,20 @@ class Nodes {
     Result<void> release(std::uint32_t id, Service& service);
     Result<std::string> run_setup();
 
+    // actions_nodes.cpp
+    /// Whether the runner can use {data} without waiting for a fault to end.
+    [[nodiscard]] bool data_at_hand(std::uint32_t id) const;
+    Result<void> empty_directories(std::uint32_t id);
+    Result<void> transfer_files(std::uint32_t id, const std::optional<Account>& previous);
+    /// Disposes of a process that has exited, if an action accounts for that.
+    bool take_ordered_exit(Node& node, Service& service);
+    /// Kills what actions and `init` run on a node that loses power.
+    static void interrupt_orders(Node& node, bool wait);
+
     // nodes.cpp
+    static void configure(Node& node);
     Result<std::string> probe(std::uint32_t id, Service& service);
+    Result<void> poll_readiness(std::uint32_t id);
     static bool kill(Node& node, Service& service);
     Result<void> power_on(std::uint32_t id, std::optional<std::uint32_t> fault);
 

@@ -136,6 +136,7 @@ class PlanReader {
         cluster_.ready_port =
             static_cast<std::uint16_t>(fields.optional_u64("port", 1, 65'535).value_or(0));
         cluster_.ready_command = settings_.command(fields);
+        cluster_.ready_in_root = fields.optional_bool("inRoot").value_or(false);
         read_timeout(fields, cluster_.ready_timeout);
         fields.finish();
     }

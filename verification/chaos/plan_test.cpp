@@ -21,7 +21,8 @@ std::string file_with(const std::string& fields) {
 
 TEST(ChaosPlan, ReadsTheExamples) {
     for (const char* name :
-         {"smoke", "etcd", "etcd-stale-reads", "power", "etcd-power", "etcd-no-fsync"}) {
+         {"smoke", "etcd", "etcd-stale-reads", "power", "etcd-power", "etcd-no-fsync",
+          "etcd-replace", "etcd-upgrade"}) {
         const auto plan = load_plan(test_source_path("examples/chaos/") + name + ".json");
         EXPECT_TRUE(plan) << plan.error().context;
     }

@@ -1,15 +1,27 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// The attempts of one node's `ready.command`.
+// The readiness checks of one process. None of them waits.
 #pragma once
 
 #include <chrono>
 #include <list>
 
 #include <promtact/chaos/sandbox.hpp>
+#include <promtact/netns/fabric.hpp>
 
 namespace promtact::chaos {
+
+class ReadyPort {
+  public:
+    /// Returns true once the node's port has accepted a connection from the clients' host.
+    Result<bool> poll(const netns::Fabric& fabric, std::uint32_t id, std::uint16_t port);
+
+  private:
+    UniqueFd connecting_{};
+    std::chrono::steady_clock::time_point began_{};
+    bool open_ = false;
+};
 
 /// An attempt that takes long may be slow or hung. It keeps running, and the next starts beside it.
 class ReadyCommand {
@@ -20,6 +32,8 @@ class ReadyCommand {
         std::chrono::nanoseconds timeout, const std::function<int()>& inside = {});
     /// "exited with code 3", or that no attempt has ended.
     [[nodiscard]] std::string outcome() const;
+    /// Kills the attempts, without waiting for one that a stalled disk holds.
+    void abandon();
 
   private:
     struct Attempt {
@@ -27,7 +41,13 @@ class ReadyCommand {
         std::chrono::steady_clock::time_point began;
     };
     std::list<Attempt> attempts_{}; // oldest first
+    std::list<Attempt> abandoned_{};
     std::optional<int> last_exit_{};
+};
+
+struct ReadyProbe {
+    ReadyPort port{};
+    ReadyCommand command{};
 };
 
 } // namespace promtact::chaos

@@ -13,6 +13,7 @@
 #include <promtact/history/edn.hpp>
 #include <promtact/scenario/kernel.hpp>
 
+#include "actions_internal.hpp"
 #include "coverage_internal.hpp"
 #include "findings_internal.hpp"
 #include "output_internal.hpp"
@@ -260,6 +261,7 @@ std::string report_json(const Plan& plan, const RunOptions& options, const Repor
     if (report.command_exit) json.field_signed("command_exit", *report.command_exit);
     json.field("duration_ns", report.duration_ns);
     write_faults(json, report);
+    write_actions(json, report);
     write_network(json, report);
     json.field("leader_changes", report.leader_changes);
     json.array("leaders");
@@ -323,6 +325,7 @@ std::string report_html(const Plan& plan, const RunOptions& options, const Repor
         if (!check.empty())
             page.logs.push_back({fmt::format("Readiness check of node {}", id), std::move(check)});
     }
+    add_actions(page, report, options.out);
     add_findings(page, report);
     if (const auto* checked = checked_workload(report)) return history::to_html(*checked, page);
     return history::to_html(report.history, report.analysis, page);
@@ -381,6 +384,7 @@ std::string to_text(const Report& report) {
         for (const auto& [node, changes] : changes_by_node(fault, 4))
             text += fmt::format("  node {}: {}\n", node, changes);
     }
+    text += actions_text(report);
     for (const std::string& exit : report.allowed_exits)
         text += "allowed: " + exit + "\n";
     if (!report.leaders.empty()) text += fmt::format("leader changes: {}\n", report.leader_changes);

@@ -11,6 +11,7 @@
 #include <promtact/scenario/kernel.hpp>
 #include <promtact/workload/driver.hpp>
 
+#include "actions_internal.hpp"
 #include "coverage_internal.hpp"
 #include "findings_internal.hpp"
 #include "nemesis_internal.hpp"
@@ -74,7 +75,8 @@ class LiveRun {
         : plan_(plan), options_(options), report_(report),
           clients_(network.fabric().host(netns::Fabric::clients)),
           nodes_(plan, options, network.fabric()), driver_(plan.scenario.seed),
-          nemesis_(plan, options, network, nodes_, driver_) {}
+          nemesis_(plan, options, network, nodes_, driver_),
+          actions_(plan, options, nodes_, driver_, report, [this] { return nemesis_.reports(); }) {}
 
     Result<void> run() {
         PROMTACT_TRY(nodes_.create_disks());
@@ -119,7 +121,8 @@ class LiveRun {
             for (const std::uint32_t id : seat.nodes)
                 report_.coverage.nodes[id - 1].has_clients = true;
         }
-        report_.lost_writes = find_lost_writes(report_.history, nemesis_.kills_ns(), read_back_ns);
+        report_.lost_writes = find_lost_writes(
+            report_.history, actions_.with_stops(nemesis_.kills_ns()), read_back_ns);
     }
 
     template <class T>
@@ -234,6 +237,7 @@ class LiveRun {
             track_leader();
             const std::uint64_t now = driver_.now_ns();
             if (!succeeded(nemesis_.advance(now, leader_))) return false;
+            actions_.advance();
             if (command) report_.command_exit = command->exit_code();
             if (command ? report_.command_exit.has_value() : now / tick >= plan_.scenario.steps)
                 return true;
@@ -244,7 +248,19 @@ class LiveRun {
         return false;
     }
 
+    // Each action has its own time limit.
+    bool finish_actions() {
+        actions_.end_faults();
+        for (; healthy(); std::this_thread::sleep_for(std::chrono::milliseconds(10))) {
+            if (actions_.done()) return true;
+            track_leader();
+            if (succeeded(nodes_.start_missing())) actions_.advance();
+        }
+        return false;
+    }
+
     void recover() {
+        if (!finish_actions()) return;
         options_.progress("all faults healed; reading back");
         constexpr std::string_view when = "after the faults healed";
         const auto nodes = [this]() -> Result<std::string> {
@@ -287,6 +303,7 @@ class LiveRun {
     Nodes nodes_;
     workload::Driver driver_;
     Nemesis nemesis_;
+    Actions actions_;
     bool begun_ = false;
     std::uint32_t leader_ = 0; // now; 0 if there is none
     workload::Claim latest_{}; // of the last node that led
@@ -334,6 +351,7 @@ void check_history(
 void conclude(const Plan& plan, const RunOptions& options, LiveRun& live, Report& report) {
     const bool complete = report.verdict == Verdict::pass;
     if (options.command.empty()) check_history(plan, options, complete, live, report);
+    conclude_actions(report, complete);
     if (report.command_exit.value_or(0) != 0)
         report.add(Verdict::fail, options.command[0] + " " + describe_exit(*report.command_exit));
     if (const std::uint64_t lost = report.network.unaccounted; lost > 0) {
@@ -382,6 +400,7 @@ run_once(const Plan& plan, const RunOptions& options, const std::string& no_fres
     // A host that forbids the sandbox, through AppArmor for example, is not a failure of the run.
     PROMTACT_TRY(Sandbox::start(network.fabric().host(1), {.argv = {"/bin/true"}}));
     PROMTACT_TRY(Machine::for_clients(network.fabric(), {.used = {"/tmp"}}));
+    PROMTACT_TRY(check_root_support(plan, network.fabric()));
     PROMTACT_TRY(check_clock_support(plan, network.fabric().host(1)));
     PROMTACT_TRY_ASSIGN(const UniqueFd lock, claim_output(absolute.out));
     options.progress(fmt::format(

@@ -153,7 +153,11 @@ void Sandbox::kill() {
 }
 
 void Sandbox::send_kill() {
-    char number = SIGKILL;
+    send_signal(SIGKILL);
+}
+
+void Sandbox::send_signal(int signal) {
+    auto number = static_cast<char>(signal);
     if (::send(control_.get(), &number, 1, MSG_NOSIGNAL) != 1) return;
     // The socket closes if init is exiting, which also kills the namespace.
     while (::recv(control_.get(), &number, 1, 0) < 0 && errno == EINTR) {

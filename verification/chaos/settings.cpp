@@ -59,26 +59,31 @@ void seat_group(const ClientGroup& group, std::vector<ClientSeat>& seats) {
 
 } // namespace
 
-NodeSettings settings_of(const Cluster& cluster, std::uint32_t node) {
-    NodeSettings all{
-        .command = cluster.command, .ready = Readiness{cluster.ready_port, cluster.ready_command}};
+void override_settings(NodeSettings& all, const NodeSettings& one) {
     const auto merge = [](auto& into, const auto& from) {
         for (const auto& [name, value] : from)
             into[name] = value;
     };
-    for (const NodeSettings& one : cluster.settings) {
-        if (!one.nodes.empty() && std::ranges::count(one.nodes, node) == 0) continue;
-        if (!one.command.empty()) all.command = one.command;
-        all.arguments.insert(all.arguments.end(), one.arguments.begin(), one.arguments.end());
-        if (one.user) all.user = one.user;
-        if (one.init) all.init = one.init;
-        if (one.after) all.after = one.after;
-        if (one.ready) all.ready = one.ready;
-        if (one.clock_offset_ns) all.clock_offset_ns = one.clock_offset_ns;
-        merge(all.environment, one.environment);
-        merge(all.files, one.files);
-        merge(all.sidecars, one.sidecars);
-    }
+    if (!one.command.empty()) all.command = one.command;
+    all.arguments.insert(all.arguments.end(), one.arguments.begin(), one.arguments.end());
+    if (one.user) all.user = one.user;
+    if (one.root) all.root = one.root;
+    if (one.init) all.init = one.init;
+    if (one.after) all.after = one.after;
+    if (one.ready) all.ready = one.ready;
+    if (one.clock_offset_ns) all.clock_offset_ns = one.clock_offset_ns;
+    merge(all.environment, one.environment);
+    merge(all.files, one.files);
+    merge(all.sidecars, one.sidecars);
+}
+
+NodeSettings settings_of(const Cluster& cluster, std::uint32_t node) {
+    NodeSettings all{
+        .command = cluster.command,
+        .ready = Readiness{cluster.ready_port, cluster.ready_command, cluster.ready_in_root}};
+    for (const NodeSettings& one : cluster.settings)
+        if (one.nodes.empty() || std::ranges::count(one.nodes, node) > 0)
+            override_settings(all, one);
     if (all.after) std::erase(*all.after, node);
     return all;
 }
@@ -102,8 +107,8 @@ std::vector<ClientSeat> client_seats(const Plan& plan) {
 }
 
 void SettingsReader::check_text(const JsonValue& at, const std::string& text) {
-    const Placeholders known{{"id", ""},    {"address", ""}, {"hostname", ""},
-                             {"peers", ""}, {"data", ""},    {"config", ""}};
+    const Placeholders known{{"id", ""},   {"address", ""}, {"hostname", ""}, {"peers", ""},
+                             {"data", ""}, {"config", ""},  {"members", ""}};
     if (const auto expanded = expand(text, known); !expanded)
         problems_.add(at.at, expanded.error().context);
 }
@@ -174,12 +179,23 @@ std::optional<std::string> SettingsReader::user(ObjectReader& fields) {
     return name;
 }
 
+std::optional<std::filesystem::path> SettingsReader::root(ObjectReader& fields) {
+    const JsonValue* value = fields.any("root");
+    if (value == nullptr) return std::nullopt;
+    if (value->kind == JsonKind::null) return std::filesystem::path();
+    if (value->kind != JsonKind::text || value->text.empty())
+        fields.complain("root", "must name a directory or an image, or be null for the host");
+    if (plan_.cluster.command.empty())
+        fields.complain("root", "needs a \"command\" in \"cluster\"");
+    return plan_.directory / value->text;
+}
+
 std::optional<Readiness> SettingsReader::readiness(ObjectReader& fields) {
     const JsonValue* value = fields.optional_object("ready");
     if (value == nullptr) return std::nullopt;
     ObjectReader ready(*value, problems_);
     const auto port = static_cast<std::uint16_t>(ready.optional_u64("port", 1, 65'535).value_or(0));
-    Readiness check{port, command(ready)};
+    Readiness check{port, command(ready), ready.optional_bool("inRoot").value_or(false)};
     ready.finish();
     return check;
 }
@@ -278,7 +294,8 @@ NodeSettings SettingsReader::shared_fields(ObjectReader& fields) {
         .init = commands(fields, "init"),
         .after = ids(fields, "after"),
         .sidecars = sidecars(fields),
-        .clock_offset_ns = clock_offset(fields)};
+        .clock_offset_ns = clock_offset(fields),
+        .root = root(fields)};
 }
 
 void SettingsReader::read_override(const JsonValue& value) {
@@ -323,6 +340,7 @@ void SettingsReader::read_nodes(ObjectReader& cluster) {
     }
     plan_.cluster.setup = commands(cluster, "setup").value_or(std::vector<Command>{});
     check_start_order(cluster);
+    read_actions(cluster);
 }
 
 void SettingsReader::read_clients(ObjectReader& client) {

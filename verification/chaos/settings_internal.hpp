@@ -13,6 +13,15 @@ inline constexpr std::string_view main_process = "main";
 inline constexpr std::string_view data_prefix = "{data}/";
 inline constexpr std::int64_t clock_shift_max_ns = 87'600 * 3'600'000'000'000; // ten years
 
+/// Applies `one` as an override does.
+void override_settings(NodeSettings& all, const NodeSettings& one);
+/// Applies what an action changes, if anything.
+void change_settings(NodeSettings& all, const OperatorAction& action);
+/// Whether an action starts the node for the first time.
+bool starts_late(const Cluster& cluster, std::uint32_t node);
+/// As in the file: "run", "start" and so on.
+std::string_view to_string(ActionKind kind) noexcept;
+
 /// Notes every problem with its place, and leaves finish() to the owner of an ObjectReader.
 class SettingsReader {
   public:
@@ -36,6 +45,7 @@ class SettingsReader {
     std::optional<std::vector<Command>> commands(ObjectReader& fields, std::string_view name);
     std::optional<std::vector<std::uint32_t>> ids(ObjectReader& fields, std::string_view name);
     std::optional<std::string> user(ObjectReader& fields);
+    std::optional<std::filesystem::path> root(ObjectReader& fields);
     std::optional<Readiness> readiness(ObjectReader& fields);
     NamedTexts environment(ObjectReader& fields);
     NamedTexts files(ObjectReader& fields);
@@ -45,6 +55,12 @@ class SettingsReader {
     void read_override(const JsonValue& value);
     void check_start_order(ObjectReader& cluster);
     void read_process(std::uint32_t id, const JsonValue& name);
+
+    // actions_plan.cpp
+    void read_actions(ObjectReader& cluster);
+    void read_action(const JsonValue& value, std::vector<JsonPosition>& places);
+    void read_command_action(ObjectReader& fields, OperatorAction& action);
+    void read_changes(ObjectReader& fields, OperatorAction& action);
 
     JsonProblems& problems_;
     Plan& plan_;

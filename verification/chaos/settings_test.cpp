@@ -105,6 +105,54 @@ TEST(ChaosSettings, RefusesBadFieldsByNameAndPlace) {
     }
 }
 
+TEST(ChaosSettings, AnActionOnSeveralNodesIsOneForEach) {
+    const auto plan = read_plan(
+        file_with(R"("root": "old", "actions": [{"type": "start", "nodes": 3},
+            {"type": "restart", "nodes": [2, 1], "root": "new:v2", "name": "done"}])"),
+        "/d/s.json");
+    ASSERT_TRUE(plan) << plan.error().context;
+    const std::vector<OperatorAction>& actions = plan->cluster.actions;
+    ASSERT_EQ(actions.size(), 3U);
+    EXPECT_TRUE(actions[0].first_start);
+    EXPECT_EQ(actions[1].node, 1U);
+    EXPECT_EQ(actions[1].name, "");
+    EXPECT_EQ(actions[2].name, "done");
+    EXPECT_EQ(actions[2].changes->root, "/d/new:v2");
+    EXPECT_EQ(settings_of(plan->cluster, 2).root, "/d/old");
+}
+
+TEST(ChaosSettings, RefusesActionsThatCannotBeCarriedOut) {
+    const std::string stop = R"({"type": "stop", "nodes": 1}, )";
+    const std::string run = R"({"type": "run", "command": ["c"], )";
+    const std::vector<std::pair<std::string, std::string>> rows{
+        {"1", "is an object"},
+        {R"({"type": "upgrade"})", "must be run, start"},
+        {R"({"type": "run"})", "\"command\""},
+        {R"({"type": "wipe"})", "\"nodes\""},
+        {R"({"type": "retire", "nodes": 4})", "1 to 3"},
+        {R"({"type": "retire", "nodes": 1, "args": []})", "\"args\""},
+        {R"({"type": "restart", "nodes": 1, "root": 1})", "\"root\""},
+        {R"({"type": "restart", "nodes": 1, "grace": "11m"})", "\"grace\""},
+        {run + R"("start": 100})", "end of the run"},
+        {run + R"("on": "node"})", "\"nodes\""},
+        {run + R"("on": "host"})", "\"on\""},
+        {run + R"("name": "a"}, )" + run + R"("name": "a"})", "\"name\""},
+        {run + R"("mayExit": 2})", "lets node 2 exit"},
+        {R"({"type": "stop", "nodes": 1})", "leaves node 1 stopped"},
+        {stop + R"({"type": "restart", "nodes": 1})", "node 1 is not running"},
+        {stop + R"({"type": "wipe", "nodes": 1, "args": []})", "to its \"start\""},
+        {R"({"type": "restart", "nodes": 1}, {"type": "start", "nodes": 1})", "is running"},
+        {R"({"type": "retire", "nodes": 1}, {"type": "start", "nodes": 1})", "been retired"},
+        {R"({"type": "start", "nodes": "all"})", "every node late"},
+        {R"({"type": "retire", "nodes": "all"})", "node 3 has the only copy"},
+        {R"({"type": "stop", "nodes": "all"}, {"type": "wipe", "nodes": "all"})", "only copy"}};
+    for (const auto& [actions, named] : rows) {
+        const auto plan = read_plan(file_with("\"actions\": [" + actions + "]"), "s.json");
+        ASSERT_FALSE(plan) << actions;
+        EXPECT_THAT(plan.error().context, AllOf(HasSubstr("s.json:2:"), HasSubstr(named)));
+    }
+}
+
 TEST(ChaosSettings, TheSimulatorIgnoresTheClusterAndRefusesItsFaultsByName) {
     const std::string cluster = R"("user": "u", "sidecars": {"s": {"command": ["s"]}})";
     EXPECT_TRUE(scenario::read_scenario(file_with(cluster), "s"));

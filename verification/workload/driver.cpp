@@ -75,6 +75,20 @@ void Driver::give_up_on(std::uint32_t node) {
     given_up_.insert(node);
 }
 
+void Driver::take_back(std::uint32_t node) {
+    const std::lock_guard lock(mutex_);
+    PROMTACT_ASSERT(phase_ != Phase::finishing);
+    given_up_.erase(node);
+}
+
+bool Driver::take_served_turn(Worker& worker, std::size_t turn) {
+    for (std::size_t skipped = 0; skipped < worker.connections.size(); ++skipped) {
+        take_turn(worker, turn + skipped);
+        if (!has_given_up(worker)) return true;
+    }
+    return false;
+}
+
 // On the node of the connection in use.
 bool Driver::has_given_up(const Worker& worker) {
     const std::lock_guard lock(mutex_);
@@ -175,7 +189,7 @@ Result<void> Driver::work(Worker& worker) {
         return {};
     }
     // A cluster that came back read-only has not recovered.
-    take_turn(worker, 0);
+    take_served_turn(worker, 0);
     const std::size_t recorded = worker.operations.size();
     const auto wrote =
         retry_until_answered(worker, {.function = Function::write, .key = "recovered"});
@@ -265,7 +279,10 @@ Result<void> Driver::load(Worker& worker) {
             sleep(phase, now < next_ns ? next_ns - now : idle_ns);
             continue;
         }
-        take_turn(worker, worker.turn + 1);
+        if (!take_served_turn(worker, worker.turn + 1)) {
+            next_ns = now + retry_pause_ns;
+            continue;
+        }
         PROMTACT_TRY_ASSIGN(const std::uint64_t answered, perform_next(worker));
         answers += answered;
         // A dead node refuses at once, and must not fill the history with failures.

@@ -55,6 +55,7 @@ Result<bool> Driver::send_until_answered(Worker& worker, const Call& call) {
 }
 
 Result<void> Driver::warm_up_calls(Worker& worker) {
+    if (has_given_up(worker)) return {};
     const bool bank = generator_->spec().type == Type::bank;
     if (bank && !worker.mix.read_only && !setup_claimed_.exchange(true))
         PROMTACT_TRY(send_until_answered(worker, {.action = Action::setup}));
@@ -83,8 +84,11 @@ Result<bool> Driver::lock_and_unlock(Worker& worker, const Call& acquire, std::u
     if (held)
         sleep(phase, phase == Phase::running ? hold_ns : std::min(hold_ns, final_hold_ns_max));
     const std::size_t release = worker.calls.size();
-    const Result<bool> released = send_until_answered(
-        worker, {.action = Action::release, .value = acquire.value, .key = acquire.key});
+    const Call unlock{.action = Action::release, .value = acquire.value, .key = acquire.key};
+    const Result<bool> released = send_until_answered(worker, unlock);
+    // Even if its node has gone out of service, the history must show that the client has left.
+    if (released && worker.calls.size() == release && has_given_up(worker))
+        PROMTACT_TRY(send(worker, unlock));
     worker.calls.resize(std::min(worker.calls.size(), release + (held ? 1 : 0)));
     if (worker.calls.size() > release) worker.calls.back().record.outcome = history::Outcome::ok;
     if (!released) return released.error();
@@ -191,7 +195,7 @@ Result<void> Driver::work_on_calls(Worker& worker) {
     rendezvous(worker);
     PROMTACT_TRY(read_back_calls(worker));
     rendezvous(worker);
-    take_turn(worker, 0);
+    take_served_turn(worker, 0);
     PROMTACT_TRY(update_once(worker));
     stop_waiting(worker);
     return {};

@@ -123,10 +123,12 @@ Result<void>
 Driver::try_fresh_keys(std::chrono::nanoseconds patience, const std::function<bool()>& go_on) {
     PROMTACT_ASSERT(phase_ == Phase::warming_up);
     PROMTACT_ASSERT(waiting_for().empty());
-    const auto worker =
-        std::ranges::find_if(workers_, [](const Worker& one) { return one.mix.checks_fresh_keys; });
+    const auto worker = std::ranges::find_if(workers_, [this](Worker& one) {
+        return one.mix.checks_fresh_keys && take_served_turn(one, 0);
+    });
     if (worker == workers_.end()) return {};
-    return KeyTrial(*worker->connections[0].client, patience, go_on).run(worker->mix.keys);
+    return KeyTrial(*worker->connections[worker->turn].client, patience, go_on)
+        .run(worker->mix.keys);
 }
 
 bool Driver::is_trial_value(std::string_view value) {
@@ -138,10 +140,10 @@ void Driver::record_trial_values(
     std::chrono::nanoseconds patience, const std::function<bool()>& go_on) {
     constexpr std::uint32_t keys_max = 1024;
     PROMTACT_ASSERT(phase_ == Phase::warming_up);
-    const auto worker =
-        std::ranges::find_if(workers_, [](const Worker& one) { return !one.mix.read_only; });
+    const auto worker = std::ranges::find_if(
+        workers_, [this](Worker& one) { return !one.mix.read_only && take_served_turn(one, 0); });
     if (worker == workers_.end()) return;
-    const Connection& connection = worker->connections[0];
+    const Connection& connection = worker->connections[worker->turn];
     KeyTrial trial(*connection.client, patience, go_on);
     for (std::uint32_t number = 0; number < std::min(worker->mix.keys, keys_max); ++number) {
         const Result<history::Operation> found = trial.read(workload_key(number));

@@ -12,6 +12,15 @@
 #include "commands_internal.hpp"
 
 namespace promtact::durability {
+namespace {
+
+std::vector<chaos::Share> shares_of(const Plan& plan) {
+    return {
+        {work_directory, work_directory, true}, {plan.directory, chaos::root_scenario_directory}};
+}
+
+} // namespace
+
 void replace_all(std::string& text, std::string_view name, const std::string& value) {
     for (std::size_t at = 0; (at = text.find(name, at)) != std::string::npos; at += value.size())
         text.replace(at, name.size(), value);
@@ -21,16 +30,38 @@ std::filesystem::path data_directory() {
     return std::filesystem::path(work_directory) / "disk/data";
 }
 
-chaos::HostFiles host_files(const Plan& plan) {
+Result<void> check_root(const Plan& plan) {
+    if (plan.root.empty()) return {};
+    PROMTACT_TRY_ASSIGN(const chaos::Root root, chaos::Root::open(plan.root));
+    for (const Command* command : {&plan.setup, &plan.writer, &plan.checker, &plan.command}) {
+        if (command->empty() || command->front().find('{') != std::string::npos) continue;
+        PROMTACT_TRY(root.check_program(command->front(), {}, plan.directory));
+    }
+    return {};
+}
+
+Result<BootImage> BootImage::create(const Plan& plan, const netns::Fabric& fabric) {
     chaos::HostFiles files{.used = {work_directory, plan.directory}};
     for (const Command* command : {&plan.setup, &plan.writer, &plan.checker, &plan.command})
         files.words.insert(files.words.end(), command->begin(), command->end());
-    return files;
+    std::optional<chaos::Root> root;
+    if (!plan.root.empty()) {
+        PROMTACT_TRY_ASSIGN(root, chaos::Root::open(plan.root));
+        files.used.push_back(root->directory);
+    }
+    PROMTACT_TRY_ASSIGN(chaos::Machine base, chaos::Machine::for_clients(fabric, files));
+    return BootImage{std::move(base), std::move(root)};
 }
 
-Result<process::Options> prepare_command(
+Result<chaos::Machine> BootImage::boot(const Plan& plan, const netns::Fabric& fabric) const {
+    PROMTACT_TRY_ASSIGN(chaos::Machine machine, base.for_node(fabric, 1));
+    if (root) PROMTACT_TRY(root->mount(machine, fabric.host(1), shares_of(plan)));
+    return machine;
+}
+
+Result<PreparedCommand> prepare_command(
     const Plan& plan, const Start& start, const std::filesystem::path& files,
-    const chaos::Machine& machine) {
+    const chaos::Machine& machine, const std::optional<chaos::Root>& root) {
     const std::filesystem::path acks = files / "acks";
     const std::filesystem::path log = files / (std::string(start.role) + ".log");
     PROMTACT_TRY(write_file_atomic(acks, start.lines));
@@ -39,9 +70,10 @@ Result<process::Options> prepare_command(
     const bool names_data = std::ranges::any_of(start.command, [](const std::string& word) {
         return word.find("{data}") != std::string::npos;
     });
+    const bool in_data = !plan.command.empty() && !names_data;
     process::Options options{
         .argv = start.command,
-        .directory = plan.command.empty() || names_data ? plan.directory : data_directory(),
+        .directory = in_data ? data_directory() : plan.directory,
         .input = start.role == "checker" || start.role == "control" ? acks : "/dev/null",
         .log = log};
     for (std::string& word : options.argv) {
@@ -53,7 +85,11 @@ Result<process::Options> prepare_command(
         options.program = (plan.directory / options.argv[0]).string();
     machine.place(options);
     options.directory.clear(); // it may exist only on the machine, which changes to it
-    return options;
+    if (!root) return PreparedCommand{std::move(options)};
+    auto rooted = std::make_unique<chaos::RootProgram>(
+        *root, options, shares_of(plan),
+        in_data ? data_directory() : std::filesystem::path(chaos::root_scenario_directory));
+    return PreparedCommand{std::move(options), std::move(rooted)};
 }
 
 LogTail tail_of(const std::filesystem::path& log, std::size_t lines_max) {

@@ -6,11 +6,14 @@
 
 #include <cstdint>
 #include <filesystem>
+#include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
 #include <promtact/base/process.hpp>
 #include <promtact/chaos/machine.hpp>
+#include <promtact/chaos/root.hpp>
 #include <promtact/durability/plan.hpp>
 
 namespace promtact::durability {
@@ -22,7 +25,19 @@ inline constexpr std::string_view success_line = "exit 0";
 
 /// What {data} stands for.
 std::filesystem::path data_directory();
-chaos::HostFiles host_files(const Plan& plan);
+/// Unpacks the plan's root, if it has one, and looks for the commands' programs there.
+/// Errors: those of chaos::Root::open(); not_found
+Result<void> check_root(const Plan& plan);
+
+/// What every boot of the machine starts from.
+struct BootImage {
+    chaos::Machine base;
+    std::optional<chaos::Root> root{};
+
+    /// Copies the mounts of the calling thread.
+    static Result<BootImage> create(const Plan& plan, const netns::Fabric& fabric);
+    [[nodiscard]] Result<chaos::Machine> boot(const Plan& plan, const netns::Fabric& fabric) const;
+};
 
 /// One start of a command. `role` names its log, and a checker or a control gets `lines` as input.
 struct Start {
@@ -32,11 +47,23 @@ struct Start {
     std::string_view lines{};
 };
 
+struct PreparedCommand {
+    process::Options options{};
+    std::unique_ptr<chaos::RootProgram> rooted{}; // null on the host
+
+    /// For the `inside` function of a sandbox, in this order. Each returns 0 or an errno.
+    [[nodiscard]] int enter() const noexcept { return rooted ? rooted->enter() : 0; }
+    [[nodiscard]] int exec() const noexcept { return rooted ? rooted->exec() : 0; }
+    [[nodiscard]] Error explain(const Error& error) const {
+        return rooted ? rooted->explain(error) : error;
+    }
+};
+
 /// Writes {acks} and removes the previous log. `files` is how the caller reaches the machine's work
 /// directory.
-Result<process::Options> prepare_command(
+Result<PreparedCommand> prepare_command(
     const Plan& plan, const Start& start, const std::filesystem::path& files,
-    const chaos::Machine& machine);
+    const chaos::Machine& machine, const std::optional<chaos::Root>& root);
 
 struct LogTail {
     std::string text{};

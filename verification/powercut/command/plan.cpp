@@ -135,6 +135,12 @@ Result<void> read_field(Plan& plan, const JsonValue& value, JsonProblems& proble
         *command = words;
         return {};
     }
+    if (value.name == "root") {
+        if (value.kind != JsonKind::text || value.text.empty())
+            return invalid("must name a directory or an image");
+        plan.root = plan.directory / value.text;
+        return {};
+    }
     if (value.kind == JsonKind::text) return set_field(plan, value.name, value.text);
     if (command != nullptr) return invalid("must be an array of words, or a shell command");
     if (value.name == "keepGoing" || value.name == "failedSyncs") {
@@ -154,6 +160,11 @@ Result<void> set_field(Plan& plan, std::string_view name, std::string_view text)
         *command = {"sh", "-c", std::string(text)};
         return {};
     }
+    if (name == "root") {
+        std::error_code error;
+        plan.root = std::filesystem::absolute(text, error);
+        return error ? Result<void>(invalid("must name a directory or an image")) : Result<void>{};
+    }
     if (name == "fs") return set_file_systems(plan, text);
     if (name == "seed") return set_within<Number>(plan.seed, parse_seed(text), 0, UINT64_MAX, "");
     if (name == "cuts")
@@ -171,10 +182,10 @@ Result<void> set_field(Plan& plan, std::string_view name, std::string_view text)
 }
 
 Result<Plan> read_plan(std::string_view text, const std::filesystem::path& source) {
-    constexpr std::array<std::string_view, 19> names{
-        "setup",    "writer", "checker",   "fs",          "cuts",   "cutsPerDisk", "seed",
-        "sector",   "load",   "timeout",   "size",        "memory", "command",     "states",
-        "duration", "jobs",   "keepGoing", "failedSyncs", "confirm"};
+    constexpr std::array<std::string_view, 20> names{
+        "setup",    "writer", "checker",   "fs",          "cuts",    "cutsPerDisk", "seed",
+        "sector",   "load",   "timeout",   "size",        "memory",  "command",     "states",
+        "duration", "jobs",   "keepGoing", "failedSyncs", "confirm", "root"};
     constexpr std::string_view byte_order_mark = "\xEF\xBB\xBF";
     if (text.starts_with(byte_order_mark)) text.remove_prefix(byte_order_mark.size());
     JsonProblems problems;
@@ -213,6 +224,7 @@ std::string to_json(const Plan& plan) {
     if (!plan.checker.empty()) json.strings("checker", plan.checker);
     if (!plan.command.empty()) json.strings("command", plan.command);
     json.field("directory", plan.directory.string());
+    if (!plan.root.empty()) json.field("root", plan.root.string());
     json.strings("fs", kind_names(plan.file_systems, plan.posix ? "posix" : nullptr));
     json.field("cuts", plan.cuts);
     json.field("cutsPerDisk", plan.cuts_per_disk);

@@ -88,7 +88,7 @@ Result<Rig> Rig::create(const Plan& plan, powercut::FileSystem kind, const fs::p
                           .size_bytes = plan.size_bytes,
                           .memory_max_bytes = plan.memory_bytes,
                           .image = image}));
-    PROMTACT_TRY_ASSIGN(auto base, chaos::Machine::for_clients(fabric, host_files(plan)));
+    PROMTACT_TRY_ASSIGN(auto base, BootImage::create(plan, fabric));
     return Rig(plan, std::move(fabric), kind, std::move(volume), std::move(base));
 }
 
@@ -99,13 +99,19 @@ Rig::start(const Command& command, std::string_view role, std::uint64_t run, int
         PROMTACT_TRY_ASSIGN(fabric_, netns::Fabric::create(1));
     }
     if (!machine_) {
-        PROMTACT_TRY_ASSIGN(machine_, base_.for_node(fabric_, 1));
+        PROMTACT_TRY_ASSIGN(machine_, base_.boot(plan_, fabric_));
     }
     PROMTACT_TRY_ASSIGN(
-        process::Options options,
-        prepare_command(plan_, {command, role, run, acknowledged}, work_directory, *machine_));
-    options.out = out;
-    return chaos::Sandbox::start(fabric_.host(1), std::move(options));
+        PreparedCommand prepared,
+        prepare_command(
+            plan_, {command, role, run, acknowledged}, work_directory, *machine_, base_.root));
+    prepared.options.out = out;
+    auto started = chaos::Sandbox::start(fabric_.host(1), prepared.options, -1, [&prepared] {
+        const int error = prepared.enter();
+        return error != 0 ? error : prepared.exec();
+    });
+    if (!started) return prepared.explain(started.error());
+    return started;
 }
 
 Result<Writer> Rig::start_writer(std::uint64_t run) {

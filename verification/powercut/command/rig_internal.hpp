@@ -80,7 +80,7 @@ class Rig {
 
   private:
     Rig(const Plan& plan, netns::Fabric fabric, powercut::FileSystem kind, powercut::Volume volume,
-        chaos::Machine base)
+        BootImage base)
         : plan_(plan), fabric_(std::move(fabric)), kind_(kind), volume_(std::move(volume)),
           base_(std::move(base)) {}
     Result<chaos::Sandbox>
@@ -91,7 +91,7 @@ class Rig {
     bool network_used_ = false;
     powercut::FileSystem kind_;
     powercut::Volume volume_;
-    chaos::Machine base_;
+    BootImage base_;
     std::optional<chaos::Machine> machine_{};
 };
 

@@ -19,6 +19,7 @@ Result<void> prepare_host(const Plan& plan) {
     for (const powercut::FileSystem kind : plan.file_systems)
         PROMTACT_TRY(powercut::check_host(kind));
     if (plan.posix) PROMTACT_TRY(posix::check_host());
+    PROMTACT_TRY(check_root(plan));
     return prepare_work_directory();
 }
 

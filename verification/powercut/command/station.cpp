@@ -38,7 +38,7 @@ Result<void> forget_closed_sockets() {
 
 Station::Station(
     const Plan& plan, const RunOptions& options, netns::Fabric fabric, posix::Mount mount,
-    chaos::Machine base, UniqueFd files)
+    BootImage base, UniqueFd files)
     : timeout(plan.timeout), plan_(plan), options_(options), fabric_(std::move(fabric)),
       mount_(std::move(mount)), base_(std::move(base)), files_(std::move(files)) {}
 
@@ -55,7 +55,7 @@ Result<Station> Station::create(const Plan& plan, const RunOptions& options) {
         }
         UniqueFd files(::open(work_directory, O_PATH | O_CLOEXEC));
         PROMTACT_TRY_ASSIGN(posix::Mount mount, posix::Mount::create(disk));
-        PROMTACT_TRY_ASSIGN(auto base, chaos::Machine::for_clients(fabric, host_files(plan)));
+        PROMTACT_TRY_ASSIGN(auto base, BootImage::create(plan, fabric));
         return Station(
             plan, options, std::move(fabric), std::move(mount), std::move(base), std::move(files));
     });
@@ -72,7 +72,7 @@ std::filesystem::path Station::log(std::string_view role) const {
 Result<void> Station::boot(posix::Image start, posix::RecordOptions options) {
     options.bytes_max = plan_.memory_bytes;
     mount_.begin(std::move(start), options);
-    PROMTACT_TRY_ASSIGN(machine_, base_.for_node(fabric_, 1));
+    PROMTACT_TRY_ASSIGN(machine_, base_.boot(plan_, fabric_));
     return {};
 }
 
@@ -85,14 +85,20 @@ Result<Outcome> Station::execute(
                              : role == "checker" ? plan_.checker
                                                  : plan_.command;
     PROMTACT_TRY_ASSIGN(
-        process::Options options,
-        prepare_command(plan_, {command, role, run, lines}, files(), *machine_));
+        PreparedCommand prepared,
+        prepare_command(plan_, {command, role, run, lines}, files(), *machine_, base_.root));
+    process::Options& options = prepared.options;
     if (role == "writer") options.out = mount_.output();
     options.namespaces = {fabric_.host(1).fd()};
     // The host's HTTP proxy is unreachable from here.
     options.environment.insert(options.environment.end(), {"no_proxy=*", "NO_PROXY=*"});
     Launch sandbox;
-    PROMTACT_TRY(sandbox.start(options, [this] { return mount_.watch_syncs(); }));
+    const Result<void> started = sandbox.start(options, [&] {
+        int error = prepared.enter();
+        if (error == 0) error = mount_.watch_syncs();
+        return error != 0 ? error : prepared.exec();
+    });
+    if (!started) return prepared.explain(started.error());
     PROMTACT_TRY(mount_.attach());
     Outcome outcome;
     constexpr std::chrono::milliseconds tick(2);

@@ -16,6 +16,8 @@
 #include <promtact/netns/fabric.hpp>
 #include <promtact/posix/mount.hpp>
 
+#include "commands_internal.hpp"
+
 namespace promtact::durability {
 
 /// What a command made of a disk.
@@ -62,7 +64,7 @@ class Station {
   private:
     Station(
         const Plan& plan, const RunOptions& options, netns::Fabric fabric, posix::Mount mount,
-        chaos::Machine base, UniqueFd files);
+        BootImage base, UniqueFd files);
     Result<Outcome> execute(
         std::string_view role, std::uint64_t run, std::string_view lines,
         const std::function<bool()>& stop);
@@ -72,7 +74,7 @@ class Station {
     const RunOptions& options_;
     netns::Fabric fabric_;
     posix::Mount mount_;
-    chaos::Machine base_;
+    BootImage base_;
     UniqueFd files_; // the work directory of its mount namespace
     std::optional<chaos::Machine> machine_{};
 };

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <filesystem>
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -38,6 +39,9 @@ class Machine {
 
     /// Makes the program start here. Lifetime: this object stays in place until it has started.
     void place(process::Options& program) const;
+    /// Calls `body` on a thread that is on this machine and in the network `where`, and then ends.
+    Result<void>
+    run(const netns::Namespace& where, const std::function<Result<void>()>& body) const;
 
   private:
     Machine() = default;

@@ -36,6 +36,7 @@ using NamedTexts = std::map<std::string, std::string>;
 struct Readiness {
     std::uint16_t port = 0;
     Command command{};
+    bool in_root = false; // the command is a program of the node's root, and not of the host
 };
 
 /// A further process of a node.
@@ -60,6 +61,28 @@ struct NodeSettings {
     std::optional<Readiness> ready{};
     std::map<std::string, Sidecar> sidecars{};
     std::optional<std::int64_t> clock_offset_ns{};
+    std::optional<std::filesystem::path> root{}; // for Root::open(); empty: the host's files
+};
+
+/// The "type" of an action.
+enum class ActionKind : std::uint8_t { run, start, stop, restart, wipe, retire };
+
+/// One step of an operator, on one node. docs/CHAOS_ACTIONS.md describes the fields.
+struct OperatorAction {
+    ActionKind kind = ActionKind::run;
+    std::uint32_t node = 1;
+    std::string name{};                                // unique, or empty
+    std::uint64_t start = 0;                           // the earliest step
+    std::optional<std::chrono::nanoseconds> timeout{}; // by default Cluster::ready_timeout
+    std::chrono::nanoseconds grace = std::chrono::seconds(10);
+    bool retry = false;
+    Command command{}; // of `run`
+    bool on_node = false;
+    std::vector<std::uint32_t> may_exit{};
+    bool starts = false;                   // it ends by starting the node
+    bool first_start = false;              // of a node that is not there at startup
+    std::optional<NodeSettings> changes{}; // from that start on
+    bool replaces_arguments = false;       // by those of `changes`
 };
 
 /// Clients that are alike.
@@ -92,6 +115,8 @@ struct Cluster {
     std::string install{};                    // the command to suggest if a program is missing
     /// Whether the store takes any key. If unset, a run of registers finds out at startup.
     std::optional<bool> fresh_keys{};
+    bool ready_in_root = false;
+    std::vector<OperatorAction> actions{}; // in order
 
     [[nodiscard]] bool has_client() const { return command.empty() || !client_command.empty(); }
 };

@@ -53,6 +53,18 @@ struct FaultReport {
     [[nodiscard]] std::string evidence() const; // "412 packets dropped"
 };
 
+/// What became of one of Cluster::actions.
+struct ActionReport {
+    OperatorAction action{};
+    bool started = false;
+    bool finished = false;
+    std::uint64_t begin_ns = 0;
+    std::uint64_t end_ns = 0;
+    std::uint64_t attempts = 0; // runs of its command, or starts of its node
+    bool after_faults = false;  // it finished only after the last step
+    std::string outcome{};      // "exited with code 0; started"
+};
+
 /// The operations that succeeded through one node.
 struct NodeCoverage {
     std::uint64_t reads = 0;
@@ -136,6 +148,7 @@ struct Report {
     /// They state an order in time, and prove no cause. Empty unless it is `fail` or `stuck`.
     std::vector<std::string> causes{};
     std::vector<NodeExit> exits{};
+    std::vector<ActionReport> actions{};
 
     /// Records a reason not to pass.
     void add(Verdict found, std::string reason);

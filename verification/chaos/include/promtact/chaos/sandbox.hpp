@@ -34,6 +34,8 @@ class Sandbox {
     void kill();
     /// Returns once SIGKILL is pending for every process, without waiting for any to end.
     void send_kill();
+    /// The same for any signal.
+    void send_signal(int signal);
     /// SIGSTOP. Returns true once the kernel has reported every process as stopped.
     bool pause();
     /// SIGCONT.

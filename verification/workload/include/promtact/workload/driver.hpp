@@ -93,8 +93,10 @@ class Driver {
     /// Says that acknowledged writes may be lost about now. So that no write hides that, each key
     /// is read before it is next overwritten, and before every overwrite in the next second.
     void expect_loss();
-    /// The node will not come back, so finish() does not wait for it.
+    /// The node is out of service: it gets no more requests, and finish() does not wait for it.
     void give_up_on(std::uint32_t node);
+    /// Undoes give_up_on(). Requires: finish() was not called
+    void take_back(std::uint32_t node);
     /// Ends the load. Every key that was written is then read back through every node.
     void finish();
     /// Joins the threads, after their current requests.
@@ -147,6 +149,8 @@ class Driver {
     Result<std::uint64_t> perform_next(Worker& worker);
     Result<void> read_back(Worker& worker);
     bool has_given_up(const Worker& worker);
+    /// Takes the first turn, from this one on, whose node is in service. False if there is none.
+    bool take_served_turn(Worker& worker, std::size_t turn);
     void rendezvous(Worker& worker);
     void take_turn(Worker& worker, std::size_t turn);
     Result<void> retry_until_answered(Worker& worker, history::Operation operation);
