@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include <promtact/base/atomic_file.hpp>
 #include <promtact/base/bytes.hpp>
 #include <promtact/base/json_writer.hpp>
 #include <promtact/base/list_directory.hpp>
@@ -33,10 +34,13 @@ void take_back(const std::filesystem::path& path, bool made_directory) {
     const auto names = list_directory(path);
     if (!names) return;
     for (const std::string& name : *names) {
-        const bool ours = name == wal::super_name || wal::parse_segment_name(name) != 0 ||
-                          wal::parse_segment_name(name, true) != 0;
-        if (ours) std::filesystem::remove(path / name, ignored);
+        if (wal::parse_segment_name(name) == 0 && wal::parse_segment_name(name, true) == 0)
+            continue;
+        if (!std::filesystem::remove(path / name, ignored)) return;
     }
+    // Segments without SUPER are a damaged log, whereas SUPER alone is an empty one.
+    if (!sync_directory(path)) return;
+    std::filesystem::remove(path / wal::super_name, ignored);
     if (!made_directory) return;
     std::filesystem::remove(path / wal::lock_name, ignored);
     std::filesystem::remove(path, ignored); // not when somebody put something there

@@ -104,7 +104,19 @@ void LogCore::close_work() {
     if (state_ != State::closing || open_buffer_ || frame_head_ != frame_tail_) return;
     if (job_.step != Maintenance::Step::idle || super_step_ != SuperStep::idle) return;
     if (super_.clean) return;
-    if (!live_.empty()) super_.end = live_.back().end;
+    PROMTACT_ASSERT(!live_.empty());
+    if (!current_.header_due) {
+        super_.end = live_.back().end;
+    } else if (previous_.segment != 0) {
+        // A header is written with the first frame, so SUPER must not vouch for this segment. Nor
+        // may a clean flag explain the tail that a crash left in the one before it.
+        if (!report_.closed || report_.end != previous_) {
+            state_ = State::closed;
+            return;
+        }
+        PROMTACT_ASSERT(super_.end == previous_);
+    }
+    PROMTACT_ASSERT(super_.end.segment <= super_.highest_opened);
     super_.clean = true;
     super_dirty_ = true;
     write_super();

@@ -246,7 +246,10 @@ void LogCore::on_repair(std::int64_t result) {
     case Repair::sync_dir: {
         super_.clean = false;
         super_dirty_ = true;
-        if (live_.empty()) return enter(Repair::super);
+        if (live_.empty()) {
+            super_.end = {}; // version 0.2.0 names the unwritten first segment of an empty log
+            return enter(Repair::super);
+        }
         const SegmentFacts& last = live_.back();
         super_.end = last.end;
         // In a recycled file a clean close tells, and nothing else, that what follows is old.

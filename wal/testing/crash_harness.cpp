@@ -10,6 +10,18 @@ namespace {
 
 constexpr std::uint64_t step_ns = 1'000'000;
 constexpr int pumps_max = 20'000;
+constexpr std::uint64_t idle_incarnation_every = 4; // of the distinct images
+
+/// Opens the log and closes it at once. False if it was refused or did not close.
+bool open_and_close(Storage& storage, const LogOptions& options, std::span<std::byte> arena) {
+    LogCore log(storage, options, arena);
+    for (int i = 0; i < pumps_max && log.state() == LogCore::State::opening; ++i)
+        log.pump(0);
+    log.close();
+    for (int i = 0; i < pumps_max && log.state() == LogCore::State::closing; ++i)
+        log.pump(0);
+    return log.state() == LogCore::State::closed;
+}
 
 } // namespace
 
@@ -230,9 +242,21 @@ void CrashHarness::check(const disk::Image& image, std::uint64_t hash) {
     found_[hash] = found;
     tally_.torn += found.torn ? 1 : 0;
     const std::size_t atoms = pool_.atoms();
-    reopen(
-        image, found,
-        options_.depth_two_every != 0 && tally_.distinct % options_.depth_two_every == 0);
+    const std::uint32_t every = options_.depth_two_every;
+    reopen(image, found, every != 0 && tally_.distinct % every == 0);
+    // An incarnation may also write no record. On the first image, the empty disk, it creates the
+    // log for the next one.
+    const std::uint64_t number = tally_.distinct - 1;
+    if (number % idle_incarnation_every == 0) {
+        MemoryStorage storage(pool_, image, storage_options(MemoryStorageOptions::Order::fifo));
+        if (!open_and_close(storage, log_options(1 + tally_.distinct), second_arena_))
+            complain(tally_.refused, "the log did not open and close");
+        disk::Image closed;
+        storage.model().crash(closed, [](std::size_t) { return false; });
+        Found again;
+        if (check_scan(closed, promise_, again))
+            reopen(closed, found, every != 0 && number % (std::uint64_t{4} * every) == 0);
+    }
     pool_.rollback(atoms);
 }
 
