@@ -9,6 +9,7 @@
 
 #include "commands_internal.hpp"
 #include "explorer_internal.hpp"
+#include "failed_syncs_internal.hpp"
 
 namespace promtact::durability {
 namespace {
@@ -74,7 +75,6 @@ Explorer::Explorer(const Subject& subject, const Scenario& first, const Enough& 
 // Syncs differ by their file and by the change that came before them.
 void Explorer::add_faults(const posix::Model& model) {
     std::set<std::uint64_t> kills;
-    std::set<std::uint64_t> failures;
     std::uint64_t syncs = 0;
     std::uint64_t change = 0;
     for (Index index = 0; index < model.size(); ++index) {
@@ -84,11 +84,14 @@ void Explorer::add_faults(const posix::Model& model) {
         const std::uint64_t kind = mixed({facts.site, change, facts.acknowledged == 0});
         if (subject_.restarts && kills.size() < faults_max && kills.insert(kind).second)
             schedule_.add({.fault = {SyncFault::Kind::hold, syncs}}, later_rank);
-        const bool fails = subject_.plan.posix && subject_.plan.failed_syncs && !facts.directory;
-        if (fails && failures.size() < faults_max && failures.insert(kind).second)
-            schedule_.add({.fault = {SyncFault::Kind::fail, syncs}}, later_rank);
         ++syncs;
     }
+    if (!subject_.plan.posix || !subject_.plan.failed_syncs) return;
+    const SyncsToFail order = syncs_to_fail(model, faults_max, subject_.plan.seed);
+    for (const std::uint64_t sync : order.first_of_kind)
+        schedule_.add({.fault = {SyncFault::Kind::fail, sync}}, later_rank);
+    schedule_.add_failed_syncs(order.others);
+    counts_.syncs_to_fail = order.first_of_kind.size() + order.others.size();
 }
 
 Result<std::optional<Lead>>
@@ -128,7 +131,7 @@ void Explorer::work(Station& station, const std::function<bool()>& done) {
 
 Result<void> Explorer::perform(Station& station, const Task& task) {
     if (task.member.scenario != nullptr) return check_state(station, task);
-    return run_with_fault(station, task.fault);
+    return run_with_fault(station, task);
 }
 
 std::optional<posix::Crash>
@@ -218,7 +221,7 @@ void Explorer::follow_up(const Task& task, const posix::Crash& crash, posix::Rec
         const std::lock_guard lock(mutex_);
         const std::uint64_t damage = mixed({damage_tag, task.group->damage});
         if (subject_.restarts && seen_.insert(damage).second)
-            schedule_.add({.member = task.member, .check = Check::restart}, later_rank + 2);
+            schedule_.add({.member = task.member, .check = Check::restart}, essential_rank);
         wanted = recoveries_ < recoveries_max;
     }
     if (!wanted || std::ranges::none_of(recording.ops, &posix::Op::mutates)) return;
@@ -248,14 +251,19 @@ const Scenario& Explorer::add(Scenario scenario) {
     return added;
 }
 
-Result<void> Explorer::run_with_fault(Station& station, const SyncFault& fault) {
+Result<void> Explorer::run_with_fault(Station& station, const Task& task) {
+    const SyncFault& fault = task.fault;
     const bool kill = fault.kind == SyncFault::Kind::hold;
+    // A slower run must still get as far as the last sync of the first.
+    const Enough enough{
+        std::max(enough_.lines, counts_.lines + 1), enough_.least,
+        enough_.most + subject_.plan.timeout};
     posix::Mount& mount = station.mount();
     PROMTACT_TRY(station.boot(
         first_.model.image({}),
         {.enough_lines = recorded_lines_max, .races = true, .fault = fault}));
-    Result<Outcome> outcome = subject_.runs_once() ? station.run("command", 0)
-                                                   : station.write(1, "", enough_, fault.kind);
+    Result<Outcome> outcome =
+        subject_.runs_once() ? station.run("command", 0) : station.write(1, "", enough, fault.kind);
     if (outcome && subject_.runs_once() && !outcome->failed())
         mount.add(posix::Call::acknowledge, success_line);
     if (outcome && kill && mount.status().fault_fired) {
@@ -269,22 +277,53 @@ Result<void> Explorer::run_with_fault(Station& station, const SyncFault& fault) 
     });
     if (at == recording.ops.end()) return {}; // this run did not get as far as the first
     const auto first = static_cast<Index>(at - recording.ops.begin());
-    const Scenario& scenario = add(
-        {.model = {std::move(recording), subject_.plan.sector_bytes},
-         .phase = kill ? Phase::after_kill : Phase::after_failed_sync,
-         .run = first_.run + (kill ? 1 : 0),
-         .first = first});
+    Scenario recorded{
+        .model = {std::move(recording), subject_.plan.sector_bytes},
+        .phase = kill ? Phase::after_kill : Phase::after_failed_sync,
+        .run = first_.run + (kill ? 1 : 0),
+        .first = first};
+    if (!kill) return check_failed_sync(station, task, std::move(recorded));
+    const Scenario& scenario = add(std::move(recorded));
     // Giving up after EIO is right. After SIGKILL a stale lock may be all that is wrong, so the
     // writer is blamed only if it also fails on these files after a reboot.
     const std::lock_guard lock(mutex_);
-    if (kill && outcome->failed())
+    if (outcome->failed())
         schedule_.add({.member = {&scenario, {first}}, .check = Check::restart}, 0);
+    return {};
+}
+
+// Its states join the groups of the other failed syncs and might never be drawn, so the decisive
+// ones are checked at once. A brief run is then forgotten, which bounds the memory.
+Result<void> Explorer::check_failed_sync(Station& station, const Task& task, Scenario scenario) {
+    std::optional<Lead> lead;
+    for (const posix::Crash& decisive : crashes_after_failed_sync(scenario.model, scenario.first)) {
+        const std::optional<posix::Crash> crash = without_known_causes(scenario, decisive);
+        if (!crash) continue;
+        const std::string lines = scenario.lines(crash->point);
+        const bool unknown = lines.empty() && !subject_.accepts_unused_disk;
+        if (unknown && subject_.plan.cuts_per_disk == 1) continue;
+        const Check check = unknown ? Check::restart : Check::checker;
+        PROMTACT_TRY_ASSIGN(
+            Checked checked,
+            subject_.test(station, scenario, check, scenario.model.image(*crash), lines));
+        if (!checked.outcome.failed()) continue;
+        lead = Lead{nullptr, *crash, check, std::move(checked.outcome)};
+        break;
+    }
+    const std::uint64_t sync = syncs_before(scenario.model, scenario.first);
+    const Scenario* kept = lead || !task.brief ? &add(std::move(scenario)) : nullptr;
+    const std::lock_guard lock(mutex_);
+    failed_syncs_.insert(sync);
+    if (!lead) return {};
+    lead->scenario = kept;
+    leads_[task.number] = *std::move(lead);
     return {};
 }
 
 StateCounts Explorer::counts() const {
     StateCounts counts = counts_;
     schedule_.count(counts);
+    counts.syncs_failed = failed_syncs_.size();
     return counts;
 }
 

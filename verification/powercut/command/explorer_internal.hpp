@@ -32,7 +32,9 @@ class Explorer {
     [[nodiscard]] std::uint64_t checked() const noexcept { return counts_.checked; }
     [[nodiscard]] bool tried_everything_once() const { return schedule_.tried_once(); }
     /// The same, except for the least suspicious groups of the later recordings.
-    [[nodiscard]] bool tried_the_essential() const { return schedule_.tried_once(later_rank + 2); }
+    [[nodiscard]] bool tried_the_essential() const { return schedule_.tried_once(essential_rank); }
+    [[nodiscard]] bool has_syncs_to_fail() const { return schedule_.has_syncs_to_fail(); }
+    void prefer_failed_syncs() { schedule_.prefer_failed_syncs(); }
 
     /// Goes on as if the cause had been repaired, so that it hides no other.
     void assume_repaired(const Scenario& scenario, const posix::Cause& cause);
@@ -46,7 +48,8 @@ class Explorer {
     void work(Station& station, const std::function<bool()>& done);
     Result<void> perform(Station& station, const Task& task);
     Result<void> check_state(Station& station, const Task& task);
-    Result<void> run_with_fault(Station& station, const posix::SyncFault& fault);
+    Result<void> run_with_fault(Station& station, const Task& task);
+    Result<void> check_failed_sync(Station& station, const Task& task, Scenario scenario);
     void follow_up(const Task& task, const posix::Crash& crash, posix::Recording recording);
     const Scenario& add(Scenario scenario);
 
@@ -60,6 +63,7 @@ class Explorer {
     Schedule schedule_;
     std::deque<Scenario> scenarios_{};
     std::set<std::uint64_t> seen_{}; // states, damage that a writer has met, and recoveries
+    std::set<std::uint64_t> failed_syncs_{};
     StateCounts counts_{};
     std::uint64_t recoveries_ = 0;
     std::size_t busy_ = 0;

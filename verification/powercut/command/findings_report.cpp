@@ -97,13 +97,19 @@ std::string states_text(const StateCounts& states) {
         if (states.by_phase[i] > 0)
             phases.push_back(fmt::format("{} {}", states.by_phase[i], phase_names[i].phrase));
     }
+    std::string syncs;
+    if (states.syncs_to_fail > 0) {
+        syncs = fmt::format(
+            "failed syncs  {} of {} were made to return EIO\n", states.syncs_failed,
+            states.syncs_to_fail);
+    }
     return fmt::format(
-        "recorded      {} and {}{}\nstates        {} of {} checked, covering {} of {} groups\n{}",
+        "recorded      {} and {}{}\nstates        {} of {} checked, covering {} of {} groups\n{}{}",
         strings::counted(states.operations, "file operation"),
         strings::counted(states.lines, "acknowledgement"),
         states.writer_stopped ? "; what the writer does later needs a longer --load" : "",
         states.checked, states.total, states.groups_checked, states.groups,
-        phases.empty() ? "" : "              " + strings::joined(phases) + "\n");
+        phases.empty() ? "" : "              " + strings::joined(phases) + "\n", syncs);
 }
 
 std::string cause_text(const Finding& finding, bool with_output) {
@@ -134,6 +140,8 @@ void write_search(JsonWriter& json, const Report& report) {
     json.field("operations", states.operations);
     json.field("lines", states.lines);
     json.field_bool("writer_stopped", states.writer_stopped);
+    json.field("syncs_failed", states.syncs_failed);
+    json.field("syncs_to_fail", states.syncs_to_fail);
     json.field("jobs", states.jobs);
     json.field("duration_ns", states.duration_ns);
     json.object("by_phase");

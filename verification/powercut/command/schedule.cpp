@@ -69,8 +69,30 @@ void Schedule::add(const Task& task, std::uint8_t rank) {
     queue_[{0, rank, UINT64_MAX, ++arrivals_}] = task;
 }
 
+void Schedule::add_failed_syncs(const std::vector<std::uint64_t>& syncs) {
+    constexpr std::size_t essential_syncs = 16;
+    for (std::size_t i = 0; i < syncs.size(); ++i) {
+        const Task task{.fault = {posix::SyncFault::Kind::fail, syncs[i]}, .brief = true};
+        if (i < essential_syncs) {
+            add(task, essential_rank);
+        } else {
+            syncs_.push_back(task);
+        }
+    }
+}
+
 std::optional<Task> Schedule::take() {
-    while (!queue_.empty()) {
+    // A run of the writer costs as much as many states.
+    constexpr std::uint64_t tasks_per_sync = 50;
+    while (!queue_.empty() || !syncs_.empty()) {
+        if (!syncs_.empty() && tried_once(essential_rank) &&
+            (prefers_syncs_ || queue_.empty() || ++since_sync_ >= tasks_per_sync)) {
+            Task task = syncs_.front();
+            syncs_.pop_front();
+            since_sync_ = 0;
+            task.number = ++arrivals_;
+            return task;
+        }
         Task task = queue_.extract(queue_.begin()).mapped();
         task.number = ++arrivals_;
         if (task.group == nullptr) return task;

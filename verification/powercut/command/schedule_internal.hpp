@@ -20,6 +20,8 @@ namespace promtact::durability {
 
 /// Everything that needs another recording comes after the groups of the first.
 inline constexpr std::uint8_t later_rank = 7;
+/// With default limits, a pass needs every task up to this rank.
+inline constexpr std::uint8_t essential_rank = later_rank + 2;
 
 /// One crash state of one recording.
 struct Member {
@@ -50,6 +52,7 @@ struct Task {
     posix::SyncFault fault{};
     std::uint64_t number = 0; // in the order of take()
     Group* group = nullptr;   // null unless the member stands for it
+    bool brief = false;       // the run with the fault adds no groups
 };
 
 /// Not thread-safe.
@@ -60,6 +63,12 @@ class Schedule {
     void add(Groups&& groups);
     /// Lower ranks come first.
     void add(const Task& task, std::uint8_t rank);
+    /// Syncs to fail, by their number in the recording. The first few are essential; the others
+    /// take turns with the states.
+    void add_failed_syncs(const std::vector<std::uint64_t>& syncs);
+    /// From now on, the remaining syncs come before any state that is not essential.
+    void prefer_failed_syncs() noexcept { prefers_syncs_ = true; }
+    [[nodiscard]] bool has_syncs_to_fail() const noexcept { return !syncs_.empty(); }
     std::optional<Task> take();
     /// Whether every group and every other task has been taken once, up to that rank.
     [[nodiscard]] bool tried_once(std::uint8_t rank = UINT8_MAX) const;
@@ -81,6 +90,9 @@ class Schedule {
     std::uint64_t arrivals_ = 0;
     Groups groups_{};
     std::map<Turn, Task> queue_{};
+    std::deque<Task> syncs_{};
+    std::uint64_t since_sync_ = 0; // tasks
+    bool prefers_syncs_ = false;
 };
 
 } // namespace promtact::durability

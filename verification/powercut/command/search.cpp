@@ -104,9 +104,11 @@ class Search {
             return (every_group && checked >= 10 * cuts) || elapsed >= cuts * 2s;
         }
         unfinished_ = !explorer_->tried_the_essential();
-        if (unfinished_ || !every_group)
-            return (!unfinished_ && checked >= states_default) || elapsed >= 10min;
-        return checked >= states_default || elapsed >= 1min;
+        if (unfinished_ || checked < states_default)
+            return elapsed >= (unfinished_ || !every_group ? 10min : 1min);
+        // The rest of the minute goes to the syncs that have not failed yet.
+        explorer_->prefer_failed_syncs();
+        return !explorer_->has_syncs_to_fail() || elapsed >= 1min;
     }
 
     Result<Outcome> test(const Lead& lead, const posix::Crash& crash, posix::Index lines) {

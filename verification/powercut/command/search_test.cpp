@@ -73,6 +73,20 @@ TEST_F(PowercutSearch, PassesACommandThatReplacesAFileSafely) {
         {"pass: "});
 }
 
+TEST_F(PowercutSearch, FailsEverySyncWhileTheBudgetLastsAndSaysHowMany) {
+    const auto ignoring = [](const std::string& number) {
+        return saves("echo x >$f; sync $f || test $i = " + number + "; sync .", 12);
+    };
+    const Words ample{"--duration", "1h", "--cuts-per-disk", "1"};
+    expect(
+        posix(ignoring("0"), all_there, ample), 0,
+        {"failed syncs  12 of 12 were made to return EIO", "pass: "});
+    expect(posix(ignoring("7"), all_there, ample), 1, {"fsync(\"1-7\") = EIO dropped write("});
+    expect(
+        posix(ignoring("0"), all_there, {"--states", "1", "--jobs", "1", "--json"}), 0,
+        {"\"syncs_failed\": 0", "\"syncs_to_fail\": 12"});
+}
+
 TEST_F(PowercutSearch, ACommandOnARealFileSystemFailsOnlyWithWhatItConfirms) {
     expect(
         once("echo x >t && sync t && mv t g && sync g", {"--fs", "ext4"}), 0,

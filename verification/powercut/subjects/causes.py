@@ -30,6 +30,7 @@ RARE = {
     "rare-skipped-sync": LOST_RECORD,
     "rotation-no-directory-sync": Cause("unsynced_name", "create", f"{LOG}-1"),
     "rotation-no-data-sync": Cause("unsynced_data", "write", f"{LOG}-0"),
+    "failed-sync-ignored-at-rotation": DROPPED_RECORD._replace(file=f"{LOG}-[01]"),
 }
 
 SUBJECTS = {
@@ -39,6 +40,7 @@ SUBJECTS = {
     "wrong-file-synced": Cause("unsynced_data", "write", f"{LOG}-1"),
     **RARE,
     "failed-sync-ignored": DROPPED_RECORD,
+    "failed-sync-ignored-sometimes": DROPPED_RECORD,
     "failed-sync-retried": DROPPED_RECORD,
     # interfaces.cpp
     "mmap-no-msync": LOST_RECORD,

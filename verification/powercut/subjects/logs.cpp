@@ -101,6 +101,32 @@ void failed_sync_ignored(const Run& run) {
     }
 }
 
+// The unchecked sync differs from the others only in what follows it.
+void failed_sync_ignored_at_rotation(const Run& run) {
+    File log = File::create_durably(segment_name(run, 0));
+    std::size_t count = 0;
+    for (const std::string& key : run.keys) {
+        log.append(record_of(key, rare_record_bytes));
+        const bool full = ++count % rare_period == 0;
+        const bool synced = ::fdatasync(log.fd()) == 0;
+        if (!run.broken || !full) require(synced, "fdatasync");
+        if (full) log = File::create_durably(segment_name(run, count / rare_period));
+        acknowledge(key);
+    }
+}
+
+// No file operation tells the unchecked syncs from the others.
+void failed_sync_ignored_sometimes(const Run& run) {
+    File log = File::create_durably("log-" + run.number);
+    std::size_t count = 0;
+    for (const std::string& key : run.keys) {
+        log.append(record_of(key, rare_record_bytes));
+        const bool synced = ::fdatasync(log.fd()) == 0;
+        if (!run.broken || ++count % 7 != 0) require(synced, "fdatasync");
+        acknowledge(key);
+    }
+}
+
 // A failed sync leaves the pages clean, so a second one succeeds without writing them.
 void failed_sync_retried(const Run& run) {
     File log = File::create_durably("log-" + run.number);
@@ -126,6 +152,8 @@ Subjects log_subjects() {
         {"rotation-no-directory-sync", rotation_no_directory_sync, check_logs},
         {"rotation-no-data-sync", rotation_no_data_sync, check_logs},
         {"failed-sync-ignored", failed_sync_ignored, check_logs},
+        {"failed-sync-ignored-at-rotation", failed_sync_ignored_at_rotation, check_logs},
+        {"failed-sync-ignored-sometimes", failed_sync_ignored_sometimes, check_logs},
         {"failed-sync-retried", failed_sync_retried, check_logs},
     };
 }

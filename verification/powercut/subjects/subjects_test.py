@@ -65,6 +65,15 @@ def subject_cases(program: str, campaign: bool) -> Iterator[Case]:
                            states if campaign else writes // 4, lacks)
 
 
+def wal_creation_case(campaign: bool) -> Case:
+    """Whatever a crash or a failed sync leaves of `wal create` must become a usable log."""
+    create = "promtact wal create log --segment-bytes 16384"
+    checker = f"read done || {create}; echo x | promtact wal append log"
+    states = 2000 if campaign else 400
+    flags = ["--confirm", "none", "--states", str(states), "--checker", checker]
+    return Case("wal-create", [*flags, "--", *create.split()], None, states // 4)
+
+
 def example_cases() -> Iterator[Case]:
     def example(name: str, cause: Optional[Cause] = None, lacks: str = "") -> Case:
         flags = ["-c", str(EXAMPLES / f"{name}.json"), *([] if cause else ["--states", "2000"])]
@@ -154,6 +163,7 @@ def main() -> int:
     if os.geteuid() != 0 or not os.path.exists("/dev/fuse") or probe.returncode == UNSUPPORTED:
         print(f"skipped: needs root and FUSE\n{probe.stdout}{probe.stderr}")
         return UNSUPPORTED
+    cases.append(wal_creation_case(given.campaign))
     cases += example_cases() if given.campaign else []
     cases = [case for case in cases if re.search(given.only, case.name)]
     if not cases:

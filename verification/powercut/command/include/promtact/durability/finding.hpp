@@ -29,9 +29,11 @@ struct StateCounts {
     std::uint64_t groups = 0;
     std::array<std::uint64_t, 5> by_phase{};
     std::uint64_t jobs = 0;
-    std::uint64_t duration_ns = 0; // of checking the states
-    std::uint64_t lines = 0;       // of the first recording
-    bool writer_stopped = false;   // that recording ended before the writer did
+    std::uint64_t duration_ns = 0;   // of checking the states
+    std::uint64_t lines = 0;         // of the first recording
+    bool writer_stopped = false;     // that recording ended before the writer did
+    std::uint64_t syncs_failed = 0;  // with EIO, each in a run of its own
+    std::uint64_t syncs_to_fail = 0; // of that recording; 0 if the plan lets none fail
 };
 
 /// One line of a finding's timeline.
