@@ -33,11 +33,13 @@ class FaultReader {
         fault_.line = value_.at.line;
         fault_.column = value_.at.column;
         const std::string type = object_.require_string("type");
+        if (type == "quiet") return read_quiet();
         // A simulated crash is a power cut already. Only the kernel runner tells them apart.
         const std::optional<FaultKind> kind = fault_kind_from(type == "power" ? "crash" : type);
         if (!kind) {
             // Its fields cannot be judged without a type.
-            if (!type.empty()) object_.complain("type", "is an unknown type; one of " + kinds());
+            const std::string known = kinds() + (context_.kernel ? ", quiet" : "");
+            if (!type.empty()) object_.complain("type", "is an unknown type; one of " + known);
             return fault_;
         }
         fault_.kind = *kind;
@@ -45,12 +47,29 @@ class FaultReader {
         read_window();
         read_nodes();
         read_process();
+        skip_timing();
         read_params();
         object_.finish();
         return fault_;
     }
 
   private:
+    Fault read_quiet() {
+        if (!context_.kernel) object_.complain("type", "is supported only by promtact chaos");
+        fault_.kind = FaultKind::pause;
+        fault_.a = {clients_host};
+        read_window();
+        skip_timing();
+        object_.finish();
+        return fault_;
+    }
+    void skip_timing() {
+        for (const std::string_view name : {"name", "on", "for", "every", "times"}) {
+            if (!context_.kernel && value_.find(name) == nullptr) continue;
+            if (object_.any(name) != nullptr && !context_.kernel)
+                object_.complain(name, "is supported only by promtact chaos");
+        }
+    }
     void read_window() {
         const auto start = object_.optional_u64("start", 0, steps_max);
         const auto end = object_.optional_u64("end", 0, steps_max);
@@ -104,6 +123,10 @@ class FaultReader {
         return nodes;
     }
     void add_node(const JsonValue& item, std::vector<NodeId>& nodes) {
+        if (item.text == "source" && context_.kernel) {
+            if (std::ranges::count(nodes, event_source) == 0) return nodes.push_back(event_source);
+            return problems_.add(item.at, R"("source" is named twice)");
+        }
         if (item.text != "clients") return scenario::add_node(item, context_, nodes, problems_);
         const bool on_network =
             fault_.kind == FaultKind::isolate || !node_fields(fault_.kind).b.empty();

@@ -27,12 +27,12 @@ namespace {
 constexpr std::string_view footer = R"(examples:
   promtact chaos -c examples/chaos/smoke.json --yes-really --out chaos-out
   promtact chaos -c examples/chaos/etcd.json --yes-really -- bash
-  promtact chaos -c my.json --yes-really --faults 3 --runs 30 --junit chaos.xml
+  promtact chaos -c my.json --yes-really --search --junit chaos.xml
   promtact-chaos -yes-really -delay 25ms -loss 10 -- ping -c 20 192.0.2.2
 
 A command after -- runs in the client namespace instead of the workload. If it fails, its exit code
 is returned. Without a scenario there is one link, from host 192.0.2.1 to peer 192.0.2.2.
---faults, --runs or --time search for a failing schedule, and shrink it.
+--search, --faults, --runs or --time search for a failing schedule, and shrink it.
 Guides: docs/CHAOS.md, docs/CHAOS_SEARCH.md
 
 exit codes:
@@ -221,7 +221,8 @@ int run(std::span<const std::string> arguments) {
 
     const auto link_flag = flags.given_besides(
         {"c", "config", "out", "seed", "json", "junit", "yes-really", "faults", "runs", "time",
-         "kinds", "weights", "shard", "shrink-time", "reruns", "save"});
+         "kinds", "weights", "shard", "shrink-time", "reruns", "save", "search", "jobs",
+         "no-feedback"});
     if (!job.config.empty() && link_flag)
         return misuse(*link_flag + " cannot be combined with a scenario; add a fault to the file");
     if (job.config.empty() && (job.json || flags.given("out")))

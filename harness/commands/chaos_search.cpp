@@ -8,11 +8,14 @@
 namespace promtact::harness {
 
 ChaosSearchFlags::ChaosSearchFlags(FlagSet& flags) : flags_(flags) {
+    flags.flag("search", search_, "search for a failure: --faults 3 --duration 10m, unless given");
     flags.number("faults", faults_, 0, 32, "search: random faults to add to each run");
     flags.number("runs", runs_, 1, 1'000'000, "search: number of runs, over all shards");
     flags.text(
         "duration,time=DURATION", time_,
         "search: start runs for this long instead of --runs, such as 10m");
+    flags.number("jobs", jobs_, 0, 64, "search: clusters to run at once; 0: one for each core");
+    flags.flag("no-feedback", no_feedback_, "search: draw every schedule afresh");
     flags.text(
         "weights,kinds=LIST", kinds_, "search: the kinds to draw, such as crash=5,pause,split");
     flags.text(
@@ -28,31 +31,36 @@ Result<std::optional<chaos::SearchOptions>> ChaosSearchFlags::options() const {
     const auto bad = [](const std::string& cause) {
         return Error{Errc::invalid_argument, 0, cause};
     };
-    if (!kinds_.empty() && faults_ == 0)
+    const std::uint64_t faults = search_ && !flags_.given("faults") ? 3 : faults_;
+    if (!kinds_.empty() && faults == 0)
         return bad("--kinds needs --faults, the number of random faults per run");
-    if (!flags_.given("faults") && !flags_.given("runs") && time_.empty()) {
-        for (const std::string name : {"shard", "shrink-time", "reruns", "save"}) {
+    if (!search_ && !flags_.given("faults") && !flags_.given("runs") && time_.empty()) {
+        for (const std::string name :
+             {"shard", "shrink-time", "reruns", "save", "jobs", "no-feedback"}) {
             if (flags_.given(name))
-                return bad("--" + name + " needs a search: --faults, --runs or --time");
+                return bad("--" + name + " needs a search: --search, --faults, --runs or --time");
         }
         return std::optional<chaos::SearchOptions>{};
     }
     if (flags_.given("runs") && !time_.empty()) return bad("--runs and --time exclude each other");
-    const auto time = parse_duration(time_.empty() ? "0" : time_);
+    const std::string usual_time = search_ && !flags_.given("runs") ? "10m" : "0";
+    const auto time = parse_duration(time_.empty() ? usual_time : time_);
     if (!time) return bad("--time: " + time.error().context);
     if (!time_.empty() && time->count() == 0) return bad("--time 0: nothing would be run");
     const auto shrink_time = parse_duration(shrink_time_);
     if (!shrink_time) return bad("--shrink-time: " + shrink_time.error().context);
     PROMTACT_TRY_ASSIGN(const sim::Shard shard, sim::parse_shard(shard_));
     chaos::SearchOptions options{
-        .faults = static_cast<std::uint32_t>(faults_),
+        .faults = static_cast<std::uint32_t>(faults),
         .kinds = kinds_,
         .runs = runs_,
         .time = *time,
         .shard = shard.index,
         .shards = shard.of,
         .shrink_time = *shrink_time,
-        .reruns = reruns_};
+        .reruns = reruns_,
+        .feedback = !no_feedback_,
+        .jobs = static_cast<std::uint32_t>(jobs_)};
     options.save = path_for(save_, options);
     return std::optional(std::move(options));
 }

@@ -25,6 +25,9 @@ class ChaosSearchFlags {
 
   private:
     const FlagSet& flags_;
+    bool search_ = false;
+    bool no_feedback_ = false;
+    std::uint64_t jobs_ = 0;
     std::uint64_t faults_ = 0;
     std::uint64_t runs_ = chaos::SearchOptions{}.runs;
     std::uint64_t reruns_ = chaos::SearchOptions{}.reruns;

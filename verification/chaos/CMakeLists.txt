@@ -6,19 +6,20 @@ promtact_library(chaos UNIT verification/chaos
           pid_namespace.cpp plan.cpp process_tree.cpp program_client.cpp readiness.cpp relay.cpp report.cpp run.cpp
           sandbox.cpp workload_check.cpp workload_coverage.cpp workload_plan.cpp
           findings.cpp read_back.cpp
+          cue.cpp event_shapes.cpp events.cpp file_watch.cpp timing_plan.cpp
           actions.cpp actions_nodes.cpp actions_plan.cpp actions_report.cpp
           node_checks.cpp root.cpp root_archive.cpp root_cache.cpp root_image.cpp
   DEPENDS promtact::base promtact::history promtact::netns promtact::workload
   PRIVATE promtact::ebpf promtact::engine promtact::powercut promtact::raft_wire promtact::scenario
           PkgConfig::ARCHIVE fmt::fmt)
-promtact_test(chaos FILES lost_writes_test.cpp plan_test.cpp settings_test.cpp
+promtact_test(chaos FILES cue_test.cpp lost_writes_test.cpp plan_test.cpp settings_test.cpp
   DEPENDS promtact::chaos promtact::engine promtact::scenario promtact::workload)
 promtact_test(chaos KIND kernel SLOW "ChaosExample|AtEachStep|IsStuck"
   FILES servers_test.cpp client_links_test.cpp wall_clock_test.cpp
         command_test.cpp coverage_test.cpp disk_test.cpp isolation_test.cpp
         network_test.cpp
         workload_test.cpp receiver_test.cpp
-        findings_test.cpp fresh_keys_test.cpp
+        findings_test.cpp fresh_keys_test.cpp triggers_test.cpp
   DEPENDS promtact::chaos promtact::engine promtact::powercut promtact::scenario promtact::workload)
 promtact_script_test(ChaosClients.KeepUnknownOutcomesUnknown LABELS unit script chaos
   COMMAND python3 -B verification/chaos/example_clients_test.py)
@@ -26,7 +27,7 @@ promtact_script_test(ChaosRoots.Command KERNEL LABELS kernel chaos
   COMMAND python3 -B verification/chaos/root_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(ChaosActions.Command KERNEL LABELS kernel chaos
   COMMAND python3 -B verification/chaos/actions_test.py "$<TARGET_FILE:promtact>")
-promtact_fuzz(chaos chaos_fuzz.cpp DEPENDS promtact::chaos promtact::workload)
+promtact_fuzz(chaos chaos_fuzz.cpp DEPENDS promtact::chaos promtact::scenario promtact::workload)
 foreach(finding IN ITEMS redis-failover postgres-write-skew postgres-standby etcd-lock nats-power)
   set(kind campaign)
   if(finding MATCHES "redis|write-skew")

@@ -3,6 +3,7 @@
 //
 // Any bytes as a chaos scenario and as a client's reply. What is accepted is safe to run.
 #include <promtact/chaos/plan.hpp>
+#include <promtact/scenario/kernel.hpp>
 #include <promtact/workload/json_lines.hpp>
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
@@ -54,5 +55,10 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     }
     for (const auto& entry : plan->faults)
         PROMTACT_ASSERT(entry.second.params_fit());
+    for (const auto& [id, timing] : plan->timings) {
+        PROMTACT_ASSERT(timing.times >= 1 && timing.times <= 10'000);
+        PROMTACT_ASSERT(timing.times == 1 || timing.on || timing.every_ns > 0);
+        PROMTACT_ASSERT(timing.on || !scenario::names_source(plan->faults.at(id)));
+    }
     return 0;
 }

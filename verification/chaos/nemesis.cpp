@@ -4,22 +4,43 @@
 
 #include <fmt/core.h>
 
-#include <promtact/scenario/roles.hpp>
+#include <promtact/scenario/kernel.hpp>
 
 #include "nemesis_internal.hpp"
 
 namespace promtact::chaos {
+namespace {
+
+// Above the index of any fault in a file, and below Network::background_id.
+constexpr std::uint32_t first_repeat_id = 1U << 20;
+
+std::uint64_t time_of(Step step, const Scenario& scenario) {
+    return step.value() > UINT64_MAX / scenario.tick_ns ? UINT64_MAX
+                                                        : step.value() * scenario.tick_ns;
+}
+
+} // namespace
 
 Nemesis::Nemesis(
     const Plan& plan, const RunOptions& options, Network& network, Nodes& nodes,
     workload::Driver& driver)
-    : plan_(plan), options_(options), network_(network), nodes_(nodes), driver_(driver) {
+    : plan_(plan), options_(options), network_(network), nodes_(nodes), driver_(driver),
+      events_(plan, options, nodes) {
     for (const auto& [id, fault] : plan.faults) {
         const auto action = plan.disk_actions.find(id);
         const DiskAction disk =
             action == plan.disk_actions.end() ? DiskAction::none : action->second;
-        entries_.push_back({.id = id, .report = {.fault = fault, .disk = disk}});
-        if (plan.processes.contains(id)) entries_.back().report.process = plan.processes.at(id);
+        Entry entry{.id = id, .report = {.fault = fault, .disk = disk}, .planned = entries_.size()};
+        if (plan.processes.contains(id)) entry.report.process = plan.processes.at(id);
+        const auto timing = plan.timings.find(id);
+        if (timing != plan.timings.end() && !timing->second.fills_window()) {
+            const Cue cue(
+                timing->second, time_of(fault.start, plan.scenario),
+                time_of(fault.end, plan.scenario));
+            if (timing->second.on) entry.report.trigger = describe(*timing->second.on);
+            cued_.emplace(entry.planned, Cued{cue, entry});
+        }
+        entries_.push_back(std::move(entry));
     }
 }
 
@@ -29,41 +50,159 @@ std::optional<Fault> Nemesis::resolve(Fault fault, std::uint32_t leader) const {
     return scenario::resolve_roles(std::move(fault), plan_.scenario.nodes, leader, running);
 }
 
-Result<void> Nemesis::advance(std::uint64_t now_ns, std::uint32_t leader) {
+bool Nemesis::watches(const Cue& cue, std::uint32_t node, std::uint32_t leader) const {
+    if (!cue.timing().on) return false;
+    const std::optional<Fault> watched = resolve({.a = cue.timing().on->nodes}, leader);
+    return watched && (watched->a.empty() || std::ranges::count(watched->a, NodeId(node)) > 0);
+}
+
+// Empty if the fault would hit nothing at the moment.
+std::optional<Fault> Nemesis::aim(const Cued& cued, std::uint32_t leader) const {
+    Fault planned = cued.fresh.report.fault;
+    if (scenario::names_source(planned)) {
+        const NodeId source(cued.cue.event()->node);
+        if (source.value() == 0) return std::nullopt;
+        std::ranges::replace(planned.a, scenario::event_source, source);
+        std::ranges::replace(planned.b, scenario::event_source, source);
+    }
+    std::optional<Fault> fault = resolve(std::move(planned), leader);
+    if (!fault || !is_process_fault(fault->kind) || scenario::is_quiet(*fault)) return fault;
+    const auto runs = [this](NodeId node) { return nodes_.running(node.value()); };
+    return std::ranges::any_of(fault->a, runs) ? fault : std::nullopt;
+}
+
+void Nemesis::announce(const Event& event, std::uint64_t now_ns) {
+    for (auto& entry : cued_)
+        entry.second.cue.see(event, now_ns);
+}
+
+void Nemesis::announce_end(const std::string& action, std::uint64_t now_ns) {
+    const std::vector<OperatorAction>& all = plan_.cluster.actions;
+    const auto found = std::ranges::find(all, action, &OperatorAction::name);
+    if (found != all.end()) announce({EventKind::end, found->node, action}, now_ns);
+}
+
+void Nemesis::wait(std::uint64_t ns, std::uint32_t leader) {
+    const std::uint64_t now = driver_.now_ns();
+    const auto wake_at = [&](std::uint64_t time) {
+        if (time > now) ns = std::min(ns, time - now);
+    };
+    for (const Entry& entry : entries_)
+        if (entry.active) wake_at(entry.until_ns);
+    bool alert = false;
+    std::vector<std::uint32_t> syncing;
+    for (const auto& entry : cued_) {
+        const Cue& cue = entry.second.cue;
+        wake_at(cue.due_ns(now).value_or(0));
+        if (!cue.timing().on || !cue.listens(cue.timing().on->kind, now)) continue;
+        alert = alert || cue.timing().on->kind < EventKind::sync;
+        if (cue.timing().on->kind != EventKind::sync) continue;
+        for (std::uint32_t id = 1; id <= plan_.scenario.nodes; ++id) {
+            if (nodes_.running(id) && watches(cue, id, leader) &&
+                std::ranges::count(syncing, id) == 0)
+                syncing.push_back(id);
+        }
+    }
+    events_.wait(ns, alert, syncing);
+}
+
+void Nemesis::begin(Entry& entry, const Fault& fault, std::uint64_t now_ns) {
+    PROMTACT_ASSERT(!entry.report.started);
+    entry.report.fault = fault;
+    entry.report.started = true;
+    entry.report.begin_ns = now_ns;
+    entry.active = true;
+    if (scenario::is_quiet(fault)) {
+        entry.withheld_before = driver_.withheld();
+        return driver_.withhold_updates();
+    }
+    if (is_network_fault(fault.kind)) network_.start(entry.id, fault);
+    if (entry.report.disk == DiskAction::power) {
+        for (const NodeId node : fault.a)
+            network_.silence(node.value());
+    }
+    if (fault.kind == FaultKind::clock) move_clocks(entry);
+    driver_.expect_loss();
+}
+
+void Nemesis::end_expired(std::uint64_t now_ns) {
     const Step step(now_ns / plan_.scenario.tick_ns);
-    for (Entry& entry : entries_)
-        if (entry.active && !entry.report.fault.active(step)) end(entry, now_ns);
-    std::vector<Entry*> starting;
     for (Entry& entry : entries_) {
+        if (!entry.active) continue;
+        if (cued_.contains(entry.planned) ? now_ns >= entry.until_ns
+                                          : !entry.report.fault.active(step))
+            end(entry, now_ns);
+    }
+}
+
+void Nemesis::begin_scheduled(
+    std::uint64_t now_ns, std::uint32_t leader, std::vector<Entry*>& starting) {
+    const Step step(now_ns / plan_.scenario.tick_ns);
+    for (Entry& entry : entries_) {
+        if (entry.report.started || cued_.contains(entry.planned)) continue;
         // On a busy host, a short window can pass between two calls. A single event still happens.
         const Fault& planned = entry.report.fault;
         const bool kills = is_process_fault(planned.kind) && planned.kind != FaultKind::pause;
         const bool single =
             kills || planned.kind == FaultKind::clock || entry.report.disk == DiskAction::bitrot;
         const bool overdue = single && next_step_ <= planned.start && planned.start <= step;
-        if (entry.report.started || !(planned.active(step) || overdue)) continue;
-        const std::optional<Fault> fault = resolve(entry.report.fault, leader);
+        if (!planned.active(step) && !overdue) continue;
+        const std::optional<Fault> fault = resolve(planned, leader);
         if (!fault) continue;
-        entry.report.fault = *fault;
-        entry.report.started = true;
-        entry.report.begin_ns = now_ns;
-        entry.active = true;
-        if (is_network_fault(fault->kind)) network_.start(entry.id, *fault);
-        if (entry.report.disk == DiskAction::power) {
-            for (const NodeId node : fault->a)
-                network_.silence(node.value());
-        }
-        if (fault->kind == FaultKind::clock) move_clocks(entry);
+        begin(entry, *fault, now_ns);
         starting.push_back(&entry);
-        driver_.expect_loss();
     }
     next_step_ = step + 1;
+}
+
+void Nemesis::begin_cued(
+    std::uint64_t now_ns, std::uint32_t leader, std::vector<Entry*>& starting) {
+    for (auto& [planned, cued] : cued_) {
+        if (cued.cue.due_ns(now_ns).value_or(UINT64_MAX) > now_ns) continue;
+        const std::optional<Fault> fault = aim(cued, leader);
+        if (!fault) continue;
+        Entry* entry = &entries_[planned];
+        if (entry->report.started) {
+            entry = &entries_.emplace_back(cued.fresh);
+            entry->id = first_repeat_id + static_cast<std::uint32_t>(entries_.size());
+            entry->report.repeats = planned;
+        }
+        if (const std::optional<Event>& event = cued.cue.event()) {
+            const std::uint64_t late_ms = (now_ns - cued.cue.event_ns()) / 1'000'000;
+            entry->report.trigger = late_ms == 0
+                                        ? "when " + describe(*event)
+                                        : fmt::format("{} ms after {}", late_ms, describe(*event));
+        }
+        entry->until_ns = cued.cue.begin(now_ns);
+        if (fault->kind == FaultKind::clock && cued.cue.timing().length_ns == 0)
+            entry->until_ns = now_ns;
+        begin(*entry, *fault, now_ns);
+        starting.push_back(entry);
+    }
+}
+
+Result<void> Nemesis::advance(std::uint64_t now_ns, std::uint32_t leader) {
+    PROMTACT_TRY_ASSIGN(const std::vector<Event> events, events_.collect(now_ns, leader));
+    for (const Event& event : events) {
+        for (auto& entry : cued_) {
+            Cue& cue = entry.second.cue;
+            if (cue.listens(event.kind, now_ns) && watches(cue, event.node, leader))
+                cue.see(event, now_ns);
+        }
+    }
+    end_expired(now_ns);
+    std::vector<Entry*> starting;
+    begin_scheduled(now_ns, leader, starting);
+    begin_cued(now_ns, leader, starting);
     // The network first, because killing and starting processes takes milliseconds.
     network_.commit();
     PROMTACT_TRY(hit_disks(starting, now_ns));
+    PROMTACT_TRY(events_.follow_files());
     PROMTACT_TRY(nodes_.start_missing());
     for (Entry* entry : starting) {
-        if (is_process_fault(entry->report.fault.kind) && entry->report.disk == DiskAction::none)
+        const Fault& fault = entry->report.fault;
+        const bool on_disk = entry->report.disk != DiskAction::none;
+        if (is_process_fault(fault.kind) && !on_disk && !scenario::is_quiet(fault))
             hit_processes(*entry);
         const double seconds = static_cast<double>(now_ns) / 1e9;
         options_.progress(fmt::format("{:6.2f} s  {}", seconds, entry->report.name()));
@@ -84,16 +223,21 @@ Result<void> Nemesis::hit_disks(const std::vector<Entry*>& starting, std::uint64
             cuts.emplace(node.value(), entry->id);
         }
     }
-    for (std::uint32_t id = 1; id <= plan_.scenario.nodes; ++id)
+    for (std::uint32_t id = 1; id <= plan_.scenario.nodes; ++id) {
         if (nodes_.disk(id)->needs_remount()) cuts.emplace(id, std::nullopt);
+        if (!cuts.contains(id)) events_.release_sync(id);
+    }
     if (!cuts.empty()) {
         driver_.expect_loss();
         PROMTACT_TRY(nodes_.cut_power(cuts, [&] {
             driver_.expect_loss();
             if (now_ns > 0) kills_ns_.push_back(driver_.now_ns());
         }));
-        for (const auto& [id, fault] : cuts)
+        for (const auto& [id, fault] : cuts) {
+            events_.release_sync(id);
+            events_.remounted(id);
             if (fault) PROMTACT_TRY(network_.reboot(id));
+        }
     }
     for (std::uint32_t id = 1; id <= plan_.scenario.nodes; ++id)
         PROMTACT_TRY(nodes_.disk(id)->apply());
@@ -146,6 +290,16 @@ void Nemesis::end(Entry& entry, std::uint64_t now_ns) {
     const Fault& fault = entry.report.fault;
     entry.active = false;
     entry.report.end_ns = now_ns;
+    if (const auto cued = cued_.find(entry.planned); cued != cued_.end()) cued->second.cue.end();
+    if (const auto timing = plan_.timings.find(entries_[entry.planned].id);
+        timing != plan_.timings.end() && !timing->second.name.empty()) {
+        const bool on_node = !fault.a.empty() && fault.a[0] != scenario::clients_host;
+        announce({EventKind::end, on_node ? fault.a[0].value() : 0, timing->second.name}, now_ns);
+    }
+    if (scenario::is_quiet(fault)) {
+        entry.report.fired = driver_.withheld() - entry.withheld_before;
+        return driver_.resume_updates();
+    }
     driver_.expect_loss();
     if (is_network_fault(fault.kind)) return network_.stop(entry.id);
     if (fault.kind == FaultKind::clock) return; // as in the simulator, a jump is not undone
@@ -180,6 +334,15 @@ std::vector<FaultReport> Nemesis::reports() const {
             nodes_.disk(node.value())->count(entry.id, report);
     }
     return all;
+}
+
+std::vector<bool> fired_faults(const Report& report) {
+    std::vector<bool> fired;
+    for (const FaultReport& fault : report.faults) {
+        if (!fault.repeats) fired.push_back(false);
+        if (fault.fired > 0) fired.at(fault.repeats.value_or(fired.size() - 1)) = true;
+    }
+    return fired;
 }
 
 } // namespace promtact::chaos

@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// Starts and ends the faults of a plan as their windows open and close.
+// Starts and ends the faults of a plan as their windows open and close, and as their events happen.
 #pragma once
+
+#include <deque>
 
 #include <promtact/workload/driver.hpp>
 
-#include "nodes_internal.hpp"
+#include "events_internal.hpp"
 
 namespace promtact::chaos {
 
@@ -18,20 +20,42 @@ class Nemesis {
 
     /// `leader` is 0 if there is none. A fault that names it waits for one within its window.
     Result<void> advance(std::uint64_t now_ns, std::uint32_t leader);
+    /// Sleeps for at most this long, and less if advance() has something to do. Call that next.
+    void wait(std::uint64_t ns, std::uint32_t leader);
+    /// For the faults that start on the end of this action.
+    void announce_end(const std::string& action, std::uint64_t now_ns);
     /// Ends every fault. Nodes that are down stay so until Nodes::start_missing().
     Result<void> heal(std::uint64_t now_ns);
+    /// One for each fault of the plan, then one for each later occurrence.
     [[nodiscard]] std::vector<FaultReport> reports() const;
+    [[nodiscard]] const std::vector<SeenEvent>& seen_events() const { return events_.seen(); }
     /// When nodes were killed, in ascending order.
     [[nodiscard]] const std::vector<std::uint64_t>& kills_ns() const noexcept { return kills_ns_; }
 
   private:
+    /// One occurrence of a fault.
     struct Entry {
-        std::uint32_t id = 0;
+        std::uint32_t id = 0; // for the network and the disks
         FaultReport report{};
+        std::size_t planned = 0; // the index of its first occurrence
         bool active = false;
+        std::uint64_t until_ns = 0;                            // of a fault with a cue
+        std::uint64_t withheld_before = 0;                     // of a quiet period
         std::map<std::uint32_t, std::uint64_t> reads_before{}; // of a clock fault, by node
     };
+    /// A fault that does not simply fill its window.
+    struct Cued {
+        Cue cue;
+        Entry fresh; // as it was before its first occurrence
+    };
     [[nodiscard]] std::optional<Fault> resolve(Fault fault, std::uint32_t leader) const;
+    [[nodiscard]] bool watches(const Cue& cue, std::uint32_t node, std::uint32_t leader) const;
+    [[nodiscard]] std::optional<Fault> aim(const Cued& cued, std::uint32_t leader) const;
+    void announce(const Event& event, std::uint64_t now_ns);
+    void end_expired(std::uint64_t now_ns);
+    void begin_scheduled(std::uint64_t now_ns, std::uint32_t leader, std::vector<Entry*>& starting);
+    void begin_cued(std::uint64_t now_ns, std::uint32_t leader, std::vector<Entry*>& starting);
+    void begin(Entry& entry, const Fault& fault, std::uint64_t now_ns);
     void hit_processes(Entry& entry);
     void move_clocks(Entry& entry);
     void count_clock_reads(const Entry& entry, FaultReport& report) const;
@@ -43,7 +67,9 @@ class Nemesis {
     Network& network_;
     Nodes& nodes_;
     workload::Driver& driver_;
-    std::vector<Entry> entries_{};
+    Events events_;
+    std::deque<Entry> entries_{};
+    std::map<std::size_t, Cued> cued_{}; // by Entry::planned
     std::vector<std::uint64_t> kills_ns_{};
     Step next_step_{}; // the first that advance() has not seen
 };

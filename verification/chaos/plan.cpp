@@ -13,6 +13,7 @@
 #include <promtact/scenario/read_scenario.hpp>
 
 #include "settings_internal.hpp"
+#include "timing_plan_internal.hpp"
 #include "workload_plan_internal.hpp"
 
 namespace promtact::chaos {
@@ -41,8 +42,9 @@ class PlanReader {
             scenario_.workload->clients = scenario_.nodes;
         settings_.connect(root_);
         refuse_simulator_fields();
-        for (const Fault& fault : scenario_.faults)
-            check_fault(fault);
+        read_timings(root_, problems_, plan_);
+        for (std::uint32_t id = 0; id < scenario_.faults.size(); ++id)
+            check_fault(scenario_.faults[id], plan_.timings.at(id).times);
         read_disk_actions();
         if (scenario_.tick_ns == 0)
             return fields_.complain("tick", "is missing: the length of a step, such as \"10ms\"");
@@ -220,7 +222,7 @@ class PlanReader {
         const bool steps = duration.unit == FaultDuration::Unit::steps && scenario_.tick_ns > 0;
         return duration.count > (steps ? limit_ns / scenario_.tick_ns : limit_ns);
     }
-    void check_fault(const Fault& fault) {
+    void check_fault(const Fault& fault, std::uint64_t times) {
         const auto refuse = [&](std::string_view why) {
             const std::string name(to_string(fault.kind));
             problems_.add({fault.line, fault.column}, "fault \"" + name + "\" " + std::string(why));
@@ -230,7 +232,8 @@ class PlanReader {
                 refuse("has a \"rate\", which " + std::string(simulator_only));
             if (clock->rate_ppm == 0 && clock->jump_ns == 0)
                 refuse("needs a \"jump\" other than 0");
-            jumps_ns_ += std::min(std::abs(clock->jump_ns), clock_shift_max_ns + 1);
+            const auto count = static_cast<std::int64_t>(times);
+            jumps_ns_ += std::min(std::abs(clock->jump_ns), clock_shift_max_ns / count + 1) * count;
             if (jumps_ns_ > clock_shift_max_ns) {
                 refuse("takes the sum of every \"jump\" above 87600h");
                 jumps_ns_ = 0;

@@ -8,6 +8,7 @@
 #include <fmt/core.h>
 
 #include <promtact/base/atomic_file.hpp>
+#include <promtact/base/counted.hpp>
 #include <promtact/base/durations.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/history/edn.hpp>
@@ -65,6 +66,7 @@ std::string_view effect(FaultKind kind) {
 }
 
 std::string_view type_of(const FaultReport& fault) {
+    if (scenario::is_quiet(fault.fault)) return "quiet";
     return fault.disk == DiskAction::power ? "power" : to_string(fault.fault.kind);
 }
 
@@ -109,6 +111,7 @@ std::string disk_evidence(const FaultReport& fault) {
 std::string_view mechanism(const FaultReport& fault) {
     const FaultKind kind = fault.fault.kind;
     if (fault.disk != DiskAction::none) return "modelled_disk";
+    if (scenario::is_quiet(fault.fault)) return "workload";
     if (is_process_fault(kind)) return kind == FaultKind::pause ? "SIGSTOP" : "SIGKILL";
     if (kind == FaultKind::clock) return "seccomp";
     return needs_relay(kind) ? "tap_relay" : "tc";
@@ -131,6 +134,8 @@ void write_faults(JsonWriter& json, const Report& report) {
         json.field("begin_ns", fault.begin_ns);
         json.field("end_ns", fault.end_ns);
         json.field("fired", fault.fired);
+        if (fault.repeats) json.field("repeats", *fault.repeats);
+        if (!fault.trigger.empty()) json.field("trigger", fault.trigger);
         if (fault.disk != DiskAction::none) json.field("injected", fault.injected);
         if (fault.disk == DiskAction::power) {
             json.field("unflushed_bytes", fault.unflushed_bytes);
@@ -355,7 +360,7 @@ std::string FaultReport::name() const {
         text.append(" ").append(disk == DiskAction::stall ? "stall" : to_string(params->fault));
         return text + " " + node_list(fault.a);
     }
-    if (fault.a.empty() && fault.b.empty()) return text;
+    if ((fault.a.empty() && fault.b.empty()) || scenario::is_quiet(fault)) return text;
     if (!process.empty()) text += " " + process + " on";
     text.append(" ").append(node_list(fault.a));
     if (!is_network_fault(fault.kind) || fault.kind == FaultKind::isolate) return text;
@@ -363,7 +368,13 @@ std::string FaultReport::name() const {
 }
 
 std::string FaultReport::evidence() const {
-    if (!started) return "never started";
+    if (!started) return trigger.empty() ? "never started" : "never started; it needs " + trigger;
+    if (!trigger.empty()) {
+        FaultReport plain = *this;
+        plain.trigger.clear();
+        return trigger + ": " + plain.evidence();
+    }
+    if (scenario::is_quiet(fault)) return strings::counted(fired, "update") + " withheld";
     if (disk != DiskAction::none) return disk_evidence(*this);
     if (fault.kind == FaultKind::clock)
         return fired == 0 ? not_reached : fmt::format("{} reads of the clock shifted", fired);

@@ -90,6 +90,7 @@ class LiveRun {
         // A client may have broken in its last request, which can be the cause of being stuck.
         if (report_.verdict == Verdict::pass || report_.verdict == Verdict::stuck) healthy();
         report_.faults = nemesis_.reports();
+        report_.events = nemesis_.seen_events();
         report_.history = history::recorded(driver_.take_operations());
         report_.allowed_exits = nodes_.allowed_exits();
         report_.leader_overlaps = find_leader_overlaps(driver_.tenures());
@@ -233,17 +234,19 @@ class LiveRun {
             command.emplace(*std::move(sandbox));
         }
         const std::uint64_t tick = plan_.scenario.tick_ns;
+        std::size_t announced = 0;
         while (healthy()) {
             track_leader();
             const std::uint64_t now = driver_.now_ns();
             if (!succeeded(nemesis_.advance(now, leader_))) return false;
             actions_.advance();
+            for (; announced < actions_.finished().size(); ++announced)
+                nemesis_.announce_end(actions_.finished()[announced], now);
             if (command) report_.command_exit = command->exit_code();
             if (command ? report_.command_exit.has_value() : now / tick >= plan_.scenario.steps)
                 return true;
             const std::uint64_t to_next_step = tick - driver_.now_ns() % tick;
-            std::this_thread::sleep_for(std::chrono::nanoseconds(
-                std::clamp<std::uint64_t>(to_next_step, 500'000, 10'000'000)));
+            nemesis_.wait(std::clamp<std::uint64_t>(to_next_step, 500'000, 10'000'000), leader_);
         }
         return false;
     }
@@ -358,9 +361,12 @@ void conclude(const Plan& plan, const RunOptions& options, LiveRun& live, Report
         report.add(
             Verdict::invalid, fmt::format("the injector could not keep up with {} packets", lost));
     }
-    for (const FaultReport& fault : report.faults) {
-        if (complete && fault.fired == 0)
-            report.add(Verdict::vacuous, "fault \"" + fault.name() + "\" never fired");
+    const std::vector<bool> fired = fired_faults(report);
+    for (std::size_t index = 0; complete && index < fired.size(); ++index) {
+        if (!fired[index]) {
+            report.add(
+                Verdict::vacuous, "fault \"" + report.faults[index].name() + "\" never fired");
+        }
     }
 }
 

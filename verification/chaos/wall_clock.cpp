@@ -11,7 +11,7 @@
 #include <sys/socket.h>
 #include <sys/uio.h>
 
-#include <promtact/scenario/roles.hpp>
+#include <promtact/scenario/kernel.hpp>
 
 #include "wall_clock_internal.hpp"
 
@@ -64,7 +64,8 @@ bool needs_own_clock(const Plan& plan, std::uint32_t node) {
     return std::ranges::any_of(plan.faults, [node](const auto& entry) {
         const Fault& fault = entry.second;
         return fault.kind == FaultKind::clock &&
-               (scenario::names_role(fault) || std::ranges::count(fault.a, NodeId(node)) > 0);
+               (scenario::names_role(fault) || scenario::names_source(fault) ||
+                std::ranges::count(fault.a, NodeId(node)) > 0);
     });
 }
 

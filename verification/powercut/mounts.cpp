@@ -57,7 +57,9 @@ Result<void> isolate_mounts() {
     const std::lock_guard lock(both.mutex);
     UniqueFd outer = current_namespace();
     if (!outer) return Error{Errc::unsupported, errno, "open /proc/thread-self: mount /proc"};
-    if (same_file(outer, both.inner)) return {};
+    // Other threads may have made namespaces of their own since this one did.
+    thread_local UniqueFd own;
+    if (same_file(outer, own) || same_file(outer, both.inner)) return {};
     if (::unshare(CLONE_NEWNS) != 0)
         return Error{Errc::denied, errno, "create a mount namespace, which needs root"};
     UniqueFd inner = current_namespace();
@@ -65,6 +67,7 @@ Result<void> isolate_mounts() {
         return Error{Errc::denied, errno, "make a mount namespace private"};
     if (!both.outer) both.outer = std::move(outer);
     both.inner = std::move(inner);
+    own = current_namespace();
     return {};
 }
 

@@ -6,6 +6,7 @@
 #include <future>
 #include <optional>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include <fcntl.h>
@@ -64,6 +65,25 @@ class PowercutVolume : public ::testing::TestWithParam<FileSystem> {
     test_support::TemporaryDirectory directory_{};
     std::optional<Volume> volume_{};
 };
+
+TEST(PowercutMounts, AThreadKeepsItsNamespaceWhileOthersMakeTheirs) {
+    if (::geteuid() != 0) GTEST_SKIP() << "needs root";
+    const auto current = [] { return std::filesystem::read_symlink("/proc/thread-self/ns/mnt"); };
+    std::promise<void> first_done;
+    std::promise<void> second_done;
+    std::thread first([&] {
+        EXPECT_TRUE(isolate_mounts());
+        const std::filesystem::path own = current();
+        first_done.set_value();
+        second_done.get_future().wait();
+        EXPECT_TRUE(isolate_mounts());
+        EXPECT_EQ(current(), own);
+    });
+    first_done.get_future().wait();
+    std::thread([] { EXPECT_TRUE(isolate_mounts()); }).join();
+    second_done.set_value();
+    first.join();
+}
 
 TEST_P(PowercutVolume, KeepsSyncedFilesAndLosesTheRest) {
     ASSERT_EQ(put(file("synced"), "kept", true), 0);

@@ -246,6 +246,11 @@ Result<void> Driver::read_back(Worker& worker) {
 Result<std::uint64_t> Driver::perform_next(Worker& worker) {
     if (generator_) return perform_next_call(worker);
     Operation operation = generate(worker);
+    if (withholding_ > 0) {
+        if (operation.function != Function::read) ++withheld_;
+        PROMTACT_TRY_ASSIGN(const bool answered, perform(worker, {.key = operation.key}));
+        return std::uint64_t{answered ? 1U : 0U};
+    }
     bool unchecked = false;
     bool settling = false;
     // A compare-and-set cannot hide a loss, since it tests the old value.
@@ -284,7 +289,7 @@ Result<void> Driver::load(Worker& worker) {
             continue;
         }
         PROMTACT_TRY_ASSIGN(const std::uint64_t answered, perform_next(worker));
-        answers += answered;
+        if (withholding_ == 0) answers += answered;
         // A dead node refuses at once, and must not fill the history with failures.
         next_ns = now + (answered > 0 ? answered * mix.interval_ns
                                       : std::max(mix.interval_ns, retry_pause_ns));

@@ -101,6 +101,13 @@ Result<std::uint64_t> Driver::perform_next_call(Worker& worker) {
         const std::lock_guard lock(mutex_);
         call = generator_->next(worker.mix.reads);
     }
+    const bool appends = std::ranges::any_of(
+        call.steps, [](const ListStep& step) { return static_cast<bool>(step.append); });
+    const bool updates = call.action == Action::txn ? appends : call.action != Action::read;
+    if (updates && withholding_ > 0) {
+        ++withheld_;
+        return std::uint64_t{0};
+    }
     const std::size_t position = worker.calls.size();
     if (call.action == Action::acquire) {
         PROMTACT_TRY(lock_and_unlock(worker, call, generator_->spec().hold_ns));

@@ -25,6 +25,10 @@ if sys.argv[2] == "broken" and os.path.exists(sys.argv[1] + "/started"):
     open(sys.argv[1] + "/amnesia", "w").close()
 open(sys.argv[1] + "/started", "w").close()
 server = socket.create_server((sys.argv[3], 9000))
+while sys.argv[2] == "rotating":
+    open(sys.argv[1] + "/new", "w").close()
+    os.rename(sys.argv[1] + "/new", sys.argv[1] + "/log-%d" % (time.time() % 3))
+    time.sleep(0.005)
 time.sleep(600)
 """
 CLIENT = r"""
@@ -98,7 +102,17 @@ class Command(unittest.TestCase):
             self.assertIn(part.lower(), text.lower())
         self.junit("j1.xml", 0, 0)
         self.assertEqual(list((self.root / "o1/runs").iterdir()), [])
-        self.assertIn("covered: 1 run (1 pass)", self.chaos("--time 1ms", 0))
+        self.assertIn("covered: 1 run (1 pass)", self.chaos("--time 1ns", 0))
+
+    def test_a_search_aims_at_what_the_nodes_do(self) -> None:
+        self.scenario("rotating", steps=40)
+        result = json.loads(self.chaos("--search --kinds pause --runs 12 --jobs 3 --json", 0))
+        runs = result["runs"]
+        self.assertEqual((result["jobs"], len(runs)), (3, 12))
+        # Two operations, in both orders.
+        self.assertGreaterEqual(sum(run["new_behaviours"] for run in runs), 4)
+        self.assertRegex(str([run.get("origin") for run in runs]),
+                         r"aimed at (rename `log-\*`|create `(new|key-))")
 
     def test_junit_has_an_error_for_whatever_was_not_decided(self) -> None:
         self.scenario("correct", faults='[{"type": "isolate", "nodes": 1}]')
@@ -114,6 +128,7 @@ class Command(unittest.TestCase):
             ("--faults 1 --kinds split", "at least 2 nodes"),
             ("--kinds crash", "--kinds needs --faults"),
             ("--reruns 3", "needs a search"),
+            ("--jobs 2", "needs a search"),
             ("--runs 2 --time 1s", "exclude each other"),
             ("--time 0", "--time"),
             ("--runs 2 --shard 2/2", "--shard"),

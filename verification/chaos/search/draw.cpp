@@ -6,7 +6,6 @@
 
 #include <fmt/core.h>
 
-#include <promtact/base/choice.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/chaos/network.hpp>
@@ -14,7 +13,7 @@
 #include <promtact/scenario/roles.hpp>
 #include <promtact/sim/strategy.hpp>
 
-#include "draw_internal.hpp"
+#include "episodes_internal.hpp"
 
 namespace promtact::chaos {
 namespace {
@@ -28,11 +27,12 @@ struct BorrowedKind {
     std::string_view name;
     FaultKind from;
 };
-constexpr std::array<BorrowedKind, 6> borrowed_kinds{
+constexpr std::array<BorrowedKind, 7> borrowed_kinds{
     {{"power", FaultKind::crash},
      {"slow", FaultKind::pause},
      {"stall", FaultKind::pause},
      {"eio", FaultKind::pause},
+     {"quiet", FaultKind::pause},
      {"reset", FaultKind::loss},
      {"client-link", FaultKind::isolate}}};
 
@@ -53,7 +53,8 @@ std::vector<KindWeight> usual_kinds(const Cluster& cluster) {
         kinds.end(), {{"corrupt", 0},
                       {"reset", 2},
                       {"client-link", 2},
-                      {"power", cluster.disk ? 8U : 0U},
+                      {"quiet", 1},
+                      {"power", cluster.disk ? 16U : 0U},
                       {"slow", disk_faults},
                       {"stall", disk_faults},
                       {"eio", disk_faults}});
@@ -81,18 +82,8 @@ void to_wall_time(Fault& fault) {
 // One fault of one seed.
 class FaultDraw {
   public:
-    FaultDraw(const ScenarioFile& file, std::uint64_t seed, std::uint32_t index)
-        : file_(file), plan_(file.plan()), choices_(seed, user_purpose(4), index) {}
-
-    std::size_t pick(const std::vector<KindWeight>& kinds) {
-        std::uint64_t sum = 0;
-        for (const KindWeight& one : kinds)
-            sum += one.weight;
-        std::size_t index = 0;
-        for (std::uint64_t at = below(sum); at >= kinds[index].weight; ++index)
-            at -= kinds[index].weight;
-        return index;
-    }
+    FaultDraw(const ScenarioFile& file, Dice& dice)
+        : file_(file), plan_(file.plan()), dice_(dice) {}
 
     JsonValue draw(std::string_view kind) {
         const sim::StrategyOptions options{.faults = 1, .weights = {{{simulated_kind(kind), 1}}}};
@@ -104,7 +95,11 @@ class FaultDraw {
         to_wall_time(fault);
         if (auto* loss = std::get_if<LossParams>(&fault.params))
             loss->probability = Ppm(loss->probability.value / 10'000 * 10'000);
-        if (plan_.cluster.status && below(2) == 0) aim_at_leader(fault);
+        if (plan_.cluster.status && below(2) == 0) {
+            aim_at_leader(fault);
+        } else if (fault.a.size() == 1 && fault.b.size() == 1 && fault.kind != FaultKind::split) {
+            fault.b = {scenario::role_others}; // two followers may exchange no packet
+        }
         const auto written = read_json(scenario::write_scenario(grid), "drawn");
         JsonValue json = written->find("faults")->children.at(0);
         specialise(json, kind);
@@ -112,7 +107,7 @@ class FaultDraw {
     }
 
   private:
-    std::uint64_t below(std::uint64_t bound) { return choices_.below({next_++}, bound); }
+    std::uint64_t below(std::uint64_t bound) { return dice_.below(bound); }
 
     // A failover takes a good part of a short run, so half of the windows are stretched to
     // between 32 % and 70 % of it.
@@ -141,9 +136,6 @@ class FaultDraw {
     }
 
     void specialise(JsonValue& json, std::string_view kind) {
-        const auto remove = [&json](std::string_view name) {
-            std::erase_if(json.children, [&](const JsonValue& one) { return one.name == name; });
-        };
         if (kind == "power") {
             set_member(json, "type", json_text("power"));
             if (below(2) == 0) set_member(json, "nodes", json_text("all"));
@@ -152,6 +144,9 @@ class FaultDraw {
             set_member(json, "fault", json_text(std::string(kind)));
             if (kind == "slow")
                 set_member(json, "delay", json_text(fmt::format("{}ms", 5 + below(96))));
+        } else if (kind == "quiet") {
+            set_member(json, "type", json_text("quiet"));
+            remove_member(json, "nodes");
         } else if (kind == "reset") {
             set_member(json, "type", json_text("reset"));
             set_member(json, "probability", json_number(json.find("probability")->integer / 5));
@@ -161,9 +156,9 @@ class FaultDraw {
             set_member(json, "type", json_text("link"));
             set_member(json, requests ? "to" : "from", *json.find("nodes"));
             set_member(json, requests ? "from" : "to", json_text("clients"));
-            remove("nodes");
+            remove_member(json, "nodes");
         } else if (kind == "clock") {
-            remove("rate");
+            remove_member(json, "rate");
             const char sign = below(2) == 0 ? '+' : '-';
             set_member(json, "jump", json_text(fmt::format("{}{}ms", sign, 125U << below(10))));
         } else if (kind == "crash" || kind == "restart" || kind == "pause") {
@@ -182,8 +177,7 @@ class FaultDraw {
 
     const ScenarioFile& file_;
     const Plan& plan_;
-    ChoiceStream choices_;
-    std::uint64_t next_ = 0;
+    Dice& dice_;
 };
 
 // The plan reader knows what a cluster can honour, so it is asked about some samples.
@@ -193,8 +187,10 @@ Result<void> honours(const ScenarioFile& file, const std::string& kind) {
         !is_process_fault(simulated) && simulated != FaultKind::clock && kind != "client-link";
     if (between_nodes && file.plan().scenario.nodes < 2)
         return Error{Errc::format, 0, "it needs at least 2 nodes"};
-    for (std::uint32_t sample = 0; sample < 8; ++sample)
-        PROMTACT_TRY(file.accepts(FaultDraw(file, 0, sample).draw(kind)));
+    for (std::uint32_t sample = 0; sample < 8; ++sample) {
+        Dice dice(0, sample);
+        PROMTACT_TRY(file.accepts(FaultDraw(file, dice).draw(kind)));
+    }
     return {};
 }
 
@@ -245,15 +241,25 @@ Result<std::vector<KindWeight>> choose_kinds(const ScenarioFile& file, std::stri
     return kinds;
 }
 
+void append_fault(
+    const ScenarioFile& file, const std::vector<KindWeight>& kinds, std::uint64_t seed,
+    std::uint32_t index, std::vector<DrawnFault>& faults) {
+    std::vector<std::uint64_t> weights;
+    weights.reserve(kinds.size());
+    for (const KindWeight& one : kinds)
+        weights.push_back(one.weight);
+    Dice dice(seed, index);
+    const std::size_t kind = dice.pick(weights);
+    JsonValue fault = FaultDraw(file, dice).draw(kinds[kind].kind);
+    Episodes(file, kinds, dice, faults).add({kind, std::move(fault)});
+}
+
 std::vector<DrawnFault> draw_faults(
     const ScenarioFile& file, const std::vector<KindWeight>& kinds, std::uint32_t count,
     std::uint64_t seed) {
     std::vector<DrawnFault> drawn;
-    for (std::uint32_t index = 0; index < count; ++index) {
-        FaultDraw draw(file, seed, index);
-        const std::size_t kind = draw.pick(kinds);
-        drawn.push_back({kind, draw.draw(kinds[kind].kind)});
-    }
+    for (std::uint32_t index = 0; index < count; ++index)
+        append_fault(file, kinds, seed, index, drawn);
     return drawn;
 }
 

@@ -22,7 +22,13 @@ struct DrawnFault {
     JsonValue fault{};
 };
 
-/// A function of its arguments. A larger `count` only appends faults.
+/// Appends fault number `index` of a seed, and at times a quiet period that goes with it.
+/// Requires: `kinds` is from choose_kinds()
+void append_fault(
+    const ScenarioFile& file, const std::vector<KindWeight>& kinds, std::uint64_t seed,
+    std::uint32_t index, std::vector<DrawnFault>& faults);
+
+/// A function of its arguments. A larger `count` only appends faults, and names earlier ones.
 /// Requires: `kinds` is from choose_kinds()
 std::vector<DrawnFault> draw_faults(
     const ScenarioFile& file, const std::vector<KindWeight>& kinds, std::uint32_t count,

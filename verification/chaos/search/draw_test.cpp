@@ -5,7 +5,7 @@
 #include <gmock/gmock.h>
 
 #include <promtact/base/json_line.hpp>
-#include <promtact/scenario/roles.hpp>
+#include <promtact/scenario/kernel.hpp>
 
 #include "draw_internal.hpp"
 
@@ -55,8 +55,12 @@ TEST(ChaosDraw, EveryScheduleIsAScenarioThatItsClusterAccepts) {
             const std::string text = file.text(schedule, "/usr/share/t.json");
             const auto plan = read_plan(text, "/usr/share/t.json");
             ASSERT_TRUE(plan) << plan.error().context << text;
-            for (const Fault& fault : plan->scenario.faults)
+            for (const auto& [id, fault] : plan->faults) {
+                const Timing& timing = plan->timings.at(id);
+                if (timing.on && timing.length_ns + (fault.kind == FaultKind::restart ? 1 : 0) > 0)
+                    continue;
                 EXPECT_LE(fault.end.value(), steps * 4 / 5 + 1) << text;
+            }
         }
         EXPECT_EQ(seen.size(), kinds.size());
     }
@@ -64,9 +68,11 @@ TEST(ChaosDraw, EveryScheduleIsAScenarioThatItsClusterAccepts) {
 
 TEST(ChaosDraw, ASeedDecidesTheScheduleAndMoreFaultsOnlyAppend) {
     const ScenarioFile file = file_with(3, 100, "{}");
-    Schedule longer = schedule_of(file, 5, 7);
-    longer.faults.resize(3);
-    EXPECT_EQ(file.text(longer, "t"), file.text(schedule_of(file, 3, 7), "t"));
+    const Schedule longer = schedule_of(file, 5, 7);
+    const Schedule shorter = schedule_of(file, 3, 7);
+    ASSERT_LT(shorter.faults.size(), longer.faults.size());
+    for (std::size_t index = 0; index < shorter.faults.size(); ++index)
+        EXPECT_TRUE(same_fault(shorter.faults[index], longer.faults[index]));
     EXPECT_NE(
         json_line(longer.faults[0], JsonStyle::compact),
         json_line(schedule_of(file, 1, 8).faults[0], JsonStyle::compact));
@@ -77,13 +83,38 @@ TEST(ChaosDraw, SomeFaultsKeepTheLeaderAwayForLong) {
     const auto plan = read_plan(file.text(schedule_of(file, 32, 1), "t"), "t");
     int long_at_leader = 0;
     int brief = 0;
-    for (const Fault& fault : plan->scenario.faults) {
-        const std::uint64_t length = fault.end.value() - fault.start.value();
+    for (const auto& [id, fault] : plan->faults) {
+        if (scenario::is_quiet(fault)) continue;
+        const Timing& timing = plan->timings.at(id);
+        const std::uint64_t length = timing.fills_window()
+                                         ? fault.end.value() - fault.start.value()
+                                         : timing.length_ns / plan->scenario.tick_ns;
         long_at_leader += length > 30 && scenario::needs_leader(fault) ? 1 : 0;
         brief += length <= 20 ? 1 : 0;
     }
     EXPECT_GE(long_at_leader, 3);
     EXPECT_GE(brief, 8);
+}
+
+TEST(ChaosDraw, CutsAreShortAndAimedAndSomeFaultsMeetARecovery) {
+    const ScenarioFile file = file_with(3, 100, R"({"disk": {}})");
+    std::map<std::string, int> counts;
+    for (std::uint64_t seed = 0; seed < 50; ++seed) {
+        const auto plan = read_plan(file.text(schedule_of(file, 3, seed), "t"), "t");
+        for (const auto& [id, fault] : plan->faults) {
+            const Timing& timing = plan->timings.at(id);
+            if (timing.on) {
+                ++counts
+                    [scenario::is_quiet(fault) ? "quiet" : std::string(to_string(timing.on->kind))];
+            }
+            if (!plan->disk_actions.contains(id) || fault.a.size() < 2) continue;
+            EXPECT_THAT(
+                timing.length_ns, testing::AllOf(testing::Gt(0U), testing::Le(500'000'000U)));
+            counts["repeated"] += timing.every_ns > 0 ? 1 : 0;
+        }
+    }
+    for (const char* style : {"quiet", "sync", "write", "end", "ready", "repeated"})
+        EXPECT_GT(counts[style], 0) << style;
 }
 
 TEST(ChaosDraw, TheUsualKindsFollowTheCluster) {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
+#include <numeric>
 
 #include <promtact/base/json_line.hpp>
 #include <promtact/base/numbers.hpp>
@@ -54,6 +55,57 @@ void set_member(JsonValue& object, const std::string& name, JsonValue value) {
     value.name = name;
     const auto member = std::ranges::find(object.children, name, &JsonValue::name);
     (member == object.children.end() ? object.children.emplace_back() : *member) = std::move(value);
+}
+
+void remove_member(JsonValue& object, std::string_view name) {
+    std::erase_if(object.children, [name](const JsonValue& one) { return one.name == name; });
+}
+
+std::string_view text_at(const JsonValue& object, std::string_view name) {
+    const JsonValue* member = object.find(name);
+    return member != nullptr ? std::string_view(member->text) : std::string_view();
+}
+
+bool same_fault(JsonValue one, JsonValue other) {
+    remove_member(one, "name");
+    remove_member(other, "name");
+    return json_line(one, JsonStyle::compact) == json_line(other, JsonStyle::compact);
+}
+
+std::vector<std::size_t> settle_references(
+    std::vector<JsonValue>& faults, const std::function<bool(std::string_view)>& elsewhere) {
+    const auto name_of = [](const JsonValue& fault) { return text_at(fault, "name"); };
+    const auto awaited = [](const JsonValue& fault) {
+        return fault.find("on") != nullptr ? text_at(*fault.find("on"), "of") : std::string_view();
+    };
+    const auto is_orphan = [&](const JsonValue& fault) {
+        const std::string_view name = awaited(fault);
+        return !name.empty() && std::ranges::count(faults, name, name_of) == 0 &&
+               !(elsewhere && elsewhere(name));
+    };
+    std::vector<std::size_t> indices(faults.size());
+    std::iota(indices.begin(), indices.end(), 0);
+    for (auto orphan = faults.begin();
+         (orphan = std::ranges::find_if(faults, is_orphan)) != faults.end();) {
+        indices.erase(indices.begin() + (orphan - faults.begin()));
+        faults.erase(orphan);
+    }
+    for (JsonValue& fault : faults) {
+        const std::string_view name = name_of(fault);
+        if (name.starts_with(drawn_prefix) && std::ranges::count(faults, name, awaited) == 0)
+            remove_member(fault, "name");
+    }
+    return indices;
+}
+
+ScenarioFile ScenarioFile::on_file_system(const std::string& name) const {
+    ScenarioFile other = *this;
+    JsonValue cluster = *root_.find("cluster");
+    JsonValue disk = *cluster.find("disk");
+    set_member(disk, "fileSystem", json_text(name));
+    set_member(cluster, "disk", std::move(disk));
+    set_member(other.root_, "cluster", std::move(cluster));
+    return other;
 }
 
 Result<ScenarioFile> ScenarioFile::load(const fs::path& file) {

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <filesystem>
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -32,6 +33,8 @@ class ScenarioFile {
     /// The content of a file at `path` that runs the schedule on the same cluster.
     [[nodiscard]] std::string
     text(const Schedule& schedule, const std::filesystem::path& path) const;
+    /// Requires: the file has `cluster.disk`
+    [[nodiscard]] ScenarioFile on_file_system(const std::string& name) const;
     /// Errors: format, with the causes but no positions, if chaos would refuse the fault
     [[nodiscard]] Result<void> accepts(const JsonValue& fault) const;
 
@@ -45,5 +48,18 @@ JsonValue json_text(std::string text);
 JsonValue json_number(std::uint64_t number);
 /// Replaces or appends a member.
 void set_member(JsonValue& object, const std::string& name, JsonValue value);
+void remove_member(JsonValue& object, std::string_view name);
+/// Empty if there is no such member.
+std::string_view text_at(const JsonValue& object, std::string_view name);
+
+/// How the names that a search gives to faults begin.
+inline constexpr std::string_view drawn_prefix = "drawn-";
+/// Whether they are equal but for their names.
+bool same_fault(JsonValue one, JsonValue other);
+/// After faults were removed: removes those that wait for the end of one that is gone, and drawn
+/// names that nothing refers to. Names in `elsewhere` count as present. Returns the former indices
+/// of the faults that stay.
+std::vector<std::size_t> settle_references(
+    std::vector<JsonValue>& faults, const std::function<bool(std::string_view)>& elsewhere = {});
 
 } // namespace promtact::chaos

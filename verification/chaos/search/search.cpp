@@ -4,176 +4,70 @@
 #include <numeric>
 #include <utility>
 
+#include <sched.h>
+
 #include <fmt/core.h>
 
 #include <promtact/base/atomic_file.hpp>
+#include <promtact/base/counted.hpp>
 #include <promtact/base/json_line.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/chaos_search/search.hpp>
 #include <promtact/sim/sweep.hpp>
 
-#include "draw_internal.hpp"
-#include "shrink_internal.hpp"
-#include "trials_internal.hpp"
+#include "guide_internal.hpp"
+#include "reduce_internal.hpp"
 
 namespace promtact::chaos {
 namespace {
 
-class Stopwatch {
-  public:
-    [[nodiscard]] std::chrono::nanoseconds elapsed() const {
-        return std::chrono::steady_clock::now() - start_;
-    }
-    [[nodiscard]] std::uint64_t ns() const { return static_cast<std::uint64_t>(elapsed().count()); }
-
-  private:
-    std::chrono::steady_clock::time_point start_ = std::chrono::steady_clock::now();
-};
-
-// Shrinks a failure, saves it and reruns the saved file.
-class Reducer {
-  public:
-    Reducer(
-        const SearchOptions& options, const ScenarioFile& file, Trials& trials,
-        SearchFailure& failure)
-        : options_(options), file_(file), trials_(trials), failure_(failure) {}
-
-    /// The directory of `found` stays.
-    Result<void> reduce(const Schedule& schedule, const TrialRun& found) {
-        original_ = found.directory;
-        latest_ = {.directory = found.directory, .reasons = found.report.reasons};
-        accept(schedule);
-        const Stopwatch watch;
-        failure_.shrink_complete = shrink_schedule(
-            schedule, file_.plan().scenario.steps,
-            {.fails = [this](const Schedule& candidate) { return try_candidate(candidate); },
-             .out_of_time = [&] { return stopped() || watch.elapsed() >= options_.shrink_time; },
-             .accepted = [this](const Schedule& smaller) { accept(smaller); }});
-        failure_.shrink_complete = failure_.shrink_complete && !stopped();
-        rerun();
-        if (2 * failure_.reruns.reproduced < failure_.reruns.count && accepted_.size() > 1)
-            step_back();
-        release(latest_.directory);
-        for (const Failing& one : std::exchange(accepted_, {}))
-            release(one.directory);
-        return status_;
-    }
-
-  private:
-    // A schedule, and a run of it that showed the violation.
-    struct Failing {
-        Schedule schedule{};
-        std::filesystem::path directory{};
-        std::vector<std::string> reasons{};
-    };
-
-    [[nodiscard]] bool stopped() const { return !status_ || options_.run.interrupted(); }
-
-    // Removes the files of a run, unless something still refers to them.
-    void release(const std::filesystem::path& directory) {
-        if (directory == original_ || directory == failure_.report) return;
-        if (std::ranges::count(accepted_, directory, &Failing::directory) == 0)
-            Trials::discard(directory);
-    }
-
-    void save(const Failing& failing) {
-        failure_.report = failing.directory;
-        failure_.reasons = failing.reasons;
-        failure_.faults.clear();
-        for (const JsonValue& fault : failing.schedule.faults)
-            failure_.faults.push_back(json_line(fault, JsonStyle::readable));
-        status_ =
-            write_file_atomic(failure_.scenario, file_.text(failing.schedule, failure_.scenario));
-    }
-
-    // Saves at once, so that an interrupt or a crash leaves the best schedule so far.
-    void accept(const Schedule& schedule) {
-        latest_.schedule = schedule;
-        save(accepted_.emplace_back(latest_));
-    }
-
-    // The last step of shrinking may have been luck, so the schedule before it is measured too.
-    void step_back() {
-        if (stopped()) return;
-        options_.run.progress("that is unreliable; trying the previous schedule");
-        Reruns other = failure_.reruns;
-        save(accepted_[accepted_.size() - 2]);
-        rerun();
-        if (failure_.reruns.reproduced <= other.reproduced) {
-            std::swap(failure_.reruns, other);
-            if (status_) save(accepted_.back());
-        }
-        failure_.alternative = other;
-    }
-
-    bool shows_violation(const Result<TrialRun>& run, const std::string& label) {
-        if (!run) {
-            status_ = run.error();
-            return false;
-        }
-        const std::vector<std::string> kinds = violations_of(run->report);
-        const bool same = std::ranges::count(kinds, failure_.violation) > 0;
-        std::string outcome(to_string(run->report.verdict));
-        if (!kinds.empty()) outcome = same ? failure_.violation : "only " + kinds.front();
-        options_.run.progress(label + ": " + outcome);
-        if (!same) {
-            Trials::discard(run->directory);
-            return false;
-        }
-        release(latest_.directory);
-        latest_ = {.directory = run->directory, .reasons = run->report.reasons};
-        return true;
-    }
-
-    bool try_candidate(const Schedule& candidate) {
-        const std::size_t count = candidate.faults.size();
-        const std::string label = fmt::format(
-            "shrink run {}, {} fault{}{}", ++failure_.shrink_runs, count, count == 1 ? "" : "s",
-            count == failure_.faults.size() ? ", shorter" : "");
-        return shows_violation(trials_.run(candidate), label);
-    }
-
-    void rerun() {
-        Reruns& reruns = failure_.reruns = {.faults = failure_.faults.size()};
-        while (reruns.count < options_.reruns && !stopped()) {
-            const std::string label = fmt::format("rerun {}/{}", reruns.count + 1, options_.reruns);
-            const bool same = shows_violation(trials_.run_file(failure_.scenario), label);
-            if (stopped()) return;
-            ++reruns.count;
-            reruns.reproduced += same ? 1 : 0;
-        }
-    }
-
-    const SearchOptions& options_;
-    const ScenarioFile& file_;
-    Trials& trials_;
-    SearchFailure& failure_;
-    std::filesystem::path original_{};
-    Failing latest_{}; // the last run that showed the violation
-    std::vector<Failing> accepted_{};
-    Result<void> status_{};
-};
+// Runs share the host's files, so servers that keep their data elsewhere would disturb each other.
+std::uint32_t jobs_for(const SearchOptions& options, const ScenarioFile& file) {
+    if (options.jobs > 0) return options.jobs;
+    const bool own_data =
+        file.plan().cluster.command.empty() ||
+        json_line(file.root(), JsonStyle::compact).find("{data}") != std::string::npos;
+    cpu_set_t cores{};
+    if (!own_data || ::sched_getaffinity(0, sizeof cores, &cores) != 0) return 1;
+    return static_cast<std::uint32_t>(std::clamp(CPU_COUNT(&cores), 1, 8));
+}
 
 class Searcher {
   public:
     Searcher(const SearchOptions& options, const ScenarioFile& file, std::vector<KindWeight> kinds)
-        : options_(options), file_(file), kinds_(std::move(kinds)), trials_(options, file) {
+        : options_(options), file_(file), kinds_(std::move(kinds)),
+          guide_(file, kinds_, options.faults, options.feedback),
+          trials_(options, jobs_for(options, file)) {
         report_.name = file.plan().scenario.name;
+        report_.jobs = trials_.jobs();
         for (const KindWeight& one : kinds_)
             report_.kinds.push_back({.kind = one.kind});
     }
 
     Result<SearchReport> run() {
-        const std::uint64_t first = options_.seed.value_or(file_.schedule().seed) + options_.shard;
-        while (goes_on())
-            PROMTACT_TRY(run_seed(first + report_.runs.size() * options_.shards));
+        options_.run.progress(fmt::format(
+            "{}: searching with {} random faults in each run, {} at once", report_.name,
+            options_.faults, strings::counted(trials_.jobs(), "run")));
+        while (!report_.failure && !gave_up()) {
+            while (trials_.in_flight() < trials_.jobs() && may_start())
+                start_run();
+            if (trials_.in_flight() == 0) break;
+            PROMTACT_TRY_ASSIGN(TrialRun trial, trials_.next());
+            PROMTACT_TRY(finish_run(trial));
+        }
+        trials_.cancel();
         if (!report_.failure) conclude();
         report_.duration_ns = watch_.ns();
         return report_;
     }
 
   private:
+    struct Started {
+        Schedule schedule{};
+        Proposal proposal{};
+    };
+
     [[nodiscard]] std::uint64_t share() const {
         return sim::Shard{options_.shard, options_.shards}.share_of(options_.runs);
     }
@@ -186,48 +80,85 @@ class Searcher {
                broken_in_a_row_ >= std::min<std::size_t>(report_.runs.size(), 3);
     }
 
-    [[nodiscard]] bool goes_on() const {
-        if (report_.failure || gave_up() || options_.run.interrupted()) return false;
-        if (report_.runs.empty()) return true;
-        return timed() ? watch_.elapsed() < options_.time : report_.runs.size() < share();
+    [[nodiscard]] bool may_start() const {
+        if (options_.run.interrupted()) return false;
+        if (started_ == 0) return true;
+        return timed() ? watch_.elapsed() < options_.time : started_ < share();
     }
 
-    Result<void> run_seed(std::uint64_t seed) {
-        Schedule schedule{seed, file_.schedule().faults};
-        const std::size_t own = schedule.faults.size();
-        const std::vector<DrawnFault> drawn = draw_faults(file_, kinds_, options_.faults, seed);
-        for (const DrawnFault& one : drawn)
-            schedule.faults.push_back(one.fault);
-        PROMTACT_TRY_ASSIGN(TrialRun trial, trials_.run(schedule));
+    void start_run() {
+        const std::uint64_t first = options_.seed.value_or(file_.schedule().seed) + options_.shard;
+        Started run{.schedule = {first + started_++ * options_.shards, file_.schedule().faults}};
+        run.proposal = guide_.propose(run.schedule.seed);
+        for (const DrawnFault& one : run.proposal.faults)
+            run.schedule.faults.push_back(one.fault);
+        const std::uint64_t number = trials_.start(file_, run.schedule, true);
+        running_.emplace(number, std::move(run));
+    }
+
+    void count_faults(const Proposal& proposal, const Report& result, bool counts) {
+        const std::vector<bool> fired = fired_faults(result);
+        const std::size_t own = file_.schedule().faults.size();
+        for (std::size_t index = 0; index < proposal.faults.size(); ++index) {
+            KindCoverage& kind = report_.kinds[proposal.faults[index].kind];
+            ++kind.drawn;
+            if (counts && fired.at(own + index)) ++kind.fired;
+        }
+        if (!counts) return;
+        report_.operations += std::reduce(result.completed.begin(), result.completed.end());
+        for (const FaultReport& fault : result.faults) {
+            if (fault.disk != DiskAction::power || fault.fired == 0) continue;
+            ++report_.cuts;
+            if (fault.unflushed_bytes > 0 || !fault.changes.empty()) ++report_.harmful_cuts;
+        }
+    }
+
+    Result<void> finish_run(TrialRun& trial) {
+        const Started run = std::move(running_.extract(trial.number).mapped());
         Report& result = trial.report;
         const std::vector<std::string> violations = violations_of(result);
         if (options_.run.interrupted() && violations.empty()) {
             Trials::discard(trial.directory);
             return {};
         }
-        excuse_drawn_faults(result, own, drawn.size());
+        excuse_drawn_faults(result, file_.schedule().faults.size(), run.proposal.faults.size());
         const bool counts = result.verdict == Verdict::pass || !violations.empty();
-        for (std::size_t index = 0; index < drawn.size(); ++index) {
-            KindCoverage& kind = report_.kinds[drawn[index].kind];
-            ++kind.drawn;
-            if (counts && result.faults.at(own + index).fired > 0) ++kind.fired;
-        }
-        if (counts)
-            report_.operations += std::reduce(result.completed.begin(), result.completed.end());
+        count_faults(run.proposal, result, counts);
         broken_in_a_row_ = !counts && result.verdict >= Verdict::stuck ? broken_in_a_row_ + 1 : 0;
-        record(seed, trial, !violations.empty());
-        return violations.empty() ? Result<void>{} : reduce(schedule, trial, violations.front());
+        const bool instructive = counts || result.verdict == Verdict::vacuous;
+        const std::uint64_t found =
+            instructive ? guide_.learn(trial.number, run.proposal, result) : 0;
+        record(run, trial, found, !violations.empty());
+        return violations.empty() ? Result<void>{}
+                                  : reduce(run.schedule, trial, violations.front());
+    }
+
+    // One text for each of the first `count` faults.
+    static std::vector<std::string> describe_faults(const Report& result, std::size_t count) {
+        const std::vector<bool> fired = fired_faults(result);
+        std::vector<std::string> texts;
+        for (std::size_t index = 0; index < std::min(count, fired.size()); ++index) {
+            std::string& text = texts.emplace_back(result.faults[index].name());
+            const auto again =
+                std::ranges::count(result.faults, std::optional(index), &FaultReport::repeats);
+            if (again > 0) text += fmt::format(" ({} times)", again + 1);
+            if (!fired[index]) text += " (never fired)";
+        }
+        return texts;
     }
 
     // The files of the first run with each verdict but `pass` are kept.
-    void record(std::uint64_t seed, const TrialRun& trial, bool failure) {
+    void record(const Started& started, const TrialRun& trial, std::uint64_t found, bool failure) {
         const Report& result = trial.report;
-        SearchRun run{.seed = seed, .verdict = result.verdict};
+        SearchRun run{
+            .seed = started.schedule.seed,
+            .verdict = result.verdict,
+            .faults = describe_faults(result, started.schedule.faults.size()),
+            .number = trial.number,
+            .end_ns = watch_.ns(),
+            .new_behaviours = found,
+            .origin = started.proposal.origin};
         if (!result.reasons.empty()) run.reason = result.reasons.front();
-        for (const FaultReport& fault : result.faults) {
-            if (run.faults.size() < file_.schedule().faults.size() + options_.faults)
-                run.faults.push_back(fault.name() + (fault.fired == 0 ? " (never fired)" : ""));
-        }
         const bool first = std::ranges::count(report_.runs, run.verdict, &SearchRun::verdict) == 0;
         if (failure || (first && run.verdict != Verdict::pass)) {
             run.kept = trial.directory;
@@ -235,9 +166,10 @@ class Searcher {
             Trials::discard(trial.directory);
         }
         options_.run.progress(fmt::format(
-            "run {}{}, seed {}: {}{}{}", report_.runs.size() + 1,
-            timed() ? "" : fmt::format("/{}", share()), format_seed(seed), to_string(run.verdict),
-            run.faults.empty() ? "" : "; ", strings::joined(run.faults, "; ")));
+            "run {}{}, seed {}: {}{}{}{}{}", run.number, timed() ? "" : fmt::format("/{}", share()),
+            format_seed(run.seed), to_string(run.verdict), run.faults.empty() ? "" : "; ",
+            strings::joined(run.faults, "; "), run.origin.empty() ? "" : "; from " + run.origin,
+            found == 0 ? "" : "; " + strings::counted(found, "new behaviour")));
         report_.runs.push_back(std::move(run));
     }
 
@@ -251,7 +183,8 @@ class Searcher {
             .original = Trials::scenario_of(trial.directory),
             .scenario = options_.save.empty() ? options_.run.out / "failure.json" : options_.save};
         options_.run.progress("found: " + violation);
-        PROMTACT_TRY(Reducer(options_, file_, trials_, *report_.failure).reduce(schedule, trial));
+        trials_.cancel();
+        PROMTACT_TRY(reduce_failure(options_, file_, trials_, schedule, trial, *report_.failure));
         report_.verdict = trial.report.verdict;
         report_.reasons = report_.failure->reasons;
         return {};
@@ -288,7 +221,10 @@ class Searcher {
     const SearchOptions& options_;
     const ScenarioFile& file_;
     std::vector<KindWeight> kinds_;
+    Guide guide_;
     Trials trials_;
+    std::uint64_t started_ = 0;
+    std::map<std::uint64_t, Started> running_{}; // by number
     SearchReport report_{};
     Stopwatch watch_{};
     std::size_t broken_in_a_row_ = 0;
@@ -310,9 +246,6 @@ Result<SearchReport> search(const SearchOptions& options) {
         PROMTACT_TRY_ASSIGN(kinds, choose_kinds(file, options.kinds));
     }
     PROMTACT_TRY_ASSIGN(const UniqueFd lock, claim_search_output(options));
-    options.run.progress(fmt::format(
-        "{}: searching with {} random faults in each run", file.plan().scenario.name,
-        options.faults));
     PROMTACT_TRY_ASSIGN(SearchReport report, Searcher(options, file, std::move(kinds)).run());
     PROMTACT_TRY(write_file_atomic(options.run.out / "search.json", to_json(report, options)));
     return report;

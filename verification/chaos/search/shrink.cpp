@@ -24,7 +24,10 @@ constexpr Trial narrowing{.failures = 3, .first_misses = 1, .misses = 1};
 class ScheduleShrinker {
   public:
     ScheduleShrinker(Schedule failing, std::uint64_t steps, const ShrinkHooks& hooks)
-        : best_(std::move(failing)), steps_(steps), hooks_(hooks) {}
+        : best_(std::move(failing)), steps_(steps), hooks_(hooks) {
+        for (const JsonValue& fault : best_.faults)
+            names_.emplace(text_at(fault, "name"));
+    }
 
     bool shrink() {
         try_single_faults();
@@ -39,9 +42,14 @@ class ScheduleShrinker {
         const JsonValue* start = fault.find("start");
         return start != nullptr ? start->integer : 0;
     }
-    // A restart is an instant, whatever its window.
+    // A fault goes with the one whose end it waits for. The end of an action stays.
+    [[nodiscard]] Schedule with(std::vector<JsonValue> faults) const {
+        settle_references(faults, [this](std::string_view name) { return !names_.contains(name); });
+        return {best_.seed, std::move(faults)};
+    }
+    // A restart is an instant, and a fault with "for" is short, whatever its window.
     [[nodiscard]] std::uint64_t length_of(const JsonValue& fault) const {
-        if (fault.find("type")->text == "restart") return 0;
+        if (fault.find("type")->text == "restart" || fault.find("for") != nullptr) return 0;
         const JsonValue* end = fault.find("end");
         return std::min(end != nullptr ? end->integer : steps_, steps_) - start_of(fault);
     }
@@ -67,8 +75,11 @@ class ScheduleShrinker {
             return length_of(a) > length_of(b);
         });
         faults.resize(std::min(faults.size(), guesses_max));
-        for (const JsonValue& fault : faults)
-            if (attempt({best_.seed, {fault}}, guess)) return;
+        for (const JsonValue& fault : faults) {
+            const Schedule alone = with({fault});
+            if (!alone.faults.empty() && text_at(fault, "type") != "quiet" && attempt(alone, guess))
+                return;
+        }
     }
 
     // Delta debugging: halves, then quarters, and so on. A rejected candidate is not run again.
@@ -77,13 +88,12 @@ class ScheduleShrinker {
         for (std::size_t size = std::max<std::size_t>(best_.faults.size() / 2, 1); size > 0;) {
             bool smaller = false;
             for (std::size_t at = 0; at < best_.faults.size();) {
-                Schedule rest{.seed = best_.seed};
-                std::string text;
-                for (std::size_t index = 0; index < best_.faults.size(); ++index) {
-                    if (index >= at && index < at + size) continue;
-                    rest.faults.push_back(best_.faults[index]);
-                    text += json_line(rest.faults.back(), JsonStyle::compact);
-                }
+                std::vector<JsonValue> others;
+                for (std::size_t index = 0; index < best_.faults.size(); ++index)
+                    if (index < at || index >= at + size) others.push_back(best_.faults[index]);
+                const Schedule rest = with(std::move(others));
+                const std::string text = json_line(
+                    {.kind = JsonKind::array, .children = rest.faults}, JsonStyle::compact);
                 const bool removed = tried.insert(text).second && attempt(rest, removal);
                 smaller = smaller || removed;
                 at += removed ? 0 : size;
@@ -104,6 +114,7 @@ class ScheduleShrinker {
     Schedule best_;
     std::uint64_t steps_;
     const ShrinkHooks& hooks_;
+    std::set<std::string, std::less<>> names_{}; // of the faults at the start
     bool out_of_time_ = false;
 };
 

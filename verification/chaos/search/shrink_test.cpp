@@ -60,6 +60,26 @@ TEST(ChaosShrink, KeepsExactlyTheFaultsThatAreNeeded) {
     }
 }
 
+TEST(ChaosShrink, RemovesAFaultWithTheOneThatItWaitsFor) {
+    Schedule best = faults_up_to(4);
+    const auto wait = [&best](std::size_t index, const std::string& name) {
+        set_member(best.faults[index], "on", *read_json(R"({"of": ")" + name + "\"}", "test"));
+    };
+    set_member(best.faults[0], "name", json_text("drawn-1"));
+    set_member(best.faults[1], "name", json_text("drawn-2"));
+    wait(1, "drawn-1");
+    wait(2, "drawn-2");
+    wait(3, "an action");
+    shrink_schedule(
+        best, 100,
+        {.fails = [](const Schedule& one) { return has(one, 2) && has(one, 4); },
+         .out_of_time = [] { return false; },
+         .accepted = [&](const Schedule& one) { best = one; }});
+    ASSERT_EQ(best.faults.size(), 3U);
+    EXPECT_EQ(text_at(best.faults[0], "name"), "drawn-1");
+    EXPECT_EQ(text_at(best.faults[1], "name"), "");
+}
+
 TEST(ChaosShrink, FindsThatNoFaultIsNeeded) {
     EXPECT_TRUE(shrunk(4, [](const Schedule&) { return true; }).best.faults.empty());
 }

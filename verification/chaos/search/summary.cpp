@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
+#include <algorithm>
 #include <map>
 
 #include <fmt/core.h>
@@ -15,6 +16,27 @@ namespace promtact::chaos {
 namespace {
 
 using strings::counted;
+
+// How many behaviours had been seen at each quarter of the search.
+std::string behaviours_text(const SearchReport& report) {
+    constexpr std::uint64_t second = 1'000'000'000;
+    std::vector<std::string> points;
+    std::uint64_t total = 0;
+    std::uint64_t last_ns = 0;
+    for (std::size_t index = 0; index < report.runs.size(); ++index) {
+        const SearchRun& run = report.runs[index];
+        total += run.new_behaviours;
+        if (run.new_behaviours > 0) last_ns = run.end_ns;
+        if (4 * (index + 1) / report.runs.size() > 4 * index / report.runs.size())
+            points.push_back(fmt::format("{} after {} s", total, run.end_ns / second));
+    }
+    if (total == 0) return {};
+    const auto mutated = std::ranges::count_if(
+        report.runs, [](const SearchRun& run) { return !run.origin.empty(); });
+    return fmt::format(
+        "  behaviours: {}; the last new one after {} s; {} of the runs were mutations\n",
+        strings::joined(points), last_ns / second, mutated);
+}
 
 std::string covered_text(const SearchReport& report) {
     std::map<Verdict, std::uint64_t> verdicts;
@@ -38,7 +60,12 @@ std::string covered_text(const SearchReport& report) {
     if (report.kinds.empty()) text += "  no random faults were added; see --faults\n";
     if (!fired.empty()) text += "  fired/drawn: " + strings::joined(fired) + "\n";
     if (!missing.empty()) text += "  not covered: " + strings::joined(missing) + "\n";
-    return text;
+    if (report.cuts > 0) {
+        text += fmt::format(
+            "  power cuts: {}, of which {} met unsynced writes\n", report.cuts,
+            report.harmful_cuts);
+    }
+    return text + behaviours_text(report);
 }
 
 std::string failure_text(const SearchFailure& failure) {
@@ -60,6 +87,10 @@ std::string failure_text(const SearchFailure& failure) {
         text += fmt::format(
             "  another schedule, with {}: {}\n", counted(other->faults, "fault"), share(*other));
     }
+    if (const auto& real = failure.on_ext4) {
+        text += "on ext4: " + share(*real);
+        text += real->reproduced > 0 ? "\n" : "; so far only the POSIX model shows it\n";
+    }
     return text + fmt::format(
                       "rerun: promtact chaos -c {} --yes-really\nas drawn: {}\nreport: {}\n",
                       shell_word(failure.scenario.string()), failure.original.string(),
@@ -80,6 +111,13 @@ void write_failure(JsonWriter& json, const SearchFailure& failure) {
     json.field_bool("shrink_complete", failure.shrink_complete);
     json.field("reruns", failure.reruns.count);
     json.field("reproduced", failure.reruns.reproduced);
+    json.strings("causes", failure.causes);
+    if (const auto& real = failure.on_ext4) {
+        json.object("on_ext4");
+        json.field("reruns", real->count);
+        json.field("reproduced", real->reproduced);
+        json.end();
+    }
     if (const auto& other = failure.alternative) {
         json.object("alternative");
         json.field("faults", other->faults);
@@ -98,6 +136,9 @@ std::string to_text(const SearchReport& report) {
     text += fmt::format("verdict: {}\n", to_string(report.verdict));
     for (const std::string& reason : report.reasons)
         text += "  " + reason + "\n";
+    if (!report.failure) return text;
+    for (const std::string& cause : report.failure->causes)
+        text += "  " + cause + "\n";
     return text;
 }
 
@@ -112,6 +153,10 @@ std::string to_json(const SearchReport& report, const SearchOptions& options) {
     json.field("shards", options.shards);
     json.field("duration_ns", report.duration_ns);
     json.field("operations", report.operations);
+    json.field("jobs", report.jobs);
+    json.field_bool("feedback", options.feedback);
+    json.field("cuts", report.cuts);
+    json.field("cuts_with_unsynced_writes", report.harmful_cuts);
     json.array("kinds");
     for (const KindCoverage& kind : report.kinds) {
         json.object_item();
@@ -129,6 +174,10 @@ std::string to_json(const SearchReport& report, const SearchOptions& options) {
         if (!run.reason.empty()) json.field("reason", run.reason);
         json.strings("faults", run.faults);
         if (!run.kept.empty()) json.field("kept", run.kept.string());
+        json.field("number", run.number);
+        json.field("end_ns", run.end_ns);
+        json.field("new_behaviours", run.new_behaviours);
+        if (!run.origin.empty()) json.field("origin", run.origin);
         json.end();
     }
     json.end();

@@ -2,6 +2,7 @@
 // Copyright the Promtact authors
 #include <algorithm>
 #include <cerrno>
+#include <utility>
 
 #include <fcntl.h>
 
@@ -10,6 +11,7 @@
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/list_directory.hpp>
 #include <promtact/base/shell_word.hpp>
+#include <promtact/scenario/kernel.hpp>
 
 #include "trials_internal.hpp"
 
@@ -37,10 +39,11 @@ std::vector<std::string> violations_of(const Report& report) {
 void excuse_drawn_faults(Report& report, std::size_t own, std::size_t drawn) {
     if (drawn == 0 || report.verdict > Verdict::vacuous) return;
     bool fired = false;
-    for (std::size_t index = own; index < std::min(own + drawn, report.faults.size()); ++index) {
+    const std::vector<bool> each = fired_faults(report);
+    for (std::size_t index = own; index < std::min(own + drawn, each.size()); ++index) {
         const FaultReport& fault = report.faults[index];
-        fired = fired || fault.fired > 0;
-        if (fault.fired > 0) continue;
+        fired = fired || (each[index] && (drawn == 1 || !scenario::is_quiet(fault.fault)));
+        if (each[index]) continue;
         // Only one, since a fault of the file may have the same name.
         const auto reason =
             std::ranges::find(report.reasons, "fault \"" + fault.name() + "\" never fired");
@@ -78,8 +81,8 @@ Result<UniqueFd> claim_search_output(const SearchOptions& options) {
     return lock;
 }
 
-std::filesystem::path Trials::next_directory() const {
-    return options_.run.out / "runs" / std::to_string(count_ + 1);
+std::filesystem::path Trials::directory_of(std::uint64_t number) const {
+    return options_.run.out / "runs" / std::to_string(number);
 }
 
 std::filesystem::path Trials::scenario_of(std::filesystem::path directory) {
@@ -87,25 +90,63 @@ std::filesystem::path Trials::scenario_of(std::filesystem::path directory) {
     return directory;
 }
 
-Result<TrialRun> Trials::run(const Schedule& schedule) {
-    const std::filesystem::path scenario = scenario_of(next_directory());
-    PROMTACT_TRY(write_file_atomic(scenario, file_.text(schedule, scenario)));
-    return run_file(scenario);
+std::uint64_t Trials::start(const ScenarioFile& file, const Schedule& schedule, bool observe) {
+    const std::filesystem::path scenario = scenario_of(directory_of(count_ + 1));
+    if (written_) written_ = write_file_atomic(scenario, file.text(schedule, scenario));
+    return start_file(scenario, observe);
 }
 
-Result<TrialRun> Trials::run_file(const std::filesystem::path& scenario) {
+std::uint64_t Trials::start_file(const std::filesystem::path& scenario, bool observe) {
+    PROMTACT_ASSERT(in_flight() < jobs_);
+    const std::uint64_t number = ++count_;
     RunOptions options = options_.run;
-    options.out = next_directory();
+    options.out = directory_of(number);
     options.progress = [](const std::string&) {};
+    options.interrupted = [this] { return cancelled_ || options_.run.interrupted(); };
     options.command_line = "promtact chaos -c " + shell_word(scenario.string()) + " --yes-really";
-    const Result<Plan> plan = load_plan(scenario);
-    Result<Report> report = plan ? options_.runner(*plan, options) : Result<Report>(plan.error());
-    ++count_;
-    if (report) return TrialRun{*std::move(report), options.out};
-    if (count_ == 1) return report.error();
-    TrialRun broken{.directory = options.out};
-    broken.report.add(Verdict::error, describe(report.error()));
-    return broken;
+    options.observe = observe;
+    const auto run = [this, number, scenario, options] {
+        const Result<Plan> plan = load_plan(scenario);
+        Ended ended{number, plan ? options_.runner(*plan, options) : Result<Report>(plan.error())};
+        const std::lock_guard lock(mutex_);
+        ended_.push_back(std::move(ended));
+        run_ended_.notify_one();
+    };
+    threads_[number] = jobs_ > 1 ? std::thread(run) : std::thread();
+    if (jobs_ == 1) run();
+    return number;
+}
+
+Trials::Ended Trials::take() {
+    PROMTACT_ASSERT(in_flight() > 0);
+    std::unique_lock lock(mutex_);
+    run_ended_.wait(lock, [this] { return !ended_.empty(); });
+    Ended ended = std::move(ended_.front());
+    ended_.pop_front();
+    lock.unlock();
+    if (std::thread& thread = threads_.at(ended.number); thread.joinable()) thread.join();
+    threads_.erase(ended.number);
+    return ended;
+}
+
+Result<TrialRun> Trials::next() {
+    Ended ended = take();
+    PROMTACT_TRY(written_);
+    TrialRun run{.directory = directory_of(ended.number), .number = ended.number};
+    if (!std::exchange(any_ended_, true) && !ended.report) return ended.report.error();
+    if (ended.report) {
+        run.report = *std::move(ended.report);
+    } else {
+        run.report.add(Verdict::error, describe(ended.report.error()));
+    }
+    return run;
+}
+
+void Trials::cancel() {
+    cancelled_ = true;
+    while (in_flight() > 0)
+        discard(directory_of(take().number));
+    cancelled_ = false;
 }
 
 void Trials::discard(const std::filesystem::path& directory) {

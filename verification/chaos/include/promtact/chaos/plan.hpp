@@ -121,6 +121,43 @@ struct Cluster {
     [[nodiscard]] bool has_client() const { return command.empty() || !client_command.empty(); }
 };
 
+/// What can be seen of a cluster without instrumenting it.
+enum class EventKind : std::uint8_t {
+    log,
+    create,
+    write,
+    rename,
+    unlink,
+    sync,
+    ready,
+    leader,
+    end
+};
+/// As a scenario spells it.
+std::string_view to_string(EventKind kind) noexcept;
+
+/// The events on which a fault starts.
+struct Trigger {
+    EventKind kind = EventKind::log;
+    /// A part of a log line or a whole path below {data}, where `*` stands for any text; or the
+    /// name of the fault or action that ends. Empty: any.
+    std::string match{};
+    std::vector<NodeId> nodes{}; // ids and roles; empty: any
+    std::uint64_t skip = 0;      // events to ignore before each occurrence
+    std::uint64_t delay_ns = 0;
+};
+
+/// When a fault occurs within its window. By default it does so once, for all of the window.
+struct Timing {
+    std::string name{};
+    std::optional<Trigger> on{};
+    std::uint64_t length_ns = 0; // of an occurrence; 0: until the window ends
+    std::uint64_t every_ns = 0;  // between the starts of two occurrences, at least
+    std::uint64_t times = 1;     // at most
+
+    [[nodiscard]] bool fills_window() const { return !on && length_ns == 0 && times == 1; }
+};
+
 struct Plan {
     Scenario scenario{};
     Cluster cluster{};
@@ -131,6 +168,7 @@ struct Plan {
     std::optional<workload::Spec> workload{};           // unset: registers
     /// By id, of the faults that hit one process of a node: "main", or the name of a sidecar.
     std::map<std::uint32_t, std::string> processes{};
+    std::map<std::uint32_t, Timing> timings{}; // by id, of the scenario's faults
 };
 
 /// Everything that applies to one node, merged. Its `ready` is set.

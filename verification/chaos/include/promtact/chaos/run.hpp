@@ -48,6 +48,9 @@ struct FaultReport {
     std::string process{};             // the one that was hit; empty: all of a node's
     std::string not_reached{};         // why a clock fault does not count as fired
     std::vector<CutChange> changes{};  // of a power cut; for each node, those of names come first
+    /// Of a later occurrence: the index of the first in Report::faults.
+    std::optional<std::size_t> repeats{};
+    std::string trigger{}; // the event that started it, or that it waited for in vain
 
     [[nodiscard]] std::string name() const;     // "split 1,2 | 3,4,5"
     [[nodiscard]] std::string evidence() const; // "412 packets dropped"
@@ -123,6 +126,14 @@ struct WorkloadResult {
     std::string edn{}; // set with `checked`
 };
 
+/// A log line or a file operation, without the parts that differ from one time to the next.
+struct SeenEvent {
+    EventKind kind = EventKind::log;
+    std::uint32_t node = 0;
+    std::uint64_t time_ns = 0;
+    std::string shape{}; // a Trigger::match for it
+};
+
 struct Report {
     Verdict verdict = Verdict::pass;
     std::vector<std::string> reasons{}; // the one that decided the verdict comes first
@@ -149,6 +160,8 @@ struct Report {
     std::vector<std::string> causes{};
     std::vector<NodeExit> exits{};
     std::vector<ActionReport> actions{};
+    /// With RunOptions::observe: the first few events of each shape, until the faults healed.
+    std::vector<SeenEvent> events{};
 
     /// Records a reason not to pass.
     void add(Verdict found, std::string reason);
@@ -163,6 +176,7 @@ struct RunOptions {
     std::string command_line{}; // shown in reports
     std::function<void(const std::string&)> progress = [](const std::string&) {};
     std::function<bool()> interrupted = [] { return false; };
+    bool observe = false; // fill Report::events
 };
 
 /// Writes report.json, report.html and history.edn, whatever the verdict.
@@ -170,6 +184,9 @@ struct RunOptions {
 /// program with its `install` command), denied, unsupported, and refused or busy (the directory);
 /// afterwards, those of writing the reports
 Result<Report> run(const Plan& plan, const RunOptions& options);
+
+/// For each fault of the plan: whether any of its occurrences fired.
+std::vector<bool> fired_faults(const Report& report);
 
 /// The faults with their counters, the history's analysis and the verdict. It can contain text
 /// from clients, which the caller must escape for a terminal.

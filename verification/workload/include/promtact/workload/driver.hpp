@@ -93,6 +93,11 @@ class Driver {
     /// Says that acknowledged writes may be lost about now. So that no write hides that, each key
     /// is read before it is next overwritten, and before every overwrite in the next second.
     void expect_loss();
+    /// Clients send no updates until as many calls of resume_updates(). They go on reading.
+    void withhold_updates() noexcept { ++withholding_; }
+    void resume_updates() noexcept { --withholding_; }
+    /// The number of updates that were not sent for that reason.
+    [[nodiscard]] std::uint64_t withheld() const noexcept { return withheld_; }
     /// The node is out of service: it gets no more requests, and finish() does not wait for it.
     void give_up_on(std::uint32_t node);
     /// Undoes give_up_on(). Requires: finish() was not called
@@ -183,6 +188,8 @@ class Driver {
     std::atomic<std::uint64_t> completed_ = 0;
     std::atomic<std::uint64_t> read_back_ns_ = UINT64_MAX;
     std::atomic<bool> setup_claimed_ = false;
+    std::atomic<std::uint32_t> withholding_ = 0;
+    std::atomic<std::uint64_t> withheld_ = 0;
     std::deque<Worker> workers_{};
     std::vector<std::unique_ptr<Client>> observers_{};
     std::vector<std::thread> threads_{};

@@ -33,6 +33,10 @@ struct SearchOptions {
     /// `out` is the directory of the whole search, and `progress` gets one line for each run.
     RunOptions run{};
     std::function<Result<Report>(const Plan&, const RunOptions&)> runner = chaos::run;
+    bool feedback = true; // mutate the schedules that showed new behaviour
+    /// Runs at once; 0: one for each core, up to 8. Above 1, `runner` and `run.interrupted` are
+    /// called from several threads.
+    std::uint32_t jobs = 1;
 };
 
 /// One run with a drawn schedule.
@@ -42,6 +46,10 @@ struct SearchRun {
     std::string reason{};
     std::vector<std::string> faults{};
     std::filesystem::path kept{}; // its output directory; empty if that was removed
+    std::uint64_t number = 0;     // in the order of their starts, from 1
+    std::uint64_t end_ns = 0;     // since the search began
+    std::uint64_t new_behaviours = 0;
+    std::string origin{}; // the run that it was mutated from, and how; empty if it was drawn
 };
 
 /// What became of the drawn faults of one kind.
@@ -75,6 +83,9 @@ struct SearchFailure {
     /// If the smallest schedule was unreliable, the one before it is rerun too. This is the one of
     /// the two that was not saved.
     std::optional<Reruns> alternative{};
+    std::vector<std::string> causes{}; // of the run in `report`
+    /// Of a failure on `posix`. If one of these failed, `report` is the first that did.
+    std::optional<Reruns> on_ext4{};
 };
 
 /// The result of a search.
@@ -87,6 +98,9 @@ struct SearchReport {
     std::vector<SearchRun> runs{};
     std::vector<KindCoverage> kinds{};
     std::optional<SearchFailure> failure{};
+    std::uint32_t jobs = 1;
+    std::uint64_t cuts = 0;         // power cuts, in runs that passed or failed
+    std::uint64_t harmful_cuts = 0; // those that met unflushed writes or changed a file
 };
 
 /// Writes search.json to the output directory, whatever the verdict.

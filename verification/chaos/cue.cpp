@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <algorithm>
+
+#include <fmt/core.h>
+
+#include "cue_internal.hpp"
+#include "event_shapes_internal.hpp"
+
+namespace promtact::chaos {
+namespace {
+
+bool is_wanted(const Trigger& on, const Event& event) {
+    if (on.kind == EventKind::end) return event.subject == on.match;
+    if (on.kind == EventKind::log) return matches_pattern("*" + on.match + "*", event.subject);
+    return on.match.empty() || matches_pattern(on.match, event.subject);
+}
+
+} // namespace
+
+std::string describe(const Event& event) {
+    constexpr std::size_t shown_max = 200;
+    const std::string subject = event.subject.substr(0, shown_max);
+    switch (event.kind) {
+    case EventKind::log:
+        return fmt::format("node {} logged `{}`", event.node, subject);
+    case EventKind::create:
+        return fmt::format("node {} created `{}`", event.node, subject);
+    case EventKind::write:
+        return fmt::format("node {} wrote to `{}`", event.node, subject);
+    case EventKind::rename:
+        if (event.from.empty()) return fmt::format("node {} moved in `{}`", event.node, subject);
+        return fmt::format("node {} renamed `{}` to `{}`", event.node, event.from, subject);
+    case EventKind::unlink:
+        return fmt::format("node {} removed `{}`", event.node, subject);
+    case EventKind::sync:
+        return fmt::format("node {} began a sync", event.node);
+    case EventKind::ready:
+        return fmt::format("node {} became ready", event.node);
+    case EventKind::leader:
+        return fmt::format("node {} became the leader", event.node);
+    case EventKind::end:
+        break;
+    }
+    return fmt::format("\"{}\" ended", subject);
+}
+
+std::string describe(const Trigger& trigger) {
+    if (trigger.kind == EventKind::end) return fmt::format("the end of \"{}\"", trigger.match);
+    const std::string event = fmt::format("the event `{}`", to_string(trigger.kind));
+    return trigger.match.empty() ? event : fmt::format("{} with `{}`", event, trigger.match);
+}
+
+bool Cue::open(std::uint64_t now_ns) const {
+    return !active_ && occurrences_ < timing_->times && now_ns < end_ns_;
+}
+
+bool Cue::listens(EventKind kind, std::uint64_t now_ns) const {
+    return timing_->on && timing_->on->kind == kind && open(now_ns) && !event_ &&
+           now_ns >= next_ns_;
+}
+
+void Cue::see(const Event& event, std::uint64_t now_ns) {
+    if (!listens(event.kind, now_ns) || !is_wanted(*timing_->on, event)) return;
+    if (skipped_++ < timing_->on->skip) return;
+    event_ = event;
+    event_ns_ = now_ns;
+}
+
+std::optional<std::uint64_t> Cue::due_ns(std::uint64_t now_ns) const {
+    if (!open(now_ns) || (timing_->on && !event_)) return std::nullopt;
+    return event_ ? event_ns_ + timing_->on->delay_ns : next_ns_;
+}
+
+std::uint64_t Cue::begin(std::uint64_t now_ns) {
+    PROMTACT_ASSERT(due_ns(now_ns).value_or(UINT64_MAX) <= now_ns);
+    active_ = true;
+    ++occurrences_;
+    skipped_ = 0;
+    event_.reset();
+    // Small delays must not add up, but a late occurrence is not followed by an early one.
+    const bool punctual = !timing_->on && now_ns - next_ns_ < timing_->every_ns / 10;
+    next_ns_ = (punctual ? next_ns_ : now_ns) + timing_->every_ns;
+    return timing_->length_ns == 0 ? end_ns_ : std::min(now_ns + timing_->length_ns, end_ns_);
+}
+
+void Cue::end() {
+    PROMTACT_ASSERT(active_);
+    active_ = false;
+}
+
+} // namespace promtact::chaos

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// Decides when the occurrences of one fault begin. It reads no clock.
+#pragma once
+
+#include <promtact/chaos/plan.hpp>
+
+namespace promtact::chaos {
+
+/// Something that has happened in a run.
+struct Event {
+    EventKind kind = EventKind::log;
+    std::uint32_t node = 0; // 0 for the end of what acts on no node
+    std::string subject{};  // the line, the path or the name
+    std::string from{};     // the old path of a rename
+};
+
+/// "the rename of `a` to `b` on node 2".
+std::string describe(const Event& event);
+/// "a rename that matches `*.db`".
+std::string describe(const Trigger& trigger);
+
+class Cue {
+  public:
+    /// The window is half open. Lifetime: `timing` outlives this object.
+    Cue(const Timing& timing, std::uint64_t begin_ns, std::uint64_t end_ns)
+        : timing_(&timing), next_ns_(begin_ns), end_ns_(end_ns) {}
+
+    [[nodiscard]] const Timing& timing() const { return *timing_; }
+    /// Whether an event of this kind could start an occurrence now.
+    [[nodiscard]] bool listens(EventKind kind, std::uint64_t now_ns) const;
+    /// Requires: the event is on one of the trigger's nodes
+    void see(const Event& event, std::uint64_t now_ns);
+    /// When the next occurrence may begin. Empty if it lacks its event, or there will be none.
+    [[nodiscard]] std::optional<std::uint64_t> due_ns(std::uint64_t now_ns) const;
+    /// The event of the occurrence that is due, and when it was seen.
+    [[nodiscard]] const std::optional<Event>& event() const { return event_; }
+    [[nodiscard]] std::uint64_t event_ns() const { return event_ns_; }
+
+    /// Returns when the occurrence is to end. Requires: it is due
+    std::uint64_t begin(std::uint64_t now_ns);
+    void end();
+
+  private:
+    [[nodiscard]] bool open(std::uint64_t now_ns) const;
+
+    const Timing* timing_;
+    std::uint64_t next_ns_;
+    std::uint64_t end_ns_;
+    std::uint64_t occurrences_ = 0;
+    std::uint64_t skipped_ = 0;
+    bool active_ = false;
+    std::optional<Event> event_{};
+    std::uint64_t event_ns_ = 0;
+};
+
+} // namespace promtact::chaos

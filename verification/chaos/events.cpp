@@ -1,0 +1,155 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <algorithm>
+#include <array>
+
+#include <fcntl.h>
+#include <poll.h>
+#include <unistd.h>
+
+#include "event_shapes_internal.hpp"
+#include "events_internal.hpp"
+#include "output_internal.hpp"
+
+namespace promtact::chaos {
+
+Events::Events(const Plan& plan, const RunOptions& options, Nodes& nodes)
+    : plan_(plan), options_(options), nodes_(nodes) {
+    for (const auto& entry : plan.timings)
+        if (entry.second.on) wanted_.insert(entry.second.on->kind);
+}
+
+Result<void> Events::start() {
+    started_ = true;
+    const bool through_inotify = !wanted_.empty() && *wanted_.begin() < EventKind::sync;
+    if (!options_.observe && !through_inotify) return {};
+    PROMTACT_TRY_ASSIGN(files_, FileWatch::open(wanted(EventKind::write)));
+    if (!options_.observe && !wanted(EventKind::log)) return {};
+    const std::filesystem::path directory = options_.out / "logs";
+    if (wanted(EventKind::log)) PROMTACT_TRY(files_->wake_on_writes(directory));
+    for (std::uint32_t id = 1; id <= plan_.scenario.nodes; ++id) {
+        logs_.push_back({id, node_log(options_.out, id)});
+        for (const auto& sidecar : settings_of(plan_.cluster, id).sidecars) {
+            const std::string name = "node-" + std::to_string(id) + "-" + sidecar.first + ".log";
+            logs_.push_back({id, directory / name});
+        }
+    }
+    for (Log& log : logs_) {
+        log.fd = UniqueFd(::open(log.file.c_str(), O_RDONLY | O_CLOEXEC));
+        if (log.fd) ::lseek(log.fd.get(), 0, SEEK_END);
+    }
+    return {};
+}
+
+void Events::read_lines(Log& log, std::vector<Event>& events) {
+    constexpr std::size_t line_max = 16'384;
+    constexpr int reads_max = 16; // a busy node must not hold up the faults
+    if (!log.fd)
+        log.fd = UniqueFd(::open(log.file.c_str(), O_RDONLY | O_CLOEXEC)); // it started late
+    std::array<char, 16'384> buffer; // NOLINT(cppcoreguidelines-pro-type-member-init)
+    for (int reads = 0; log.fd && reads < reads_max; ++reads) {
+        const ssize_t size = ::read(log.fd.get(), buffer.data(), buffer.size());
+        if (size <= 0) return;
+        for (std::string_view text(buffer.data(), static_cast<std::size_t>(size));;) {
+            const std::size_t end = text.find('\n');
+            log.partial += text.substr(0, std::min(end, line_max - log.partial.size()));
+            if (end == std::string_view::npos) break;
+            events.push_back({EventKind::log, log.node, std::exchange(log.partial, {})});
+            text.remove_prefix(end + 1);
+        }
+    }
+}
+
+Result<void> Events::note_states(std::uint32_t leader, std::vector<Event>& events) {
+    if (leader != 0 && std::exchange(leader_, leader) != leader)
+        events.push_back({EventKind::leader, leader});
+    for (const std::uint32_t id : holding_)
+        events.push_back({EventKind::sync, id});
+    if (!wanted(EventKind::ready)) return {};
+    PROMTACT_TRY(nodes_.poll_readiness());
+    for (std::uint32_t id = 1; id <= plan_.scenario.nodes; ++id) {
+        if (!nodes_.ready(id)) {
+            unready_.insert(id);
+        } else if (unready_.erase(id) > 0) {
+            events.push_back({EventKind::ready, id});
+        }
+    }
+    return {};
+}
+
+void Events::remember(const Event& event, std::uint64_t now_ns) {
+    constexpr std::size_t shapes_max = 2000;
+    constexpr std::uint32_t each_max = 16;
+    if (event.kind == EventKind::write) return;
+    std::pair key(
+        event.kind,
+        event.kind == EventKind::log ? log_shape(event.subject) : path_shape(event.subject));
+    if (key.second.empty() || (seen_counts_.size() == shapes_max && !seen_counts_.contains(key)))
+        return;
+    std::uint32_t& count = seen_counts_[key];
+    if (count == each_max) return;
+    ++count;
+    seen_.push_back({event.kind, event.node, now_ns, std::move(key.second)});
+}
+
+Result<std::vector<Event>> Events::collect(std::uint64_t now_ns, std::uint32_t leader) {
+    std::vector<Event> events;
+    if (!started_) {
+        leader_ = leader;
+        PROMTACT_TRY(start());
+    }
+    if (files_) files_->read(events);
+    for (Log& log : logs_)
+        read_lines(log, events);
+    if (options_.observe) {
+        for (const Event& event : events)
+            remember(event, now_ns);
+    }
+    PROMTACT_TRY(note_states(leader, events));
+    return events;
+}
+
+// A sync is held only during this call, or after it has ended it. Anything else that this thread
+// does with the disk could wait for a held sync forever.
+void Events::wait(std::uint64_t ns, bool alert, const std::vector<std::uint32_t>& syncing) {
+    constexpr std::uint64_t sync_poll_ns = 500'000;
+    PROMTACT_ASSERT(ns < 1'000'000'000);
+    pollfd changes{alert && files_ ? files_->fd() : -1, POLLIN, 0};
+    const auto holds = [this](std::uint32_t id) { return nodes_.disk(id)->holds_sync(); };
+    for (const std::uint32_t id : syncing)
+        nodes_.disk(id)->hold_next_sync();
+    while (ns > 0 && std::ranges::none_of(syncing, holds)) {
+        const std::uint64_t slice = syncing.empty() ? ns : std::min(ns, sync_poll_ns);
+        const timespec timeout{0, static_cast<long>(slice)};
+        if (::ppoll(&changes, 1, &timeout, nullptr) != 0) break;
+        ns -= slice;
+    }
+    for (const std::uint32_t id : syncing) {
+        if (holds(id)) {
+            holding_.insert(id);
+        } else {
+            nodes_.disk(id)->release_sync();
+        }
+    }
+}
+
+void Events::release_sync(std::uint32_t node) {
+    if (holding_.erase(node) > 0) nodes_.disk(node)->release_sync();
+}
+
+void Events::remounted(std::uint32_t node) {
+    if (files_) files_->forget(node);
+}
+
+Result<void> Events::follow_files() {
+    PROMTACT_ASSERT(holding_.empty());
+    for (std::uint32_t id = 1; files_ && id <= plan_.scenario.nodes; ++id) {
+        const NodeDisk* disk = nodes_.disk(id);
+        if (disk != nullptr && disk->may_block()) continue;
+        PROMTACT_TRY(files_->follow(
+            id, disk != nullptr ? disk->data() : options_.out / "data" / std::to_string(id)));
+    }
+    return {};
+}
+
+} // namespace promtact::chaos

@@ -1,0 +1,222 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <fmt/core.h>
+
+#include "episodes_internal.hpp"
+
+namespace promtact::chaos {
+namespace {
+
+enum class Style : std::uint8_t { window, lag, repeated, follow_up };
+
+// By Style. A cut takes an instant to do its harm, and another fault takes time.
+std::vector<std::uint64_t> style_weights(std::string_view kind) {
+    if (kind == "power") return {1, 1, 4, 2};
+    if (kind == "restart") return {2, 0, 1, 1};
+    if (kind == "crash" || kind == "pause" || kind == "isolate") return {4, 2, 1, 1};
+    return {1, 0, 0, 0};
+}
+
+bool hits_a_node(std::string_view kind) {
+    return style_weights(kind).back() > 0;
+}
+
+bool restarts_nodes(const JsonValue& fault) {
+    const std::string& type = fault.find("type")->text;
+    return type == "crash" || type == "power" || type == "restart";
+}
+
+JsonValue on_event(EventKind kind) {
+    JsonValue on{.kind = JsonKind::object};
+    set_member(on, "event", json_text(std::string(to_string(kind))));
+    return on;
+}
+
+} // namespace
+
+std::optional<std::size_t> Episodes::index_of(std::string_view kind) const {
+    const auto found = std::ranges::find(kinds_, kind, &KindWeight::kind);
+    if (found == kinds_.end()) return std::nullopt;
+    return static_cast<std::size_t>(found - kinds_.begin());
+}
+
+// Ranges are for runs of 10 s or more, and shrink with a shorter one.
+JsonValue Episodes::duration(std::uint64_t low_ms, std::uint64_t high_ms) {
+    const Scenario& scenario = file_.plan().scenario;
+    const std::uint64_t run_ms =
+        std::min<std::uint64_t>(scenario.steps * scenario.tick_ns / 1'000'000, 10'000);
+    const std::uint64_t ms = dice_.scale(low_ms, high_ms) * run_ms / 10'000;
+    return json_text(fmt::format("{}ms", std::max<std::uint64_t>(ms, 1)));
+}
+
+// Names the fault if it has no name yet.
+JsonValue Episodes::end_of(std::size_t index) {
+    JsonValue& fault = faults_[index].fault;
+    for (std::uint64_t number = 1; fault.find("name") == nullptr; ++number) {
+        const std::string name = fmt::format("{}{}", drawn_prefix, number);
+        const auto has_it = [&name](const JsonValue& one) { return text_at(one, "name") == name; };
+        if (std::ranges::none_of(faults_, has_it, &DrawnFault::fault) &&
+            std::ranges::none_of(file_.schedule().faults, has_it)) {
+            set_member(fault, "name", json_text(name));
+        }
+    }
+    JsonValue on = on_event(EventKind::end);
+    set_member(on, "of", *fault.find("name"));
+    return on;
+}
+
+// The harmful moment may be the event itself, or the step that follows it.
+void Episodes::set_delay(JsonValue& on, std::uint64_t high_ms) {
+    remove_member(on, "delay");
+    if (!dice_.one_in(4)) set_member(on, "delay", duration(high_ms / 100, high_ms));
+}
+
+// Short, so that the cluster spends its time recovering and not switched off.
+void Episodes::set_length(JsonValue& fault) {
+    const std::string_view type = text_at(fault, "type");
+    if (type == "restart") return;
+    set_member(fault, "for", restarts_nodes(fault) ? duration(50, 500) : duration(200, 2000));
+}
+
+// One node falls far behind, early enough for the rest of the run to show how it catches up.
+void Episodes::lag(JsonValue& fault) {
+    const Plan& plan = file_.plan();
+    const std::uint64_t steps = plan.scenario.steps;
+    const std::uint64_t start = steps * (3 + dice_.below(22)) / 100;
+    const std::uint64_t length = std::max<std::uint64_t>(steps * (20 + dice_.below(30)) / 100, 1);
+    set_member(fault, "start", json_number(start));
+    set_member(fault, "end", json_number(start + length));
+    if (fault.find("process") != nullptr) return;
+    const bool role = plan.cluster.status && plan.scenario.nodes > 1;
+    set_member(
+        fault, "nodes",
+        role ? json_text(dice_.one_in(2) ? "leader" : "follower")
+             : json_number(1 + dice_.below(plan.scenario.nodes)));
+}
+
+void Episodes::repeat(JsonValue& fault) {
+    const std::uint64_t steps = file_.plan().scenario.steps;
+    const std::uint64_t start = steps * (5 + dice_.below(30)) / 100;
+    set_member(fault, "start", json_number(start));
+    set_member(fault, "end", json_number(std::max(steps * 4 / 5, start + 1)));
+    const bool short_lived = restarts_nodes(fault);
+    if (text_at(fault, "type") != "restart")
+        set_member(fault, "for", short_lived ? duration(50, 300) : duration(200, 1200));
+    JsonValue every = short_lived ? duration(1000, 2500) : duration(2000, 3500);
+    // In a very short run both are rounded to 1 ms.
+    if (every.text == text_at(fault, "for")) every.text = "2ms";
+    set_member(fault, "every", std::move(every));
+    set_member(fault, "times", json_number(20));
+}
+
+// A cut at a random time mostly finds an idle disk.
+void Episodes::aim_at_writes(JsonValue& fault) {
+    JsonValue on = on_event(dice_.one_in(3) ? EventKind::write : EventKind::sync);
+    if (const std::uint64_t skip = dice_.below(4); skip > 0)
+        set_member(on, "skip", json_number(skip));
+    set_member(fault, "on", std::move(on));
+}
+
+// The node that is recovering, or the leader that it recovers from.
+void Episodes::follow(JsonValue& fault, std::size_t previous) {
+    const bool ready = restarts_nodes(faults_[previous].fault) && dice_.one_in(2);
+    JsonValue on = ready ? on_event(EventKind::ready) : end_of(previous);
+    set_delay(on, 2000);
+    remove_member(fault, "start");
+    remove_member(fault, "end");
+    const bool leader = file_.plan().cluster.status && dice_.one_in(4);
+    set_member(fault, "nodes", json_text(leader ? "leader" : "source"));
+    if (leader && ready) set_member(on, "nodes", json_text("all"));
+    set_member(fault, "on", std::move(on));
+    set_length(fault);
+    set_member(fault, "times", json_number(2));
+}
+
+// Later writes repair or hide damage: they sync what a node forgot to, and overwrite what it lost.
+void Episodes::add_quiet(JsonValue on) {
+    const std::optional<std::size_t> kind = index_of("quiet");
+    if (!kind) return;
+    JsonValue quiet{.kind = JsonKind::object};
+    remove_member(on, "delay");
+    set_member(quiet, "type", json_text("quiet"));
+    set_member(quiet, "on", std::move(on));
+    set_member(quiet, "for", duration(2000, 4500));
+    faults_.push_back({*kind, std::move(quiet)});
+}
+
+void Episodes::add(DrawnFault drawn) {
+    JsonValue& fault = drawn.fault;
+    const std::string& kind = kinds_[drawn.kind].kind;
+    std::vector<std::size_t> earlier;
+    for (std::size_t index = 0; index < faults_.size(); ++index) {
+        if (hits_a_node(kinds_[faults_[index].kind].kind)) earlier.push_back(index);
+    }
+    std::vector<std::uint64_t> weights = style_weights(kind);
+    if (earlier.empty()) weights.back() = 0;
+    const auto style = static_cast<Style>(dice_.pick(weights));
+    std::optional<std::size_t> recovering;
+    if (style == Style::lag) lag(fault);
+    if (style == Style::repeated) repeat(fault);
+    if (style == Style::follow_up) follow(fault, recovering.emplace(earlier.back()));
+    if (kind == "power" && style == Style::window) {
+        set_member(
+            fault, "end",
+            json_number(std::max(file_.plan().scenario.steps * 4 / 5, fault.find("end")->integer)));
+        set_length(fault);
+    }
+    if (kind == "power" && (style == Style::window || style == Style::repeated))
+        aim_at_writes(fault);
+    const bool quiet = hits_a_node(kind) && index_of("quiet") && dice_.one_in(recovering ? 2 : 6);
+    faults_.push_back(std::move(drawn));
+    if (quiet) add_quiet(end_of(recovering.value_or(faults_.size() - 1)));
+}
+
+bool Episodes::aim(const SeenEvent& event, std::optional<std::size_t> cause) {
+    const bool on_file = event.kind != EventKind::log;
+    std::vector<std::uint64_t> weights;
+    for (const KindWeight& one : kinds_) {
+        // Only a cut can undo a file operation, and only a kill can stop the ones after it.
+        const std::uint64_t fit = one.kind == "power" ? 16 : one.kind == "crash" ? 2 : 0;
+        weights.push_back(hits_a_node(one.kind) ? one.weight * (on_file ? 1 + 4 * fit : 1) : 0);
+    }
+    if (std::ranges::count(weights, 0U) == std::ssize(weights)) return false;
+    const std::size_t kind = dice_.pick(weights);
+    JsonValue on = on_event(event.kind);
+    set_member(on, "match", json_text(event.shape));
+    set_delay(on, 500);
+    JsonValue fault{.kind = JsonKind::object};
+    set_member(fault, "type", json_text(kinds_[kind].kind));
+    set_member(fault, "nodes", json_text("source"));
+    set_member(fault, "on", on);
+    // Of a frequent event, it must not always meet the first.
+    const std::uint64_t step = event.time_ns / file_.plan().scenario.tick_ns;
+    const std::uint64_t start =
+        dice_.below(std::min(step, file_.plan().scenario.steps) * 3 / 4 + 1);
+    set_member(fault, "start", json_number(start));
+    set_length(fault);
+    set_member(fault, "times", json_number(1 + dice_.below(3)));
+    faults_.push_back({kind, std::move(fault)});
+    if (!index_of("quiet") || dice_.one_in(on_file ? 4 : 2)) return true;
+    if (cause && !dice_.one_in(3)) {
+        add_quiet(end_of(*cause));
+    } else {
+        add_quiet(std::move(on));
+        set_member(faults_.back().fault, "start", json_number(start));
+    }
+    return true;
+}
+
+void Episodes::retime(std::size_t index) {
+    JsonValue& fault = faults_[index].fault;
+    JsonValue on = *fault.find("on");
+    set_delay(on, on.find("match") != nullptr ? 500 : 2000);
+    set_member(fault, "on", on);
+    if (fault.find("every") == nullptr) set_length(fault);
+    const auto is_quiet = [](const DrawnFault& one) {
+        return text_at(one.fault, "type") == "quiet";
+    };
+    if (text_at(on, "event") != "sync" && std::ranges::none_of(faults_, is_quiet))
+        add_quiet(std::move(on));
+}
+
+} // namespace promtact::chaos

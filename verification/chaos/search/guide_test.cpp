@@ -1,0 +1,164 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// Feedback and concurrency, on a model of a server whose bug needs two faults and one instant.
+// command_test.py searches real processes.
+#include <atomic>
+
+#include <gmock/gmock.h>
+
+#include <promtact/base/atomic_file.hpp>
+#include <promtact/chaos_search/search.hpp>
+#include <promtact/scenario/kernel.hpp>
+
+#include "eventually.hpp"
+#include "guide_internal.hpp"
+#include "temporary_directory.hpp"
+
+namespace promtact::chaos {
+namespace guide_test {
+
+using testing::HasSubstr;
+
+// A node that was down for long installs a snapshot. With `broken`, a cut at that rename fails.
+Report model_run(const Plan& plan, bool broken) {
+    Report report;
+    report.history.operations.resize(1);
+    for (int line = 0; line < 26; ++line) {
+        report.events.push_back(
+            {EventKind::log, 1, 1, std::string(1, static_cast<char>('a' + line))});
+    }
+    report.events.push_back({EventKind::create, 1, 2, "log-*"});
+    bool installed = false;
+    bool hit = false;
+    for (const auto& [id, fault] : plan.faults) {
+        const Timing& timing = plan.timings.at(id);
+        const std::uint64_t end_ns =
+            std::min(fault.end.value(), plan.scenario.steps) * plan.scenario.tick_ns;
+        report.faults.push_back(
+            {fault, true, fault.start.value() * plan.scenario.tick_ns, end_ns, 1});
+        if (fault.kind == FaultKind::crash && timing.fills_window() &&
+            fault.start + 20 < fault.end) {
+            report.events.push_back({EventKind::rename, 2, end_ns + 1, "snap/db"});
+            installed = true;
+        }
+        hit = hit || (plan.disk_actions.contains(id) && timing.on && timing.on->match == "snap/db");
+    }
+    if (broken && installed && hit) {
+        report.add(Verdict::fail, "a write was lost");
+        report.lost_writes.resize(1);
+        report.causes = {"the cut undid a rename on " + plan.cluster.disk->file_system};
+    }
+    return report;
+}
+
+class ChaosFeedback : public testing::Test {
+  protected:
+    void write(const std::string& disk) const {
+        ASSERT_TRUE(write_file_atomic(
+            options.file, R"({"seed": "1", "nodes": 3, "tick": "100ms", "steps": 100,
+                "cluster": {"disk": {"fileSystem": ")" +
+                              disk + "\"}}}"));
+    }
+    void SetUp() override {
+        write("ext4");
+        options.runner = [](const Plan& plan, const RunOptions&) { return model_run(plan, true); };
+    }
+
+    test_support::TemporaryDirectory directory;
+    SearchOptions options{
+        .file = directory / "s.json", .faults = 3, .runs = 60, .run = {.out = directory / "out"}};
+};
+
+TEST_F(ChaosFeedback, FindsWhatDrawingCannotAndShrinksItToTheTwoFaults) {
+    for (std::uint64_t seed = 1000; seed <= 5000; seed += 1000) {
+        options.seed = seed;
+        const SearchReport report = *search(options);
+        ASSERT_TRUE(report.failure) << seed;
+        EXPECT_EQ(report.failure->faults.size(), 2U) << seed;
+        EXPECT_THAT(report.runs.back().origin, HasSubstr("aimed at rename `snap/db`"));
+        EXPECT_THAT(to_text(report), HasSubstr("a write was lost\n  the cut undid a rename"));
+    }
+    options.feedback = false;
+    const SearchReport blind = *search(options);
+    EXPECT_EQ(blind.verdict, Verdict::pass);
+    EXPECT_THAT(to_text(blind), HasSubstr("0 of the runs were mutations"));
+}
+
+TEST_F(ChaosFeedback, AFailureOfTheModelIsRerunOnARealFileSystem) {
+    write("posix");
+    EXPECT_THAT(
+        to_text(*search(options)),
+        AllOf(HasSubstr("on ext4: in 5 of 5"), HasSubstr("rename on ext4")));
+    options.runner = [](const Plan& plan, const RunOptions&) {
+        return model_run(plan, plan.cluster.disk->file_system == "posix");
+    };
+    EXPECT_THAT(to_text(*search(options)), HasSubstr("0 of 5 reruns; so far only the POSIX model"));
+}
+
+TEST_F(ChaosFeedback, EveryMutationIsAScenarioOfTheAllowedKindsAndSize) {
+    for (const char* list : {"", "restart,pause", "loss", "power,quiet"}) {
+        const ScenarioFile file = *ScenarioFile::load(options.file);
+        const std::vector<KindWeight> kinds = *choose_kinds(file, list);
+        Guide guide(file, kinds, 3, true);
+        int mutations = 0;
+        for (std::uint64_t seed = 0; seed < 150; ++seed) {
+            const Proposal proposal = guide.propose(seed);
+            Schedule schedule{.seed = seed};
+            for (const DrawnFault& one : proposal.faults) {
+                ASSERT_LT(one.kind, kinds.size());
+                schedule.faults.push_back(one.fault);
+            }
+            const std::string text = file.text(schedule, options.file);
+            const Result<Plan> plan = read_plan(text, options.file);
+            ASSERT_TRUE(plan) << plan.error().context << text;
+            const auto quiet = std::ranges::count_if(plan->scenario.faults, scenario::is_quiet);
+            EXPECT_LE(std::ssize(schedule.faults) - quiet, 5) << text;
+            EXPECT_FALSE(schedule.faults.empty());
+            Report report = model_run(*plan, false);
+            report.events.push_back(
+                {EventKind::unlink, 1, seed * 70'000'000, std::string(1 + seed / 3, 'x')});
+            for (std::size_t index = seed % 5; index < report.faults.size(); index += 3)
+                report.faults[index].fired = 0;
+            EXPECT_GE(guide.learn(seed + 1, proposal, report), seed % 3 == 0 ? 1U : 0U);
+            mutations += proposal.origin.empty() ? 0 : 1;
+        }
+        EXPECT_GT(mutations, 15) << list;
+    }
+}
+
+TEST_F(ChaosFeedback, RunsOverlapAndAFailureEndsTheOthers) {
+    std::atomic<int> running = 0;
+    options.jobs = 3;
+    options.shrink_time = {};
+    options.reruns = 0;
+    options.runner = [&](const Plan& plan, const RunOptions& run) {
+        ++running;
+        Report report = model_run(plan, false);
+        if (plan.scenario.seed == 2) {
+            EXPECT_TRUE(test_support::eventually([&] { return running == 3; }));
+            report.add(Verdict::fail, "node 1 exited");
+        } else {
+            EXPECT_TRUE(test_support::eventually(run.interrupted));
+            report.add(Verdict::invalid, "the run was interrupted");
+        }
+        return report;
+    };
+    const SearchReport report = *search(options);
+    EXPECT_EQ(report.verdict, Verdict::fail);
+    ASSERT_EQ(report.runs.size(), 1U);
+    EXPECT_EQ(report.runs[0].number, 2U);
+    EXPECT_FALSE(std::filesystem::exists(options.run.out / "runs/1.json"));
+}
+
+TEST_F(ChaosFeedback, ServersThatKeepTheirDataElsewhereRunOneAtATime) {
+    ASSERT_TRUE(
+        write_file_atomic(options.file, R"({"seed": "1", "nodes": 1, "tick": "1s", "steps": 9,
+        "cluster": {"command": ["db"], "client": {"command": ["client"]}}})"));
+    options.jobs = 0;
+    options.runs = 1;
+    EXPECT_EQ(search(options)->jobs, 1U);
+}
+
+} // namespace guide_test
+} // namespace promtact::chaos

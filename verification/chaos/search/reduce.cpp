@@ -1,0 +1,186 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <algorithm>
+#include <utility>
+
+#include <fmt/core.h>
+
+#include <promtact/base/atomic_file.hpp>
+#include <promtact/base/json_line.hpp>
+
+#include "reduce_internal.hpp"
+#include "shrink_internal.hpp"
+
+namespace promtact::chaos {
+namespace {
+
+class Reducer {
+  public:
+    Reducer(
+        const SearchOptions& options, const ScenarioFile& file, Trials& trials,
+        SearchFailure& failure)
+        : options_(options), file_(file), trials_(trials), failure_(failure) {}
+
+    /// The directory of `found` stays.
+    Result<void> reduce(const Schedule& schedule, const TrialRun& found) {
+        original_ = found.directory;
+        note(found);
+        accept(schedule);
+        const Stopwatch watch;
+        failure_.shrink_complete = shrink_schedule(
+            schedule, file_.plan().scenario.steps,
+            {.fails = [this](const Schedule& candidate) { return try_candidate(candidate); },
+             .out_of_time = [&] { return stopped() || watch.elapsed() >= options_.shrink_time; },
+             .accepted = [this](const Schedule& smaller) { accept(smaller); }});
+        failure_.shrink_complete = failure_.shrink_complete && !stopped();
+        trials_.cancel();
+        rerun();
+        if (2 * failure_.reruns.reproduced < failure_.reruns.count && accepted_.size() > 1)
+            step_back();
+        if (const auto& disk = file_.plan().cluster.disk; disk && disk->file_system == "posix")
+            confirm();
+        release(latest_.directory);
+        for (const Failing& one : std::exchange(accepted_, {}))
+            release(one.directory);
+        return status_;
+    }
+
+  private:
+    // A schedule, and a run of it that showed the violation.
+    struct Failing {
+        Schedule schedule{};
+        std::filesystem::path directory{};
+        std::vector<std::string> reasons{};
+        std::vector<std::string> causes{};
+    };
+
+    void note(const TrialRun& run) {
+        latest_ = {
+            .directory = run.directory, .reasons = run.report.reasons, .causes = run.report.causes};
+    }
+
+    [[nodiscard]] bool stopped() const { return !status_ || options_.run.interrupted(); }
+
+    // Removes the files of a run, unless something still refers to them.
+    void release(const std::filesystem::path& directory) {
+        if (directory == original_ || directory == failure_.report) return;
+        if (std::ranges::count(accepted_, directory, &Failing::directory) == 0)
+            Trials::discard(directory);
+    }
+
+    void save(const Failing& failing) {
+        failure_.report = failing.directory;
+        failure_.reasons = failing.reasons;
+        failure_.causes = failing.causes;
+        failure_.faults.clear();
+        for (const JsonValue& fault : failing.schedule.faults)
+            failure_.faults.push_back(json_line(fault, JsonStyle::readable));
+        status_ =
+            write_file_atomic(failure_.scenario, file_.text(failing.schedule, failure_.scenario));
+    }
+
+    // Saves at once, so that an interrupt or a crash leaves the best schedule so far.
+    void accept(const Schedule& schedule) {
+        latest_.schedule = schedule;
+        save(accepted_.emplace_back(latest_));
+    }
+
+    // The last step of shrinking may have been luck, so the schedule before it is measured too.
+    void step_back() {
+        if (stopped()) return;
+        options_.run.progress("that is unreliable; trying the previous schedule");
+        Reruns other = failure_.reruns;
+        save(accepted_[accepted_.size() - 2]);
+        rerun();
+        if (failure_.reruns.reproduced <= other.reproduced) {
+            std::swap(failure_.reruns, other);
+            if (status_) save(accepted_.back());
+        }
+        failure_.alternative = other;
+    }
+
+    bool shows_violation(const Result<TrialRun>& run, const std::string& label) {
+        if (!run) {
+            status_ = run.error();
+            return false;
+        }
+        const std::vector<std::string> kinds = violations_of(run->report);
+        const bool same = std::ranges::count(kinds, failure_.violation) > 0;
+        std::string outcome(to_string(run->report.verdict));
+        if (!kinds.empty()) outcome = same ? failure_.violation : "only " + kinds.front();
+        options_.run.progress(label + ": " + outcome);
+        if (!same) {
+            Trials::discard(run->directory);
+            return false;
+        }
+        release(latest_.directory);
+        note(*run);
+        return true;
+    }
+
+    bool try_candidate(const Schedule& candidate) {
+        const std::size_t count = candidate.faults.size();
+        const std::string label = fmt::format(
+            "shrink run {}, {} fault{}{}", ++failure_.shrink_runs, count, count == 1 ? "" : "s",
+            count == failure_.faults.size() ? ", shorter" : "");
+        // Most candidates need 2 runs or more, so the next ones start at once.
+        std::string text = file_.text(candidate, failure_.scenario);
+        if (text != candidate_) trials_.cancel();
+        candidate_ = std::move(text);
+        while (trials_.in_flight() < std::min<std::size_t>(trials_.jobs(), 3))
+            trials_.start(file_, candidate);
+        return shows_violation(trials_.next(), label);
+    }
+
+    // The model allows more than real file systems do.
+    void confirm() {
+        const Result<ScenarioFile> saved = ScenarioFile::load(failure_.scenario);
+        if (!saved) return;
+        const ScenarioFile real = saved->on_file_system("ext4");
+        Reruns& reruns = failure_.on_ext4.emplace(Reruns{.faults = failure_.faults.size()});
+        while (reruns.count < options_.reruns && !stopped()) {
+            trials_.start(real, real.schedule());
+            const std::string label =
+                fmt::format("on ext4 {}/{}", reruns.count + 1, options_.reruns);
+            const bool same = shows_violation(trials_.next(), label);
+            if (stopped()) return;
+            ++reruns.count;
+            if (!same || reruns.reproduced++ > 0) continue;
+            failure_.report = latest_.directory;
+            failure_.reasons = latest_.reasons;
+            failure_.causes = latest_.causes;
+        }
+    }
+
+    void rerun() {
+        Reruns& reruns = failure_.reruns = {.faults = failure_.faults.size()};
+        while (reruns.count < options_.reruns && !stopped()) {
+            const std::string label = fmt::format("rerun {}/{}", reruns.count + 1, options_.reruns);
+            trials_.start_file(failure_.scenario);
+            const bool same = shows_violation(trials_.next(), label);
+            if (stopped()) return;
+            ++reruns.count;
+            reruns.reproduced += same ? 1 : 0;
+        }
+    }
+
+    const SearchOptions& options_;
+    const ScenarioFile& file_;
+    Trials& trials_;
+    SearchFailure& failure_;
+    std::filesystem::path original_{};
+    std::string candidate_{}; // whose runs are in flight
+    Failing latest_{};        // the last run that showed the violation
+    std::vector<Failing> accepted_{};
+    Result<void> status_{};
+};
+
+} // namespace
+
+Result<void> reduce_failure(
+    const SearchOptions& options, const ScenarioFile& file, Trials& trials,
+    const Schedule& schedule, const TrialRun& found, SearchFailure& failure) {
+    return Reducer(options, file, trials, failure).reduce(schedule, found);
+}
+
+} // namespace promtact::chaos
