@@ -4,6 +4,7 @@ promtact_library(chaos UNIT verification/chaos
   SOURCES account.cpp node_programs.cpp settings.cpp wall_clock.cpp
           coverage.cpp lost_writes.cpp machine.cpp nemesis.cpp network.cpp node_disk.cpp nodes.cpp output.cpp
           pid_namespace.cpp plan.cpp process_tree.cpp program_client.cpp readiness.cpp relay.cpp report.cpp run.cpp
+          causes.cpp exits.cpp posix_disk.cpp
           sandbox.cpp workload_check.cpp workload_coverage.cpp workload_plan.cpp
           findings.cpp read_back.cpp
           cue.cpp event_shapes.cpp events.cpp file_watch.cpp timing_plan.cpp
@@ -11,16 +12,17 @@ promtact_library(chaos UNIT verification/chaos
           node_checks.cpp root.cpp root_archive.cpp root_cache.cpp root_image.cpp
   DEPENDS promtact::base promtact::history promtact::netns promtact::workload
   PRIVATE promtact::ebpf promtact::engine promtact::powercut promtact::raft_wire promtact::scenario
-          PkgConfig::ARCHIVE fmt::fmt)
+          promtact::posix PkgConfig::ARCHIVE fmt::fmt)
 promtact_test(chaos FILES cue_test.cpp lost_writes_test.cpp plan_test.cpp settings_test.cpp
+        causes_test.cpp exits_test.cpp
   DEPENDS promtact::chaos promtact::engine promtact::scenario promtact::workload)
-promtact_test(chaos KIND kernel SLOW "ChaosExample|AtEachStep|IsStuck"
+promtact_test(chaos KIND kernel SLOW "ChaosExample|AtEachStep|IsStuck|MemoryLimit"
   FILES servers_test.cpp client_links_test.cpp wall_clock_test.cpp
         command_test.cpp coverage_test.cpp disk_test.cpp isolation_test.cpp
-        network_test.cpp
+        network_test.cpp failures_test.cpp node_disk_test.cpp
         workload_test.cpp receiver_test.cpp
         findings_test.cpp fresh_keys_test.cpp triggers_test.cpp
-  DEPENDS promtact::chaos promtact::engine promtact::powercut promtact::scenario promtact::workload)
+  DEPENDS promtact::chaos promtact::engine promtact::posix promtact::powercut promtact::scenario promtact::workload)
 promtact_script_test(ChaosClients.KeepUnknownOutcomesUnknown LABELS unit script chaos
   COMMAND python3 -B verification/chaos/example_clients_test.py)
 promtact_script_test(ChaosRoots.Command KERNEL LABELS kernel chaos

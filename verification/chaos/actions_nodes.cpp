@@ -21,7 +21,7 @@ namespace promtact::chaos {
 // The caller also ends faults, so it must never wait for a disk that one holds.
 bool Nodes::data_at_hand(std::uint32_t id) const {
     const Node& node = nodes_[id - 1];
-    return node.services[0].crashes == 0 && !(node.disk && node.disk->impaired());
+    return node.services[0].crashes == 0 && !(node.disk && node.disk->may_block());
 }
 
 bool Nodes::order_stop(std::uint32_t id) {
@@ -69,7 +69,7 @@ bool Nodes::take_ordered_exit(Node& node, Service& service) {
         if (service.is(main_process)) orders.exit = exit;
     } else if (orders.starting && orders.on_trial && !disk_fault) {
         orders.failure = service.title + " " + exit + " before it was ready" +
-                         point_to_cause(log("node-" + service.label));
+                         explain_exit(log("node-" + service.label), service.log_from).message;
     } else {
         return false;
     }
@@ -226,6 +226,7 @@ Nodes::poll_command(const OperatorAction& action, const std::string& log_name) {
     process::Options options =
         program(action.command, environment, placeholders(id, View::clients), log_name);
     clients_->place(options);
+    if (node.disk && node.orders.command_needs_node) node.disk->watch(options);
     PROMTACT_TRY_ASSIGN(
         Sandbox started,
         action.on_node ? launch(id, node.services[0], action.command, log_name)

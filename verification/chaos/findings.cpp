@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
+#include <set>
 
 #include <fmt/core.h>
+#include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "findings_internal.hpp"
 
@@ -24,18 +27,31 @@ std::string lost_count(std::size_t count) {
     return fmt::format("{} write{} lost", count, count == 1 ? "" : "s");
 }
 
-// Writes that were acknowledged without a gap of 5 % of the run between them.
+// Operations that ended without a gap of 5 % of the run between them.
 struct Burst {
     std::uint64_t begin_ns = 0;
     std::uint64_t end_ns = 0;
     std::size_t count = 0;
 };
 
-std::vector<Burst> lost_bursts(const Report& report) {
+// Three operations in the life of a lost write.
+std::size_t acknowledgement(const LostWrite& lost) {
+    return lost.write;
+}
+
+std::size_t last_seen(const LostWrite& lost) {
+    return lost.last_seen.value_or(lost.write);
+}
+
+std::size_t first_missing(const LostWrite& lost) {
+    return lost.first_missing.value_or(lost.read);
+}
+
+std::vector<Burst> lost_bursts(const Report& report, std::size_t (*operation)(const LostWrite&)) {
     std::vector<std::uint64_t> times;
     times.reserve(report.lost_writes.size());
     for (const LostWrite& lost : report.lost_writes)
-        times.push_back(report.history.operations[lost.write].end_ns);
+        times.push_back(report.history.operations[operation(lost)].end_ns);
     std::ranges::sort(times);
     std::vector<Burst> bursts;
     for (const std::uint64_t time : times) {
@@ -51,32 +67,48 @@ std::string first_of(std::size_t count) {
     return count > rows_max ? fmt::format(" These are the first {}.", rows_max) : "";
 }
 
-// An element of a set or queue has no key.
-std::string describe_write(const history::Operation& write) {
-    if (!write.value) return "delete " + write.key;
-    return (write.key.empty() ? "element " : write.key + " = ") + *write.value;
+history::AlertRow moments(
+    const Report& report, std::string label, std::string_view what,
+    std::size_t (*operation)(const LostWrite&)) {
+    history::AlertRow row{.label = std::move(label)};
+    for (const Burst& burst : lost_bursts(report, operation)) {
+        std::set<std::string> nodes;
+        for (const LostWrite& lost : report.lost_writes) {
+            const history::Operation& one = report.history.operations[operation(lost)];
+            if (burst.begin_ns <= one.end_ns && one.end_ns <= burst.end_ns) nodes.insert(one.node);
+        }
+        const std::string name = fmt::format(
+            "{} {} on node{} {}", burst.count, what, nodes.size() == 1 ? "" : "s",
+            fmt::join(nodes, ","));
+        row.spans.push_back({name, burst.begin_ns, burst.end_ns});
+    }
+    return row;
 }
 
 void add_lost_writes(history::Run& page, const Report& report) {
     if (report.lost_writes.empty()) return;
     history::AlertRow row{.label = "lost"};
-    for (const Burst& burst : lost_bursts(report))
+    for (const Burst& burst : lost_bursts(report, acknowledgement))
         row.spans.push_back({lost_count(burst.count), burst.begin_ns, burst.end_ns});
     page.alerts.push_back(std::move(row));
+    page.alerts.push_back(moments(report, "last seen", "last seen", last_seen));
+    page.alerts.push_back(moments(report, "missing", "first missing", first_missing));
     history::NamedTable table{
         .name = fmt::format("Lost writes: {}", report.lost_writes.size()),
         .note = "Each was acknowledged, and a later read proves that it is gone." +
                 first_of(report.lost_writes.size()),
-        .rows = {{"write", "client", "through", "acknowledged", "missing on", "read at"}}};
+        .rows = {{"write", "client", "through", "acknowledged", "last seen", "first missing"}}};
     for (std::size_t i = 0; i < std::min(report.lost_writes.size(), rows_max); ++i) {
         const LostWrite& lost = report.lost_writes[i];
         const history::Operation& write = report.history.operations[lost.write];
-        const history::Operation& read = report.history.operations[lost.read];
+        const auto place = [&](std::size_t index) {
+            const history::Operation& read = report.history.operations[index];
+            return seconds(read.end_ns) + " on node " + read.node;
+        };
         table.rows.push_back(
             {describe_write(write), std::to_string(write.client), "node " + write.node,
-             seconds(write.end_ns),
-             "node " + read.node + (lost.on_some_nodes ? ", but not on all" : ""),
-             seconds(read.begin_ns)});
+             seconds(write.end_ns), lost.last_seen ? place(*lost.last_seen) : "by no read",
+             place(first_missing(lost)) + (lost.on_some_nodes ? ", but not on all" : "")});
     }
     page.findings.push_back(std::move(table));
 }
@@ -138,6 +170,12 @@ std::vector<LeaderOverlap> find_leader_overlaps(std::vector<workload::Tenure> te
     return overlaps;
 }
 
+// An element of a set or queue has no key.
+std::string describe_write(const history::Operation& write) {
+    if (!write.value) return "delete " + write.key;
+    return (write.key.empty() ? "element " : write.key + " = ") + *write.value;
+}
+
 std::map<std::uint32_t, std::string>
 changes_by_node(const FaultReport& cut, std::size_t listed_max) {
     std::map<std::uint32_t, std::string> lines;
@@ -152,6 +190,7 @@ changes_by_node(const FaultReport& cut, std::size_t listed_max) {
 }
 
 void add_findings(history::Run& page, const Report& report) {
+    page.notes = report.causes;
     findings::add_lost_writes(page, report);
     findings::add_cut_changes(page, report);
     findings::add_leader_overlaps(page, report);
@@ -171,10 +210,16 @@ std::string findings_text(const Report& report) {
             seconds(one.end_ns));
     }
     if (overlaps > lines_max) text += fmt::format("two leaders: {} more\n", overlaps - lines_max);
-    if (const auto bursts = findings::lost_bursts(report); !bursts.empty()) {
+    if (!report.lost_writes.empty()) {
+        const auto period = [&](std::size_t (*operation)(const LostWrite&)) {
+            const auto bursts = findings::lost_bursts(report, operation);
+            return "from " + seconds(bursts.front().begin_ns) + " to " +
+                   seconds(bursts.back().end_ns);
+        };
         text += fmt::format(
-            "lost writes: {}, acknowledged from {} to {}\n", report.lost_writes.size(),
-            seconds(bursts.front().begin_ns), seconds(bursts.back().end_ns));
+            "lost writes: {}, acknowledged {}\n  last seen {}, first missing {}\n",
+            report.lost_writes.size(), period(findings::acknowledgement),
+            period(findings::last_seen), period(findings::first_missing));
     }
     if (report.load_end_ns) {
         text += fmt::format(

@@ -14,6 +14,9 @@ namespace promtact::chaos {
 /// In order of time.
 std::vector<LeaderOverlap> find_leader_overlaps(std::vector<workload::Tenure> tenures);
 
+/// "k1 = 7", "delete k1" or "element 7".
+std::string describe_write(const history::Operation& write);
+
 /// The first `listed_max` changes of a power cut on each node, as one line.
 std::map<std::uint32_t, std::string>
 changes_by_node(const FaultReport& cut, std::size_t listed_max);

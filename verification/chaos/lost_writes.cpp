@@ -32,6 +32,7 @@ class KeyAudit {
             Value& value = values_[*one.value];
             value.in_effect_ns = std::min(value.in_effect_ns, end);
             if (one.function != history::Function::read) value.writer = index;
+            if (one.function == history::Function::read) value.readers.push_back(index);
         } else if (one.function == history::Function::erase) {
             deletes_.emplace_back(
                 one.begin_ns, std::max(end, deletes_.empty() ? 0 : deletes_.back().second));
@@ -59,13 +60,36 @@ class KeyAudit {
             if (const auto writer = one.value ? values_.at(*one.value).writer : std::nullopt)
                 present_.erase({all_[*writer].begin_ns, *writer});
         }
+        for (LostWrite& one : std::span(lost).subspan(known))
+            narrow(one);
     }
 
   private:
     struct Value {
         std::optional<std::size_t> writer{};
         std::uint64_t in_effect_ns = UINT64_MAX; // at the latest
+        std::vector<std::size_t> readers{};
     };
+
+    // Finds the two reads between which the update went missing.
+    void narrow(LostWrite& lost) const {
+        const history::Operation& write = all_[lost.write];
+        const history::Operation& proof = all_[lost.read];
+        const auto counts = [&](std::size_t read) {
+            return !lost.on_some_nodes || all_[read].node == proof.node;
+        };
+        if (write.value) {
+            for (const std::size_t read : values_.at(*write.value).readers)
+                if (counts(read) && all_[read].end_ns < proof.begin_ns) lost.last_seen = read;
+        }
+        const std::uint64_t from_ns =
+            std::max(write.end_ns, all_[lost.last_seen.value_or(lost.write)].end_ns);
+        auto read = std::ranges::partition_point(
+            reads_, [&](std::size_t one) { return all_[one].begin_ns <= from_ns; });
+        for (; read != reads_.end() && *read < lost.read; ++read)
+            if (counts(*read) && newer_from(all_[*read]) <= write.begin_ns) break;
+        lost.first_missing = read == reads_.end() ? lost.read : std::min(*read, lost.read);
+    }
 
     // The earliest start of an update that must follow whatever the read returned.
     [[nodiscard]] std::uint64_t newer_from(const history::Operation& read) const {

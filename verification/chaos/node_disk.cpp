@@ -19,6 +19,10 @@ namespace {
 
 constexpr std::uint64_t block_bytes = 4096;
 
+bool is_posix(const Plan& plan) {
+    return plan.cluster.disk && plan.cluster.disk->file_system == posix_file_system;
+}
+
 powercut::FileSystem file_system_of(const Plan& plan) {
     return *powercut::file_system_named(plan.cluster.disk->file_system);
 }
@@ -71,13 +75,20 @@ std::vector<std::string> shortened(std::vector<std::string> changes) {
 } // namespace
 
 Result<void> check_disk_support(const Plan& plan) {
+    if (is_posix(plan)) return posix::check_host();
     return plan.cluster.disk ? powercut::check_host(file_system_of(plan)) : Result<void>{};
 }
 
 Result<NodeDisk>
 NodeDisk::create(const Plan& plan, const std::filesystem::path& out, std::uint32_t node) {
+    NodeDisk disk(plan, out, node);
+    const std::filesystem::path where = out / "disks" / std::to_string(node);
+    if (is_posix(plan)) {
+        PROMTACT_TRY_ASSIGN(disk.posix_, PosixDisk::create(where, plan.cluster.disk->size.value));
+        return disk;
+    }
     const powercut::VolumeOptions options{
-        .mount_point = out / "disks" / std::to_string(node),
+        .mount_point = where,
         .file_system = file_system_of(plan),
         .size_bytes = plan.cluster.disk->size.value};
     PROMTACT_TRY_ASSIGN(powercut::Volume volume, powercut::Volume::create(options));
@@ -88,7 +99,7 @@ NodeDisk::create(const Plan& plan, const std::filesystem::path& out, std::uint32
     const UniqueFd data(::open(volume.data().c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
     if (::fchmod(data.get(), 0700) != 0 || ::syncfs(data.get()) != 0)
         return Error::from_errno(errno, "prepare " + volume.data().string());
-    NodeDisk disk(plan, out, node, std::move(volume));
+    disk.volume_.emplace(std::move(volume));
     // What a full disk still calls free can only be measured while no node writes to it.
     const auto leaves_space = [&plan](const auto& entry) {
         return entry.second == DiskAction::full &&
@@ -96,13 +107,33 @@ NodeDisk::create(const Plan& plan, const std::filesystem::path& out, std::uint32
     };
     if (std::ranges::any_of(plan.disk_actions, leaves_space)) {
         PROMTACT_TRY(disk.fill_completely());
-        PROMTACT_TRY(disk.volume_.fill(false));
+        PROMTACT_TRY(disk.volume_->fill(false));
         if (::syncfs(data.get()) != 0) return Error::from_errno(errno, "sync a new disk");
     }
     return disk;
 }
 
+void NodeDisk::watch(process::Options& program) const {
+    if (!posix_) return;
+    program.before_exec = [mount = &posix_->mount(), next = std::move(program.before_exec)] {
+        const int error = mount->watch_syncs();
+        return error == 0 && next ? next() : error;
+    };
+}
+
+Result<void> NodeDisk::sync() {
+    release_sync();
+    if (posix_) {
+        posix_->mount().add(posix::Call::sync_all);
+        return {};
+    }
+    const UniqueFd directory(::open(data().c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+    if (::syncfs(directory.get()) == 0) return {};
+    return Error::from_errno(errno, "sync " + data().string());
+}
+
 void NodeDisk::start(std::uint32_t id, DiskAction action, const DiskParams& params) {
+    PROMTACT_ASSERT(!posix_);
     faults_[id] = {.action = action, .params = params};
 }
 
@@ -111,7 +142,8 @@ void NodeDisk::stop(std::uint32_t id) {
 }
 
 std::uint64_t NodeDisk::counter(DiskAction action) const {
-    const powercut::Counters counters = volume_.counters();
+    if (posix_) return 0;
+    const powercut::Counters counters = volume_->counters();
     switch (action) {
     case DiskAction::slow:
         return counters.delayed;
@@ -143,27 +175,29 @@ bool NodeDisk::impaired() const {
 }
 
 bool NodeDisk::may_block() const {
-    return impaired() || volume_.flush_hold() != powercut::FlushHold::none;
+    if (posix_) return posix_->mount().sync_gate() != posix::SyncGate::open;
+    return impaired() || volume_->flush_hold() != powercut::FlushHold::none;
 }
 
 std::uint64_t NodeDisk::syncs() const {
-    return volume_.counters().flushes;
+    return posix_ ? posix_->mount().status().syncs : volume_->counters().flushes;
 }
 
 std::uint64_t NodeDisk::unflushed_bytes() const {
-    return volume_.counters().unflushed_bytes;
+    return posix_ ? posix_->mount().status().unsynced_bytes : volume_->counters().unflushed_bytes;
 }
 
 void NodeDisk::hold_next_sync() {
-    volume_.hold_next_flush();
+    posix_ ? posix_->mount().gate_syncs(posix::SyncGate::hold_next) : volume_->hold_next_flush();
 }
 
 bool NodeDisk::holds_sync() const {
-    return volume_.flush_hold() == powercut::FlushHold::holding;
+    if (posix_) return posix_->mount().sync_gate() == posix::SyncGate::holding;
+    return volume_->flush_hold() == powercut::FlushHold::holding;
 }
 
 void NodeDisk::release_sync() {
-    volume_.release_flush();
+    posix_ ? posix_->mount().gate_syncs(posix::SyncGate::open) : volume_->release_flush();
 }
 
 bool NodeDisk::needs_remount() const {
@@ -223,6 +257,7 @@ void NodeDisk::update_counters() {
 }
 
 Result<void> NodeDisk::apply() {
+    if (posix_) return {};
     update_counters();
     const auto changes = [](const auto& entry) {
         return entry.second.wanted != entry.second.active;
@@ -235,16 +270,16 @@ Result<void> NodeDisk::apply() {
     };
     if (std::ranges::any_of(faults_, touches_files)) {
         release_sync();
-        volume_.set({.ignores_flushes = any_active(DiskAction::lost)});
+        volume_->set({.ignores_flushes = any_active(DiskAction::lost)});
     }
     for (auto& [id, fault] : faults_) {
-        if (fault.active && !fault.wanted) fault.flushes_at_end = volume_.counters().flushes;
+        if (fault.active && !fault.wanted) fault.flushes_at_end = volume_->counters().flushes;
         if (!std::exchange(fault.active, fault.wanted) && fault.wanted)
             PROMTACT_TRY(begin(id, fault));
     }
     // This fails while the file system is read-only after an I/O error, so power_on() repeats it.
-    if (filled_ && !any_active(DiskAction::full)) filled_ = !volume_.fill(false);
-    volume_.set(behaviour());
+    if (filled_ && !any_active(DiskAction::full)) filled_ = !volume_->fill(false);
+    volume_->set(behaviour());
     return {};
 }
 
@@ -263,7 +298,7 @@ Result<void> NodeDisk::rot(std::uint32_t id, Applied& fault) {
         (allocated_blocks(data()) * fault.params.probability.value + Ppm::one - 1) / Ppm::one;
     const ChoiceStream seeds(plan_->scenario.seed, Purpose::corrupt_bit, id);
     for (; fault.injected < std::min(flips, flips_max); ++fault.injected) {
-        const auto file = volume_.flip_bit(seeds.bits({node_ * flips_max + fault.injected}));
+        const auto file = volume_->flip_bit(seeds.bits({node_ * flips_max + fault.injected}));
         if (!file && file.error().code == Errc::not_found) break; // all is still in the page cache
         if (!file) return file.error();
     }
@@ -278,7 +313,7 @@ Result<void> NodeDisk::fill(Bytes capacity) {
         PROMTACT_TRY(fill_completely());
     } else {
         const std::uint64_t bytes = std::min(capacity.value, plan_->cluster.disk->size.value);
-        PROMTACT_TRY(volume_.fill(true, bytes + (blocks_when_full_ + 1) * block_bytes));
+        PROMTACT_TRY(volume_->fill(true, bytes + (blocks_when_full_ + 1) * block_bytes));
     }
     filled_ = true;
     capacity_ = capacity;
@@ -289,7 +324,7 @@ Result<void> NodeDisk::fill(Bytes capacity) {
 Result<void> NodeDisk::restore_free_space() {
     if (!capacity_) return {};
     if (filled_ && any_active(DiskAction::full)) return fill(*capacity_);
-    filled_ = !volume_.fill(false);
+    filled_ = !volume_->fill(false);
     return {};
 }
 
@@ -299,7 +334,7 @@ Result<void> NodeDisk::fill_completely() {
     const UniqueFd spare(::open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
     if (!spare) return Error::from_errno(errno, "create " + path.string());
     // It fails if the disk is full already.
-    if (::fallocate(spare.get(), 0, 0, block_bytes) == 0) PROMTACT_TRY(volume_.fill(true));
+    if (::fallocate(spare.get(), 0, 0, block_bytes) == 0) PROMTACT_TRY(volume_->fill(true));
     blocks_when_full_ = std::min<std::uint64_t>(free_blocks(data()), 256);
     if (::ftruncate(spare.get(), 0) != 0 || ::fsync(spare.get()) != 0)
         return Error::from_errno(errno, "truncate " + path.string());
@@ -340,13 +375,29 @@ void NodeDisk::count(std::uint32_t id, FaultReport& report) const {
 }
 
 void NodeDisk::power_off() {
-    volume_.power_off();
+    posix_ ? posix_->mount().gate_syncs(posix::SyncGate::stopped) : volume_->power_off();
+}
+
+void NodeDisk::release() {
+    posix_ ? posix_->mount().gate_syncs(posix::SyncGate::failing) : volume_->release();
+}
+
+void NodeDisk::power_on_posix(std::optional<std::uint32_t> id, std::uint64_t seed) {
+    PosixDisk::Cut cut = posix_->power_on(id ? std::optional(seed) : std::nullopt);
+    used_ = posix_->used();
+    if (!id) return;
+    faults_[*id] = {
+        .action = DiskAction::power,
+        .wanted = false,
+        .injected = used_ ? 1U : 0U,
+        .cut = {.unflushed_bytes = cut.unsynced_bytes, .kept_bytes = cut.kept_bytes},
+        .changes = shortened(std::move(cut.losses))};
 }
 
 // The disk is off, so nothing that this causes can reach it.
 Result<powercut::FileTree> NodeDisk::capture() const {
     // A read of ours that returned a flipped bit would count as the node's, and excuse its exit.
-    const bool rotten = volume_.counters().flipped_bits > 0;
+    const bool rotten = volume_->counters().flipped_bits > 0;
     constexpr std::uint64_t compared_bytes_max = std::uint64_t{16} << 20;
     return powercut::capture_tree(data(), durable_, rotten ? 0 : compared_bytes_max);
 }
@@ -355,26 +406,30 @@ Result<void> NodeDisk::power_on(std::optional<std::uint32_t> id) {
     if (!mounted_) return {};
     const std::uint64_t seed =
         ChoiceStream(plan_->scenario.seed, Purpose::disk_tear, id.value_or(0)).bits({node_});
+    if (posix_) {
+        power_on_posix(id, seed);
+        return {};
+    }
     release_sync();
     update_counters(); // the page cache still shows what the cut takes away
     const Result<powercut::FileTree> before = id ? capture() : powercut::FileTree{};
     for (auto& entry : faults_) {
         Applied& fault = entry.second;
-        const bool unflushed = fault.active || fault.flushes_at_end == volume_.counters().flushes;
+        const bool unflushed = fault.active || fault.flushes_at_end == volume_->counters().flushes;
         fault.exposed |= id && fault.action == DiskAction::lost && fault.injected > 0 && unflushed;
     }
-    volume_.set({}); // for the recovery of the file system
+    volume_->set({}); // for the recovery of the file system
     mounted_ = false;
     was_cut_ = true;
     PROMTACT_TRY_ASSIGN(
         const powercut::Cut cut,
-        volume_.settle(id ? powercut::draw_keep(seed) : powercut::Keep::everything, seed));
+        volume_->settle(id ? powercut::draw_keep(seed) : powercut::Keep::everything, seed));
     if (id) {
         faults_[*id] = {
             .action = DiskAction::power, .wanted = false, .injected = used_ ? 1U : 0U, .cut = cut};
     }
     failed_at_mount_ = counter(DiskAction::eio);
-    PROMTACT_TRY(volume_.mount());
+    PROMTACT_TRY(volume_->mount());
     mounted_ = true;
     if (id) faults_[*id].changes = shortened(changes_since(before, data()));
     durable_ = powercut::list_tree(data()).value_or({});
@@ -382,16 +437,16 @@ Result<void> NodeDisk::power_on(std::optional<std::uint32_t> id) {
     // A fault that ends in this step must not hit the new file system.
     for (auto& entry : faults_)
         if (entry.second.action == DiskAction::eio) entry.second.active &= entry.second.wanted;
-    volume_.set(behaviour());
+    volume_->set(behaviour());
     return {};
 }
 
 void NodeDisk::save() {
     using Copy = std::filesystem::copy_options;
     release_sync();
-    volume_.set({});
+    if (volume_) volume_->set({});
     const std::string name = std::to_string(node_);
-    if (was_cut_) static_cast<void>(volume_.save_image(out_ / "disks" / (name + ".img")));
+    if (was_cut_) static_cast<void>(volume_->save_image(out_ / "disks" / (name + ".img")));
     std::error_code ignored;
     std::filesystem::create_directories(out_ / "data", ignored);
     std::filesystem::copy(

@@ -6,8 +6,11 @@
 
 #include <map>
 
+#include <promtact/base/process.hpp>
 #include <promtact/chaos/run.hpp>
 #include <promtact/powercut/volume.hpp>
+
+#include "posix_disk_internal.hpp"
 
 namespace promtact::chaos {
 
@@ -21,9 +24,16 @@ class NodeDisk {
     static Result<NodeDisk>
     create(const Plan& plan, const std::filesystem::path& out, std::uint32_t node);
 
-    [[nodiscard]] const std::filesystem::path& data() const noexcept { return volume_.data(); }
+    [[nodiscard]] const std::filesystem::path& data() const noexcept {
+        return posix_ ? posix_->data() : volume_->data();
+    }
     /// Errors: the model has failed, so nothing that follows is the node's fault
-    Result<void> healthy() { return volume_.healthy(); }
+    Result<void> healthy() { return posix_ ? posix_->healthy() : volume_->healthy(); }
+    /// Call this for each program that writes to data(), after Machine::place(). Otherwise `posix`
+    /// does not see its sync() and syncfs(). Lifetime: the disk outlives the options.
+    void watch(process::Options& program) const;
+    /// Makes all that is in data() durable. A syncfs() of our own would not reach `posix`.
+    Result<void> sync();
 
     /// Faults start and end at the next apply(), after the power cuts of the same step.
     void start(std::uint32_t id, DiskAction action, const DiskParams& params);
@@ -35,7 +45,7 @@ class NodeDisk {
 
     /// A cut is power_off(), SIGKILL to the disk's users, release(), their exit, and power_on().
     void power_off();
-    void release() { volume_.release(); }
+    void release();
     /// `id` is that of the power fault; without one, the disk keeps all that it has received.
     /// Errors: corrupt if the file system does not mount; busy
     Result<void> power_on(std::optional<std::uint32_t> id);
@@ -78,8 +88,9 @@ class NodeDisk {
         powercut::Cut cut{};              // `power`
         std::vector<std::string> changes{};
     };
-    NodeDisk(const Plan& plan, std::filesystem::path out, std::uint32_t node, powercut::Volume made)
-        : plan_(&plan), out_(std::move(out)), node_(node), volume_(std::move(made)) {}
+    NodeDisk(const Plan& plan, std::filesystem::path out, std::uint32_t node)
+        : plan_(&plan), out_(std::move(out)), node_(node) {}
+    void power_on_posix(std::optional<std::uint32_t> id, std::uint64_t seed);
     [[nodiscard]] std::uint64_t counter(DiskAction action) const;
     [[nodiscard]] powercut::Behaviour behaviour() const;
     [[nodiscard]] bool any_active(DiskAction action) const;
@@ -95,7 +106,8 @@ class NodeDisk {
     const Plan* plan_;
     std::filesystem::path out_;
     std::uint32_t node_;
-    powercut::Volume volume_;
+    std::optional<powercut::Volume> volume_{}; // one of these two is set
+    std::unique_ptr<PosixDisk> posix_{};       // the plan then has no disk faults
     std::map<std::uint32_t, Applied> faults_{};
     powercut::FileTree durable_{}; // at the last mount
     bool mounted_ = true;

@@ -123,6 +123,7 @@ Result<Sandbox> Nodes::launch(
             if (!environment.contains(name)) options.environment.push_back(name + "=" + value);
     }
     node.machine->place(options);
+    if (node.disk) node.disk->watch(options);
     std::optional<RootProgram> rooted;
     if (node.root) rooted.emplace(*node.root, options, shares(id));
     const std::function<int()> show = show_directories(id);
@@ -257,10 +258,7 @@ Result<void> Nodes::release(std::uint32_t id, Service& service) {
 
 // A power cut is to test the server, and must not undo its installation or a wipe.
 Result<void> Nodes::sync_data(std::uint32_t id) {
-    if (!nodes_[id - 1].disk) return {};
-    const UniqueFd directory(::open(data(id).c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-    if (::syncfs(directory.get()) == 0) return {};
-    return Error::from_errno(errno, "sync " + data(id).string());
+    return disk(id) != nullptr ? disk(id)->sync() : Result<void>{};
 }
 
 Result<std::string> Nodes::run_setup() {

@@ -124,6 +124,7 @@ Result<void> Nodes::start_missing() {
             if (given_up(id) || (service.excused && impaired)) continue;
             service.impaired = impaired;
             service.excused = false;
+            service.log_from = log_size(log("node-" + service.label));
             PROMTACT_TRY_ASSIGN(Sandbox started, launch(id, service, service.settings.command));
             service.process.emplace(std::move(started));
             service.ready = false;
@@ -267,24 +268,37 @@ bool Nodes::given_up(std::uint32_t id) const {
         nodes_[id - 1].services, [](const Service& one) { return one.damaged_exits >= 2; });
 }
 
-std::string Nodes::unexpected_exit() {
+bool Nodes::any_starting() const {
+    return std::ranges::any_of(nodes_, [](const Node& node) {
+        return std::ranges::any_of(node.services, [](const Service& one) {
+            return one.running() && !one.ready && !one.exit_reported;
+        });
+    });
+}
+
+std::optional<DescribedExit> Nodes::unexpected_exit() {
     for (std::uint32_t id = 1; id <= nodes_.size(); ++id) {
         Node& node = nodes_[id - 1];
         for (Service& service : node.services) {
             if (!service.process || service.killed || !service.process->exit_code()) continue;
-            if (take_ordered_exit(node, service)) continue;
-            std::string exit = service.title + " " + describe_exit(*service.process->exit_code());
-            const std::filesystem::path file = log("node-" + service.label);
-            if (!service.impaired && !(node.disk && node.disk->damaged()))
-                return exit + point_to_cause(file);
+            if (service.exit_reported || take_ordered_exit(node, service)) continue;
+            const int code = *service.process->exit_code();
+            std::string exit = service.title + " " + describe_end(code);
+            const ExitNote note = explain_exit(log("node-" + service.label), service.log_from);
+            const auto reported = [&](const std::string& sentence) {
+                service.exit_reported = true;
+                return DescribedExit{
+                    {id, service.name, code, 0, note.line}, sentence + note.message};
+            };
+            if (!service.impaired && !(node.disk && node.disk->damaged())) return reported(exit);
             exit += " under a disk fault";
             if (!plan_.cluster.disk->may_exit)
-                return exit + ", which cluster.disk.mayExit would allow" + point_to_log(file);
+                return reported(exit + ", which cluster.disk.mayExit would allow");
             if (!service.impaired) ++service.damaged_exits;
             service.excused = true;
             service.process.reset();
             allowed_exits_.push_back(
-                exit + (given_up(id) ? ", and stays down" : "") + point_to_log(file));
+                exit + (given_up(id) ? ", and stays down" : "") + note.message);
         }
     }
     return {};
@@ -385,6 +399,7 @@ Nodes::client(std::uint32_t id, const std::string& name, const Command& argument
         const bool uses_disk =
             disk(id) != nullptr && (std::ranges::any_of(options.argv, names_data) ||
                                     std::ranges::any_of(options.environment, names_data));
+        if (uses_disk) disk(id)->watch(options);
         return program_client(
             fabric_.host(Fabric::clients), std::move(options), cluster,
             uses_disk ? &nodes_[id - 1].users : nullptr);

@@ -14,6 +14,7 @@
 #include <promtact/workload/client.hpp>
 
 #include "account_internal.hpp"
+#include "exits_internal.hpp"
 #include "node_disk_internal.hpp"
 #include "readiness_internal.hpp"
 #include "wall_clock_internal.hpp"
@@ -89,8 +90,10 @@ class Nodes {
     [[nodiscard]] const std::vector<std::string>& allowed_exits() const { return allowed_exits_; }
     void kill_all();
 
-    /// Describes a node that has exited by itself and may not; empty if none has.
-    std::string unexpected_exit();
+    /// A process that has exited by itself and may not. Each is returned once.
+    std::optional<DescribedExit> unexpected_exit();
+    /// Whether a process runs that has not passed its readiness check since it last started.
+    [[nodiscard]] bool any_starting() const;
     /// Advances the readiness checks, and describes a node that has not passed its check since it
     /// last started. Empty if all have. At startup it also advances `init`, `after` and `setup`.
     /// Errors: system if one of those commands fails
@@ -148,6 +151,8 @@ class Nodes {
         bool impaired = false; // its disk has been, since it started
         bool excused = false;  // it has exited under a disk fault, and starts when that ends
         std::uint32_t damaged_exits = 0;
+        std::uint64_t log_from = 0; // the size of its log when it last started
+        bool exit_reported = false;
 
         [[nodiscard]] bool is(std::string_view wanted) const {
             return wanted.empty() || wanted == name;

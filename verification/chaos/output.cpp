@@ -1,17 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
-#include <array>
-#include <cctype>
 
 #include <fcntl.h>
 #include <unistd.h>
 
 #include <promtact/base/directory_lock.hpp>
 #include <promtact/base/list_directory.hpp>
-#include <promtact/base/read_file.hpp>
 #include <promtact/base/text.hpp>
 
+#include "exits_internal.hpp"
 #include "output_internal.hpp"
 
 namespace promtact::chaos {
@@ -60,22 +58,7 @@ std::string point_to_log(const std::filesystem::path& file) {
 }
 
 std::string point_to_cause(const std::filesystem::path& file) {
-    constexpr std::array<std::string_view, 6> signs{"fatal", "panic",  "[ftl]", "not defined",
-                                                    "error", "invalid"}; // best first
-    const std::string text = read_text_file(file, Bytes{64U << 10}).value_or(log_tail(file));
-    std::string ending = point_to_log(file);
-    std::string lower = text;
-    for (char& letter : lower)
-        letter = static_cast<char>(std::tolower(static_cast<unsigned char>(letter)));
-    for (const std::string_view sign : signs) {
-        const std::size_t at = lower.rfind(sign);
-        if (at == std::string::npos) continue;
-        const std::size_t begin = text.rfind('\n', at) + 1;
-        const std::string line(
-            strings::trimmed(text.substr(begin, text.find('\n', at) - begin)).substr(0, 300));
-        return ending.find(line) != std::string::npos ? ending : ending + "; earlier: " + line;
-    }
-    return ending;
+    return explain_exit(file).message;
 }
 
 } // namespace promtact::chaos

@@ -96,8 +96,8 @@ class PlanReader {
         ObjectReader fields(value, problems_);
         Disk& disk = cluster_.disk.emplace();
         disk.file_system = fields.optional_string("fileSystem").value_or(disk.file_system);
-        if (!powercut::file_system_named(disk.file_system))
-            fields.complain("fileSystem", "must be ext4, ext4-nojournal, xfs or btrfs");
+        if (!powercut::file_system_named(disk.file_system) && disk.file_system != "posix")
+            fields.complain("fileSystem", "must be ext4, ext4-nojournal, xfs, btrfs or posix");
         if (const auto text = fields.optional_string("size")) {
             disk.size = parse_size(*text).value_or(Bytes{});
             const std::uint64_t mebibytes = disk.size.value >> 20;
@@ -131,6 +131,8 @@ class PlanReader {
                 refuse("has a \"delay\" above 1m");
             const bool by_blocks = action == DiskAction::full || action == DiskAction::bitrot;
             if (by_blocks && cluster_.disk->file_system == "btrfs") refuse("needs ext4 or xfs");
+            if (params != nullptr && cluster_.disk->file_system == "posix")
+                refuse("needs a real file system, and cluster.disk.fileSystem is posix");
         }
     }
     void read_ready(const JsonValue& value) {

@@ -208,9 +208,32 @@ void write_lost_writes(JsonWriter& json, const Report& report) {
         json.field("missing_on_node", parse_u64(read.node).value_or(0));
         json.field("read_ns", read.begin_ns);
         json.field_bool("on_some_nodes", report.lost_writes[i].on_some_nodes);
+        const LostWrite& lost = report.lost_writes[i];
+        const auto moment = [&](std::string_view name, std::size_t index) {
+            json.object(name);
+            json.field("node", parse_u64(report.history.operations[index].node).value_or(0));
+            json.field("time_ns", report.history.operations[index].end_ns);
+            json.end();
+        };
+        lost.last_seen ? moment("last_seen", *lost.last_seen) : json.field_null("last_seen");
+        moment("first_missing", lost.first_missing.value_or(lost.read));
         json.end();
     }
     json.end();
+    json.end();
+}
+
+void write_exits(JsonWriter& json, const Report& report) {
+    json.array("exits");
+    for (const NodeExit& exit : report.exits) {
+        json.object_item();
+        json.field("node", exit.node);
+        json.field("process", exit.process);
+        json.field_signed("code", exit.code);
+        json.field("time_ns", exit.time_ns);
+        json.field("log_line", exit.log_line);
+        json.end();
+    }
     json.end();
 }
 
@@ -292,6 +315,7 @@ std::string report_json(const Plan& plan, const RunOptions& options, const Repor
     write_coverage(json, report.coverage);
     if (!report.no_fresh_keys.empty()) json.field("no_fresh_keys", report.no_fresh_keys);
     write_lost_writes(json, report);
+    write_exits(json, report);
     json.strings("allowed_exits", report.allowed_exits);
     write_history(json, report);
     return json.finish();

@@ -12,6 +12,7 @@
 #include <promtact/workload/driver.hpp>
 
 #include "actions_internal.hpp"
+#include "causes_internal.hpp"
 #include "coverage_internal.hpp"
 #include "findings_internal.hpp"
 #include "nemesis_internal.hpp"
@@ -89,6 +90,7 @@ class LiveRun {
         driver_.stop();
         // A client may have broken in its last request, which can be the cause of being stuck.
         if (report_.verdict == Verdict::pass || report_.verdict == Verdict::stuck) healthy();
+        if (!report_.exits.empty()) await_more_exits();
         report_.faults = nemesis_.reports();
         report_.events = nemesis_.seen_events();
         report_.history = history::recorded(driver_.take_operations());
@@ -134,6 +136,25 @@ class LiveRun {
         return false;
     }
 
+    void note_exits() {
+        while (std::optional<DescribedExit> one = nodes_.unexpected_exit()) {
+            one->exit.time_ns = begun_ ? driver_.now_ns() : 0;
+            report_.exits.push_back(std::move(one->exit));
+            report_.add(
+                begun_ ? Verdict::fail : Verdict::error,
+                begun_ ? one->reason : "at startup, " + one->reason);
+        }
+    }
+
+    // Nodes that restart together fail a moment apart.
+    void await_more_exits() {
+        const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(1);
+        for (note_exits(); nodes_.any_starting() && std::chrono::steady_clock::now() < deadline;
+             note_exits()) {
+            std::this_thread::sleep_for(std::chrono::milliseconds(10));
+        }
+    }
+
     bool healthy() {
         for (std::uint32_t id = 1; plan_.cluster.disk && id <= plan_.scenario.nodes; ++id) {
             if (nodes_.given_up(id)) driver_.give_up_on(id);
@@ -142,10 +163,7 @@ class LiveRun {
             report_.add(Verdict::invalid, fmt::format("node {}: {}", id, model.error().context));
             return false;
         }
-        if (const std::string exit = nodes_.unexpected_exit(); !exit.empty()) {
-            report_.add(
-                begun_ ? Verdict::fail : Verdict::error, begun_ ? exit : "at startup, " + exit);
-        }
+        note_exits();
         if (options_.interrupted()) report_.add(Verdict::invalid, "the run was interrupted");
         return succeeded(driver_.status()) && report_.verdict == Verdict::pass;
     }
@@ -383,6 +401,7 @@ run_live(const Plan& plan, const RunOptions& options, Network& network, Report& 
     if (must_start_again(plan, report)) return {};
     report.network = network.statistics();
     conclude(plan, options, live, report);
+    report.causes = find_causes(plan, report);
     if (report.verdict != Verdict::pass) live.save_disks();
     return {};
 }

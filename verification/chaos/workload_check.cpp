@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
+#include <map>
 #include <set>
 #include <utility>
 
@@ -133,6 +134,30 @@ lost_elements(std::span<const Call> calls, const consistency::Report& checked) {
     return lost;
 }
 
+// Each read of a set returns all of it, so it shows whether a lost element was still there.
+void narrow_lost_elements(std::span<const Call> calls, std::vector<LostWrite>& lost) {
+    std::map<std::int64_t, LostWrite*> by_value;
+    for (LostWrite& one : lost)
+        by_value[calls[one.write].value] = &one;
+    std::vector<std::size_t> reads;
+    for (std::size_t read = 0; read < calls.size() && !lost.empty(); ++read) {
+        if (calls[read].updates() || !calls[read].ok()) continue;
+        reads.push_back(read);
+        for (const std::int64_t value : calls[read].result) {
+            const auto found = by_value.find(value);
+            if (found != by_value.end() && read < found->second->read)
+                found->second->last_seen = read;
+        }
+    }
+    for (LostWrite& one : lost) {
+        const std::uint64_t from_ns = std::max(
+            calls[one.write].record.end_ns, calls[one.last_seen.value_or(one.write)].record.end_ns);
+        const auto next = std::ranges::partition_point(
+            reads, [&](std::size_t read) { return calls[read].record.begin_ns <= from_ns; });
+        one.first_missing = next == reads.end() ? one.read : std::min(*next, one.read);
+    }
+}
+
 lin::Verdict as_analysis(consistency::Verdict verdict) {
     switch (verdict) {
     case consistency::Verdict::pass:
@@ -164,6 +189,7 @@ Result<void> run_checker(
     report.analysis.counts = checked.counts;
     report.analysis.summary = checked.report.summary;
     report.lost_writes = lost_elements(calls, checked.report);
+    if (spec.type == Type::set) narrow_lost_elements(calls, report.lost_writes);
     history::WorkloadReport& kept = result.checked.emplace(checked);
     if (report.analysis.verdict == lin::Verdict::violation) return {};
     ReadBack read_back = check_read_back(spec, calls, read_back_ns);

@@ -165,6 +165,8 @@ std::string verdict_box(std::string_view checked, const Analysis& analysis, cons
     if (verdict == "fail" || verdict == "violation" || verdict == "error") style = "bad";
     std::string html = fmt::format("<div class='verdict {}'>{}", style, element("strong", verdict));
     if (!run.reason.empty()) html += element("p", run.reason);
+    for (const std::string& note : run.notes)
+        html += element("p", note);
     if (run.reason.find(analysis.summary) == std::string::npos) {
         const std::string prefix =
             verdict == checked ? "" : fmt::format("History check ({}): ", checked);

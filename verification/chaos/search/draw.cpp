@@ -48,7 +48,8 @@ std::vector<KindWeight> usual_kinds(const Cluster& cluster) {
         const bool clock = one.kind == FaultKind::clock;
         kinds.push_back({std::string(to_string(one.kind)), clock ? 0U : one.weight});
     }
-    const std::uint64_t disk_faults = cluster.disk && cluster.disk->may_exit ? 2 : 0;
+    const bool real_disk = cluster.disk && cluster.disk->file_system != "posix";
+    const std::uint64_t disk_faults = real_disk && cluster.disk->may_exit ? 2 : 0;
     kinds.insert(
         kinds.end(), {{"corrupt", 0},
                       {"reset", 2},

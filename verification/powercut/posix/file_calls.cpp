@@ -6,6 +6,7 @@
 #include <array>
 #include <chrono>
 #include <cstring>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -32,7 +33,31 @@ struct FileCalls::Session {
         if (fuse != nullptr) ::fuse_session_destroy(fuse);
     }
 
+    struct Sync {
+        fuse_req_t request = nullptr;
+        Inode inode = 0;
+        bool data_only = false;
+        int thread = 0;
+    };
+
+    void pass_gate() {
+        const SyncGate gate = recorder.gate;
+        if (gate == SyncGate::holding || gate == SyncGate::stopped) return;
+        for (const Sync& sync : std::exchange(waiting, {})) {
+            const std::optional<int> error =
+                gate == SyncGate::failing ? EIO
+                                          : recorder.sync(sync.inode, sync.data_only, sync.thread);
+            if (error) {
+                ::fuse_reply_err(sync.request, *error);
+                continue;
+            }
+            PROMTACT_ASSERT(held == nullptr);
+            held = sync.request;
+        }
+    }
+
     Recorder& recorder;
+    std::vector<Sync> waiting{}; // at the gate
     int device = -1;
     fuse_session* fuse = nullptr;
     fuse_req_t held = nullptr;
@@ -218,10 +243,12 @@ class Request {
     }
 
     void fsync(Inode inode, int data_only, fuse_file_info* /*file*/) {
-        const std::optional<int> error = recorder_.sync(inode, data_only != 0, thread_);
-        if (error) return done(*error);
-        PROMTACT_ASSERT(session_.held == nullptr);
-        session_.held = request_;
+        session_.pass_gate(); // for those of a hold that has just ended
+        session_.waiting.push_back({request_, inode, data_only != 0, thread_});
+        SyncGate gate = SyncGate::hold_next;
+        recorder_.gate.compare_exchange_strong(gate, SyncGate::holding);
+        if (gate < SyncGate::stopped) ++recorder_.sync_calls;
+        session_.pass_gate();
     }
 
     void readdir(Inode inode, std::size_t size, off_t offset, fuse_file_info* /*file*/) {
@@ -454,6 +481,10 @@ void FileCalls::drop_caches() {
             session_->fuse, FUSE_ROOT_ID, std::string(name.text).c_str(), name.text.size());
     }
     ::fuse_lowlevel_notify_inval_inode(session_->fuse, FUSE_ROOT_ID, 0, 0);
+}
+
+void FileCalls::pass_gate() {
+    session_->pass_gate();
 }
 
 void FileCalls::release() {

@@ -25,6 +25,8 @@ class FileCalls {
     void drop_caches();
     /// Answers a held sync with EIO.
     void release();
+    /// Answers the syncs that wait at the recorder's gate, if it lets them go.
+    void pass_gate();
 
     struct Session;
 

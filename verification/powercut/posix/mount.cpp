@@ -4,6 +4,7 @@
 #include <array>
 #include <csignal>
 #include <future>
+#include <mutex>
 #include <optional>
 #include <semaphore>
 #include <thread>
@@ -66,6 +67,7 @@ struct Mount::State {
 
     // Runs `work` on the server's thread, once it has answered the requests that are waiting.
     void call(const std::function<void(FileCalls&)>& work) {
+        const std::lock_guard lock(calling);
         order = &work;
         ::eventfd_write(wake.get(), 1);
         obeyed.acquire();
@@ -92,9 +94,12 @@ struct Mount::State {
             if (events[1].revents != 0) recorder.read_lines();
             eventfd_t count = 0;
             if (events[2].revents == 0 || ::eventfd_read(wake.get(), &count) != 0) continue;
-            for (int left = UINT16_MAX; left > 0 && calls->answer(); --left) {
+            const auto* work = order.exchange(nullptr);
+            for (int left = UINT16_MAX; work != nullptr && left > 0 && calls->answer(); --left) {
             }
-            (*order.load())(*calls);
+            calls->pass_gate();
+            if (work == nullptr) continue;
+            (*work)(*calls);
             obeyed.release();
         }
     }
@@ -105,6 +110,9 @@ struct Mount::State {
     Recorder recorder;
     std::optional<SyncCalls> syncs{};
     std::atomic<const std::function<void(FileCalls&)>*> order{nullptr};
+    std::mutex calling; // guards `order` against a second caller
+    // sync() locks the root directory and waits for the server, which locks it in drop_caches().
+    std::mutex root_lock; // guards against that
     std::binary_semaphore obeyed{0};
     std::atomic<bool> serving{false};
     std::thread server{};
@@ -137,6 +145,7 @@ Result<Mount> Mount::create(const std::filesystem::path& where) {
 }
 
 void Mount::begin(Image start, const RecordOptions& options) {
+    const std::lock_guard lock(state_->root_lock);
     state_->syncs->set_races(options.races);
     state_->call([&](FileCalls& calls) {
         calls.drop_caches();
@@ -156,8 +165,32 @@ void Mount::release() {
     state_->call([](FileCalls& calls) { calls.release(); });
 }
 
+void Mount::gate_syncs(SyncGate wanted) noexcept {
+    PROMTACT_ASSERT(wanted != SyncGate::holding);
+    const auto follows = [wanted](SyncGate now) {
+        if (wanted == SyncGate::open) return now == SyncGate::hold_next || now == SyncGate::holding;
+        return wanted == SyncGate::hold_next ? now == SyncGate::open : now < wanted;
+    };
+    std::atomic<SyncGate>& gate = state_->recorder.gate;
+    for (SyncGate now = gate; follows(now);) {
+        if (!gate.compare_exchange_weak(now, wanted)) continue;
+        ::eventfd_write(state_->wake.get(), 1);
+        return;
+    }
+}
+
+SyncGate Mount::sync_gate() const noexcept {
+    return state_->recorder.gate;
+}
+
+std::optional<Error> Mount::failure() {
+    std::optional<Error> error;
+    state_->call([&](FileCalls&) { error = state_->recorder.failure(); });
+    return error;
+}
+
 void Mount::add(Call call, std::string_view line) {
-    PROMTACT_ASSERT(call == Call::acknowledge || call == Call::kill);
+    PROMTACT_ASSERT(call == Call::acknowledge || call == Call::kill || call == Call::sync_all);
     state_->call([&](FileCalls&) {
         state_->recorder.record({.call = call, .data = line}, 0);
         state_->recorder.drop_partial_line();
@@ -186,6 +219,10 @@ Result<void> Mount::attach() {
 
 bool Mount::serve(std::chrono::milliseconds wait) {
     return state_->syncs->serve(wait);
+}
+
+void Mount::serve_all(std::chrono::milliseconds wait) {
+    state_->syncs->serve_all(wait, state_->root_lock);
 }
 
 } // namespace promtact::posix

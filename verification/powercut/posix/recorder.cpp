@@ -43,7 +43,8 @@ void Recorder::begin(Image start, const RecordOptions& options) {
     partial_line_.clear();
     enough_at_.reset();
     error_.reset();
-    syncs_ = syncs_in_line_ = line_count_ = operations_ = 0;
+    syncs_ = syncs_in_line_ = line_count_ = operations_ = created_ = unsynced_bytes_ = 0;
+    gate = SyncGate::open;
     fault_fired_ = ended_ = false;
     files_ = {};
     names_.clear();
@@ -66,7 +67,7 @@ Result<Recording> Recorder::end() {
 }
 
 Status Recorder::status() const noexcept {
-    return {line_count_, operations_, fault_fired_, ended_};
+    return {line_count_, operations_, fault_fired_, ended_, created_, sync_calls, unsynced_bytes_};
 }
 
 void Recorder::note(int thread, SyncNote note) {
@@ -109,12 +110,36 @@ int Recorder::append(Op op) {
     tree_.apply(op);
     recording_.ops.push_back(op);
     ++operations_;
+    if (op.call == Call::create) ++created_;
+    count_unsynced(op);
     if (op.call != Call::acknowledge) return 0;
     if (++line_count_ >= options_.enough_lines || operations_ >= options_.enough_operations) {
         enough_at_ = enough_at_.value_or(recording_.ops.size());
         ended_ = true;
     }
     return 0;
+}
+
+void Recorder::count_unsynced(const Op& op) {
+    const auto settle = [this](File& file, std::uint64_t bytes_max) {
+        const std::uint64_t bytes = std::min(file.unsynced_bytes, bytes_max);
+        file.unsynced_bytes -= bytes;
+        unsynced_bytes_ -= bytes;
+    };
+    if (op.call == Call::sync) settle(files_[op.inode], op.length);
+    if (op.call == Call::sync_all) {
+        for (auto& entry : files_)
+            settle(entry.second, UINT64_MAX);
+    }
+    const Inode directory = op.to_directory != 0 ? op.to_directory : op.directory;
+    const Inode changed = op.changes_names() ? directory : op.inode;
+    if (!op.mutates() || changed == 0) return;
+    const std::uint64_t bytes = std::max<std::uint64_t>(op.name.size() + op.data.size(), 1);
+    files_[changed].unsynced_bytes += bytes;
+    unsynced_bytes_ += bytes;
+    // No sync will come for a deleted file.
+    const Inode removed = op.call == Call::unlink ? op.inode : op.other;
+    if (removed != 0 && tree_[removed].links == 0) settle(files_[removed], UINT64_MAX);
 }
 
 // This runs before each operation is recorded, so a line always precedes what its thread did next.

@@ -31,7 +31,7 @@ struct SyncNote {
     std::vector<Range> ranges{};
 };
 
-/// Belongs to the server's thread, except for status(), note() and `whole_sync_from`.
+/// Belongs to the server's thread, except for status(), note() and the public atomics.
 class Recorder {
   public:
     /// `lines` is a pipe that does not block.
@@ -43,6 +43,8 @@ class Recorder {
     [[nodiscard]] std::uint32_t generation() const noexcept { return generation_; }
     [[nodiscard]] const std::vector<Op>& ops() const noexcept { return recording_.ops; }
     [[nodiscard]] const Tree& tree() const noexcept { return tree_; }
+
+    [[nodiscard]] const std::optional<Error>& failure() const noexcept { return error_; }
 
     void read_lines();
     /// Copies the operation's strings and applies it. Returns 0 or an errno.
@@ -63,15 +65,19 @@ class Recorder {
     void note(int thread, SyncNote note);
     /// A sync of the root directory by this thread stands for sync().
     std::atomic<int> whole_sync_from{0};
+    std::atomic<SyncGate> gate{SyncGate::open};
+    std::atomic<std::uint64_t> sync_calls{0};
 
   private:
     struct File {
         std::uint32_t last_mapped = 0; // the count of operations after its latest write-back
         bool dirty = false;
         std::string_view process{};
+        std::uint64_t unsynced_bytes = 0;
     };
 
     int append(Op op);
+    void count_unsynced(const Op& op);
     void join_split_write();
     int fail(Error error);
     std::string_view process_of(const Op& op, int thread);
@@ -95,6 +101,8 @@ class Recorder {
 
     std::atomic<std::uint64_t> line_count_{0};
     std::atomic<std::uint64_t> operations_{0};
+    std::atomic<std::uint64_t> created_{0};
+    std::atomic<std::uint64_t> unsynced_bytes_{0};
     std::atomic<bool> fault_fired_{false};
     std::atomic<bool> ended_{false};
     std::mutex mutex_; // guards notes_

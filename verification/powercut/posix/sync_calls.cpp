@@ -80,6 +80,11 @@ struct FdMessage {
     msghdr header{};
 };
 
+void respond(const UniqueFd& listener, std::uint64_t id, bool run) {
+    seccomp_notif_resp response{id, 0, 0, run ? unsigned{SECCOMP_USER_NOTIF_FLAG_CONTINUE} : 0U};
+    ::ioctl(listener.get(), SECCOMP_IOCTL_NOTIF_SEND, &response); // fails if the caller was killed
+}
+
 } // namespace
 
 Result<void> check_host() {
@@ -143,26 +148,25 @@ int SyncCalls::watch_syncs() const noexcept {
     return ::sendmsg(theirs_.get(), &message.header, 0) == 1 ? 0 : errno;
 }
 
+// Invalid if none is waiting.
+UniqueFd SyncCalls::receive_listener() const {
+    FdMessage message;
+    if (::recvmsg(ours_.get(), &message.header, MSG_DONTWAIT | MSG_CMSG_CLOEXEC) != 1) return {};
+    const cmsghdr* rights = CMSG_FIRSTHDR(&message.header);
+    int listener = -1;
+    if (rights != nullptr) std::memcpy(&listener, CMSG_DATA(rights), sizeof listener);
+    return UniqueFd(listener);
+}
+
 Result<void> SyncCalls::attach() {
     delayed_.clear();
     calls_ = 0;
     listener_.reset();
     // A program whose exec failed has left its listener behind; the last one is the new one.
-    for (;;) {
-        FdMessage message;
-        if (::recvmsg(ours_.get(), &message.header, MSG_DONTWAIT | MSG_CMSG_CLOEXEC) != 1) break;
-        const cmsghdr* rights = CMSG_FIRSTHDR(&message.header);
-        int listener = -1;
-        if (rights != nullptr) std::memcpy(&listener, CMSG_DATA(rights), sizeof listener);
-        listener_ = UniqueFd(listener);
-    }
+    while (UniqueFd listener = receive_listener())
+        listener_ = std::move(listener);
     if (!listener_) return Error{Errc::io, 0, "the program did not send its seccomp listener"};
     return {};
-}
-
-void SyncCalls::respond(std::uint64_t id, bool run) const {
-    seccomp_notif_resp response{id, 0, 0, run ? unsigned{SECCOMP_USER_NOTIF_FLAG_CONTINUE} : 0U};
-    ::ioctl(listener_.get(), SECCOMP_IOCTL_NOTIF_SEND, &response); // fails if the caller was killed
 }
 
 // syncfs() queues the dirty pages of mappings, and the request that follows is served after them.
@@ -218,7 +222,7 @@ void SyncCalls::record_write_back(const seccomp_notif& call) {
     });
 }
 
-void SyncCalls::handle(const seccomp_notif& call) {
+void SyncCalls::handle(const UniqueFd& listener, const seccomp_notif& call) {
     const auto* const known = std::ranges::find_if(watched, [&](const SystemCall& one) {
         return one.arch == call.data.arch && one.number == static_cast<std::uint32_t>(call.data.nr);
     });
@@ -226,7 +230,7 @@ void SyncCalls::handle(const seccomp_notif& call) {
     const Watched what = known->what;
     if (what == Watched::sync || (what == Watched::syncfs && inode_of(call) != 0)) {
         sync_everything();
-        return respond(call.id, false); // the host's file systems need no sync
+        return respond(listener, call.id, false); // the host's file systems need no sync
     }
     if (what == Watched::sync_file_range) record_write_back(call);
     // FUSE would refuse these without telling us, and the program might take another path.
@@ -237,12 +241,12 @@ void SyncCalls::handle(const seccomp_notif& call) {
                 "fallocate() to collapse or insert a range", static_cast<int>(call.pid));
         });
     }
-    if (what != Watched::msync && what != Watched::fsync) return respond(call.id, true);
+    if (what != Watched::msync && what != Watched::fsync) return respond(listener, call.id, true);
     SyncNote note{.ranges = what == Watched::msync ? mapped_ranges(call) : std::vector<Range>{}};
     if (races_ && what == Watched::fsync)
         note.began = static_cast<std::uint32_t>(recorder_.status().operations);
     recorder_.note(static_cast<int>(call.pid), std::move(note));
-    if (!races_) return respond(call.id, true);
+    if (!races_) return respond(listener, call.id, true);
     // The delay is here because inside FUSE a sync would lock out the file's other writers.
     const bool slow = ++calls_ <= 32 || calls_ % 13 == 0;
     delayed_.emplace(Clock::now() + std::chrono::microseconds(slow ? 2000 : 100), call.id);
@@ -256,7 +260,7 @@ bool SyncCalls::serve(std::chrono::milliseconds wait) {
             next_write_back_ = Clock::now() + std::chrono::milliseconds(2);
         }
         while (!delayed_.empty() && delayed_.begin()->first <= now)
-            respond(delayed_.extract(delayed_.begin()).mapped(), true);
+            respond(listener_, delayed_.extract(delayed_.begin()).mapped(), true);
         const auto until =
             delayed_.empty() ? deadline : std::min(deadline, delayed_.begin()->first);
         const std::int64_t ns = std::chrono::nanoseconds(until - now).count();
@@ -269,10 +273,34 @@ bool SyncCalls::serve(std::chrono::milliseconds wait) {
         } else if (
             (event.revents & POLLIN) != 0 &&
             ::ioctl(listener_.get(), SECCOMP_IOCTL_NOTIF_RECV, &call) == 0) {
-            handle(call);
+            handle(listener_, call);
         }
     }
     return static_cast<bool>(listener_);
+}
+
+void SyncCalls::serve_all(std::chrono::milliseconds wait, std::mutex& root_lock) {
+    std::vector<pollfd> events{{ours_.get(), POLLIN, 0}};
+    for (const UniqueFd& listener : listeners_)
+        events.push_back({listener.get(), POLLIN, 0});
+    if (::poll(events.data(), events.size(), static_cast<int>(wait.count())) <= 0) return;
+    for (std::size_t index = 0; index < listeners_.size(); ++index) {
+        UniqueFd& listener = listeners_[index];
+        const int happened = events[index + 1].revents;
+        seccomp_notif call{};
+        if ((happened & POLLHUP) != 0) {
+            listener.reset();
+        } else if (
+            (happened & POLLIN) != 0 &&
+            ::ioctl(listener.get(), SECCOMP_IOCTL_NOTIF_RECV, &call) == 0) {
+            const std::lock_guard lock(root_lock);
+            PROMTACT_ASSERT(!races_);
+            handle(listener, call);
+        }
+    }
+    std::erase_if(listeners_, [](const UniqueFd& listener) { return !listener; });
+    while (UniqueFd listener = receive_listener())
+        listeners_.push_back(std::move(listener));
 }
 
 } // namespace promtact::posix

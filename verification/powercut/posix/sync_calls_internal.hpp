@@ -8,6 +8,8 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <mutex>
+#include <vector>
 
 #include <sys/types.h>
 
@@ -32,18 +34,20 @@ class SyncCalls {
     [[nodiscard]] int watch_syncs() const noexcept;
     Result<void> attach();
     bool serve(std::chrono::milliseconds wait);
+    /// Holds `root_lock` while it handles a call.
+    void serve_all(std::chrono::milliseconds wait, std::mutex& root_lock);
 
   private:
     using Clock = std::chrono::steady_clock;
 
     SyncCalls(Recorder& recorder, OnServer on_server)
         : recorder_(recorder), on_server_(std::move(on_server)) {}
-    void handle(const seccomp_notif& call);
+    [[nodiscard]] UniqueFd receive_listener() const;
+    void handle(const UniqueFd& listener, const seccomp_notif& call);
     void record_write_back(const seccomp_notif& call);
     void sync_everything();
     [[nodiscard]] Inode inode_of(const seccomp_notif& call) const;
     [[nodiscard]] std::vector<Range> mapped_ranges(const seccomp_notif& call) const;
-    void respond(std::uint64_t id, bool run) const;
 
     Recorder& recorder_;
     OnServer on_server_;
@@ -52,6 +56,7 @@ class SyncCalls {
     UniqueFd ours_{}; // the child sends the listener through this pair
     UniqueFd theirs_{};
     UniqueFd listener_{};
+    std::vector<UniqueFd> listeners_{}; // of serve_all()
     bool races_ = false;
     std::uint64_t calls_ = 0;
     std::multimap<Clock::time_point, std::uint64_t> delayed_{};

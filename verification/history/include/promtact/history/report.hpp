@@ -65,6 +65,7 @@ struct Run {
     std::vector<AlertRow> alerts{};
     std::vector<Span> phases{}; // without load, hatched so that they do not look like outages
     std::vector<NamedTable> findings{}; // shown below the timeline
+    std::vector<std::string> notes{};   // paragraphs below the reason
 };
 
 /// The size of the page does not grow with the length of the history.

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <filesystem>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -44,7 +45,20 @@ struct Status {
     std::uint64_t lines = 0;
     std::uint64_t operations = 0;
     bool fault_fired = false;
-    bool ended = false; // it has enough, or end() will return an error
+    bool ended = false;        // it has enough, or end() will return an error
+    std::uint64_t created = 0; // files
+    std::uint64_t syncs = 0;   // calls that have arrived, in all recordings
+    /// Of the data and the names that no sync has covered, and at least 1 for each such operation.
+    std::uint64_t unsynced_bytes = 0;
+};
+
+/// What becomes of syncs. One that is not answered with success has no effect.
+enum class SyncGate : std::uint8_t {
+    open,
+    hold_next, // the next sync turns this into `holding`
+    holding,   // they wait until the gate opens
+    stopped,   // they wait, and the gate opens only at Mount::begin()
+    failing,   // they fail, also those that wait, until Mount::begin()
 };
 
 /// Whether this host can record. Errors: denied or unsupported, naming what is missing.
@@ -68,7 +82,13 @@ class Mount {
     [[nodiscard]] Status status() const noexcept;
     /// Answers a held sync. Send SIGKILL first.
     void release();
-    /// Records an event of our own: `acknowledge` with its line, or `kill`.
+    /// `open` only ends a hold, and `hold_next` only follows `open`. Any thread may call these two,
+    /// and status(). Requires: `wanted` is not `holding`
+    void gate_syncs(SyncGate wanted) noexcept;
+    [[nodiscard]] SyncGate sync_gate() const noexcept;
+    /// The error that end() would return.
+    std::optional<Error> failure();
+    /// Records an event of our own: `acknowledge` with its line, `kill` or `sync_all`.
     void add(Call call, std::string_view line = {});
     /// The lines that have been recorded so far.
     std::string lines();
@@ -84,6 +104,9 @@ class Mount {
     /// Serves the program's syncs for up to `wait`; until then they block. False once all its
     /// processes have ended.
     bool serve(std::chrono::milliseconds wait);
+    /// Instead of attach() and serve(), for any number of programs and without `races`. One further
+    /// thread may keep calling it.
+    void serve_all(std::chrono::milliseconds wait);
 
   private:
     struct State;

@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// Finds the line of a log that explains why a program has exited.
+#pragma once
+
+#include <cstdint>
+#include <filesystem>
+#include <string>
+#include <string_view>
+
+#include <promtact/chaos/run.hpp>
+
+namespace promtact::chaos {
+
+struct LogLine {
+    std::string text{}; // at most 300 bytes; empty if no line reads like a cause
+    bool crash = false; // a runtime's report of a panic, a failed assertion or an exception
+};
+
+LogLine find_exit_line(std::string_view log);
+
+struct ExitNote {
+    std::string line{};    // from find_exit_line(), or else the last one
+    std::string message{}; // starts with "; ", to finish a sentence with
+};
+
+/// Reads only what follows `from`, the size of the log when the program started.
+ExitNote explain_exit(const std::filesystem::path& log, std::uint64_t from = 0);
+
+struct DescribedExit {
+    NodeExit exit{};
+    std::string reason{};
+};
+
+/// 0 if there is no such file.
+std::uint64_t log_size(const std::filesystem::path& log);
+
+/// describe_exit(), with the name of a signal.
+std::string describe_end(int code);
+
+} // namespace promtact::chaos
