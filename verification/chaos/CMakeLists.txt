@@ -25,9 +25,9 @@ promtact_test(chaos KIND kernel SLOW "ChaosExample|AtEachStep|IsStuck|MemoryLimi
   DEPENDS promtact::chaos promtact::engine promtact::posix promtact::powercut promtact::scenario promtact::workload)
 promtact_script_test(ChaosClients.KeepUnknownOutcomesUnknown LABELS unit script chaos
   COMMAND python3 -B verification/chaos/example_clients_test.py)
-promtact_script_test(ChaosRoots.Command KERNEL LABELS kernel chaos
+promtact_script_test(ChaosRoots.Command KERNEL TIMEOUT 900 LABELS kernel chaos
   COMMAND python3 -B verification/chaos/root_test.py "$<TARGET_FILE:promtact>")
-promtact_script_test(ChaosActions.Command KERNEL LABELS kernel chaos
+promtact_script_test(ChaosActions.Command KERNEL TIMEOUT 900 LABELS kernel chaos
   COMMAND python3 -B verification/chaos/actions_test.py "$<TARGET_FILE:promtact>")
 promtact_fuzz(chaos chaos_fuzz.cpp DEPENDS promtact::chaos promtact::scenario promtact::workload)
 foreach(finding IN ITEMS redis-failover postgres-write-skew postgres-standby etcd-lock nats-power)

@@ -32,7 +32,6 @@ bool Nodes::order_stop(std::uint32_t id) {
         if (service.process && !service.killed && service.process->exit_code()) return false;
     node.orders.down = true;
     node.orders.may_exit = false;
-    if (!node.orders.exit.empty()) node.orders.exit += " by itself";
     if (node.orders.exit.empty() && !node.services[0].process) node.orders.exit = "was down";
     for (Service& service : node.services) {
         service.probe.command.abandon();
@@ -63,9 +62,14 @@ std::optional<std::string> Nodes::stop_outcome(std::uint32_t id) {
 
 bool Nodes::take_ordered_exit(Node& node, Service& service) {
     Orders& orders = node.orders;
-    const std::string exit = describe_exit(*service.process->exit_code());
+    const int code = *service.process->exit_code();
+    const std::string exit = describe_exit(code);
     const bool disk_fault = service.impaired || (node.disk && node.disk->damaged());
-    if (orders.down || orders.may_exit) {
+    if (orders.may_exit) {
+        // A removed member may leave with a panic, which is allowed but worth knowing.
+        const std::string cause = code == 0 ? "" : point_to_cause(log("node-" + service.label));
+        if (service.is(main_process)) orders.exit = exit + " by itself" + cause;
+    } else if (orders.down) {
         if (service.is(main_process)) orders.exit = exit;
     } else if (orders.starting && orders.on_trial && !disk_fault) {
         orders.failure = service.title + " " + exit + " before it was ready" +

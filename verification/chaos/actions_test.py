@@ -128,17 +128,22 @@ class Actions(Case):
             fields = cluster({"type": "wipe", "nodes": 2, "grace": "20ms", "start": 100},
                              run("test -e {data}/up", on="node", nodes=2),
                              sidecars={"io": {"command": ["sh", "-c", writer]}})
-            faults = [{**fault, "nodes": 2, "start": 50, "end": 150}]
+            # A cut counts only after a write.
+            start = 99 if fault["type"] == "power" else 0
+            faults = [{**fault, "nodes": 2, "start": start, "end": 150}]
             self.finish(self.chaos(fields, nodes=2, steps=160, faults=faults), 0)
             report = self.report()
             self.assertTrue(all(one["finished"] for one in report["actions"]))
             self.assertGreaterEqual(report["actions"][0]["end_ns"], report["faults"][0]["end_ns"])
 
     def test_a_power_cut_interrupts_a_command_which_then_runs_again(self) -> None:
-        twice = "exec 3>{data}/held; echo run; mkdir {config}/ran 2>&- || exit 0; sleep 600"
-        self.finish(self.chaos(cluster(run(twice, on="node", nodes=1)), steps=300,
-                               faults=[{"type": "power", "nodes": 1, "start": 250, "end": 260}]), 0)
-        self.assertEqual(self.log("action-1"), ["run", "run"])
+        boot = "/proc/sys/kernel/random/boot_id"
+        holds = "exec 3>{data}/held; grep -qf " + boot + " {config}/boot && sleep 600; echo again"
+        fields = cluster(run(holds, on="node", nodes=1),
+                         init={"command": ["sh", "-c", f"cat {boot} >{{config}}/boot"]})
+        faults = [{"type": "power", "nodes": 1, "start": 150, "end": 160}]
+        self.finish(self.chaos(fields, steps=170, faults=faults), 0)
+        self.assertEqual(self.log("action-1"), ["again"])
 
     def test_a_time_limit_does_not_run_during_a_fault(self) -> None:
         faults = [{"type": "crash", "nodes": 2, "start": 0, "end": 30}]

@@ -31,6 +31,7 @@ namespace fs = std::filesystem;
 using Reader = std::unique_ptr<archive, int (*)(archive*)>;
 
 constexpr std::size_t chunk_bytes = 256U << 10;
+constexpr std::size_t block_bytes = 512;
 constexpr std::string_view whiteout_prefix = ".wh.";
 constexpr std::string_view opaque_marker = ".wh..wh..opq";
 
@@ -44,7 +45,9 @@ struct Stream {
     std::vector<std::byte> chunk = std::vector<std::byte>(chunk_bytes);
     Sha256 hash{};
     bool hashes = false;
-    bool empty = false;
+    bool pads = false;
+    bool ended = false;
+    std::size_t total = 0;
 
     bool open(const fs::path& file) {
         archive* from = reader.get();
@@ -58,15 +61,23 @@ struct Stream {
             return false;
         archive_entry* only = nullptr;
         const int status = ::archive_read_next_header(from, &only);
-        empty = status == ARCHIVE_EOF;
-        return empty || status == ARCHIVE_OK;
+        ended = status == ARCHIVE_EOF;
+        return ended || status == ARCHIVE_OK;
     }
 
     la_ssize_t read() {
-        const la_ssize_t got =
-            empty ? 0 : ::archive_read_data(reader.get(), chunk.data(), chunk.size());
-        if (hashes && got > 0) hash.update({chunk.data(), static_cast<std::size_t>(got)});
-        return got;
+        if (ended) return 0;
+        const la_ssize_t got = ::archive_read_data(reader.get(), chunk.data(), chunk.size());
+        if (got < 0) return got;
+        total += static_cast<std::size_t>(got);
+        if (hashes) hash.update({chunk.data(), static_cast<std::size_t>(got)});
+        ended = got == 0;
+        if (!ended || !pads) return got;
+        // `umoci insert` ends a layer with the last byte of its last file, and runtimes accept
+        // that. The layer's digest proves that nothing is missing.
+        const std::size_t padding = (block_bytes - total % block_bytes) % block_bytes;
+        std::fill_n(chunk.begin(), padding, std::byte{});
+        return static_cast<la_ssize_t>(padding);
     }
 };
 
@@ -78,7 +89,7 @@ class Unpacker {
 
     // A whiteout hides only files of earlier layers, wherever it is in its own. So all come first.
     Result<void> apply_whiteouts(const std::string& diff_id) {
-        Stream stream{.hashes = true};
+        Stream stream{.hashes = true, .pads = true};
         PROMTACT_TRY(for_each_entry(stream, [this](const fs::path& path) { return hide(path); }));
         la_ssize_t got = 0;
         while ((got = stream.read()) > 0) {
@@ -92,7 +103,7 @@ class Unpacker {
     }
 
     Result<void> extract(bool layer) {
-        Stream stream;
+        Stream stream{.pads = layer};
         return for_each_entry(stream, [&](const fs::path& path) -> Result<void> {
             const auto is_whiteout = [](const fs::path& part) {
                 return part.string().starts_with(whiteout_prefix);

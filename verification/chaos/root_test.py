@@ -180,6 +180,7 @@ class Images(Case):
                 (".wh.tree", FILE, b""), ("d/kept", FILE, b"new "), ("d/.wh.kept", FILE, b""),
                 ("was-link", DIRECTORY, ""), ("was-link/.wh..wh..opq", FILE, b""),
                 ("link/\u00e9", FILE, b""), ("opt/bin/tool", FILE, b"#!/bin/sh\necho $A $B\n"))]
+        layers[2] = layers[2].rstrip(b"\0")  # as `umoci insert` writes it
         stored = [gzip.compress(layers[0], 1), lzma.compress(layers[1]), zstd(layers[2])]
         script = "cd /; echo d/* o/* o/.wh* tree* real/*; cat d/kept d/same; tool"
         self.finish(self.run_image(oci(layers, stored).archive(), script), 0)
