@@ -74,9 +74,10 @@ class Rehearsal {
             const std::string name = "node " + std::to_string(i + 1);
             if (nodes_[i].state == State::stopped)
                 return "leaves " + name + R"( stopped; add a "start" or a "retire")";
-            if (nodes_[i].state == State::may_exit)
+            if (nodes_[i].state == State::may_exit) {
                 return "lets " + name +
                        R"( exit; follow that with a "retire", "wipe" or "restart")";
+            }
         }
         return {};
     }
