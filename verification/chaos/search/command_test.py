@@ -106,9 +106,9 @@ class Command(unittest.TestCase):
 
     def test_a_search_aims_at_what_the_nodes_do(self) -> None:
         self.scenario("rotating", steps=40)
-        result = json.loads(self.chaos("--search --kinds pause --runs 12 --jobs 3 --json", 0))
+        result = json.loads(self.chaos("--search --kinds pause --runs 18 --jobs 3 --json", 0))
         runs = result["runs"]
-        self.assertEqual((result["jobs"], len(runs)), (3, 12))
+        self.assertEqual((result["jobs"], len(runs)), (3, 18))
         # Two operations, in both orders.
         self.assertGreaterEqual(sum(run["new_behaviours"] for run in runs), 4)
         self.assertRegex(str([run.get("origin") for run in runs]),

@@ -12,6 +12,8 @@ namespace {
 constexpr std::uint64_t mutation_stream = 1'000'000; // apart from those of the drawn faults
 constexpr std::size_t behaviours_max = 100'000;
 constexpr std::size_t sightings_max = 6;
+// In the first runs everything is new, so their feedback says little about their schedules.
+constexpr std::uint64_t fresh_runs = 4;
 constexpr std::uint64_t recovery_ns = 3'000'000'000;
 
 std::string behaviour_of(const SeenEvent& event) {
@@ -73,7 +75,9 @@ std::uint64_t Guide::learn(std::uint64_t run, const Proposal& proposal, const Re
         ++target.events;
         const bool again =
             !target.sightings.empty() && target.sightings.back().kept == kept_.size();
-        if (again || target.sightings.size() == sightings_max) continue;
+        const bool full = target.sightings.size() == sightings_max;
+        if (again || (full && found == 0)) continue;
+        if (full) target.sightings.erase(target.sightings.begin());
         target.sightings.push_back({kept_.size(), event});
         sighted = true;
     }
@@ -177,7 +181,7 @@ std::optional<Proposal> Guide::vary(Dice& dice, std::uint64_t seed) {
 Proposal Guide::propose(std::uint64_t seed) {
     Dice dice(seed, mutation_stream);
     // Fresh schedules keep finding states that no mutation of the kept ones is near.
-    const std::size_t way = kept_.empty() ? 0 : dice.pick({4, 4, 2});
+    const std::size_t way = kept_.empty() || runs_ < fresh_runs ? 0 : dice.pick({4, 4, 2});
     std::optional<Proposal> mutated;
     if (way == 1) mutated = aim(dice);
     if (way == 2) mutated = vary(dice, seed);

@@ -33,7 +33,7 @@ class Guide {
         bool feedback)
         : file_(file), kinds_(kinds), count_(count), feedback_(feedback) {}
 
-    /// Equal to draw_faults() until learn() has met a behaviour.
+    /// Equal to draw_faults() until learn() has seen a few runs, and a behaviour.
     Proposal propose(std::uint64_t seed);
     /// Returns how many behaviours were new. `run` is the number by which origins name it.
     std::uint64_t learn(std::uint64_t run, const Proposal& proposal, const Report& report);
