@@ -220,9 +220,10 @@ class Finder {
             for (const CutChange& change : fault.changes)
                 changed.insert(change.node);
         }
-        for (const std::uint32_t node : changed)
+        for (const std::uint32_t node : changed) {
             if (const FaultReport* cut = last_before(node, UINT64_MAX, true))
                 list_changes(*cut, node);
+        }
     }
 
     const Report& report_;
