@@ -39,9 +39,10 @@ class KeyAudit {
         }
     }
 
+    /// A read through one of the `diverged` nodes says nothing about the others.
     void find(
         std::span<const std::uint64_t> crashes_ns, std::uint64_t read_back_ns,
-        std::vector<LostWrite>& lost) {
+        const std::set<std::string_view>& diverged, std::vector<LostWrite>& lost) {
         const std::size_t known = lost.size();
         std::uint64_t nowhere_from = 0;
         for (const std::size_t read : reads_) {
@@ -51,6 +52,7 @@ class KeyAudit {
         }
         for (LostWrite& one : std::span(lost).subspan(known))
             one.on_some_nodes = all_[one.write].begin_ns < nowhere_from;
+        const std::size_t in_read_back = lost.size();
         // Backwards, because an update that a later read returns was only missed by a stale one.
         for (auto read = reads_.rbegin(); read != reads_.rend(); ++read) {
             const history::Operation& one = all_[*read];
@@ -60,6 +62,8 @@ class KeyAudit {
             if (const auto writer = one.value ? values_.at(*one.value).writer : std::nullopt)
                 present_.erase({all_[*writer].begin_ns, *writer});
         }
+        for (LostWrite& one : std::span(lost).subspan(in_read_back))
+            one.on_some_nodes = diverged.contains(all_[one.read].node);
         for (LostWrite& one : std::span(lost).subspan(known))
             narrow(one);
     }
@@ -127,13 +131,21 @@ std::vector<LostWrite> find_lost_writes(
     std::map<std::string_view, std::vector<std::size_t>> by_key;
     for (std::size_t index = 0; index < history.operations.size(); ++index)
         by_key[history.operations[index].key].push_back(index);
-    std::vector<LostWrite> lost;
-    for (const auto& entry : by_key) {
-        KeyAudit audit(history);
-        for (const std::size_t index : entry.second)
-            audit.add(index);
-        audit.find(crashes_ns, read_back_ns, lost);
-    }
+    std::set<std::string_view> diverged;
+    const auto find_all = [&] {
+        std::vector<LostWrite> all;
+        for (const auto& entry : by_key) {
+            KeyAudit audit(history);
+            for (const std::size_t index : entry.second)
+                audit.add(index);
+            audit.find(crashes_ns, read_back_ns, diverged, all);
+        }
+        return all;
+    };
+    std::vector<LostWrite> lost = find_all();
+    for (const LostWrite& one : lost)
+        if (one.on_some_nodes) diverged.insert(history.operations[one.read].node);
+    if (!diverged.empty()) lost = find_all();
     std::ranges::sort(lost, {}, &LostWrite::write);
     return lost;
 }

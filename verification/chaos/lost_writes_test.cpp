@@ -52,6 +52,26 @@ TEST(ChaosLostWrites, CountsEveryUpdateAfterTheValueThatSurvived) {
     EXPECT_THAT(lost({unknown, second, at(100, Function::read, "1")}), IsEmpty());
 }
 
+TEST(ChaosLostWrites, AReadThroughADivergedNodeDoesNotAccuseTheOthers) {
+    std::vector operations{
+        at(10, Function::write, "1"), at(40, Function::read, {}), at(60, Function::write, "2"),
+        at(11, Function::write, "3"), at(100, Function::read, {}), at(101, Function::read, "3")};
+    for (const std::size_t index : {3U, 4U, 5U})
+        operations[index].key = "once";
+    operations[5].node = "2";
+    const auto on_some_nodes = [&operations] {
+        const history::History all = history::recorded(operations);
+        const std::array<std::uint64_t, 1> crashes{30};
+        std::vector<bool> flags;
+        for (const LostWrite& one : find_lost_writes(all, crashes, 100))
+            flags.push_back(one.on_some_nodes);
+        return flags;
+    };
+    EXPECT_THAT(on_some_nodes(), ElementsAre(true, true));
+    operations[1].node = "2";
+    EXPECT_THAT(on_some_nodes(), ElementsAre(false, true));
+}
+
 TEST(ChaosLostWrites, AStaleReadIsNotALoss) {
     std::vector operations{
         at(10, Function::write, "1"), at(20, Function::write, "2"), at(40, Function::read, "1"),
