@@ -53,9 +53,9 @@ TEST(ChaosLostWrites, CountsEveryUpdateAfterTheValueThatSurvived) {
 }
 
 TEST(ChaosLostWrites, AReadThroughADivergedNodeDoesNotAccuseTheOthers) {
-    std::vector operations{
-        at(10, Function::write, "1"), at(40, Function::read, {}), at(60, Function::write, "2"),
-        at(11, Function::write, "3"), at(100, Function::read, {}), at(101, Function::read, "3")};
+    std::vector operations{at(10, Function::write, "1"), at(40, Function::read, {}),
+                           at(60, Function::write, "2"), at(11, Function::write, "3"),
+                           at(100, Function::read, {}),  at(101, Function::read, "3")};
     for (const std::size_t index : {3U, 4U, 5U})
         operations[index].key = "once";
     operations[5].node = "2";

@@ -36,11 +36,11 @@ class ChaosTriggers : public ChaosCommand {
 TEST_F(ChaosTriggers, ALogLineStartsAFaultOnItsNodeAndThatStartsTheNext) {
     expect(
         until(
-            "[ $(starts 1) = 2 ]",
-            R"([ $2 = 1 ] && echo took 7 steps || echo took 7 snapshots)",
+            "[ $(starts 1) = 2 ]", R"([ $2 = 1 ] && echo took 7 steps || echo took 7 snapshots)",
             R"({"name": "first", "type": "crash", "nodes": "source", "for": "20ms",
                 "on": {"event": "log", "match": "took * snap"}},
-               {"type": "restart", "nodes": 1, "on": {"event": "end", "of": "first", "delay": 3}})"),
+               {"type": "restart", "nodes": 1,
+                "on": {"event": "end", "of": "first", "delay": 3}})"),
         0, {"node 2 logged `took 7 snapshots`: 1 node killed", "after \"first\" ended"});
     const JsonValue faults = *report().find("faults");
     EXPECT_GE(
@@ -63,7 +63,8 @@ TEST_F(ChaosTriggers, AFaultRepeatsOnTimeOrWheneverItsNodeIsReadyAgain) {
         until(
             "[ $(starts 2) = 4 -a $(starts 1) = 2 ]", "",
             R"({"type": "restart", "nodes": 2},
-               {"name": "pause", "type": "pause", "nodes": 1, "every": "2ms", "for": "1ms", "times": 3},
+               {"name": "pause", "type": "pause", "nodes": 1,
+                "every": "2ms", "for": "1ms", "times": 3},
                {"type": "restart", "nodes": 2, "on": {"event": "ready"}, "times": 2},
                {"type": "restart", "nodes": 1, "on": {"event": "end", "of": "pause", "skip": 2}})"),
         0, {"node 2 became ready"});

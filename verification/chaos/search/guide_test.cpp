@@ -82,7 +82,7 @@ TEST_F(ChaosFeedback, FindsWhatDrawingCannotAndShrinksItToTheTwoFaults) {
     options.feedback = false;
     const SearchReport blind = *search(options);
     EXPECT_EQ(blind.verdict, Verdict::pass);
-    EXPECT_THAT(to_text(blind), HasSubstr("0 of the runs were mutations"));
+    EXPECT_THAT(to_text(blind), HasSubstr("mutated runs: 0"));
 }
 
 TEST_F(ChaosFeedback, AFailureOfTheModelIsRerunOnARealFileSystem) {

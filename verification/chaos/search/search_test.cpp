@@ -96,6 +96,7 @@ TEST_F(ChaosSearch, AFaultOfTheFileAndEachListedKindMustFire) {
     const SearchReport report = searched("p");
     EXPECT_EQ(report.verdict, Verdict::vacuous);
     EXPECT_THAT(to_text(report), HasSubstr("fired/drawn: crash 12/12\n  not covered: pause"));
+    EXPECT_THAT(to_text(report), HasSubstr("no power cuts were drawn"));
 }
 
 TEST_F(ChaosSearch, ShrinkingKeepsTheKindOfViolationAndCountsOnlyReruns) {

@@ -34,7 +34,7 @@ std::string behaviours_text(const SearchReport& report) {
     const auto mutated = std::ranges::count_if(
         report.runs, [](const SearchRun& run) { return !run.origin.empty(); });
     return fmt::format(
-        "  behaviours: {}; the last new one after {} s; {} of the runs were mutations\n",
+        "  behaviours: {}; the last new one after {} s; mutated runs: {}\n",
         strings::joined(points), last_ns / second, mutated);
 }
 
@@ -60,6 +60,9 @@ std::string covered_text(const SearchReport& report) {
     if (report.kinds.empty()) text += "  no random faults were added; see --faults\n";
     if (!fired.empty()) text += "  fired/drawn: " + strings::joined(fired) + "\n";
     if (!missing.empty()) text += "  not covered: " + strings::joined(missing) + "\n";
+    const auto is_power = [](const KindCoverage& one) { return one.kind == "power"; };
+    if (!report.kinds.empty() && std::ranges::none_of(report.kinds, is_power))
+        text += "  no power cuts were drawn; they need cluster.disk, or --kinds with power\n";
     if (report.cuts > 0) {
         text += fmt::format(
             "  power cuts: {}, of which {} met unsynced writes\n", report.cuts,
