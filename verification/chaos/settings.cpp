@@ -81,9 +81,10 @@ NodeSettings settings_of(const Cluster& cluster, std::uint32_t node) {
     NodeSettings all{
         .command = cluster.command,
         .ready = Readiness{cluster.ready_port, cluster.ready_command, cluster.ready_in_root}};
-    for (const NodeSettings& one : cluster.settings)
+    for (const NodeSettings& one : cluster.settings) {
         if (one.nodes.empty() || std::ranges::count(one.nodes, node) > 0)
             override_settings(all, one);
+    }
     if (all.after) std::erase(*all.after, node);
     return all;
 }
