@@ -104,6 +104,10 @@ chaos: OUT = build/chaos
 chaos: binary ## run a real cluster under kernel faults and check its history (root; SCENARIO=file, OUT=folder)
 	@$(PROMTACT) chaos -c '$(SCENARIO)' --yes-really --out '$(OUT)'
 
+.PHONY: findings
+findings: binary ## show the bugs of docs/FINDINGS.md, installing those from Debian sid into build/findings (root; FINDING=name, RUNS=n)
+	@python3 -B verification/gallery.py --promtact $(PROMTACT) $(if $(RUNS),--runs '$(RUNS)') $(FINDING)
+
 verify: build ## checks of the checks: registered tests, lint's own tests
 	@verification/run_verify.sh
 

@@ -3,58 +3,177 @@
 # Copyright the Promtact authors
 """Runs the scenarios of docs/FINDINGS.md: each must fail for its reason, and its twin must pass.
 
-Needs root. Exits 1 on a wrong verdict, and 77 if a server or a kernel feature is missing.
+Programs from Debian sid are first installed below build/findings. MIRROR names another mirror than
+that of apt, and APT_OPTIONS has lines for apt.conf.
+Needs root. Exits 1 on a wrong verdict, and 77 if a program or a kernel feature is missing.
 """
 
 import argparse
 import json
+import re
+import shutil
 import statistics
 import subprocess
 import sys
 import tempfile
 import time
 from pathlib import Path
+from typing import Any, NamedTuple
 
-EXAMPLES = Path(__file__).resolve().parent.parent / "examples/chaos"
-# By scenario: the anomaly that it must show, and its twin.
-FINDINGS = {
-    "redis-failover": ("lost", "redis-wait"),
-    "postgres-write-skew": ("G2-item", "postgres-serializable"),
-    "postgres-standby": ("stale", "postgres-remote-apply"),
-    "etcd-lock": ("two clients held one lock", "etcd-long-lease"),
-    "nats-power": ("lost", "nats-crash"),
-}
+from findings_packages import Unavailable, host_version, sid_version
+
+TREE = Path(__file__).resolve().parent.parent
+EXAMPLES = TREE / "examples"
+FOLDERS = [EXAMPLES / name for name in ("chaos", "powercut", "findings", "findings/papers")]
+ROOTS = TREE / "build/findings"  # where the scenarios look for them
 SKIPPED = 77
 
 
-class Unavailable(Exception):
-    """This host cannot run the scenario."""
+class Finding(NamedTuple):
+    shows: str  # chaos: an anomaly; powercut: a pattern for a cause and the checker's output
+    twin: str = ""
+    packages: str = ""  # of Debian, first that of the program
+    version: str = ""  # of the program, in which the bug was seen
+    sid: bool = False
+    confirmed: bool = True  # whether a real file system must show the cause
+    change: str = ""  # chaos: a pattern for what a power cut must have done to the files
 
 
-def run(promtact: str, scenario: str, anomaly: str) -> tuple[float, str]:
-    """Returns the seconds that the command took, and its reason. An empty anomaly means a pass."""
+FINDINGS = {
+    "etcd-snapshot": Finding(
+        "not linearizable", "etcd-snapshot-kill", "etcd-server", "3.5.30", sid=True,
+        change=r"undid the rename of .* to `etcd/member/snap/db`"),
+    "duckdb-checkpoint": Finding(
+        r"262144 bytes at 12288.*Corrupt database file.*location 12288",
+        "duckdb-wal-only", "duckdb libduckdb-dev", "2.0.0", sid=True),
+    "nats-update": Finding(
+        r'stream not found.*meta\.inf": checksums do not match',
+        "nats-no-update", "nats-server", "2.15.1", sid=True),
+    "nats-empty-index": Finding(
+        r"1\.blk.*no message found", "nats-no-update", "nats-server", "2.15.1", sid=True),
+    "redis-failover": Finding("lost", "redis-wait"),
+    "postgres-write-skew": Finding("G2-item", "postgres-serializable"),
+    "postgres-standby": Finding("stale", "postgres-remote-apply"),
+    "etcd-lock": Finding("two clients held one lock", "etcd-long-lease"),
+    "nats-power": Finding("lost", "nats-crash"),
+    "sqlite-journal": Finding(
+        r'unlink\("test.db-journal"\) was not durable', "sqlite-extra", "libsqlite3-0", "3.40.1"),
+    "git-commit": Finding(
+        r'write\("\S*\.lock".* was not durable when rename', "", "git", "2.39.5"),
+    "mercurial-commit": Finding(r"\.hg/store/.* reached the disk", "", "mercurial", "6.3.2"),
+    "gdbm-create": Finding(
+        r'create\("db"\) was not durable', "", "gdbmtool", "1.23", confirmed=False),
+    "redis-acl": Finding(r'write\("users\.acl.* was not durable', "", "redis-server", "7.0.15"),
+    "postgres-stats": Finding(
+        r"pgstat\.tmp.*corrupted statistics file", "", "postgresql-15", "15.18"),
+    "etcd-first-start": Finding(
+        r'write\("member/snap/db", 16384 bytes at 0\).*invalid database',
+        "", "etcd-server", "3.4.23", confirmed=False),
+    "leveldb-log-switch": Finding(
+        r'write\("\d+\.log".* was not durable when write\("\d+\.log"',
+        "", "libleveldb1d python3-plyvel", "1.23", confirmed=False),
+}
+
+
+class WrongVerdict(Exception):
+    """The scenario did not show what it must."""
+
+
+def file_of(scenario: str) -> Path:
+    [file] = [path for folder in FOLDERS if (path := folder / f"{scenario}.json").exists()]
+    return file
+
+
+def chaos_failure(report: Any, finding: Finding) -> str:
+    """The first reason, or nothing if the run failed in another way."""
+    found = [one["type"] for one in report["history"].get("anomalies", [])]
+    found += [reason.split(":")[0] for reason in report["reasons"]]
+    if finding.shows not in found:
+        return ""
+    if not finding.change:
+        return report["reasons"][0]
+    changes = [one["text"] for fault in report["faults"] for one in fault.get("changes", [])
+               if re.search(finding.change, one["text"])]
+    return "\n".join([*report["reasons"], *changes]) if changes else ""
+
+
+def powercut_failure(report: Any, finding: Finding) -> str:
+    """The expected cause, or nothing if the run failed in another way."""
+    causes = report.get("causes", [])
+    if not causes and "failure" in report:  # as when the SIGKILL of the control hits the bug
+        causes = [{"explanation": report["reason"], "output": report["failure"]["output"],
+                   "confirmed_on": [report["failure"]["fs"]]}]
+    for cause in causes:
+        text = f"{cause['explanation']}\n{cause['output']}".strip()
+        real = ", ".join(cause["confirmed_on"])
+        if re.search(finding.shows, text, re.DOTALL) and (real or not finding.confirmed):
+            return f"{text}\nconfirmed on {real or 'no real file system'}"
+    return ""
+
+
+def run(promtact: str, scenario: str, finding: Finding, must_fail: bool) -> tuple[float, str]:
+    """Returns the seconds that the command took, and what it found or covered."""
+    file = file_of(scenario)
+    chaos = "cluster" in json.loads(file.read_text())
+    command = ["chaos", "--yes-really"] if chaos else ["powercut", "--json"]
     with tempfile.TemporaryDirectory() as out:
         start = time.monotonic()
-        ran = subprocess.run(
-            [promtact, "chaos", "-c", EXAMPLES / f"{scenario}.json", "--yes-really", "--out", out],
-            capture_output=True, text=True)
+        ran = subprocess.run([promtact, *command, "-c", file, "--out", out],
+                             capture_output=True, text=True)
         seconds = time.monotonic() - start
         if ran.returncode == SKIPPED or (ran.returncode == 2 and "apt-get install" in ran.stderr):
-            raise Unavailable(ran.stderr.strip())
-        wrong = f"{scenario} must show {anomaly or 'nothing'}:\n{ran.stdout}{ran.stderr}"
-        if ran.returncode != (1 if anomaly else 0):
-            sys.exit(wrong)
-        report = json.loads(Path(out, "report.json").read_text())
-        found = [one["type"] for one in report["history"].get("anomalies", [])]
-        found += [reason.split(":")[0] for reason in report["reasons"]]
-        if anomaly and (report["verdict"] != "fail" or anomaly not in found):
-            sys.exit(wrong)
-        flags = report["workload"]["check_flags"].split()
-        again = subprocess.run([promtact, "check", f"{out}/history.edn", *flags],
-                               capture_output=True, text=True)
-        if again.returncode != ran.returncode:
-            sys.exit(f"{scenario}: promtact check disagrees:\n{again.stdout}{again.stderr}")
-        return seconds, report["reasons"][0] if anomaly else report["workload"]["covered"]
+            raise Unavailable(ran.stderr.strip() or ran.stdout.strip())
+        wrong = WrongVerdict(f"{scenario} must show {finding.shows if must_fail else 'nothing'}:\n"
+                             f"{ran.stdout}{ran.stderr}")
+        if ran.returncode != int(must_fail):
+            raise wrong
+        report = json.loads(Path(out, "report.json").read_text() if chaos else ran.stdout)
+        if report["verdict"] != ("fail" if must_fail else "pass"):
+            raise wrong
+        if must_fail:
+            text = (chaos_failure if chaos else powercut_failure)(report, finding)
+        elif chaos:
+            text = report.get("workload", {}).get("covered") or report["history"]["summary"]
+        else:
+            text = f"{report['states']['checked']} crash states and {report['cuts']} cuts"
+        if not text:
+            raise wrong
+        if chaos:
+            flags = report.get("workload", {}).get("check_flags", "").split()  # none for registers
+            again = subprocess.run([promtact, "check", f"{out}/history.edn", *flags],
+                                   capture_output=True, text=True)
+            if again.returncode != ran.returncode:
+                raise WrongVerdict(f"{scenario}: promtact check disagrees:\n"
+                                   f"{again.stdout}{again.stderr}")
+        return seconds, text
+
+
+def repeat(promtact: str, scenario: str, finding: Finding, must_fail: bool, runs: int) -> bool:
+    """Returns whether every run had the expected verdict."""
+    times = []
+    for _ in range(runs):
+        try:
+            seconds, text = run(promtact, scenario, finding, must_fail)
+        except WrongVerdict as error:
+            print(error, flush=True)
+            continue
+        times.append(seconds)
+        print(f"  {seconds:4.1f} s  " + text.replace("\n", "\n" + " " * 10), flush=True)
+    took = f"; median {statistics.median(times):.0f} s, longest {max(times):.0f} s" if times else ""
+    print(f"{scenario}: {'fail' if must_fail else 'pass'} as expected in {len(times)} of {runs} "
+          f"runs{took}", flush=True)
+    return len(times) == runs
+
+
+def prepare(finding: Finding) -> None:
+    packages = finding.packages.split()
+    if not packages:
+        return  # the scenario names what it needs
+    version = sid_version(packages, ROOTS / packages[0]) if finding.sid else host_version(packages)
+    print(packages[0], version, flush=True)
+    if version != finding.version:
+        print(f"the packaged version has changed: the bug was seen in {finding.version}, and "
+              f"{version} may not have it", flush=True)
 
 
 def main() -> int:
@@ -62,25 +181,25 @@ def main() -> int:
     parser.add_argument("findings", nargs="*", metavar="FINDING", help=", ".join(FINDINGS))
     parser.add_argument("--promtact", default="build/release/bin/promtact")
     parser.add_argument("--runs", type=int, default=1, help="of each scenario")
+    parser.add_argument("--no-twins", action="store_true", help="run only what must fail")
     arguments = parser.parse_args()
     if arguments.runs < 1 or not set(arguments.findings) <= set(FINDINGS):
         parser.error("--runs must be positive, and a finding one of " + ", ".join(FINDINGS))
-    code = 0
-    for finding in arguments.findings or FINDINGS:
-        anomaly, twin = FINDINGS[finding]
+    if not shutil.which(arguments.promtact):
+        parser.error(f"--promtact: cannot run {arguments.promtact}; `make release` builds it")
+    wrong = skipped = False
+    for name in arguments.findings or FINDINGS:
+        finding = FINDINGS[name]
         try:
-            for scenario, expected in ((finding, anomaly), (twin, "")):
-                times = []
-                for _ in range(arguments.runs):
-                    seconds, reason = run(arguments.promtact, scenario, expected)
-                    times.append(seconds)
-                    print(f"  {seconds:4.1f} s  {reason}", flush=True)
-                print(f"{scenario}: {'fail' if expected else 'pass'}, as expected; median "
-                      f"{statistics.median(times):.0f} s, longest {max(times):.0f} s", flush=True)
+            prepare(finding)
+            wrong |= not repeat(arguments.promtact, name, finding, True, arguments.runs)
+            if finding.twin and not arguments.no_twins:
+                wrong |= not repeat(arguments.promtact, finding.twin, finding, False,
+                                    arguments.runs)
         except Unavailable as error:
-            print(f"{finding}: skipped: {error}")
-            code = SKIPPED
-    return code
+            print(f"{name}: skipped: {error}")
+            skipped = True
+    return 1 if wrong else SKIPPED if skipped else 0
 
 
 if __name__ == "__main__":

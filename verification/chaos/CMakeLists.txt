@@ -30,6 +30,8 @@ promtact_script_test(ChaosRoots.Command KERNEL TIMEOUT 900 LABELS kernel chaos
 promtact_script_test(ChaosActions.Command KERNEL TIMEOUT 900 LABELS kernel chaos
   COMMAND python3 -B verification/chaos/actions_test.py "$<TARGET_FILE:promtact>")
 promtact_fuzz(chaos chaos_fuzz.cpp DEPENDS promtact::chaos promtact::scenario promtact::workload)
+promtact_script_test(Gallery.ChecksVersionsAndVerdicts LABELS unit script chaos
+  COMMAND python3 -B verification/findings_test.py)
 foreach(finding IN ITEMS redis-failover postgres-write-skew postgres-standby etcd-lock nats-power)
   set(kind campaign)
   if(finding MATCHES "redis|write-skew")

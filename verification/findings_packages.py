@@ -1,0 +1,81 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright the Promtact authors
+"""The Debian packages of gallery.py: those of the host, and those of sid in a folder."""
+
+import os
+import shutil
+import subprocess
+from pathlib import Path
+from typing import Sequence
+
+# What a scenario's commands need besides the program under test.
+TOOLS = ("base-files", "coreutils", "dash", "python3")
+VERSIONS = "versions.tsv"
+LIST_VERSIONS = f'cd "$1" && ls var/cache/apt/archives/*.deb | xargs -n1 dpkg-deb -W >{VERSIONS}'
+# No package script runs, so Python's library would be compiled again at each start of a checker.
+COMPILE = 'chroot "$1" python3 -m compileall -q $(cd "$1" && echo usr/lib/python3.*)'
+
+
+class Unavailable(Exception):
+    """This host cannot run the scenario."""
+
+
+def output(*command: str) -> list[str]:
+    if not shutil.which(command[0]):
+        raise Unavailable(f"{command[0]} is missing: this needs Debian or a derivative")
+    return subprocess.run(command, capture_output=True, text=True).stdout.split()
+
+
+def mirror() -> str:
+    known = os.environ.get("MIRROR", "").split() or \
+        output("apt-get", "indextargets", "--format", "$(REPO_URI)", "Label: Debian")
+    if not known:
+        raise Unavailable("apt knows no Debian mirror: run apt-get update, or set MIRROR")
+    return known[0]
+
+
+def install(packages: Sequence[str], root: Path) -> None:
+    """A failed installation does not create `root`."""
+    if os.geteuid() != 0 or not shutil.which("mmdebstrap"):
+        raise Unavailable("needs root and mmdebstrap: apt-get install mmdebstrap")
+    options = [f"--aptopt={os.environ['APT_OPTIONS']}"] if os.environ.get("APT_OPTIONS") else []
+    partial = root.with_name(root.name + ".partial")
+    if partial.exists():  # mmdebstrap may have been killed while it had something mounted there
+        subprocess.run(["rm", "-rf", "--one-file-system", partial], check=True)
+    root.parent.mkdir(parents=True, exist_ok=True)
+    print(f"installing {', '.join(packages)} from Debian sid into {root}", flush=True)
+    ran = subprocess.run(
+        ["mmdebstrap", "--variant=extract", "--include=" + ",".join([*TOOLS, *packages]),
+         f"--extract-hook={LIST_VERSIONS}", f"--extract-hook={COMPILE}", *options,
+         "sid", partial, mirror()],
+        stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+    if ran.returncode != 0:
+        raise Unavailable(f"mmdebstrap failed:\n{ran.stdout}")
+    partial.rename(root)
+
+
+def upstream(version: str) -> str:
+    """Without Debian's epoch, revision and suffix for repacked source."""
+    return version.split(":")[-1].rsplit("-", 1)[0].split("+")[0]
+
+
+def sid_version(packages: Sequence[str], root: Path) -> str:
+    """That of the first package, after installing all of them into `root` if it is new."""
+    if not root.exists():
+        install(packages, root)
+    listed = root / VERSIONS
+    for line in listed.read_text().splitlines() if listed.exists() else []:
+        if line.startswith(packages[0] + "\t"):
+            return upstream(line.split("\t")[1])
+    raise Unavailable(f"{listed} does not list {packages[0]}: delete {root} to install it again")
+
+
+def host_version(packages: Sequence[str]) -> str:
+    """That of the first package, if all of them are installed."""
+    versions = []
+    for package in packages:
+        state = output("dpkg-query", "-Wf", "${db:Status-Status} ${Version}\n", package)
+        if state[:1] != ["installed"]:
+            raise Unavailable(f"{package} is missing: apt-get install {' '.join(packages)}")
+        versions.append(upstream(state[1]))
+    return versions[0]

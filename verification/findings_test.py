@@ -1,0 +1,151 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright the Promtact authors
+"""The decisions of gallery.py, with scripts in place of promtact and of mmdebstrap's downloads."""
+import contextlib
+import io
+import json
+import os
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+from unittest import mock
+
+import findings_packages
+import gallery
+
+# Answers with the file that is named after the scenario.
+PROMTACT = """
+import json, pathlib, sys
+words, here = sys.argv, pathlib.Path(sys.argv[0]).parent
+if words[1] == "check":
+    sys.exit(json.loads(pathlib.Path(words[2]).read_text()))
+answer = json.loads((here / pathlib.Path(words[words.index("-c") + 1]).name).read_text())
+out = pathlib.Path(words[words.index("--out") + 1])
+(out / "report.json").write_text(json.dumps(answer))
+(out / "history.edn").write_text(str(answer.get("check", answer["exit"])))
+print(json.dumps(answer))
+sys.exit(answer["exit"])
+"""
+MMDEBSTRAP = """
+import json, pathlib, sys
+here, root = pathlib.Path(sys.argv[0]).parent, pathlib.Path(sys.argv[-2])
+(here / "arguments").write_text(json.dumps(sys.argv[1:]))
+root.mkdir()
+(root / "versions.tsv").write_text((here / "mirror").read_text())
+"""
+CAUSE = {"explanation": "the crash fell between meta.inf and meta.sum", "confirmed_on": ["ext4"],
+         "output": 'stream not found\n"meta.inf": checksums do not match'}
+FAIL = {"exit": 1, "verdict": "fail", "causes": [CAUSE], "reasons": ["lost: 3"], "history": {},
+        "workload": {"check_flags": "", "covered": "7 reads"}}
+PASS = {**FAIL, "exit": 0, "verdict": "pass", "causes": [], "states": {"checked": 9}, "cuts": 2}
+
+
+class Gallery(unittest.TestCase):
+    def setUp(self):
+        self.here = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        for name, text in (("promtact", PROMTACT), ("mmdebstrap", MMDEBSTRAP)):
+            (self.here / name).write_text(f"#!{sys.executable} -S{text}")
+            (self.here / name).chmod(0o755)
+        (self.here / "mirror").write_text("nats-server-x\t1-1\nnats-server\t2.15.1-1+b2\n")
+        self.enterContext(mock.patch.dict(
+            os.environ, PATH=f"{self.here}:{os.defpath}", MIRROR="file:/mirror", APT_OPTIONS=""))
+        self.enterContext(mock.patch("gallery.ROOTS", self.here / "roots"))
+        self.enterContext(mock.patch("os.geteuid", return_value=0))
+
+    def gallery(self, *words, finding=FAIL, twin=PASS):
+        words = words or ("nats-update",)
+        for name in set(words) & set(gallery.FINDINGS):
+            (self.here / f"{name}.json").write_text(json.dumps(finding))
+            (self.here / f"{gallery.FINDINGS[name].twin}.json").write_text(json.dumps(twin))
+        with mock.patch("sys.argv", ["gallery", "--promtact", "promtact", *words]), \
+                contextlib.redirect_stdout(io.StringIO()) as out:
+            return gallery.main(), out.getvalue()
+
+    def test_accepts_the_cause_with_a_passing_twin(self):
+        code, text = self.gallery("nats-update", "redis-failover", "--runs", "2")
+        self.assertEqual(code, 0, text)
+        self.assertIn("nats-update: fail as expected in 2 of 2 runs", text)
+        self.assertIn("redis-wait: pass as expected in 2 of 2 runs", text)
+        self.assertNotIn("has changed", text)
+
+    def test_rejects_every_other_outcome(self):
+        both = [PASS, {**FAIL, "verdict": "error"}, {**FAIL, "verdict": "vacuous"}]
+        others = {"nats-update": [{**FAIL, "causes": []},
+                                  {**FAIL, "causes": [{**CAUSE, "output": "lost 1 message"}]},
+                                  {**FAIL, "causes": [{**CAUSE, "confirmed_on": []}]}],
+                  "redis-failover": [{**FAIL, "reasons": ["stale: 1"]}, {**FAIL, "check": 0}]}
+        for name, outcomes in others.items():
+            for outcome in both + outcomes:
+                code, text = self.gallery(name, finding=outcome)
+                self.assertEqual(code, 1, outcome)
+                self.assertIn(f"{name}: fail as expected in 0 of 1 runs", text)
+            for outcome in (FAIL, {**PASS, "exit": 5, "verdict": "budget_exhausted"}):
+                self.assertEqual(self.gallery(name, twin=outcome)[0], 1, outcome)
+
+    def test_a_violation_in_etcd_counts_only_with_the_lost_rename(self):
+        (self.here / "mirror").write_text("etcd-server\t3.5.30-2\n")
+        for text, wanted in (("the cut undid the rename of `x` to `etcd/member/snap/db`", 0),
+                             ("4,096 bytes of `etcd/member/snap/db` differ", 1)):
+            registers = {"exit": 1, "verdict": "fail", "history": {"summary": "text"},
+                         "reasons": ["not linearizable: k1"],
+                         "faults": [{}, {"changes": [{"text": text}]}]}
+            twin = {**registers, "exit": 0, "verdict": "pass"}
+            self.assertEqual(self.gallery("etcd-snapshot", finding=registers, twin=twin)[0], wanted)
+
+    def test_a_failure_without_a_cause_counts_only_with_the_symptom(self):
+        for output, wanted in ((CAUSE["output"], 0), ("lost 1 message", 1)):
+            killed = {"exit": 1, "verdict": "fail", "reason": "after SIGKILL alone",
+                      "failure": {"fs": "ext4", "output": output}}
+            self.assertEqual(self.gallery(finding=killed)[0], wanted)
+
+    def test_says_that_the_version_has_changed_and_still_checks(self):
+        (self.here / "mirror").write_text("nats-server\t2.15.10-1\n")
+        for outcome, wanted in ((FAIL, 0), (PASS, 1)):
+            code, text = self.gallery(finding=outcome)
+            self.assertEqual(code, wanted)
+            self.assertIn("has changed: the bug was seen in 2.15.1, and 2.15.10 may not", text)
+
+    def test_what_the_host_lacks_is_no_pass_and_hides_no_wrong_verdict(self):
+        self.assertEqual(self.gallery(finding={"exit": 77})[0], 77)
+        (self.here / "mirror").unlink()
+        self.assertEqual(self.gallery("etcd-snapshot", "redis-failover", finding=PASS)[0], 1)
+        with self.assertRaises(findings_packages.Unavailable):
+            findings_packages.host_version(["promtact-no-such-package"])
+
+    def test_a_failed_installation_is_repeated_and_a_finished_one_is_not(self):
+        (self.here / "mirror").rename(self.here / "away")
+        self.assertEqual(self.gallery()[0], 77)
+        (self.here / "away").rename(self.here / "mirror")
+        self.assertEqual(self.gallery()[0], 0)
+        (self.here / "mirror").unlink()
+        self.assertEqual(self.gallery()[0], 0)
+
+    def test_apt_gets_only_the_options_of_the_user(self):
+        for number, (options, wanted) in enumerate((("", []), ("A::b 1;", ["--aptopt=A::b 1;"]))):
+            os.environ["APT_OPTIONS"] = options
+            with contextlib.redirect_stdout(io.StringIO()):
+                findings_packages.install(["nats-server"], self.here / str(number))
+            words = json.loads((self.here / "arguments").read_text())
+            self.assertEqual([word for word in words if "aptopt" in word], wanted)
+            self.assertEqual(words[-1], "file:/mirror")
+
+    def test_reads_debian_versions(self):
+        for debian, wanted in (("2.0.0+dfsg2-1", "2.0.0"), ("5:7.0.15-1~deb12u10", "7.0.15"),
+                               ("3.6.0~rc1-2+b4", "3.6.0~rc1"), ("14.2", "14.2")):
+            self.assertEqual(findings_packages.upstream(debian), wanted)
+
+    def test_each_scenario_exists_and_runs_in_the_root_that_is_installed_for_it(self):
+        for name, finding in gallery.FINDINGS.items():
+            for file in map(gallery.file_of, filter(None, (name, finding.twin))):
+                scenario = json.loads(file.read_text())
+                settings = scenario.get("cluster", scenario)
+                self.assertEqual("root" in settings, finding.sid, file)
+                if finding.sid:
+                    root = os.path.normpath(file.parent / settings["directory"] / settings["root"])
+                    self.assertEqual(Path(root),
+                                     gallery.TREE / "build/findings" / finding.packages.split()[0])
+
+
+if __name__ == "__main__":
+    unittest.main()
