@@ -115,5 +115,21 @@ TEST_F(ChaosExampleTemplate, PassesAsWrittenAndFailsAsItsReadmeSays) {
     expect({"-c", file, "--out", out}, 1, {"verdict: fail", "not linearizable"});
 }
 
+// A power cut can keep the size of the next append without its data.
+TEST_F(ChaosExampleTemplate, TheServerKeepsARecordThatZerosFollow) {
+    const std::string project = directory / "kv";
+    const auto made = process::run(
+        {.argv = {test_build_path("bin/promtact"), "new", project, "--template", "chaos"}});
+    ASSERT_EQ(made->exit_code, 0) << made->err;
+    const std::string script = R"(import os, sys
+os.chdir(sys.argv[1])
+from server import Primary
+Primary(".", True).perform({"key": "k", "value": "kept"})
+os.truncate("log", os.path.getsize("log") + 13)
+print(Primary(".", True).perform({"key": "k"})))";
+    const auto read = process::run({.argv = {"python3", "-Bc", script, project}});
+    EXPECT_EQ(read->out, "kept\n") << read->err;
+}
+
 } // namespace servers_test
 } // namespace promtact::chaos
