@@ -14,6 +14,7 @@
 
 #include "coverage_internal.hpp"
 #include "report_internal.hpp"
+#include "sweep_file_internal.hpp"
 
 namespace promtact::sim {
 namespace {
@@ -59,6 +60,7 @@ class SweepReader {
 
     SweepReport run() {
         if (!is_of_schema(object_, problems_, sweep_schema, "what a sweep found")) return {};
+        static_cast<void>(object_.optional_string("verdict")); // of --json; the rest implies it
         report_.protocol = object_.require_string("protocol");
         report_.store = object_.optional_string("store").value_or("");
         if (const JsonValue* value = object_.require_object("scenario"))
@@ -262,8 +264,13 @@ std::string SweepReport::text() const {
 }
 
 std::string write_sweep(const SweepReport& report) {
+    return write_sweep_with_verdict(report, {});
+}
+
+std::string write_sweep_with_verdict(const SweepReport& report, std::string_view verdict) {
     JsonWriter json;
     json.field("schema", sweep_schema);
+    if (!verdict.empty()) json.field("verdict", verdict);
     json.field("protocol", report.protocol);
     if (!report.store.empty()) json.field("store", report.store);
     json.object("scenario");

@@ -260,7 +260,9 @@ Result<int> check_and_report(const CheckFlags& flags) {
     conclusion.name = name;
     conclusion.duration_ns = static_cast<std::uint64_t>((clock.now() - start).count());
     if (!checked) {
-        static_cast<void>(conclude(std::move(conclusion), 2, {.junit = reports.junit}, nullptr));
+        ReportFiles replaced{.junit = reports.junit};
+        if (may_write({{reports.html, html_mark}})) replaced.html = reports.html;
+        static_cast<void>(conclude(std::move(conclusion), 2, replaced, nullptr));
         return checked.error();
     }
     int code = conclusion.verdict == "pass" ? 0 : 1;

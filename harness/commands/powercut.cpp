@@ -148,7 +148,11 @@ Result<void> check_reports(const ReportFiles& reports, const std::string& config
         return Error{
             Errc::invalid_argument, 0, std::string(flag) + ": cannot write the file " + path};
     }
-    return may_write({{reports.html}, {reports.junit}}, std::vector<std::filesystem::path>{config});
+    const Result<void> may = may_write(
+        {{reports.html, html_mark}, {reports.junit, junit_mark}},
+        std::vector<std::filesystem::path>{config});
+    if (!may) return Error{Errc::invalid_argument, 0, may.error().context};
+    return {};
 }
 
 // Returns the exit code.

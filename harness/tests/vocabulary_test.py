@@ -114,11 +114,29 @@ class Vocabulary(unittest.TestCase):
         self.assertEqual(json.loads(done.stdout)["verdict"], "violation")
         self.assertEqual(self.junit(), "fail")
 
+    def test_the_json_of_a_sweep_has_the_verdict_and_can_be_merged(self):
+        failed = self.call(MUTANT + "--shrink-time 0 --json", MUTANTS)
+        self.assertEqual(json.loads(failed.stdout)["verdict"], "fail")
+        for index in "01":
+            done = self.call(SWEEP + f"--runs 40 --shard {index}/2 --json")
+            (self.root / f"p{index}").write_text(done.stdout)
+        for verdict, parts in (("pass", "p0 p1"), ("vacuous", "p0")):
+            self.assertEqual(json.loads(self.call("sweep --json " + parts).stdout)["verdict"],
+                             verdict)
+
     def test_a_bad_file_replaces_an_earlier_pass(self):
         for line in self.lines("missing"):
             self.expect("pass", "check examples/histories/appends.jsonl")
-            done = self.call(line + " --junit j.xml")
+            done = self.call(line + " --junit j.xml --html r.html")
             self.assertEqual((done.returncode, done.stdout, self.junit()), (2, "", "error"), line)
+            self.assertIn("<strong>error</strong>", (self.root / "r.html").read_text(), line)
+
+    def test_a_command_that_cannot_start_keeps_a_file_that_is_no_report(self):
+        for line in self.lines("missing"):
+            for flag in ("--junit", "--html"):
+                (self.root / "notes").write_text("mine")
+                self.assertEqual(self.call(f"{line} {flag} notes").returncode, 2, line)
+                self.assertEqual((self.root / "notes").read_text(), "mine", line)
 
     def test_a_report_never_replaces_the_input(self):
         for line in self.lines("input"):

@@ -3,10 +3,12 @@
 #include <cstdio>
 #include <filesystem>
 
+#include <promtact/harness/long_run.hpp>
 #include <promtact/sim/shard.hpp>
 
 #include "command_common_internal.hpp"
 #include "sweep_ending_internal.hpp"
+#include "sweep_file_internal.hpp"
 #include "sweep_text_internal.hpp"
 
 namespace promtact::sim {
@@ -32,7 +34,11 @@ void SweepEnding::print(const SweepReport& report, const SweepFlags& flags) {
     conclusion.verdict = to_string(report.verdict());
     conclusion.reasons = {report.text()};
     conclusion.output = text_of(report, flags.verbose);
-    std::fputs((flags.json ? write_sweep(report) : conclusion.output).c_str(), stdout);
+    const bool cut_short = conclusion.verdict == "pass" && harness::InterruptGuard::seen();
+    const std::string verdict = cut_short ? "invalid" : conclusion.verdict;
+    const std::string text =
+        flags.json ? write_sweep_with_verdict(report, verdict) : conclusion.output;
+    std::fputs(text.c_str(), stdout);
 }
 
 int SweepEnding::finish(const Tool& tool, int code) {
