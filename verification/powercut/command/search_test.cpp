@@ -364,7 +364,8 @@ TEST_F(PowercutSearch, APassOnARealFileSystemWarnsOfWhatWasNotSynced) {
     };
     expect(
         with(saves("echo x >$f; sync $f")), 0,
-        {"warning: --fs posix fails", "sync the data directory", "pass: "});
+        {"warning: --fs posix fails", "sync the data directory",
+         "pass: ", "Only --fs posix tests failed syncs"});
     const std::string noise = "; echo x >>LOG; echo x >scratch; rm scratch";
     const std::string output = expect(
         with(saves(safely + noise + "; echo x >>notes")), 0,
