@@ -43,7 +43,8 @@ class FleetFolders : public ::testing::TestWithParam<bool> {
     fs::path record(const std::string& folder, std::vector<GateRecord> records) {
         HostFacts facts{.name = "slug"};
         facts.kernel.release = "6.1";
-        facts.storage.device = "vda";
+        facts.storage.device = device_;
+        facts.storage.model = "unknown";
         auto writer = CampaignWriter::open(scratch_.path() / "new", facts.name);
         EXPECT_TRUE(writer && writer->write_host(facts));
         for (GateRecord& one : records)
@@ -72,6 +73,7 @@ class FleetFolders : public ::testing::TestWithParam<bool> {
     fakes::Scratch scratch_{};
     fs::path root_ = scratch_.path() / "fleet";
     std::int64_t time_ = 1'800'000'000;
+    std::string device_ = "vda";
 };
 
 INSTANTIATE_TEST_SUITE_P(Verdict, FleetFolders, ::testing::Bool(), [](const auto& row) {
@@ -163,6 +165,31 @@ TEST_P(FleetFolders, AFailedPlugPullTestStandsUntilOnePasses) {
     record("a", {ended("plug_pull")});
     record_disk("a");
     EXPECT_THAT(rows_of(summary()), ElementsAre("a qualified"));
+}
+
+TEST_P(FleetFolders, APassOnOneDiskHidesNoFailureOnAnother) {
+    device_ = "none";
+    record_disk("memory", 20 * ms);
+    device_ = "vdb";
+    const fs::path slow = record_disk("slow", 20 * ms);
+    record("cut", {ended("plug_pull", Verdict::fail)});
+    record_disk("cut");
+    record("good", {ended("direct_wal"), disk_with(ms), ended("bpf_load", Verdict::fail)});
+    device_ = "vda";
+    for (const char* host : {"memory", "slow", "cut"})
+        record_disk(host);
+    record("good", {ended("direct_wal"), disk_with(ms), ended("bpf_load")});
+    const Fleet fleet = summary();
+    ASSERT_THAT(
+        rows_of(fleet),
+        ElementsAre(
+            "cut not_qualified", "slow not_qualified", "good qualified", "memory qualified"));
+    EXPECT_THAT(fleet.hosts[0].reason, ::testing::ContainsRegex("another disk .vdb.: .*plug.pull"));
+    EXPECT_THAT(fleet.hosts[1].reason, HasSubstr(slow.string()));
+
+    device_ = "vdb";
+    record_disk("slow");
+    EXPECT_THAT(rows_of(summary()), ::testing::Contains("slow qualified"));
 }
 
 TEST_P(FleetFolders, AnyChangedByteIsDamageThatNoOlderPassHides) {

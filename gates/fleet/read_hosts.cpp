@@ -4,11 +4,13 @@
 // A host's verdict from the newest result of each gate among its campaigns.
 #include <algorithm>
 #include <atomic>
+#include <map>
 #include <set>
 #include <system_error>
 #include <thread>
 
 #include <promtact/base/clock.hpp>
+#include <promtact/base/read_file.hpp>
 #include <promtact/base/sha256.hpp>
 #include <promtact/gates/campaign_files.hpp>
 #include <promtact/gates/fleet.hpp>
@@ -20,6 +22,7 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr unsigned threads_max = 16;
+constexpr Bytes host_facts_max{1 << 20};
 // Peers may be measured in several runs. A retired peer must drop out, though.
 constexpr std::int64_t network_runs_span_s = std::int64_t{24} * 60 * 60;
 constexpr std::int64_t clock_lead_max_s = std::int64_t{60} * 60;
@@ -207,9 +210,44 @@ class HostReader {
     std::int64_t network_started_s_ = 0;
 };
 
+// The campaigns that measured each disk, from the newest. A memory filesystem is no disk.
+Result<std::map<std::string, std::vector<fs::path>>> campaigns_by_disk(const FleetHost& host) {
+    std::map<std::string, std::vector<fs::path>> disks;
+    for (const fs::path& campaign : host.campaigns) {
+        if (std::ranges::none_of(gates_in_campaign(campaign), is_disk_gate)) continue;
+        const fs::path file = campaign / "host.json";
+        PROMTACT_TRY_ASSIGN(const std::string text, read_text_file(file, host_facts_max));
+        PROMTACT_TRY_ASSIGN(const HostFacts facts, host_facts_from_json(text, file.string()));
+        if (facts.storage.device != "none") disks[disk_name(facts.storage)].push_back(campaign);
+    }
+    return disks;
+}
+
+// A pass on one disk, such as the system's, says nothing of another that was measured before.
+Result<HostVerdict> read_every_disk(FleetHost& host, ResultAge age) {
+    PROMTACT_TRY_ASSIGN(HostVerdict verdict, HostReader(host).read(age));
+    if (host.campaigns.size() == 1) return verdict;
+    PROMTACT_TRY_ASSIGN(const auto disks, campaigns_by_disk(host));
+    for (const auto& [disk, campaigns] : disks) {
+        if (disk == verdict.device) continue;
+        FleetHost alone{.campaigns = campaigns};
+        PROMTACT_TRY_ASSIGN(HostVerdict other, HostReader(alone).read({}));
+        other.network = {};
+        std::erase_if(other.failed_gates, [](const auto& gate) { return gate.id != "plug_pull"; });
+        const Assessment fitness = other.overall();
+        if (fitness.answer == Fitness::yes) continue;
+        verdict.failed_gates.push_back(
+            {"other_disk",
+             {fitness.answer, "another disk (" + disk + "): " + fitness.reason +
+                                  "; measure it again, or remove its results, such as " +
+                                  campaigns.front().string()}});
+    }
+    return verdict;
+}
+
 void read_host(FleetHost& host, ResultAge age) {
     if (host.campaigns.empty()) return;
-    Result<HostVerdict> verdict = HostReader(host).read(age);
+    Result<HostVerdict> verdict = read_every_disk(host, age);
     if (verdict) {
         host.verdict = std::move(*verdict);
         return;

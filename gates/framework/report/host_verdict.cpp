@@ -115,7 +115,7 @@ HostVerdict decide(const RunOutcome& outcome, const StorageStack& stack) {
     HostVerdict verdict{
         .kernel = outcome.facts.kernel.release,
         .filesystem = storage.filesystem,
-        .device = storage.device + (storage.model == "unknown" ? "" : ", " + storage.model),
+        .device = disk_name(storage),
         .write_cache = storage.write_cache};
     take_disk(outcome, stack, verdict);
     for (const GateRecord& record : outcome.records) {
@@ -144,6 +144,10 @@ std::string_view to_string(Fitness fitness) noexcept {
         return "no";
     }
     PROMTACT_UNREACHABLE();
+}
+
+std::string disk_name(const StorageFacts& storage) {
+    return storage.device + (storage.model == "unknown" ? "" : ", " + storage.model);
 }
 
 Assessment assess_paths(std::span<const PathVerdict> paths) {

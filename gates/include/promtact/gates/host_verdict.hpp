@@ -107,6 +107,9 @@ HostVerdict host_verdict(const RunOutcome& outcome);
 /// From the results alone, on any host.
 HostVerdict recorded_host_verdict(const RunOutcome& outcome);
 
+/// As HostVerdict::device gives it.
+std::string disk_name(const StorageFacts& storage);
+
 /// The worst of the paths, with the reasons of all that are as bad. Requires: at least one path
 Assessment assess_paths(std::span<const PathVerdict> paths);
 
