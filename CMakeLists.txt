@@ -82,7 +82,7 @@ promtact_cold(promtact promtact_cli promtact_gates promtact_harness promtact_sce
               raft_mutants)
 promtact_cold(promtact_chaos promtact_chaos_search promtact_cluster promtact_durability promtact_ebpf promtact_gate_peer
               promtact_netns promtact_posix promtact_powercut promtact_wal_tools promtact_workload)
-promtact_cold(promtact_chaos_network promtact_gates_commands promtact_host)
+promtact_cold(promtact_chaos_network promtact_gate_fleet promtact_gates_commands promtact_host)
 promtact_cold(example_ping example_raft_group)
 promtact_merge(promtact commands client harness)
 promtact_merge(promtact_base os core json markup process)
@@ -95,9 +95,10 @@ promtact_merge(promtact_host_gates COLD network peer)
 promtact_merge(promtact_model model trace)
 promtact_merge(promtact_raft_service replica disk net)
 promtact_merge(promtact_sim_main sim node program)
-promtact_merge(promtact_sim_main COLD commands case_edits.cpp crash_probe.cpp folds.cpp history_report.cpp
-               search_file.cpp shrink_near.cpp skeleton.cpp skeleton_files.cpp story.cpp sweep_file.cpp timeline.cpp
-               viewer.cpp viewer_page.cpp workloads_json.cpp)
+promtact_merge(promtact_sim_main COLD commands audit.cpp case_edits.cpp crash_handler.cpp crash_probe.cpp
+               failure_text.cpp folds.cpp history_report.cpp processes.cpp recording.cpp report.cpp search_bounds.cpp
+               search_file.cpp shrink_near.cpp sim_main.cpp skeleton.cpp skeleton_files.cpp story.cpp sweep_file.cpp
+               timeline.cpp viewer.cpp viewer_page.cpp workloads_json.cpp)
 promtact_merge(promtact_wal core format legacy storage)
 promtact_merge(promtact_wal_uring runtime legacy)
 include(test_groups)

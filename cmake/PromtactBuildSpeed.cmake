@@ -69,8 +69,34 @@ function(promtact_merge target)
   endif()
 endfunction()
 
+# Parsing the standard headers costs each translation unit about 2 CPU seconds, so the optimised libraries share a
+# precompiled copy. The clang builds do not, and so still find a missing #include.
+function(promtact_precompile_standard_headers)
+  if(NOT (PROJECT_IS_TOP_LEVEL AND PROMTACT_COLD_FLAGS AND CMAKE_CXX_COMPILER_ID STREQUAL GNU))
+    return()
+  endif()
+  get_property(targets GLOBAL PROPERTY PROMTACT_TARGETS)
+  file(CONFIGURE OUTPUT standard_headers.cpp CONTENT "")
+  add_library(promtact_standard_headers OBJECT EXCLUDE_FROM_ALL "${PROJECT_BINARY_DIR}/standard_headers.cpp")
+  promtact_settings(promtact_standard_headers)
+  target_compile_features(promtact_standard_headers PRIVATE cxx_std_20)
+  set(headers algorithm array atomic charconv chrono deque filesystem functional map memory mutex optional set span
+              sstream string thread unordered_map variant vector)
+  list(TRANSFORM headers REPLACE ".+" "$<$<COMPILE_LANGUAGE:CXX>:<\\0$<ANGLE-R>>")
+  target_precompile_headers(promtact_standard_headers PRIVATE ${headers})
+  foreach(target IN LISTS targets)
+    get_target_property(type ${target} TYPE)
+    if(type MATCHES "^(STATIC|OBJECT)_LIBRARY$" AND NOT target STREQUAL promtact_test_main)
+      target_precompile_headers(${target} REUSE_FROM promtact_standard_headers)
+      # A file with other flags, such as -O0 or -mavx2, reads the headers as text.
+      set_target_properties(${target} PROPERTIES PCH_WARN_INVALID OFF)
+    endif()
+  endforeach()
+endfunction()
+
 # Called once, when every target has all its sources.
 function(promtact_finish_targets)
+  promtact_precompile_standard_headers()
   set(linker)
   if(PROJECT_IS_TOP_LEVEL)
     include(CheckLinkerFlag)
