@@ -129,8 +129,12 @@ class FirstRunner {
         const std::string text =
             "the writer's lines came in large batches with many syncs between them, so its output "
             "seems to be buffered. It must flush each line at once";
-        if (model.recording().stalled_line) first_.doubt = {Verdict::vacuous, text};
-        if (!first_.doubt || !plan_.posix) report_.warnings.push_back(text);
+        if (model.recording().stalled_line) {
+            first_.doubt = {Verdict::vacuous, text};
+            report_.cannot_pass = text;
+        } else {
+            report_.warnings.push_back(text);
+        }
     }
 
     // A checker that accepts nothing at all is broken. One that rejects only the end of the run

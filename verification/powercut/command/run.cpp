@@ -37,6 +37,7 @@ Step aim_with_a_recording(Trial& trial) {
         return ending;
     }
     report.states = found.states;
+    report.cannot_pass = found.cannot_pass;
     report.replayed_cuts = found.replayed_cuts;
     report.warnings.insert(report.warnings.end(), found.warnings.begin(), found.warnings.end());
     const Error* error = ending.host_error();
@@ -63,6 +64,8 @@ Step test(Trial& trial) {
     PROMTACT_TRY(run_controls(trial, first_start));
     if (!plan.posix && plan.states != 0U) PROMTACT_TRY(aim_with_a_recording(trial));
     PROMTACT_TRY(run_cuts(trial, first_start));
+    if (!trial.report.cannot_pass.empty())
+        return Conclusion{Verdict::vacuous, trial.report.cannot_pass};
     if (!trial.report.control_caught) {
         return Conclusion{
             Verdict::vacuous,

@@ -267,6 +267,9 @@ TEST_F(PowercutSearch, BufferedLinesAreNoPass) {
                                  "done; sync; seq -f {run}-%g 40; "
                                  "printf {run}-; for i in $(seq 20); do sync .; done";
     expect(posix(buffered, all_there, {"--states", "5"}), 1, {"vacuous: ", "must flush each line"});
+    expect(
+        {"--writer", buffered + "; echo 1", "--checker", all_there, "--states", "5", "--cuts", "3"},
+        1, {"vacuous: ", "must flush each line"});
 }
 
 TEST_F(PowercutSearch, ChecksGitCommitWithAChecker) {

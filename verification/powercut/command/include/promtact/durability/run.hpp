@@ -81,7 +81,8 @@ struct Report {
     /// Of the failure, with those first that a real file system confirmed.
     std::vector<Finding> causes{};
     std::uint64_t replayed_cuts = 0; // just after rare operations; not part of `cuts`
-    std::string output{}; // of a command that failed, if neither a cut nor a cause has it
+    std::string output{};      // of a command that failed, if neither a cut nor a cause has it
+    std::string cannot_pass{}; // why the run is vacuous on any file system, unless it fails
 };
 
 /// The caller's side of a run.
