@@ -28,6 +28,8 @@
 namespace promtact::sim {
 namespace {
 
+constexpr std::uint64_t extra_steps_max = 1'000'000;
+
 struct RegressFlags {
     std::vector<std::string> paths{};
     std::string protocol{};
@@ -82,7 +84,6 @@ rerun_search(const Tool& tool, const RegressFlags& flags, const SearchReport& sa
 
 /// A case ends at its violation. If the bound was raised since, it runs on to the new deadline.
 RunReport run_saved(const Protocol& protocol, Recording& saved) {
-    constexpr std::uint64_t extra_steps_max = 1'000'000;
     Scenario& scenario = saved.run.scenario;
     RunReport report = run_case(isolated(protocol), saved.run);
     const PropertyCount* own = find_property(report.properties, saved.outcome.property);
@@ -132,6 +133,32 @@ Regression regression_of(const Outcome& saved, const RunReport& report) {
     return one;
 }
 
+/// A shrunk case may end before a fixed protocol can answer, but so it does for one that never
+/// answers. A longer run without faults tells them apart. Nothing if its history was checked.
+std::optional<Regression> check_answers(const Protocol& protocol, const Recording& saved) {
+    Case calm{.scenario = saved.run.scenario};
+    Scenario& scenario = calm.scenario;
+    if (!scenario.workload) return std::nullopt;
+    scenario.steps = std::min(scenario.steps, extra_steps_max) * 2 + 1000;
+    scenario.workload->end = end_of_run;
+    scenario.faults.clear();
+    scenario.drop = {};
+    scenario.restart_every = {};
+    scenario.expect = {};
+    const RunReport report = run_case(isolated(protocol), calm);
+    const PropertyCount* own = find_property(report.properties, saved.outcome.property);
+    const Outcome now = outcome_of(report);
+    const std::string where = fmt::format("in {} steps without faults", scenario.steps);
+    if (now.verdict == engine::Verdict::fail)
+        return Regression{
+            now.verdict, where + ": " + headline(now.verdict, now.property, now.text)};
+    if (own != nullptr && own->evaluations > 0) return std::nullopt;
+    return Regression{
+        engine::Verdict::vacuous, fmt::format(
+                                      "{}{}: clients were answered too little, also {}",
+                                      unchecked_prefix, saved.outcome.property, where)};
+}
+
 Result<Regression> rerun(const Tool& tool, const RegressFlags& flags, const std::string& path) {
     if (const auto text = read_text_file(path, Bytes{16U << 20}); text && is_search(*text)) {
         PROMTACT_TRY_ASSIGN(const SearchReport search, read_search(*text, path));
@@ -142,7 +169,13 @@ Result<Regression> rerun(const Tool& tool, const RegressFlags& flags, const std:
     if (const std::string problems = case_problems(*protocol, saved.run, path); !problems.empty())
         return Error{Errc::invalid_argument, 0, problems};
     if (!saved.outcome.property.empty()) saved.run.scenario.expect.trace.reset();
-    return regression_of(saved.outcome, run_saved(*protocol, saved));
+    const RunReport report = run_saved(*protocol, saved);
+    const Regression one = regression_of(saved.outcome, report);
+    const PropertyCount* own = find_property(report.properties, saved.outcome.property);
+    const bool unanswered =
+        own != nullptr && own->kind == PropertyKind::history && own->evaluations == 0;
+    if (one.verdict != engine::Verdict::pass || !unanswered) return one;
+    return check_answers(*protocol, saved).value_or(one);
 }
 
 /// In a child process, because the saved failure may be a crash or an endless loop.

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <fstream>
+#include <map>
+#include <memory>
 
 #include <unistd.h>
 
@@ -266,6 +268,37 @@ TEST_F(Regress, FailsUntilTheBugIsFixed) {
     EXPECT_THAT(broken.output, HasSubstr(R"("verdict": "fail")"));
     std::ofstream(found_ + "/README.md") << "not a case";
     EXPECT_TRUE(regressions_pass(cell(store_safely), found_));
+}
+
+TEST_F(Regress, ANodeThatNeverAnswersIsNoFix) {
+    const Protocol mute = puppet({.request = [](Puppet&, const Request&) {}});
+    const Captured run = run_captured(run_regress, mute, {found_});
+    EXPECT_EQ(run.exit, 1);
+    EXPECT_THAT(run.output, HasSubstr("verdict   vacuous"));
+}
+
+TEST_F(Regress, ANodeThatAnswersAfterTheEndOfTheCaseIsAFix) {
+    const auto waiting = std::make_shared<std::map<std::uint64_t, Request>>();
+    const auto slow = [waiting](bool keeps) {
+        const auto request = [waiting](Puppet& node, const Request& one) {
+            (*waiting)[one.id] = one;
+            node.set_timer(one.id, 20);
+        };
+        const auto timer = [waiting, keeps](Puppet& node, std::uint64_t id) {
+            const Request& one = waiting->at(id);
+            const auto value = from_bytes<std::uint64_t>(node.files().read("f"));
+            if (one.command == Command::read) return node.reply(one, value);
+            const bool cas = one.command == Command::compare_and_set;
+            if (cas && value != one.expected) return node.reply_cas(one, false);
+            if (keeps) node.files().save("f", to_bytes(one.value));
+            cas ? node.reply_cas(one, true) : node.reply(one);
+        };
+        return puppet({.timer = timer, .request = request});
+    };
+    EXPECT_TRUE(regressions_pass(slow(true), found_));
+    EXPECT_THAT(
+        run_captured(run_regress, slow(false), {found_}).output,
+        HasSubstr("steps without faults: "));
 }
 
 TEST_F(Regress, ReportsCrashesExitsAndHangs) {
