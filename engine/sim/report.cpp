@@ -30,7 +30,7 @@ std::string requests_line(const RequestsReport& requests) {
         reasons += fmt::format("{}{} {}", reasons.empty() ? "" : ", ", reason.word, reason.count);
     }
     return fmt::format(
-        "requests  {} asked: {} answered, {} failed{}, {} open\n", requests.asked,
+        "requests  {} sent: {} succeeded, {} failed{}, {} in flight\n", requests.asked,
         requests.answered, failed, reasons.empty() ? "" : " (" + reasons + ")", requests.open);
 }
 

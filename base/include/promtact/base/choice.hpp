@@ -39,7 +39,7 @@ enum class Purpose : std::uint32_t {
 static_assert(sizeof(promtact_u64) == 8);
 static_assert(sizeof(promtact_u32) == 4);
 
-/// A purpose of a program built on Promtact, apart from all of ours, present and future.
+/// A purpose of a program built on Promtact. Use 100 or more: the simulator has lower numbers.
 /// Requires: number < 2^31
 constexpr Purpose user_purpose(std::uint32_t number) noexcept {
     PROMTACT_ASSERT(number < (1U << 31));

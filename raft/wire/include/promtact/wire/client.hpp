@@ -120,7 +120,7 @@ struct Item {
 struct NodeStatus {
     ClusterId cluster{};
     std::uint64_t id = 0;
-    std::string role{}; // leader, follower, candidate, learner, joining or removed
+    std::string role{}; // leader, follower, candidate, learner, joining, diverged or removed
     bool ready = false; // as /readyz
     std::uint64_t term = 0;
     std::uint64_t leader = 0;
