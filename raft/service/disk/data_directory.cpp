@@ -103,9 +103,11 @@ Result<void> DataDirectory::require_empty(bool allow_restore) const {
 }
 
 Result<void> DataDirectory::remove_partial_restores() const {
+    std::string prefix(restore_name);
+    prefix += ".partial-";
     PROMTACT_TRY_ASSIGN(const auto names, host_->list(path_));
     for (const std::string& name : names) {
-        if (!name.starts_with(std::string(restore_name) + ".partial-")) continue;
+        if (!name.starts_with(prefix)) continue;
         PROMTACT_TRY(host_->remove_file(path_ + "/" + name));
     }
     return {};
