@@ -65,38 +65,55 @@ function(promtact_merge target)
   if(arg_COLD AND PROMTACT_COLD_FLAGS AND NOT (PROMTACT_EDIT AND target MATCHES "${PROMTACT_EDIT}"))
     get_target_property(binary ${target} BINARY_DIR)
     set_source_files_properties("${binary}/CMakeFiles/${target}.dir/Unity/unity_${group}_cxx.cxx"
-                                TARGET_DIRECTORY ${target} PROPERTIES COMPILE_OPTIONS "${PROMTACT_COLD_FLAGS}")
+                                TARGET_DIRECTORY ${target} PROPERTIES COMPILE_OPTIONS "${PROMTACT_COLD_FLAGS}"
+                                SKIP_PRECOMPILE_HEADERS ON)
   endif()
+endfunction()
+
+function(promtact_add_precompiled_headers name)
+  file(CONFIGURE OUTPUT precompiled.cpp CONTENT "")
+  add_library(${name} OBJECT EXCLUDE_FROM_ALL "${PROJECT_BINARY_DIR}/precompiled.cpp")
+  promtact_settings(${name})
+  target_compile_features(${name} PRIVATE cxx_std_20)
+  promtact_use(PRIVATE ${name} fmt::fmt)
+  target_precompile_headers(${name} PRIVATE <algorithm> <array> <atomic> <charconv> <chrono> <deque> <filesystem>
+                            <functional> <map> <memory> <mutex> <optional> <set> <span> <sstream> <string> <thread>
+                            <unordered_map> <variant> <vector> <fmt/format.h>)
 endfunction()
 
 # Parsing the standard headers costs each translation unit about 2 CPU seconds, so the optimised libraries share a
 # precompiled copy. The clang builds do not, and so still find a missing #include.
-function(promtact_precompile_standard_headers)
-  if(NOT (PROJECT_IS_TOP_LEVEL AND PROMTACT_COLD_FLAGS AND CMAKE_CXX_COMPILER_ID STREQUAL GNU))
+#
+# g++ silently compiles a file at the optimisation level of its precompiled header. So cold code has a copy of its own,
+# and a file with its own flags must set SKIP_PRECOMPILE_HEADERS.
+function(promtact_precompile_libraries)
+  if(NOT (PROJECT_IS_TOP_LEVEL AND PROMTACT_TOOLS AND PROMTACT_COLD_FLAGS AND CMAKE_CXX_COMPILER_ID STREQUAL GNU))
     return()
   endif()
   get_property(targets GLOBAL PROPERTY PROMTACT_TARGETS)
-  file(CONFIGURE OUTPUT standard_headers.cpp CONTENT "")
-  add_library(promtact_standard_headers OBJECT EXCLUDE_FROM_ALL "${PROJECT_BINARY_DIR}/standard_headers.cpp")
-  promtact_settings(promtact_standard_headers)
-  target_compile_features(promtact_standard_headers PRIVATE cxx_std_20)
-  set(headers algorithm array atomic charconv chrono deque filesystem functional map memory mutex optional set span
-              sstream string thread unordered_map variant vector)
-  list(TRANSFORM headers REPLACE ".+" "$<$<COMPILE_LANGUAGE:CXX>:<\\0$<ANGLE-R>>")
-  target_precompile_headers(promtact_standard_headers PRIVATE ${headers})
+  promtact_add_precompiled_headers(promtact_hot_headers)
+  promtact_add_precompiled_headers(promtact_cold_headers)
+  promtact_cold(promtact_cold_headers)
   foreach(target IN LISTS targets)
     get_target_property(type ${target} TYPE)
-    if(type MATCHES "^(STATIC|OBJECT)_LIBRARY$" AND NOT target STREQUAL promtact_test_main)
-      target_precompile_headers(${target} REUSE_FROM promtact_standard_headers)
-      # A file with other flags, such as -O0 or -mavx2, reads the headers as text.
-      set_target_properties(${target} PROPERTIES PCH_WARN_INVALID OFF)
+    get_target_property(levels ${target} COMPILE_OPTIONS)
+    list(FILTER levels INCLUDE REGEX "^-O")
+    if(NOT type MATCHES "^(STATIC|OBJECT)_LIBRARY$" OR NOT levels MATCHES "^(-Og)?$" OR target STREQUAL promtact_test_main
+       OR (PROMTACT_EDIT AND target MATCHES "${PROMTACT_EDIT}"))
+      continue()
     endif()
+    set(headers promtact_hot_headers)
+    if(levels)
+      set(headers promtact_cold_headers)
+    endif()
+    target_precompile_headers(${target} REUSE_FROM ${headers})
+    target_compile_definitions(${target} PRIVATE $<TARGET_PROPERTY:${headers},COMPILE_DEFINITIONS>)
   endforeach()
 endfunction()
 
 # Called once, when every target has all its sources.
 function(promtact_finish_targets)
-  promtact_precompile_standard_headers()
+  promtact_precompile_libraries()
   set(linker)
   if(PROJECT_IS_TOP_LEVEL)
     include(CheckLinkerFlag)

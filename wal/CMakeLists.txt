@@ -6,7 +6,8 @@ promtact_library(wal SOURCES format/block.cpp storage/device_journal.cpp storage
   legacy/recovery.cpp core/scan.cpp core/scan_verdict.cpp format/checksum_avx2.cpp
   DEPENDS promtact::base)
 if(CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
-  set_source_files_properties(format/checksum_avx2.cpp PROPERTIES COMPILE_OPTIONS "-mavx2;-O3")
+  set_source_files_properties(format/checksum_avx2.cpp PROPERTIES COMPILE_OPTIONS "-mavx2;-O3"
+                              SKIP_PRECOMPILE_HEADERS ON)
 endif()
 
 # Snapshots and importers: the part of promtact::wal that is not the log itself.

@@ -48,6 +48,7 @@ add_library(promtact_replacements STATIC EXCLUDE_FROM_ALL crc32c.cpp crc32c_avx5
 promtact_settings(promtact_replacements)
 promtact_use(PUBLIC promtact_replacements promtact::base)
 set_source_files_properties(crc32c_avx512.cpp PROPERTIES COMPILE_OPTIONS "-mavx512f;-mvpclmulqdq"
+                                                         SKIP_PRECOMPILE_HEADERS ON
                                                          SKIP_UNITY_BUILD_INCLUSION ON)
 promtact_test(portable FILES replacements_test.cpp DEPENDS promtact_replacements PkgConfig::ISAL PkgConfig::PROMETHEUS)
 promtact_bench(portable FILES crc32c_bench.cpp DEPENDS promtact_replacements PkgConfig::ISAL)
