@@ -12,7 +12,6 @@
 namespace promtact::raft::interaction {
 namespace {
 
-using promtact::detail::quoted;
 using promtact::detail::trimmed;
 
 constexpr std::string_view separator = "----";
@@ -50,7 +49,7 @@ Result<Argument> take_argument(std::string_view& rest) {
     PROMTACT_ASSERT(!rest.empty());
     const std::string_view all = rest;
     const auto bad = [all](const char* why) {
-        return Error{Errc::invalid_argument, 0, quoted(all) + " " + why};
+        return Error{Errc::invalid_argument, 0, promtact::detail::quoted(all) + " " + why};
     };
     Argument argument;
     argument.key = take_while(rest, name_extra);
@@ -157,7 +156,8 @@ Result<void> read_rest(Lines& lines, Stanza& stanza) {
         }
         append_line(input, *line);
     }
-    return Lines::error_at(stanza.line, "no ---- follows the command " + quoted(stanza.command));
+    return Lines::error_at(
+        stanza.line, "no ---- follows the command " + promtact::detail::quoted(stanza.command));
 }
 
 } // namespace
@@ -180,7 +180,9 @@ Result<Stanza> parse_command(std::string_view line) {
             continue;
         }
         if (!argument.values.empty())
-            return Error{Errc::invalid_argument, 0, quoted(line) + " has a value for its command"};
+            return Error{
+                Errc::invalid_argument, 0,
+                promtact::detail::quoted(line) + " has a value for its command"};
         stanza.command = std::move(argument.key);
         first = false;
     }

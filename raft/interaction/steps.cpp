@@ -10,7 +10,6 @@
 namespace promtact::raft::interaction {
 namespace {
 
-using promtact::detail::quoted;
 using promtact::detail::trimmed;
 
 Result<ConfigurationStep> read_step(std::string_view word) {
@@ -18,7 +17,9 @@ Result<ConfigurationStep> read_step(std::string_view word) {
     PROMTACT_ASSERT(!word.empty());
     const std::size_t kind = letters.find(word.front());
     if (word.size() < 2 || kind == std::string_view::npos)
-        return Error{Errc::invalid_argument, 0, quoted(word) + " is not v, l, r or u and a member"};
+        return Error{
+            Errc::invalid_argument, 0,
+            promtact::detail::quoted(word) + " is not v, l, r or u and a member"};
     PROMTACT_TRY_ASSIGN(const NodeId member, parse_u64(word.substr(1)));
     return ConfigurationStep{.kind = static_cast<StepKind>(kind), .member = member};
 }
