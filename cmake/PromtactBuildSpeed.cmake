@@ -98,8 +98,8 @@ function(promtact_precompile_libraries)
     get_target_property(type ${target} TYPE)
     get_target_property(levels ${target} COMPILE_OPTIONS)
     list(FILTER levels INCLUDE REGEX "^-O")
-    if(NOT type MATCHES "^(STATIC|OBJECT)_LIBRARY$" OR NOT levels MATCHES "^(-Og)?$" OR target STREQUAL promtact_test_main
-       OR (PROMTACT_EDIT AND target MATCHES "${PROMTACT_EDIT}"))
+    if(NOT type MATCHES "^(STATIC|OBJECT)_LIBRARY$" OR NOT levels MATCHES "^(-Og)?$"
+       OR target STREQUAL promtact_test_main OR (PROMTACT_EDIT AND target MATCHES "${PROMTACT_EDIT}"))
       continue()
     endif()
     set(headers promtact_hot_headers)
