@@ -268,8 +268,8 @@ TEST_F(PowercutSearch, BufferedLinesAreNoPass) {
                                  "printf {run}-; for i in $(seq 20); do sync .; done";
     expect(posix(buffered, all_there, {"--states", "5"}), 1, {"vacuous: ", "must flush each line"});
     expect(
-        {"--writer", buffered + "; echo 1", "--checker", all_there, "--states", "5", "--cuts", "3"},
-        1, {"vacuous: ", "must flush each line"});
+        {"--writer", buffered, "--checker", all_there, "--states", "5", "--cuts", "3"}, 1,
+        {"vacuous: ", "must flush each line"});
 }
 
 TEST_F(PowercutSearch, ChecksGitCommitWithAChecker) {
