@@ -25,7 +25,9 @@ class HostBuild(unittest.TestCase):
         if "ninja" not in Path(NINJA).name:
             self.skipTest("needs Ninja")
         commands = output(NINJA, "-C", BUILD, "-t", "commands", "promtact_host")
-        self.assertEqual(set(re.findall(r"CMakeFiles/promtact_?(\w*)\.dir/\S+\.o\b", commands)), {
+        targets = set(re.findall(r"CMakeFiles/promtact_?(\w*)\.dir/\S+\.o\b", commands))
+        # Only optimised g++ builds have the precompiled standard headers.
+        self.assertEqual(targets - {"cold_headers", "hot_headers"}, {
             "base", "build_info", "chaos_network", "cli", "ebpf", "gate_fleet", "gate_peer",
             "gates", "gates_commands", "host", "host_gates", "netns", "uring", "wal", "wal_uring"})
 

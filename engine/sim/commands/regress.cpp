@@ -149,9 +149,10 @@ std::optional<Regression> check_answers(const Protocol& protocol, const Recordin
     const PropertyCount* own = find_property(report.properties, saved.outcome.property);
     const Outcome now = outcome_of(report);
     const std::string where = fmt::format("in {} steps without faults", scenario.steps);
-    if (now.verdict == engine::Verdict::fail)
+    if (now.verdict == engine::Verdict::fail) {
         return Regression{
             now.verdict, where + ": " + headline(now.verdict, now.property, now.text)};
+    }
     if (own != nullptr && own->evaluations > 0) return std::nullopt;
     return Regression{
         engine::Verdict::vacuous, fmt::format(
