@@ -81,7 +81,12 @@ TEST_F(PowercutCommand, PassesCorrectPrograms) {
 TEST_F(PowercutCommand, TellsRedisAlwaysFromEverysec) {
     if (!process::find_program("redis-server")) GTEST_SKIP() << "needs redis-server";
     expect(example("redis-always", "4"), 0, {"pass: "});
-    expect(example("redis-everysec", "20"), 1, {"fail: ", "acknowledged writes: "});
+    // The unsynced tail of the log is gone, or is left as zeros, which Redis refuses to load.
+    EXPECT_THAT(
+        expect(example("redis-everysec", "20"), 1, {"fail: "}),
+        testing::AnyOf(
+            testing::HasSubstr("acknowledged writes: "),
+            testing::HasSubstr("Bad file format reading the append only file")));
 }
 
 TEST_F(PowercutCommand, CutsEveryFileSystemAtEveryKindOfMoment) {
