@@ -77,7 +77,7 @@ constexpr std::array<Setting, 18> settings{{
     {"confirm", "LIST", "confirm",
      "where to try what posix finds: ext4, xfs, btrfs (default all three) or none"},
     {"failed-syncs", "true|false", "failedSyncs",
-     "whether posix also lets a sync fail with EIO (default true)"},
+     "whether the model also lets a sync fail with EIO (default true)"},
 }};
 
 int report_error(const Error& error, bool json) {

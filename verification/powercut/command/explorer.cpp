@@ -94,6 +94,16 @@ void Explorer::add_faults(const posix::Model& model) {
     counts_.syncs_to_fail = order.first_of_kind.size() + order.others.size();
 }
 
+void Explorer::turn_to_failed_syncs() {
+    PROMTACT_ASSERT(!subject_.plan.posix && busy_ == 0);
+    schedule_.drop_waiting();
+    leads_.clear();
+    const SyncsToFail order = syncs_to_fail(first_.model, faults_max, subject_.plan.seed);
+    for (const std::uint64_t sync : order.first_of_kind)
+        schedule_.add({.fault = {SyncFault::Kind::fail, sync}, .brief = true}, 0);
+    counts_.syncs_to_fail = order.first_of_kind.size() + order.others.size();
+}
+
 Result<std::optional<Lead>>
 Explorer::run(std::span<Station> stations, const std::function<bool()>& done) {
     const auto began = std::chrono::steady_clock::now();

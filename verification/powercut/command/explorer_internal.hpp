@@ -37,6 +37,10 @@ class Explorer {
     [[nodiscard]] bool has_syncs_to_fail() const { return schedule_.has_syncs_to_fail(); }
     void prefer_failed_syncs() { schedule_.prefer_failed_syncs(); }
 
+    /// Replaces the remaining work with one failed sync of each kind.
+    /// Requires: the plan is not for posix, whose search has them from the start
+    void turn_to_failed_syncs();
+
     /// Goes on as if the cause had been repaired, so that it hides no other.
     void assume_repaired(const Scenario& scenario, const posix::Cause& cause);
     /// The crash without the losses that were assumed repaired. Empty if it is in a known window.

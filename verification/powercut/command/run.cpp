@@ -75,7 +75,6 @@ Step test(Trial& trial) {
     }
     std::string reason = "the checker accepted the data after every cut";
     if (trial.report.cuts < 200) reason += ". A bug in a narrow window needs --cuts 200 or more";
-    if (!plan.posix && plan.failed_syncs) reason += ". Only --fs posix tests failed syncs";
     return Conclusion{Verdict::pass, reason};
 }
 

@@ -139,6 +139,13 @@ void Schedule::add_failed_syncs(const std::vector<std::uint64_t>& syncs) {
     }
 }
 
+void Schedule::drop_waiting() {
+    for (const auto& [turn, task] : queue_)
+        if (task.group != nullptr) task.group->queued = false;
+    queue_.clear();
+    syncs_.clear();
+}
+
 std::optional<Task> Schedule::take() {
     // A run of the writer costs as much as many states.
     constexpr std::uint64_t tasks_per_sync = 50;

@@ -70,6 +70,8 @@ class Schedule {
     /// From now on, the remaining syncs come before any state that is not essential.
     void prefer_failed_syncs() noexcept { prefers_syncs_ = true; }
     [[nodiscard]] bool has_syncs_to_fail() const noexcept { return !syncs_.empty(); }
+    /// Drops what has not been taken. The groups still count.
+    void drop_waiting();
     std::optional<Task> take();
     /// Whether every group and every other task has been taken once, up to that rank.
     [[nodiscard]] bool tried_once(std::uint8_t rank = UINT8_MAX) const;

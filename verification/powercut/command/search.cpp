@@ -60,7 +60,7 @@ class Search {
         }
         PROMTACT_TRY(record_first_run(stations_[0], subject_, first_, report_));
         explorer_.emplace(subject_, *first_.scenario, first_.enough);
-        Step explored = explore();
+        Step explored = explore_worst_first();
         report_.states = explorer_->counts();
         report_.states->writer_stopped = first_.stopped;
         if (first_.lead) { // the end of the recording, which a control has checked
@@ -73,13 +73,36 @@ class Search {
         const bool found = real_ ? report_.failure.has_value() : !report_.causes.empty();
         if (options_.interrupted()) return Conclusion{Verdict::invalid, "interrupted"};
         if (subject_.focus || (!explored && !found)) return explored;
+        tried_every_group_ = explorer_->tried_everything_once();
+        unfinished_ = unfinished_ && !explorer_->tried_the_essential();
         if (real_ && !found) PROMTACT_TRY(cut_after_rare_operations());
+        if (real_ && !report_.failure && plan_.failed_syncs) PROMTACT_TRY(fail_some_syncs());
         return verdict();
     }
 
   private:
-    Step explore() {
+    // An incomplete output comes early in a recording, and must not hide the loss of the input.
+    Step explore_worst_first() {
         if (first_.lead) PROMTACT_TRY(investigate(*first_.lead));
+        if (!subject_.files || subject_.files->sources.empty()) return explore();
+        subject_.files->accepts_partial_output = true;
+        Step explored = explore();
+        subject_.files->accepts_partial_output = false;
+        if (!explored || settled()) return explored;
+        const bool input_is_safe = report_.causes.empty();
+        // A cause that no file system confirmed may be confirmed by the stricter check.
+        if (!confirmed()) known_.clear();
+        explorer_.emplace(subject_, *first_.scenario, first_.enough);
+        PROMTACT_TRY(explore());
+        if (input_is_safe && !report_.causes.empty()) {
+            report_.warnings.emplace_back(
+                "no crash state that was checked lost the command's input; only its output was "
+                "left incomplete");
+        }
+        return {};
+    }
+
+    Step explore() {
         began_ = steady_clock::now();
         while (!settled()) {
             PROMTACT_TRY_ASSIGN(
@@ -350,6 +373,35 @@ class Search {
         return {};
     }
 
+    // No real file system replays a failed sync, so these come last and can only add a warning.
+    Step fail_some_syncs() {
+        using namespace std::chrono_literals;
+        const auto end =
+            steady_clock::now() + std::min<std::chrono::nanoseconds>(plan_.time.value_or(30s), 30s);
+        const auto late = [&] { return options_.interrupted() || steady_clock::now() >= end; };
+        const std::size_t known = report_.causes.size();
+        options_.progress(explorer_->checked(), "failing syncs");
+        explorer_->turn_to_failed_syncs();
+        Step step;
+        while (step && report_.causes.size() == known) {
+            const Result<std::optional<Lead>> lead = explorer_->run(stations_, late);
+            if (lead && !*lead) break;
+            step = lead ? investigate(**lead) : Step(lead.error());
+        }
+        if (options_.interrupted()) return Conclusion{Verdict::invalid, "interrupted"};
+        if (!step) {
+            const Error* error = step.host_error();
+            report_.output.clear();
+            report_.warnings.push_back(
+                "failed syncs were tested only in part: " +
+                (error != nullptr ? describe(*error) : step.conclusion()->reason));
+        }
+        const StateCounts counts = explorer_->counts();
+        report_.states->syncs_failed = counts.syncs_failed;
+        report_.states->syncs_to_fail = counts.syncs_to_fail;
+        return {};
+    }
+
     void warn_of_what_a_pass_leaves_open() {
         std::vector<std::string>& warnings = report_.warnings;
         for (const Finding& risk : report_.causes) {
@@ -357,13 +409,16 @@ class Search {
                 fmt::format("--fs posix fails, because {}; {}", risk.explanation, risk.remedy));
         }
         // The model has lost everything else, but without a checker nobody looks at attributes.
-        if (report_.causes.empty() && (real_ || subject_.files)) {
+        const bool only_failed_syncs = std::ranges::all_of(report_.causes, [](const Finding& risk) {
+            return risk.phase == Phase::after_failed_sync;
+        });
+        if (only_failed_syncs && (real_ || subject_.files)) {
             std::vector<std::string> unsynced =
                 unsynced_at_acknowledgements(first_.scenario->model, first_.read, !real_);
             unsynced.resize(std::min<std::size_t>(unsynced.size(), 3));
             warnings.insert(warnings.end(), unsynced.begin(), unsynced.end());
         }
-        if (!explorer_->tried_everything_once()) {
+        if (!tried_every_group_) {
             warnings.emplace_back(
                 "not every group of states was tried; raise --duration or --states");
         }
@@ -393,7 +448,7 @@ class Search {
         if (first_.doubt) return *first_.doubt;
         if (report_.states->checked == 0)
             return {Verdict::vacuous, "no crash state could be checked"};
-        if (unfinished_ && !explorer_->tried_the_essential()) {
+        if (unfinished_) {
             return {
                 Verdict::budget_exhausted,
                 "10 minutes were too few to try every group of states; set --duration or --states"};
@@ -414,6 +469,7 @@ class Search {
     std::set<std::uint64_t> known_{};
     std::uint64_t repeats_ = 0;
     bool unfinished_ = false;
+    bool tried_every_group_ = false;
     Outcome symptom_{};
 };
 

@@ -109,6 +109,15 @@ TEST_F(PowercutSearch, ACommandMustNotDeleteItsInputBeforeItsOutputExists) {
         {"warning: chmod(\"g\", 0700", "pass: "});
 }
 
+TEST_F(PowercutSearch, AnIncompleteOutputDoesNotHideTheLossOfTheInput) {
+    const char* harmless = "only its output was left incomplete";
+    EXPECT_THAT(expect(once("gzip f"), 1, {"| f.gz: ", "| f: gone"}), Not(HasSubstr(harmless)));
+    expect({"--recheck", "powercut-out/failure-1"}, 1, {"| f: gone"});
+    EXPECT_THAT(
+        expect(once("gzip -k f && sync f.gz . && rm f && sync ."), 1, {"| f.gz: ", harmless}),
+        Not(HasSubstr("f: gone")));
+}
+
 TEST_F(PowercutSearch, BackupsDoNotHideWhatHappensToTheFile) {
     expect(
         once("echo new >t && sync t && mv t f.new && mv f f~ && mv f.new f && sync ."), 1,
@@ -367,14 +376,28 @@ TEST_F(PowercutSearch, APassOnARealFileSystemWarnsOfWhatWasNotSynced) {
     };
     expect(
         with(saves("echo x >$f; sync $f")), 0,
-        {"warning: --fs posix fails", "sync the data directory",
-         "pass: ", "Only --fs posix tests failed syncs"});
+        {"warning: --fs posix fails", "sync the data directory", "pass: "});
     const std::string noise = "; echo x >>LOG; echo x >scratch; rm scratch";
     const std::string output = expect(
         with(saves(safely + noise + "; echo x >>notes")), 0,
         {"warning: write(\"notes\", 2 bytes at 0) was not synced",
          "2 cuts just after rare operations", "pass: "});
     EXPECT_THAT(output, Not(testing::AnyOf(HasSubstr("LOG"), HasSubstr("scratch"))));
+}
+
+TEST_F(PowercutSearch, APassOnARealFileSystemWarnsOfAnIgnoredSyncError) {
+    const auto run = [&](const std::string& save, const char* failed_syncs, const Words& phrases) {
+        return expect(
+            {"--writer", saves(save), "--checker", all_there, "--cuts", "1", "--states", "5",
+             "--failed-syncs", failed_syncs},
+            0, phrases);
+    };
+    const std::string ignoring = "echo x >$f; sync $f || true; sync .";
+    run(ignoring, "true", {"warning: --fs posix fails, because fsync(\"1-1\") = EIO", "pass: "});
+    EXPECT_THAT(run(ignoring, "false", {"pass: "}), Not(HasSubstr("EIO")));
+    EXPECT_THAT(
+        run(safely, "true", {"failed syncs  2 of 3 were made to return EIO", "pass: "}),
+        Not(HasSubstr("--fs posix fails")));
 }
 
 TEST_F(PowercutSearch, ARestartedWriterSeesTheAcknowledgedLines) {

@@ -10,6 +10,7 @@
 
 #include <fmt/format.h>
 
+#include <promtact/base/assert.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/posix/candidates.hpp>
 
@@ -183,8 +184,13 @@ Outcome OldOrNew::check(const posix::Tree& disk, bool finished, const posix::Tre
     const Files after = files_of(fresh.tree);
     const Files now = files_of(disk);
     const Files left = fallback != nullptr ? files_of(*fallback) : after;
+    const auto intact = [&](const std::string& path) {
+        return same_content(file_at(now, path), file_at(before, path));
+    };
+    PROMTACT_ASSERT(!accepts_partial_output || !sources.empty());
     Files all = before;
-    all.insert(after.begin(), after.end());
+    if (!accepts_partial_output || finished || !std::ranges::all_of(sources, intact))
+        all.insert(after.begin(), after.end());
     for (const std::string& path : by_products())
         all.erase(path);
     std::vector<std::string> problems;
@@ -192,7 +198,7 @@ Outcome OldOrNew::check(const posix::Tree& disk, bool finished, const posix::Tre
     for (const auto& entry : all) {
         const std::string& path = entry.first;
         const posix::Node* file = file_at(now, path);
-        const bool is_old = same_content(file, file_at(before, path));
+        const bool is_old = intact(path);
         if (same_content(file, file_at(after, path)) || same_content(file, file_at(left, path)) ||
             (is_old && !finished) || ++count > 10) {
             continue;
@@ -206,14 +212,11 @@ Outcome OldOrNew::check(const posix::Tree& disk, bool finished, const posix::Tre
                          whereabouts(now, "old", file_at(before, path)),
                          whereabouts(now, "new", file_at(after, path))));
     }
-    if (count == 0) {
-        const std::optional<std::string> lost = lost_source(sources, before, after, now);
-        if (!lost) return {.code = 0};
-        return {
-            "neither the command's input nor its output existed",
-            *lost + ": gone, and no file has its new content yet", 1};
-    }
     if (count > problems.size()) problems.push_back(fmt::format("and {} more", count - 10));
+    const std::optional<std::string> lost = lost_source(sources, before, after, now);
+    if (lost) problems.push_back(*lost + ": gone, and no file has its new content yet");
+    if (problems.empty()) return {.code = 0};
+    if (count == 0) return {"neither the command's input nor its output existed", problems[0], 1};
     return {
         finished ? "a change of the finished command was missing"
                  : "a file held neither its old nor its new content",

@@ -66,6 +66,8 @@ struct OldOrNew {
     /// Files that the command reads or renames, and then lacks. Until a file holds what it made of
     /// them, they are the only copy.
     std::vector<std::string> sources{};
+    /// Accepts an incomplete new file while the command runs and every source is intact.
+    bool accepts_partial_output = false;
 
     void find_sources(const std::set<posix::Inode>& read);
     /// Backups of files that the command changes, such as `f~`, and lock files. check() skips them.
