@@ -108,6 +108,8 @@ void Core::maybe_end_repair() {
 /// Runs for every heartbeat reply until the repair ends, because a delayed acknowledgement from
 /// before the loss can raise the match index again.
 void Core::repair_follower(Progress& follower, const Message& reply) {
+    // Without the entry that removes it, the member cannot have learnt that it is committed.
+    if (reply.index < follower.leaving) follower.leaving_round = 0;
     if (reply.index < follower.match) {
         ++counters_.followers_regressed;
         follower.become_probe(); // at the old match index: usually nothing was lost

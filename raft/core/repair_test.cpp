@@ -286,6 +286,25 @@ TEST(RaftRepair, MessagesFromBeforeTheLossNeitherEndNorBlockTheRepair) {
     expect_repaired(net, {3});
 }
 
+TEST(RaftRepair, AMemberThatLostItsRemovalIsRepairedBeforeItIsForgotten) {
+    for (const bool reported : {true, false}) {
+        Network net = with_bare_majority();
+        net.pass(10);
+        const Index removal = net.change(1, {{StepKind::remove, 3}}).index;
+        net.settle();
+        ASSERT_EQ(net.core(1).commit(), removal);
+        damage(net, 3, 1, reported);
+        net.lose = [](const Message& m) { return m.type == MessageType::append; };
+        net.pass(4);
+        ASSERT_LT(net.core(3).commit(), removal);
+        EXPECT_NE(net.core(1).progress(3), nullptr);
+        net.lose = {};
+        net.pass(10);
+        EXPECT_EQ(net.core(3).commit(), removal);
+        EXPECT_EQ(net.core(1).progress(3), nullptr);
+    }
+}
+
 TEST(RaftRepair, ACompactedLeaderRepairsBySnapshot) {
     Network net = with_bare_majority({.trailing_entries = 0});
     net.compact(1);
