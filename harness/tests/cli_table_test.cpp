@@ -57,8 +57,9 @@ class Fixture {
     Fixture() {
         fs::permissions(root_, fs::perms::all);
         std::ofstream(root_ / "file").close();
-        for (const char* name : {"sealed", "full", "readonly"})
+        for (const char* name : {"sealed", "private", "full", "readonly"})
             fs::create_directory(root_ / name);
+        fs::permissions(root_ / "private", fs::perms::owner_all);
     }
 
     std::string path() const { return root_.string(); }
