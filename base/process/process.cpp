@@ -9,6 +9,7 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <sched.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/syscall.h>
@@ -87,6 +88,16 @@ struct Failure {
     int sys_errno = 0;
 };
 
+// A flag that is true in this process and false in its descendants, or nullptr. Pids do not reveal
+// a fork: in a new PID namespace, a process may get the number that its ancestor has outside.
+const bool* flag_cleared_by_fork() {
+    void* page = ::mmap(nullptr, 1, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    if (page == MAP_FAILED || ::madvise(page, 1, MADV_WIPEONFORK) != 0) return nullptr;
+    auto* flag = static_cast<bool*>(page);
+    *flag = true;
+    return flag;
+}
+
 // Runs between fork and exec, so it must not allocate. Returns the step that failed, or nullptr.
 const char* prepare_child(const Options& options, const std::array<int, 3>& streams, pid_t parent) {
     if ((options.detached ? ::setsid() : ::setpgid(0, 0)) < 0) return "create a process group for";
@@ -109,13 +120,16 @@ const char* prepare_child(const Options& options, const std::array<int, 3>& stre
     ::sigemptyset(&none);
     ::sigprocmask(SIG_SETMASK, &none, nullptr);
     const pid_t self = ::getpid();
+    const bool* unforked = options.before_exec ? flag_cleared_by_fork() : nullptr;
     errno = options.before_exec ? options.before_exec() : 0;
     if (errno != 0) return "prepare";
     if (!options.detached) {
         // Last, because a change of credentials clears the setting.
         ::prctl(PR_SET_PDEATHSIG, SIGKILL);
         // If before_exec has forked, this process has another parent.
-        if (::getpid() == self && ::getppid() != parent) ::_exit(127);
+        const bool forked = unforked != nullptr ? !*unforked : ::getpid() != self;
+        errno = ESRCH;
+        if (!forked && ::getppid() != parent) return "find the parent of";
     }
     return nullptr;
 }

@@ -115,5 +115,23 @@ TEST(Process, DiesWithItsParentThreadUnlessDetached) {
     EXPECT_FALSE(Process::attach(identity));
 }
 
+TEST(Process, DoesNotRunIfItsParentDiedDuringTheStart) {
+    const test_support::TemporaryDirectory directory;
+    const std::string marker = directory / "ran";
+    const auto start_and_die = [&] {
+        const pid_t parent = ::getpid();
+        const auto kill_parent = [parent] {
+            ::kill(parent, SIGKILL);
+            while (::getppid() == parent)
+                ::usleep(1000);
+            return 0;
+        };
+        return Process::start({.argv = {"touch", marker}, .before_exec = kill_parent}) ? 0 : EIO;
+    };
+    // The orphan inherits the output pipes, so run() returns only after it has ended.
+    EXPECT_EQ(run({.argv = {"true"}, .before_exec = start_and_die})->exit_code, 128 + SIGKILL);
+    EXPECT_FALSE(std::filesystem::exists(marker));
+}
+
 } // namespace process_test
 } // namespace promtact::process

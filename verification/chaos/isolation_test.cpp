@@ -6,8 +6,10 @@
 
 #include <sys/socket.h>
 #include <sys/un.h>
+#include <sys/wait.h>
 
 #include <promtact/chaos/network.hpp>
+#include <promtact/chaos/pid_namespace.hpp>
 #include <promtact/chaos/sandbox.hpp>
 
 #include "command_fixture_internal.hpp"
@@ -131,6 +133,31 @@ TEST_F(ChaosIsolation, ANodeUnderRunuserRunsAgainAfterEveryPause) {
         ASSERT_TRUE(eventually([&] { return lines() > before + 1; }));
     }
     EXPECT_TRUE(eventually([&] { return text_of(program.log).ends_with("S\n"); }));
+}
+
+TEST_F(ChaosIsolation, AProgramStartsWhenItsPidEqualsThatOfItsKeeperOnTheHost) {
+    if (::access("/proc/sys/kernel/ns_last_pid", F_OK) != 0)
+        GTEST_SKIP() << "needs CONFIG_CHECKPOINT_RESTORE";
+    const Network network = *Network::create({.nodes = 1});
+    pid_t keeper = 0;
+    const auto note_keeper = [&] {
+        keeper = ::getpid();
+        return 0;
+    };
+    const auto take_its_pid = [&] {
+        if (::getpid() == keeper) return 0;
+        count_pids_from(std::to_string(keeper - 1)); // too short to allocate
+        const pid_t child = ::fork();
+        if (child < 0) return errno;
+        if (child == 0) return ::getpid() == keeper ? 0 : ESRCH;
+        int status = 0;
+        ::waitpid(child, &status, 0);
+        ::_exit(WEXITSTATUS(status));
+    };
+    const process::Options program{.argv = {"sh", "-c", "exit 7"}, .before_exec = note_keeper};
+    Result<Sandbox> sandbox = Sandbox::start(network.fabric().host(1), program, -1, take_its_pid);
+    ASSERT_TRUE(sandbox) << describe(sandbox.error());
+    EXPECT_EQ(sandbox->exit_code(std::chrono::seconds(60)), 7);
 }
 
 TEST_F(ChaosIsolation, AHungReadinessCheckIsRetriedAndASlowOneMayFinish) {
