@@ -64,9 +64,10 @@ function(promtact_merge target)
   endforeach()
   if(arg_COLD AND PROMTACT_COLD_FLAGS AND NOT (PROMTACT_EDIT AND target MATCHES "${PROMTACT_EDIT}"))
     get_target_property(binary ${target} BINARY_DIR)
-    set_source_files_properties("${binary}/CMakeFiles/${target}.dir/Unity/unity_${group}_cxx.cxx"
-                                TARGET_DIRECTORY ${target} PROPERTIES COMPILE_OPTIONS "${PROMTACT_COLD_FLAGS}"
-                                SKIP_PRECOMPILE_HEADERS ON)
+    set(unit "${binary}/CMakeFiles/${target}.dir/Unity/unity_${group}_cxx.cxx")
+    set_source_files_properties("${unit}" TARGET_DIRECTORY ${target}
+                                PROPERTIES COMPILE_OPTIONS "${PROMTACT_COLD_FLAGS}" SKIP_PRECOMPILE_HEADERS ON)
+    set_property(TARGET ${target} APPEND PROPERTY PROMTACT_COLD_UNITS "${unit}")
   endif()
 endfunction()
 
@@ -79,6 +80,19 @@ function(promtact_add_precompiled_headers name)
   target_precompile_headers(${name} PRIVATE <algorithm> <array> <atomic> <charconv> <chrono> <deque> <filesystem>
                             <functional> <map> <memory> <mutex> <optional> <set> <span> <sstream> <string> <thread>
                             <unordered_map> <variant> <vector> <fmt/format.h>)
+endfunction()
+
+# CMake gives a target one precompiled header, so the COLD units of an optimised target name theirs themselves.
+function(promtact_precompile_cold_units target)
+  get_property(units TARGET ${target} PROPERTY PROMTACT_COLD_UNITS)
+  if(NOT units)
+    return()
+  endif()
+  set(header "${PROJECT_BINARY_DIR}/CMakeFiles/promtact_cold_headers.dir/cmake_pch.hxx")
+  add_dependencies(${target} promtact_cold_headers)
+  set_property(SOURCE ${units} TARGET_DIRECTORY ${target} APPEND
+               PROPERTY COMPILE_OPTIONS -Winvalid-pch -include "${header}")
+  set_property(SOURCE ${units} TARGET_DIRECTORY ${target} APPEND PROPERTY OBJECT_DEPENDS "${header}.gch")
 endfunction()
 
 # Parsing the standard headers costs each translation unit about 2 CPU seconds, so the optimised libraries share a
@@ -98,6 +112,10 @@ function(promtact_precompile_libraries)
     get_target_property(type ${target} TYPE)
     get_target_property(levels ${target} COMPILE_OPTIONS)
     list(FILTER levels INCLUDE REGEX "^-O")
+    if(target STREQUAL promtact)
+      target_compile_options(promtact PRIVATE -fPIC) # g++ refuses the libraries' copy under -fPIE
+      set(type OBJECT_LIBRARY)
+    endif()
     if(NOT type MATCHES "^(STATIC|OBJECT)_LIBRARY$" OR NOT levels MATCHES "^(-Og)?$"
        OR target STREQUAL promtact_test_main OR (PROMTACT_EDIT AND target MATCHES "${PROMTACT_EDIT}"))
       continue()
@@ -107,6 +125,7 @@ function(promtact_precompile_libraries)
       set(headers promtact_cold_headers)
     endif()
     target_precompile_headers(${target} REUSE_FROM ${headers})
+    promtact_precompile_cold_units(${target})
     target_compile_definitions(${target} PRIVATE $<TARGET_PROPERTY:${headers},COMPILE_DEFINITIONS>)
   endforeach()
 endfunction()
