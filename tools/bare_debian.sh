@@ -41,6 +41,7 @@ began=$SECONDS
 if [[ ! -x $root/usr/bin/apt-get ]]; then
   debootstrap --variant=minbase --include=git,make,ca-certificates "$suite" "$root" "$mirror"
 fi
+chmod 755 "$root" # mktemp gives 700, and with that no other user can open any path in the chroot
 echo "deb $mirror $suite main" >"$root/etc/apt/sources.list"
 # Proxies and clock tolerance of this machine's apt, which the chroot shares.
 apt-config dump | grep -E '^Acquire::(http|https|Check)' >"$root/etc/apt/apt.conf.d/90host" || true
