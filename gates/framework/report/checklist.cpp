@@ -73,6 +73,12 @@ std::string how_to_clear(const GateRecord& record) {
 
 std::vector<Check> rows_of(const Standing& standing) {
     const GateRecord& record = *standing.record;
+    if (missed_own_speed_target(record)) {
+        return {
+            {record.id, "Efficiency of Promtact's WAL", "below its target", "at its target",
+             CheckResult::warning, "if you use that WAL, measure it with promtact wal bench",
+             record.summary}};
+    }
     std::vector<Check> rows = recorded_checks(record.parameters);
     if (rows.empty() || result_of(record.verdict) > worst_result(rows))
         rows.push_back(gate_row(record));

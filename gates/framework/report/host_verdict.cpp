@@ -116,6 +116,7 @@ HostVerdict decide(const RunOutcome& outcome, const StorageStack& stack) {
 } // namespace verdict_rules
 
 Assessment assess_gate(const GateRecord& record) {
+    if (missed_own_speed_target(record)) return {};
     if (record.verdict == Verdict::fail)
         return {Fitness::no, record.id + " failed: " + record.reason};
     const std::vector<Check> checks = recorded_checks(record.parameters);

@@ -25,6 +25,12 @@ RunOutcome run_with(std::uint64_t disk_ns, std::vector<GateRecord> more = {}) {
     return {.records = std::move(more), .directory = "/proc"};
 }
 
+GateRecord measured(const char* gate, Verdict verdict) {
+    GateRecord record = ended(gate, verdict);
+    record.measurements.push_back({"ratio", "ppm", "median", Scalar{780'000}});
+    return record;
+}
+
 TEST(HostVerdict, IsTheWorstOfDiskNetworkAndOtherGates) {
     struct Row {
         const char* name;
@@ -53,6 +59,16 @@ TEST(HostVerdict, IsTheWorstOfDiskNetworkAndOtherGates) {
          "direct_io failed: it went wrong"},
         {"broken gate", run_with(ms, {ended("direct_io", Verdict::error)}), Fitness::unknown,
          "direct_io gave no answer"},
+        {"slow WAL", run_with(ms, {measured("wal_throughput", Verdict::fail)}), Fitness::yes,
+         "p99"},
+        {"slow WAL and disk", run_with(20 * ms, {measured("wal_throughput", Verdict::fail)}),
+         Fitness::no, "p99 20.0 ms"},
+        {"unmeasured WAL", run_with(ms, {ended("wal_throughput", Verdict::fail)}), Fitness::no,
+         "wal_throughput failed"},
+        {"broken WAL", run_with(ms, {measured("wal_throughput", Verdict::error)}), Fitness::unknown,
+         "wal_throughput gave no answer"},
+        {"measured failure", run_with(ms, {measured("direct_io", Verdict::fail)}), Fitness::no,
+         "direct_io failed"},
         {"grey gate", run_with(ms, {ended("bpf_load", Verdict::denied)}), Fitness::yes, "p99"},
         {"lost writes", run_with(ms, {ended("plug_pull", Verdict::fail)}), Fitness::no,
          "plug-pull"},
@@ -77,6 +93,26 @@ TEST(HostVerdict, IsTheWorstOfDiskNetworkAndOtherGates) {
         const StoredVerdict stored{verdict, "digest"};
         EXPECT_EQ(stored_verdict_from_json(to_json(stored), "").value_or({}), stored);
     }
+}
+
+TEST(HostVerdict, WarnsOfAMissedSpeedTargetOfTheWal) {
+    const auto warnings = [](Verdict verdict) {
+        return recorded_host_verdict(run_with(ms, {measured("wal_throughput", verdict)})).warnings;
+    };
+    const auto warns = ::testing::Contains("Efficiency of Promtact's WAL: below its target");
+    EXPECT_THAT(warnings(Verdict::fail), warns);
+    EXPECT_THAT(warnings(Verdict::pass), ::testing::Not(warns));
+}
+
+TEST(HostVerdict, AMissedSpeedTargetHidesNoOtherResultOfItsGate) {
+    const auto answer = [](const GateRecord& older, const GateRecord& newer) {
+        RunOutcome run = run_with(ms, {newer});
+        run.earlier = {{older.id, older}};
+        return recorded_host_verdict(run).overall().answer;
+    };
+    const GateRecord missed = measured("wal_throughput", Verdict::fail);
+    EXPECT_EQ(answer(ended("wal_throughput", Verdict::fail), missed), Fitness::no);
+    EXPECT_EQ(answer(missed, ended("wal_throughput", Verdict::error)), Fitness::unknown);
 }
 
 TEST(HostVerdict, TheReportIsNotGreenWithAFailedNetwork) {

@@ -44,6 +44,9 @@ std::int64_t campaign_start_s(const std::filesystem::path& place);
 Origin origin_of(const Campaign& campaign);
 /// True for the gates that HostVerdict::disk rests on.
 bool is_disk_gate(std::string_view id);
+/// True if the gate failed only because Promtact's own code is slow beside the bare disk. That
+/// ratio falls as the disk gets faster, so it shows no harm to a server on this host.
+bool missed_own_speed_target(const GateRecord& record);
 /// True for a result that says nothing about another disk of its machine.
 bool concerns_one_disk(const GateRecord& record);
 /// Why the result is not one of that machine; empty if it is.
