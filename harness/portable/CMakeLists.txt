@@ -96,7 +96,8 @@ add_dependencies(promtact_portable promtact promtact_replacements)
 target_link_libraries(promtact_portable PRIVATE -Wl,--start-group $<TARGET_FILE:promtact_replacements> ${own_libraries}
                       ${static_libraries} -Wl,--end-group)
 target_include_directories(promtact_portable PRIVATE $<TARGET_PROPERTY:promtact_cli,INTERFACE_INCLUDE_DIRECTORIES>)
-target_link_options(promtact_portable PRIVATE -static-pie -s LINKER:--gc-sections,-z,now,--wrap=dlopen,--wrap=dlerror
+target_link_options(promtact_portable PRIVATE -static-pie -s LINKER:--gc-sections,-z,now
+                    LINKER:--wrap=dlopen,--wrap=dlsym,--wrap=dlerror
                     "LINKER:--dependency-file=${CMAKE_CURRENT_BINARY_DIR}/inputs.d")
 set_target_properties(promtact_portable PROPERTIES OUTPUT_NAME promtact
                                                    RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/portable")

@@ -5,7 +5,10 @@
 #include "linkage.hpp"
 
 #include <cstdio>
+#include <ctime>
+#include <string_view>
 
+#include <dlfcn.h>
 #include <nss.h>
 
 #include <openssl/crypto.h>
@@ -16,10 +19,19 @@
 // Written by tools/portable/licenses.py.
 extern "C" const char promtact_licenses[];
 
-// The linker sends every call of dlopen() and dlerror() here.
+// The linker sends every call of dlopen(), dlsym() and dlerror() here.
 // NOLINTBEGIN(bugprone-reserved-identifier,readability-identifier-naming)
 extern "C" void* __wrap_dlopen(const char*, int) {
     return nullptr;
+}
+
+extern "C" int __clock_gettime(clockid_t, timespec*);
+
+// The simulator replaces clock_gettime() and asks for the C library's. Without it, each reading
+// would be a system call, and the gates would blame the host for that cost.
+extern "C" void* __wrap_dlsym(void* handle, const char* name) {
+    const bool clock = handle == RTLD_NEXT && std::string_view(name) == "clock_gettime";
+    return clock ? reinterpret_cast<void*>(&__clock_gettime) : nullptr;
 }
 
 extern "C" const char* __wrap_dlerror() {

@@ -61,6 +61,18 @@ class File(Scratch):
                   for program in (PORTABLE, ORDINARY)]
         self.assertEqual(*traces)
 
+    @unittest.skipUnless(shutil.which("strace"), "needs strace")
+    def test_reads_the_clock_as_cheaply_as_the_ordinary_program(self):
+        def enters_the_kernel(program):
+            trace = self.work / "trace"
+            done = run("strace", "-f", "-e", "trace=clock_gettime", "-o", trace, program, "gates",
+                       "run", "host_health", "--duration", "100ms", "--out", self.work / "out",
+                       exits=(0, 1, 77))
+            self.assertIn("Cost of reading the clock", done.stdout)
+            return trace.read_text().count("CLOCK_MONOTONIC,") >= 1000  # the gate's timed reads
+
+        self.assertEqual(enters_the_kernel(PORTABLE), enters_the_kernel(ORDINARY))
+
     def test_each_program_accepts_the_log_of_the_other(self):
         lines = "".join("x" * size + "\n" for size in (1, 100, 300, 1000, 5000, 70000))
         for number, (writer, reader) in enumerate([(PORTABLE, ORDINARY), (ORDINARY, PORTABLE)]):
