@@ -92,7 +92,6 @@ if(PROMTACT_COLD_FLAGS AND TARGET promtact_service_sim)
 endif()
 promtact_merge(promtact commands client harness)
 promtact_merge(promtact_base os core json markup process)
-promtact_merge(promtact_chaos chaos faults nodes plan verdict)
 promtact_merge(chaos_kernel_tests tests faults nodes verdict)
 promtact_merge(promtact_gate_catalog COLD cluster_failover gates power_cut)
 promtact_merge(promtact_gates record evidence report runner)
@@ -102,8 +101,8 @@ promtact_merge(promtact_host harness gates)
 promtact_merge(promtact_host_gates COLD network peer)
 promtact_merge(promtact_model model trace)
 promtact_merge(promtact_raft_service replica disk net)
-promtact_merge(promtact_sim_main sim node program)
-promtact_merge(promtact_sim_main COLD commands audit.cpp case_edits.cpp crash_handler.cpp crash_probe.cpp
+promtact_merge(promtact_sim_main COLD commands)
+promtact_merge(promtact_sim_main COLD reports audit.cpp case_edits.cpp crash_handler.cpp crash_probe.cpp
                failure_text.cpp folds.cpp history_report.cpp processes.cpp recording.cpp report.cpp search_bounds.cpp
                search_file.cpp shrink_near.cpp sim_main.cpp skeleton.cpp skeleton_files.cpp story.cpp sweep_file.cpp
                timeline.cpp viewer.cpp viewer_page.cpp workloads_json.cpp)
