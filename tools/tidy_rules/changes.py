@@ -10,7 +10,7 @@ from pathlib import Path
 # Files added after this commit are checked whole. In older files only changed lines are.
 BASELINE = "6b73aed914133e9bc8d0244579d4f09e8de0a630"
 # The last release. It passed lint and the sanitizers, so both look only at what differs from it.
-RELEASE = "13a2e7e44e522a23612ad11ce7e1bdd1ba8f3183"
+RELEASE = "be205ec9ba76f384f4159fcbd53223f3c08f427b"
 DIFF = ("diff", "--find-renames", "-l0", "--no-ext-diff", "--no-color", "--no-prefix")
 
 
