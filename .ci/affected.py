@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
-"""Chooses the programs that a sanitizer step of .ci/run builds and tests.
+"""Chooses what the steps slow, asan and tsan of .ci/run build and test.
 
 A step covers the units that differ from its base, and their dependants. The base is $CI_BASE, or
 else the newest ancestor that passed the step on this machine, is the last release, or is the point
@@ -35,6 +35,11 @@ UNSANITIZED = re.compile(r"""
   | \.ci/(affected(_test)?\.py|packages\.fedora\.txt)$
   | (\.clang-format|\.clang-tidy|\.editorconfig|\.flake8|\.gitignore|LICENSE|Makefile|NOTICE)$
 """, re.VERBOSE)
+# Tests of any unit may start the commands of this one.
+COMMANDS = "harness"
+SEARCHES = {"chaos", "chaos_search", "durability"}
+# By label, the units whose programs the slow tests start without linking them.
+STARTED = {"chaos": {"chaos_search", "examples", "node_host"}, "durability": {"powercut_subjects"}}
 
 
 @dataclass(frozen=True)
@@ -100,7 +105,7 @@ def with_dependants(changed: Iterable[str], needs: Mapping[str, Iterable[str]]) 
     return found
 
 
-def affected_units(root: Path, base: Base | None) -> set[str] | None:
+def changed_units(root: Path, base: Base | None) -> set[str] | None:
     """None stands for every unit."""
     if base is None:
         return None
@@ -119,8 +124,16 @@ def affected_units(root: Path, base: Base | None) -> set[str] | None:
         if BUILD_FILE.search(path):  # its settings reach the folders below it
             below = (other for other in tree.paths if other.startswith(f"{Path(path).parent}/"))
             units.update(found[0] for found in map(layers.unit_of, below) if found)
+    return units
+
+
+def affected_units(root: Path, base: Base | None) -> set[str] | None:
+    """The changed units and their dependants. None stands for every unit."""
+    units = changed_units(root, base)
+    if units is None:
+        return None
     needs: dict[str, set[str]] = {}
-    for name, _, allowed in layers.units:
+    for name, _, allowed in includes.read_layers(Tree(root)).units:
         needs.setdefault(name, set()).update(allowed)
     return with_dependants(units, needs)
 
@@ -174,6 +187,32 @@ def choose(root: Path, step: str, build: Path, candidates: list[str]) -> list[st
     return [candidate for candidate in candidates if names[candidate] in wanted]
 
 
+def units_behind_commands(root: Path, step: str) -> set[str] | None:
+    """affected_units() for tests that start `promtact`, which any change to a command may break."""
+    base = find_base(root, step)
+    return None if COMMANDS in (changed_units(root, base) or ()) else affected_units(root, base)
+
+
+def affects_searches(root: Path, step: str) -> bool:
+    units = units_behind_commands(root, step)
+    return units is None or not units.isdisjoint(SEARCHES)
+
+
+def unaffected_labels(root: Path, step: str, build: Path) -> set[str]:
+    """The ctest labels of the units whose test programs the change leaves as they were."""
+    units = units_behind_commands(root, step)
+    if units is None:
+        return set()
+    targets = read_targets(build)
+
+    def labels(names: Iterable[str]) -> set[str]:
+        return {found[1] for name in names
+                if (found := re.fullmatch(r"(.+?)(_kernel|_slow)?_tests", name))}
+
+    started = {label for label, others in STARTED.items() if units & others}
+    return labels(targets) - labels(affected_targets(root, units, targets)) - started
+
+
 def tests_without_program(build: Path) -> str:
     """A regular expression for `ctest -E`."""
     absent = {str(build / target.program) for target in read_targets(build).values()
@@ -190,6 +229,8 @@ def main() -> None:
     verbs = parser.add_subparsers(dest="verb", required=True)
     for verb, operands, text in (
             ("choose", "step build", "filter the programs on standard input"),
+            ("searches", "step", "print `promtact` if the change affects chaos or power cuts"),
+            ("unaffected", "step build", "print a pattern for the labels that need no run"),
             ("unbuilt", "build", "print a pattern for the tests whose program is not built"),
             ("begin", "step", "print the tree that a pass would prove"),
             ("passed", "step tree", "record a pass, given what `begin` printed")):
@@ -202,6 +243,11 @@ def main() -> None:
         if not candidates:
             parser.error("no programs on standard input")
         print(*choose(ROOT, given.step, Path(given.build).absolute(), candidates))
+    elif given.verb == "searches":
+        print("promtact" if affects_searches(ROOT, given.step) else "")
+    elif given.verb == "unaffected":
+        labels = unaffected_labels(ROOT, given.step, Path(given.build).absolute())
+        print(f"^({'|'.join(sorted(labels)) or 'none'})$")
     elif given.verb == "unbuilt":
         print(tests_without_program(Path(given.build).absolute()))
     elif given.verb == "begin":

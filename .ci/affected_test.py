@@ -171,10 +171,36 @@ class Selection(unittest.TestCase):
         with mock.patch.dict(os.environ, CI_BASE="absent"):
             self.assertRaises(subprocess.CalledProcessError, self.units)
 
-    def test_programs_follow_includes_and_links_and_only_their_tests_run(self):
+    def test_the_searches_run_for_their_dependencies_and_for_any_command(self):
+        self.commit({"cmake/layers.txt": FILES["cmake/layers.txt"] + "unit chaos chaos/ : lin\n"
+                     "unit harness harness/ : chaos raft\n"})
+        self.passes()
+        for unit, runs in (("chaos", True), ("lin", True), ("base", True), ("harness", True),
+                           ("cmake", True), ("raft", False), ("gates", False)):
+            with self.subTest(unit=unit):
+                self.write({f"{unit}/new.c": ""})
+                self.assertEqual(affected.affects_searches(self.root, "asan"), runs)
+                (self.root / unit / "new.c").unlink()
+
+    def test_slow_tests_are_left_out_only_where_nothing_they_use_changed(self):
+        def left_out():
+            return affected.unaffected_labels(self.root, "asan", self.build)
+
+        self.configure()
+        self.assertEqual(left_out(), set())
+        self.passes()
+        self.write({"lin/include/promtact/lin/lin.h": "int changed;\n"})
+        self.assertEqual(left_out(), {"base", "wal", "raft", "tool"})
+        with mock.patch.dict(affected.STARTED, tool={"lin"}):
+            self.assertEqual(left_out(), {"base", "wal", "raft"})
+
+    def configure(self):
         self.write({"build/.cmake/api/v1/query/codemodel-v2": ""})
         subprocess.run(["cmake", "-S", self.root, "-B", self.build, "-G", "Ninja"], check=True,
                        stdout=subprocess.DEVNULL)
+
+    def test_programs_follow_includes_and_links_and_only_their_tests_run(self):
+        self.configure()
         (self.build / "bin").mkdir(exist_ok=True)
         for program in PROGRAMS:
             shutil.copy("/bin/true", self.build / program)
