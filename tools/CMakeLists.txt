@@ -6,6 +6,7 @@ promtact_script_test(lint.rules_fire LABELS lint COMMAND python3 "${CMAKE_CURREN
 promtact_script_test(Ci.SanitizersCoverTheChange LABELS lint COMMAND python3 .ci/affected_test.py)
 promtact_script_test(Ci.EveryCaseIsRegistered LABELS lint COMMAND python3 tools/discovery_test.py)
 promtact_script_test(Setup.NamesWhatEachJobLacks LABELS lint COMMAND tools/setup_test.sh)
+promtact_script_test(Setup.InstallsOnANewHost LABELS lint COMMAND python3 tools/setup_install_test.py)
 if(PROMTACT_TOOLS AND PROMTACT_INSTALL AND PROJECT_IS_TOP_LEVEL AND NOT PROMTACT_SANITIZE AND NOT CMAKE_CROSSCOMPILING)
   promtact_script_test(Installed.StandsAlone LABELS unit harness
     COMMAND python3 tools/installed_test.py "${PROJECT_BINARY_DIR}")

@@ -1,0 +1,99 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright the Promtact authors
+""".ci/setup with the real apt and dpkg, on a repository and a package database of the test's own."""
+
+import fcntl
+import hashlib
+import os
+import shutil
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+LOCKS = ("var/lib/dpkg/lock-frontend", "var/lib/dpkg/lock", "var/lib/apt/lists/lock",
+         "var/cache/apt/archives/lock")
+
+
+class Setup(unittest.TestCase):
+    def setUp(self):
+        root = self.root = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="promtact-")))
+        for folder in ("var/lib/dpkg", "var/lib/apt/lists/partial", "var/log/apt", "repository",
+                       "var/cache/apt/archives/partial", "etc/apt/apt.conf.d", "package/DEBIAN",
+                       "etc/apt/preferences.d"):
+            (root / folder).mkdir(parents=True)
+        (root / "package/DEBIAN").chmod(0o755)
+        (root / "var/lib/dpkg/status").touch()
+        (root / "etc/apt/sources.list").write_text(f"deb [trusted=yes] file:{root}/repository ./\n")
+        (root / "apt.conf").write_text(f"""Dir "{root}/";
+            Dir::State::status "{root}/var/lib/dpkg/status";
+            APT::Sandbox::User "root";
+            DPkg::Options {{ "--root={root}"; "--log=/dev/null"; }};\n""")
+        self.env = {**os.environ, "APT_CONFIG": f"{root}/apt.conf",
+                    "DPKG_ADMINDIR": f"{root}/var/lib/dpkg"}
+        (root / "repository/Packages").write_text(
+            self.package("promtact-old", "3:1.0") + self.package("promtact-new", "2.0"))
+
+    def package(self, name, version):
+        control = (f"Package: {name}\nVersion: {version}\nArchitecture: all\n"
+                   "Maintainer: Promtact\nDescription: empty\n")
+        (self.root / "package/DEBIAN/control").write_text(control)
+        path = self.root / f"repository/{name}.deb"
+        subprocess.run(["dpkg-deb", "-Znone", "--build", self.root / "package", path], check=True,
+                       stdout=subprocess.DEVNULL)
+        return (f"{control}Filename: ./{path.name}\nSize: {path.stat().st_size}\n"
+                f"SHA256: {hashlib.sha256(path.read_bytes()).hexdigest()}\n\n")
+
+    def start(self, rows, *flags):
+        (self.root / "list").write_text("".join(f"{row} build required a test\n" for row in rows))
+        return self.enterContext(subprocess.Popen(
+            [".ci/setup", "--list", self.root / "list", *flags], env=self.env, text=True,
+            stdout=subprocess.PIPE, stderr=subprocess.STDOUT))
+
+    def finish(self, process, code, installed):
+        output = process.stdout.read()
+        self.assertEqual(process.wait(), code, output)
+        self.assertNotIn("as root", output)
+        found = subprocess.run(["dpkg-query", "-W", "-f", "${Package} "], env=self.env, text=True,
+                               capture_output=True)
+        self.assertEqual(found.stdout.split(), installed, output)
+        return output
+
+    def lock(self, name):
+        file = self.enterContext(open(self.root / name, "w"))
+        fcntl.lockf(file, fcntl.LOCK_EX)
+        return file
+
+    def test_waits_for_each_lock_and_then_installs(self):
+        locks = [self.lock(name) for name in LOCKS]
+        process = self.start(["promtact-new 2"], "--wait", "120")
+        for lock in locks:
+            line = next(line for line in process.stdout if "waiting" in line)
+            self.assertIn(f"process {os.getpid()} ", line)
+            self.assertIn(f"{lock.name};", line)
+            lock.close()
+        self.finish(process, 0, ["promtact-new"])
+
+    def test_names_the_holder_when_the_wait_ends(self):
+        self.lock(LOCKS[0])
+        output = self.finish(self.start(["promtact-new 2"], "--wait", "0"), 1, [])
+        self.assertIn(f"after 0 s, process {os.getpid()} ", output)
+
+    def test_installs_nothing_on_an_old_distribution(self):
+        for flags in ([], ["--check"]):
+            output = self.finish(self.start(["promtact-new 2", "promtact-old 2"], *flags), 1, [])
+            self.assertRegex(output, r"(?s)promtact-old 2 or later.*offers 1\.0.*too old.*portable")
+
+    def test_takes_the_alternative_that_is_new_enough(self):
+        self.finish(self.start(["promtact-old|promtact-new 2"]), 0, ["promtact-new"])
+
+    def test_shows_root_the_error_of_apt(self):
+        output = self.finish(self.start(["promtact-absent 1"]), 1, [])
+        self.assertRegex(output, "(?s)Unable to locate package.*apt could not install")
+
+
+if os.geteuid() != 0 or not shutil.which("apt-get"):
+    print("needs root and apt")
+    sys.exit(77)
+unittest.main()
