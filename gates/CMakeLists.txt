@@ -58,7 +58,7 @@ if(PROMTACT_KERNEL)
   promtact_gate(disk_at_work HOST KIND unit SOURCES disk_at_work/rules.cpp disk_at_work/workload.cpp)
   if(PROJECT_IS_TOP_LEVEL)
     promtact_executable(promtact_model_disk SOURCES testing/etcd_hosts/model_disk.cpp DEPENDS PkgConfig::FUSE)
-    foreach(case IN ITEMS Disks Limits Pauses)
+    foreach(case IN ITEMS Disks Neighbours Limits Pauses)
       promtact_script_test(ModelledHosts.${case} KERNEL LABELS kernel COMMAND python3 -B
         gates/testing/etcd_hosts/hosts_test.py $<TARGET_FILE:promtact_host> $<TARGET_FILE:promtact_model_disk> ${case})
     endforeach()

@@ -219,11 +219,14 @@ const GateInfo cluster_failover_info{
               "of each node's log in report.html and run direct_wal on the same directory",
     .preflight = &failover_preflight,
     .tasks = 128,
-    .descriptors = 256};
+    .descriptors = 256,
+    .loads_disk = [](const GateOptions&) { return true; }};
 
 Result<GateReport> run_cluster_failover(const GateContext& context) {
     PROMTACT_TRY(failover_preflight(context.options()));
-    PROMTACT_TRY_ASSIGN(const NodeStorage storage, make_node_storage(context.options().directory));
+    PROMTACT_TRY_ASSIGN(
+        const NodeStorage storage,
+        make_node_storage(context.options().directory, context.options().disk_user));
     // Default timing. Small segments and frequent snapshots make recovery use both.
     const cluster::Layout layout{
         .nodes = failover_nodes,

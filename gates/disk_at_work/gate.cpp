@@ -34,7 +34,7 @@ Result<void> preflight(const GateOptions& options) {
     const StorageStack stack = inspect_storage(target_directory(context));
     if (!stack.device && !stack.not_durable.empty())
         return Error{Errc::unsupported, 0, stack.not_durable};
-    PROMTACT_TRY(require_space(context, room_min, snapshot_bytes));
+    PROMTACT_TRY(require_space(context, room_min, options.profile.snapshot_bytes));
     if (room_bytes(context) < room_min)
         return Error{Errc::unsupported, 0, "needs " + size_text(room_min) + " of disk quota"};
     PROMTACT_TRY(ScratchFile::create(target_directory(context)));
@@ -45,46 +45,46 @@ Measurement bytes_written(std::uint64_t bytes) {
     return {"bytes_written", "bytes", "sum of the snapshots' sizes", Scalar{bytes}};
 }
 
-GateReport skipped(const std::string& why, const std::string& remedy) {
+GateReport skipped(
+    const Profile& profile, const std::string& why, const std::string& remedy, CheckResult result) {
     GateReport report{
         .verdict = Verdict::unsupported,
         .reason = "skipped: " + why,
         .remedy = remedy,
         .measurements = {bytes_written(0)}};
-    Check stall = check_rounds({}).front();
+    Check stall = check_rounds({}, profile).front();
     stall.detail = report.reason;
     stall.remedy = remedy;
+    stall.result = result;
     add_check(report, stall);
     return report;
 }
 
-// One quiet second in three is enough, so that a passing writeback does not count.
-std::optional<GateReport> skip_if_in_use(const GateContext& context) {
-    const auto device = inspect_storage(target_directory(context)).device;
-    if (!device) return std::nullopt;
-    context.step("see whether " + device->name + " is in use");
-    DeviceLoad load;
-    for (int second = 0; second < 3; ++second) {
-        load = watch_device(*device);
-        if (!in_heavy_use(load)) return std::nullopt;
-    }
+// Nobody chose to do without the check, so the host is undecided.
+GateReport skipped_for(const Profile& profile, const std::string& user) {
     GateReport report = skipped(
-        device->name + " is in heavy use, and a snapshot could stall its users",
-        "run it when the disk is idle, or pass --bulk-io force");
+        profile, user + ", and a snapshot could stall a live database",
+        "run it again when the disk is idle; or pass --bulk-io force to accept stalls of seconds, "
+        "or --bulk-io skip to do without this check",
+        CheckResult::unknown);
     add_check(
         report, {.id = "disk_in_use",
                  .title = "Other use of the disk",
-                 .value = grouped(load.bytes / 1'000'000) + " MB/s, " + grouped(load.requests) +
-                          " IOPS, " + grouped(load.busy_ms / 10) + " % busy",
+                 .value = "in use",
                  .limit = "idle",
                  .result = CheckResult::warning,
-                 .remedy = "unless this is the database itself, give the log its own disk"});
+                 .remedy = "unless this is the database itself, give the log its own disk",
+                 .detail = user});
     return report;
 }
 
-Result<std::vector<Round>> run_rounds(const GateContext& context) {
+bool loads_disk(const GateOptions& options) {
+    return options.bulk_io != BulkIo::skip && !is_trial(options);
+}
+
+Result<std::vector<Round>> run_rounds(const GateContext& context, const Profile& profile) {
     // The sabotage: the log's first sync stalls. A small snapshot is enough to show it.
-    const std::chrono::nanoseconds injected{context.sabotaged() ? stall_ns_max : 0};
+    const std::chrono::nanoseconds injected{context.sabotaged() ? stall_ns_max(profile) : 0};
     const auto sizes =
         context.sabotaged() ? std::vector{mebibyte} : snapshot_sizes(context.options());
     const MonotonicClock clock;
@@ -95,15 +95,15 @@ Result<std::vector<Round>> run_rounds(const GateContext& context) {
         const std::uint64_t bytes = room < room_min ? 0 : round_bytes(wanted, room, rounds);
         if (bytes == 0) break;
         PROMTACT_TRY_ASSIGN(rounds.emplace_back(), run_round(context, bytes, injected));
-        if (rounds.back().slowest.took_ns >= stall_ns_max) break;
+        if (rounds.back().slowest.took_ns >= stall_ns_max(profile)) break;
         if (rounds.size() > 1 && clock.now() - began > repeat_time) break;
     }
     if (rounds.empty()) return Error{Errc::unsupported, 0, "the volume has no room for a snapshot"};
     return rounds;
 }
 
-GateReport report_of(const std::vector<Round>& rounds) {
-    const std::vector<Check> checks = check_rounds(rounds);
+GateReport report_of(const std::vector<Round>& rounds, const Profile& profile) {
+    const std::vector<Check> checks = check_rounds(rounds, profile);
     GateReport report = checklist_report(checks);
     for (const Phase phase : phases) {
         Histogram latency;
@@ -157,24 +157,29 @@ const GateInfo disk_at_work_info{
     .qualifies = disk_at_work::qualified,
     .budget = std::chrono::seconds{60},
     .establishes =
-        "while a file of up to 256 MiB was written, synced, read and deleted, no sync of "
-        "a log beside it took long enough for etcd to start an election",
+        "while a file of up to the snapshot size was written, synced, read and deleted, no sync of "
+        "a log beside it took long enough to start an election",
     .does_not_establish = "the same for larger snapshots, or after a volume's burst credit ends",
     .control = "stall_sync",
     .control_breaks = "one sync of the log is held for an election timeout",
     .remedy = "give the log its own disk, or use a faster volume",
-    .preflight = &disk_at_work::preflight};
+    .preflight = &disk_at_work::preflight,
+    .loads_disk = &disk_at_work::loads_disk};
 
 Result<GateReport> run_disk_at_work(const GateContext& context) {
     const GateOptions& options = context.options();
-    if (options.bulk_io == BulkIo::skip)
-        return disk_at_work::skipped("--bulk-io skip was given", "run it without --bulk-io skip");
-    PROMTACT_TRY(disk_at_work::preflight(options));
-    if (options.bulk_io == BulkIo::automatic && !is_trial(options) && !context.sabotaged()) {
-        if (auto report = disk_at_work::skip_if_in_use(context)) return *std::move(report);
+    if (options.bulk_io == BulkIo::skip) {
+        return disk_at_work::skipped(
+            options.profile, "--bulk-io skip was given", "run it without --bulk-io skip",
+            CheckResult::not_run);
     }
-    const auto rounds = disk_at_work::run_rounds(context);
-    if (rounds) return disk_at_work::report_of(*rounds);
+    PROMTACT_TRY(disk_at_work::preflight(options));
+    if (!options.disk_user.empty())
+        return disk_at_work::skipped_for(options.profile, options.disk_user);
+    // The control need not wait out a long election timeout.
+    const Profile profile = context.sabotaged() ? Profile{} : options.profile;
+    const auto rounds = disk_at_work::run_rounds(context, profile);
+    if (rounds) return disk_at_work::report_of(*rounds, profile);
     const Errc code = rounds.error().code;
     if (code == Errc::no_space || code == Errc::io) return disk_at_work::refused(rounds.error());
     return rounds.error();

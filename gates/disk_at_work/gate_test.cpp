@@ -68,11 +68,15 @@ TEST(DiskAtWorkRules, AFileFitsHalfOfTheRoomAndTheTime) {
     EXPECT_EQ(round_bytes(snapshot_bytes, UINT64_MAX, slow), 32 * mebibyte);
 }
 
-TEST(DiskAtWorkRules, EachKindOfLoadIsHeavyUse) {
-    EXPECT_FALSE(in_heavy_use({.requests = 499, .bytes = 9'999'999, .busy_ms = 299}));
-    EXPECT_TRUE(in_heavy_use({.requests = 500}));
-    EXPECT_TRUE(in_heavy_use({.bytes = 10'000'000}));
-    EXPECT_TRUE(in_heavy_use({.busy_ms = 300}));
+TEST(DiskAtWorkRules, FollowsTheProfile) {
+    const auto result = [](std::uint64_t ns, std::uint64_t bytes) {
+        const Profile profile{.election_timeout_ns = 5000 * ms, .snapshot_bytes = 16 * gibibyte};
+        return check_rounds(std::vector{round_with({ns}, bytes)}, profile).front().result;
+    };
+    EXPECT_EQ(result(2000 * ms, 16 * gibibyte), CheckResult::pass);
+    EXPECT_EQ(result(4500 * ms, 16 * gibibyte), CheckResult::fail);
+    EXPECT_EQ(result(2000 * ms, 4 * gibibyte), CheckResult::unknown);
+    EXPECT_EQ(result(ms, snapshot_bytes), CheckResult::unknown);
 }
 
 class DiskAtWorkGate : public testing::StorageGate {};

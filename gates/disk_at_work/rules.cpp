@@ -12,7 +12,6 @@
 namespace promtact::gates::disk_at_work {
 namespace {
 
-constexpr std::uint64_t stall_ns_advised = 500'000'000; // promtactd's default election timeout
 constexpr std::uint64_t round_ns_max = 20'000'000'000;
 // etcd's hardware guide names these for a small and for a large cluster.
 constexpr std::uint64_t bandwidth_min = 10'000'000;
@@ -39,25 +38,29 @@ void explain_stall(const Round& round, Check& check) {
                        : "give the log its own disk (etcd: --wal-dir), or use a faster volume";
 }
 
-Check stall_check(std::span<const Round> rounds) {
+Check stall_check(std::span<const Round> rounds, const Profile& profile) {
+    const std::uint64_t stall_ns_advised = profile.election_timeout_ns / 2;
     Check check{
         .id = "snapshot_stall",
         .title = "Log sync during a snapshot",
-        .limit = "under " + duration_text(stall_ns_max)};
+        .limit = "under " + duration_text(stall_ns_max(profile))};
     if (rounds.empty()) return check;
     const Round& worst =
         *std::ranges::max_element(rounds, {}, [](const Round& one) { return one.slowest.took_ns; });
     const std::uint64_t stall = worst.slowest.took_ns;
     check.value = duration_text(stall);
-    check.result = grade(stall >= stall_ns_max, stall >= stall_ns_advised);
+    check.result = grade(stall >= stall_ns_max(profile), stall >= stall_ns_advised);
     if (check.result != CheckResult::pass) explain_stall(worst, check);
     if (check.result == CheckResult::fail) return check;
     // A stall grows with the file, so a smaller file must stay under a smaller limit.
     const std::uint64_t bytes = largest_bytes(rounds);
-    if (bytes < snapshot_bytes / 4 || stall * snapshot_bytes / bytes >= stall_ns_max) {
+    const std::uint64_t wanted = profile.snapshot_bytes;
+    if (bytes < wanted / 4 ||
+        stall * (wanted / mebibyte) / (bytes / mebibyte) >= stall_ns_max(profile)) {
         check.result = CheckResult::unknown;
         check.detail = "a file of " + size_text(bytes) + " is too small to judge this disk";
-        check.remedy = "use the default --duration, with 1 GiB free";
+        check.remedy = "use the default --duration, with " + size_text(4 * wanted) +
+                       " free, on a disk that writes a snapshot in under 1 min";
     } else if (check.result == CheckResult::warning) {
         check.limit = "under " + duration_text(stall_ns_advised) + " advised";
     }
@@ -82,10 +85,6 @@ Check bandwidth_check(Check check, std::uint64_t Bandwidth::*field, std::span<co
 
 } // namespace
 
-bool in_heavy_use(const DeviceLoad& load) {
-    return load.busy_ms >= 300 || load.bytes >= 10'000'000 || load.requests >= 500;
-}
-
 std::uint64_t
 round_bytes(std::uint64_t wanted, std::uint64_t room, std::span<const Round> earlier) {
     std::uint64_t count = std::min(wanted, room / 2) / mebibyte;
@@ -108,14 +107,14 @@ Bandwidth bandwidth(std::span<const Round> rounds) {
         read_ns += round.took_ns[reading];
     }
     const auto per_second = [&](std::uint64_t ns) {
-        return bytes * 1'000'000'000 / std::max<std::uint64_t>(1, ns);
+        return bytes * 1'000'000 / std::max<std::uint64_t>(1, ns / 1000);
     };
     return {per_second(write_ns), per_second(read_ns)};
 }
 
-std::vector<Check> check_rounds(std::span<const Round> rounds) {
+std::vector<Check> check_rounds(std::span<const Round> rounds, const Profile& profile) {
     return {
-        stall_check(rounds),
+        stall_check(rounds, profile),
         bandwidth_check({"write_bandwidth", "Disk write bandwidth"}, &Bandwidth::write, rounds),
         bandwidth_check({"read_bandwidth", "Disk read bandwidth"}, &Bandwidth::read, rounds)};
 }

@@ -14,10 +14,10 @@
 
 namespace promtact::gates::disk_at_work {
 
-/// etcd's default election timeout less one heartbeat. Its leader sends none while it syncs.
-inline constexpr std::uint64_t stall_ns_max = 900'000'000;
-
-bool in_heavy_use(const DeviceLoad& load);
+/// The election timeout less one heartbeat. An etcd leader sends none while it syncs.
+inline std::uint64_t stall_ns_max(const Profile& profile) {
+    return profile.election_timeout_ns - profile.heartbeat_ns();
+}
 
 /// `wanted`, or less if it would take over half of `room` or, at the pace of the earlier rounds,
 /// too long. A whole number of MiB, which may be 0.
@@ -32,6 +32,6 @@ struct Bandwidth {
 Bandwidth bandwidth(std::span<const Round> rounds);
 
 /// The rows for the stall, and for writing and reading. Without rounds they are not run.
-std::vector<Check> check_rounds(std::span<const Round> rounds);
+std::vector<Check> check_rounds(std::span<const Round> rounds, const Profile& profile = {});
 
 } // namespace promtact::gates::disk_at_work

@@ -16,7 +16,6 @@
 #include <promtact/gates/bulk_io.hpp>
 
 #include "disk_at_work/workload_internal.hpp"
-#include "framework/host/host_text_internal.hpp"
 #include "storage_support/append_log_internal.hpp"
 #include "storage_support/checklist_internal.hpp"
 #include "storage_support/direct_target_internal.hpp"
@@ -103,13 +102,6 @@ void add_syncs(
     }
 }
 
-// Totals since boot. Source: Documentation/block/stat.rst
-DeviceLoad device_totals(const std::string& name) {
-    const std::string line = read_fact("/sys/class/block/" + name + "/stat").value_or("");
-    const auto field = [&](std::size_t at) { return number_in_column(line, at).value_or(0); };
-    return {field(0) + field(4), (field(2) + field(6)) * 512, field(9)};
-}
-
 } // namespace
 
 Result<Round>
@@ -135,25 +127,6 @@ run_round(const GateContext& context, std::uint64_t bytes, std::chrono::nanoseco
     spans[deleting].to_ns = clock.now_ns();
     add_syncs(syncs, spans, watch, round);
     return round;
-}
-
-DeviceLoad watch_device(const BlockDeviceFacts& device) {
-    MonotonicClock clock;
-    const std::uint64_t began = clock.now_ns();
-    std::vector<std::pair<std::string, DeviceLoad>> totals;
-    for (const std::string& name : devices_below(device))
-        totals.emplace_back(name, device_totals(name));
-    clock.sleep(std::chrono::seconds{1});
-    const std::uint64_t ms = (clock.now_ns() - began) / 1'000'000;
-    DeviceLoad load;
-    for (const auto& [name, before] : totals) {
-        const DeviceLoad after = device_totals(name);
-        for (const auto field : {&DeviceLoad::requests, &DeviceLoad::bytes, &DeviceLoad::busy_ms}) {
-            const std::uint64_t grown = after.*field - std::min(after.*field, before.*field);
-            load.*field = std::max(load.*field, grown * 1000 / ms);
-        }
-    }
-    return load;
 }
 
 } // namespace promtact::gates::disk_at_work

@@ -11,7 +11,6 @@
 #include <optional>
 #include <string>
 
-#include <promtact/base/block_device.hpp>
 #include <promtact/gates/gate.hpp>
 
 namespace promtact::gates::disk_at_work {
@@ -40,15 +39,5 @@ struct Round {
 /// sync. Requires: bytes is a positive number of MiB. Errors: those of the filesystem.
 Result<Round>
 run_round(const GateContext& context, std::uint64_t bytes, std::chrono::nanoseconds injected);
-
-/// What a device serves per second.
-struct DeviceLoad {
-    std::uint64_t requests = 0;
-    std::uint64_t bytes = 0;
-    std::uint64_t busy_ms = 0;
-};
-
-/// Watches the disks below a device for 1 s and returns the highest of each number.
-DeviceLoad watch_device(const BlockDeviceFacts& device);
 
 } // namespace promtact::gates::disk_at_work

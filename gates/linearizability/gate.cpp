@@ -75,7 +75,9 @@ Result<GateReport> run(const GateContext& context) {
     plan.scenario.seed = context.options().seed;
     plan.cluster.stale_reads = context.sabotaged();
     if (!context.quick()) plan.scenario.tick_ns *= full_sample_stretch;
-    PROMTACT_TRY_ASSIGN(const NodeStorage storage, make_node_storage(context.options().directory));
+    PROMTACT_TRY_ASSIGN(
+        const NodeStorage storage,
+        make_node_storage(context.options().directory, context.options().disk_user));
     const chaos::RunOptions options{
         .out = storage.directory.path() / "run",
         .server = cluster::server_program(),
@@ -116,7 +118,8 @@ const GateInfo linearizability_info{
     .remedy = "run `make chaos`, which keeps the history, the report and the nodes' logs",
     .preflight = [](const GateOptions&) { return netns::Fabric::probe_tap(); },
     .tasks = 80,
-    .descriptors = 128};
+    .descriptors = 128,
+    .loads_disk = [](const GateOptions&) { return true; }};
 
 Result<GateReport> run_linearizability(const GateContext& context) {
     return linearizability::run(context);

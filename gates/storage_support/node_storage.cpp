@@ -32,12 +32,15 @@ Result<std::uint64_t> fastest_sync_ns(const std::filesystem::path& directory) {
 
 } // namespace
 
-Result<NodeStorage> make_node_storage(const std::filesystem::path& parent) {
+Result<NodeStorage>
+make_node_storage(const std::filesystem::path& parent, const std::string& disk_user) {
     std::filesystem::path place = parent.empty() ? "." : parent;
     std::string remark;
     PROMTACT_TRY_ASSIGN(const std::uint64_t sync_ns, fastest_sync_ns(place));
-    if (sync_ns > shared_disk_sync_ns_max) {
-        const std::string why = "a synced write takes " + duration_text(sync_ns) + " on this disk";
+    if (sync_ns > shared_disk_sync_ns_max || !disk_user.empty()) {
+        const std::string why =
+            !disk_user.empty() ? disk_user
+                               : "a synced write takes " + duration_text(sync_ns) + " on this disk";
         place = "/dev/shm";
         static_cast<void>(reap_stale(place).has_value()); // another user's leftovers may stay
         std::error_code error;

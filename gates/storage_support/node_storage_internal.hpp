@@ -19,7 +19,9 @@ struct NodeStorage {
 /// A directory below `parent`, or in /dev/shm if a synced write takes over 4 ms there. Five nodes
 /// that share such a disk would miss time limits that five hosts meet. These gates kill processes
 /// and not the kernel, so their safety checks do not depend on the disk.
+/// With a GateOptions::disk_user, it is in /dev/shm too.
 /// Errors: those of writing; unsupported (the disk is slow and /dev/shm has no room)
-Result<NodeStorage> make_node_storage(const std::filesystem::path& parent);
+Result<NodeStorage>
+make_node_storage(const std::filesystem::path& parent, const std::string& disk_user = {});
 
 } // namespace promtact::gates

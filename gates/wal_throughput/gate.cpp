@@ -249,9 +249,16 @@ const GateInfo wal_throughput_info{
     .remedy =
         "run it on an idle machine; if the ratio stays low, run promtact wal bench and report "
         "both",
-    .preflight = &wal_throughput_preflight};
+    .preflight = &wal_throughput_preflight,
+    .loads_disk = [](const GateOptions&) { return true; }};
 
 Result<GateReport> run_wal_throughput(const GateContext& context) {
+    if (const std::string& user = context.options().disk_user; !user.empty()) {
+        return GateReport{
+            .verdict = Verdict::unsupported,
+            .reason = "skipped: " + user,
+            .remedy = "run it when the disk is idle, or pass --bulk-io force"};
+    }
     context.step("guard the log's directory");
     PROMTACT_TRY_ASSIGN(
         const GuardedPath directory,

@@ -166,7 +166,7 @@ void add_run_flags(FlagSet& flags, RunOptions& options) {
         "fail if durable writes stall, or their p99 latency exceeds this, e.g. 10ms");
     flags.choice(
         "bulk-io", options.bulk_io, {"auto", "skip", "force"},
-        "write snapshots, which can stall a live database; auto: unless the disk is busy");
+        "write snapshots, which can stall a live database; auto: unless the disk is in use");
     flags.text("device=DEVICE", options.device, "block device for durable_write_block; ERASES IT");
     flags.text(
         "confirm-destroy=ERASE:DEVICE", options.confirm_destroy,
@@ -357,8 +357,10 @@ void announce_bulk_io(
     const std::vector<std::uint64_t> sizes = gates::snapshot_sizes(options);
     const std::string text = "disk_at_work will write up to " +
                              std::to_string(std::reduce(sizes.begin(), sizes.end()) >> 20) +
-                             " MiB, " + std::to_string(sizes.back() >> 20) +
-                             " MiB at a time. Beside a live database, use --bulk-io skip.\n";
+                             " MiB, " + std::to_string(sizes.back() >> 20) + " MiB at a time" +
+                             (options.bulk_io == gates::BulkIo::force || gates::is_trial(options)
+                                  ? ".\n"
+                                  : ", unless the disk is in use.\n");
     std::fputs(text.c_str(), stderr);
 }
 

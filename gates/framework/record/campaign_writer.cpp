@@ -10,6 +10,7 @@
 
 #include <promtact/base/atomic_file.hpp>
 #include <promtact/base/clock.hpp>
+#include <promtact/base/directory_owner.hpp>
 #include <promtact/base/kill_point.hpp>
 #include <promtact/gates/campaign.hpp>
 #include <promtact/gates/host_verdict.hpp>
@@ -22,9 +23,21 @@ namespace fs = std::filesystem;
 constexpr int names_max = 60;
 constexpr const char* work_name = "work";
 
+// Otherwise the user could add no results after a run with sudo.
+void share_new_folder(const fs::path& path) {
+    const UniqueFd made(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
+    const UniqueFd parent(::openat(made.get(), "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+    // A folder with content was swapped in for ours.
+    std::error_code error;
+    if (parent && ::geteuid() == 0 &&
+        fs::is_empty("/proc/self/fd/" + std::to_string(made.get()), error))
+        static_cast<void>(give_to_directory_owner({made.get(), parent.get()}).has_value());
+}
+
 // Makes one folder, not its parents: a mistyped path must not grow a tree.
 Result<bool> make_folder(const fs::path& path) {
     if (::mkdir(path.c_str(), 0777) == 0) {
+        share_new_folder(path);
         kill_point();
         return true;
     }
@@ -51,8 +64,7 @@ Result<CampaignWriter> CampaignWriter::open(const fs::path& hosts, std::string_v
     const fs::path folder = hosts / host;
     const auto prepare = [&]() -> Result<TempDirectory> {
         PROMTACT_TRY_ASSIGN(made.host, make_folder(folder));
-        PROMTACT_TRY_ASSIGN(const std::vector<fs::path> reaped, reap_stale(folder));
-        static_cast<void>(reaped);
+        static_cast<void>(reap_stale(folder).has_value()); // another user's leftovers may stay
         return TempDirectory::create(folder);
     };
     Result<TempDirectory> directory = prepare();

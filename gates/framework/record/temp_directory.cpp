@@ -74,14 +74,17 @@ Result<std::vector<fs::path>> reap_stale(const fs::path& parent) {
     std::vector<fs::path> removed;
     const auto names = list_directory(parent);
     if (!names) return removed;
+    Result<void> all;
     for (const std::string& name : *names) {
         if (!name.starts_with(prefix)) continue;
         const fs::path path = parent / name;
         UniqueFd fd(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
         if (!fd || !lock_existing(fd.get())) continue;
-        PROMTACT_TRY(remove_tree(path));
-        removed.push_back(path);
+        const Result<void> one = remove_tree(path);
+        if (one) removed.push_back(path);
+        if (all) all = one;
     }
+    if (!all) return all.error();
     return removed;
 }
 

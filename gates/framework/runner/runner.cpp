@@ -18,6 +18,9 @@
 #include <promtact/gates/runner.hpp>
 #include <promtact/gates/standing.hpp>
 
+#include "framework/host/disk_users_internal.hpp"
+#include "framework/host/host_text_internal.hpp"
+
 namespace promtact::gates {
 namespace {
 
@@ -64,8 +67,7 @@ Result<WorkPlace> open_work_place(const fs::path& named, CampaignWriter& writer)
         PROMTACT_TRY_ASSIGN(place.path, writer.work_directory());
         return place;
     }
-    PROMTACT_TRY_ASSIGN(const std::vector<fs::path> reaped, reap_stale(named));
-    static_cast<void>(reaped);
+    static_cast<void>(reap_stale(named).has_value()); // another user's leftovers may stay
     PROMTACT_TRY_ASSIGN(TempDirectory temporary, TempDirectory::create(named));
     place.path = temporary.path();
     place.temporary.emplace(std::move(temporary));
@@ -219,6 +221,18 @@ class Run {
         return false;
     }
 
+    // A user that was seen once may only be resting later.
+    void look_for_disk_user(const GateInfo& info) {
+        if (info.loads_disk == nullptr || !info.loads_disk(options_)) return;
+        if (options_.bulk_io == BulkIo::force || !options_.disk_user.empty()) return;
+        observer_.step(info, "control", "see whether the disk is in use", done_, total_);
+        const fs::path& named = config_.options.directory;
+        options_.disk_user =
+            disk_users::find_user(nearest_existing(named.empty() ? config_.hosts : named), [] {
+                return caught_signal != 0;
+            });
+    }
+
     Result<void> answer(const GateEntry& entry, GateRecord& record) {
         const GateInfo& info = *entry.info;
         if (std::optional<GateReport> obstacle = find_obstacle(info, options_, verdicts_)) {
@@ -231,6 +245,7 @@ class Run {
                 "the campaign's " + format_duration(config_.limit) + " ended before it began");
             return {};
         }
+        look_for_disk_user(info);
         PROMTACT_TRY_ASSIGN(GateOutcome control, isolated(entry, true));
         const bool controlled = control_failed(info, record, control.report);
         // After an inconclusive control the body cannot pass, but it can still measure and fail.

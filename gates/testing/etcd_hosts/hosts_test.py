@@ -7,6 +7,7 @@ A busy machine only adds latency, so these tests assert harm and never its absen
 import json
 import shutil
 import signal
+import subprocess
 import sys
 import unittest
 from pathlib import Path
@@ -29,6 +30,7 @@ class Modelled(unittest.TestCase):
         self.machine.impair()
 
     def gate(self, name, *flags, duration="1s"):
+        shutil.rmtree(self.machine.scratch / "out", ignore_errors=True)
         self.answer = self.machine.gates("run", name, "--duration", duration, *flags)
         [file] = self.machine.scratch.glob(f"out/*/*/{name}.json")
         record = json.loads(file.read_text())
@@ -54,16 +56,6 @@ class Disks(Modelled):
         self.gate("disk_at_work", "--bulk-io", "force")
         self.expect("fail", "snapshot_stall")
 
-    def test_a_disk_in_heavy_use_is_left_alone(self):
-        self.build(Disk(size_mib=200, iops=20))
-        for number in range(2):
-            self.machine.start("dd", "if=/dev/zero", f"of={self.machine.data}/{number}", "bs=4k",
-                               "oflag=direct")
-        self.gate("disk_at_work")
-        self.expect("not run", "snapshot_stall")
-        self.expect("warning", "disk_in_use")
-        self.assertEqual(self.values, {"bytes_written": 0})
-
     def test_a_flag_skips_it(self):
         self.build()
         self.gate("disk_at_work", "--bulk-io", "skip")
@@ -81,6 +73,63 @@ class Disks(Modelled):
         self.assertEqual(gates.wait(), 128 + signal.SIGTERM)
         self.assertEqual([path.name for path in data.iterdir()], ["lost+found"])
         self.assertTrue(eventually(lambda: shutil.disk_usage(data).used <= before))
+
+
+class Neighbours(Modelled):
+    def neighbour(self, code, *prefix):
+        process = self.machine.start(*prefix, sys.executable, "-uc",
+                                     "import fcntl, mmap, os, time\n" + code,
+                                     cwd=self.machine.data, stdout=subprocess.PIPE)
+        self.assertEqual(process.stdout.readline(), "\n")
+
+    def expect_undecided(self, why):
+        self.gate("disk_at_work")
+        self.expect("unknown", "snapshot_stall")
+        self.assertRegex(self.rows["check_disk_in_use_detail"], why)
+        self.assertIn("--bulk-io force", self.rows["check_snapshot_stall_remedy"])
+        self.assertEqual(self.values, {"bytes_written": 0})
+
+    def test_a_reader_keeps_the_disk_busy(self):
+        self.build(Disk(size_mib=200, iops=20))
+        (self.machine.data / "table").write_bytes(bytes(4096))
+        self.neighbour("f = os.open('table', os.O_DIRECT); print()\n"
+                       "while True: os.preadv(f, [mmap.mmap(-1, 4096)], 0)")
+        self.expect_undecided("heavy use")
+
+    def test_a_program_syncs_elsewhere_on_the_device(self):
+        self.build()
+        self.neighbour("f = os.open('log', os.O_CREAT | os.O_WRONLY); print()\n"
+                       "while True: os.write(f, b'x'); os.fsync(f); time.sleep(0.3)")
+        self.machine.data /= "lost+found"
+        self.expect_undecided("keeps syncing|heavy use")
+
+    def test_a_resting_database_in_a_container(self):
+        self.build()
+        self.neighbour("f = open('/mnt/db', 'w+'); print(); time.sleep(600)",
+                       "unshare", "-m", "sh", "-c", 'mount --bind . /mnt && exec "$@"', "sh")
+        self.expect_undecided(r"pid \d+. has db open for writing")
+
+    def test_a_resting_database_of_another_user(self):
+        self.build(root=False)
+        self.neighbour("f = open('db', 'w+'); fcntl.lockf(f, fcntl.LOCK_EX); print()\n"
+                       "time.sleep(600)")
+        self.expect_undecided("has db open for writing")
+
+    def test_logs_and_its_own_output_are_no_neighbours(self):
+        self.build()
+        self.neighbour("f = open('syslog', 'ab', 0); print()\n"
+                       "while True: f.write(b'x'); time.sleep(0.1)")
+        tested = self.machine.data / "lost+found"
+        script = '"$0" gates run disk_at_work --out . 2>errors | cat | tee log'
+        done = subprocess.run(["sh", "-c", script, self.machine.promtact], cwd=tested, text=True,
+                              stdout=subprocess.PIPE)
+        self.assertRegex(done.stdout, r"disk_at_work +wrote \d+ MiB")
+
+    def test_what_a_killed_run_of_root_left_stops_no_user(self):
+        self.build(root=False)
+        (self.machine.data / ".promtact-tmp-1-0/cluster").mkdir(parents=True)
+        self.gate("direct_io")
+        self.assertEqual(self.answer["exit_code"], 0)
 
 
 class Limits(Modelled):

@@ -12,7 +12,7 @@
 
 namespace promtact::gates {
 
-/// The size of snapshot that the verdict is about.
+/// The size of snapshot that the verdict is about by default.
 inline constexpr std::uint64_t snapshot_bytes = std::uint64_t{256} << 20;
 
 /// A run that only shows that the gates work. It cannot qualify a host.
@@ -23,7 +23,8 @@ inline bool is_trial(const GateOptions& options) {
 /// The largest size of each file in turn. The small first one finds a disk too slow for the others.
 inline std::vector<std::uint64_t> snapshot_sizes(const GateOptions& options) {
     if (is_trial(options)) return {snapshot_bytes / 64};
-    return {snapshot_bytes / 16, snapshot_bytes, snapshot_bytes, snapshot_bytes};
+    const std::uint64_t bytes = options.profile.snapshot_bytes;
+    return {snapshot_bytes / 16, bytes, bytes, bytes};
 }
 
 } // namespace promtact::gates

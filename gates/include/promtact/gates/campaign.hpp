@@ -82,6 +82,7 @@ struct Campaign {
     HostFacts facts{};
     std::vector<GateRecord> records{};
     std::string stored_verdict{}; // the text of summary/verdict.json, if it has one
+    bool has_report = false;      // report.html
 };
 
 /// Reads and checks everything: names, checksums, schemas, host references, no result too many.

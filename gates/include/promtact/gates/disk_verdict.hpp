@@ -12,6 +12,7 @@
 #include <vector>
 
 #include <promtact/gates/measurement.hpp>
+#include <promtact/gates/profile.hpp>
 
 namespace promtact::gates {
 
@@ -87,7 +88,10 @@ struct LatencyLimit {
     std::uint64_t p99_ns = consensus_p99_ns;
     std::string missed = "is over etcd's guidance of 10 ms";
     std::string met = "is under etcd's guidance of 10 ms";
+    std::uint64_t stall_ns = consensus_stall_ns;
 };
+/// The limits of a profile.
+LatencyLimit latency_limit(const Profile& profile);
 
 /// Applies the rules that docs/GATE_RULES.md lists. Reads no clock and no file.
 DiskVerdict judge_disk(const DiskMeasurement& disk, const LatencyLimit& limit = {});

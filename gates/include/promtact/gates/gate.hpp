@@ -17,6 +17,7 @@
 
 #include <promtact/base/result.hpp>
 #include <promtact/gates/measurement.hpp>
+#include <promtact/gates/profile.hpp>
 #include <promtact/gates/verdict.hpp>
 
 namespace promtact::gates {
@@ -67,6 +68,9 @@ struct GateInfo {
     /// It needs a second host, so it runs only when named and is in no class's campaign.
     bool on_request = false;
     bool timed = false; // the body's budget is extended by GateOptions::duration
+    /// Optional. True if the body would write enough to stall another user of the disk. The runner
+    /// then looks for one, and the body must heed GateOptions::disk_user.
+    bool (*loads_disk)(const GateOptions& options) = nullptr;
 };
 
 /// What a run with that sample may take.
@@ -81,7 +85,7 @@ struct Peer {
     std::string token{};   // as the listener printed it; never stored in a result
 };
 
-/// Whether disk_at_work may load the disk. automatic: unless it is in heavy use.
+/// Whether disk_at_work may load the disk. automatic: unless another program uses it.
 enum class BulkIo : std::uint8_t { automatic, skip, force };
 
 /// What the operator asked for; the same for every gate of a run.
@@ -101,6 +105,8 @@ struct GateOptions {
     /// Shortens GateContext::sampling_time(), so that a slow disk does not prolong the run.
     std::chrono::nanoseconds sampling_max = std::chrono::nanoseconds::max();
     BulkIo bulk_io = BulkIo::automatic;
+    Profile profile{};
+    std::string disk_user{}; // set by the runner: why bulk I/O could do harm; else empty
 };
 
 /// Given to a body by the runner.

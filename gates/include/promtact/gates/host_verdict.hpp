@@ -17,6 +17,7 @@
 #include <promtact/base/json_writer.hpp>
 #include <promtact/base/result.hpp>
 #include <promtact/gates/check.hpp>
+#include <promtact/gates/diagnosis.hpp>
 #include <promtact/gates/runner.hpp>
 
 namespace promtact::gates {
@@ -96,6 +97,8 @@ struct HostVerdict {
     std::vector<FailedGate> failed_gates{};
     std::vector<Check> checks{};         // worst first
     std::vector<std::string> warnings{}; // of the checks, except those that `paths` have
+    std::vector<Diagnosis> diagnoses{};  // one for each cause, the weightiest first
+    Profile profile{};
 
     /// Inserts a row in its place, and notes it if it is a warning.
     void add(Check check);
@@ -109,6 +112,8 @@ struct HostVerdict {
     [[nodiscard]] std::string headline() const;
     /// "This host is NOT qualified: 2 checks failed, 1 warning, 3 not run".
     [[nodiscard]] std::string short_headline() const;
+    /// The diagnosis that a row stands under; nullptr if there is none.
+    [[nodiscard]] const Diagnosis* diagnosis_of(const Check& check) const;
     /// "not run: ..." if disk_at_work or host_health was absent or skipped; otherwise empty.
     [[nodiscard]] std::string not_run_text() const;
     friend bool operator==(const HostVerdict&, const HostVerdict&) = default;
@@ -127,7 +132,7 @@ Assessment assess_paths(std::span<const PathVerdict> paths);
 
 /// Adds the fields "answer" and "reason" to the open object.
 void write_assessment(JsonWriter& json, const Assessment& assessment);
-/// Adds the arrays "warnings" and "checks".
+/// Adds the object "profile" and the arrays "diagnoses", "warnings" and "checks".
 void write_checks(JsonWriter& json, const HostVerdict& verdict);
 /// Adds the object "metrics".
 void write_metrics(JsonWriter& json, const MetricValues& metrics);

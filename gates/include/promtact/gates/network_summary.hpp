@@ -66,6 +66,10 @@ struct PeerSummary {
     std::optional<std::uint64_t> outage_ns{}; // the longest
     std::uint64_t slowest_ns = 0;             // round trip, also between the phases
     TcpMeasurement tcp{};
+    Profile profile{};                        // that it was measured for
+    std::optional<std::uint64_t> lookup_ns{}; // the slowest; nothing for a numeric address
+    std::vector<std::uint16_t> tried_ports{};
+    std::vector<std::uint16_t> blocked_ports{};
 
     /// Of idle round trips, as ping reports it.
     [[nodiscard]] std::uint64_t loss_ppm() const;

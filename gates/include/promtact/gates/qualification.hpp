@@ -65,6 +65,10 @@ std::vector<DiskResult> find_disk_results(
 /// exist yet.
 Qualification qualify_storage(
     const std::filesystem::path& directory, std::span<const std::filesystem::path> folders);
+/// The same for another profile than the default.
+Qualification qualify_storage_for(
+    const Profile& profile, const std::filesystem::path& directory,
+    std::span<const std::filesystem::path> folders);
 
 /// The directory that the gates and the probe examine if none is named: the first writable one of
 /// the current directory, $HOME and /var/tmp; otherwise the current directory.

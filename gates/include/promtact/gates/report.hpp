@@ -32,6 +32,7 @@ struct StorageSummary {
     /// Suitable, and the WAL works here. Only for the directory; may rest on earlier campaigns.
     std::optional<Qualification> qualification{};
     bool reason_in_checklist = false; // lines() then leaves it out
+    Profile profile{};
 
     /// Labelled lines, the same on the terminal and in the HTML report.
     [[nodiscard]] std::vector<NamedFact> lines() const;

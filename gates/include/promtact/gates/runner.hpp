@@ -62,6 +62,7 @@ struct RunOutcome {
     HostFacts facts{};
     std::filesystem::path directory{}; // that the storage gates tested
     std::vector<DiskResult> earlier{}; // for the same disk; `records` take precedence
+    Profile profile{};
 };
 
 /// The gates to run, in order. Errors: invalid_argument for a name the catalog lacks (lists those
@@ -73,6 +74,10 @@ Result<std::vector<const GateEntry*>> plan_gates(
 /// Runs the plan and writes the campaign. SIGINT, SIGTERM and SIGHUP end it cleanly: the running
 /// body is killed, nothing stays behind. Errors: those of CampaignWriter and the directory.
 Result<RunOutcome> run_gates(const RunnerConfig& config, RunnerObserver& observer);
+
+/// A failed report, with its row and diagnosis, if no file can be made in an existing directory.
+/// run_gates() records it as the result `writable_volume`.
+std::optional<GateReport> find_volume_defect(const std::filesystem::path& directory);
 
 /// What a gate needs and this host or process lacks.
 struct MissingNeed {

@@ -29,13 +29,15 @@ struct Subject {
     StorageFacts storage{};
     Origin origin{};
     std::string disk{}; // disk_fingerprint(); may be empty
+    Profile profile{};
 };
 
 /// A campaign that may concern the subject. Lifetime: the campaign outlives it.
 struct PastRun {
     const Campaign* campaign = nullptr;
     std::filesystem::path place{};
-    bool own = true; // false: a result that names no machine may be another's
+    bool own = true;          // false: a result that names no machine may be another's
+    bool same_volume = false; // it measured the subject's volume, and not a clone of it
 };
 
 /// When a campaign began, by its folder's name; 0 if that was changed.
@@ -75,5 +77,7 @@ RunOutcome with_standing_measurements(RunOutcome outcome);
 /// The verdict over all runs that were recorded under one host name. It reads nothing of this
 /// machine. The worst of their machines and disks decides. Requires: oldest first, at least one
 HostVerdict verdict_of_runs(std::span<const PastRun> runs);
+/// The same for another profile than the default.
+HostVerdict verdict_of_runs_for(const Profile& profile, std::span<const PastRun> runs);
 
 } // namespace promtact::gates

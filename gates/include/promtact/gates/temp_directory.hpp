@@ -44,7 +44,7 @@ class TempDirectory {
 
 /// Removes the temporary directories of dead owners directly inside parent. Returns what it
 /// removed. Directories of living owners and anything of another name stay.
-/// Errors: denied, io, … when one could not be removed; not_found is no error.
+/// Errors: denied, io, … when one could not be removed, after trying all; not_found is no error.
 Result<std::vector<std::filesystem::path>> reap_stale(const std::filesystem::path& parent);
 
 } // namespace promtact::gates

@@ -1,0 +1,152 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <algorithm>
+#include <charconv>
+
+#include <promtact/base/durations.hpp>
+#include <promtact/gates/profile.hpp>
+
+namespace promtact::gates {
+namespace profiles {
+namespace {
+
+constexpr std::uint64_t ns_per_ms = 1'000'000;
+
+constexpr SystemRequirements systems[] = {
+    {.name = "etcd",
+     .source = "https://etcd.io/docs/v3.5/tuning",
+     .member_ports = {2380},
+     .client_port = 2379},
+    {.name = "consul",
+     .source = "https://developer.hashicorp.com/consul/docs/reference/architecture/server",
+     .election_timeout_ms = 5000,
+     .sync_p99_ms = 50,
+     .member_ports = {8300, 8301}},
+    {.name = "zookeeper",
+     .source = "github.com/apache/zookeeper, zookeeperAdmin.md",
+     .election_timeout_ms = 4000,
+     .sync_p99_ms = 40,
+     .member_ports = {2888, 3888},
+     .client_port = 2181,
+     .memory_gib_advised = 2},
+    {.name = "cockroachdb",
+     .source = "github.com/cockroachdb/docs, recommended-production-settings.md",
+     .election_timeout_ms = 2000,
+     .member_ports = {26257},
+     .cpus_advised = 4,
+     .memory_gib_advised = 16,
+     .open_files_min = 1956,
+     .open_files_advised = 15'000,
+     .clock_offset_ms_max = 400},
+    {.name = "tikv",
+     .source = "github.com/pingcap/docs, hardware-and-software-requirements.md",
+     .election_timeout_ms = 10'000,
+     .member_ports = {20160},
+     .cpus_advised = 16,
+     .memory_gib_advised = 32},
+    {.name = "redpanda",
+     .source = "https://docs.redpanda.com/current/deploy/redpanda/manual/production/requirements",
+     .election_timeout_ms = 1500,
+     .member_ports = {33145},
+     .client_port = 9092,
+     .cpus_advised = 4,
+     .memory_gib_advised = 4,
+     .filesystems = {"xfs", "ext4"}}};
+
+constexpr std::pair<const char*, std::uint64_t Profile::*> numbers[] = {
+    {"profile_election_timeout_ns", &Profile::election_timeout_ns},
+    {"profile_snapshot_bytes", &Profile::snapshot_bytes},
+    {"profile_sync_p99_ns", &Profile::sync_p99_ns}};
+
+std::string timeout_text(const Profile& profile) {
+    return format_duration(std::chrono::nanoseconds(profile.election_timeout_ns & INT64_MAX));
+}
+
+} // namespace
+} // namespace profiles
+
+std::span<const SystemRequirements> known_systems() {
+    return profiles::systems;
+}
+
+const SystemRequirements& Profile::system() const {
+    for (const SystemRequirements& one : known_systems())
+        if (one.name == name) return one;
+    return known_systems().front();
+}
+
+void Profile::set_election_timeout(std::uint64_t ns) {
+    election_timeout_ns = ns;
+    sync_p99_ns =
+        std::max(Profile{}.sync_p99_ns, ns * system().sync_p99_ms / system().election_timeout_ms);
+}
+
+std::string Profile::text() const {
+    return name + " (election timeout " + profiles::timeout_text(*this) + ", snapshots of " +
+           format_size(Bytes{snapshot_bytes}) +
+           (ports.empty() ? "" : ", TCP " + ports_text(ports)) + ")";
+}
+
+std::string Profile::flags() const {
+    const Profile usual = profile_for(system());
+    std::string words = ports.empty() ? "" : " --for " + name;
+    if (election_timeout_ns != usual.election_timeout_ns)
+        words += " --election-timeout " + profiles::timeout_text(*this);
+    if (snapshot_bytes != usual.snapshot_bytes)
+        words += " --snapshot-size " + format_size(Bytes{snapshot_bytes});
+    if (ports == usual.ports) return words;
+    for (const std::uint16_t port : ports)
+        words += " --port " + std::to_string(port);
+    return words;
+}
+
+Profile profile_for(const SystemRequirements& system) {
+    Profile profile{
+        .name = std::string(system.name),
+        .election_timeout_ns = system.election_timeout_ms * profiles::ns_per_ms,
+        .sync_p99_ns = system.sync_p99_ms * profiles::ns_per_ms};
+    for (const std::uint16_t port : system.member_ports)
+        if (port != 0) profile.ports.push_back(port);
+    return profile;
+}
+
+void add_profile(std::vector<Parameter>& parameters, const Profile& profile) {
+    parameters.push_back({"profile_name", profile.name});
+    for (const auto& [name, field] : profiles::numbers)
+        parameters.push_back({name, profile.*field});
+    if (!profile.ports.empty()) parameters.push_back({"profile_ports", ports_text(profile.ports)});
+}
+
+Profile recorded_profile(std::span<const Parameter> parameters) {
+    Profile profile;
+    for (const Parameter& parameter : parameters) {
+        if (const auto* text = std::get_if<std::string>(&parameter.value)) {
+            if (parameter.name == "profile_name") profile.name = *text;
+            if (parameter.name == "profile_ports") profile.ports = ports_from(*text);
+        } else if (const auto* number = std::get_if<std::uint64_t>(&parameter.value)) {
+            for (const auto& [name, field] : profiles::numbers)
+                if (parameter.name == name) profile.*field = *number;
+        }
+    }
+    return profile;
+}
+
+std::string ports_text(std::span<const std::uint16_t> ports) {
+    std::string text;
+    for (const std::uint16_t port : ports)
+        text += (text.empty() ? "" : ", ") + std::to_string(port);
+    return text;
+}
+
+std::vector<std::uint16_t> ports_from(std::string_view text) {
+    std::vector<std::uint16_t> ports;
+    for (std::uint16_t port = 0; !text.empty(); ports.push_back(port)) {
+        const auto parsed = std::from_chars(text.data(), text.data() + text.size(), port);
+        if (parsed.ec != std::errc{}) break;
+        text.remove_prefix(static_cast<std::size_t>(parsed.ptr - text.data()));
+        if (text.starts_with(", ")) text.remove_prefix(2);
+    }
+    return ports;
+}
+
+} // namespace promtact::gates
