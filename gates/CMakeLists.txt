@@ -58,7 +58,7 @@ if(PROMTACT_KERNEL)
   promtact_gate(disk_at_work HOST KIND unit SOURCES disk_at_work/rules.cpp disk_at_work/workload.cpp)
   if(PROJECT_IS_TOP_LEVEL)
     promtact_executable(promtact_model_disk SOURCES testing/etcd_hosts/model_disk.cpp DEPENDS PkgConfig::FUSE)
-    foreach(case IN ITEMS Disks Neighbours Limits Pauses)
+    foreach(case IN ITEMS Disks Neighbours Volumes Profiles Limits Pauses)
       promtact_script_test(ModelledHosts.${case} KERNEL LABELS kernel COMMAND python3 -B
         gates/testing/etcd_hosts/hosts_test.py $<TARGET_FILE:promtact_host> $<TARGET_FILE:promtact_model_disk> ${case})
     endforeach()
@@ -102,7 +102,7 @@ if(PROMTACT_KERNEL)
   promtact_test(gate_peer FILES peer_support/listener_test.cpp peer_support/wire_test.cpp DEPENDS promtact::gate_peer)
   promtact_fuzz(gate_peer peer_support/listener_fuzz.cpp DEPENDS promtact::gate_peer)
   promtact_gate(peer_network HOST SOURCES peer_network/heartbeats.cpp peer_network/path.cpp peer_network/prober.cpp
-                peer_network/exchanges.cpp
+                peer_network/exchanges.cpp peer_network/reach.cpp
                 DEPENDS promtact::gate_peer promtact::chaos)
   promtact_gate(plug_pull HOST KIND unit SOURCES plug_pull/files.cpp plug_pull/writer.cpp DEPENDS promtact::gate_peer)
 

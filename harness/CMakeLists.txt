@@ -49,6 +49,7 @@ if(PROMTACT_KERNEL)
        commands/gates_listen.cpp
        commands/gates_peer.cpp
        commands/gates_plug_pull.cpp
+       commands/gates_profile.cpp
        commands/gates_summary.cpp
        commands/gates_text.cpp
        commands/powercut.cpp

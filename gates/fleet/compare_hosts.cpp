@@ -35,6 +35,12 @@ void clean(FleetHost& host) {
         make_printable(warning);
     for (Check& check : verdict.checks)
         make_printable(check.title);
+    for (Diagnosis& diagnosis : verdict.diagnoses) {
+        make_printable(diagnosis.summary, diagnosis.remedy);
+        for (std::string& line : diagnosis.evidence)
+            make_printable(line);
+    }
+    make_printable(verdict.profile.name);
     for (FailedGate& gate : verdict.failed_gates)
         make_printable(gate.id, gate.fitness.reason);
     for (PathVerdict& path : verdict.paths) {

@@ -16,6 +16,9 @@ void write_host(JsonWriter& json, const FleetHost& host) {
     if (!host.campaigns.empty()) json.field("campaign", host.campaigns.front().string());
     if (const std::optional<HostVerdict>& verdict = host.verdict) {
         json.field("kernel", verdict->kernel);
+        json.field("profile", verdict->profile.text());
+        if (!verdict->diagnoses.empty())
+            json.field("cause", to_string(verdict->diagnoses.front().cause));
         json.strings("warnings", verdict->warnings);
         json.object("disk");
         write_assessment(json, verdict->disk);

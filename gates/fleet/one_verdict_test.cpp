@@ -178,6 +178,67 @@ TEST_F(OneVerdict, NoOtherMachineOrFilesystemLendsOrHidesAResult) {
     }
 }
 
+TEST_F(OneVerdict, AVolumeTakesItsFailureIntoANewPodButNotItsPass) {
+    const std::string ours = std::exchange(origin_.machine, "first pod");
+    run({with_row("disk_at_work", CheckResult::fail)});
+    origin_.machine = ours;
+    run_disk();
+    expect_everywhere(Fitness::no, "disk_at_work failed");
+    origin_.machine = "third pod";
+    run({with_row("disk_at_work", CheckResult::pass)});
+    EXPECT_TRUE(served().qualified);
+    EXPECT_THAT(served().reason, HasSubstr("not run: Disk during a snapshot"));
+}
+
+TEST_F(OneVerdict, ARelaxedResultAnswersNoStricterQuestion) {
+    Profile patient;
+    patient.set_election_timeout(5000 * ms);
+    const auto under = [](const Profile& profile, GateRecord record) {
+        add_profile(record.parameters, profile);
+        EXPECT_EQ(recorded_profile(record.parameters), profile);
+        return record;
+    };
+    const auto fit_for = [&](const Profile& profile) {
+        return qualify_storage_for(profile, root_.path(), hosts_).qualified;
+    };
+    run({ended("direct_wal"), under(patient, disk_with(20 * ms))});
+    expect_everywhere(Fitness::no, "p99 20.0 ms");
+    EXPECT_TRUE(fit_for(patient));
+    run_disk();
+    const auto passed = [](const char* gate) { return with_row(gate, CheckResult::pass); };
+    const auto failed = [](const char* gate) { return with_row(gate, CheckResult::fail); };
+    const std::vector<std::pair<GateRecord, GateRecord>> gates{
+        {passed("disk_at_work"), failed("disk_at_work")},
+        {passed("host_health"), failed("host_health")},
+        {network_with({{"x"}}), network_with({{"x", Verdict::fail}})}};
+    for (const Profile& relaxed : {patient, Profile{.snapshot_bytes = 64 << 20}}) {
+        for (const auto& [pass, failure] : gates) {
+            SCOPED_TRACE(pass.id + relaxed.flags());
+            run({under(relaxed, pass)});
+            expect_everywhere(Fitness::unknown, "measured only for " + relaxed.text());
+            run({failure});
+            run({under(relaxed, pass)});
+            expect_everywhere(Fitness::no);
+            EXPECT_TRUE(fit_for(relaxed));
+            run({pass});
+            expect_everywhere(Fitness::yes);
+        }
+    }
+    EXPECT_FALSE(fit_for(profile_for(known_systems().front()))) << "its port was not required";
+}
+
+TEST_F(OneVerdict, ABusyDiskIsUndecidedAlsoInAnOlderResult) {
+    for (const CheckResult skipped : {CheckResult::unknown, CheckResult::not_run}) {
+        GateReport report;
+        add_check(report, {.id = "snapshot_stall", .result = skipped, .detail = "it is busy"});
+        add_check(report, {.id = "disk_in_use", .result = CheckResult::warning});
+        GateRecord record = ended("disk_at_work", Verdict::unsupported);
+        record.parameters = report.parameters;
+        run({ended("direct_wal"), disk_with(ms), record});
+        expect_everywhere(Fitness::unknown, "it is busy");
+    }
+}
+
 TEST_F(OneVerdict, AResultWithoutAMachineCountsOnlyIfItCanBeNoOthers) {
     const Origin ours = std::exchange(origin_, {});
     run_disk();

@@ -16,6 +16,8 @@
 #include <promtact/gates/fleet.hpp>
 #include <promtact/gates/standing.hpp>
 
+#include "framework/record/roles_internal.hpp"
+
 namespace promtact::gates {
 namespace fleet_read {
 namespace {
@@ -59,8 +61,8 @@ Result<std::string> stored_verdict(const fs::path& directory, std::span<const Ch
 bool is_plain_pass(const CheckedFile& file) {
     const auto has = [&](std::string_view part) { return file.text.find(part) != file.text.npos; };
     const std::string id = fs::path(file.name).stem();
-    return !is_disk_gate(id) && id != "peer_network" && has("\n  \"verdict\": \"pass\",\n") &&
-           !has("\"check_") && !has("\"block device\"") && id != "host_health";
+    return role_of(id).presence == GateRole::Presence::optional &&
+           has("\n  \"verdict\": \"pass\",\n") && !has("\"check_") && !has("\"block device\"");
 }
 
 // Reads from the newest campaign to the oldest. No old pass stands in for a damaged campaign, and
@@ -69,7 +71,7 @@ class HostReader {
   public:
     explicit HostReader(FleetHost& host) : host_(host) {}
 
-    Result<HostVerdict> read(ResultAge age) {
+    Result<HostVerdict> read(ResultAge age, const Profile& profile) {
         std::vector<std::string> skipped;
         for (const fs::path& place : host_.campaigns) {
             const Result<void> taken = take(place);
@@ -78,7 +80,7 @@ class HostReader {
             skipped.push_back(place.string());
         }
         std::ranges::reverse(runs_);
-        HostVerdict verdict = verdict_of_runs(runs_);
+        HostVerdict verdict = verdict_of_runs_for(profile, runs_);
         for (const std::string& place : skipped) {
             verdict.add(
                 {"damaged", "Damaged older result", place, "none", CheckResult::warning,
@@ -104,7 +106,8 @@ class HostReader {
             host_.report = place / "report.html";
         for (const GateRecord& record : campaign.records) {
             const bool first = seen_.insert(key_of(record.id, campaign.facts)).second;
-            if (first && record.id == "peer_network") network_started_s_ = campaign_start_s(place);
+            if (first && role_of(record.id).kind == GateRole::Kind::paths)
+                network_started_s_ = campaign_start_s(place);
         }
         runs_.push_back({&campaigns_.emplace_back(std::move(campaign)), place});
         return {};
@@ -119,8 +122,9 @@ class HostReader {
         const HostFacts facts = host_facts_from_json(text, "").value_or({});
         const bool adds_paths = network_started_s_ - campaign_start_s(place) < network_runs_span_s;
         return !runs_.empty() && std::ranges::all_of(gates_in_campaign(place), [&](const auto& id) {
-            return seen_.contains(key_of(id, facts)) && id != "plug_pull" &&
-                   !(adds_paths && id == "peer_network");
+            return seen_.contains(key_of(id, facts)) &&
+                   role_of(id).kind != GateRole::Kind::power_cut &&
+                   !(adds_paths && role_of(id).kind == GateRole::Kind::paths);
         });
     }
 
@@ -131,9 +135,9 @@ class HostReader {
     std::int64_t network_started_s_ = 0;
 };
 
-void read_host(FleetHost& host, ResultAge age) {
+void read_host(FleetHost& host, ResultAge age, const Profile& profile) {
     if (host.campaigns.empty()) return;
-    Result<HostVerdict> verdict = HostReader(host).read(age);
+    Result<HostVerdict> verdict = HostReader(host).read(age, profile);
     if (verdict) {
         host.verdict = std::move(*verdict);
         return;
@@ -149,10 +153,14 @@ void read_host(FleetHost& host, ResultAge age) {
 } // namespace fleet_read
 
 void read_hosts(std::span<FleetHost> hosts, ResultAge age) {
+    read_hosts_for({}, hosts, age);
+}
+
+void read_hosts_for(const Profile& profile, std::span<FleetHost> hosts, ResultAge age) {
     std::atomic<std::size_t> next = 0;
     const auto work = [&] {
         for (std::size_t i = next++; i < hosts.size(); i = next++)
-            fleet_read::read_host(hosts[i], age);
+            fleet_read::read_host(hosts[i], age, profile);
     };
     const std::size_t wanted = std::min<std::size_t>(
         {hosts.size(), std::thread::hardware_concurrency(), fleet_read::threads_max});

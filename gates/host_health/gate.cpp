@@ -57,8 +57,9 @@ const GateInfo host_health_info{
     .qualifies = host_health::qualified,
     .budget = std::chrono::seconds{20},
     .establishes =
-        "during the watch this process was never paused for 250 ms and got a CPU when it "
-        "wanted one, and its limits on space, memory, files and threads let etcd run",
+        "during the watch this process was never paused for a quarter of the election timeout and "
+        "got a CPU when it "
+        "wanted one, and its limits on space, memory, files and threads let the server run",
     .does_not_establish = "anything after the watch, or about a server in another cgroup or with "
                           "other resource limits",
     .control = "stop_process",
@@ -71,10 +72,12 @@ const GateInfo host_health_info{
 Result<GateReport> run_host_health(const GateContext& context) {
     const std::filesystem::path directory = target_directory(context);
     host_health::Host host;
+    if (!context.sabotaged()) host.profile = context.options().profile;
     // No I/O may come before the watch: it would wait out a stall that began since the last gate.
     const auto read = [&] {
         host.settings = host_health::read_settings(host_health::disks_below(directory));
         host.limits = host_health::read_limits(directory);
+        host.filesystem = inspect_storage(directory).mount.filesystem;
     };
     PROMTACT_TRY_ASSIGN(host.seen, host_health::watch_host(context, read));
     std::vector<Check> checks = host_health::check_host(host);

@@ -4,6 +4,7 @@
 #include <string>
 
 #include <promtact/base/error_text.hpp>
+#include <promtact/base/text.hpp>
 #include <promtact/gates/bulk_io.hpp>
 #include <promtact/gates/disk_verdict.hpp>
 #include <promtact/gates/format.hpp>
@@ -40,6 +41,9 @@ struct Rule {
     std::uint64_t advised = 0;
     const char* remedy = "";
 
+    [[nodiscard]] Rule with(Reading new_required, std::uint64_t new_advised) const {
+        return {id, title, text, new_required, new_advised, remedy};
+    }
     [[nodiscard]] Check at_least(Reading value) const {
         return row(value, "at least ", grade(value < required, value < advised));
     }
@@ -116,8 +120,9 @@ Check with_cause(Check check, const Behaviour& seen) {
     return check;
 }
 
-Check pause_check(const Behaviour& seen) {
-    Check check = pause_rule.under(seen.lateness.max());
+Check pause_check(const Behaviour& seen, const Profile& profile) {
+    Check check =
+        pause_rule.with(profile.stall_ns(), profile.heartbeat_ns()).under(seen.lateness.max());
     if (check.result != CheckResult::fail && seen.watched_ns < watched_ns_min) {
         check.result = CheckResult::unknown;
         check.detail = "a watch of " + duration_text(seen.watched_ns) + " is too short";
@@ -160,6 +165,17 @@ Check file_check(const Result<void>& operations) {
     return check;
 }
 
+Check filesystem_check(const std::string& filesystem, const SystemRequirements& system) {
+    const std::string wanted = strings::joined(system.filesystems, " or ");
+    return {
+        "filesystem_type",
+        "Filesystem",
+        filesystem,
+        wanted,
+        grade(std::ranges::count(system.filesystems, filesystem) == 0, false),
+        "use " + wanted + ", as " + std::string(system.name) + " requires"};
+}
+
 // These get a row only if they are unwise, which keeps the checklist short.
 void add_unwise_settings(const Settings& settings, std::vector<Check>& checks) {
     constexpr CheckResult warning = CheckResult::warning;
@@ -188,32 +204,39 @@ void add_unwise_settings(const Settings& settings, std::vector<Check>& checks) {
 } // namespace
 
 std::vector<Check> check_host(const Host& host) {
-    const auto& [settings, limits, seen] = host;
+    const auto& [settings, limits, seen, profile, filesystem] = host;
+    const SystemRequirements& system = profile.requirements();
+    const std::uint64_t space = etcd_log_bytes + profile.snapshot_bytes;
     Reading memory = settings.memory_bytes;
     if (limits.data_bytes < memory.value_or(unlimited)) memory = limits.data_bytes;
     Check tasks = task_rule.at_least(limits.tasks);
     if (limits.tasks == tasks_advised) tasks.value += " or more";
     std::vector<Check> checks{
-        pause_check(seen),
-        stall_rule.under(seen.disk_stall_ns),
+        pause_check(seen, profile),
+        stall_rule.with(profile.stall_ns(), profile.stall_ns()).under(seen.disk_stall_ns),
         with_cause(share_rule.at_least(seen.cpu_share_ppm), seen),
         steal_rule.under(seen.steal_ppm),
         throttle_rule.under(seen.throttled_ppm),
-        cpus_rule.at_least(std::min(limits.cpus * 100 * percent, settings.cpu_quota_ppm)),
-        memory_rule.at_least(memory),
+        cpus_rule.with({}, system.cpus_advised * 100 * percent)
+            .at_least(std::min(limits.cpus * 100 * percent, settings.cpu_quota_ppm)),
+        memory_rule.with(memory_rule.required, system.memory_gib_advised * gibibyte)
+            .at_least(memory),
         pressure_rule.under(seen.memory_stall_ppm),
         swap_rule.under(seen.swap_in_per_second),
-        space_rule.at_least(limits.room.bytes),
+        space_rule.with(space, std::max(space_rule.advised, 2 * space)).at_least(limits.room.bytes),
         inode_rule.at_least(limits.room.inodes),
         file_check(limits.file_operations),
-        descriptor_rule.at_least(limits.descriptors),
+        descriptor_rule.with(system.open_files_min, system.open_files_advised)
+            .at_least(limits.descriptors),
         tasks,
-        file_rule.at_least(limits.file_bytes),
-        address_rule.at_least(limits.address_bytes),
+        file_rule.with(profile.snapshot_bytes, unlimited).at_least(limits.file_bytes),
+        (system.name == "etcd" ? address_rule : address_rule.with({}, unlimited))
+            .at_least(limits.address_bytes),
         lifetime_rule.at_least(limits.cpu_seconds),
         clock_check(host),
         step_rule.under(seen.clock_step_ns),
         synchronisation_check(seen.synchronised)};
+    if (!system.filesystems.front().empty()) checks.push_back(filesystem_check(filesystem, system));
     add_unwise_settings(settings, checks);
     for (Check& check : checks) {
         if (check.result != CheckResult::not_run) continue;

@@ -16,6 +16,8 @@ struct Host {
     Settings settings{};
     Limits limits{};
     Behaviour seen{};
+    Profile profile{};
+    std::string filesystem{};
 };
 
 /// The rows that README.md lists. The first is about pauses.

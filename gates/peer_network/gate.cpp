@@ -15,6 +15,7 @@
 
 #include "path_internal.hpp"
 #include "peer_support/session_internal.hpp"
+#include "reach_internal.hpp"
 
 namespace promtact::gates::peer_network {
 namespace {
@@ -28,11 +29,25 @@ Plan plan_of(const GateContext& context) {
     return context.quick() ? Plan{} : Plan{.probes = 20'000, .transfer = milliseconds{15'000}};
 }
 
+Result<Path> measure_peer(const Peer& peer, const Plan& plan, const GateContext& context) {
+    PROMTACT_TRY_ASSIGN(Path path, measure_path(peer, plan, context));
+    if (context.sabotaged() || path.interrupted) return path;
+    context.step(peer.address + ": name lookups and ports");
+    path.lookup_ns = time_lookups(peer.address);
+    path.tried_ports = ports_to_try(path.profile);
+    PROMTACT_TRY_ASSIGN(path.blocked_ports, find_blocked_ports(path.listener, path.tried_ports));
+    return path;
+}
+
 void add_path(const std::string& name, const Path& path, GateReport& report) {
     const auto add = [&](const char* suffix, const char* unit, const char* method, auto value) {
         report.measurements.push_back({name + suffix, unit, method, std::move(value)});
     };
     report.parameters.push_back({name + "_local", path.local_address});
+    report.parameters.push_back({name + "_tried_ports", ports_text(path.tried_ports)});
+    report.parameters.push_back({name + "_blocked_ports", ports_text(path.blocked_ports)});
+    if (path.lookup_ns)
+        add("_lookup", "ns", "the slowest getaddrinfo of up to 6", Scalar{*path.lookup_ns});
     add("_probes", "packets", "UDP probes 1 ms apart on the idle path", Scalar{path.sent});
     add("_loss_out", "ppm", "probes that the listener did not count", Scalar{path.loss_out_ppm()});
     add("_loss_back", "ppm", "echoes that did not arrive", Scalar{path.loss_back_ppm()});
@@ -132,7 +147,7 @@ Result<GateReport> run(const GateContext& context) {
     Plan plan = plan_of(context);
     for (std::size_t i = 0; i < peers.size(); ++i) {
         const std::string name = peer_label(i);
-        const Result<Path> path = measure_path(peers[i], plan, context);
+        const Result<Path> path = measure_peer(peers[i], plan, context);
         if (path) plan.measured.push_back(path->listener);
         const PeerEnding ending = ending_of(peers[i], path);
         report.parameters.push_back({name, peers[i].address});
@@ -178,7 +193,8 @@ const GateInfo peer_network_info{
     .budget = std::chrono::minutes{5},
     .full_budget = std::chrono::minutes{15},
     .establishes = "each peer answered with at most 5 % of round trips lost and no outage of "
-                   "500 ms, accepted every TCP connect, delayed at most 5 % of TCP exchanges, "
+                   "half the election timeout, accepted every TCP connect, delayed at most 5 % of "
+                   "TCP exchanges, "
                    "carried a stream in both directions, and full-size TCP segments fit the path",
     .does_not_establish = "the paths between the peers, other ports or routes, or any time other "
                           "than the seconds that were measured",

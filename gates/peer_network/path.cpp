@@ -303,7 +303,7 @@ Result<Path> measure_path(const Peer& peer, const Plan& plan, const GateContext&
     if (plan.heartbeats) {
         PROMTACT_TRY_ASSIGN(heartbeats, Heartbeats::start(session));
     }
-    Path path{.listener = listener};
+    Path path{.listener = listener, .profile = context.options().profile};
     step("round trips, loss and clock");
     PROMTACT_TRY(measure_idle(session, plan, path));
     if (path.idle_ns.count() == 0) return path;
@@ -318,11 +318,20 @@ Result<Path> measure_path(const Peer& peer, const Plan& plan, const GateContext&
 }
 
 std::string path_tcp_defect(const Path& path) {
-    return tcp_defect(
-        {.idle_ns = path.idle_ns,
-         .bits_per_second_out = path.bits_per_second_out,
-         .bits_per_second_back = path.bits_per_second_back,
-         .tcp = path.tcp});
+    const auto offset = static_cast<std::uint64_t>(path.clock_offset_ns);
+    const PeerSummary summary{
+        .idle_ns = path.idle_ns,
+        .bits_per_second_out = path.bits_per_second_out,
+        .bits_per_second_back = path.bits_per_second_back,
+        .clock_offset_ns = path.clock_offset_ns < 0 ? 0 - offset : offset,
+        .clock_behind = path.clock_offset_ns < 0,
+        .clock_error_ns = path.clock_error_ns,
+        .tcp = path.tcp,
+        .profile = path.profile,
+        .tried_ports = path.tried_ports,
+        .blocked_ports = path.blocked_ports};
+    const std::string defect = tcp_defect(summary);
+    return defect.empty() ? profile_defect(summary) : defect;
 }
 
 std::string path_defect(const Path& path) {
@@ -332,9 +341,9 @@ std::string path_defect(const Path& path) {
         return "MTU black hole: packets over " + grouped(path.mtu) +
                " bytes are dropped without ICMP, and TCP sends " + grouped(path.segment_bytes);
     }
-    if (path.outage_ns >= path_outage_ns_max) {
+    if (path.outage_ns >= path.profile.outage_ns()) {
         return "an outage: no probe was answered for " + duration_text(*path.outage_ns) +
-               ", and the limit is " + duration_text(path_outage_ns_max);
+               ", and the limit is " + duration_text(path.profile.outage_ns());
     }
     std::string loss = loss_defect(path.loss_out_ppm(), path.loss_back_ppm());
     if (!loss.empty() || path.interrupted) return loss;

@@ -48,6 +48,10 @@ struct Path {
     std::string listener{};             // numeric, with the port
     std::optional<Error> interrupted{}; // then only idle probes and heartbeats count, and `tcp`
     TcpMeasurement tcp{};
+    Profile profile{};
+    std::optional<std::uint64_t> lookup_ns{};
+    std::vector<std::uint16_t> tried_ports{};
+    std::vector<std::uint16_t> blocked_ports{};
 
     [[nodiscard]] bool black_hole() const { return mtu < mtu_expected; }
     [[nodiscard]] bool drops_segments() const { return black_hole() && segment_bytes > mtu; }
@@ -64,7 +68,7 @@ Result<Path> measure_path(const Peer& peer, const Plan& plan, const GateContext&
 
 /// Why a replicated log cannot use the path; empty if nothing that was measured says so.
 std::string path_defect(const Path& path);
-/// The same from the exchanges, connects and speed of TCP.
+/// The same from the exchanges, connects and speed of TCP, and from what the profile requires.
 std::string path_tcp_defect(const Path& path);
 
 } // namespace promtact::gates::peer_network

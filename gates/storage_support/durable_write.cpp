@@ -208,14 +208,17 @@ GateReport check_flushes(
 }
 
 void check_latency(
-    const DiskMeasurement& disk, std::chrono::nanoseconds max_p99, GateReport& report) {
+    const DiskMeasurement& disk, std::chrono::nanoseconds max_p99, const Profile& profile,
+    GateReport& report) {
     const auto limit = static_cast<std::uint64_t>(max_p99.count());
     if (limit == 0) return;
     report.parameters.push_back({"max_p99_ns", limit});
     if (report.verdict == Verdict::fail) return;
     const std::string flag = "--max-p99 " + duration_text(limit);
-    const DiskFinding found = judge_disk(disk, {limit, "exceeds " + flag, "meets " + flag}).both;
+    const DiskFinding found =
+        judge_disk(disk, {limit, "exceeds " + flag, "meets " + flag, profile.stall_ns()}).both;
     if (found.suitable == false) {
+        report.parameters.push_back({"max_p99_missed", true});
         report.verdict = Verdict::fail;
         report.reason = found.reason;
         report.remedy =
@@ -295,7 +298,8 @@ run_durable_writes(const GateContext& context, DurableTarget target, WriteMode m
     const DiskMeasurement disk = read_disk_measurement(report.measurements, report.samples);
     report.summary = difference ? "" : speed_summary(disk) + ", flushes " + report.summary;
     // The control must fail for its missing flushes, not for its speed.
-    if (!context.sabotaged()) check_latency(disk, target.max_p99, report);
+    if (!context.sabotaged())
+        check_latency(disk, target.max_p99, context.options().profile, report);
     return report;
 }
 

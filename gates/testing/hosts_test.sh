@@ -33,7 +33,7 @@ expect() {
   echo "${*:3}: expected exit $1 and /$2/, got exit $status: $output"
   exit 1
 }
-durable=(promtact gates run durable_write_file --duration 200ms)
+durable=(promtact gates run durable_write_file --duration 200ms --verbose)
 serve=(promtact serve -require-qualified -id 1 -peer-address 127.0.0.1:9101 -client-address 127.0.0.1:9201)
 nobody=(setpriv --reuid 65534 --regid 65534 --clear-groups)
 
@@ -48,7 +48,7 @@ case $2 in
     expect 0 'control observed +fail' promtact gates explain durable_write_file
     expect 0 'scratch loop device' promtact gates run durable_write_block
     expect 77 '"p99_ns": [1-9].*"qualified": false.*too short' "${durable[@]}" --max-p99 1m --json
-    expect 1 'NOT suitable: p99 .* exceeds' promtact gates run direct_io --max-p99 1ns --duration 200ms
+    expect 1 'NOT qualified: .*p99 .* exceeds' promtact gates run direct_io --max-p99 1ns --duration 200ms
     ;;
   OneVerdict)
     disk ext4 rw
@@ -79,7 +79,8 @@ case $2 in
     disk ext4 nobarrier
     expect 1 'NOT suitable: ext4 is mounted with nobarrier' "${durable[@]}" --directory disk
     expect 1 'host is NOT qualified: ext4 is mounted with nobarrier' "${durable[@]}" direct_wal --directory disk
-    expect 0 'no +write_cache.*no +qualified +ext4 is mounted with nobarrier' promtact probe --directory disk
+    expect 0 'This host is NOT qualified: ext4.*no +write_cache.*no +qualified +ext4 is mounted with nobarrier' \
+      promtact probe --directory disk
     expect 3 'not qualified: ext4 is mounted with nobarrier' "${serve[@]}" -data-dir disk/node
     expect 77 'NOT suitable: tmpfs' "${durable[@]}"
     expect 0 'no +direct_wal +blocked.*no +durable_write_file +unsupported' promtact probe
@@ -114,7 +115,7 @@ case $2 in
     truncate -s 320M image && mkdir disk
     echo 0123456789abcdef0123456789abcdef >id && mount --bind id /etc/machine-id
     # Whether the verdict of a run without a disk gate rests on an earlier measurement.
-    later=(promtact gates run tla_model --directory disk --json)
+    later=(promtact gates run tla_model --directory disk --host later --json)
     knows() { ("$@" env -u TLA2TOOLS_JAR -u TLA_TOOLS_JAR "${later[@]}" || true) 2>&1 | grep -c overwrite_p99; }
     loop=$(losetup --find --show image) || skip "a loop device"
     trap 'cd /; umount -l "$work"; losetup -d "$loop"; rmdir "$work"' EXIT
@@ -213,8 +214,9 @@ case $2 in
     pinned=(taskset -c "$(awk '{print $39}' /proc/self/stat)")
     "${pinned[@]}" timeout 60 sh -c 'while [ -e image ]; do :; done' &
     trap 'rm image; wait; cd /; umount -l "$work"; rmdir "$work"' EXIT
-    expect 1 'reduce the CPU load.*CPU wait +p99.*NOT suitable: .*CPU contention' \
-      "${pinned[@]}" nice -n 10 promtact gates run durable_write_file --duration 2s --directory disk --max-p99 1us
+    expect 1 'CPU wait +p99.*NOT qualified: .*CPU contention' \
+      "${pinned[@]}" nice -n 10 promtact gates run durable_write_file --duration 2s --directory disk \
+      --max-p99 1us --verbose
     ;;
   FailedCluster)
     ip link set lo up

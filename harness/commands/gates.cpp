@@ -31,6 +31,7 @@
 #include <promtact/netns/named_namespace.hpp>
 
 #include "commands/gates_peer.hpp"
+#include "commands/gates_profile.hpp"
 #include "commands/gates_summary.hpp"
 #include "commands/gates_text.hpp"
 
@@ -79,6 +80,7 @@ Results and report.html go to results/hosts if ./results exists, else to
 examples:
   promtact gates --host-only --directory /var/lib/data
   promtact gates --host-only --directory /var/lib/data --peer 10.0.0.2 --require-qualified
+  promtact gates --host-only --directory /var/lib/data --for consul --snapshot-size 1GiB
   promtact gates run durable_write_file --directory /var/lib/data --duration 10m --max-p99 10ms
   promtact gates run --host my-server --class full --directory /var/lib/data
 
@@ -126,7 +128,9 @@ struct RunOptions {
     bool strict = false;
     bool require_qualified = false;
     bool json = false;
+    bool verbose = false;
     PeerFlags peers{};
+    ProfileFlags profile{};
     std::vector<std::string> gates{};
 };
 
@@ -157,6 +161,7 @@ void add_run_flags(FlagSet& flags, RunOptions& options) {
     flags.flag("strict", options.strict, "exit 77 when a gate of a whole campaign is not run");
     flags.flag(
         "require-qualified", options.require_qualified, "exit 0 only if the host is qualified");
+    flags.flag("verbose", options.verbose, "print every check and measurement");
     flags.flag("json", options.json, "print one JSON object instead of lines");
     flags.text(
         "directory,dir=DIR", options.directory,
@@ -173,6 +178,7 @@ void add_run_flags(FlagSet& flags, RunOptions& options) {
         "\"ERASE:<canonical path of -device>\"");
     flags.number("expected-size", options.expected_size, 0, UINT64_MAX, "size of -device in bytes");
     options.peers.add_to(flags);
+    options.profile.add_to(flags);
     flags.text("seed=SEED", options.seed, "seed of every random choice");
     flags.positionals("GATE", options.gates, 0, 64, "gates to run; default: all of the class");
     flags.footer(run_footer);
@@ -343,11 +349,28 @@ Result<void> choose_default_folders(gates::RunnerConfig& config) {
     config.hosts = gates::user_results_folder();
     fs::create_directories(config.hosts, ignored);
     if (writable(config.hosts)) return {};
-    std::string folder = "/var/tmp/promtact-results-XXXXXX";
+    std::string folder = writable("/var/tmp") ? "/var/tmp" : "/dev/shm";
+    folder += "/promtact-results-XXXXXX";
     if (::mkdtemp(folder.data()) == nullptr)
         return Error::from_errno(errno, "find a writable folder for results; name one with -out");
     config.hosts = folder;
     return {};
+}
+
+// A volume that takes no file cannot hold its own verdict.
+void avoid_unusable_out(gates::RunnerConfig& config) {
+    const fs::path out = config.hosts;
+    const fs::path existing =
+        file_kind(out) == FileKind::directory ? out : (out / "..").lexically_normal();
+    fs::path& tested = config.options.directory;
+    if (!gates::find_volume_defect(tested.empty() ? out : tested) ||
+        !gates::find_volume_defect(existing))
+        return;
+    if (tested.empty()) tested = out;
+    config.results.push_back(out);
+    if (!choose_default_folders(config)) config.hosts = out;
+    if (config.hosts != out)
+        fail("run", "-out cannot be written; using " + config.hosts.string(), 0);
 }
 
 void announce_bulk_io(
@@ -374,6 +397,9 @@ int run_command(std::span<const std::string> arguments) {
     if (const auto wrong = contradiction(options); wrong.has_value()) return fail("run", *wrong, 2);
     Result<gates::RunnerConfig> config = config_of(options, arguments);
     if (!config) return fail("run", "-seed: " + describe(config.error()), 2);
+    const Result<gates::Profile> profile = options.profile.profile();
+    if (!profile) return fail("run", profile.error().context, 2);
+    config->options.profile = *profile;
     if (const Result<void> peers = options.peers.apply_to(*config, options.network_only); !peers)
         return fail("run", peers.error().context, 2);
     const auto plan = gates::plan_gates(config->catalog, config->selected, config->gate_class);
@@ -381,6 +407,8 @@ int run_command(std::span<const std::string> arguments) {
     if (options.out.empty()) {
         if (const Result<void> chosen = choose_default_folders(*config); !chosen)
             return fail("run", describe(chosen.error()), 1);
+    } else {
+        avoid_unusable_out(*config);
     }
 
     announce_bulk_io(*plan, config->options);
@@ -395,8 +423,9 @@ int run_command(std::span<const std::string> arguments) {
     const bool dirty = config->run.dirty || config->run.commit == "unknown";
     const gates::HostVerdict verdict = gates::host_verdict(*outcome);
     const int code = exit_code_of(options, outcome->records, verdict.overall().answer);
-    const std::string text = options.json ? outcome_json(*outcome, verdict, dirty, code)
-                                          : outcome_summary(*outcome, verdict, dirty);
+    const std::string text = options.json
+                                 ? outcome_json(*outcome, verdict, dirty, code)
+                                 : outcome_summary(*outcome, verdict, dirty, options.verbose);
     return print_text(text) != 0 ? 1 : code;
 }
 

@@ -17,6 +17,8 @@
 #include <promtact/harness/outputs.hpp>
 #include <promtact/harness/word.hpp>
 
+#include "commands/gates_profile.hpp"
+
 namespace promtact::harness {
 namespace gates_summary {
 namespace {
@@ -95,11 +97,13 @@ int run_gates_summary(std::span<const std::string> arguments) {
     std::vector<std::string> folders;
     std::vector<std::string> lists;
     std::uint64_t age_hours = 0;
+    ProfileFlags question;
     FlagSet flags("promtact gates summary", "Compares the results of many hosts, worst first.");
     flags.texts("expect=FILE", lists, "hosts that must have a result: NAME [ADDRESS] on each line");
     flags.duration(
         "max-age,max-age-hours", age_hours, std::chrono::hours{1}, 0, gates_summary::age_hours_max,
         "an older pass, or one from the future, leaves its host undecided; 0 for no limit");
+    question.add_to(flags);
     flags.text("html=FILE", outputs.html, "write one page with the hosts and the network");
     flags.text("csv=FILE", outputs.csv, "write one row for each host");
     flags.text("paths-csv=FILE", outputs.paths_csv, "write one row for each network path");
@@ -110,14 +114,16 @@ int run_gates_summary(std::span<const std::string> arguments) {
         "DIR", folders, 1, gates_summary::folders_max, "results of one or more hosts");
     flags.footer(gates_summary::footer);
     if (const std::optional<int> code = flags.parse(arguments)) return *code;
+    const Result<gates::Profile> profile = question.profile();
+    if (!profile) return fail(profile.error().context, 2);
 
     using Paths = std::vector<std::filesystem::path>;
     Result<std::vector<gates::FleetHost>> hosts =
         gates::find_hosts(Paths(folders.begin(), folders.end()), Paths(lists.begin(), lists.end()));
     if (!hosts) return fail(describe(hosts.error()), 2);
     if (hosts->empty()) return fail("there are no results in " + strings::joined(folders), 2);
-    gates::read_hosts(
-        *hosts,
+    gates::read_hosts_for(
+        *profile, *hosts,
         {.now_s = unix_seconds_now(), .max_s = static_cast<std::int64_t>(age_hours) * 3600});
     const gates::Fleet fleet = gates::compare_hosts(std::move(*hosts));
     OutputContext context{.read = Paths(lists.begin(), lists.end())};

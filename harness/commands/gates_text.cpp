@@ -187,9 +187,11 @@ Colour colour_of(gates::CheckResult result) {
     return result == gates::CheckResult::not_run ? Colour::grey : Colour::yellow;
 }
 
-// The cause and the remedy go below their row, so that the table fits a terminal.
-std::string checklist_text(const std::vector<gates::Check>& checks) {
-    constexpr std::size_t result_width = 9;
+constexpr std::size_t result_width = 9;
+
+// The detail and the remedy go below their row, so that the table fits a terminal.
+std::string rows_text(const std::vector<gates::Check>& checks, const gates::Diagnosis* diagnosis) {
+    if (checks.empty()) return {};
     const auto cell = [](const std::string& text) { return text.empty() ? "-" : printable(text); };
     gates::TextTable table({"check", "value", "limit"});
     for (const gates::Check& check : checks)
@@ -197,7 +199,7 @@ std::string checklist_text(const std::vector<gates::Check>& checks) {
     std::istringstream lines(table.plain());
     std::string line;
     std::getline(lines, line);
-    std::string text = "  " + padded("result", result_width) + line + "\n";
+    std::string text = "\n  " + padded("result", result_width) + line + "\n";
     for (const gates::Check& check : checks) {
         std::getline(lines, line);
         std::string word(to_string(check.result));
@@ -207,7 +209,54 @@ std::string checklist_text(const std::vector<gates::Check>& checks) {
                 line + "\n";
         if (check.result == gates::CheckResult::pass) continue;
         if (!check.detail.empty()) text += indented("", printable(check.detail));
-        if (!check.remedy.empty()) text += indented("to do: ", printable(check.remedy));
+        if (const std::string remedy = gates::remedy_beyond(diagnosis, check.remedy);
+            !remedy.empty())
+            text += indented(remedy == check.remedy ? "to do: " : "", printable(remedy));
+    }
+    return text;
+}
+
+std::string checklist_text(const gates::HostVerdict& verdict, bool verbose) {
+    const auto rows_under = [&](const gates::Diagnosis* diagnosis) {
+        std::vector<gates::Check> rows = verdict.checks;
+        std::erase_if(rows, [&](const gates::Check& row) {
+            return verdict.diagnosis_of(row) != diagnosis ||
+                   (!verbose && row.result < gates::CheckResult::warning);
+        });
+        return rows_text(rows, diagnosis);
+    };
+    std::string text;
+    for (const gates::Diagnosis& diagnosis : verdict.diagnoses) {
+        text +=
+            "\n" +
+            paint(
+                Colour::bold, "Diagnosis: " + printable(diagnosis.summary), wants_colour(stdout)) +
+            "\n";
+        for (const std::string& line : diagnosis.evidence)
+            text += "  - " + printable(line) + "\n";
+        if (!diagnosis.remedy.empty()) text += "  to do: " + printable(diagnosis.remedy) + "\n";
+        text += rows_under(&diagnosis);
+    }
+    std::string rest = rows_under(nullptr);
+    std::vector<std::string> not_run;
+    for (const gates::Check& check : verdict.checks)
+        if (check.result == gates::CheckResult::not_run) not_run.push_back(printable(check.title));
+    if (!verbose && !not_run.empty())
+        rest += (rest.empty() ? "\n  " : "  ") + padded("not run", result_width) + joined(not_run) +
+                "\n";
+    return text + (text.empty() || rest.empty() ? "" : "\nOther checks") + rest;
+}
+
+std::string
+section_text(const std::string& title, const std::vector<gates::NamedFact>& lines, bool verbose) {
+    constexpr std::string_view minor[] = {
+        "I/O path",     "with O_DSYNC", "slowest write", "trend",       "CPU wait",
+        "overwrites",   "appends",      "WARNING",       "under load",  "longest outage",
+        "TCP exchange", "TCP connect",  "path MTU",      "peer's clock"};
+    std::string text = "\n" + printable(title) + "\n";
+    for (const gates::NamedFact& line : lines) {
+        if (verbose || std::ranges::count(minor, line.name) == 0)
+            text += "  " + padded(line.name, 15) + printable(line.value) + "\n";
     }
     return text;
 }
@@ -234,26 +283,22 @@ std::string gate_line(const GateRecord& record, std::size_t id_width, bool colou
     line += "\n";
     if (record.verdict == gates::Verdict::pass) return line;
     line += indented("", record.reason);
-    if (!record.remedy.empty()) line += indented("remedy: ", record.remedy);
+    if (!record.remedy.empty() && !gates::remedy_is_in_checklist(record))
+        line += indented("remedy: ", record.remedy);
     return line;
 }
 
-std::string
-outcome_summary(const gates::RunOutcome& outcome, const gates::HostVerdict& verdict, bool dirty) {
+std::string outcome_summary(
+    const gates::RunOutcome& outcome, const gates::HostVerdict& verdict, bool dirty, bool verbose) {
     const Counts counts = count(outcome.records);
     const std::string headline = "\n" + printable(verdict.headline()) + "\n";
-    std::string text = "\n" + verdict.short_headline() + "\n\n" + checklist_text(verdict.checks);
+    std::string text = "\n" + verdict.short_headline() + "\nProfile: " + verdict.profile.text() +
+                       "\n" + checklist_text(verdict, verbose);
     const gates::RunOutcome shown = gates::with_standing_measurements(outcome);
-    for (const gates::StorageSummary& summary : gates::summarize_storage(shown)) {
-        text += "\nStorage\n";
-        for (const gates::NamedFact& line : summary.lines())
-            text += "  " + padded(line.name, 15) + printable(line.value) + "\n";
-    }
-    for (const auto& section : gates::summarize_network(shown).sections()) {
-        text += "\n" + printable(section.title) + "\n";
-        for (const gates::NamedFact& line : section.lines)
-            text += "  " + padded(line.name, 15) + printable(line.value) + "\n";
-    }
+    for (const gates::StorageSummary& summary : gates::summarize_storage(shown))
+        text += section_text("Storage", summary.lines(), verbose);
+    for (const auto& section : gates::summarize_network(shown).sections())
+        text += section_text(section.title, section.lines, verbose);
     text += "\ngates:   " + std::to_string(counts.passed) + " passed, " +
             std::to_string(counts.failed) + " failed, " +
             (counts.errors > 0 ? std::to_string(counts.errors) + " in error, " : "") +
@@ -261,6 +306,7 @@ outcome_summary(const gates::RunOutcome& outcome, const gates::HostVerdict& verd
             std::to_string(counts.grey) + " not run" + counts.grey_names +
             "\nresults: " + printable(outcome.campaign.string()) +
             "\nreport:  " + printable((outcome.campaign / "report.html").string()) + "\n";
+    if (!verbose) text += "         it has every check and measurement; --verbose prints them\n";
     if (dirty) {
         text += "note: this build does not match a commit, so the results cannot be accepted as "
                 "evidence\n";

@@ -23,9 +23,10 @@ namespace promtact::harness {
 std::string gate_line(const gates::GateRecord& record, std::size_t id_width, bool coloured);
 
 /// The verdict, the storage and network summaries, the counts of gates, where the results are, and
-/// the verdict again as the last line.
-std::string
-outcome_summary(const gates::RunOutcome& outcome, const gates::HostVerdict& verdict, bool dirty);
+/// the verdict again as the last line. Unless verbose, only what needs attention and the main
+/// figures.
+std::string outcome_summary(
+    const gates::RunOutcome& outcome, const gates::HostVerdict& verdict, bool dirty, bool verbose);
 std::string outcome_json(
     const gates::RunOutcome& outcome, const gates::HostVerdict& verdict, bool dirty, int exit_code);
 

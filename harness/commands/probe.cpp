@@ -12,11 +12,14 @@
 #include <promtact/gates/disk_verdict.hpp>
 #include <promtact/gates/gate.hpp>
 #include <promtact/gates/qualification.hpp>
+#include <promtact/gates/report.hpp>
 #include <promtact/gates/runner.hpp>
 #include <promtact/harness/command.hpp>
 #include <promtact/harness/flags.hpp>
+#include <promtact/harness/word.hpp>
 #include <promtact/uring/ring.hpp>
 
+#include "commands/gates_profile.hpp"
 #include "commands/gates_text.hpp"
 #include "platform.hpp"
 #include "probe/sources.hpp"
@@ -27,9 +30,9 @@ namespace {
 
 constexpr std::string_view probe_footer =
     R"(Prints one line with platform, toolchain and entries, one line with PASS (or FAIL, on
-stderr), then what this host offers to the gates: each fact with yes, no or unknown, the evidence,
-and what to do about it. Needs no privilege; what this user cannot see is unknown. Its temporary
-files and namespaces disappear when it exits.
+stderr), whether earlier runs of the gates qualify this host, and what it offers to them: each fact
+with yes, no or unknown, the evidence, and what to do about it. Needs no privilege; what this user
+cannot see is unknown. Its temporary files and namespaces disappear when it exits.
 
 examples:
   promtact-probe
@@ -49,6 +52,7 @@ struct ProbeFlags {
     bool json = false;
     std::string directory{};
     std::string results{};
+    ProfileFlags profile{};
 };
 
 /// The question of the exit code: does a plain ring of that size come into being?
@@ -82,22 +86,21 @@ void add_gates(probe::Report& report, const std::filesystem::path& directory) {
 }
 
 /// What `serve -require-qualified` would decide.
-void add_qualification(
-    probe::Report& report, const std::filesystem::path& directory, const std::string& results) {
+void add_qualification(probe::Report& report, const gates::Qualification& answer) {
     probe::Section section(report, "storage");
-    const auto answer = gates::qualify_storage(directory, gates::result_folders(results));
     if (answer.qualified) return section.yes("qualified", answer.reason);
     section.no("qualified", answer.reason);
 }
 
 void collect(
-    probe::Report& report, const std::filesystem::path& directory, const std::string& results) {
+    probe::Report& report, const std::filesystem::path& directory,
+    const gates::Qualification& answer) {
     const probe::Roots roots;
     probe::add_kernel(report, roots);
     probe::add_privileges(report, roots);
     probe::add_io_uring(report, directory);
     probe::add_storage(report, roots, directory);
-    add_qualification(report, directory, results);
+    add_qualification(report, answer);
     probe::add_network(report);
     probe::add_bpf(report);
     probe::add_devices(report, roots);
@@ -137,10 +140,16 @@ int run_probe(std::span<const std::string> arguments) {
         "directory,dir=DIR", options.directory,
         "where storage gates would put their files; default: the current directory");
     flags.text("results=DIRS", options.results, "folders with gate results, separated by colons");
+    options.profile.add_to(flags);
     flags.flag("report", options.report, "print the report after the verdict");
     flags.flag("json", options.json, "print one JSON document instead of text");
     flags.footer(probe_footer);
     if (const auto exit = flags.parse(arguments)) return *exit;
+    const Result<gates::Profile> profile = options.profile.profile();
+    if (!profile) {
+        std::fputs(fmt::format("promtact probe: {}\n", profile.error().context).c_str(), stderr);
+        return 2;
+    }
 
     if (options.directory.empty())
         options.directory = options.report || options.json ? default_directory("probe") : ".";
@@ -157,13 +166,20 @@ int run_probe(std::span<const std::string> arguments) {
         .toolchain = toolchain(),
         .entries = options.entries,
         .setup_error = setup_error(options.entries)};
-    if (options.report || options.json) collect(report, directory, options.results);
+    gates::Qualification answer;
+    if (options.report || options.json) {
+        answer =
+            gates::qualify_storage_for(*profile, directory, gates::result_folders(options.results));
+        collect(report, directory, answer);
+    }
     if (options.json) {
         std::fputs(probe::as_json(report).c_str(), stdout);
     } else {
         print_verdict(report);
         const bool coloured = wants_colour(stdout);
-        if (options.report) std::fputs(("\n" + probe::as_text(report, coloured)).c_str(), stdout);
+        const std::string first = "This host is " + printable(gates::host_answer(answer));
+        if (options.report)
+            std::fputs((first + "\n\n" + probe::as_text(report, coloured)).c_str(), stdout);
     }
     return report.setup_error.empty() ? 0 : 1;
 }

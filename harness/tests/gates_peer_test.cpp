@@ -129,7 +129,7 @@ TEST_F(GatesPeer, TwoPeersGiveAdviceAndNoResultHoldsAToken) {
     network_->commit();
     const std::string text = gates(
         {"run", "peer_network", "--duration=300ms", "--out=results", "--peer=192.0.2.2:7420",
-         "--token", token_, "--peer", "192.0.2.3", "--token=" + other},
+         "--token", token_, "--peer", "192.0.2.3", "--token=" + other, "--verbose"},
         0);
     EXPECT_THAT(text, ContainsRegex("Network to 192.0.2.2:7420.*Network to 192.0.2.3\n.*1,500 b"));
     EXPECT_THAT(text, ContainsRegex("Cluster of 3.*tickInterval.*--election-timeout="));

@@ -91,7 +91,7 @@ class HostPage {
         const Campaign& newest = host_.newest();
         std::string text = generated_banner() + "# " + newest.host +
                            "\n\nNewest accepted campaign: " + newest.name + ", " +
-                           campaign_time(newest.name) + ".\n\n" +
+                           campaign_time(newest.name) + ".\n\n" + report_link() +
                            verdict_section(accepted_verdict(host_.campaigns)) + "\n## Host\n\n" +
                            facts_table(newest.facts) +
                            "\n## Results\n\nEach result shows its headline measurements and links "
@@ -109,6 +109,14 @@ class HostPage {
     }
 
   private:
+    std::string report_link() const {
+        std::string name;
+        for (const AcceptedCampaign* accepted : host_.campaigns)
+            if (accepted->campaign.has_report) name = accepted->campaign.name;
+        if (name.empty()) return {};
+        return "The [newest report](" + name + "/report.html) has the checklist and the plots.\n\n";
+    }
+
     std::string picture(const std::string& stem, const std::string& caption, std::string svg) {
         const fs::path file = fs::path("figures") / (stem + ".svg");
         documents_.push_back({folder_ / file, std::move(svg)});

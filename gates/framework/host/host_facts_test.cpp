@@ -11,6 +11,7 @@
 
 #include <promtact/gates/host_facts.hpp>
 
+#include "disk_users_internal.hpp"
 #include "host_text_internal.hpp"
 
 namespace promtact::gates {
@@ -22,6 +23,24 @@ using testing::Not;
 std::string read(const char* path) {
     std::ifstream file(path);
     return {std::istreambuf_iterator<char>(file), std::istreambuf_iterator<char>()};
+}
+
+TEST(DiskUsers, SteadySyncsOrLoadCountButSystemLogsAndAPassingBurstDoNot) {
+    using disk_users::Load;
+    using disk_users::Use;
+    const auto use = [](Load load, std::size_t period, std::size_t at = 0, std::size_t end = 999) {
+        return disk_users::watch_use(
+            [&] { return ++at % period == 0 && at < end ? load : Load{}; });
+    };
+    for (std::size_t phase = 0; phase < 50; ++phase) {
+        for (std::size_t period = 1; period <= 20; ++period)
+            EXPECT_EQ(use({.synced = true}, period, phase), Use::syncs);
+        EXPECT_EQ(use({.synced = true}, 25, phase), Use::idle);
+    }
+    EXPECT_EQ(use({.bytes = 50'000'000, .synced = true}, 1, 0, 50), Use::idle);
+    EXPECT_EQ(use({.requests = 49, .bytes = 999'999, .busy_ms = 29}, 1), Use::idle);
+    for (const Load load : {Load{.requests = 50}, Load{.bytes = 1'000'000}, Load{.busy_ms = 30}})
+        EXPECT_EQ(use(load, 1), Use::heavy);
 }
 
 TEST(HostFacts, SurviveTheirOwnText) {

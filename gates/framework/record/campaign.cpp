@@ -189,6 +189,7 @@ Result<Campaign> load_campaign(const fs::path& directory) {
     if (facts) campaign.facts = std::move(*facts);
     if (facts && campaign.facts.name != campaign.host)
         problems.add(directory.string() + ": host.json names " + campaign.facts.name);
+    campaign.has_report = texts.contains("report.html");
     const std::string reference = "host.json#sha256:" + to_hex(sha256(host->second));
     for (const Sum& sum : sums) {
         const auto text = texts.find(sum.name);

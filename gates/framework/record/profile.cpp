@@ -69,7 +69,7 @@ std::span<const SystemRequirements> known_systems() {
     return profiles::systems;
 }
 
-const SystemRequirements& Profile::system() const {
+const SystemRequirements& Profile::requirements() const {
     for (const SystemRequirements& one : known_systems())
         if (one.name == name) return one;
     return known_systems().front();
@@ -77,8 +77,9 @@ const SystemRequirements& Profile::system() const {
 
 void Profile::set_election_timeout(std::uint64_t ns) {
     election_timeout_ns = ns;
-    sync_p99_ns =
-        std::max(Profile{}.sync_p99_ns, ns * system().sync_p99_ms / system().election_timeout_ms);
+    sync_p99_ns = std::max(
+        Profile{}.sync_p99_ns,
+        ns * requirements().sync_p99_ms / requirements().election_timeout_ms);
 }
 
 std::string Profile::text() const {
@@ -88,7 +89,7 @@ std::string Profile::text() const {
 }
 
 std::string Profile::flags() const {
-    const Profile usual = profile_for(system());
+    const Profile usual = profile_for(requirements());
     std::string words = ports.empty() ? "" : " --for " + name;
     if (election_timeout_ns != usual.election_timeout_ns)
         words += " --election-timeout " + profiles::timeout_text(*this);

@@ -21,6 +21,7 @@
 #include <promtact/gates/standing.hpp>
 
 #include "framework/host/host_text_internal.hpp"
+#include "framework/record/roles_internal.hpp"
 
 namespace promtact::gates {
 namespace {
@@ -81,7 +82,7 @@ class LocalRuns {
                 load(subject, place);
         }
         std::ranges::stable_sort(runs_, {}, [](const PastRun& run) { return run.campaign->name; });
-        claim(subject.origin, host);
+        claim(subject, host);
     }
 
     [[nodiscard]] std::span<const PastRun> runs() const { return runs_; }
@@ -98,7 +99,9 @@ class LocalRuns {
         std::erase_if(
             loaded->records, [](const auto& one) { return one.kind != RecordKind::gate; });
         if (loaded->records.empty()) return;
-        if (!subject.origin.same_machine(origin_of(*loaded))) {
+        const Origin origin = origin_of(*loaded);
+        if (!subject.origin.same_machine(origin) &&
+            origin.filesystem != subject.origin.filesystem) {
             for (GateRecord& record : loaded->records)
                 record.measurements.clear(); // a shared folder may hold a whole fleet
         }
@@ -106,7 +109,8 @@ class LocalRuns {
     }
 
     // A result that names no machine is this one's if it has a host name that only this one uses.
-    void claim(const Origin& origin, const std::string& host) {
+    void claim(const Subject& subject, const std::string& host) {
+        const Origin& origin = subject.origin;
         std::set<std::string> ours;
         std::set<std::string> theirs;
         std::set<std::string> all;
@@ -122,6 +126,11 @@ class LocalRuns {
         if (ours.empty() && all.size() == 1) ours = all;
         for (PastRun& run : runs_) {
             const std::string& name = run.campaign->host;
+            // Clones of an image share its UUID, so that alone does not identify a volume.
+            run.same_volume = run.own && !origin.filesystem.empty() &&
+                              origin_of(*run.campaign).filesystem == origin.filesystem &&
+                              (!subject.disk.empty() || ours.contains(name) ||
+                               local_origin(run.place).filesystem == origin.filesystem);
             run.own = run.own && ours.contains(name) &&
                       (!theirs.contains(name) || damaged_.contains(run.place));
         }
@@ -215,20 +224,27 @@ std::vector<DiskResult> find_disk_results(
     const Subject subject{kernel, storage, local_origin({}), disk_fingerprint(storage)};
     const RunOutcome recorded{.earlier = local_results(subject, {}, folders)};
     std::vector<DiskResult> results;
-    for (const char* gate : {"direct_wal", "durable_write_file", "plug_pull"})
-        results.push_back(standing_result(recorded, gate));
+    for (const auto kind :
+         {GateRole::Kind::log, GateRole::Kind::latency, GateRole::Kind::power_cut})
+        results.push_back(standing_result(recorded, gate_for(kind)));
     return results;
 }
 
 Qualification qualify_storage(const fs::path& directory, std::span<const fs::path> folders) {
-    RunOutcome recorded{.directory = nearest_existing(directory)};
+    return qualify_storage_for({}, directory, folders);
+}
+
+Qualification qualify_storage_for(
+    const Profile& profile, const fs::path& directory, std::span<const fs::path> folders) {
+    RunOutcome recorded{.directory = nearest_existing(directory), .profile = profile};
     const QualificationQuestion running = qualification_question({}, 1, {});
     const StorageFacts storage = collect_storage_facts(directory);
     const Subject subject{
         {.release = running.kernel, .version = running.kernel_version},
         storage,
         local_origin(recorded.directory),
-        disk_fingerprint(storage)};
+        disk_fingerprint(storage),
+        profile};
     recorded.earlier = local_results(subject, {}, folders);
     const Assessment overall = host_verdict(recorded).overall();
     return {

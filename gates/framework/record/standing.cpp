@@ -9,11 +9,13 @@
 #include <promtact/gates/disk_verdict.hpp>
 #include <promtact/gates/standing.hpp>
 
+#include "framework/record/roles_internal.hpp"
+
 namespace promtact::gates {
 namespace standing_rules {
 namespace {
 
-constexpr std::uint64_t wal_revision_min = 2;
+using Kind = GateRole::Kind;
 
 // Device names are reused, by the next loop device or after a reboot.
 std::string disk_identity(const StorageFacts& disk) {
@@ -44,12 +46,13 @@ bool plug_pull_fits(const Subject& subject, const PastRun& run, const GateRecord
 
 // Empty if the result is one of the subject.
 std::string misfit(const Subject& subject, const PastRun& run, const GateRecord& record) {
-    if (record.id == "plug_pull")
+    const GateRole& role = role_of(record.id);
+    if (role.kind == Kind::power_cut)
         return plug_pull_fits(subject, run, record) ? "" : "was recorded for another disk";
     if (std::string why = other_machine(subject.origin, run, record); !why.empty()) return why;
     if (!concerns_one_disk(record)) return {};
     const HostFacts& facts = run.campaign->facts;
-    const bool required = record.id == "direct_wal" || record.id == "durable_write_file";
+    const bool required = role.presence == GateRole::Presence::required;
     // The other gates need not run again, so a changed setup must not lose their failures.
     const bool bound = !origin_of(record).filesystem.empty() && !subject.origin.filesystem.empty();
     if ((required || !bound) && disk_setup(facts.storage) != disk_setup(subject.storage)) {
@@ -65,9 +68,9 @@ std::string misfit(const Subject& subject, const PastRun& run, const GateRecord&
         return "was recorded under kernel " + facts.kernel.release + " " + facts.kernel.version +
                ", this is " + kernel.release + " " + kernel.version;
     }
-    if (record.id == "direct_wal" && record.revision < wal_revision_min)
-        return "was recorded at revision 1, revision 2 is needed";
-    return {};
+    if (record.revision >= role.revision_min) return {};
+    return "was recorded at revision " + std::to_string(record.revision) + ", revision " +
+           std::to_string(role.revision_min) + " is needed";
 }
 
 std::uint64_t number_of(const GateRecord& record, std::string_view name) {
@@ -79,14 +82,14 @@ std::uint64_t number_of(const GateRecord& record, std::string_view name) {
 
 // One result, with what decides whether it replaces another.
 struct Entry {
-    Entry(const GateRecord& result, const std::filesystem::path* campaign)
+    Entry(const GateRecord& result, const std::filesystem::path* campaign, const Profile& asked)
         : record(&result), place(campaign), checks(recorded_checks(result.parameters)),
           duration_ns(number_of(result, duration_parameter)),
-          max_p99_ns(number_of(result, "max_p99_ns")) {
-        if (result.id != "durable_write_file") return;
+          max_p99_ns(number_of(result, "max_p99_ns")), answers(result_covers(result, asked)) {
+        if (role_of(result.id).kind != Kind::latency) return;
         const DiskMeasurement disk = read_disk_measurement(result.measurements, result.samples);
         duration_ns = disk.duration_ns;
-        fast = judge_disk(disk).both.suitable;
+        fast = judge_disk(disk, latency_limit(asked)).both.suitable;
     }
 
     [[nodiscard]] bool has(CheckResult result) const {
@@ -106,7 +109,9 @@ struct Entry {
     [[nodiscard]] bool clears(const Entry& older) const {
         PROMTACT_ASSERT(older.failed());
         if (failed()) return false;
-        if (record->id == "durable_write_file") {
+        if (!answers && !result_covers(*record, recorded_profile(older.record->parameters)))
+            return false;
+        if (role_of(record->id).kind == Kind::latency) {
             const bool relaxed = max_p99_ns == 0 || max_p99_ns > older.max_p99_ns;
             if (older.fast != false && older.max_p99_ns > 0 && relaxed) return true;
             const bool trials = std::chrono::nanoseconds(duration_ns) < disk_duration_min;
@@ -122,15 +127,18 @@ struct Entry {
     std::vector<Check> checks;
     std::uint64_t duration_ns;
     std::uint64_t max_p99_ns;
+    bool answers; // its profile is at least as strict as the one that is asked about
     std::optional<bool> fast{};
+    bool borrowed = false; // from another machine that had the volume
 };
 
 // Of peer_network every run is kept, because standing_paths() decides path by path.
 void add_newest(std::vector<Entry>& kept, Entry newest) {
     const GateRecord& record = *newest.record;
     const bool decided = record.verdict == Verdict::pass || record.verdict == Verdict::fail;
-    if (record.id == "plug_pull" && !decided) return; // it saw no power cut
-    if (record.id != "peer_network") {
+    const Kind kind = role_of(record.id).kind;
+    if (kind == Kind::power_cut && !decided) return; // it saw no power cut
+    if (kind != Kind::paths) {
         std::erase_if(kept, [&](const Entry& old) { return !old.failed() || newest.clears(old); });
     } else if (is_grey(record.verdict) && newest.place != nullptr) {
         return; // it had no peer
@@ -138,14 +146,25 @@ void add_newest(std::vector<Entry>& kept, Entry newest) {
     kept.push_back(std::move(newest));
 }
 
+// A volume takes its failures into the next pod, but no pass: that also depends on the machine.
+void add_borrowed(std::vector<Entry>& kept, Entry newest) {
+    std::erase_if(kept, [&](const Entry& old) { return old.borrowed && newest.clears(old); });
+    const std::vector<Diagnosis> causes = recorded_diagnoses(newest.record->parameters);
+    const auto main = std::ranges::max_element(causes, {}, &Diagnosis::share_ppm);
+    if (!newest.failed() || (main != causes.end() && clears_the_disk(main->cause))) return;
+    newest.borrowed = true;
+    add_newest(kept, std::move(newest));
+}
+
 std::vector<Entry> entries_of(const RunOutcome& outcome, std::string_view gate) {
     std::vector<Entry> kept;
     for (const DiskResult& result : outcome.earlier) {
         if (result.gate == gate && result.record)
-            add_newest(kept, {*result.record, &result.campaign});
+            add_newest(kept, {*result.record, &result.campaign, outcome.profile});
     }
+    if (role_of(gate).kind == Kind::volume && !outcome.records.empty()) kept.clear();
     for (const GateRecord& record : outcome.records)
-        if (record.id == gate) add_newest(kept, {record, nullptr});
+        if (record.id == gate) add_newest(kept, {record, nullptr, outcome.profile});
     return kept;
 }
 
@@ -165,6 +184,7 @@ std::string_view listener_of(const PeerSummary& peer) {
 bool path_cleared(std::span<const Entry> runs, std::size_t index, const PeerSummary& failed) {
     return std::ranges::any_of(runs.subspan(index + 1), [&](const Entry& later) {
         if (runs[index].record->sample == "full" && later.record->sample != "full") return false;
+        if (!later.answers && !result_covers(*later.record, failed.profile)) return false;
         if (later.record->revision < runs[index].record->revision) return false;
         return std::ranges::any_of(recorded_peers(*later.record), [&](const PeerSummary& peer) {
             return listener_of(peer) == listener_of(failed) && peer.verdict == Verdict::pass;
@@ -185,19 +205,19 @@ Origin origin_of(const Campaign& campaign) {
 }
 
 bool is_disk_gate(std::string_view id) {
-    return id == "direct_wal" || id == "durable_write_file" || id == "plug_pull" ||
-           id == "disk_at_work";
+    return role_of(id).part == GateRole::Part::disk;
 }
 
 bool missed_own_speed_target(const GateRecord& record) {
     // A run that ends early, as on an I/O error, records no measurement.
-    return record.id == "wal_throughput" && record.verdict == Verdict::fail &&
-           !record.measurements.empty();
+    return role_of(record.id).kind == GateRole::Kind::own_speed &&
+           record.verdict == Verdict::fail && !record.measurements.empty();
 }
 
 bool concerns_one_disk(const GateRecord& record) {
     // host_health checks the volume's space and limits too.
-    return is_disk_gate(record.id) || record.tier == "storage" || record.id == "host_health";
+    return is_disk_gate(record.id) || record.tier == "storage" ||
+           role_of(record.id).kind == GateRole::Kind::health;
 }
 
 std::string other_machine(const Origin& origin, const PastRun& run, const GateRecord& record) {
@@ -212,14 +232,27 @@ std::string other_machine(const Origin& origin, const PastRun& run, const GateRe
 std::vector<DiskResult> results_for(const Subject& subject, std::span<const PastRun> runs) {
     std::map<std::string, std::vector<standing_rules::Entry>> kept;
     std::map<std::string, std::string> misfits;
-    for (const char* gate : {"direct_wal", "durable_write_file", "plug_pull"})
-        misfits[gate] = "there is no result of " + std::string(gate);
+    for (const GateRole& role : gate_roles()) {
+        if (role.presence == GateRole::Presence::required || role.kind == GateRole::Kind::power_cut)
+            misfits[std::string(role.id)] = "there is no result of " + std::string(role.id);
+    }
     for (const PastRun& run : runs) {
+        const Origin origin = origin_of(*run.campaign);
+        const bool here = subject.origin.same_machine(origin);
+        if (run.same_volume ||
+            (here && !origin.filesystem.empty() && subject.origin.same_filesystem(origin)))
+            kept.erase(gate_for(GateRole::Kind::volume));
         for (const GateRecord& record : run.campaign->records) {
             if (record.kind != RecordKind::gate) continue;
             const std::string why = standing_rules::misfit(subject, run, record);
-            if (why.empty()) standing_rules::add_newest(kept[record.id], {record, &run.place});
-            if (!why.empty()) misfits[record.id] = record.id + " " + why;
+            if (why.empty()) {
+                standing_rules::add_newest(kept[record.id], {record, &run.place, subject.profile});
+                continue;
+            }
+            misfits[record.id] = record.id + " " + why;
+            if (!here && run.same_volume && is_disk_gate(record.id))
+                standing_rules::add_borrowed(
+                    kept[record.id], {record, &run.place, subject.profile});
         }
     }
     std::vector<DiskResult> results;
@@ -240,7 +273,8 @@ Standing standing_result(const RunOutcome& outcome, const std::string& gate) {
         const bool known = found != outcome.earlier.end();
         return {{.gate = gate, .why_none = known ? found->why_none : gate + " was not run"}};
     }
-    const bool overruled = kept.size() > 1 && !kept.back().failed() && gate != "peer_network";
+    const bool overruled =
+        kept.size() > 1 && !kept.back().failed() && role_of(gate).kind != GateRole::Kind::paths;
     const Entry& chosen =
         overruled
             ? *std::ranges::max_element(kept.rbegin() + 1, kept.rend(), {}, &Entry::duration_ns)
@@ -254,7 +288,7 @@ Standing standing_result(const RunOutcome& outcome, const std::string& gate) {
 
 std::vector<PeerSummary> standing_paths(const RunOutcome& outcome) {
     namespace rules = standing_rules;
-    const std::vector<rules::Entry> runs = rules::entries_of(outcome, "peer_network");
+    const std::vector<rules::Entry> runs = rules::entries_of(outcome, gate_for(rules::Kind::paths));
     if (runs.empty()) return {};
     std::vector<PeerSummary> paths = recorded_peers(*runs.back().record);
     for (std::size_t i = runs.size() - 1; i-- > 0;) {
@@ -276,11 +310,19 @@ std::vector<PeerSummary> standing_paths(const RunOutcome& outcome) {
             }
         }
     }
+    for (PeerSummary& peer : paths) {
+        if (peer.verdict != Verdict::pass ||
+            profile_covers(peer.profile, outcome.profile, GateRole::Bound::ports))
+            continue;
+        peer.verdict = Verdict::error;
+        peer.reason = "it was measured only for " + peer.profile.text();
+    }
     return paths;
 }
 
 RunOutcome with_standing_measurements(RunOutcome outcome) {
-    for (const std::string gate : {"durable_write_file", "peer_network"}) {
+    for (const std::string& gate :
+         {gate_for(GateRole::Kind::latency), gate_for(GateRole::Kind::paths)}) {
         if (std::ranges::count(outcome.records, gate, &GateRecord::id) > 0) continue;
         if (Standing standing = standing_result(outcome, gate); standing.record)
             outcome.records.push_back(std::move(*standing.record));

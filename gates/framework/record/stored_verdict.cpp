@@ -84,6 +84,64 @@ void read_checks(ObjectReader& root, HostVerdict& verdict, JsonProblems& problem
     }
 }
 
+// Releases up to 0.4.0 stored neither a profile nor diagnoses.
+Profile read_profile(const JsonValue* object, JsonProblems& problems) {
+    if (object == nullptr) return {};
+    ObjectReader reader(*object, problems);
+    Profile profile{
+        reader.require_string("name"), reader.require_u64("election_timeout_ns"),
+        reader.require_u64("snapshot_bytes"), reader.require_u64("sync_p99_ns")};
+    if (const JsonValue* ports = reader.require_array("ports")) {
+        for (const std::uint64_t port : unsigned_items(*ports, problems)) {
+            if (port > UINT16_MAX) reader.complain("ports", "must be at most 65535");
+            profile.ports.push_back(static_cast<std::uint16_t>(port));
+        }
+    }
+    return profile;
+}
+
+std::vector<Diagnosis> read_diagnoses(const JsonValue* array, JsonProblems& problems) {
+    std::vector<Diagnosis> all;
+    if (array == nullptr) return all;
+    for (const JsonValue& item : array->children) {
+        ObjectReader reader(item, problems);
+        const auto lines = [&](std::string_view name) {
+            const JsonValue* list = reader.require_array(name);
+            return list == nullptr ? std::vector<std::string>{} : string_items(*list, problems);
+        };
+        all.push_back(
+            {cause_from(reader.require_string("cause")).value_or(Cause::unexplained),
+             reader.require_string("summary"), lines("evidence"), reader.require_string("remedy"),
+             lines("checks"), reader.require_u64("share_ppm")});
+    }
+    return all;
+}
+
+void write_profile(JsonWriter& json, const Profile& profile) {
+    json.object("profile");
+    json.field("name", profile.name);
+    json.field("election_timeout_ns", profile.election_timeout_ns);
+    json.field("snapshot_bytes", profile.snapshot_bytes);
+    json.field("sync_p99_ns", profile.sync_p99_ns);
+    json.numbers("ports", std::vector<std::uint64_t>(profile.ports.begin(), profile.ports.end()));
+    json.end();
+}
+
+void write_diagnoses(JsonWriter& json, std::span<const Diagnosis> diagnoses) {
+    json.array("diagnoses");
+    for (const Diagnosis& diagnosis : diagnoses) {
+        json.object_item();
+        json.field("cause", to_string(diagnosis.cause));
+        json.field("summary", diagnosis.summary);
+        json.strings("evidence", diagnosis.evidence);
+        json.field("remedy", diagnosis.remedy);
+        json.strings("checks", diagnosis.checks);
+        json.field("share_ppm", diagnosis.share_ppm);
+        json.end();
+    }
+    json.end();
+}
+
 void write_network(JsonWriter& json, const HostVerdict& verdict) {
     json.object("network");
     write_assessment(json, verdict.network);
@@ -110,6 +168,8 @@ void write_assessment(JsonWriter& json, const Assessment& assessment) {
 }
 
 void write_checks(JsonWriter& json, const HostVerdict& verdict) {
+    stored_verdict::write_profile(json, verdict.profile);
+    stored_verdict::write_diagnoses(json, verdict.diagnoses);
     json.strings("warnings", verdict.warnings);
     json.array("checks");
     for (const Check& check : verdict.checks) {
@@ -180,6 +240,9 @@ Result<StoredVerdict> stored_verdict_from_json(std::string_view text, std::strin
                 {gate.require_string("id"), stored_verdict::read_assessment(gate)});
         }
     }
+    verdict.profile = stored_verdict::read_profile(reader.optional_object("profile"), problems);
+    verdict.diagnoses =
+        stored_verdict::read_diagnoses(reader.optional_array("diagnoses"), problems);
     stored_verdict::read_checks(reader, verdict, problems);
     if (stored_verdict::read_assessment(reader).answer != verdict.overall().answer)
         reader.complain("answer", "does not follow from those of the disk, network and gates");

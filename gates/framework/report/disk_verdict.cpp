@@ -71,9 +71,7 @@ struct PatternRules {
     const LatencyLimit& limit;
     std::string name;
 
-    [[nodiscard]] std::uint64_t stall_ns() const {
-        return std::max(consensus_stall_ns, limit.p99_ns);
-    }
+    [[nodiscard]] std::uint64_t stall_ns() const { return std::max(limit.stall_ns, limit.p99_ns); }
 
     [[nodiscard]] std::string p99_text(std::uint64_t p99) const {
         return "p99 " + duration_text(p99) + " of " + name;
@@ -244,11 +242,26 @@ DiskMeasurement read_disk_measurement(
     return disk;
 }
 
+LatencyLimit latency_limit(const Profile& profile) {
+    LatencyLimit limit{.p99_ns = profile.sync_p99_ns, .stall_ns = profile.stall_ns()};
+    if (limit.p99_ns == consensus_p99_ns) return limit;
+    limit.missed = "is over the limit of " + duration_text(limit.p99_ns);
+    limit.met = "is under the limit of " + duration_text(limit.p99_ns);
+    return limit;
+}
+
 std::vector<Check> disk_checks(const DiskMeasurement& disk) {
+    return disk_checks_for({}, disk);
+}
+
+std::vector<Check> disk_checks_for(const Profile& profile, const DiskMeasurement& disk) {
     std::vector<Check> checks;
     if (disk.overwrites.latency.count() == 0) return checks;
-    const LatencyLimit limit;
-    const DiskFinding both = judge_disk(disk).both;
+    const LatencyLimit limit = latency_limit(profile);
+    const bool usual = profile.name == Profile{}.name;
+    const std::string p99_max =
+        limit.p99_ns == consensus_p99_ns ? "10 ms" : duration_text(limit.p99_ns);
+    const DiskFinding both = judge_disk(disk, limit).both;
     const auto add = [&](Check check, bool fails, bool by_cpu, const char* remedy) {
         check.result = fails ? CheckResult::fail : CheckResult::pass;
         check.remedy = by_cpu ? "reduce the CPU load or raise the CPU quota" : remedy;
@@ -257,14 +270,18 @@ std::vector<Check> disk_checks(const DiskMeasurement& disk) {
     const auto add_p99 = [&](const char* id, const char* title, const PatternLatency& pattern) {
         if (pattern.latency.count() == 0) return;
         const std::uint64_t p99 = pattern.latency.p99();
-        add({id, title, duration_text(p99), "at most 10 ms"}, p99 > limit.p99_ns,
+        add({id, title, duration_text(p99), "at most " + p99_max}, p99 > limit.p99_ns,
             pattern.cpu_wait && pattern.cpu_wait->p99_without_ns < limit.p99_ns,
             "use a faster disk, or one that other programs do not write to");
     };
-    add_p99("overwrite_p99", "Synced overwrite p99 (promtactd)", disk.overwrites);
-    add_p99("append_p99", "Synced append p99 (etcd)", disk.appends);
-    add({"write_stall", "Slowest synced write", duration_text(disk.slowest_ns), "under 250 ms"},
-        disk.slowest_ns >= consensus_stall_ns, disk.slowest_cpu_wait_ns > disk.slowest_ns / 2,
+    add_p99(
+        "overwrite_p99", usual ? "Synced overwrite p99 (promtactd)" : "Synced overwrite p99",
+        disk.overwrites);
+    add_p99("append_p99", usual ? "Synced append p99 (etcd)" : "Synced append p99", disk.appends);
+    add({"write_stall", "Slowest synced write", duration_text(disk.slowest_ns),
+         "under " + duration_text(limit.stall_ns)},
+        disk.slowest_ns >= std::max(limit.stall_ns, limit.p99_ns),
+        disk.slowest_cpu_wait_ns > disk.slowest_ns / 2,
         disk.slowest_pause_ns > disk.slowest_ns / 2
             ? "the host paused, not the disk: look for VM snapshots, migration or swapping"
             : "look for snapshots, backups, TRIM or path failovers on this volume");

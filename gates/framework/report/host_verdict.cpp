@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
-#include <set>
 
 #include <promtact/base/clock.hpp>
 #include <promtact/base/text.hpp>
@@ -10,15 +9,20 @@
 #include <promtact/gates/host_verdict.hpp>
 #include <promtact/gates/network_summary.hpp>
 
-#include "disk_decision_internal.hpp"
+#include "findings_internal.hpp"
 
 namespace promtact::gates {
 namespace verdict_rules {
 namespace {
 
-Fitness fitness_of(Verdict verdict) {
-    if (verdict == Verdict::pass) return Fitness::yes;
-    return verdict == Verdict::fail ? Fitness::no : Fitness::unknown;
+using Kind = GateRole::Kind;
+using Part = GateRole::Part;
+
+// Every answer of a verdict comes from here.
+Assessment assess(const Finding& finding) {
+    const CheckResult worst = finding.worst();
+    if (worst == CheckResult::fail) return {Fitness::no, finding.reason};
+    return {worst == CheckResult::unknown ? Fitness::unknown : Fitness::yes, finding.reason};
 }
 
 // The worst answer, with the reasons of all that give it.
@@ -27,7 +31,8 @@ Assessment worst_of(std::span<const Assessment> all) {
     const Fitness worst = std::ranges::max(all, {}, &Assessment::answer).answer;
     std::vector<std::string_view> reasons;
     for (const Assessment& one : all)
-        if (one.answer == worst) reasons.push_back(one.reason);
+        if (one.answer == worst && std::ranges::count(reasons, one.reason) == 0)
+            reasons.push_back(one.reason);
     return {worst, strings::joined(reasons, "; ")};
 }
 
@@ -49,117 +54,99 @@ void take_disk_metrics(const GateRecord& writes, HostVerdict& verdict) {
     }
 }
 
-void take_disk(const RunOutcome& outcome, const StorageStack& stack, HostVerdict& verdict) {
-    const DiskDecision decision = decide_disk(outcome, stack);
-    const Qualification& answer = decision.qualification;
-    verdict.disk = {decision.disqualified ? Fitness::no : Fitness::unknown, answer.reason};
-    if (answer.qualified) verdict.disk.answer = Fitness::yes;
-    if (const Standing writes = standing_result(outcome, "durable_write_file"); writes.record)
-        take_disk_metrics(*writes.record, verdict);
-}
-
-PathVerdict path_of(const PeerSummary& peer) {
-    PathVerdict path{
-        .address = peer.address,
-        .local_address = peer.local_address,
-        .fitness = {fitness_of(peer.verdict), peer.reason},
-        .warnings = peer.warnings()};
-    MetricValues& metrics = path.metrics;
-    if (peer.probes > 0) metrics["loss_ppm"] = peer.loss_ppm();
-    if (peer.idle_ns.count() > 0) {
-        metrics["round_trip_p50_ns"] = peer.idle_ns.p50();
-        metrics["round_trip_p99_ns"] = peer.idle_ns.p99();
+void add_rows(const HostFindings& findings, HostVerdict& verdict) {
+    std::size_t passed = 0;
+    bool unbound = false;
+    for (const Finding& finding : findings.all) {
+        const Standing& source = finding.source;
+        if (finding.role.part == Part::disk && finding.role.kind != Kind::power_cut &&
+            source.earlier)
+            unbound = unbound || origin_of(*source.record).machine.empty();
+        const std::size_t warnings = verdict.warnings.size();
+        for (const Check& row : finding.rows) {
+            const bool plain = finding.role.part == Part::host && row.id == source.gate;
+            if (plain && row.result == CheckResult::pass) {
+                ++passed;
+            } else {
+                verdict.add(row);
+            }
+        }
+        if (finding.role.part == Part::network) verdict.warnings.resize(warnings); // in `paths`
     }
-    if (peer.loaded_ns.count() > 0) metrics["loaded_round_trip_p99_ns"] = peer.loaded_ns.p99();
-    if (peer.loaded_loss_ppm) metrics["loaded_loss_ppm"] = *peer.loaded_loss_ppm;
-    if (peer.outage_ns) metrics["outage_ns"] = *peer.outage_ns;
-    if (peer.mtu > 0) {
-        metrics["out_bits_per_second"] = peer.bits_per_second_out;
-        metrics["back_bits_per_second"] = peer.bits_per_second_back;
-        metrics["mtu_bytes"] = peer.mtu;
+    if (unbound && verdict.disk.answer == Fitness::yes) {
+        verdict.add(
+            {"origin", "Machine of the results", "not recorded", "this one", CheckResult::warning,
+             "measure again with this release"});
     }
-    return path;
+    if (passed == 0) return;
+    verdict.add(
+        {"other_gates", "Other gates", grouped(passed) + " passed", "none fails",
+         CheckResult::pass});
 }
 
-void take_network(
-    const GateRecord& record, std::span<const PeerSummary> peers, HostVerdict& verdict) {
-    for (const PeerSummary& peer : peers)
-        verdict.paths.push_back(path_of(peer));
-    verdict.network = {Fitness::unknown, "peer_network measured no path"};
-    if (!verdict.paths.empty()) verdict.network = assess_paths(verdict.paths);
-    const Fitness of_gate = fitness_of(record.verdict);
-    const bool unexplained = verdict.paths.empty() || of_gate > verdict.network.answer;
-    if (of_gate != Fitness::yes && unexplained) verdict.network = {of_gate, record.reason};
-}
-
-HostVerdict decide(const RunOutcome& outcome, const StorageStack& stack) {
+HostVerdict decide(const RunOutcome& outcome, const HostFindings& findings) {
     const StorageFacts& storage = outcome.facts.storage;
     HostVerdict verdict{
         .kernel = outcome.facts.kernel.release,
         .filesystem = storage.filesystem,
         .device = disk_name(storage),
-        .write_cache = storage.write_cache};
-    take_disk(outcome, stack, verdict);
-    if (const Standing network = standing_result(outcome, "peer_network"); network.record)
-        take_network(*network.record, standing_paths(outcome), verdict);
-    for (const Standing& gate : standing_gates(outcome)) {
-        if (gate.gate == "direct_wal" || gate.gate == "durable_write_file") continue;
-        Assessment other = assess_gate(*gate.record);
-        other.reason += uncleared_text(gate);
-        if (other.answer != Fitness::untested) verdict.failed_gates.push_back({gate.gate, other});
+        .write_cache = storage.write_cache,
+        .disk = assess_disk(findings),
+        .paths = findings.paths,
+        .diagnoses = findings.diagnoses,
+        .profile = outcome.profile};
+    for (const Finding& finding : findings.all) {
+        if (!finding.source.record) continue;
+        const Assessment answer = assess(finding);
+        const bool in_disk =
+            finding.role.presence == GateRole::Presence::required && !finding.by_the_host;
+        if (finding.role.kind == Kind::latency) take_disk_metrics(*finding.source.record, verdict);
+        if (finding.role.part == Part::network) {
+            verdict.network = answer;
+        } else if (answer.answer != Fitness::yes && !in_disk) {
+            verdict.failed_gates.push_back({finding.source.gate, answer});
+        }
     }
-    add_checklist(outcome, stack, verdict);
+    add_rows(findings, verdict);
+    PROMTACT_ASSERT(verdict.overall().answer == assess({.rows = verdict.checks}).answer);
     return verdict;
 }
 
 } // namespace
 } // namespace verdict_rules
 
-Assessment assess_gate(const GateRecord& record) {
-    if (missed_own_speed_target(record)) return {};
-    if (record.verdict == Verdict::fail)
-        return {Fitness::no, record.id + " failed: " + record.reason};
-    const std::vector<Check> checks = recorded_checks(record.parameters);
-    const auto worst = std::ranges::max_element(checks, {}, &Check::result);
-    if (worst != checks.end() && worst->result >= CheckResult::unknown) {
+Assessment assess_disk(const HostFindings& findings) {
+    std::vector<Assessment> each;
+    bool at_fault = false;
+    for (const Finding& finding : findings.all) {
+        if (finding.role.part != GateRole::Part::disk) continue;
+        each.push_back(verdict_rules::assess(finding));
+        at_fault = at_fault || (each.back().answer == Fitness::no && !finding.by_the_host);
+    }
+    Assessment disk = verdict_rules::worst_of(each);
+    if (disk.answer == Fitness::no && !at_fault)
         return {
-            worst->result == CheckResult::fail ? Fitness::no : Fitness::unknown,
-            record.id + ": " + worst->title + ": " +
-                (worst->detail.empty() ? worst->value : worst->detail)};
-    }
-    if (exit_code(record.verdict) == 1)
-        return {Fitness::unknown, record.id + " gave no answer: " + record.reason};
-    const auto is_named_device = [](const Parameter& parameter) {
-        return parameter.name == "target" && parameter_text(parameter) == "block device";
-    };
-    if (record.id == "durable_write_block" &&
-        std::ranges::any_of(record.parameters, is_named_device)) {
-        const DiskFinding speed =
-            judge_disk(read_disk_measurement(record.measurements, record.samples)).both;
-        if (speed.suitable == false) return {Fitness::no, "on the block device, " + speed.reason};
-    }
-    return {};
+            Fitness::unknown,
+            "the disk cannot be judged until the cause is removed: " + disk.reason};
+    if (disk.answer != Fitness::yes) return disk;
+    disk.reason = findings.of(GateRole::Kind::latency).reason;
+    if (!findings.of(GateRole::Kind::power_cut).source.record)
+        disk.reason += "; power-loss safety is untested";
+    return disk;
 }
 
-std::string uncleared_text(const Standing& standing) {
-    if (!standing.weaker) return {};
-    return " (on " + standing.record->run.started_at.substr(0, 10) +
-           "; no later run measured enough to clear it)";
-}
-
-std::vector<Standing> standing_gates(const RunOutcome& outcome) {
-    std::set<std::string> ids;
-    for (const GateRecord& record : outcome.records)
-        if (record.kind == RecordKind::gate) ids.insert(record.id);
-    for (const DiskResult& result : outcome.earlier)
-        ids.insert(result.gate);
-    ids.erase("peer_network");
-    std::vector<Standing> all;
-    for (const std::string& id : ids) {
-        if (Standing standing = standing_result(outcome, id); standing.record)
-            all.push_back(std::move(standing));
+Qualification disk_qualification(const HostFindings& findings, const RunOutcome& outcome) {
+    const Assessment disk = assess_disk(findings);
+    const Finding* deciding = &findings.of(GateRole::Kind::latency);
+    for (const Finding& finding : findings.all) {
+        if (finding.role.part == GateRole::Part::disk && finding.source.record &&
+            finding.worst() > std::max(deciding->worst(), CheckResult::warning))
+            deciding = &finding;
     }
-    return all;
+    Qualification answer{disk.answer == Fitness::yes, disk.reason, deciding->source.campaign};
+    if (!answer.campaign.empty() && answer.campaign != outcome.campaign)
+        answer.reason += " (see " + answer.campaign.string() + ")";
+    return answer;
 }
 
 std::string_view to_string(Fitness fitness) noexcept {
@@ -206,11 +193,18 @@ Assessment HostVerdict::overall() const {
         parts.push_back({network.answer, "network: " + network.reason});
     }
     for (const FailedGate& gate : failed_gates) {
-        if (is_disk_gate(gate.id) && disk.answer == Fitness::no) continue; // the disk's reason
-        parts.push_back({std::max(gate.fitness.answer, Fitness::unknown), gate.fitness.reason});
+        const Fitness answer = std::max(gate.fitness.answer, Fitness::unknown);
+        if (is_disk_gate(gate.id) && disk.answer >= answer) continue; // the disk's reason
+        parts.push_back({answer, gate.fitness.reason});
     }
     Assessment worst = verdict_rules::worst_of(parts);
     PROMTACT_ASSERT(worst.answer != Fitness::untested);
+    if (profile != Profile{}) worst.reason += "; judged for " + profile.text();
+    const auto explained = std::ranges::find_if(checks, [&](const Check& row) {
+        return row.result == CheckResult::fail && diagnosis_of(row) != nullptr;
+    });
+    if (explained != checks.end() && diagnoses.front().cause != Cause::volume)
+        worst.reason += "; diagnosis: " + diagnoses.front().summary;
     if (worst.answer != Fitness::yes) return worst;
     for (const std::string& warning : warnings)
         worst.reason += "; warning: " + warning;
@@ -226,17 +220,15 @@ std::string HostVerdict::headline() const {
 }
 
 HostVerdict host_verdict(const RunOutcome& outcome) {
-    const StorageStack stack = inspect_storage(outcome.directory);
-    HostVerdict verdict = verdict_rules::decide(outcome, stack);
-    const Qualification disk = decide_disk(outcome, stack).qualification;
-    if (!disk.campaign.empty() && disk.campaign != outcome.campaign)
-        verdict.disk.reason += " (see " + disk.campaign.string() + ")";
-    if (standing_result(outcome, "durable_write_file").earlier) verdict.add_age(unix_seconds_now());
+    const HostFindings findings = collect_findings(outcome, inspect_storage(outcome.directory));
+    HostVerdict verdict = verdict_rules::decide(outcome, findings);
+    verdict.disk.reason = disk_qualification(findings, outcome).reason;
+    if (findings.of(GateRole::Kind::latency).source.earlier) verdict.add_age(unix_seconds_now());
     return verdict;
 }
 
 HostVerdict recorded_host_verdict(const RunOutcome& outcome) {
-    return verdict_rules::decide(outcome, {});
+    return verdict_rules::decide(outcome, collect_findings(outcome, {}));
 }
 
 } // namespace promtact::gates

@@ -6,6 +6,7 @@
 
 #include <gmock/gmock.h>
 
+#include <promtact/base/choice.hpp>
 #include <promtact/gates/host_verdict.hpp>
 #include <promtact/gates/report.hpp>
 
@@ -93,6 +94,73 @@ TEST(HostVerdict, IsTheWorstOfDiskNetworkAndOtherGates) {
         const StoredVerdict stored{verdict, "digest"};
         EXPECT_EQ(stored_verdict_from_json(to_json(stored), "").value_or({}), stored);
     }
+}
+
+TEST(HostVerdict, AHostShortOfCpuIsRefusedButNotItsDisk) {
+    for (const std::uint64_t disk_ns : {ms, 30 * ms}) {
+        RunOutcome run = run_with(disk_ns + 20 * ms);
+        run.records[1].measurements.push_back({"cpu_wait_p99", "ns", "", Scalar{20 * ms}});
+        run.records[1].measurements.push_back({"p99_without_cpu_wait", "ns", "", Scalar{disk_ns}});
+        const HostVerdict verdict = recorded_host_verdict(run);
+        const bool fast = disk_ns == ms;
+        EXPECT_EQ(verdict.overall().answer, Fitness::no);
+        EXPECT_EQ(verdict.disk.answer, fast ? Fitness::unknown : Fitness::no);
+        const std::string page = html_report(run);
+        EXPECT_EQ(page.find("short of CPU") < page.find("Synced overwrite"), fast);
+        for (const char* blame : {"NOT suitable", "faster disk"})
+            EXPECT_EQ(page.find(blame) == std::string::npos, fast) << blame;
+    }
+}
+
+TEST(HostVerdict, DiagnosesGiveOneRemedyPerCauseAndChangeNoAnswer) {
+    const auto seed = static_cast<std::uint64_t>(::testing::UnitTest::GetInstance()->random_seed());
+    SCOPED_TRACE("--gtest_random_seed=" + std::to_string(seed));
+    std::uint64_t position = 0;
+    const auto below = [&](std::uint64_t bound) {
+        return promtact_choose_at(seed, position++) % bound;
+    };
+    std::size_t explained = 0;
+    for (int round = 0; round < 300; ++round) {
+        RunOutcome run;
+        for (const char* gate :
+             {"writable_volume", "direct_wal", "durable_write_file", "disk_at_work", "host_health",
+              "peer_network"}) {
+            if (below(4) == 0) continue;
+            GateRecord record =
+                ended(gate, below(3) > 0 ? Verdict::pass : static_cast<Verdict>(below(7)));
+            const std::string row = record.id + "_row";
+            const Diagnosis cause{static_cast<Cause>(below(9)),
+                                  "<why>",
+                                  {"a", "b"},
+                                  "repair " + row,
+                                  {row},
+                                  below(1'000'000)};
+            GateReport report;
+            add_check(
+                report, {.id = row, .result = static_cast<CheckResult>(below(5)), .remedy = "own"});
+            add_diagnosis(report, cause);
+            ASSERT_THAT(recorded_diagnoses(report.parameters), ::testing::ElementsAre(cause));
+            record.parameters = report.parameters;
+            run.records.push_back(record);
+        }
+        const HostVerdict verdict = recorded_host_verdict(run);
+        for (const Check& check : verdict.checks) {
+            const Diagnosis* cause = verdict.diagnosis_of(check);
+            if (cause == nullptr) continue;
+            ++explained;
+            EXPECT_EQ(check.remedy, cause->remedy);
+            EXPECT_EQ(std::ranges::count(verdict.diagnoses, cause->cause, &Diagnosis::cause), 1);
+        }
+        const StoredVerdict stored{verdict, "digest"};
+        ASSERT_EQ(stored_verdict_from_json(to_json(stored), "").value_or({}), stored);
+        if (round < 10) {
+            EXPECT_EQ(html_report(run).find("<why>"), std::string::npos);
+        }
+        for (GateRecord& record : run.records)
+            std::erase_if(record.parameters, is_diagnosis_parameter);
+        ASSERT_EQ(recorded_host_verdict(run).overall().answer, verdict.overall().answer);
+    }
+    EXPECT_GT(explained, 100U);
 }
 
 TEST(HostVerdict, WarnsOfAMissedSpeedTargetOfTheWal) {

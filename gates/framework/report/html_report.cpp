@@ -24,6 +24,10 @@ summary { padding: 6px 0 }
 summary b { display: inline-block; width: 120px }
 summary code { display: inline-block; width: 192px }
 .verdict { font-size: 18px }
+.diagnosis { border-left: 4px solid #b35900; background: #fdf8f1; padding: 1px 16px;
+             margin: 16px 0; overflow-wrap: anywhere }
+.diagnosis h2 { margin: 12px 0 4px }
+.diagnosis ul { margin: 4px 0; padding-left: 20px }
 .checks th { width: auto }
 .checks th, .checks td { overflow-wrap: break-word; padding-right: 16px }
 .checks td:first-child { font-weight: 600; white-space: nowrap }
@@ -52,28 +56,44 @@ std::string_view check_style(CheckResult result) {
     return result == CheckResult::not_run ? "grey" : "undecided";
 }
 
-std::string checklist_table(const std::vector<Check>& checks) {
+// The rows under one diagnosis, or with nullptr those under none.
+std::string checklist_table(const HostVerdict& verdict, const Diagnosis* diagnosis) {
     std::string html = "<table class=\"checks\">\n<tr>";
-    for (const char* head : {"Result", "Check", "Value", "Limit", "What to do"})
+    for (const char* head :
+         {"Result", "Check", "Value", "Limit", diagnosis == nullptr ? "What to do" : "Note"})
         html += element("th", head);
     html += "</tr>\n";
-    for (const Check& check : checks) {
+    for (const Check& check : verdict.checks) {
+        if (verdict.diagnosis_of(check) != diagnosis) continue;
         html += "<tr>" + element("td", to_string(check.result), check_style(check.result)) +
                 element("td", check.title) + element("td", check.value) +
                 element("td", check.limit) + "<td>";
         if (check.result != CheckResult::pass && !check.detail.empty())
             html += element("div", check.detail, "note");
-        html += markup::escaped(check.remedy) + "</td></tr>\n";
+        html += markup::escaped(remedy_beyond(diagnosis, check.remedy)) + "</td></tr>\n";
     }
     return html + "</table>\n";
+}
+
+std::string diagnosis_section(const HostVerdict& verdict, const Diagnosis& diagnosis) {
+    std::string html = "<section class=\"diagnosis\">" + element("h2", diagnosis.summary) + "<ul>";
+    for (const std::string& line : diagnosis.evidence)
+        html += element("li", line);
+    html += "</ul>\n";
+    if (!diagnosis.remedy.empty())
+        html += "<p><b>What to do:</b> " + markup::escaped(diagnosis.remedy) + "</p>\n";
+    if (!diagnosis.checks.empty()) html += checklist_table(verdict, &diagnosis);
+    return html + "</section>\n";
 }
 
 std::string storage_section(const StorageSummary& summary) {
     std::string html = element("h2", "Storage for a consensus log") + table_of(summary.lines());
     if (summary.latency.count() == 0) return html;
     const DiskMeasurement& disk = summary.disk;
-    html += markup::figure(latency_plot(disk, disk.overwrites, "Overwrites over time (promtactd)"));
-    html += markup::figure(latency_plot(disk, disk.appends, "Appends over time (etcd)"));
+    html += markup::figure(
+        latency_plot(disk, disk.overwrites, "Overwrites over time (promtactd)", summary.profile));
+    html += markup::figure(
+        latency_plot(disk, disk.appends, "Appends over time (etcd)", summary.profile));
     std::vector<Curve> curves{{"overwrites", &summary.latency}};
     if (disk.appends.latency.count() > 0)
         curves.insert(curves.begin(), {"appends", &disk.appends.latency});
@@ -85,7 +105,7 @@ std::string storage_section(const StorageSummary& summary) {
 std::string gate_section(const GateRecord& record) {
     std::vector<NamedFact> rows{
         {"reason", record.reason},
-        {"remedy", record.remedy},
+        {"remedy", remedy_is_in_checklist(record) ? "" : record.remedy},
         {"a pass shows", record.establishes},
         {"it does not show", record.does_not_establish},
         {"duration", duration_text(record.run.duration_ns)}};
@@ -132,7 +152,10 @@ std::string html_report(const RunOutcome& outcome) {
         answer == Fitness::yes  ? "verdict good"
         : answer == Fitness::no ? "verdict bad"
                                 : "verdict undecided");
-    html += checklist_table(verdict.checks);
+    html += element("p", "Profile: " + verdict.profile.text(), "note");
+    for (const Diagnosis& diagnosis : verdict.diagnoses)
+        html += diagnosis_section(verdict, diagnosis);
+    html += checklist_table(verdict, nullptr);
     html += element("p", "Reason: " + verdict.overall().reason, "note");
     const RunOutcome shown = with_standing_measurements(outcome);
     for (const StorageSummary& summary : summarize_storage(shown))

@@ -18,11 +18,10 @@ namespace {
 // In the frame of histogram_svg(), so that the page shows both at one scale.
 class LatencyPlot {
   public:
-    LatencyPlot(const DiskMeasurement& disk, const PatternLatency& pattern)
+    LatencyPlot(const DiskMeasurement& disk, const PatternLatency& pattern, std::uint64_t top_ns)
         : time_(markup::Scale::time, 0, disk.duration_ns, x0, x1),
           latency_(
-              markup::Scale::decades, lowest(pattern),
-              std::max<std::uint64_t>(disk.slowest_ns, 1'000'000'000), y0, y1) {}
+              markup::Scale::decades, lowest(pattern), std::max(disk.slowest_ns, top_ns), y0, y1) {}
 
     [[nodiscard]] std::string grid() const {
         std::string svg;
@@ -84,16 +83,17 @@ class LatencyPlot {
 
 } // namespace
 
-std::string
-latency_plot(const DiskMeasurement& disk, const PatternLatency& pattern, std::string_view title) {
+std::string latency_plot(
+    const DiskMeasurement& disk, const PatternLatency& pattern, std::string_view title,
+    const Profile& profile) {
     if (disk.duration_ns == 0 || pattern.p50s.empty()) return {};
-    const LatencyPlot plot(disk, pattern);
+    const LatencyPlot plot(disk, pattern, profile.election_timeout_ns);
     const std::string caption =
         "time since the start, one dot per " + duration_text(disk.interval_ns);
     return markup::chart(
         title, 300,
-        plot.grid() + plot.limit(consensus_p99_ns, "p99 limit") +
-            plot.limit(consensus_stall_ns, "stall limit") +
+        plot.grid() + plot.limit(profile.sync_p99_ns, "p99 limit") +
+            plot.limit(profile.stall_ns(), "stall limit") +
             plot.curve(pattern.maxima, "maximum", "#6e7781", 2) +
             plot.curve(pattern.p99s, "p99", "#b35900", 1) +
             plot.curve(pattern.p50s, "p50", "#1f5fa8", 0) +

@@ -9,7 +9,7 @@
 #include <promtact/gates/format.hpp>
 #include <promtact/gates/network_summary.hpp>
 
-#include "disk_decision_internal.hpp"
+#include "findings_internal.hpp"
 
 namespace promtact::gates {
 namespace network_summary {
@@ -61,13 +61,17 @@ PeerSummary read_peer(const GateRecord& record, const std::string& name) {
         .full_size_probes = number("_full_size_probes"),
         .outage_ns = if_measured("_outage"),
         .slowest_ns = number("_round_trip_slowest"),
-        .tcp = {
-            .exchange_ns = measured<Histogram>(record, name + "_tcp_exchange"),
-            .delayed = number("_tcp_delayed"),
-            .stall_ns = number("_tcp_stall"),
-            .connect_ns = measured<Histogram>(record, name + "_tcp_connect"),
-            .failed_connects = number("_tcp_failed_connects"),
-            .stream_retransmitted_ppm = number("_tcp_stream_retransmitted")}};
+        .tcp =
+            {.exchange_ns = measured<Histogram>(record, name + "_tcp_exchange"),
+             .delayed = number("_tcp_delayed"),
+             .stall_ns = number("_tcp_stall"),
+             .connect_ns = measured<Histogram>(record, name + "_tcp_connect"),
+             .failed_connects = number("_tcp_failed_connects"),
+             .stream_retransmitted_ppm = number("_tcp_stream_retransmitted")},
+        .profile = recorded_profile(record.parameters),
+        .lookup_ns = if_measured("_lookup"),
+        .tried_ports = ports_from(parameter_of(record, name + "_tried_ports")),
+        .blocked_ports = ports_from(parameter_of(record, name + "_blocked_ports"))};
 }
 
 // Revision 1 has the reasons of all paths in one text, and limits the loss of each direction only.
@@ -159,6 +163,9 @@ void write_peer(JsonWriter& json, const PeerSummary& peer) {
     json.field("verdict", to_string(peer.verdict));
     json.field("reason", peer.reason);
     json.strings("warnings", peer.warnings());
+    if (peer.lookup_ns) json.field("lookup_ns", *peer.lookup_ns);
+    if (const auto& blocked = peer.blocked_ports; !peer.tried_ports.empty())
+        json.numbers("blocked_ports", std::vector<std::uint64_t>(blocked.begin(), blocked.end()));
     if (peer.probes == 0) return json.end();
     json.field("probes", peer.probes);
     json.field("loss_out_ppm", peer.loss_out_ppm);
@@ -286,12 +293,14 @@ void NetworkSummary::write(JsonWriter& json) const {
 
 NetworkSummary summarize_network(const RunOutcome& outcome) {
     NetworkSummary summary;
-    const auto record = std::ranges::find(outcome.records, "peer_network", &GateRecord::id);
+    const auto record =
+        std::ranges::find(outcome.records, gate_for(GateRole::Kind::paths), &GateRecord::id);
     if (record == outcome.records.end()) return summary;
     summary.peers = recorded_peers(*record);
     if (summary.peers.empty()) return summary;
     DiskMeasurement disk;
-    if (const Standing writes = standing_result(outcome, "durable_write_file"); writes.record)
+    if (const Standing writes = standing_result(outcome, gate_for(GateRole::Kind::latency));
+        writes.record)
         disk = read_disk_measurement(writes.record->measurements, writes.record->samples);
     if (record->verdict != Verdict::pass) {
         summary.no_advice = "peer_network did not pass; no timeout makes up for that";

@@ -106,6 +106,16 @@ TEST(PathChecks, EachTcpLimitAndTheClockOffsetWarnOrFail) {
         {"peer_snapshot", warning, [](auto& peer) { peer.bits_per_second_out = 30'000'000; }},
         {"peer_snapshot", fail, [](auto& peer) { peer.bits_per_second_back = 2'000'000; }},
         {"peer_clock", warning, [](auto& peer) { peer.clock_offset_ns = 2 * second; }},
+        {"peer_clock", fail,
+         [](auto& peer) {
+             peer.profile.name = "cockroachdb";
+             peer.clock_offset_ns = second / 2;
+         }},
+        {"peer_lookup", warning, [](auto& peer) { peer.lookup_ns = second / 4; }},
+        {"peer_ports", warning, [](auto& peer) { peer.tried_ports = peer.blocked_ports = {2380}; }},
+        {"peer_ports", fail,
+         [](auto& peer) { peer.profile.ports = peer.tried_ports = peer.blocked_ports = {2380}; }},
+        {"peer_snapshot", fail, [](auto& peer) { peer.profile.snapshot_bytes *= 256; }},
         {"peer_clock", pass,
          [](auto& peer) { peer.clock_offset_ns = peer.clock_error_ns = 2 * second; }}};
     PeerSummary sound{.bits_per_second_out = 100'000'000, .bits_per_second_back = 100'000'000};
@@ -116,7 +126,7 @@ TEST(PathChecks, EachTcpLimitAndTheClockOffsetWarnOrFail) {
         SCOPED_TRACE(std::string(row.id) + " " + std::string(to_string(row.result)));
         PeerSummary peer = sound;
         row.change(peer);
-        if (!tcp_defect(peer).empty()) peer.verdict = Verdict::fail;
+        if (!(tcp_defect(peer) + profile_defect(peer)).empty()) peer.verdict = Verdict::fail;
         EXPECT_EQ(peer.warnings().size(), row.result == warning ? 1U : 0U);
         const std::vector<Check> checks = path_checks(std::vector{sound, peer});
         EXPECT_EQ(std::ranges::count(checks, row.id, &Check::id), 1);

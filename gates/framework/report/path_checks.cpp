@@ -13,10 +13,8 @@ namespace {
 
 constexpr std::uint64_t second_ns = 1'000'000'000;
 constexpr std::uint64_t warned_loss_ppm = 1000;
-constexpr std::uint64_t warned_outage_ns = 100'000'000;
 constexpr std::uint64_t warned_delayed_ppm = 5000;
 constexpr std::uint64_t delayed_exchanges_min = 10; // fewer are too small a sample to fail a path
-constexpr std::uint64_t snapshot_bits = std::uint64_t{256} << 23;
 constexpr std::uint64_t warned_snapshot_ns = 60 * second_ns;
 constexpr std::uint64_t snapshot_ns_max = 900 * second_ns;
 constexpr const char* check_links = "check the links, queues and firewalls of the path";
@@ -61,29 +59,25 @@ void add_loss_rows(const PeerSummary& peer, std::vector<Row>& rows) {
 }
 
 void add_probe_rows(const PeerSummary& peer, std::vector<Row>& rows) {
+    const std::uint64_t warned_outage_ns = peer.profile.heartbeat_ns();
     if (const auto ns = peer.outage_ns) {
         rows.push_back(
             {{"peer_outage", "Longest outage", *ns == 0 ? "none" : duration_text(*ns),
-              "100 ms; fails at 500 ms", graded(*ns >= path_outage_ns_max, *ns >= warned_outage_ns),
-              check_links, "an outage of " + duration_text(*ns)},
+              duration_text(warned_outage_ns) + "; fails at " +
+                  duration_text(peer.profile.outage_ns()),
+              graded(*ns >= peer.profile.outage_ns(), *ns >= warned_outage_ns), check_links,
+              "an outage of " + duration_text(*ns)},
              *ns});
     }
     if (peer.idle_ns.count() == 0) return;
     const std::uint64_t slowest =
         std::max({peer.slowest_ns, peer.idle_ns.max(), peer.loaded_ns.max()});
-    const std::uint64_t limit = peer.idle_ns.min() + path_outage_ns_max;
+    const std::uint64_t limit = peer.idle_ns.min() + peer.profile.outage_ns();
     rows.push_back(
         {{"peer_round_trip", "Slowest round trip", duration_text(slowest), duration_text(limit),
           graded(false, slowest >= limit), "shorten the path's queues, or use the advised timeouts",
           "a round trip took " + duration_text(slowest)},
          slowest});
-    const std::string offset =
-        duration_text(peer.clock_offset_ns) + (peer.clock_behind ? " behind" : " ahead");
-    rows.push_back(
-        {{"peer_clock", "Peer's clock", offset, "1 s",
-          graded(false, peer.clock_offset_ns > peer_clock_offset_ns_max + peer.clock_error_ns),
-          "synchronise both hosts with the same time servers", "the peer's clock is " + offset},
-         peer.clock_offset_ns});
     if (peer.mtu == 0) return;
     // On a path that passed, TCP's segments are clamped to fit.
     rows.push_back(
@@ -102,12 +96,15 @@ void add_stream_rows(const PeerSummary& peer, std::vector<Row>& rows) {
           graded(false, ppm > path_loss_ppm_max), "look for a policer or a faulty link on the path",
           value_text(ppm, "ppm") + " of a TCP stream was retransmitted"},
          ppm});
-    const std::uint64_t ns = snapshot_bits * second_ns / rate;
+    const std::string size = grouped(peer.profile.snapshot_bytes >> 20) + " MiB";
+    const std::uint64_t ns =
+        std::min(peer.profile.snapshot_bytes * 8'000'000 / rate, UINT64_MAX / 2000) * 1000;
     rows.push_back(
-        {{"peer_snapshot", "Sending 256 MiB", duration_text(ns), "60 s; fails over 900 s",
+        {{"peer_snapshot", "Sending " + size, duration_text(ns), "60 s; fails over 900 s",
           graded(ns > snapshot_ns_max, ns > warned_snapshot_ns),
           "use a faster path, or keep the state small",
-          "a snapshot of 256 MiB would take " + duration_text(ns) + " at " + bit_rate_text(rate)},
+          "a snapshot of " + size + " would take " + duration_text(ns) + " at " +
+              bit_rate_text(rate)},
          ns});
 }
 
@@ -144,18 +141,65 @@ void add_tcp_rows(const PeerSummary& peer, std::vector<Row>& rows) {
     const std::uint64_t slowest = tcp.exchange_ns.max();
     rows.push_back(
         {{"peer_tcp_stall", "Slowest TCP exchange", duration_text(slowest),
-          duration_text(allowance + path_outage_ns_max) + "; fails at " +
-              duration_text(allowance + second_ns),
-          graded(tcp.stall_ns >= allowance + second_ns, slowest >= allowance + path_outage_ns_max),
+          duration_text(allowance + peer.profile.outage_ns()) + "; fails at " +
+              duration_text(allowance + peer.profile.election_timeout_ns),
+          graded(
+              tcp.stall_ns >= allowance + peer.profile.election_timeout_ns,
+              slowest >= allowance + peer.profile.outage_ns()),
           check_middleboxes, "a TCP exchange took " + duration_text(slowest)},
          slowest});
     add_stream_rows(peer, rows);
+}
+
+void add_clock_row(const PeerSummary& peer, std::vector<Row>& rows) {
+    if (peer.idle_ns.count() == 0) return;
+    const std::uint64_t fatal = peer.profile.requirements().clock_offset_ms_max * 1'000'000;
+    const bool over =
+        peer.clock_offset_ns > (fatal > 0 ? fatal : peer_clock_offset_ns_max) + peer.clock_error_ns;
+    const std::string offset =
+        duration_text(peer.clock_offset_ns) + (peer.clock_behind ? " behind" : " ahead");
+    rows.push_back(
+        {{"peer_clock", "Peer's clock", offset, fatal > 0 ? duration_text(fatal) : "1 s",
+          graded(over && fatal > 0, over), "synchronise both hosts with the same time servers",
+          "the peer's clock is " + offset},
+         peer.clock_offset_ns});
+}
+
+void add_profile_rows(const PeerSummary& peer, std::vector<Row>& rows) {
+    add_clock_row(peer, rows);
+    if (const auto ns = peer.lookup_ns) {
+        const std::uint64_t limit = std::min(peer.profile.stall_ns(), second_ns);
+        rows.push_back(
+            {{"peer_lookup", "Name lookup", duration_text(*ns), duration_text(limit),
+              graded(false, *ns >= limit),
+              "check each name server and search domain in /etc/resolv.conf, or use /etc/hosts",
+              "a lookup of its name took " + duration_text(*ns)},
+             *ns});
+    }
+    if (peer.tried_ports.empty()) return;
+    const std::string blocked = ports_text(peer.blocked_ports);
+    const bool required = std::ranges::find_first_of(peer.blocked_ports, peer.profile.ports) !=
+                          peer.blocked_ports.end();
+    rows.push_back(
+        {{"peer_ports", "TCP ports of " + peer.profile.name,
+          blocked.empty() ? "not blocked" : blocked + " blocked", ports_text(peer.tried_ports),
+          graded(required, !blocked.empty()),
+          "open TCP " + blocked +
+              " in the firewalls, or name your system with --for or its ports with --port",
+          "a firewall blocks TCP " + blocked}});
+}
+
+std::string first_failure(std::span<const Row> rows) {
+    for (const Row& row : rows)
+        if (row.check.result == CheckResult::fail) return row.check.detail;
+    return {};
 }
 
 std::vector<Row> rows_of(const PeerSummary& peer) {
     std::vector<Row> rows;
     add_loss_rows(peer, rows);
     add_probe_rows(peer, rows);
+    add_profile_rows(peer, rows);
     add_tcp_rows(peer, rows);
     return rows;
 }
@@ -193,9 +237,13 @@ std::vector<Row> shown_rows(const PeerSummary& peer) {
 std::string tcp_defect(const PeerSummary& peer) {
     std::vector<path_rules::Row> rows;
     path_rules::add_tcp_rows(peer, rows);
-    for (const path_rules::Row& row : rows)
-        if (row.check.result == CheckResult::fail) return row.check.detail;
-    return {};
+    return path_rules::first_failure(rows);
+}
+
+std::string profile_defect(const PeerSummary& peer) {
+    std::vector<path_rules::Row> rows;
+    path_rules::add_profile_rows(peer, rows);
+    return path_rules::first_failure(rows);
 }
 
 std::vector<std::string> PeerSummary::warnings() const {

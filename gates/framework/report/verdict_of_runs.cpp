@@ -4,7 +4,7 @@
 // The verdict of a host that is known only by its campaigns.
 #include <algorithm>
 
-#include "disk_decision_internal.hpp"
+#include "findings_internal.hpp"
 
 namespace promtact::gates {
 namespace past_runs {
@@ -49,6 +49,12 @@ bool has_result(std::span<const PastRun> runs, std::string_view gate) {
 // A run also saw its mount, and results in other folders. `later` are the runs after it.
 void take_stored(const HostVerdict& stored, std::span<const PastRun> later, HostVerdict& verdict) {
     const char* const remedy = "see the report of the newest run";
+    if (stored.profile != verdict.profile) {
+        const auto mount = std::ranges::find(stored.checks, "durable_mount", &Check::id);
+        if (mount == stored.checks.end()) return;
+        verdict.disk = {Fitness::no, mount->detail};
+        return verdict.add(*mount);
+    }
     if (stored.disk.answer == Fitness::no) {
         if (verdict.disk.answer != Fitness::no)
             verdict.add(answer_row("stored_disk", "Disk", stored.disk, remedy));
@@ -69,15 +75,21 @@ void take_stored(const HostVerdict& stored, std::span<const PastRun> later, Host
     }
 }
 
-HostVerdict verdict_on_disk_of(const PastRun& newest, std::span<const PastRun> runs) {
+HostVerdict
+verdict_on_disk_of(const PastRun& newest, std::span<const PastRun> runs, const Profile& profile) {
     const Campaign& campaign = *newest.campaign;
-    const Subject subject{campaign.facts.kernel, campaign.facts.storage, origin_of(campaign)};
+    const Subject subject{
+        campaign.facts.kernel, campaign.facts.storage, origin_of(campaign), {}, profile};
     HostVerdict verdict = recorded_host_verdict(
-        {.facts = campaign.facts, .directory = "DIR", .earlier = results_for(subject, runs)});
+        {.facts = campaign.facts,
+         .directory = "DIR",
+         .earlier = results_for(subject, runs),
+         .profile = profile});
     const Result<StoredVerdict> stored = stored_verdict_from_json(campaign.stored_verdict, "");
     // An earlier release may have taken what it did not measure from another machine.
-    const bool complete =
-        stored && !subject.origin.machine.empty() && !stored->verdict.metrics.empty();
+    const bool complete = stored && !subject.origin.machine.empty() &&
+                          !stored->verdict.metrics.empty() && stored->verdict.profile == profile &&
+                          std::ranges::count(verdict.checks, "disk_in_use", &Check::id) == 0;
     if (complete && runs.size() == 1 && stored->verdict.overall().answer != Fitness::unknown &&
         verdict.disk.answer == Fitness::unknown)
         return stored->verdict;
@@ -104,16 +116,20 @@ Assessment assess_other_disk(HostVerdict other, const HostVerdict& known) {
 } // namespace past_runs
 
 HostVerdict verdict_of_runs(std::span<const PastRun> runs) {
+    return verdict_of_runs_for({}, runs);
+}
+
+HostVerdict verdict_of_runs_for(const Profile& profile, std::span<const PastRun> runs) {
     PROMTACT_ASSERT(!runs.empty());
     const std::vector<const PastRun*> disks = past_runs::newest_of_each_disk(runs);
-    HostVerdict verdict = past_runs::verdict_on_disk_of(*disks.front(), runs);
+    HostVerdict verdict = past_runs::verdict_on_disk_of(*disks.front(), runs, profile);
     verdict.kernel = runs.back().campaign->facts.kernel.release;
     bool shared = false;
     for (const PastRun* run : std::span(disks).subspan(1)) {
         const bool twin = !past_runs::on_one_machine(*run, *disks.front());
         if (!twin && run->campaign->facts.storage.device == "none") continue; // memory is no disk
         shared = shared || twin;
-        const HostVerdict other = past_runs::verdict_on_disk_of(*run, runs);
+        const HostVerdict other = past_runs::verdict_on_disk_of(*run, runs, profile);
         Assessment fitness = twin ? other.overall() : past_runs::assess_other_disk(other, verdict);
         if (fitness.answer == Fitness::yes) continue;
         const std::string id = twin ? "other_machine" : "other_disk";

@@ -20,6 +20,7 @@
 
 #include "framework/host/disk_users_internal.hpp"
 #include "framework/host/host_text_internal.hpp"
+#include "framework/record/roles_internal.hpp"
 
 namespace promtact::gates {
 namespace {
@@ -59,6 +60,7 @@ class ScopedSignals {
 struct WorkPlace {
     std::optional<TempDirectory> temporary{};
     fs::path path{};
+    std::optional<GateReport> defect{}; // then `path` is the named directory itself
 };
 
 Result<WorkPlace> open_work_place(const fs::path& named, CampaignWriter& writer) {
@@ -67,7 +69,9 @@ Result<WorkPlace> open_work_place(const fs::path& named, CampaignWriter& writer)
         PROMTACT_TRY_ASSIGN(place.path, writer.work_directory());
         return place;
     }
-    static_cast<void>(reap_stale(named).has_value()); // another user's leftovers may stay
+    place.path = named;
+    place.defect = find_volume_defect(named);
+    if (place.defect) return place;
     PROMTACT_TRY_ASSIGN(TempDirectory temporary, TempDirectory::create(named));
     place.path = temporary.path();
     place.temporary.emplace(std::move(temporary));
@@ -102,6 +106,7 @@ class Run {
                             (" and run " + record.id + " again");
         }
         set_origin(record, origin_);
+        add_profile(record.parameters, options_.profile);
         if (entry.info->timed) {
             const auto ns = static_cast<std::uint64_t>(options_.duration.count());
             record.parameters.push_back({std::string(duration_parameter), ns});
@@ -109,6 +114,26 @@ class Run {
         PROMTACT_TRY(writer_.add(record));
         verdicts_.push_back({.id = record.id, .verdict = record.verdict});
         ++done_;
+        return record;
+    }
+
+    // The result that says why the directory cannot be used.
+    Result<GateRecord> defect() {
+        PROMTACT_ASSERT(place_.defect.has_value());
+        const std::string id = gate_for(GateRole::Kind::volume);
+        GateRecord record = record_of(
+            {.id = id,
+             .tier = Tier::storage,
+             .title = "Files can be created in the directory",
+             .establishes = "this user can create a directory and a file",
+             .does_not_establish = "anything about their speed or durability"},
+            options_.sample);
+        record.run = config_.run;
+        record.run.started_at = format_utc(unix_seconds_now());
+        GateReport report = *place_.defect;
+        take(record, report);
+        set_origin(record, origin_);
+        PROMTACT_TRY(writer_.add(record));
         return record;
     }
 
@@ -235,6 +260,11 @@ class Run {
 
     Result<void> answer(const GateEntry& entry, GateRecord& record) {
         const GateInfo& info = *entry.info;
+        if (place_.defect && info.tier != Tier::network &&
+            role_of(info.id).kind != GateRole::Kind::health) {
+            end(record, Verdict::blocked, place_.defect->reason);
+            return {};
+        }
         if (std::optional<GateReport> obstacle = find_obstacle(info, options_, verdicts_)) {
             forget_place(*obstacle);
             take(record, *obstacle);
@@ -336,6 +366,7 @@ Result<RunOutcome> run_gates(const RunnerConfig& config, RunnerObserver& observe
     RunOutcome outcome;
     outcome.host = facts.name;
     outcome.facts = facts;
+    outcome.profile = config.options.profile;
     std::error_code ignored;
     outcome.directory = fs::weakly_canonical(
         fs::absolute(target.empty() ? config.hosts : target, ignored), ignored);
@@ -343,12 +374,16 @@ Result<RunOutcome> run_gates(const RunnerConfig& config, RunnerObserver& observe
     if (std::ranges::find(folders, config.hosts) == folders.end()) folders.push_back(config.hosts);
     const Subject subject{
         facts.kernel, facts.storage, local_origin(outcome.directory),
-        disk_fingerprint(facts.storage)};
+        disk_fingerprint(facts.storage), outcome.profile};
     outcome.earlier = local_results(subject, facts.name, folders);
     PROMTACT_TRY_ASSIGN(CampaignWriter writer, CampaignWriter::open(config.hosts, facts.name));
     PROMTACT_TRY(writer.write_host(facts));
     PROMTACT_TRY_ASSIGN(WorkPlace place, open_work_place(target, writer));
     Run run(config, observer, writer, place, plan.size());
+    if (place.defect) {
+        PROMTACT_TRY_ASSIGN(outcome.records.emplace_back(), run.defect());
+        observer.finished(outcome.records.back());
+    }
     for (const GateEntry* entry : plan) {
         Result<GateRecord> record = run.gate(*entry);
         if (!record && caught_signal != 0) {

@@ -13,7 +13,7 @@ import unittest
 from pathlib import Path
 
 from compare import MISS, agreement
-from machine import Disk, Host, Machine, Outage, Unsupported, eventually, isolate
+from machine import PEER_ADDRESS, Disk, Host, Machine, Outage, Unsupported, eventually, isolate, run
 
 isolate()
 PROGRAMS = Path(sys.argv.pop(1)), Path(sys.argv.pop(1))
@@ -152,6 +152,67 @@ class Limits(Modelled):
         self.assertEqual([agreement(Host(), *one) for one in outcomes], ["agree", MISS, MISS, MISS])
         self.assertEqual([agreement(Host(report="x"), *one) for one in outcomes],
                          ["agree", MISS, "stricter", "agree"])
+
+
+class Volumes(Modelled):
+    def expect_defect(self, summary):
+        answer = self.machine.gates("run", "direct_wal", "host_health", "--duration", "100ms")
+        self.assertEqual((answer["exit_code"], answer["verdict"]["answer"]), (1, "no"))
+        stored = json.loads((Path(answer["campaign"]) / "summary/verdict.json").read_text())
+        self.assertIn(summary, stored["diagnoses"][0]["summary"])
+        self.assertIn("file_operations", stored["diagnoses"][0]["checks"])
+
+    def test_read_only_until_it_is_mounted_again(self):
+        self.build()
+        data = self.machine.data
+        run("mount", "-o", "remount,ro", data)
+        self.expect_defect("read-only")
+        done = subprocess.run([self.machine.promtact, "gates", "run", "direct_io", "--dir", data,
+                               "--out", data / "out"], cwd=data, text=True, capture_output=True,
+                              env={"XDG_STATE_HOME": str(self.machine.scratch)})
+        self.assertRegex(done.stdout, "(?s)Diagnosis: The volume is read-only.*FAIL +Creating")
+        self.assertEqual(done.stdout.count("mount it read-write"), 1)
+        run("mount", "-o", "remount,rw", data)
+        self.assertNotIn("create_file", str(self.machine.gates("run", "direct_io")))
+
+    def test_not_writable(self):
+        self.build(root=False)
+        self.machine.data.chmod(0o555)
+        self.expect_defect("not writable by user 65534")
+
+    def test_out_of_inodes(self):
+        self.build(Disk(size_mib=16))
+        with self.assertRaises(OSError):
+            for number in range(99_999):
+                (self.machine.data / str(number)).touch()
+        self.expect_defect("out of inodes")
+
+
+class Profiles(Modelled):
+    def test_a_vendors_limit(self):
+        self.build(limits=("--nofile=1024",))
+        self.gate("host_health", "--for", "redpanda", duration="100ms")
+        self.expect("warning", "open_files")
+        self.expect("pass", "filesystem_type")
+        self.gate("host_health", "--for", "cockroachdb", "--election-timeout", "1m",
+                  "--snapshot-size", "1GiB", duration="100ms")
+        self.expect("fail", "open_files")
+        self.assertEqual(self.rows["check_host_pause_limit"], "under 15.0 s")
+        self.assertEqual(self.rows["check_free_space_limit"], "at least 1,216 MiB")
+        self.assertEqual(self.answer["verdict"]["profile"]["name"], "cockroachdb")
+
+    def test_a_blocked_port_fails_the_path(self):
+        self.build(disk=None)
+        for side in ([], self.machine.network):
+            run(*side, *"tc qdisc add dev wire root tbf rate 20mbit burst 64k latency 20ms".split())
+        run(*"ip rule add ipproto tcp sport 3888 blackhole".split())
+        listener = self.machine.start(self.machine.promtact, "gates", "listen", "--address",
+                                      PEER_ADDRESS, stdout=subprocess.PIPE)
+        listener.stdout.readline()
+        answer = self.machine.gates("--network-only", "--for", "zookeeper", "--peer", PEER_ADDRESS,
+                                    "--token", listener.stdout.readline().split()[1])
+        self.assertEqual(answer["network"]["peers"][0]["blocked_ports"], [3888])
+        self.assertEqual(answer["verdict"]["network"]["answer"], "no")
 
 
 class Pauses(Modelled):

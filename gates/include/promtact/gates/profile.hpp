@@ -43,7 +43,7 @@ struct Profile {
     std::vector<std::uint16_t> ports{}; // sorted; a path fails if one is blocked
 
     /// The default one if this release does not know the name.
-    [[nodiscard]] const SystemRequirements& system() const;
+    [[nodiscard]] const SystemRequirements& requirements() const;
     /// A write or a pause of this length fails an idle host.
     [[nodiscard]] std::uint64_t stall_ns() const { return election_timeout_ns / 4; }
     /// An outage of this length fails a path.

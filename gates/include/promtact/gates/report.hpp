@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include <promtact/gates/diagnosis.hpp>
 #include <promtact/gates/disk_verdict.hpp>
 #include <promtact/gates/runner.hpp>
 
@@ -43,6 +44,11 @@ std::vector<StorageSummary> summarize_storage(const RunOutcome& outcome);
 
 /// "qualified: ..." or "NOT qualified: ...", for the tested directory.
 std::string host_answer(const Qualification& qualification);
+
+/// What a row's remedy adds to that of its diagnosis, which may be nullptr.
+std::string remedy_beyond(const Diagnosis* diagnosis, std::string remedy);
+/// True if the checklist says what to do about this result, perhaps with a better remedy.
+bool remedy_is_in_checklist(const GateRecord& record);
 
 /// One page without scripts or external resources.
 std::string html_report(const RunOutcome& outcome);

@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <algorithm>
+
+#include "roles_internal.hpp"
+
+namespace promtact::gates {
+namespace roles {
+namespace {
+
+using Kind = GateRole::Kind;
+using Part = GateRole::Part;
+using Presence = GateRole::Presence;
+using Bound = GateRole::Bound;
+
+constexpr GateRole plain{};
+// clang-format off
+constexpr GateRole table[] = {
+    {"writable_volume", Kind::volume, Part::disk},
+    {"plug_pull", Kind::power_cut, Part::disk, Presence::expected, Bound::nothing,
+     "Power cut", "no synced block lost",
+     "run promtact gates plug-pull before the host holds data"},
+    {"durable_write_file", Kind::latency, Part::disk, Presence::required, Bound::nothing,
+     "Durable writes", "flushed and read back"},
+    {"disk_at_work", Kind::snapshot, Part::disk, Presence::expected, Bound::limits,
+     "Disk during a snapshot"},
+    {"direct_wal", Kind::log, Part::disk, Presence::required, Bound::nothing,
+     "Write-ahead log", "replays every record", plain.how_to_run, 2},
+    {"host_health", Kind::health, Part::host, Presence::expected, Bound::system,
+     "Pauses and limits of the host"},
+    {"durable_write_block", Kind::device_latency},
+    {"wal_throughput", Kind::own_speed},
+    {"peer_network", Kind::paths, Part::network, Presence::expected, Bound::ports,
+     "Network", "", "run promtact gates listen on each other member, and name it with --peer"}};
+// clang-format on
+
+} // namespace
+} // namespace roles
+
+std::span<const GateRole> gate_roles() {
+    return roles::table;
+}
+
+const GateRole& role_of(std::string_view id) {
+    const auto* found = std::ranges::find(roles::table, id, &GateRole::id);
+    return found == std::end(roles::table) ? roles::plain : *found;
+}
+
+std::string gate_for(GateRole::Kind kind) {
+    const auto* found = std::ranges::find(roles::table, kind, &GateRole::kind);
+    PROMTACT_ASSERT(found != std::end(roles::table));
+    return std::string(found->id);
+}
+
+bool profile_covers(const Profile& measured, const Profile& asked, GateRole::Bound bound) {
+    using roles::Bound;
+    if (bound >= Bound::ports && !std::ranges::includes(measured.ports, asked.ports)) return false;
+    if (bound >= Bound::system && measured.name != asked.name) return false;
+    return bound == Bound::nothing || (measured.election_timeout_ns <= asked.election_timeout_ns &&
+                                       measured.snapshot_bytes >= asked.snapshot_bytes);
+}
+
+bool result_covers(const GateRecord& record, const Profile& asked) {
+    return profile_covers(recorded_profile(record.parameters), asked, role_of(record.id).bound);
+}
+
+} // namespace promtact::gates

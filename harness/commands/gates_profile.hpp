@@ -1,0 +1,27 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// The flags that say which system a host is judged for.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include <promtact/base/result.hpp>
+#include <promtact/gates/profile.hpp>
+#include <promtact/harness/flags.hpp>
+
+namespace promtact::harness {
+
+struct ProfileFlags {
+    std::string system{};
+    std::string election_timeout{};
+    std::string snapshot_size{};
+    std::vector<std::string> ports{};
+
+    void add_to(FlagSet& flags);
+    /// Errors: invalid_argument, naming the flag
+    [[nodiscard]] Result<gates::Profile> profile() const;
+};
+
+} // namespace promtact::harness
