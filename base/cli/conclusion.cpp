@@ -2,6 +2,7 @@
 // Copyright the Promtact authors
 #include <algorithm>
 #include <filesystem>
+#include <fstream>
 
 #include <fmt/core.h>
 
@@ -9,6 +10,7 @@
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/list_directory.hpp>
 #include <promtact/base/markup.hpp>
+#include <promtact/base/private_files.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/harness/conclusion.hpp>
 #include <promtact/harness/long_run.hpp>
@@ -55,9 +57,31 @@ std::string summary_page(const Conclusion& conclusion) {
             xml_lines(strings::joined(conclusion.reasons, "\n")), xml_lines(conclusion.output)));
 }
 
+// Of any tool: XML whose root is <testsuite> or <testsuites>.
+bool is_junit_report(const std::filesystem::path& file) {
+    std::string head(16'384, '\0');
+    std::ifstream(file, std::ios::binary).read(head.data(), std::ssize(head));
+    constexpr std::string_view blank = " \t\r\n\xef\xbb\xbf"; // with the byte order mark
+    std::string_view rest = strings::trimmed(head, blank);
+    while (rest.starts_with("<?") || rest.starts_with("<!")) {
+        const std::string_view close = rest.starts_with("<!--") ? "-->" : ">";
+        const std::size_t end = rest.find(close);
+        if (end == std::string_view::npos) return false;
+        rest = strings::trimmed(rest.substr(end + close.size()), blank);
+    }
+    const std::string_view tag = rest.substr(0, rest.find_first_of(" \t\r\n/>"));
+    return tag == junit_mark || tag == "<testsuites";
+}
+
+Result<void> write_report(const Output& output, std::string_view text) {
+    PROMTACT_TRY(replace_output(output, text));
+    std::error_code ignored;
+    if (!is_stream(output.path)) give_to_invoker(std::filesystem::canonical(output.path, ignored));
+    return {};
+}
+
 Output junit_output(const ReportFiles& files) {
-    return {
-        files.junit, marked_with(fmt::format("?>\n<testsuites>\n{} name=\"promtact", junit_mark))};
+    return {files.junit, is_junit_report};
 }
 
 Output html_output(const ReportFiles& files) {
@@ -140,10 +164,9 @@ conclude(Conclusion conclusion, int exit_code, const ReportFiles& files, std::FI
     }
     if (!files.html.empty()) {
         if (conclusion.page.empty()) conclusion.page = summary_page(conclusion);
-        PROMTACT_TRY(replace_output(html_output(files), conclusion.page));
+        PROMTACT_TRY(write_report(html_output(files), conclusion.page));
     }
-    if (!files.junit.empty())
-        PROMTACT_TRY(replace_output(junit_output(files), to_junit(conclusion)));
+    if (!files.junit.empty()) PROMTACT_TRY(write_report(junit_output(files), to_junit(conclusion)));
     if (summary != nullptr) std::fputs(("result: " + conclusion.verdict + "\n").c_str(), summary);
     return {};
 }

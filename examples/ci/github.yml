@@ -48,7 +48,8 @@ jobs:
       - name: Pack the nodes' files # an artifact drops hidden files and links, and refuses some names
         if: always()
         run: |
-          [ ! -d chaos-search ] || sudo tar --sparse -czf reports/chaos-search.tar.gz chaos-search
+          umask 077
+          [ ! -d chaos-search ] || sudo tar --sparse -czf - chaos-search >reports/chaos-search.tar.gz
       - name: Keep the reports
         if: always()
         uses: actions/upload-artifact@v4

@@ -45,4 +45,5 @@ chaos-search:
       --junit reports/chaos.xml --html reports/chaos.html
   after_script: # a zip archive would fill the holes of the nodes' disk images
     - |
+      umask 077
       [ ! -d chaos-search ] || tar --sparse -czf reports/chaos-search.tar.gz chaos-search

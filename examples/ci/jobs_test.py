@@ -76,6 +76,7 @@ class Jobs:
         (data / ".wal:1").write_text("record")
         (data / "current").symlink_to("absent")
         self.assertEqual(self.shell("tar --sparse").returncode, 0)
+        self.assertEqual((self.root / self.kept / "chaos-search.tar.gz").stat().st_mode & 0o77, 0)
         with tarfile.open(self.root / self.kept / "chaos-search.tar.gz") as archive:
             members = {pathlib.Path(one.name).name: one for one in archive}
         self.assertEqual((members[".wal:1"].size, members["current"].linkname), (6, "absent"))

@@ -42,7 +42,7 @@ ELSEWHERE = {"directory", "data-dir", "backup file", "backup backup-dir", "uring
              "sweep corpus", "mutants out", "chaos out", "powercut out", "verify out"}
 CAMPAIGNS = ("gates", "bench", "wal bench", "evidence run")  # --out gets a new subdirectory
 FOREIGN = ('<!doctype html>\n<html lang="en"><title>Notes on Promtact</title></html>',
-           '<?xml version="1.0"?>\n<testsuites>\n<testsuite name="pytest"/></testsuites>',
+           '<?xml version="1.0"?>\n<phpunit><testsuites><testsuite/></testsuites></phpunit>',
            json.dumps({"seed": "0x1", "name": "mine", "faults": []}), "host,status\n")
 
 
@@ -97,6 +97,23 @@ class Outputs(unittest.TestCase):
                 self.assertIn("holds something else", done.stderr, line)
                 self.assertEqual(done.returncode, 7 if "summary" in line else 2, line)
                 self.assertEqual(self.file.read_text(), text, line)
+
+    def test_junit_replaces_the_report_of_another_tool_and_no_other_xml(self):
+        prologs = ("", "\ufeff<?xml version='1.0'?>\r\n", f"<!-- > <testsuite> {'x' * 600}-->\n")
+        roots = {"<testsuites/>": 0, "<testsuite\nname='a'></testsuite>": 0, "<testsuiteList/>": 2,
+                 "print('<testsuite>')": 2, "<!-- <testsuite>": 2}
+        for prolog in prologs:
+            for root, code in roots.items():
+                self.file.write_bytes((prolog + root).encode())
+                self.assertEqual(self.call(CHECK + " --junit file").returncode, code, root)
+                self.assertEqual(b"promtact" in self.file.read_bytes(), code == 0, root)
+        for line in self.lines("file"):
+            self.file.write_text("<testsuites/>")
+            self.call(line)
+            self.assertEqual(self.file.read_text() != "<testsuites/>", "--junit" in line, line)
+        self.file.write_text("<testsuites/>")
+        self.assertIn("is read by", self.call("check file --junit file").stderr)
+        self.assertEqual(self.file.read_text(), "<testsuites/>")
 
     def test_an_empty_file_and_then_our_own_are_replaced_behind_a_link(self):
         self.link.symlink_to("file")

@@ -13,7 +13,7 @@ promtact_library(chaos UNIT verification/chaos
           verdict/actions_report.cpp verdict/causes.cpp verdict/coverage.cpp verdict/findings.cpp
           verdict/lost_writes.cpp verdict/read_back.cpp verdict/report.cpp verdict/workload_check.cpp
           verdict/outside.cpp verdict/workload_coverage.cpp
-          nodes/cpu_delay.cpp nodes/log_record.cpp plan/properties_plan.cpp
+          nodes/cpu_delay.cpp nodes/exit_words.cpp nodes/log_record.cpp plan/properties_plan.cpp
           verdict/checks.cpp verdict/log_watch.cpp verdict/outage.cpp verdict/violations.cpp
           hosted/client.cpp hosted/convergence.cpp hosted/declaration.cpp hosted/hub.cpp hosted/ledger.cpp
           hosted/line_stream.cpp hosted/maelstrom.cpp hosted/operator.cpp hosted/session.cpp plan/hosted_plan.cpp
@@ -51,6 +51,8 @@ promtact_script_test(ChaosActions.Command KERNEL TIMEOUT 900 LABELS kernel chaos
   COMMAND python3 -B verification/chaos/tests/actions_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(ChaosHeldCalls.Command KERNEL TIMEOUT 900 LABELS kernel chaos
   COMMAND python3 -B verification/chaos/tests/held_calls_test.py "$<TARGET_FILE:promtact>")
+promtact_script_test(ChaosTracing.Command KERNEL TIMEOUT 900 LABELS kernel chaos
+  COMMAND python3 -B verification/chaos/tests/tracing_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(ChaosProperties.Command KERNEL TIMEOUT 900 LABELS kernel chaos
   COMMAND python3 -B verification/chaos/tests/properties_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(ChaosOverload.AStarvedServerIsNotStuck KERNEL TIMEOUT 900 LABELS slow chaos

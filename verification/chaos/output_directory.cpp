@@ -15,8 +15,8 @@
 #include <promtact/base/bytes.hpp>
 #include <promtact/base/directory_lock.hpp>
 #include <promtact/base/list_directory.hpp>
+#include <promtact/base/private_files.hpp>
 #include <promtact/base/read_file.hpp>
-#include <promtact/base/saved_failure.hpp>
 #include <promtact/base/sha256.hpp>
 #include <promtact/chaos/output_directory.hpp>
 
@@ -128,7 +128,7 @@ Result<fs::path> set_aside(const fs::path& out, const Paths& paths) {
     fs::path aside;
     for (std::uint64_t number = 1;; ++number) {
         aside = out / ("previous-" + std::to_string(number));
-        if (::mkdir(aside.c_str(), 0777) == 0) break;
+        if (::mkdir(aside.c_str(), 0700) == 0) break;
         if (errno != EEXIST) return Error::from_errno(errno, "create " + aside.string());
     }
     for (const fs::path& path : paths) {
@@ -138,6 +138,7 @@ Result<fs::path> set_aside(const fs::path& out, const Paths& paths) {
         fs::rename(out / path, aside / path, error);
         if (error) return Error::from_errno(error.value(), "move " + (out / path).string());
     }
+    give_to_invoker(aside);
     return aside;
 }
 
@@ -174,21 +175,24 @@ Result<OutputDirectory> OutputDirectory::claim(
     const std::filesystem::path& out, OutputKind kind,
     const std::function<void(const std::string&)>& note) {
     const output_directory::Layout& layout = output_directory::layout_of(kind);
-    PROMTACT_TRY(create_readable_directories(out));
+    PROMTACT_TRY(create_invoker_directories(out));
     PROMTACT_TRY_ASSIGN(const auto names, list_directory(out));
     if (!names.empty() && std::ranges::count(names, layout.marker) == 0) {
         return output_directory::refusal(
             out, "is not empty and not from an earlier " + layout.noun);
     }
     UniqueFd marker(
-        ::open((out / layout.marker).c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0644));
+        ::open((out / layout.marker).c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600));
     if (!marker) return Error::from_errno(errno, "write to " + out.string());
     if (!lock_descriptor(marker.get(), LockMode::exclusive, std::chrono::seconds(1)))
         return Error{Errc::busy, 0, "another " + layout.noun + " is using " + out.string()};
     PROMTACT_TRY(output_directory::clear(out, kind, note));
     if (::ftruncate(marker.get(), 0) != 0)
         return Error::from_errno(errno, "write to " + out.string());
-    PROMTACT_TRY(create_readable_directories(out / layout.folders.front()));
+    // The way to {data} stays open during the run, for a server that drops its privileges.
+    const std::filesystem::path folder = out / layout.folders.front();
+    PROMTACT_TRY(create_invoker_directories(folder));
+    if (kind == OutputKind::run) make_private({&folder, 1});
     return OutputDirectory(out, kind, std::move(marker));
 }
 
@@ -198,18 +202,18 @@ OutputDirectory::~OutputDirectory() {
     const output_directory::Layout& layout = output_directory::layout_of(kind_);
     const auto paths = output_directory::reserved_paths(out_, kind_);
     if (!paths) return;
-    output_directory::Paths shared{out_ / layout.marker};
+    output_directory::Paths closed{out_ / layout.marker};
     for (const std::string& folder : layout.folders)
-        shared.push_back(out_ / folder);
+        give_to_invoker(out_ / folder);
     std::string list;
     for (const std::filesystem::path& path : *paths) {
         list += output_directory::fingerprint(out_, path) + '\n';
-        shared.push_back(out_ / path);
+        const bool report = !path.has_parent_path() && path.has_extension();
+        report && !failed_ ? give_to_invoker(out_ / path) : closed.push_back(out_ / path);
     }
     list.append(output_directory::list_end) += '\n';
     static_cast<void>(write_all(marker_.get(), bytes_of(list), layout.marker));
-    std::ranges::reverse(shared); // a directory opens only when its contents are safe
-    if (share_) make_readable(shared);
+    make_private(closed);
 }
 
 } // namespace promtact::chaos

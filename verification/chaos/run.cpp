@@ -10,6 +10,7 @@
 #include <promtact/base/counted.hpp>
 #include <promtact/base/durations.hpp>
 #include <promtact/base/error_text.hpp>
+#include <promtact/base/private_files.hpp>
 #include <promtact/chaos/output_directory.hpp>
 #include <promtact/scenario/kernel.hpp>
 #include <promtact/workload/driver.hpp>
@@ -144,9 +145,11 @@ class LiveRun {
         nodes_.kill_all();
         nodes_.report_unmodelled(report_);
     }
-    void save_disks() {
-        for (std::uint32_t id = 1; plan_.cluster.disk && id <= plan_.scenario.nodes; ++id)
-            nodes_[id].save_disk();
+    Result<void> save_disks() {
+        return create_privately([this]() -> Result<void> {
+            if (plan_.cluster.disk) std::ranges::for_each(nodes_, &Node::save_disk);
+            return {};
+        });
     }
 
   private:
@@ -578,8 +581,7 @@ run_live(const Plan& plan, const RunOptions& options, Network& network, Report& 
     conclude_outside_files(plan, report);
     const std::vector<std::string> causes = find_causes(plan, report);
     report.causes.insert(report.causes.end(), causes.begin(), causes.end());
-    if (report.verdict != Verdict::pass) live.save_disks();
-    return {};
+    return report.verdict == Verdict::pass ? Result<void>{} : live.save_disks();
 }
 
 Result<Report> run_once(
@@ -627,7 +629,8 @@ Result<Report> run_once(
         std::filesystem::remove_all(absolute.out / "data", ignored);
         directory.keep_modes();
     }
-    PROMTACT_TRY(write_reports(plan, absolute, report));
+    const auto write = [&] { return write_reports(plan, absolute, report); };
+    PROMTACT_TRY(report.verdict == Verdict::pass ? write() : create_privately(write));
     return report;
 }
 
@@ -646,6 +649,13 @@ Result<Report> run(const Plan& plan, const RunOptions& options) {
     PROMTACT_TRY(check_disk_support(plan));
     const bool off = !plan.workload && !plan.cluster.fresh_keys.value_or(true);
     PROMTACT_TRY_ASSIGN(Report report, run_once(plan, options, off ? turned_off : ""));
+    if (report.verdict != Verdict::pass && report.tracing.displaced && can_run_untraced(plan)) {
+        PROMTACT_ASSERT(plan.cluster.hold_calls);
+        options.progress("starting again without tracing, because a node uses ptrace itself");
+        Plan untraced = plan;
+        untraced.cluster.hold_calls = false;
+        return run(untraced, options);
+    }
     if (!must_start_again(plan, report)) return report;
     options.progress("starting again without fresh keys, because " + report.no_fresh_keys);
     Plan fixed = plan;

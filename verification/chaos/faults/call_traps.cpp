@@ -18,6 +18,12 @@ bool needs_tracer(const Trigger& on) {
     return on.kind == EventKind::fsync || on.before || on.only_thread;
 }
 
+bool can_run_untraced(const Plan& plan) {
+    return std::ranges::none_of(plan.timings, [](const auto& entry) {
+        return entry.second.on && needs_tracer(*entry.second.on);
+    });
+}
+
 CallTraps::CallTraps(const Plan& plan, bool observe) : observe_(observe) {
     for (const auto& [id, timing] : plan.timings) {
         if (!timing.on || !is_file_event(timing.on->kind) || !plan.faults.contains(id)) continue;

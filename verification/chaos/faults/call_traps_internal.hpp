@@ -5,6 +5,7 @@
 // themselves, so only a call that starts a fault waits for the run's thread.
 #pragma once
 
+#include <atomic>
 #include <mutex>
 
 #include <promtact/base/unique_fd.hpp>
@@ -15,6 +16,8 @@ namespace promtact::chaos {
 
 /// Whether only a tracer can serve the trigger.
 bool needs_tracer(const Trigger& on);
+/// Whether the plan has no such trigger.
+bool can_run_untraced(const Plan& plan);
 
 /// One trap for each fault that starts at a file call, named by the fault's id. Thread-safe.
 class CallTraps {
@@ -35,6 +38,8 @@ class CallTraps {
     /// Without this call, nothing is traced. Requires: no node has started
     Result<void> open();
     [[nodiscard]] bool wanted() const { return observe_ || !traps_.empty(); }
+    [[nodiscard]] bool only_observe() const { return wake_ && traps_.empty(); }
+    [[nodiscard]] bool saw_ptrace() const { return saw_ptrace_; }
     [[nodiscard]] Stops stops(std::uint32_t node) const;
     [[nodiscard]] bool has_trap(std::uint32_t fault) const { return traps_.contains(fault); }
     /// Readable when take_hits() has something.
@@ -62,6 +67,7 @@ class CallTraps {
     [[nodiscard]] bool matches(const Event& event) const;
     /// Whether the node is about to be killed at a call, so that no other may begin.
     [[nodiscard]] bool doomed(std::uint32_t node) const;
+    void note_ptrace() { saw_ptrace_ = true; }
     void note_sync(const Event& event);
     /// These return whether the thread is now held. Each enter() is followed by one leave().
     bool enter(int thread, Event event);
@@ -91,6 +97,7 @@ class CallTraps {
 
     bool observe_;
     UniqueFd wake_{};
+    std::atomic<bool> saw_ptrace_ = false;
     mutable std::mutex mutex_; // guards what follows, except the keys and constants of traps_
     std::map<std::uint32_t, Trap> traps_{};
     std::vector<Hit> hits_{};

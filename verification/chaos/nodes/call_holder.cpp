@@ -5,6 +5,7 @@
 #include <utility>
 
 #include <sys/ptrace.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -32,6 +33,7 @@ void CallHolder::resume(int thread) const {
 }
 
 void CallHolder::begin_call(const FileCall& call) {
+    if (call.number == SYS_ptrace) traps_.note_ptrace();
     const std::optional<Event> event = executed_ ? event_of(call, places_, traps_) : std::nullopt;
     if (!event) return resume(call.thread);
     if (traps_.doomed(places_.node)) return queued_.push_back(call);

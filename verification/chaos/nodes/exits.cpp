@@ -198,8 +198,11 @@ LogLine exit_line(Records records) {
     return line.text.empty() ? error_line(recent, Blame::none) : line;
 }
 
+} // namespace
+} // namespace exits
+
 // A Go program may follow its panic with the stacks of thousands of goroutines.
-std::string read_end(const std::filesystem::path& log, std::uint64_t from) {
+std::string read_log_end(const std::filesystem::path& log, std::uint64_t from) {
     constexpr std::uint64_t read_bytes_max = std::uint64_t{4} << 20;
     const std::uint64_t size = std::max(log_size(log), from);
     const std::uint64_t start = std::max(from, size - std::min(size, read_bytes_max));
@@ -209,9 +212,6 @@ std::string read_end(const std::filesystem::path& log, std::uint64_t from) {
     text.resize(got > 0 ? static_cast<std::size_t>(got) : 0);
     return start == from ? text : text.substr(text.find('\n') + 1);
 }
-
-} // namespace
-} // namespace exits
 
 LogLine find_exit_line(std::string_view log) {
     return exits::exit_line(exits::records_of(without_colours(log)));
@@ -229,7 +229,7 @@ std::string find_final_exception(std::string_view output) {
 }
 
 ExitNote explain_exit(const std::filesystem::path& log, std::uint64_t from) {
-    const std::string text = without_colours(exits::read_end(log, from));
+    const std::string text = without_colours(read_log_end(log, from));
     const std::vector<LogRecord> records = exits::records_of(text);
     if (records.empty())
         return {"", from == 0 ? "; its log is empty" : "; it logged nothing since its last start"};
@@ -249,7 +249,7 @@ ExitNote explain_exit(const std::filesystem::path& log, std::uint64_t from) {
 }
 
 std::string last_complaint(const std::filesystem::path& log, std::uint64_t from) {
-    const std::string text = without_colours(exits::read_end(log, from));
+    const std::string text = without_colours(read_log_end(log, from));
     const std::vector<LogRecord> records = exits::records_of(text);
     const auto last = std::find_if(records.rbegin(), records.rend(), [](const LogRecord& one) {
         return one.severity >= Severity::warning && one.informative();

@@ -20,6 +20,11 @@ struct LogLine {
 };
 
 LogLine find_exit_line(std::string_view log);
+/// Without regard to levels: a crash report, or the last line with the worst word, or the last.
+std::string find_exit_line_by_words(std::string_view log);
+
+/// Up to 4 MiB from the end of a log, of what follows `from`.
+std::string read_log_end(const std::filesystem::path& log, std::uint64_t from);
 
 /// The exception whose stack trace ends the output; empty if there is none.
 std::string find_final_exception(std::string_view output);

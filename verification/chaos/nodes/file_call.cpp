@@ -161,6 +161,7 @@ int stop_at_file_calls(CallTraps::Stops stops) {
             filter.trace(call.number);
         }
     }
+    filter.trace(SYS_ptrace);
     return filter.install_with(SECCOMP_FILTER_FLAG_SPEC_ALLOW) == 0 ? 0 : errno;
 }
 

@@ -213,14 +213,17 @@ std::optional<DescribedExit> Node::unexpected_exit() {
         if (take_ordered_exit(service)) continue;
         const int code = *service.process->exit_code();
         std::string exit = service.title + " " + describe_end(code);
-        const ExitNote note = explain_exit(site_.log("node-" + service.label), service.log_from);
+        const std::filesystem::path log = site_.log("node-" + service.label);
+        const ExitNote note = explain_exit(log, service.log_from);
+        const std::string by_words = find_exit_line_by_words(read_log_end(log, service.log_from));
         const auto reported = [&](const std::string& sentence) {
             service.enter(Stage::failed);
             return DescribedExit{{id_, service.name, code, 0, note.line}, sentence + note.message};
         };
         const auto explains = [&](const std::string& part) {
             return matches_pattern("*" + part + "*", note.line) ||
-                   matches_pattern("*" + part + "*", note.source);
+                   matches_pattern("*" + part + "*", note.source) ||
+                   matches_pattern("*" + part + "*", by_words);
         };
         if (std::ranges::any_of(plan_.cluster.may_exit, explains)) {
             service.enter(Stage::down); // and restart it, as a supervisor would
@@ -237,6 +240,11 @@ std::optional<DescribedExit> Node::unexpected_exit() {
         site_.allowed_exits.push_back(exit + (given_up() ? ", and stays down" : "") + note.message);
     }
     return {};
+}
+
+void Node::report_tracing(Tracing& tracing) const {
+    tracing.changed_call |= clock_ ? clock_->changed_call() : tracers_.changed_call();
+    if (clock_) tracing.only_observed = false;
 }
 
 void Node::add_complaints(std::vector<std::string>& sentences) const {

@@ -47,7 +47,7 @@ struct Site {
     std::set<std::uint32_t> awaited{}; // at startup: the servers that are not yet ready
     bool started = false;              // every process has been ready, and `setup` has run
     std::vector<std::string> allowed_exits{};
-    CallTraps traps{plan, options.observe};
+    CallTraps traps{plan, options.observe&& options.observe_syncs};
     std::optional<hosted::Session> hosted{}; // if the cluster speaks a Dialect
 
     [[nodiscard]] std::filesystem::path log(const std::string& name) const {
@@ -82,6 +82,8 @@ class Node {
     DiskUsers& disk_users() { return users_; }
     /// Requires: needs_own_clock() holds for the node
     WallClock& clock() { return *clock_; }
+    /// Adds what the node's tracers have seen.
+    void report_tracing(Tracing& tracing) const;
     [[nodiscard]] std::filesystem::path data() const;
     /// Holds the volumes, each under its own path. It exists only if there are any.
     [[nodiscard]] std::filesystem::path volume_store() const;

@@ -229,6 +229,8 @@ Result<void> Node::resolve_settings() {
 }
 
 Result<void> Node::seed_volumes() {
+    // The directories above a volume may be all that protects its files on the host.
+    if (!volumes_.empty()) ::mkdir(volume_store().c_str(), 0700);
     return volumes_.seed(volume_store(), root_, services_[0].account.value_or(sandbox::Account{}));
 }
 

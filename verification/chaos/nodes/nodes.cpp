@@ -71,9 +71,19 @@ Result<void> Nodes::create_clients_machine() {
 }
 
 void Nodes::report_unmodelled(Report& report) {
+    report.tracing = {
+        .only_observed = site_.traps.only_observe(), .displaced = site_.traps.saw_ptrace()};
     for (Node& node : nodes_) {
+        node.report_tracing(report.tracing);
         node.outside().add_to(report);
         if (node.disk() != nullptr) node.disk()->report_differences(report);
+    }
+    if (report.verdict != Verdict::pass && report.tracing.displaced)
+        report.warnings.emplace_back("tracing kept a node from using ptrace itself");
+    if (report.tracing.changed_call) {
+        report.warnings.emplace_back(
+            "under tracing, a signal that a node ignores prolonged a timed wait or may have "
+            "shortened a call; a failure may come from that");
     }
     if (!overlay_ || report.outside_files.empty()) return;
     for (const std::string& place : overlay_->unprotected())
@@ -84,10 +94,7 @@ Result<void> Nodes::open_traps() {
     if (!site_.traps.wanted() || !site_.plan.cluster.hold_calls) return {};
     const Result<void> able = Tracers().check_host(site_.fabric.host(1), "faults at file calls");
     if (able) return site_.traps.open();
-    const bool needed = std::ranges::any_of(site_.plan.timings, [](const auto& entry) {
-        return entry.second.on && needs_tracer(*entry.second.on);
-    });
-    return needed ? able : Result<void>{};
+    return can_run_untraced(site_.plan) ? Result<void>{} : able;
 }
 
 Result<void> Nodes::prepare() {

@@ -10,6 +10,8 @@
 #include <sys/socket.h>
 #include <sys/uio.h>
 
+#include <promtact/base/ignored_signals.hpp>
+
 #include "call_holder_internal.hpp"
 #include "tracers_internal.hpp"
 
@@ -113,8 +115,9 @@ Result<Sandbox> Tracers::start(
         const int error =
             traps != nullptr ? holder.emplace(*traps, places).wake_with(wake_signal) : 0;
         if (attach_to_requester(channel.get(), error)) {
-            process::serve_traced_calls(
-                state_, tracer.followed_ns, shifts_, holder ? &*holder : nullptr);
+            process::IgnoredSignals guest(
+                [this] { changed_call_ = true; }, holder ? &*holder : nullptr);
+            process::serve_traced_calls(state_, tracer.followed_ns, shifts_, &guest);
         }
         ::shutdown(channel.get(), SHUT_RDWR);
         tracer.done = true;

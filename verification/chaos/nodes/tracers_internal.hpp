@@ -35,6 +35,8 @@ class Tracers {
     Result<Sandbox> start(
         const netns::Namespace& where, process::Options options, const std::function<int()>& inside,
         CallTraps* traps = nullptr, const NodePlaces& places = {});
+    /// See IgnoredSignals.
+    [[nodiscard]] bool changed_call() const { return changed_call_; }
 
   protected:
     explicit Tracers(bool shifts) : shifts_(shifts) {}
@@ -49,6 +51,7 @@ class Tracers {
         std::thread thread{};
     };
     bool shifts_ = false;
+    std::atomic<bool> changed_call_ = false;
     process::TracedClock state_{.before_signal = posix::restart_watched_call};
     std::list<Tracer> tracers_{}; // one for each sandbox
 };

@@ -213,6 +213,11 @@ std::optional<Proposal> Guide::with_feedback(Dice& dice, std::uint64_t seed) {
     return into_action ? aim_into_action(dice, seed) : aim(dice);
 }
 
+bool Guide::may_aim_within(std::uint64_t runs) const {
+    // The opening is followed by a calm run.
+    return feedback_ && count_ > 0 && runs > std::max(proposed_, opening_runs_min + 1);
+}
+
 Proposal Guide::propose(std::uint64_t seed) {
     if (count_ == 0) return {};
     Dice dice(seed, mutation_stream);

@@ -35,6 +35,8 @@ class Guide {
 
     /// The opening runs, which try every kind, are a function of their seeds.
     Proposal propose(std::uint64_t seed);
+    /// Whether a search of so many runs may still get one that is aimed at an event.
+    [[nodiscard]] bool may_aim_within(std::uint64_t runs) const;
     /// Returns how many behaviours were new. `run` is the number by which origins name it.
     /// `outcomes` has one for each fault of the proposal.
     std::uint64_t learn(

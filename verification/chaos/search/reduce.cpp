@@ -6,6 +6,7 @@
 #include <fmt/core.h>
 
 #include <promtact/base/json_line.hpp>
+#include <promtact/base/private_files.hpp>
 #include <promtact/harness/outputs.hpp>
 
 #include "chaos/verdict/causes_internal.hpp"
@@ -149,8 +150,14 @@ class Reducer {
             (is_action(fault) ? failure_.actions : failure_.faults)
                 .push_back(json_line(fault, JsonStyle::readable));
         }
-        status_ = harness::write_output(
-            failure_.scenario, file_.text(failing.schedule, failure_.scenario));
+        const auto write = [&] {
+            return harness::write_output(
+                failure_.scenario, file_.text(failing.schedule, failure_.scenario));
+        };
+        // It is a copy of the scenario, whose `files` and `env` may hold keys.
+        status_ = is_world_readable(options_.file) ? write() : create_privately(write);
+        std::error_code ignored;
+        if (status_) give_to_invoker(std::filesystem::canonical(failure_.scenario, ignored));
     }
 
     // Saves at once, so that an interrupt or a crash leaves the best schedule so far.

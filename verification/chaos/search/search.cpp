@@ -12,6 +12,7 @@
 #include <promtact/base/counted.hpp>
 #include <promtact/base/json_line.hpp>
 #include <promtact/base/numbers.hpp>
+#include <promtact/base/private_files.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/chaos_search/saved_scenario.hpp>
 #include <promtact/chaos_search/search.hpp>
@@ -32,6 +33,10 @@ std::uint32_t jobs_for(const SearchOptions& options, const ScenarioFile& file) {
         file.plan().cluster.built_in() || file.plan().cluster.speaks != Dialect::none ||
         json_line(file.root(), JsonStyle::compact).find("{data}") != std::string::npos;
     return own_data ? static_cast<std::uint32_t>(std::min<std::uint64_t>(usable_cores(), 8)) : 1;
+}
+
+bool has_wrong_history(const Report& report) {
+    return report.analysis.verdict == lin::Verdict::violation || !report.lost_writes.empty();
 }
 
 class Searcher {
@@ -105,6 +110,8 @@ class Searcher {
         run.proposal = guide_.propose(run.schedule.seed);
         for (const DrawnFault& one : run.proposal.faults)
             run.schedule.faults.push_back(one.fault);
+        // Syncs are observed only so that a later run can be aimed at them.
+        if (!guide_.may_aim_within(timed() ? UINT64_MAX : share())) trials_.stop_observing_syncs();
         const std::uint64_t number = trials_.start(file_, run.schedule, true);
         running_.emplace(number, std::move(run));
     }
@@ -165,7 +172,26 @@ class Searcher {
         }
     }
 
+    // No tracer can cause a wrong history, and other failures may be too rare to show twice. So a
+    // run is replaced only if tracing changed a call, or if the cluster did not start under it.
+    bool repeat_untraced(const Started& run, const TrialRun& trial) {
+        const Report& result = trial.report;
+        if (!result.tracing.only_observed || options_.run.interrupted()) return false;
+        if (result.tracing.changed_call) trials_.stop_observing_syncs();
+        if (result.verdict == Verdict::pass || has_wrong_history(result)) return false;
+        if (!result.tracing.changed_call && result.duration_ns > 0) return false;
+        trials_.stop_observing_syncs();
+        const std::string note = fmt::format(
+            "run {} was traced, and ended as {} in {}; a run without tracing replaces it",
+            trial.number, to_string(result.verdict), trial.directory.string());
+        options_.run.progress(note);
+        report_.warnings.push_back(note);
+        running_.emplace(trials_.start(file_, run.schedule, true), run);
+        return true;
+    }
+
     Result<void> finish_run(const Started& run, TrialRun& trial) {
+        if (repeat_untraced(run, trial)) return {};
         Report& result = trial.report;
         const std::vector<std::string> violations = violations_of(result);
         if (options_.run.interrupted() && violations.empty()) {
@@ -267,6 +293,13 @@ class Searcher {
         options_.run.progress("found: " + violation);
         trials_.cancel();
         PROMTACT_TRY(reduce_failure(options_, file, trials_, schedule, trial, *report_.failure));
+        const Tracing& tracing = trial.report.tracing;
+        const bool doubtful =
+            tracing.only_observed ? report_.failure->reruns.reproduced == 0 : tracing.changed_call;
+        if (doubtful && !has_wrong_history(trial.report)) {
+            report_.warnings.emplace_back(
+                "the failure was found under tracing, and was not confirmed without it");
+        }
         report_.verdict = trial.report.verdict;
         report_.reasons = report_.failure->reasons;
         return {};
@@ -384,7 +417,10 @@ Result<SearchReport> search(const SearchOptions& options) {
     if (report.verdict == Verdict::pass) directory.keep_modes();
     if (report.failure && options.save.empty())
         PROMTACT_TRY(file.save_origin_of(report.failure->scenario));
-    PROMTACT_TRY(write_file_atomic(options.run.out / "search.json", to_json(report, options)));
+    const auto write = [&] {
+        return write_file_atomic(options.run.out / "search.json", to_json(report, options));
+    };
+    PROMTACT_TRY(report.verdict == Verdict::pass ? write() : create_privately(write));
     return report;
 }
 

@@ -5,6 +5,7 @@
 
 #include <promtact/base/atomic_file.hpp>
 #include <promtact/base/error_text.hpp>
+#include <promtact/base/private_files.hpp>
 #include <promtact/base/shell_word.hpp>
 
 #include "chaos/verdict/violations_internal.hpp"
@@ -57,7 +58,8 @@ std::filesystem::path Trials::scenario_of(std::filesystem::path directory) {
 
 std::uint64_t Trials::start(const ScenarioFile& file, const Schedule& schedule, bool observe) {
     const std::filesystem::path scenario = scenario_of(directory_of(count_ + 1));
-    if (written_) written_ = write_file_atomic(scenario, file.text(schedule, scenario));
+    const auto write = [&] { return write_file_atomic(scenario, file.text(schedule, scenario)); };
+    if (written_) written_ = create_privately(write);
     return start_file(scenario, observe);
 }
 
@@ -70,6 +72,7 @@ std::uint64_t Trials::start_file(const std::filesystem::path& scenario, bool obs
     options.interrupted = [this] { return cancelled_ || options_.run.interrupted(); };
     options.command_line = "promtact chaos -c " + shell_word(scenario.string()) + " --yes-really";
     options.observe = observe;
+    options.observe_syncs = observe_syncs_;
     options.repeated = true;
     const auto run = [this, number, scenario, options] {
         const Result<Plan> plan = load_plan(scenario);

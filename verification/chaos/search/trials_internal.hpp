@@ -61,6 +61,8 @@ class Trials {
     std::uint64_t start(const ScenarioFile& file, const Schedule& schedule, bool observe = false);
     /// The same for a scenario that has been saved.
     std::uint64_t start_file(const std::filesystem::path& scenario, bool observe = false);
+    /// Runs that start from now on are traced only if their faults need it.
+    void stop_observing_syncs() { observe_syncs_ = false; }
     /// Waits for a run to end. Requires: in_flight() > 0
     /// Errors: those of writing a scenario, and of the runner in the first run to end. Later ones
     /// become the verdict `error`.
@@ -83,6 +85,7 @@ class Trials {
     const SearchOptions& options_;
     std::uint32_t jobs_;
     std::uint64_t count_ = 0;
+    bool observe_syncs_ = true;
     bool any_ended_ = false;
     Result<void> written_{};
     std::atomic<bool> cancelled_ = false;

@@ -4,7 +4,7 @@
 
 #include <promtact/base/atomic_file.hpp>
 #include <promtact/base/durations.hpp>
-#include <promtact/base/saved_failure.hpp>
+#include <promtact/base/private_files.hpp>
 #include <promtact/base/text.hpp>
 
 #include "checks_internal.hpp"
@@ -90,7 +90,7 @@ Result<void> run_checks(
     const Placeholders files{
         {"history", options.out / "history.edn"}, {"jsonl", options.out / "data/history.jsonl"}};
     const std::string edn = history_edn(report);
-    PROMTACT_TRY(create_readable_directories(options.out / "data"));
+    PROMTACT_TRY(create_invoker_directories(options.out / "data"));
     PROMTACT_TRY(write_file_atomic(files.at("history"), edn));
     PROMTACT_TRY(write_file_atomic(files.at("jsonl"), edn_to_json_lines(edn)));
     for (std::size_t index = 0; index < plan.cluster.checks.size(); ++index) {

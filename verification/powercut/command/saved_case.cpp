@@ -8,6 +8,7 @@
 #include <promtact/base/atomic_file.hpp>
 #include <promtact/base/json_reader.hpp>
 #include <promtact/base/list_directory.hpp>
+#include <promtact/base/private_files.hpp>
 #include <promtact/base/read_file.hpp>
 #include <promtact/base/saved_failure.hpp>
 
@@ -27,11 +28,11 @@ std::vector<std::string*> recheck_words(Plan& plan, bool with_writer) {
 }
 
 // The modes of the tested files are inside the image, so this does not change them.
-void share_case(const std::filesystem::path& directory) {
+void give_case_to_invoker(const std::filesystem::path& directory) {
     std::vector<std::filesystem::path> paths{directory};
     for (const std::string& name : list_directory(directory).value_or({}))
         paths.push_back(directory / name);
-    make_readable(paths);
+    make_private(paths);
 }
 
 } // namespace
@@ -66,10 +67,14 @@ Result<void> check_output(const std::filesystem::path& out) {
 }
 
 Result<std::filesystem::path> new_case_directory(const std::filesystem::path& out) {
-    PROMTACT_TRY(create_readable_directories(out));
+    PROMTACT_TRY(create_invoker_directories(out));
     for (std::uint64_t number = 1;; ++number) {
         const std::filesystem::path directory = out / fmt::format("failure-{}", number);
-        if (::mkdir(directory.c_str(), 0777) == 0) return directory;
+        // An image holds files of any owner and mode, so no other user may read it at any time.
+        if (::mkdir(directory.c_str(), 0700) == 0) {
+            give_to_invoker(directory);
+            return directory;
+        }
         if (errno != EEXIST) return Error::from_errno(errno, "create " + directory.string());
     }
 }
@@ -97,7 +102,7 @@ Result<void> save_report(const Report& report) {
         if (directory.empty()) return {};
         PROMTACT_TRY(write_file_atomic(directory / "report.json", to_json(one)));
         PROMTACT_TRY(write_file_atomic(directory / "report.html", to_html(one)));
-        share_case(directory);
+        give_case_to_invoker(directory);
         return {};
     };
     if (report.failure) return save(report, report.failure->directory);

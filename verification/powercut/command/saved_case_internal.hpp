@@ -20,8 +20,8 @@ Result<void> check_output(const std::filesystem::path& out);
 /// Saves into a new subdirectory of `out`, and names it in the report. Requires: report.failure
 Result<void>
 save_case(const Plan& plan, Rig& rig, const std::filesystem::path& out, Report& report);
-/// Writes report.json and report.html into each directory that the report names, and lets
-/// every user read it.
+/// Writes report.json and report.html into each directory that the report names, and gives
+/// its files to the invoking user.
 Result<void> save_report(const Report& report);
 Result<std::filesystem::path> new_case_directory(const std::filesystem::path& out);
 /// Writes plan.json and plan.origin.

@@ -13,8 +13,9 @@ std::string_view effect_of(Difference difference) {
         return "a process has a signal handler without SA_RESTART and could not be traced, so a "
                "signal may have made its syncs fail with EINTR";
     case Difference::ignored_signal:
-        return "a signal that the program ignores prolonged a timed wait, or shortened a write to "
-               "a pipe or socket";
+        return "under tracing, a signal that the program ignores prolonged a timed wait or may "
+               "have "
+               "shortened a call; a failure may come from that";
     case Difference::own_listener:
         return "the program could not install a seccomp listener";
     case Difference::direct_buffer:

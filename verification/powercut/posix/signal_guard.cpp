@@ -21,6 +21,7 @@
 #include <fmt/format.h>
 #include <linux/audit.h>
 
+#include <promtact/base/ignored_signals.hpp>
 #include <promtact/base/list_directory.hpp>
 #include <promtact/base/numbers.hpp>
 
@@ -61,7 +62,6 @@ constexpr bool can_restart_calls = true;
 // What a call returns inside the kernel, to say when it is repeated after a signal.
 constexpr int erestartsys = 512;
 constexpr int erestartnointr = 513;
-constexpr int erestartnohand = 514;
 
 // The call of a thread that is stopped for a signal.
 class InterruptedCall {
@@ -72,19 +72,6 @@ class InterruptedCall {
 
     void restart_if_watched() {
         if (failed_with(erestartsys) && watched_as(call())) fail_with(erestartnointr);
-    }
-
-    // The kernel discards an ignored signal unless the thread is traced. True if one ended a wait.
-    bool undo_if_ignored(int signal) {
-        const bool sends = now_.orig_rax == SYS_write || now_.orig_rax == SYS_sendto;
-        if (!failed_with(EINTR) && !(sends && now_.rax < now_.rdx)) return false;
-        const auto in = [&](std::string_view set) {
-            return (thread_status(thread_, set, 16).value_or(0) >> (signal - 1) & 1U) != 0;
-        };
-        const bool by_default = signal == SIGCHLD || signal == SIGURG || signal == SIGWINCH;
-        if (by_default ? in("SigCgt") : !in("SigIgn")) return false;
-        if (failed_with(EINTR)) fail_with(erestartnohand);
-        return true;
     }
 
   private:
@@ -118,7 +105,6 @@ constexpr bool can_restart_calls = false;
 struct InterruptedCall {
     explicit InterruptedCall(int /*thread*/) {}
     static void restart_if_watched() {}
-    static bool undo_if_ignored(int /*signal*/) { return false; }
 };
 
 #endif
@@ -128,14 +114,13 @@ struct InterruptedCall {
 void restart_watched_call(int thread) {
     InterruptedCall call(thread);
     call.restart_if_watched();
-    if (siginfo_t signal{}; ::ptrace(PTRACE_GETSIGINFO, thread, nullptr, &signal) == 0)
-        call.undo_if_ignored(signal.si_signo);
 }
 
 // A thread that traces one process and its forks. The kernel detaches them when it ends.
 class SignalGuard::Tracer {
   public:
-    Tracer(Recorder& recorder, int caller) : recorder_(recorder) {
+    Tracer(Recorder& recorder, int caller)
+        : ignored_([&recorder] { recorder.differs(Difference::ignored_signal); }) {
         std::promise<void> attached;
         const std::future<void> ready = attached.get_future();
         thread_ = std::thread(&Tracer::run, this, caller, std::move(attached));
@@ -174,14 +159,14 @@ class SignalGuard::Tracer {
             int status = 0;
             const int thread = ::waitpid(-1, &status, __WALL | __WNOTHREAD);
             if (thread < 0 && errno != EINTR) break;
-            if (thread > 0) resume(thread, status);
+            if (thread > 0 && !ignored_.take(thread, status)) resume(thread, status);
         }
         done_ = true;
     }
 
     bool seize(int thread) {
-        constexpr long options =
-            PTRACE_O_TRACECLONE | PTRACE_O_TRACEFORK | PTRACE_O_TRACEVFORK | PTRACE_O_TRACEEXEC;
+        constexpr long options = PTRACE_O_TRACECLONE | PTRACE_O_TRACEFORK | PTRACE_O_TRACEVFORK |
+                                 PTRACE_O_TRACEEXEC | PTRACE_O_TRACESYSGOOD;
         if (::ptrace(PTRACE_SEIZE, thread, nullptr, options) != 0) return false;
         const std::lock_guard lock(mutex_);
         return tracees_.insert(thread).second;
@@ -205,9 +190,7 @@ class SignalGuard::Tracer {
         }
         tracees_.insert(thread);
         if (event == 0) {
-            InterruptedCall call(thread);
-            call.restart_if_watched();
-            if (call.undo_if_ignored(signal)) recorder_.differs(Difference::ignored_signal);
+            restart_watched_call(thread);
         } else if (unsigned long child = 0;
                    event != PTRACE_EVENT_STOP &&
                    ::ptrace(PTRACE_GETEVENTMSG, thread, nullptr, &child) == 0) {
@@ -218,7 +201,7 @@ class SignalGuard::Tracer {
             paused ? PTRACE_LISTEN : PTRACE_CONT, thread, nullptr, long{event == 0 ? signal : 0});
     }
 
-    Recorder& recorder_;
+    process::IgnoredSignals ignored_;
     int id_ = 0;
     std::atomic<bool> stopping_{false};
     std::atomic<bool> done_{false};

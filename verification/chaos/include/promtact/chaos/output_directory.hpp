@@ -34,11 +34,12 @@ class OutputDirectory {
         const std::function<void(const std::string&)>& note);
     OutputDirectory(OutputDirectory&&) noexcept = default;
     OutputDirectory& operator=(OutputDirectory&&) = delete;
-    /// Lists the reserved paths, and makes them readable for all. Requires: nothing writes to them
+    /// Lists the reserved paths, and makes them private to the invoking user.
+    /// Requires: nothing writes to them
     ~OutputDirectory();
 
-    /// There is no failure to pass on, so the nodes' configuration may stay private.
-    void keep_modes() { share_ = false; }
+    /// There is no failure, so the reports keep the modes of the umask.
+    void keep_modes() { failed_ = false; }
 
   private:
     OutputDirectory(std::filesystem::path out, OutputKind kind, UniqueFd marker)
@@ -47,7 +48,7 @@ class OutputDirectory {
     std::filesystem::path out_;
     OutputKind kind_;
     UniqueFd marker_;
-    bool share_ = true;
+    bool failed_ = true;
 };
 
 } // namespace promtact::chaos

@@ -178,6 +178,13 @@ struct ProgramCoverage {
     std::map<std::string, std::uint64_t> goals{};       // how often each was reached
 };
 
+/// How ptrace took part in a run.
+struct Tracing {
+    bool only_observed = false; // nodes were traced, though no fault needed it
+    bool changed_call = false;  // a signal that a node ignores may have changed one of its calls
+    bool displaced = false;     // a traced node called ptrace itself
+};
+
 struct Report {
     Verdict verdict = Verdict::pass;
     std::vector<std::string> reasons{}; // the one that decided the verdict comes first
@@ -217,6 +224,7 @@ struct Report {
     std::optional<ProgramCoverage> program{}; // set once the nodes of a hosted program are ready
     /// How much later the load ended because a node program's steps stood still.
     std::uint64_t load_postponed_ns = 0;
+    Tracing tracing{};
 
     /// Records a reason not to pass.
     void add(Verdict found, std::string reason);
@@ -231,8 +239,9 @@ struct RunOptions {
     std::string command_line{}; // shown in reports
     std::function<void(const std::string&)> progress = [](const std::string&) {};
     std::function<bool()> interrupted = [] { return false; };
-    bool observe = false;  // fill Report::events
-    bool repeated = false; // discard what the run writes to the host's files outside `out`
+    bool observe = false;      // fill Report::events
+    bool repeated = false;     // discard what the run writes to the host's files outside `out`
+    bool observe_syncs = true; // with `observe`; it takes tracing every node
 };
 
 /// Writes report.json, report.html and history.edn, whatever the verdict.
