@@ -1,10 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
 promtact_library(chaos UNIT verification/chaos
-  SOURCES output.cpp output_directory.cpp run.cpp
+  SOURCES mixes.cpp output.cpp output_directory.cpp run.cpp
           plan/actions_plan.cpp plan/plan.cpp plan/settings.cpp plan/timing_plan.cpp plan/workload_plan.cpp
           plan/procedures_plan.cpp
           nodes/block_disk.cpp nodes/exits.cpp nodes/node.cpp nodes/node_checks.cpp nodes/node_disk.cpp
+          nodes/log_pipes.cpp nodes/stall_watch.cpp
           nodes/node_orders.cpp nodes/node_programs.cpp nodes/outside_files.cpp
           nodes/nodes.cpp nodes/posix_disk.cpp nodes/program_client.cpp nodes/readiness.cpp nodes/wall_clock.cpp
           faults/actions.cpp faults/connections.cpp faults/cue.cpp faults/event_shapes.cpp faults/events.cpp
@@ -53,6 +54,8 @@ promtact_script_test(ChaosHeldCalls.Command KERNEL TIMEOUT 900 LABELS kernel cha
   COMMAND python3 -B verification/chaos/tests/held_calls_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(ChaosTracing.Command KERNEL TIMEOUT 900 LABELS kernel chaos
   COMMAND python3 -B verification/chaos/tests/tracing_test.py "$<TARGET_FILE:promtact>")
+promtact_script_test(ChaosVerdicts.Command KERNEL TIMEOUT 900 LABELS kernel chaos
+  COMMAND python3 -B verification/chaos/tests/verdicts_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(ChaosProperties.Command KERNEL TIMEOUT 900 LABELS kernel chaos
   COMMAND python3 -B verification/chaos/tests/properties_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(ChaosOverload.AStarvedServerIsNotStuck KERNEL TIMEOUT 900 LABELS slow chaos

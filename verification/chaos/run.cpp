@@ -19,7 +19,9 @@
 #include "faults/connections_internal.hpp"
 #include "faults/nemesis_internal.hpp"
 #include "faults/relay_internal.hpp"
+#include "mixes_internal.hpp"
 #include "nodes/cpu_delay_internal.hpp"
+#include "nodes/stall_watch_internal.hpp"
 #include "output_internal.hpp"
 #include "verdict/causes_internal.hpp"
 #include "verdict/checks_internal.hpp"
@@ -35,50 +37,6 @@ namespace promtact::chaos {
 namespace {
 
 constexpr const char* turned_off = "freshKeys is false";
-
-// The read-back takes a read for each fresh key and node, so a long run spreads them out.
-void add_fresh_keys(const Plan& plan, std::span<workload::Mix> mixes) {
-    constexpr std::uint64_t interval_min_ns = 200'000'000;
-    constexpr std::uint64_t keys_max = 10'000;
-    const Cluster& cluster = plan.cluster;
-    if (plan.workload || !cluster.fresh_keys.value_or(true)) return;
-    const std::uint64_t run_ns = plan.scenario.steps * plan.scenario.tick_ns;
-    for (workload::Mix& mix : mixes) {
-        if (mix.reads.value == Ppm::one) continue;
-        mix.fresh_interval_ns = std::max(interval_min_ns, run_ns / keys_max * mixes.size());
-        mix.checks_fresh_keys = !cluster.fresh_keys && !cluster.client_command.empty();
-    }
-}
-
-std::vector<workload::Mix> mixes_of(const Plan& plan) {
-    const Scenario& scenario = plan.scenario;
-    std::vector<workload::Mix> mixes;
-    if (const auto& load = scenario.workload) {
-        const workload::Mix mix{
-            .keys = load->keys,
-            .reads = load->reads,
-            .deletes = load->deletes,
-            .compare_and_sets =
-                load->compare_and_sets.value_or(Ppm(plan.cluster.cas ? Ppm::one / 3 : 0)),
-            .interval_ns = 1'000'000'000 / plan.cluster.rate,
-            .start_ns = load->start.value() * scenario.tick_ns,
-            .end_ns = std::min(load->end.value(), scenario.steps) * scenario.tick_ns,
-            .completed_min = plan.cluster.operations_min};
-        mixes.assign(load->clients, mix);
-    }
-    if (scenario.propose_every.value > 0) {
-        mixes.push_back(
-            {.interval_ns = scenario.propose_every.value * scenario.tick_ns,
-             .end_ns = scenario.steps * scenario.tick_ns});
-    }
-    const std::vector<ClientSeat> seats = client_seats(plan);
-    for (std::size_t client = 0; client < mixes.size(); ++client) {
-        mixes[client].read_only = seats[client].read_only;
-        if (seats[client].read_only) mixes[client].reads = Ppm(Ppm::one);
-    }
-    add_fresh_keys(plan, mixes);
-    return mixes;
-}
 
 // The live part of a run. Each phase returns false after it has added the reason to the report.
 class LiveRun {
@@ -128,9 +86,11 @@ class LiveRun {
     std::vector<std::string> check_workload(const lin::CheckOptions& limits) {
         std::vector<workload::Call> calls = driver_.take_calls();
         check_calls(*plan_.workload, calls, driver_.read_back_ns(), limits, report_);
-        report_.outage = find_longest_outage(plan_, report_, calls, censuses_);
+        measure_outages(calls);
         return cover_calls(plan_, calls, driver_.read_back_ns(), report_);
     }
+
+    [[nodiscard]] const Availability& availability() const { return availability_; }
 
     /// After the history has its verdict, and before kill_nodes().
     void run_own_checks() {
@@ -153,6 +113,18 @@ class LiveRun {
     }
 
   private:
+    void measure_outages(std::span<const workload::Call> calls) {
+        report_.outage = find_longest_outage(plan_, report_, calls, censuses_);
+        availability_ = measure_availability(plan_, report_, calls, censuses_);
+        availability_.withheld_ns = [this](const Outage& outage) {
+            using std::chrono::nanoseconds;
+            const auto end =
+                StallWatch::Clock::now() - nanoseconds(driver_.now_ns() - outage.end_ns);
+            return static_cast<std::uint64_t>(
+                stalls_.withheld(end - nanoseconds(outage.length_ns()), end).count());
+        };
+    }
+
     void audit() {
         const std::uint64_t read_back_ns = driver_.read_back_ns();
         report_.coverage = measure_coverage(report_.history, plan_.scenario.nodes, read_back_ns);
@@ -162,7 +134,7 @@ class LiveRun {
             for (const std::uint32_t id : seat.nodes)
                 report_.coverage.nodes[id - 1].has_clients = true;
         }
-        if (!plan_.workload) report_.outage = find_longest_outage(plan_, report_, {}, censuses_);
+        if (!plan_.workload) measure_outages({});
         report_.lost_writes = find_lost_writes(
             report_.history, actions_.with_stops(nemesis_.kills_ns()), read_back_ns);
     }
@@ -180,6 +152,9 @@ class LiveRun {
     void note_violations() {
         succeeded(log_watch_.poll(elapsed_ns(), report_));
         if (hosted_ != nullptr) hosted_->hub().note_findings(elapsed_ns(), report_);
+        if (const auto lost = driver_.unseen_update())
+            add_violation(
+                report_, {ViolationKind::recovery, "", lost->text, lost->node, elapsed_ns()});
         for (Violation& violation : nodes_.reported_violations()) {
             violation.time_ns = elapsed_ns();
             add_violation(report_, std::move(violation));
@@ -188,6 +163,7 @@ class LiveRun {
 
     // Before the nodes are killed, since one may log that the others are gone.
     void note_last_violations() {
+        nodes_.flush_logs();
         note_violations();
         succeeded(log_watch_.drain(elapsed_ns(), report_));
     }
@@ -248,6 +224,7 @@ class LiveRun {
         auto deadline = std::chrono::steady_clock::now() + timeout;
         std::uint64_t completed = driver_.completed();
         CpuDelay delay(fabric_);
+        auto looked = std::chrono::steady_clock::now();
         for (; healthy(); std::this_thread::sleep_for(std::chrono::milliseconds(20))) {
             track_leader();
             const Result<std::string> missing = pending();
@@ -259,14 +236,16 @@ class LiveRun {
                 deadline = std::chrono::steady_clock::now() + timeout;
                 delay.reset();
             }
-            const std::chrono::nanoseconds queued = delay.take();
+            const auto now = std::chrono::steady_clock::now();
+            const auto queued =
+                std::max(delay.take(), stalls_.frozen(std::exchange(looked, now), now));
             deadline += queued;
             patient_until_ += queued;
             if (delay.overloaded()) {
                 report_.add(Verdict::invalid, CpuDelay::overload + *missing);
                 break;
             }
-            if (std::chrono::steady_clock::now() < std::max(deadline, patient_until_)) continue;
+            if (now < std::max(deadline, patient_until_)) continue;
             const auto waited = std::chrono::floor<std::chrono::seconds>(
                 std::max(deadline, patient_until_) - deadline);
             report_.add(
@@ -440,6 +419,7 @@ class LiveRun {
             hosted_->expect_convergence(driver_);
         } else {
             if (hosted_ != nullptr) hosted_->enter(hosted::Phase::read_back);
+            if (hosted_ == nullptr) driver_.verify_recovery();
             driver_.finish();
         }
         const bool read = await(when, [&]() -> Result<std::string> {
@@ -481,6 +461,8 @@ class LiveRun {
     Actions actions_;
     LogWatch log_watch_{plan_, options_.out};
     std::vector<Census> censuses_{};
+    StallWatch stalls_{plan_.cluster.outage_max ? &fabric_ : nullptr};
+    Availability availability_{};
     bool begun_ = false;
     std::chrono::nanoseconds booting_{}; // how long some node program has been starting
     std::chrono::steady_clock::time_point patient_until_{}; // no wait ends as `stuck` before it
@@ -541,12 +523,14 @@ void conclude(const Plan& plan, const RunOptions& options, LiveRun& live, Report
     }
     conclude_key_trial(report);
     if (live.has_history()) {
-        limit_outage(plan, complete, report);
+        limit_outage(plan, complete, report, live.availability());
     } else if (plan.cluster.outage_max || !plan.cluster.checks.empty()) {
         report.warnings.push_back(fmt::format(
             "checks and maxOutage need {}, and were skipped",
             options.command.empty() ? "a workload that is not eventually consistent"
                                     : "the workload"));
+        if (complete && plan.cluster.outage_max)
+            report.add(Verdict::vacuous, "maxOutage could not be applied");
     }
     const std::vector<bool> fired = fired_faults(report);
     for (std::size_t index = 0; complete && index < fired.size(); ++index) {
@@ -649,7 +633,8 @@ Result<Report> run(const Plan& plan, const RunOptions& options) {
     PROMTACT_TRY(check_disk_support(plan));
     const bool off = !plan.workload && !plan.cluster.fresh_keys.value_or(true);
     PROMTACT_TRY_ASSIGN(Report report, run_once(plan, options, off ? turned_off : ""));
-    if (report.verdict != Verdict::pass && report.tracing.displaced && can_run_untraced(plan)) {
+    // A later failure stands: a crash handler may have called ptrace.
+    if (report.duration_ns == 0 && report.tracing.displaced && can_run_untraced(plan)) {
         PROMTACT_ASSERT(plan.cluster.hold_calls);
         options.progress("starting again without tracing, because a node uses ptrace itself");
         Plan untraced = plan;

@@ -70,6 +70,8 @@ Result<Account> Account::named(const std::string& name, const Root& root) {
     if (!found || (colon != std::string::npos && !gid)) return unknown;
     if (colon != std::string::npos) found->group = *gid;
     found->groups = {found->group};
+    // An image's User that names a group has no other.
+    if (colon != std::string::npos && name == root.image.user) return *std::move(found);
     for (const std::string& line : groups) {
         const std::vector<std::string> entry = fields_between(line, ':');
         if (entry.size() < 4 || std::ranges::count(fields_between(entry[3], ','), found->name) == 0)

@@ -190,7 +190,8 @@ Result<Root> read_configuration(std::string_view json) {
         .entry_point = oci::texts(oci::member(fields, "Entrypoint")),
         .arguments = oci::texts(oci::member(fields, "Cmd")),
         .user = oci::member(fields, "User").text,
-        .working_directory = "/" / cleaned(oci::member(fields, "WorkingDir").text)};
+        .working_directory = "/" / cleaned(oci::member(fields, "WorkingDir").text),
+        .stop_signal = oci::member(fields, "StopSignal").text};
     // ENTRYPOINT [""] removes that of the base image.
     if (image.entry_point.size() == 1 && image.entry_point[0].empty()) image.entry_point.clear();
     for (const JsonValue& volume : oci::member(fields, "Volumes").children)

@@ -204,8 +204,7 @@ Result<void> Driver::work(Worker& worker) {
     // A cluster that came back read-only has not recovered.
     take_served_turn(worker, 0);
     const std::size_t recorded = worker.operations.size();
-    const auto wrote =
-        retry_until_answered(worker, {.function = Function::write, .key = "recovered"});
+    const auto wrote = write_once(worker);
     worker.operations.resize(recorded);
     PROMTACT_TRY(wrote);
     done();

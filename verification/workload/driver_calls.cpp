@@ -174,25 +174,6 @@ Result<void> Driver::read_back_calls(Worker& worker) {
     return {};
 }
 
-// Not recorded: it follows every read. A lock has shown that it works in the read-back.
-Result<void> Driver::update_once(Worker& worker) {
-    if (generator_->spec().type == Type::lock || worker.mix.read_only) return {};
-    const std::size_t recorded = worker.calls.size();
-    Result<void> sent;
-    for (Phase phase = phase_; phase != Phase::stopped && !has_given_up(worker); phase = phase_) {
-        Call call;
-        {
-            const std::lock_guard lock(mutex_);
-            call = generator_->next(Ppm{});
-        }
-        sent = send(worker, std::move(call));
-        if (!sent || worker.calls.back().record.completed()) break;
-        sleep(phase, call_pause_ns);
-    }
-    worker.calls.resize(recorded);
-    return sent;
-}
-
 Result<void> Driver::work_on_calls(Worker& worker) {
     for (std::size_t turn = 0; turn < worker.connections.size(); ++turn) {
         take_turn(worker, turn);
@@ -219,7 +200,10 @@ Result<void> Driver::work_on_calls(Worker& worker) {
     PROMTACT_TRY(read_back_calls(worker));
     rendezvous(worker);
     take_served_turn(worker, 0);
-    PROMTACT_TRY(update_once(worker));
+    const std::size_t recorded = worker.calls.size();
+    const Result<void> updated = update_once(worker);
+    worker.calls.resize(recorded);
+    PROMTACT_TRY(updated);
     stop_waiting(worker);
     return {};
 }

@@ -38,8 +38,11 @@ Result<bool> Driver::catch_up(Worker& worker, std::uint64_t number) {
         lock.lock();
         const bool moved = log_->cursor(id) != before;
         const bool caught_up = log_->has_caught_up(id);
+        const bool beyond_end = before > log_->newest() + 1;
         if (call.ok() && !caught_up) worker.last_error = "a reader has not caught up";
         lock.unlock();
+        // A log may refuse a position that it does not have yet.
+        if (!call.ok() && beyond_end && number < generator_->spec().readers) return true;
         const bool polled = call.ok() && call.action == Action::poll;
         const std::uint64_t spent_ns = std::min(
             call.record.end_ns - call.record.begin_ns + poll_pause_ns, poll_silence_ns_max);

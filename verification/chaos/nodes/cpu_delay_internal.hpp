@@ -36,6 +36,7 @@ class CpuDelay {
     /// The delay since the last call. It reads /proc at most every 500 ms.
     std::chrono::nanoseconds take();
     [[nodiscard]] bool overloaded() const { return total_ >= std::chrono::minutes(2); }
+    [[nodiscard]] std::chrono::steady_clock::time_point sampled() const { return sampled_; }
     /// Begins another wait.
     void reset() { *this = CpuDelay(*fabric_); }
 

@@ -235,8 +235,11 @@ ExitNote explain_exit(const std::filesystem::path& log, std::uint64_t from) {
         return {"", from == 0 ? "; its log is empty" : "; it logged nothing since its last start"};
     LogLine line = exits::exit_line(records);
     // Servers often follow the cause with a usage text or a farewell.
-    if (line.crash || (!line.text.empty() && exits::indented(records.back().line)))
-        return {line.text, "; it logged: " + line.text + "; see " + log.string(), line.source};
+    if (line.crash || (!line.text.empty() && exits::indented(records.back().line))) {
+        return {
+            line.text, "; it logged: " + line.text + "; see " + log.string(), line.source,
+            line.crash};
+    }
     if (line.text.empty()) {
         const auto said =
             std::find_if(records.rbegin(), records.rend(), std::mem_fn(&LogRecord::informative));
@@ -261,6 +264,34 @@ std::uint64_t log_size(const std::filesystem::path& log) {
     std::error_code missing;
     const std::uint64_t size = std::filesystem::file_size(log, missing);
     return missing ? 0 : size;
+}
+
+bool is_crash_code(int code) {
+    constexpr std::array signals{SIGILL, SIGTRAP, SIGABRT, SIGBUS, SIGFPE, SIGSEGV, SIGSYS};
+    return std::ranges::count(signals, code - 128) > 0;
+}
+
+Result<int> stop_signal_named(std::string_view name) {
+    if (name.empty()) return SIGTERM;
+    constexpr auto names = std::to_array<std::string_view>(
+        {"HUP",  "INT",    "QUIT", "ILL",   "TRAP", "ABRT", "BUS",  "FPE",
+         "KILL", "USR1",   "SEGV", "USR2",  "PIPE", "ALRM", "TERM", "STKFLT",
+         "CHLD", "CONT",   "STOP", "TSTP",  "TTIN", "TTOU", "URG",  "XCPU",
+         "XFSZ", "VTALRM", "PROF", "WINCH", "IO",   "PWR",  "SYS"}); // from 1
+    std::string word(name);
+    for (char& letter : word)
+        letter = static_cast<char>(std::toupper(static_cast<unsigned char>(letter)));
+    if (word.starts_with("SIG")) word.erase(0, 3);
+    if (const auto* known = std::ranges::find(names, word); known != names.end())
+        return static_cast<int>(known - names.begin()) + 1;
+    if (word == "RTMIN" || word == "RTMAX") return word == "RTMIN" ? SIGRTMIN : SIGRTMAX;
+    for (int number = 1; number <= SIGRTMAX; ++number) {
+        const bool real_time = word == "RTMIN+" + std::to_string(number - SIGRTMIN) ||
+                               word == "RTMAX-" + std::to_string(SIGRTMAX - number);
+        if (word == std::to_string(number) || (real_time && number >= SIGRTMIN)) return number;
+    }
+    return Error{
+        Errc::invalid_argument, 0, "the StopSignal \"" + std::string(name) + "\" is no signal"};
 }
 
 std::string describe_end(int code) {

@@ -33,6 +33,7 @@ struct ExitNote {
     std::string line{};    // from find_exit_line(), or else the last informative one
     std::string message{}; // starts with "; ", to finish a sentence with
     std::string source{};  // the cause as it was logged, or else the last line
+    bool crash = false;    // as in LogLine
 };
 
 /// Reads only what follows `from`, the size of the log when the program started.
@@ -48,6 +49,12 @@ struct DescribedExit {
 
 /// 0 if there is no such file.
 std::uint64_t log_size(const std::filesystem::path& log);
+
+/// Whether the exit code is that of a signal that reports a bug, such as SIGSEGV or SIGABRT.
+bool is_crash_code(int code);
+
+/// The signal of an image's StopSignal; SIGTERM if that is empty. Errors: invalid_argument
+Result<int> stop_signal_named(std::string_view name);
 
 /// describe_exit(), with the name of a signal.
 std::string describe_end(int code);

@@ -82,6 +82,7 @@ Result<void> Node::start_missing() {
         if (std::chrono::steady_clock::now() < service.next_start) continue;
         service.impaired = impaired;
         outside_.before_start();
+        site_.log_pipes.flush();
         service.log_from = log_size(site_.log("node-" + service.label));
         PROMTACT_TRY_ASSIGN(Sandbox started, launch(service, service.settings.command));
         service.process.emplace(std::move(started));
@@ -210,9 +211,11 @@ bool Node::given_up() const {
 std::optional<DescribedExit> Node::unexpected_exit() {
     for (Service& service : services_) {
         if (!service.alive() || !service.process->exit_code()) continue;
+        site_.log_pipes.flush();
         if (take_ordered_exit(service)) continue;
         const int code = *service.process->exit_code();
         std::string exit = service.title + " " + describe_end(code);
+        if (state_ == State::stopped) exit += " during an orderly stop";
         const std::filesystem::path log = site_.log("node-" + service.label);
         const ExitNote note = explain_exit(log, service.log_from);
         const std::string by_words = find_exit_line_by_words(read_log_end(log, service.log_from));

@@ -114,6 +114,7 @@ Result<void> add_entry_point(const NodeSettings& node, Needs& all) {
             "cluster.command is missing, and " + (root ? root->source.string() : "the host") +
                 " has no entry point"};
     }
+    PROMTACT_TRY(stop_signal_named(root->image.stop_signal));
     all.add("root: entry point", words, {}, *node.root, node.environment);
     if (!node.user && !root->image.user.empty()) all.users.emplace(*node.root, root->image.user);
     return {};

@@ -14,6 +14,7 @@
 
 #include "exits_internal.hpp"
 #include "hosted/session_internal.hpp"
+#include "log_pipes_internal.hpp"
 #include "node_disk_internal.hpp"
 #include "outside_files_internal.hpp"
 #include "readiness_internal.hpp"
@@ -49,6 +50,7 @@ struct Site {
     std::vector<std::string> allowed_exits{};
     CallTraps traps{plan, options.observe&& options.observe_syncs};
     std::optional<hosted::Session> hosted{}; // if the cluster speaks a Dialect
+    LogPipes log_pipes{};
 
     [[nodiscard]] std::filesystem::path log(const std::string& name) const {
         return options.out / "logs" / (name + ".log");
@@ -134,7 +136,7 @@ class Node {
 
     // What Actions does to a node, in node_orders.cpp. None of these waits for a process, and
     // those that return a bool return false if they must be called again later.
-    /// Sends SIGTERM. From now on the node is not restarted, and its exits are no failure.
+    /// Sends the stop signal. From now on the node is not restarted, and only a crash is a failure.
     bool order_stop();
     void order_kill();
     /// Once no process is left: how the server ended. Requires: order_stop()
@@ -188,7 +190,8 @@ class Node {
         Stage stage = Stage::held;
         bool impaired = false; // its disk has been, since it started
         std::uint32_t damaged_exits = 0;
-        std::uint64_t log_from = 0; // the size of its log when it last started
+        std::uint64_t log_from = 0;  // the size of its log when it last started
+        std::uint64_t stop_from = 0; // and when it was last told to stop
 
         [[nodiscard]] bool is(std::string_view wanted) const {
             return wanted.empty() || wanted == name;
@@ -233,6 +236,8 @@ class Node {
     [[nodiscard]] bool data_at_hand() const;
     Result<void> empty_directories();
     Result<void> transfer_files(const std::optional<sandbox::Account>& previous);
+    [[nodiscard]] int stop_signal(const Service& service) const;
+    [[nodiscard]] bool crashed_at_stop(const Service& service, int code) const;
     /// Disposes of a process that has exited, if an action accounts for that.
     bool take_ordered_exit(Service& service);
 
@@ -261,6 +266,7 @@ class Node {
     sandbox::Volumes volumes_{};
     OutsideFiles outside_{id_, site_.options.out};
     bool on_trial_ = false;            // an exit while `starting` may be an error in the scenario
+    bool removed_ = false;             // an action allowed it to exit before its stop
     std::string failure_{};            // of a start
     std::string exit_{};               // how its server ended while it was ordered down
     std::optional<Sandbox> command_{}; // of an action

@@ -48,15 +48,32 @@ bool Node::data_at_hand() const {
     return services_[0].crashes == 0 && !(disk_ && disk_->may_block());
 }
 
+int Node::stop_signal(const Service& service) const {
+    const bool of_image = root_ && settings_.command.empty() && service.is(main_process);
+    return of_image ? stop_signal_named(root_->image.stop_signal).value_or(SIGTERM) : SIGTERM;
+}
+
+// Many servers answer a stop with a code other than 0, and a sidecar may complain that its server
+// is gone. Neither is a crash.
+bool Node::crashed_at_stop(const Service& service, int code) const {
+    if (code == 0 || code == 128 + stop_signal(service)) return false;
+    if (is_crash_code(code)) return true;
+    return service.is(main_process) &&
+           explain_exit(site_.log("node-" + service.label), service.stop_from).crash;
+}
+
 bool Node::order_stop() {
     // An exit that came first is not ours, and unexpected_exit() must see it.
     for (Service& service : services_)
         if (service.alive() && service.process->exit_code()) return false;
+    removed_ = state_ == State::may_exit || state_ == State::exited;
     enter(State::stopped);
+    site_.log_pipes.flush();
     if (exit_.empty() && !services_[0].process) exit_ = "was down";
     for (Service& service : services_) {
         service.probe.command.abandon();
-        if (service.process) service.process->send_signal(SIGTERM);
+        service.stop_from = log_size(site_.log("node-" + service.label));
+        if (service.process) service.process->send_signal(stop_signal(service));
     }
     return true;
 }
@@ -91,6 +108,7 @@ bool Node::take_ordered_exit(Service& service) {
         if (service.is(main_process)) exit_ = exit + " by itself" + cause;
     } else if (ordered_down()) {
         if (service.is(main_process)) exit_ = exit;
+        if (state_ == State::stopped && !removed_ && crashed_at_stop(service, code)) return false;
     } else if (state_ == State::starting && on_trial_ && !disk_fault) {
         enter(State::start_failed);
         failure_ = service.title + " " + exit + " before it was ready" +
@@ -220,6 +238,7 @@ Node::poll_command(const OperatorAction& action, const std::string& log_name) {
     if (command_) {
         const std::optional<int> code = command_->exit_code();
         if (code) command_.reset();
+        if (code) site_.log_pipes.flush();
         return code;
     }
     const auto names_data = [](const std::string& word) {

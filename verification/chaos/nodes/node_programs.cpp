@@ -164,6 +164,8 @@ Node::launch(const Service& service, const Command& words, const std::string& lo
     // LeakSanitizer makes a traced program fail as it exits.
     if (site_.traps.stops(id_) != CallTraps::Stops::none && !environment.contains("LSAN_OPTIONS"))
         options.environment.emplace_back("LSAN_OPTIONS=detect_leaks=0");
+    PROMTACT_TRY_ASSIGN(const UniqueFd output, site_.log_pipes.open(options.log));
+    options.out = options.err = output.get();
     machine_->place(options);
     if (disk_) disk_->watch(options);
     std::optional<sandbox::RootProgram> rooted;
@@ -307,6 +309,8 @@ Result<void> Node::release(Service& service) {
     if (std::exchange(init_interrupted_, false)) PROMTACT_TRY(empty_directories());
     const std::vector<Command> init = settings_.init.value_or(std::vector<Command>{});
     const auto start = [&](const Command& words) { return launch(service, words); };
+    if (init_.current && !init_.current->exit_code()) return {};
+    site_.log_pipes.flush();
     const Result<bool> done =
         init_.advance(init, "init of " + service.title, node_log(site_.options.out, id_), start);
     if (!done && site_.started) {

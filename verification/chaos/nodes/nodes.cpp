@@ -152,6 +152,7 @@ Result<void> Nodes::cut_power(
 void Nodes::kill_all() {
     setup_.current.reset();
     std::ranges::for_each(nodes_, &Node::kill_all);
+    flush_logs();
 }
 
 Result<std::string> Nodes::waiting_for() {
@@ -197,8 +198,8 @@ Nodes::client(std::uint32_t id, const std::string& name, const Command& argument
                 reported_.push_back(std::move(violation));
         };
         return program_client(
-            site_.fabric.host(Fabric::clients), std::move(options), cluster,
-            uses_disk ? &node.disk_users() : nullptr, report);
+            site_.fabric, std::move(options), cluster, uses_disk ? &node.disk_users() : nullptr,
+            report);
     }
     workload::ServiceOptions options{
         .node = id, .timeout = cluster.client_timeout, .stale_reads = cluster.stale_reads};

@@ -26,10 +26,10 @@ overlay_for(const Plan& plan, const RunOptions& options);
 
 /// A client that runs a program and talks JSON lines to it. `users` may be null.
 /// `report` gets the violations in its replies, on the client's thread.
-/// Lifetime: `where`, `cluster` and `users` outlive the client.
+/// Lifetime: `fabric`, `cluster` and `users` outlive the client.
 std::unique_ptr<workload::Client> program_client(
-    const netns::Namespace& where, process::Options program, const Cluster& cluster,
-    DiskUsers* users, std::function<void(Violation)> report);
+    const netns::Fabric& fabric, process::Options program, const Cluster& cluster, DiskUsers* users,
+    std::function<void(Violation)> report);
 
 /// Nodes are numbered from 1.
 class Nodes {
@@ -59,6 +59,7 @@ class Nodes {
     [[nodiscard]] const std::vector<std::string>& allowed_exits() const {
         return site_.allowed_exits;
     }
+    void flush_logs() { site_.log_pipes.flush(); }
     void kill_all();
     /// Requires: kill_all()
     void report_unmodelled(Report& report);

@@ -11,6 +11,7 @@
 #include <promtact/base/text.hpp>
 #include <promtact/workload/json_lines.hpp>
 
+#include "cpu_delay_internal.hpp"
 #include "nodes_internal.hpp"
 #include "output_internal.hpp"
 #include "verdict/violations_internal.hpp"
@@ -36,9 +37,9 @@ Result<Pipe> open_pipe() {
 class ProgramClient final : public workload::Client {
   public:
     ProgramClient(
-        const netns::Namespace& where, process::Options program, const Cluster& cluster,
+        const netns::Fabric& fabric, process::Options program, const Cluster& cluster,
         DiskUsers* users, std::function<void(Violation)> report)
-        : where_(where), program_(std::move(program)), cluster_(cluster),
+        : fabric_(fabric), program_(std::move(program)), cluster_(cluster),
           users_(users != nullptr ? *users : alone_), report_(std::move(report)) {}
     ~ProgramClient() override { stop(); }
 
@@ -58,13 +59,17 @@ class ProgramClient final : public workload::Client {
         {
             const std::lock_guard lock(users_.mutex);
             PROMTACT_TRY_ASSIGN(
-                Sandbox fresh, Sandbox::start(where_, program_, requests_.read.get()));
+                Sandbox fresh,
+                Sandbox::start(
+                    fabric_.host(netns::Fabric::clients), program_, requests_.read.get()));
             lost_power_ = false;
             users_.running[&sandbox_.emplace(std::move(fresh))] = &lost_power_;
         }
         replies_.write.reset();
         unread_.clear();
+        starting_.emplace(fabric_);
         PROMTACT_TRY_ASSIGN(const auto reply, call("open", nullptr, cluster_.ready_timeout));
+        starting_.reset();
         if (reply.outcome == history::Outcome::ok || lost_power_) return {};
         if (sandbox_) return broken("refused \"open\": " + reply.error);
         return broken(
@@ -148,6 +153,20 @@ class ProgramClient final : public workload::Client {
         return reply;
     }
 
+    // Moves the deadline by the time that the host withheld from us, or from a starting client.
+    bool await_output(Clock::time_point& deadline) {
+        constexpr std::chrono::milliseconds slice{100};
+        for (auto before = Clock::now(); before < deadline;) {
+            pollfd readable{replies_.read.get(), POLLIN, 0};
+            if (::poll(&readable, 1, static_cast<int>(slice.count())) > 0) return true;
+            const auto now = Clock::now();
+            if (now - before > 2 * slice) deadline += now - before - slice;
+            if (starting_ && !starting_->overloaded()) deadline += starting_->take();
+            before = now;
+        }
+        return false;
+    }
+
     // The next line that is not blank; empty at the deadline.
     Result<std::string> read_line(Clock::time_point deadline, std::size_t bytes_max) {
         for (;;) {
@@ -161,12 +180,9 @@ class ProgramClient final : public workload::Client {
                 return broken(
                     "printed a line longer than " + std::to_string(bytes_max >> 10) + " KiB");
             }
-            const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - Clock::now());
-            if (left.count() <= 0) return std::string();
-            pollfd readable{replies_.read.get(), POLLIN, 0};
-            if (::poll(&readable, 1, static_cast<int>(left.count())) <= 0) continue;
+            if (!await_output(deadline)) return std::string();
             std::array<char, 16'384> chunk{};
-            const ssize_t got = ::read(readable.fd, chunk.data(), chunk.size());
+            const ssize_t got = ::read(replies_.read.get(), chunk.data(), chunk.size());
             if (got <= 0 && lost_power_) return std::string();
             if (got <= 0) {
                 const auto code = sandbox_->exit_code(std::chrono::seconds(5));
@@ -176,7 +192,7 @@ class ProgramClient final : public workload::Client {
         }
     }
 
-    const netns::Namespace& where_;
+    const netns::Fabric& fabric_;
     process::Options program_;
     const Cluster& cluster_;
     DiskUsers alone_{};
@@ -186,6 +202,7 @@ class ProgramClient final : public workload::Client {
     Pipe requests_{};
     Pipe replies_{};
     std::optional<Sandbox> sandbox_{};
+    std::optional<CpuDelay> starting_{};
     std::string unread_{};
     std::uint64_t last_id_ = 0;
 };
@@ -193,10 +210,10 @@ class ProgramClient final : public workload::Client {
 } // namespace
 
 std::unique_ptr<workload::Client> program_client(
-    const netns::Namespace& where, process::Options program, const Cluster& cluster,
-    DiskUsers* users, std::function<void(Violation)> report) {
+    const netns::Fabric& fabric, process::Options program, const Cluster& cluster, DiskUsers* users,
+    std::function<void(Violation)> report) {
     return std::make_unique<ProgramClient>(
-        where, std::move(program), cluster, users, std::move(report));
+        fabric, std::move(program), cluster, users, std::move(report));
 }
 
 } // namespace promtact::chaos

@@ -43,6 +43,8 @@ void SettingsReader::read_check(const JsonValue& value) {
 
 void SettingsReader::read_properties(ObjectReader& cluster) {
     plan_.cluster.outage_max = property_limit(cluster, "maxOutage");
+    if (const auto quorum = cluster.optional_u64("quorum", 1, std::max(plan_.scenario.nodes, 1U)))
+        plan_.cluster.quorum = static_cast<std::uint32_t>(*quorum);
     if (const JsonValue* checks = cluster.optional_array("checks")) {
         for (const JsonValue& one : checks->children)
             read_check(one);

@@ -28,6 +28,7 @@ using workload::Call;
 
 enum class Bug : std::uint8_t {
     none,
+    refuses_a_future_start, // which is allowed
     drops_an_append,
     drops_appends_after_the_load,
     reuses_a_position,
@@ -58,6 +59,8 @@ class StoreClient final : public workload::Client {
     Result<void> call(const workload::Spec& spec, Call& call) override {
         EXPECT_TRUE(read_json(workload::to_line({}, spec, call), "request"));
         const std::lock_guard lock(store_.mutex);
+        if (store_.bug == Bug::refuses_a_future_start && call.position > store_.end + 1)
+            return workload::parse_reply(R"({"type": "fail"})", {}, spec.type, call);
         const std::string value = perform(call);
         ++store_.calls;
         const bool times_out = ++calls_ % 40 == 0 && store_.bug == Bug::none;
@@ -161,6 +164,12 @@ TEST(LogWorkload, PassesACorrectLogWithTimeoutsAndSlowReaders) {
         EXPECT_EQ(report.analysis.verdict, lin::Verdict::linearizable) << report.analysis.summary;
         EXPECT_THAT(report.workload->covered, testing::EndsWith("through 2 of 2 nodes"));
     }
+}
+
+TEST(LogWorkload, PassesALogThatRefusesAPositionBeyondItsEnd) {
+    const Report report = run_with(Bug::refuses_a_future_start);
+    EXPECT_EQ(report.analysis.verdict, lin::Verdict::linearizable) << report.analysis.summary;
+    EXPECT_THAT(report.workload->covered, testing::EndsWith("through 2 of 2 nodes"));
 }
 
 TEST(LogWorkload, FindsEachBug) {

@@ -26,6 +26,18 @@ class Overload(Case):
                               "timeout": "60s", "minOperations": 10, "freshKeys": True}}
         self.finish(self.chaos(cluster), 0)
 
+    def test_nor_does_that_of_a_starting_client(self) -> None:
+        for _ in range(6):
+            rival = subprocess.Popen([*PINNED, "ulimit -t 2; while :; do :; done"],
+                                     start_new_session=True)
+            self.addCleanup(rival.wait)
+            self.addCleanup(rival.kill)
+        client = "(ulimit -t 1; while :; do :; done); exec sh client.sh {data} /"
+        cluster = {"command": ["sleep", "600"], "ready": {"command": ["true"], "timeout": "5s"},
+                   "client": {"command": [*PINNED, client], "timeout": "60s",
+                              "minOperations": 20, "freshKeys": False}}
+        self.finish(self.chaos(cluster, workload={"clients": 1}), 0)
+
 
 if __name__ == "__main__":
     main()

@@ -53,6 +53,22 @@ class EntryPoints(ImageCase):
         self.assertEqual(self.first_line(root, command=["/srv/start"]),
                          "/run/promtact-scenario 0:0 image /root")
 
+    def test_the_image_gives_the_stop_signal_and_the_groups(self) -> None:
+        script = ("for n in 2 3 15 37; do trap \"echo $n $(id -G); exit\" $n; done; exec 2>&-; "
+                  ": >$READY; while :; do sleep 0.05; done")
+        for name, user, line in (("SIGINT", "keeper:keepers", "2 4300"), ("3", "7", "3 0"),
+                                 ("rtmin+3", "keeper", "37 4300 4301"), ("", "7", "15 0")):
+            root = self.image("image" + name, Cmd=["sh", "-c", script], StopSignal=name, User=user)
+            cluster = {"root": root, "ready": READY, "env": {"READY": "{data}/ready"},
+                       "actions": [{"type": "restart", "nodes": 1},
+                                   {"type": "run", "command": ["mkdir", "out/data/done"]}]}
+            wait = "until [ -e data/done ]; do sleep 0.05; done"
+            with self.chaos(cluster, wait) as run:
+                run.communicate(timeout=200)
+            self.assertEqual(self.log("node-1"), [line])
+        self.finish(self.chaos({"root": self.image(Cmd=["sh"], StopSignal="SIGNO")}, ":"), 2,
+                    '"SIGNO" is no signal')
+
     def test_options_extend_a_lone_cmd(self) -> None:
         root = self.image(Cmd=["/srv/start", "a"], WorkingDir="/new", User="7",
                           Env=["HOME=/own"])

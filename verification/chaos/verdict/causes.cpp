@@ -276,6 +276,11 @@ class Finder {
         if (violation.kind == ViolationKind::check) return;
         if (violation.kind == ViolationKind::outage) {
             const std::uint64_t begin_ns = report_.outage->begin_ns;
+            if (violation.time_ns < begin_ns || violation.time_ns >= report_.outage->end_ns) {
+                return say(
+                    "a watch's silence reached maxOutage at " + instant(violation.time_ns),
+                    {any_node, 0, violation.time_ns});
+            }
             return say(
                 "the outage began at " + instant(begin_ns) + ", and reached its limit at " +
                     instant(violation.time_ns),

@@ -51,7 +51,7 @@ Result<void> LogWatch::read(Log& log, std::uint64_t up_to, std::uint64_t now_ns,
         if (fd < 0) return Error::from_errno(errno, "open " + log.file.string());
         log.fd = UniqueFd(fd);
     }
-    // A script that redirects to /dev/stderr truncates its log.
+    // A command on the host may have truncated the log.
     if (log_size(log.file) < log.offset) log.offset = 0;
     std::array<char, 16'384> buffer{};
     while (log.offset < up_to) {

@@ -4,6 +4,8 @@
 #include <array>
 #include <bit>
 #include <functional>
+#include <map>
+#include <utility>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -128,6 +130,54 @@ attempts_of(const Plan& plan, const Report& report, std::span<const workload::Ca
     return all;
 }
 
+// The polls that delivered an entry, and those that kept returning none although one was owed.
+struct Polls {
+    std::vector<Attempt> all{};
+    std::vector<std::vector<Attempt>> silences{}; // each of one watch, without a delivery
+};
+
+Polls polls_of(std::span<const workload::Call> calls) {
+    struct Watch {
+        std::uint64_t opened_ns = 0;
+        std::optional<std::int64_t> cursor{};
+        std::optional<std::size_t> silence{};
+    };
+    std::map<std::pair<std::uint64_t, std::uint64_t>, Watch> watches;
+    std::multimap<std::uint64_t, const workload::Call*> appends; // in flight, by their ends
+    const workload::Call* newest = nullptr;
+    Polls polls;
+    for (const workload::Call& call : calls) {
+        const history::Operation& one = call.record;
+        while (!appends.empty() && appends.begin()->first < one.begin_ns) {
+            const workload::Call* done = appends.extract(appends.begin()).mapped();
+            if (newest == nullptr || done->position > newest->position) newest = done;
+        }
+        if (!call.ok()) continue;
+        if (call.action == workload::Action::append) appends.emplace(one.end_ns, &call);
+        Watch& watch = watches[{one.client, call.key}];
+        if (call.action == workload::Action::watch) watch = {one.end_ns, call.position};
+        if (call.action != workload::Action::poll || call.position) continue;
+        const bool owed =
+            newest != nullptr && (watch.cursor ? newest->position >= watch.cursor
+                                               : newest->record.begin_ns > watch.opened_ns);
+        Attempt poll{one.begin_ns, one.end_ns, node_bit(parse_u64(one.node).value_or(0))};
+        for (const workload::LogEntry& entry : call.entries) {
+            watch.cursor = std::max(watch.cursor.value_or(0), entry.position + 1);
+            poll.served |= entry.value.has_value();
+        }
+        if (poll.served || !owed) watch.silence.reset();
+        // One empty poll says nothing: the entry may be on its way.
+        if (poll.served || watch.silence) polls.all.push_back(poll);
+        if (poll.served || !owed) continue;
+        if (!watch.silence) {
+            watch.silence = polls.silences.size();
+            polls.silences.emplace_back();
+        }
+        polls.silences[*watch.silence].push_back(poll);
+    }
+    return polls;
+}
+
 // The items that overlap a period which only moves forward. They stay in order of their starts.
 template <class Item>
 class Sweep {
@@ -148,14 +198,14 @@ class Sweep {
 };
 
 // The largest groups within `groups` that meet the constraint.
-std::vector<NodeMask>
-narrowed(const std::vector<NodeMask>& groups, const Constraint& constraint, NodeMask members) {
+std::vector<NodeMask> narrowed(
+    const std::vector<NodeMask>& groups, const Constraint& constraint, NodeMask members,
+    int quorum) {
     constexpr std::size_t groups_max = 256; // 10 nodes cannot have more
     std::vector<NodeMask> parts;
     for (const NodeMask group : groups) {
         for (const NodeMask side : constraint.sides) {
-            if (2 * std::popcount(group & side & members) > std::popcount(members))
-                parts.push_back(group & side);
+            if (std::popcount(group & side & members) >= quorum) parts.push_back(group & side);
         }
     }
     std::ranges::stable_sort(
@@ -169,10 +219,14 @@ narrowed(const std::vector<NodeMask>& groups, const Constraint& constraint, Node
     return largest;
 }
 
+// How many of so many members must be healthy.
+using Quorum = std::function<int(int)>;
+
 class Meter {
   public:
-    Meter(std::vector<Attempt> attempts, std::vector<Constraint> constraints)
-        : attempts_(std::move(attempts)), constraints_(std::move(constraints)) {}
+    Meter(std::vector<Attempt> attempts, std::vector<Constraint> constraints, Quorum quorum)
+        : attempts_(std::move(attempts)), constraints_(std::move(constraints)),
+          quorum_(std::move(quorum)) {}
 
     /// A period in which no update succeeded. Requires: it follows those of earlier calls
     void add_gap(std::uint64_t begin_ns, std::uint64_t end_ns) {
@@ -199,7 +253,8 @@ class Meter {
         for (const Constraint& one : constraints_.current()) {
             if (one.end_ns <= begin_ns) continue;
             if (one.members != 0) members = one.members;
-            std::vector<NodeMask> left = narrowed(groups, one, members);
+            std::vector<NodeMask> left =
+                narrowed(groups, one, members, quorum_(std::popcount(members)));
             for (const NodeMask group : groups)
                 if (std::ranges::count(left, group) == 0) measure(group, begin_ns, one.begin_ns);
             groups = std::move(left);
@@ -230,6 +285,7 @@ class Meter {
 
     Sweep<Attempt> attempts_;
     Sweep<Constraint> constraints_;
+    Quorum quorum_;
     std::optional<Outage> longest_{};
 };
 
@@ -242,12 +298,45 @@ std::uint64_t load_end_ns(const Scenario& scenario, const Report& report) {
 }
 
 // The load always ends between two updates, so a short gap there is no sign of an outage.
-bool may_have_exceeded(const Plan& plan, const Report& report, std::uint64_t limit_ns) {
-    const Outage& outage = *report.outage;
+bool may_have_exceeded(
+    const Plan& plan, const Report& report, const Outage& outage, std::uint64_t limit_ns) {
     const auto timeout_ns = static_cast<std::uint64_t>(plan.cluster.client_timeout.count());
     return outage.end_ns + pause_max_ns >= load_end_ns(plan.scenario, report) &&
            outage.length_ns() >= std::min(timeout_ns, limit_ns / 4) &&
            report.duration_ns > outage.begin_ns + limit_ns;
+}
+
+Quorum quorum_of(const Plan& plan) {
+    return [stated = plan.cluster.quorum](int members) {
+        return stated ? static_cast<int>(*stated) : members / 2 + 1;
+    };
+}
+
+std::optional<Outage> longest_gap(
+    const Plan& plan, const Report& report, std::vector<Attempt> attempts,
+    std::vector<Constraint> constraints, Quorum quorum) {
+    const std::uint64_t end_ns = std::min(load_end_ns(plan.scenario, report), report.duration_ns);
+    std::vector<std::uint64_t> bounds{0, end_ns};
+    for (const Attempt& one : attempts)
+        if (one.served && one.end_ns < end_ns) bounds.push_back(one.end_ns);
+    std::ranges::sort(bounds);
+    Meter meter(std::move(attempts), std::move(constraints), std::move(quorum));
+    for (std::size_t next = 1; next < bounds.size(); ++next)
+        meter.add_gap(bounds[next - 1], bounds[next]);
+    return meter.longest();
+}
+
+double in_seconds(std::uint64_t ns) {
+    return static_cast<double>(ns) / 1e9;
+}
+
+std::string in_words(const Outage& outage, std::string_view lacking) {
+    const bool one = outage.healthy.size() == 1;
+    return fmt::format(
+        "{:.2f} s without {}, from {:.2f} s to {:.2f} s, while {} {} {} healthy",
+        in_seconds(outage.length_ns()), lacking, in_seconds(outage.begin_ns),
+        in_seconds(outage.end_ns), one ? "node" : "nodes", fmt::join(outage.healthy, ","),
+        one ? "was" : "were");
 }
 
 } // namespace
@@ -258,56 +347,86 @@ std::optional<Outage> find_longest_outage(
     std::span<const Census> censuses) {
     if (censuses.empty()) return std::nullopt;
     PROMTACT_ASSERT(censuses.front().time_ns == 0);
-    const std::uint64_t end_ns =
-        std::min(outages::load_end_ns(plan.scenario, report), report.duration_ns);
-    std::vector<outages::Attempt> attempts = outages::attempts_of(plan, report, calls);
-    std::vector<std::uint64_t> bounds{0, end_ns};
-    for (const outages::Attempt& one : attempts)
-        if (one.served && one.end_ns < end_ns) bounds.push_back(one.end_ns);
-    std::ranges::sort(bounds);
-    outages::Meter meter(
-        std::move(attempts), outages::constraints_of(plan, report, calls, censuses));
-    for (std::size_t next = 1; next < bounds.size(); ++next)
-        meter.add_gap(bounds[next - 1], bounds[next]);
-    return meter.longest();
+    return outages::longest_gap(
+        plan, report, outages::attempts_of(plan, report, calls),
+        outages::constraints_of(plan, report, calls, censuses), outages::quorum_of(plan));
 }
 
-void limit_outage(const Plan& plan, bool complete, Report& report) {
+Availability measure_availability(
+    const Plan& plan, const Report& report, std::span<const workload::Call> calls,
+    std::span<const Census> censuses) {
+    Availability found;
+    if (censuses.empty() || !plan.cluster.outage_max) return found;
+    const auto constraints = outages::constraints_of(plan, report, calls, censuses);
+    if (!plan.cluster.quorum && std::popcount(censuses.back().members) == 2) {
+        found.of_pair = outages::longest_gap(
+            plan, report, outages::attempts_of(plan, report, calls), constraints,
+            [](int members) { return members == 2 ? 1 : members / 2 + 1; });
+    }
+    if (!plan.workload || plan.workload->type != workload::Type::log) return found;
+    const auto longest = [&](const std::vector<outages::Attempt>& attempts) {
+        return outages::longest_gap(plan, report, attempts, constraints, outages::quorum_of(plan));
+    };
+    const outages::Polls polls = outages::polls_of(calls);
+    found.of_all_watches = longest(polls.all);
+    for (const std::vector<outages::Attempt>& silence : polls.silences) {
+        const std::optional<Outage> one = longest(silence);
+        if (one && (!found.of_one_watch || one->length_ns() > found.of_one_watch->length_ns()))
+            found.of_one_watch = one;
+    }
+    return found;
+}
+
+void limit_outage(const Plan& plan, bool complete, Report& report, const Availability& more) {
     if (!plan.cluster.outage_max) return;
     const auto limit_ns = static_cast<std::uint64_t>(plan.cluster.outage_max->count());
     const std::string limit = "maxOutage of " + format_duration(*plan.cluster.outage_max);
+    const auto undecided = [&](const std::string& reason) {
+        if (complete) report.add(Verdict::vacuous, reason);
+    };
     if (limit_ns >= outages::load_end_ns(plan.scenario, report))
-        report.warnings.push_back("the load is too short to exceed the " + limit);
-    if (!report.outage) {
-        if (complete) report.add(Verdict::vacuous, "the " + limit + " was " + describe_outage({}));
-        return;
-    }
+        return undecided("the load is too short to exceed the " + limit + "; raise steps");
+    if (!report.outage) return undecided("the " + limit + " was " + describe_outage({}));
     // A broken client or injector can cause an outage by itself.
     if (report.verdict == Verdict::error || report.verdict == Verdict::invalid) return;
     if (report.network.unaccounted > 0) return;
-    if (report.outage->length_ns() <= limit_ns) {
-        if (complete && outages::may_have_exceeded(plan, report, limit_ns)) {
+    const auto exceeds = [&](const std::optional<Outage>& outage, std::uint64_t allowed_ns,
+                             std::string_view lacking) {
+        if (!outage || outage->length_ns() <= allowed_ns) return false;
+        const std::string text = outages::in_words(*outage, lacking);
+        const std::uint64_t withheld_ns = more.withheld_ns ? more.withheld_ns(*outage) : 0;
+        if (outage->length_ns() > allowed_ns + withheld_ns) {
+            add_violation(
+                report, {ViolationKind::outage, limit, text, 0, outage->begin_ns + limit_ns});
+        } else if (complete) {
             report.add(
-                Verdict::vacuous, "the load ended during an outage that may have exceeded the " +
-                                      limit + "; raise steps");
+                Verdict::invalid,
+                fmt::format(
+                    "the {} cannot be applied, since the host stalled the run for {:.2f} s of {}",
+                    limit, outages::in_seconds(withheld_ns), text));
         }
+        return true;
+    };
+    const std::uint64_t catch_up_ns = plan.workload ? plan.workload->catch_up_ns : 0;
+    if (exceeds(report.outage, limit_ns, "a successful update") ||
+        exceeds(more.of_all_watches, limit_ns, "a delivery to any watch") ||
+        exceeds(more.of_one_watch, std::max(limit_ns, catch_up_ns), "a delivery to one watch")) {
         return;
     }
-    add_violation(
-        report, {.kind = ViolationKind::outage,
-                 .name = limit,
-                 .message = describe_outage(report.outage),
-                 .time_ns = report.outage->begin_ns + limit_ns});
+    if (outages::may_have_exceeded(plan, report, *report.outage, limit_ns)) {
+        undecided(
+            "the load ended during an outage that may have exceeded the " + limit +
+            "; raise steps");
+    } else if (more.of_pair && more.of_pair->length_ns() > limit_ns) {
+        undecided(
+            "the " + limit + " was not applied to " + describe_outage(more.of_pair) +
+            "; set cluster.quorum to 1 if one of two nodes must serve, and otherwise to 2");
+    }
 }
 
 std::string describe_outage(const std::optional<Outage>& outage) {
     if (!outage) return "not measured, since no update was tried through a healthy majority";
-    const auto seconds = [](std::uint64_t ns) { return static_cast<double>(ns) / 1e9; };
-    const bool one = outage->healthy.size() == 1;
-    return fmt::format(
-        "{:.2f} s without a successful update, from {:.2f} s to {:.2f} s, while {} {} {} healthy",
-        seconds(outage->length_ns()), seconds(outage->begin_ns), seconds(outage->end_ns),
-        one ? "node" : "nodes", fmt::join(outage->healthy, ","), one ? "was" : "were");
+    return outages::in_words(*outage, "a successful update");
 }
 
 void write_outage(JsonWriter& json, const std::optional<Outage>& outage) {

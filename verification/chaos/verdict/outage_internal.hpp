@@ -4,6 +4,7 @@
 // The longest time without a successful update while one majority of the nodes stayed healthy.
 #pragma once
 
+#include <functional>
 #include <span>
 
 #include <promtact/base/json_writer.hpp>
@@ -31,8 +32,22 @@ std::optional<Outage> find_longest_outage(
     const Plan& plan, const Report& report, std::span<const workload::Call> calls,
     std::span<const Census> censuses);
 
+/// What decides about Cluster::outage_max, besides Report::outage.
+struct Availability {
+    std::optional<Outage> of_pair{}; // if 1 of 2 members were a quorum, and none is stated
+    std::optional<Outage> of_all_watches{};
+    std::optional<Outage> of_one_watch{};
+    /// How much of an outage the host withheld from the runner or the cluster.
+    std::function<std::uint64_t(const Outage&)> withheld_ns{};
+};
+
+/// Takes the arguments of find_longest_outage(). Requires: `calls` are in order of their starts
+Availability measure_availability(
+    const Plan& plan, const Report& report, std::span<const workload::Call> calls,
+    std::span<const Census> censuses);
+
 /// Applies Cluster::outage_max to Report::outage. `complete`: the run reached its end.
-void limit_outage(const Plan& plan, bool complete, Report& report);
+void limit_outage(const Plan& plan, bool complete, Report& report, const Availability& more = {});
 
 /// "8.02 s without a successful update, from 1.00 s to 9.02 s, while nodes 2,3 were healthy".
 std::string describe_outage(const std::optional<Outage>& outage);

@@ -147,13 +147,91 @@ TEST_F(ChaosOutage, FailsASoundRunOnlyAboveTheLimit) {
 }
 
 TEST_F(ChaosOutage, OneThatOutlastsTheLoadIsNoPass) {
-    for (const std::uint64_t recovered : {40U, 101U}) {
+    for (const std::uint64_t recovered : {58U, 101U}) {
         record("");
-        plan.scenario.steps = 30;
+        plan.scenario.steps = 55;
         report.duration_ns = recovered * tick;
-        ASSERT_EQ(steps(), 20U);
+        ASSERT_EQ(steps(), 45U);
         limit_outage(plan, true, report);
-        EXPECT_EQ(report.verdict, recovered == 40 ? Verdict::pass : Verdict::vacuous);
+        EXPECT_EQ(report.verdict, recovered == 58 ? Verdict::pass : Verdict::vacuous);
+    }
+}
+
+TEST_F(ChaosOutage, ALoadShorterThanTheLimitIsNoPass) {
+    record("");
+    plan.scenario.steps = 12;
+    ASSERT_EQ(steps(), 2U);
+    limit_outage(plan, true, report);
+    EXPECT_EQ(report.verdict, Verdict::vacuous);
+}
+
+TEST_F(ChaosOutage, APairThatDoesNotFailOverNeedsItsQuorum) {
+    for (const auto& [quorum, verdict] :
+         {std::pair{0U, Verdict::vacuous}, {1U, Verdict::fail}, {2U, Verdict::pass}}) {
+        record(R"({"type": "crash", "nodes": 1, "start": 10, "end": 85})", 2);
+        if (quorum > 0) plan.cluster.quorum = quorum;
+        EXPECT_EQ(steps(), quorum == 1 ? 80U : 5U);
+        limit_outage(plan, true, report, measure_availability(plan, report, {}, censuses));
+        EXPECT_EQ(report.verdict, verdict) << quorum;
+    }
+}
+
+TEST_F(ChaosOutage, TimeThatTheHostWithheldAccusesNobody) {
+    for (const std::uint64_t withheld : {29U, 30U}) {
+        record("");
+        ASSERT_EQ(steps(), 80U);
+        limit_outage(
+            plan, true, report, {.withheld_ns = [&](const Outage&) { return withheld * tick; }});
+        EXPECT_EQ(report.verdict, withheld == 29 ? Verdict::fail : Verdict::invalid);
+    }
+}
+
+// Each step has an append, and a poll through each node. Some get nothing from step 10 to 89.
+std::vector<workload::Call> log_with_silence(std::uint64_t silent_nodes, std::int64_t from) {
+    std::vector<workload::Call> calls;
+    for (std::int64_t step = 0; step < 100; ++step) {
+        for (std::uint64_t id = 0; id <= 3; ++id) {
+            const std::uint64_t now = static_cast<std::uint64_t>(step) * tick + 2 * id;
+            workload::Call call{.action = workload::Action::poll, .key = id};
+            if (id == 0 || step == 0) {
+                call.action = id == 0 ? workload::Action::append : workload::Action::watch;
+                call.position = id == 0 ? step : from;
+            } else if (step >= from && (id > silent_nodes || step < 10 || step >= 90)) {
+                call.entries = {{step, step}};
+            }
+            call.record = {
+                .outcome = Outcome::ok,
+                .begin_ns = now,
+                .end_ns = now + 1,
+                .node = std::to_string(id == 0 ? 3 : id)};
+            calls.push_back(call);
+        }
+    }
+    return calls;
+}
+
+TEST_F(ChaosOutage, WatchesThatAreOwedEntriesMustNotFallSilent) {
+    struct Row {
+        std::string name;
+        std::uint64_t silent_nodes;
+        std::int64_t from;
+        std::uint64_t catch_up;
+        Verdict verdict;
+        std::string faults{};
+    };
+    for (const Row& row : std::vector<Row>{
+             {"none", 0, 1, 1, Verdict::pass},
+             {"all", 3, 1, 150, Verdict::fail},
+             {"all are ahead", 3, 1000, 1, Verdict::pass},
+             {"one within catchUp", 1, 1, 150, Verdict::pass},
+             {"one", 1, 1, 60, Verdict::fail},
+             {"one is cut off", 1, 1, 60, Verdict::pass, R"({"type": "isolate", "nodes": 1})"}}) {
+        record(row.faults);
+        plan.workload = {.type = workload::Type::log, .catch_up_ns = row.catch_up * tick};
+        const std::vector<workload::Call> calls = log_with_silence(row.silent_nodes, row.from);
+        EXPECT_EQ(steps(calls), 0U);
+        limit_outage(plan, true, report, measure_availability(plan, report, calls, censuses));
+        EXPECT_EQ(report.verdict, row.verdict) << row.name;
     }
 }
 

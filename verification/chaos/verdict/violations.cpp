@@ -29,6 +29,8 @@ std::string violation_reason(const Violation& one) {
         return fmt::format("an outage exceeded the {}: {}", one.name, one.message);
     case ViolationKind::program:
         return fmt::format("the property \"{}\" was violated: {}", one.name, one.message);
+    case ViolationKind::recovery:
+        return fmt::format("node {} lost an update after the recovery: {}", one.node, one.message);
     }
     PROMTACT_UNREACHABLE();
 }
@@ -60,6 +62,8 @@ std::string violation_title(const Violation& violation) {
         return "a long outage";
     case ViolationKind::program:
         return "the property" + name;
+    case ViolationKind::recovery:
+        return "an update lost after the recovery";
     }
     PROMTACT_UNREACHABLE();
 }
@@ -91,7 +95,8 @@ Result<std::optional<Violation>> read_violation(std::string_view reply) {
 }
 
 void write_violations(JsonWriter& json, const Report& report) {
-    constexpr std::array<std::string_view, 5> kinds{"client", "check", "log", "outage", "program"};
+    constexpr std::array<std::string_view, 6> kinds{"client", "check",   "log",
+                                                    "outage", "program", "recovery"};
     json.array("violations");
     for (const Violation& one : report.violations) {
         json.object_item();

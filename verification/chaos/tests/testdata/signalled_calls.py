@@ -10,16 +10,17 @@ import signal
 import socket
 import sys
 import time
+from typing import Any, Callable, Sequence
 
 LIBC = ctypes.CDLL(None)
 
 
-def signal_parent(number):
+def signal_parent(number: int) -> None:
     time.sleep(0.005)
     os.kill(os.getppid(), number)
 
 
-def transfer(dice, call):
+def transfer(dice: random.Random, call: str) -> None:
     data = dice.randbytes(dice.randrange(300_000, 600_000))
     cuts = [0, *sorted(dice.sample(range(len(data)), 3)), len(data)]
     parts = [data[start:end] for start, end in zip(cuts, cuts[1:])]
@@ -49,7 +50,7 @@ def transfer(dice, call):
     assert os.wait()[1] == 0, call
 
 
-def under_signals(numbers, call):
+def under_signals(numbers: Sequence[int], call: Callable[[], Any]) -> Any:
     """They never stop, so neither does a wait whose timeout starts again."""
     child = os.fork()
     while child == 0:

@@ -170,6 +170,7 @@ struct Cluster {
     std::vector<std::string> fail_on_log{}; // parts of log lines, where `*` stands for any text
     std::optional<std::chrono::nanoseconds> outage_max{};
     Dialect speaks = Dialect::none; // any other: the runner hosts the command and is its client
+    std::optional<std::uint32_t> quorum{}; // healthy members that must serve; unset: a majority
 
     /// Whether the nodes run promtactd.
     [[nodiscard]] bool built_in() const { return command.empty() && !has_roots; }

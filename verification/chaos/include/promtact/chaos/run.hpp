@@ -143,8 +143,9 @@ struct OutsideFile {
     bool inherited = false;   // the node read what it held before the run
 };
 
-/// What found a Violation: a client, Cluster::checks, fail_on_log or outage_max, or a node program.
-enum class ViolationKind : std::uint8_t { client, check, log, outage, program };
+/// What found a Violation: a client, Cluster::checks, fail_on_log or outage_max, a node program,
+/// or the update that follows the read-back.
+enum class ViolationKind : std::uint8_t { client, check, log, outage, program, recovery };
 
 /// A violation of a property that the scenario or its client states. The kind and the name
 /// identify the property.

@@ -66,6 +66,12 @@ struct Connection {
     std::uint32_t node = 0;
 };
 
+/// An update after the read-back that was acknowledged, and that no read then showed.
+struct UnseenUpdate {
+    std::uint32_t node = 0;
+    std::string text{};
+};
+
 /// Threads run in the network namespace of the thread that adds them.
 class Driver {
   public:
@@ -110,6 +116,11 @@ class Driver {
     void take_back(std::uint32_t node);
     /// Ends the load. Every key that was written is then read back through every node.
     void finish();
+    /// After the read-back each client sends an unrecorded update. With this, it then reads until
+    /// the update shows. Requires: finish() was not called
+    void verify_recovery() noexcept { verifies_recovery_ = true; }
+    /// The first such update that did not.
+    [[nodiscard]] std::optional<UnseenUpdate> unseen_update();
     /// Like finish(), but the clients send nothing after their load.
     void finish_without_read_back();
     /// Joins the threads, after their current requests.
@@ -185,10 +196,16 @@ class Driver {
     Result<void> read_back_calls(Worker& worker);
     Result<void> perform_final_call(Worker& worker, Call call);
     Result<void> drain(Worker& worker);
-    Result<void> update_once(Worker& worker);
     Result<bool> lock_and_unlock(Worker& worker, const Call& acquire, std::uint64_t hold_ns);
     Result<bool> send_until_answered(Worker& worker, const Call& call);
     Result<void> send(Worker& worker, Call call);
+
+    // In recovery.cpp.
+    Result<void> write_once(Worker& worker);
+    Result<void> update_once(Worker& worker);
+    Result<bool> send_new_update(Worker& worker, std::optional<Call>* before = nullptr);
+    Result<void> await_update(
+        Worker& worker, const std::string& update, const std::function<Result<bool>()>& shows);
 
     // In driver_log.cpp.
     Result<void> read_back_log(Worker& worker);
@@ -219,6 +236,8 @@ class Driver {
     std::shared_ptr<detail::LogGenerator> log_{}; // shared only because its type is incomplete
     std::atomic<std::uint64_t> load_time_ns_ = UINT64_MAX;
     std::atomic<bool> reads_back_ = true;
+    std::atomic<bool> verifies_recovery_ = false;
+    std::optional<UnseenUpdate> unseen_{};
 };
 
 } // namespace promtact::workload
