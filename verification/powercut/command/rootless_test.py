@@ -88,6 +88,8 @@ class Rootless(Case):
     def test_saved_files_of_other_users_are_denied(self) -> None:
         self.finish(self.start("powercut", "--fs", "posix", "--confirm", "none", "--setup",
                                "chown 7 {data}", *store(":")), 1)
+        for path in (self.home / "powercut-out").rglob("*"):  # as after sudo
+            os.chown(path, USER, USER)
         self.expect(self.as_user("--recheck", "powercut-out/failure-1"), 77, "other users")
 
     def test_roots_with_files_of_other_users(self) -> None:
