@@ -85,7 +85,7 @@ promtact_cold(promtact promtact_cli promtact_gates promtact_harness promtact_sce
 promtact_cold(promtact_chaos promtact_chaos_search promtact_cluster promtact_durability promtact_ebpf promtact_gate_peer
               promtact_netns promtact_posix promtact_powercut promtact_sandbox promtact_wal_tools promtact_workload)
 promtact_cold(promtact_chaos_network promtact_gate_fleet promtact_gates_commands promtact_host promtact_node_host)
-promtact_cold(promtact_raft_equivalence example_ping example_raft_group)
+promtact_cold(promtact_gate_stalls promtact_raft_equivalence example_ping example_raft_group)
 # The simulated hosts and clients of the service: at -Og a sweep takes a third longer, at -O1 3 %.
 if(PROMTACT_COLD_FLAGS AND TARGET promtact_service_sim)
   target_compile_options(promtact_service_sim PRIVATE -O1)

@@ -117,6 +117,15 @@ test-hosts: ## compare the verdict with real etcd on modelled hosts; writes docs
 	@python3 -B gates/testing/etcd_hosts/compare.py $(PROMTACT)-host build/release/gates/promtact_model_disk \
 	  $(or $(MODEL),--page docs/ETCD_HOSTS.md)
 
+.PHONY: test-diagnoses bench-watch
+test-diagnoses: ## check the diagnoses of the gates and of `gates watch` on 30 generated hosts; writes docs/STALLS.md (root; SEED=n)
+	@$(MAKE) --no-print-directory build PRESET=release TARGET='promtact_host promtact_model_disk'
+	@python3 -B gates/testing/etcd_hosts/diagnose.py $(PROMTACT)-host build/release/gates/promtact_model_disk \
+	  --page docs/STALLS.md $(if $(SEED),--seed '$(SEED)')
+
+bench-watch: host-binary ## measure what `gates watch` costs a busy etcd; writes docs/STALLS.md (root)
+	@python3 -B gates/testing/etcd_hosts/watch_cost.py $(PROMTACT)-host --page docs/STALLS.md
+
 .PHONY: findings
 findings: binary ## show the bugs of docs/FINDINGS.md, installing those from Debian sid into build/findings (root; FINDING=name, RUNS=n, VERSIONS=latest)
 	@python3 -B verification/findings/gallery.py --promtact $(PROMTACT) --install --keep build/findings/evidence \

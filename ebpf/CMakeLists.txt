@@ -4,11 +4,12 @@ include(BpfObject)
 
 promtact_library(ebpf
   SOURCES fault_policy.cpp attach_target.cpp attachment.cpp verifier_log.cpp fault_program.cpp features.cpp
-          port_program.cpp
+          port_program.cpp sync_tracer.cpp
   DEPENDS promtact::base
   PRIVATE PkgConfig::BPF)
 promtact_bpf_object(fault programs/fault.bpf.c FOR promtact_ebpf)
 promtact_bpf_object(promtact_ports programs/port.bpf.c FOR promtact_ebpf)
+promtact_bpf_object(promtact_syncs programs/sync.bpf.c FOR promtact_ebpf)
 
 promtact_test(ebpf FILES fault_policy_test.cpp DEPENDS promtact::ebpf)
 promtact_test(ebpf KIND kernel

@@ -7,6 +7,12 @@ add_subdirectory(framework)
 
 if(PROMTACT_KERNEL)
 
+  promtact_library(gate_stalls UNIT gates SOURCES stalls/estimate.cpp stalls/ledger.cpp stalls/metrics.cpp
+    stalls/metrics_server.cpp stalls/observer.cpp stalls/page.cpp stalls/report.cpp stalls/rules.cpp
+    stalls/gate_trace.cpp stalls/statistics.cpp stalls/watch.cpp
+    DEPENDS promtact::gates PRIVATE promtact::cli promtact::ebpf promtact::gate_peer)
+  promtact_test(gate_stalls FILES stalls/stalls_test.cpp DEPENDS promtact::gate_stalls)
+
   # The library all gates are compiled into, and what several of them share.
   promtact_library(gate_catalog UNIT gates SOURCES catalog.cpp DEPENDS promtact::gates)
   set(examples "${PROJECT_SOURCE_DIR}/examples")
@@ -61,6 +67,10 @@ if(PROMTACT_KERNEL)
     foreach(case IN ITEMS Disks Neighbours Volumes Profiles Limits Pauses)
       promtact_script_test(ModelledHosts.${case} KERNEL LABELS kernel COMMAND python3 -B
         gates/testing/etcd_hosts/hosts_test.py $<TARGET_FILE:promtact_host> $<TARGET_FILE:promtact_model_disk> ${case})
+    endforeach()
+    foreach(case IN ITEMS Causes Counts)
+      promtact_script_test(WatchedHosts.${case} KERNEL LABELS kernel COMMAND python3 -B
+        gates/testing/etcd_hosts/watch_test.py $<TARGET_FILE:promtact_host> $<TARGET_FILE:promtact_model_disk> ${case})
     endforeach()
   endif()
 

@@ -52,6 +52,7 @@ if(PROMTACT_KERNEL)
        commands/gates_profile.cpp
        commands/gates_summary.cpp
        commands/gates_text.cpp
+       commands/gates_watch.cpp
        commands/powercut.cpp
        commands/probe.cpp
        commands/raw_bench.cpp
@@ -76,7 +77,7 @@ if(PROMTACT_KERNEL)
   list(APPEND sources git_history.cpp)
   add_subdirectory(bench)
   list(APPEND units promtact::ebpf promtact::netns promtact::uring)
-  set(catalog promtact::gate_catalog promtact::gate_fleet promtact::gate_peer promtact::chaos
+  set(catalog promtact::gate_catalog promtact::gate_fleet promtact::gate_peer promtact::gate_stalls promtact::chaos
               promtact::chaos_search promtact::node_host promtact::durability)
   set(bench promtact::harness_bench)
   set(tests probe/report_test.cpp probe/sources_test.cpp)
@@ -98,7 +99,7 @@ set_source_files_properties(linkage.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON
 if(PROMTACT_KERNEL)
   promtact_part(promtact_gates_commands OF promtact SOURCES ${gates_commands}
                 DEPENDS promtact::build_info promtact::cli promtact::gate_fleet promtact::gate_peer promtact::gates
-                        promtact::netns fmt::fmt)
+                        promtact::gate_stalls promtact::netns fmt::fmt)
   # What `make gates HOST_ONLY=1` builds.
   promtact_executable(promtact_host SOURCES promtact_host.cpp ../gates/host_catalog.cpp
                       DEPENDS promtact_chaos_network promtact_gates_commands promtact_host_gates)

@@ -34,6 +34,7 @@
 #include "commands/gates_profile.hpp"
 #include "commands/gates_summary.hpp"
 #include "commands/gates_text.hpp"
+#include "commands/gates_watch.hpp"
 
 namespace promtact::harness {
 namespace {
@@ -52,6 +53,7 @@ usage:
   promtact gates explain GATE            what a gate checks, its negative control and its needs
   promtact gates compare A B [--json]    two campaign directories side by side
   promtact gates summary DIR…            the results of many hosts, worst first
+  promtact gates watch --pid PID         why the syncs of a running server are slow
   promtact gates reap                    remove what killed runs left behind
   promtact gates listen --address A      answer `gates --peer` and plug-pull tests of other hosts
   promtact gates plug-pull write|verify  test a disk with a real power cut
@@ -542,11 +544,12 @@ struct GatesVerb {
     std::string_view name{};
     int (*run)(std::span<const std::string>) = nullptr;
 };
-constexpr std::array<GatesVerb, 7> gates_verbs{{
+constexpr std::array<GatesVerb, 8> gates_verbs{{
     {"list", list_command},
     {"explain", explain_command},
     {"compare", compare_command},
     {"summary", run_gates_summary},
+    {"watch", run_gates_watch},
     {"reap", reap_command},
     {"listen", run_gates_listen},
     {"plug-pull", run_gates_plug_pull},
@@ -564,7 +567,8 @@ int run_gates(std::span<const std::string> arguments) {
     if (first == "run" || first.starts_with("-")) return run_command(arguments);
     return fail(
         first,
-        "is not list, run, explain, compare, summary, reap, listen or plug-pull; to run a gate: "
+        "is not list, run, explain, compare, summary, watch, reap, listen or plug-pull; to run a "
+        "gate: "
         "promtact gates run GATE",
         2);
 }

@@ -183,7 +183,7 @@ TEST(Help, OfEveryVerbIsComplete) {
         {"bench", "storage"}, {"bench", "compare-fio"}, {"wal", "bench"},      {"wal", "verify"},
         {"wal", "stat"},      {"wal", "dump"},          {"wal", "repair"},     {"wal", "export"},
         {"wal", "import"},    {"wal", "migrate"},       {"wal", "create"},     {"wal", "append"},
-        {"gates", "listen"},  {"gates", "plug-pull"},   {"gates", "summary"}};
+        {"gates", "listen"},  {"gates", "plug-pull"},   {"gates", "summary"},  {"gates", "watch"}};
     for (const std::vector<std::string>& verb : verbs) {
         const Finish help = ask({"promtact", verb[0], verb[1], "-h"});
         EXPECT_EQ(help.exit, 0) << verb[0] << " " << verb[1];

@@ -29,7 +29,8 @@ class HostBuild(unittest.TestCase):
         # Only optimised g++ builds have the precompiled standard headers.
         self.assertEqual(targets - {"cold_headers", "hot_headers"}, {
             "base", "build_info", "chaos_network", "cli", "ebpf", "gate_fleet", "gate_peer",
-            "gates", "gates_commands", "host", "host_gates", "netns", "uring", "wal", "wal_uring"})
+            "gate_stalls", "gates", "gates_commands", "host", "host_gates", "netns", "uring", "wal",
+            "wal_uring"})
 
     def test_has_the_host_gates_of_the_full_program(self):
         def catalog(program):

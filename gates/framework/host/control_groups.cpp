@@ -34,6 +34,13 @@ Result<ControlGroups> ControlGroups::read(const SystemRoots& roots) {
     return groups;
 }
 
+Result<ControlGroups> ControlGroups::read_of(std::uint32_t pid) {
+    PROMTACT_TRY_ASSIGN(ControlGroups groups, read());
+    const std::string file = "/proc/" + std::to_string(pid) + "/cgroup";
+    PROMTACT_TRY_ASSIGN(groups.memberships_, read_text_file(file, Bytes{1U << 20}));
+    return groups;
+}
+
 const Mount* ControlGroups::mount(std::string_view controller) const {
     const auto at = std::ranges::find_if(mounts_, [&](const Mount& one) {
         if (controller.empty()) return one.filesystem == "cgroup2";

@@ -36,7 +36,7 @@ class Disk:
 
 @dataclass(frozen=True)
 class Outage:
-    part: Literal["disk", "host", "link"]
+    part: Literal["disk", "host", "link", "filesystem"]
     seconds: float
     period: float
 
@@ -104,6 +104,7 @@ class Machine(ExitStack):
         self.host = host
         self.groups: list[Path] = []
         self.network: list[object] = []
+        self.wrapper: list[object] = []  # a command that runs the host's programs
         self.scratch = self._folder()
         self.data = self._folder()
 
@@ -138,12 +139,20 @@ class Machine(ExitStack):
         if outage := self.host.outage:
             self.repeat(outage.period - outage.seconds, partial(self._interrupt, outage))
 
+    def limit_io(self, unit: str, rate: int) -> None:
+        """Limits the writes to the modelled disk, in "iops" or "bps"."""
+        assert self.host.disk
+        device = os.stat(run("findmnt", "-no", "SOURCE", self.data).strip()).st_rdev
+        number = f"{os.major(device)}:{os.minor(device)}"
+        self._add_group("blkio", {f"blkio.throttle.write_{unit}_device": f"{number} {rate}"},
+                        {"io.max": f"{number} w{unit}={rate}"})
+
     def inside(self, *words: object) -> list[object]:
         """The command that runs `words` on this host."""
         command: list[object] = []
         for group in self.groups:
             command += ["sh", "-c", 'echo $$ >"$0" && exec "$@"', group / "cgroup.procs"]
-        command += [*self.network, "prlimit", *self.host.limits, "--"]
+        command += [*self.network, *self.wrapper, "prlimit", *self.host.limits, "--"]
         if not self.host.root:
             command += ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"]
         return [*command, *words]
@@ -196,9 +205,11 @@ class Machine(ExitStack):
                                preexec_fn=os.setpgrp)
         if not eventually(image.exists):
             raise RuntimeError("the modelled disk did not start")
-        mount = "loop,discard" if disk.discard_us_per_mib else "loop"
+        mount = "loop,discard" if disk.discard_us_per_mib else "loop,nodiscard"
         if disk.filesystem == "xfs":
             run("mkfs.xfs", "-q", "-K", image)
+        elif disk.filesystem == "btrfs":
+            run("mkfs.btrfs", "-q", "-K", image)
         else:
             run("mkfs.ext4", "-q", "-b4096", "-m0", "-Enodiscard,lazy_journal_init=1", image)
             mount += ",noinit_itable"
@@ -236,6 +247,9 @@ class Machine(ExitStack):
         for stopped in (True, False):
             if outage.part == "disk":
                 self.disk.send_signal(signal.SIGSTOP if stopped else signal.SIGCONT)
+            elif outage.part == "filesystem":
+                assert self.host.disk and self.data.is_mount()  # never this machine's own
+                run("fsfreeze", "--freeze" if stopped else "--unfreeze", self.data)
             elif outage.part == "link":
                 run("ip", "link", "set", "wire", "down" if stopped else "up")
             elif (state := self.groups[-1] / "freezer.state").exists():

@@ -18,6 +18,8 @@ class ControlGroups {
   public:
     /// Errors: those of reading self/cgroup and self/mountinfo.
     static Result<ControlGroups> read(const SystemRoots& roots = {});
+    /// Those of another process.
+    static Result<ControlGroups> read_of(std::uint32_t pid);
 
     /// Null if the hierarchy is not mounted.
     [[nodiscard]] const Mount* mount(std::string_view controller) const;

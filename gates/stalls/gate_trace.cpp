@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include <promtact/gates/bulk_io.hpp>
+#include <promtact/gates/control_groups.hpp>
+#include <promtact/gates/storage_stack.hpp>
+
+#include "framework/host/host_text_internal.hpp"
+#include "gate_trace_internal.hpp"
+#include "observer_internal.hpp"
+
+namespace promtact::gates::stalls {
+namespace {
+
+// The gate must live to report such a limit.
+std::string no_room_to_trace() {
+    rlimit files{};
+    if (::getrlimit(RLIMIT_NOFILE, &files) == 0 && files.rlim_cur < 128)
+        return "tracing needs a limit of 128 open files";
+    const auto groups = ControlGroups::read();
+    if (!groups) return "";
+    const auto memory = groups->limit("memory.max", "memory", "memory.limit_in_bytes");
+    const bool tight = parse_number(memory.value_or("")).value_or(UINT64_MAX) < 256U << 20;
+    return tight ? "tracing needs a memory limit of 256 MiB" : "";
+}
+
+} // namespace
+
+GateTrace::GateTrace(
+    const GateContext& context, const std::filesystem::path& directory, Timed timed) {
+    const GateOptions& given = context.options();
+    if (context.sabotaged() || is_trial(given)) return;
+    std::uint64_t slow_ns = given.profile.sync_p99_ns;
+    if (given.max_p99.count() > 0)
+        slow_ns = std::min(slow_ns, static_cast<std::uint64_t>(given.max_p99.count()));
+    Observer::Options options{
+        .tracer = {static_cast<std::uint32_t>(::getpid()), slow_ns, true},
+        .not_traced = no_room_to_trace(),
+        .on_stall = [this, timed](const Stall& stall) {
+            const bool counts =
+                timed == Timed::all_threads || !stall.main_thread || stall.call == Call::pause;
+            if (counts && stall.took_ns > longest_.took_ns) longest_ = stall;
+        }};
+    if (const auto top = inspect_storage(directory).device) options.devices.push_back(*top);
+    observer_ = std::make_unique<Observer>(std::move(options));
+}
+
+GateTrace::~GateTrace() = default;
+
+void GateTrace::poll() {
+    if (observer_) observer_->poll();
+}
+
+void GateTrace::record(GateReport& report, const Rows& rows) {
+    if (!observer_) return;
+    observer_->finish();
+    const Circumstances& known = observer_->known();
+    report.parameters.push_back(
+        {"sync_tracing", known.not_traced.empty() ? "BPF" : estimate_caveat(known)});
+    for (const Diagnosis& one : diagnose_rows(observer_->ledger(), longest_, known, rows))
+        add_diagnosis(report, one);
+    observer_.reset();
+}
+
+} // namespace promtact::gates::stalls

@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <algorithm>
+#include <numeric>
+
+#include "ledger_internal.hpp"
+
+namespace promtact::gates::stalls {
+namespace {
+
+void add_to(Split& sum, const Split& more) {
+    for (const Wait wait : waits)
+        sum[wait] += more[wait];
+}
+
+// A job that starts one process after another is one user. A new user replaces the least.
+void add_user(std::vector<DiskUser>& users, DiskUser user) {
+    const auto known = std::ranges::find_if(users, [&](const DiskUser& one) {
+        return one.command == user.command && one.cgroup == user.cgroup;
+    });
+    if (known != users.end()) {
+        user.delay_ns += known->delay_ns;
+        user.bytes += known->bytes;
+        users.erase(known);
+    }
+    if (users.size() == Ledger::kept_max) users.pop_back();
+    const auto less = [&](const DiskUser& one) { return one.delay_ns < user.delay_ns; };
+    users.insert(std::ranges::find_if(users, less), user);
+}
+
+} // namespace
+
+std::uint64_t total(const Split& split) {
+    return std::accumulate(split.begin(), split.end(), std::uint64_t{0});
+}
+
+std::uint64_t scaled(std::uint64_t value, std::uint64_t part, std::uint64_t whole) {
+    return whole == 0 ? 0 : static_cast<std::uint64_t>(__uint128_t{value} * part / whole);
+}
+
+Wait Stall::main_wait() const {
+    Wait largest = unexplained;
+    for (const Wait wait : waits)
+        if (wait != device && split[wait] > split[largest]) largest = wait;
+    const bool tipped = split[device] < slow_ns && split[largest] >= took_ns / 4;
+    return split[device] > split[largest] && !tipped ? device : largest;
+}
+
+void Timeline::extend_to(std::uint64_t ns) {
+    for (; ns / interval_ns >= intervals_max; interval_ns *= 2) {
+        std::vector<Split> merged((intervals.size() + 1) / 2);
+        for (std::size_t at = 0; at < intervals.size(); ++at)
+            add_to(merged[at / 2], intervals[at]);
+        intervals = std::move(merged);
+    }
+    intervals.resize(std::max(intervals.size(), ns / interval_ns + 1));
+    PROMTACT_ASSERT(intervals.size() <= intervals_max);
+}
+
+void Timeline::add(const Stall& stall) {
+    const std::uint64_t end = stall.at_ns + stall.took_ns;
+    extend_to(end);
+    for (std::uint64_t from = stall.at_ns; from < end;) {
+        const std::uint64_t at = from / interval_ns;
+        const std::uint64_t to = std::min(end, (at + 1) * interval_ns);
+        for (const Wait wait : waits)
+            intervals[at][wait] += scaled(stall.split[wait], to - from, stall.took_ns);
+        from = to;
+    }
+}
+
+void Ledger::add_sync(Call call, std::uint64_t took_ns) {
+    SyncTimes& times = syncs[static_cast<std::size_t>(call)];
+    times.latency.record(took_ns);
+    times.sum_ns += took_ns;
+    for (std::size_t at = 0; at < SyncTimes::bounds; ++at)
+        if (took_ns <= SyncTimes::bound_ns(at)) ++times.at_most[at];
+}
+
+void Ledger::add_stall(const Stall& stall) {
+    PROMTACT_ASSERT(stall.took_ns > 0);
+    StallGroup& group = groups[stall.main_wait()];
+    ++group.count;
+    add_to(group.split, stall.split);
+    if (stall.took_ns > group.longest.took_ns) group.longest = stall;
+    if (!stall.user.command.empty()) add_user(users, stall.user);
+    const auto shorter = [&](const Stall& one) { return one.took_ns < stall.took_ns; };
+    longest.insert(std::ranges::find_if(longest, shorter), stall);
+    if (longest.size() > kept_max) longest.pop_back();
+    timeline.add(stall);
+}
+
+std::uint64_t Ledger::sync_count() const {
+    std::uint64_t count = 0;
+    for (const SyncTimes& times : syncs)
+        count += times.latency.count();
+    return count;
+}
+
+std::uint64_t Ledger::stall_count() const {
+    std::uint64_t count = 0;
+    for (const StallGroup& group : groups)
+        count += group.count;
+    return count;
+}
+
+Split Ledger::stalled() const {
+    Split sum{};
+    for (const StallGroup& group : groups)
+        add_to(sum, group.split);
+    return sum;
+}
+
+} // namespace promtact::gates::stalls

@@ -1,0 +1,156 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <promtact/base/clock.hpp>
+#include <promtact/base/json_writer.hpp>
+#include <promtact/gates/format.hpp>
+#include <promtact/gates/text_table.hpp>
+
+#include "report_internal.hpp"
+
+namespace promtact::gates::stalls {
+namespace {
+
+std::string plain_table(const Cells& cells) {
+    if (cells.size() == 1) return "";
+    TextTable table(cells.front());
+    for (std::size_t at = 1; at < cells.size(); ++at)
+        table.row(cells[at]);
+    return "\n" + table.plain();
+}
+
+void write_split(JsonWriter& json, const Split& split) {
+    json.object("wait_ns");
+    for (const Wait wait : waits)
+        json.field(info(wait).id, split[wait]);
+    json.end();
+}
+
+void write_syncs(JsonWriter& json, const Ledger& ledger) {
+    json.object("syncs");
+    for (const Call call : sync_calls) {
+        const Histogram& latency = ledger.of(call).latency;
+        json.object(name_of(call));
+        json.field("count", latency.count());
+        json.field("p50_ns", latency.p50());
+        json.field("p99_ns", latency.p99());
+        json.field("max_ns", latency.max());
+        json.end();
+    }
+    json.end();
+}
+
+void write_stalls(JsonWriter& json, const Ledger& ledger) {
+    json.field("stalls", ledger.stall_count());
+    write_split(json, ledger.stalled());
+    json.array("neighbours");
+    for (const DiskUser& user : ledger.users) {
+        json.object_item();
+        json.field("command", user.command);
+        json.field("pid", user.pid);
+        json.field("cgroup", user.cgroup);
+        json.field("delay_ns", user.delay_ns);
+        json.end();
+    }
+    json.end();
+    json.array("longest");
+    for (const Stall& stall : ledger.longest) {
+        json.object_item();
+        json.field("call", name_of(stall.call));
+        json.field("file", stall.file);
+        json.field("disk", stall.disk);
+        json.field("at_ns", stall.at_ns);
+        json.field("took_ns", stall.took_ns);
+        json.field_bool("unfinished", stall.unfinished);
+        write_split(json, stall.split);
+        json.end();
+    }
+    json.end();
+}
+
+} // namespace
+
+Cells sync_cells(const Ledger& ledger) {
+    Cells cells{{"Call", "Count", "p50", "p99", "Longest"}};
+    for (const Call call : sync_calls) {
+        const Histogram& latency = ledger.of(call).latency;
+        if (latency.count() == 0) continue;
+        cells.push_back(
+            {name_of(call), grouped(latency.count()), duration_text(latency.p50()),
+             duration_text(latency.p99()), duration_text(latency.max())});
+    }
+    return cells;
+}
+
+Cells wait_cells(const Ledger& ledger) {
+    Cells cells{{"Stalled by", "Time", "Share", "Stalls"}};
+    const Split split = ledger.stalled();
+    if (total(split) == 0) return cells;
+    for (const Wait wait : waits) {
+        const std::uint64_t ppm = scaled(1'000'000, split[wait], total(split));
+        if (ppm < 1000 && ledger.groups[wait].count == 0 && wait != unexplained) continue;
+        cells.push_back(
+            {info(wait).label, duration_text(split[wait]), value_text(ppm, "ppm"),
+             grouped(ledger.groups[wait].count)});
+    }
+    return cells;
+}
+
+std::vector<std::string> stall_cells(const Stall& stall, std::int64_t started) {
+    std::string cause = split_text(stall.split);
+    if (stall.call == Call::estimate)
+        cause = info(stall.main_wait()).label + (": " + stall.statistics);
+    if (!stall.user.command.empty()) cause += "; behind " + user_text(stall.user);
+    return {
+        format_utc(started + static_cast<std::int64_t>(stall.at_ns / second_ns)),
+        duration_text(stall.took_ns) + (stall.unfinished ? " so far" : ""),
+        name_of(stall.call) + (stall.file.empty() ? "" : " " + stall.file), cause};
+}
+
+std::string headline(const Watched& watched) {
+    return user_text(watched.server) + ", watched for " + duration_text(watched.known.watched_ns) +
+           ": " + watched.assessment.reason;
+}
+
+std::string summary_text(const Watched& watched) {
+    std::string text = "\n" + headline(watched) + "\n";
+    for (const std::string& path : watched.known.untimed)
+        text += "not timed: " + path + "\n";
+    for (const Diagnosis& diagnosis : watched.assessment.diagnoses) {
+        text += "\n" + diagnosis.summary + "\n";
+        for (const std::string& line : diagnosis.evidence)
+            text += "  " + line + "\n";
+        if (!diagnosis.remedy.empty()) text += "  to do: " + diagnosis.remedy + "\n";
+    }
+    return text + plain_table(sync_cells(watched.ledger)) +
+           plain_table(wait_cells(watched.ledger)) +
+           "\nresult: " + outcome_names[watched.assessment.outcome] + "\n";
+}
+
+std::string summary_json(const Watched& watched) {
+    JsonWriter json;
+    json.field("verdict", outcome_names[watched.assessment.outcome]);
+    json.field("reason", watched.assessment.reason);
+    json.field("pid", watched.server.pid);
+    json.field("command", watched.server.command);
+    json.field("started", format_utc(watched.started));
+    json.field("watched_ns", watched.known.watched_ns);
+    json.field("slow_ns", watched.known.slow_ns);
+    json.field_bool("traced", watched.known.not_traced.empty());
+    json.strings("untimed", watched.known.untimed);
+    json.array("diagnoses");
+    for (const Diagnosis& diagnosis : watched.assessment.diagnoses) {
+        json.object_item();
+        json.field("cause", to_string(diagnosis.cause));
+        json.field("summary", diagnosis.summary);
+        json.strings("evidence", diagnosis.evidence);
+        json.field("remedy", diagnosis.remedy);
+        json.field("share_ppm", diagnosis.share_ppm);
+        json.end();
+    }
+    json.end();
+    write_syncs(json, watched.ledger);
+    write_stalls(json, watched.ledger);
+    return json.finish();
+}
+
+} // namespace promtact::gates::stalls

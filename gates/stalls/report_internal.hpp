@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// The outputs of a watch. Pure.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "rules_internal.hpp"
+
+namespace promtact::gates::stalls {
+
+/// By Assessment::Outcome.
+inline constexpr std::array outcome_names{"pass", "fail", "vacuous", "unsupported"};
+inline constexpr std::array outcome_exits{0, 1, 1, 77};
+
+struct Watched {
+    DiskUser server{};
+    std::int64_t started = 0; // Unix seconds
+    Circumstances known{};
+    const Ledger& ledger;
+    Assessment assessment{};
+};
+
+/// The first row is the head.
+using Cells = std::vector<std::vector<std::string>>;
+Cells sync_cells(const Ledger& ledger);
+Cells wait_cells(const Ledger& ledger);
+/// Time, duration, call and cause.
+std::vector<std::string> stall_cells(const Stall& stall, std::int64_t started);
+std::string headline(const Watched& watched);
+
+std::string summary_text(const Watched& watched);
+std::string summary_json(const Watched& watched);
+std::string summary_page(const Watched& watched);
+
+/// What a scrape shows beside the ledger.
+struct Gauges {
+    bool traced = false;
+    std::uint64_t untimed_calls = 0;
+    std::uint64_t unfinished_ns = 0;
+};
+/// In Prometheus's text format. No label holds a name from the host, so their number is fixed.
+std::string metrics_text(const Ledger& ledger, const Gauges& gauges);
+
+} // namespace promtact::gates::stalls

@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// From stalls to diagnoses. Pure.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include <promtact/gates/diagnosis.hpp>
+
+#include "ledger_internal.hpp"
+
+namespace promtact::gates::stalls {
+
+struct WaitInfo {
+    const char* id;
+    const char* label;
+    const char* colour;
+    Cause cause;
+    const char* summary;
+    const char* remedy;
+};
+const WaitInfo& info(Wait wait);
+
+/// What is known beside the stalls.
+struct Circumstances {
+    std::uint64_t slow_ns = 0;
+    std::uint64_t watched_ns = 0;
+    std::string not_traced{};           // why; empty if the kernel split the syncs
+    std::vector<std::string> untimed{}; // what the tracer could not time
+    std::string io_limits{};
+    std::string cpu_limit{};
+};
+
+/// "other I/O 91 %, device 8 %"
+std::string split_text(const Split& split);
+/// "dd (pid 812, cgroup backup.service)"
+std::string user_text(const DiskUser& user);
+/// What an estimate cannot know. Requires: not traced
+std::string estimate_caveat(const Circumstances& known);
+
+/// The ids of the rows that a gate's stalls would explain.
+struct Rows {
+    std::vector<std::string> frequent{}; // quantiles and rates
+    std::vector<std::string> longest{};  // one stall
+    std::vector<std::string> paused{};   // one stall in which the process did not run
+};
+/// At most one diagnosis for each cause. `longest` is the stall that those rows measured.
+std::vector<Diagnosis> diagnose_rows(
+    const Ledger& ledger, const Stall& longest, const Circumstances& known, const Rows& rows);
+
+/// The outcome of a watch.
+struct Assessment {
+    enum Outcome : std::uint8_t { pass, fail, vacuous, unsupported };
+    Outcome outcome = pass;
+    std::string reason{};
+    std::vector<Diagnosis> diagnoses{}; // at most one for each cause, the largest first
+};
+Assessment assess(const Ledger& ledger, const Circumstances& known);
+
+} // namespace promtact::gates::stalls

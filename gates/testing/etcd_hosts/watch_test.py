@@ -1,0 +1,239 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright the Promtact authors
+"""`gates watch` and the gates' diagnoses. usage: watch_test.py PROMTACT MODEL_DISK [CASE]
+
+A busy machine adds causes, so these tests ask for the planted one and not that it comes first.
+"""
+import re
+import shutil
+import signal
+import socket
+import subprocess
+import sys
+import unittest
+from pathlib import Path
+
+import etcd
+from causes import KINDS, Problem, draw
+from machine import Machine, Unsupported, eventually, isolate, run
+from watching import Watch, metrics, scrape
+
+isolate()
+PROGRAMS = Path(sys.argv.pop(1)), Path(sys.argv.pop(1))
+NO_BPF = ("setpriv", "--bounding-set", "-bpf,-perfmon,-sys_admin")
+# Runs each line of its input.
+SERVER = """import mmap, os, sys
+log = os.open("<b>\\x1b.wal", os.O_RDWR | os.O_CREAT)
+def append(): os.write(log, bytes(2000)); os.fdatasync(log)
+for line in sys.stdin: exec(line); print(flush=True)
+"""
+
+
+class Watched(unittest.TestCase):
+    def build(self, kind="none", strength=0, filesystem="ext4"):
+        self.problem = Problem(kind, strength, filesystem)
+        known = Path("/proc/filesystems").read_text()
+        if not shutil.which(f"mkfs.{filesystem}") or filesystem not in known:
+            self.skipTest(f"needs {filesystem}")
+        self.machine = Machine(self.problem.host(size_mib=320))
+        self.addCleanup(self.machine.close)
+        try:
+            self.machine.build(*PROGRAMS)
+            self.problem.confine(self.machine)
+        except Unsupported as missing:
+            self.skipTest(str(missing))
+
+    def serve(self, *problem):
+        self.build(*problem)
+        self.server = self.machine.start(
+            *self.machine.inside(sys.executable, "-Sc", SERVER), cwd=self.machine.data,
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        self.tell("append()")
+
+    def tell(self, line, wait=True):
+        print(line, file=self.server.stdin, flush=True)
+        if wait:
+            self.assertEqual(self.server.stdout.readline(), "\n")
+
+    def watch(self, *flags, pid=None, **options):
+        try:
+            return Watch(self.machine, pid or self.server.pid, *flags, **options)
+        except Unsupported as missing:
+            self.skipTest(str(missing))
+
+    def planted(self, answer):
+        found = [one for one in answer["diagnoses"]
+                 if one["cause"] == KINDS[self.problem.kind].cause]
+        self.assertEqual(len(found), 1, answer)
+        return "\n".join([found[0]["summary"], *found[0]["evidence"], found[0]["remedy"]])
+
+
+class Causes(Watched):
+    def diagnose(self, wait, *problem, **options):
+        self.serve(*problem)
+        watch = self.watch(**options)
+        self.problem.apply(self.machine)
+        self.tell("while True: append()", wait=False)
+        name = f'promtact_watch_stalled_seconds_total{{wait="{wait}"}}'
+        self.assertTrue(eventually(lambda: metrics(watch.address)[name] > 0.7, 30),
+                        watch.log.read_text())
+        self.seen = watch.stop()
+        for stall in self.seen["longest"]:
+            self.assertEqual(sum(stall["wait_ns"].values()), stall["took_ns"], stall)
+        self.page, self.log = watch.page.read_text(), watch.log.read_text()
+        return self.planted(self.seen)
+
+    def test_a_slow_disk_and_a_file_name_that_is_markup(self):
+        self.assertIn("faster disk", self.diagnose("device", "slow_flush", 60))
+        self.assertEqual((self.seen["verdict"], self.seen["neighbours"]), ("fail", []))
+        self.assertRegex(self.log, r"ms  fdatasync <b>\\x1b.wal  device \d+ %")
+        self.assertIn(r"&lt;b&gt;\x1b.wal", self.page)
+
+    def test_a_neighbour_is_named(self):
+        self.assertIn("of dd (pid", self.diagnose("neighbour", "buffered_writer", 60, "btrfs"))
+
+    def test_a_limit_is_quoted(self):
+        self.assertRegex(self.diagnose("io_limit", "iops_limit", 20, "xfs"), r": 7:\d+ .*20")
+
+    def test_a_pause(self):
+        self.assertIn("stopped", self.diagnose("stopped", "pause", 900))
+
+    def test_a_cpu_quota(self):
+        self.assertIn("3 % of a CPU", self.diagnose("cpu_quota", "cpu_quota", 3))
+
+    def test_without_bpf_there_is_an_estimate_and_no_verdict(self):
+        said = self.diagnose("device", "slow_flush", 60, wrapper=NO_BPF)
+        self.assertIn("tracing needs root", said)
+        self.assertEqual(self.seen["verdict"], "unsupported")
+
+    def test_a_write_that_never_returns(self):
+        self.serve("freeze")
+        watch = self.watch()
+        run("fsfreeze", "--freeze", self.machine.data)
+        self.addCleanup(run, "fsfreeze", "--unfreeze", self.machine.data)
+        self.tell("append()", wait=False)
+        self.assertTrue(eventually(lambda: "so far" in watch.log.read_text()))
+        self.assertIn("frozen", self.planted(watch.stop()))
+        self.assertEqual(watch.process.returncode, 1)
+
+    def test_a_disk_that_never_answers(self):
+        self.serve("disk_stall")
+        watch = self.watch()
+        self.machine.disk.send_signal(signal.SIGSTOP)
+        self.addCleanup(self.machine.disk.send_signal, signal.SIGCONT)
+        self.tell("append()", wait=False)
+        self.assertTrue(eventually(lambda: "so far" in watch.log.read_text()))
+        self.assertRegex(watch.log.read_text(), r"so far .*wal  device")
+        self.assertGreater(metrics(watch.address)["promtact_watch_unfinished_seconds"], 1)
+
+    def test_a_seed_draws_every_kind(self):
+        self.assertEqual({one.kind for one in draw(1, 30)}, set(KINDS))
+        self.assertEqual(draw(1, 30), draw(1, 30))
+        self.assertNotEqual(draw(1, 30), draw(2, 30))
+
+
+class Counts(Watched):
+    def test_each_kind_of_sync_and_those_of_children(self):
+        self.serve()
+        watch = self.watch("--slow", "1m")
+        self.tell("append(); append(); os.fsync(log); os.pwritev(log, [b'x'], 0, os.RWF_DSYNC)")
+        self.tell("for flag in os.O_SYNC, os.O_DSYNC, 0: "
+                  "os.write(os.open('b', os.O_WRONLY | os.O_CREAT | flag), b'x')")
+        self.tell("mmap.mmap(log, 1).flush(); os.spawnlp(os.P_WAIT, 'sync', 'sync', '-f', '.')")
+        run("sync", self.machine.data / "b")  # not the server's
+        self.server.kill()
+        seen = watch.summary()
+        self.assertEqual({call: one["count"] for call, one in seen["syncs"].items()},
+                         {"fsync": 1, "fdatasync": 2, "sync_write": 3, "msync": 1, "syncfs": 1})
+        self.assertEqual((seen["verdict"], watch.process.returncode), ("pass", 0))
+
+    def test_in_a_pid_namespace(self):
+        self.serve()
+        self.assertEqual(self.watch().stop()["verdict"], "vacuous")
+        box = self.machine.start("unshare", "-p", "--kill-child", "--mount-proc", sys.executable,
+                                 "-Sc", SERVER, cwd=self.machine.data, stdin=subprocess.PIPE,
+                                 stdout=subprocess.PIPE)
+        self.server = box
+        self.tell("pass")
+        enter = ("nsenter", "-m", "-t", box.pid, f"--pid=/proc/{box.pid}/ns/pid_for_children")
+        watch = self.watch(pid=1, wrapper=enter)
+        self.tell("append()")
+        name = 'promtact_watch_sync_duration_seconds_count{call="fdatasync"}'
+        self.assertEqual(metrics(watch.address)[name], 1)
+
+    def test_asynchronous_paths_are_named_and_never_pass(self):
+        self.serve()
+        watch = self.watch("--slow", "1m")
+        for engine in ("io_uring", "libaio"):
+            self.tell("append(); os.spawnlp(os.P_WAIT, 'fio', 'fio', '--thread', '--name=a', "
+                      f"'--rw=write', '--size=16k', '--output=/dev/null', '--ioengine={engine}')")
+        self.assertRegex(" ".join(watch.stop()["untimed"]), "io_uring.*AIO")
+        self.assertEqual(watch.process.returncode, 77)
+
+    def test_agrees_with_the_wal_histogram_of_etcd(self):
+        if not shutil.which("etcd"):
+            self.skipTest("needs etcd-server")
+        self.build("slow_flush", 10)
+        # Only the WAL is synced while the backend has no reason to commit.
+        self.server = self.machine.start(*self.machine.inside(
+            *etcd.TESTED.command(self.machine.data, [etcd.TESTED]), "--backend-batch-interval=1h"),
+            stderr=subprocess.DEVNULL)
+        own = f"{etcd.TESTED.address}:{etcd.TESTED.port}"
+        self.assertTrue(eventually(lambda: etcd.TESTED.put(1)))
+        self.assertTrue(eventually(lambda: "etcd_cluster_version{" in scrape(own)))
+        wal = "etcd_disk_wal_fsync_duration_seconds"
+
+        def settled():
+            # etcd may answer a write before it has synced it, but not a later read.
+            self.assertTrue(etcd.TESTED.call("kv/range", key="AA=="))
+            return metrics(own)
+
+        before = settled()
+        watch = self.watch()
+        for number in range(100):
+            if number == 70:
+                self.machine.impair()
+            self.assertTrue(etcd.TESTED.put(100))
+        theirs = {name.removeprefix(wal): value - before[name]
+                  for name, value in settled().items() if name.startswith(wal)}
+        ours = metrics(watch.address)
+        stem = "promtact_watch_sync_duration_seconds"
+        self.assertEqual(ours[stem + '_count{call="fdatasync"}'], theirs["_count"])
+        self.assertGreaterEqual(theirs["_count"], 100)
+        self.assertLessEqual(ours[stem + '_sum{call="fdatasync"}'], theirs["_sum"])
+        bounds = {name.split('"')[1]: count for name, count in theirs.items() if "le=" in name}
+        # etcd's clock encloses ours, so each of our quantiles is at most its own.
+        for bound, count in bounds.items():
+            mine = ours[f'{stem}_bucket{{call="fdatasync",le="{bound}"}}']
+            print(f"at most {bound} s: etcd {count:.0f}, watch {mine:.0f}")
+            self.assertGreaterEqual(mine, count, bound)
+        self.assertLessEqual(ours[stem + '_bucket{call="fdatasync",le="0.008"}'],
+                             theirs["_count"] - 30)
+
+    def test_metrics_outlast_idle_and_malformed_clients(self):
+        self.serve()
+        watch = self.watch()
+        for request in [b"", b"GET /met", b"\xff" * 20000, b"PUT / HTTP/1.1\r\n\r\n"] * 10:
+            client = socket.create_connection(tuple(watch.address.split(":")))
+            self.machine.enter_context(client).sendall(request)
+        self.assertIn(b" 404 ", client.recv(100))
+        text = scrape(watch.address)
+        self.assertIn("promtact_watch_traced 1\n", text)
+        if shutil.which("promtool"):
+            subprocess.run(["promtool", "check", "metrics"], input=text, text=True, check=True)
+
+    def test_a_killed_watch_leaves_nothing_in_the_kernel(self):
+        self.serve()
+        watch = self.watch()
+        objects = set(re.findall(r"(prog|map|link)_id:\s+(\d+)", watch.descriptors()))
+
+        def left():
+            return {(kind, number) for kind in ("prog", "map", "link")
+                    for number in re.findall(r"(?m)^(\d+):", run("bpftool", kind))} & objects
+
+        self.assertGreater(len(left()), 20)
+        watch.process.kill()
+        self.assertTrue(eventually(lambda: not left()))
+
+
+unittest.main()
