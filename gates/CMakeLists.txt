@@ -24,7 +24,7 @@ if(PROMTACT_KERNEL)
     storage_support/volume_room.cpp
     storage_support/latency_timeline.cpp storage_support/timed_writes.cpp storage_support/write_timer.cpp
     DEPENDS promtact::ebpf promtact::gate_peer promtact::gates promtact::netns promtact::uring promtact::wal_uring
-            promtact_chaos_network)
+            promtact::gate_stalls promtact_chaos_network)
   target_sources(promtact_gate_catalog PRIVATE $<TARGET_OBJECTS:example_paxos>)
   add_dependencies(promtact_gate_catalog example_paxos)
   promtact_test(gate_storage FILES storage_support/guarded_path_test.cpp storage_support/support_test.cpp
@@ -57,7 +57,7 @@ if(PROMTACT_KERNEL)
   promtact_gate(uring_probe HOST DEPENDS promtact::uring)
   promtact_gate(direct_io HOST DEPENDS promtact::uring)
   promtact_gate(direct_wal HOST DEPENDS promtact::wal_uring promtact::uring)
-  promtact_gate(durable_write_file HOST DEPENDS promtact::uring)
+  promtact_gate(durable_write_file HOST DEPENDS promtact::gate_stalls promtact::uring)
 
   set(group host)
   promtact_gate(host_health HOST KIND unit SOURCES host_health/readings.cpp host_health/rules.cpp host_health/watch.cpp)
@@ -68,7 +68,7 @@ if(PROMTACT_KERNEL)
       promtact_script_test(ModelledHosts.${case} KERNEL LABELS kernel COMMAND python3 -B
         gates/testing/etcd_hosts/hosts_test.py $<TARGET_FILE:promtact_host> $<TARGET_FILE:promtact_model_disk> ${case})
     endforeach()
-    foreach(case IN ITEMS Causes Counts)
+    foreach(case IN ITEMS Causes Counts Gates)
       promtact_script_test(WatchedHosts.${case} KERNEL LABELS kernel COMMAND python3 -B
         gates/testing/etcd_hosts/watch_test.py $<TARGET_FILE:promtact_host> $<TARGET_FILE:promtact_model_disk> ${case})
     endforeach()

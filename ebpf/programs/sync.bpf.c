@@ -122,7 +122,8 @@ static __always_inline void locate(struct promtact_open_call* call, struct file*
     struct super_block* superblock = (void*)call->superblock;
     const __u32* known = bpf_map_lookup_elem(&promtact_mounts, &call->superblock);
     call->timed.disk = known ? *known : BPF_CORE_READ(superblock, s_bdev, bd_disk, part0, bd_dev);
-    if (call->timed.call <= PROMTACT_CALL_RING) last_superblock = call->superblock;
+    if (call->timed.call <= PROMTACT_CALL_RING || (own_syncs && !last_superblock))
+        last_superblock = call->superblock;
 }
 
 SEC("tp_btf/sys_enter")
@@ -229,7 +230,8 @@ int promtact_woken(__u64* context) {
         const struct disk* disk = find_disk(call->timed.disk);
         if (disk) left = charge_disk(call, disk, left);
         /* Without requests to go by, the file system may itself have waited for its storage. */
-        if (!disk || !disk->completed_ns || disk->unknown_ns > call->since_ns) call->wait = PROMTACT_WAIT_UNEXPLAINED;
+        if (!disk || !disk->completed_ns || disk->unknown_ns > call->since_ns)
+            call->wait = PROMTACT_WAIT_UNEXPLAINED;
         const __u64 starved = least(left, helpers_ns - call->helpers_before_ns);
         call->timed.wait_ns[PROMTACT_WAIT_CPU] += starved;
         left -= starved;

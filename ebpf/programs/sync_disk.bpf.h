@@ -31,7 +31,7 @@ struct disk {
     __u64 unflushed[PROMTACT_DISK_WAITS];
     __u64 busy_ns;
     __u64 completed_ns;
-    __u64 unknown_ns; /* when a request without an owner last completed */
+    __u64 unknown_ns;  /* when a request without an owner last completed */
     __u64 released_ns; /* when the cgroup's throttle last let a request of the server go */
     __u64 excess_ns;   /* of the last long gap, which went to the device */
     __u64 excess_began_ns;

@@ -2,6 +2,7 @@
 // Copyright the Promtact authors
 #include "disk_at_work/gate.hpp"
 
+#include <algorithm>
 #include <optional>
 #include <string>
 #include <vector>
@@ -13,6 +14,7 @@
 #include <promtact/gates/storage_stack.hpp>
 
 #include "disk_at_work/rules_internal.hpp"
+#include "stalls/gate_trace_internal.hpp"
 #include "storage_support/checklist_internal.hpp"
 #include "storage_support/direct_target_internal.hpp"
 #include "storage_support/volume_room_internal.hpp"
@@ -134,6 +136,14 @@ GateReport report_of(const std::vector<Round>& rounds, const Profile& profile) {
     return report;
 }
 
+stalls::Rows traced_rows(const std::vector<Round>& rounds) {
+    const auto took = [](const Round& round) { return round.slowest.took_ns; };
+    const LogSync& slowest = std::ranges::max_element(rounds, {}, took)->slowest;
+    stalls::Rows rows{.frequent = {"write_bandwidth"}};
+    rows.add_stall("snapshot_stall", slowest.paused_ns > slowest.took_ns / 2);
+    return rows;
+}
+
 // A thin volume or a quota on a file server can refuse space that statvfs() offers.
 GateReport refused(const Error& error) {
     const Check check{
@@ -178,8 +188,14 @@ Result<GateReport> run_disk_at_work(const GateContext& context) {
         return disk_at_work::skipped_for(options.profile, options.disk_user);
     // The control need not wait out a long election timeout.
     const Profile profile = context.sabotaged() ? Profile{} : options.profile;
+    stalls::GateTrace trace(
+        context, target_directory(context), stalls::GateTrace::Timed::other_threads);
     const auto rounds = disk_at_work::run_rounds(context, profile);
-    if (rounds) return disk_at_work::report_of(*rounds, profile);
+    if (rounds) {
+        GateReport report = disk_at_work::report_of(*rounds, profile);
+        trace.record(report, disk_at_work::traced_rows(*rounds));
+        return report;
+    }
     const Errc code = rounds.error().code;
     if (code == Errc::no_space || code == Errc::io) return disk_at_work::refused(rounds.error());
     return rounds.error();

@@ -9,6 +9,7 @@
 #include <promtact/gates/storage_stack.hpp>
 
 #include "host_health/rules_internal.hpp"
+#include "stalls/gate_trace_internal.hpp"
 #include "storage_support/checklist_internal.hpp"
 #include "storage_support/direct_target_internal.hpp"
 
@@ -79,11 +80,13 @@ Result<GateReport> run_host_health(const GateContext& context) {
         host.limits = host_health::read_limits(directory);
         host.filesystem = inspect_storage(directory).mount.filesystem;
     };
+    stalls::GateTrace trace(context, directory, stalls::GateTrace::Timed::all_threads);
     PROMTACT_TRY_ASSIGN(host.seen, host_health::watch_host(context, read));
     std::vector<Check> checks = host_health::check_host(host);
     // The control must fail for its pause, whatever else is wrong with this host.
     if (context.sabotaged()) checks.resize(1);
     GateReport report = checklist_report(checks);
+    trace.record(report, {.longest = {"light_load_stall"}, .paused = {"host_pause"}});
     report.measurements = host_health::measurements_of(host);
     report.summary =
         "longest pause " + checks.front().value + " in " + duration_text(host.seen.watched_ns);

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
+#include <fcntl.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include <promtact/base/unique_fd.hpp>
 #include <promtact/gates/bulk_io.hpp>
 #include <promtact/gates/control_groups.hpp>
 #include <promtact/gates/storage_stack.hpp>
@@ -45,6 +47,9 @@ GateTrace::GateTrace(
         }};
     if (const auto top = inspect_storage(directory).device) options.devices.push_back(*top);
     observer_ = std::make_unique<Observer>(std::move(options));
+    // Does nothing, but shows the tracer the file system that waits on a ring belong to.
+    const UniqueFd place{::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
+    static_cast<void>(::sync_file_range(place.get(), 0, 0, 0));
 }
 
 GateTrace::~GateTrace() = default;
@@ -59,7 +64,7 @@ void GateTrace::record(GateReport& report, const Rows& rows) {
     const Circumstances& known = observer_->known();
     report.parameters.push_back(
         {"sync_tracing", known.not_traced.empty() ? "BPF" : estimate_caveat(known)});
-    for (const Diagnosis& one : diagnose_rows(observer_->ledger(), longest_, known, rows))
+    for (const Diagnosis& one : explain_rows(observer_->ledger(), longest_, known, rows))
         add_diagnosis(report, one);
     observer_.reset();
 }

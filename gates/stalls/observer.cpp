@@ -99,8 +99,15 @@ Stall Observer::stall_of(const promtact_timed_call& call) {
         .took_ns = call.took_ns,
         .main_thread = call.thread == tracer_->host_pid(),
         .file = kernel_text(call.file),
-        .disk = disk_name(call.disk), .slow_ns = known_.slow_ns};
+        .disk = disk_name(call.disk),
+        .slow_ns = known_.slow_ns};
     std::ranges::copy(call.wait_ns, stall.split.begin());
+    if (call.began_ns <= absent_from_ns_ &&
+        call.began_ns + call.took_ns >= absent_from_ns_ + absent_ns_ * 9 / 10) {
+        const std::uint64_t doubtful = std::min(stall.split[device], absent_ns_);
+        stall.split[device] -= doubtful;
+        stall.split[unexplained] += doubtful;
+    }
     if (call.neighbour == 0 || stall.split[neighbour] < stall.took_ns / 10) return stall;
     const promtact_disk_user names = tracer_->user(call.neighbour);
     stall.user = {
@@ -131,6 +138,11 @@ void Observer::poll() {
             ledger_.add_sync(static_cast<Call>(call.call), call.took_ns);
         if (call.took_ns >= known_.slow_ns) add(stall_of(call));
     });
+}
+
+void Observer::overslept(std::uint64_t ns) {
+    absent_from_ns_ = MonotonicClock{}.now_ns() - ns;
+    absent_ns_ = ns;
 }
 
 void Observer::read_limits() {

@@ -30,6 +30,9 @@ class Observer {
 
     /// Takes in what happened since the last call. Never waits.
     void poll();
+    /// The caller has just woken this late. A stall that spans that time may be a pause of the
+    /// whole machine, so the device is not blamed for it.
+    void overslept(std::uint64_t ns);
     /// Reads the cgroup's limits, which is possible only while the process lives.
     void read_limits();
     /// The last poll(). A slow call that is still in progress counts too.
@@ -56,6 +59,8 @@ class Observer {
     Ledger ledger_{};
     Circumstances known_{};
     std::uint64_t began_ns_ = 0;
+    std::uint64_t absent_from_ns_ = 0;
+    std::uint64_t absent_ns_ = 0;
 };
 
 } // namespace promtact::gates::stalls

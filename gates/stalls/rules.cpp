@@ -166,7 +166,7 @@ std::string estimate_caveat(const Circumstances& known) {
            "waits in the file system";
 }
 
-std::vector<Diagnosis> diagnose_rows(
+std::vector<Diagnosis> explain_rows(
     const Ledger& ledger, const Stall& longest, const Circumstances& known, const Rows& rows) {
     std::vector<Diagnosis> list;
     const bool traced = known.not_traced.empty();

@@ -46,9 +46,14 @@ struct Rows {
     std::vector<std::string> frequent{}; // quantiles and rates
     std::vector<std::string> longest{};  // one stall
     std::vector<std::string> paused{};   // one stall in which the process did not run
+
+    /// In a trace, a pause of the whole machine looks like a slow device.
+    void add_stall(const std::string& row, bool host_paused) {
+        (host_paused ? paused : longest).push_back(row);
+    }
 };
 /// At most one diagnosis for each cause. `longest` is the stall that those rows measured.
-std::vector<Diagnosis> diagnose_rows(
+std::vector<Diagnosis> explain_rows(
     const Ledger& ledger, const Stall& longest, const Circumstances& known, const Rows& rows);
 
 /// The outcome of a watch.

@@ -110,9 +110,9 @@ TEST_F(StallRules, WhatWasNotMeasuredNeverPasses) {
 TEST_F(StallRules, EachRowGetsTheCauseOfWhatItMeasured) {
     const Rows rows{{"p99"}, {"stall"}, {"pause"}};
     stall(cpu, 20, 100);
-    EXPECT_EQ(diagnose_rows(ledger, ledger.longest[0], known, rows).at(0).checks, Names{"p99"});
+    EXPECT_EQ(explain_rows(ledger, ledger.longest[0], known, rows).at(0).checks, Names{"p99"});
     stall(frozen, 900);
-    const auto found = diagnose_rows(ledger, ledger.longest[0], known, rows);
+    const auto found = explain_rows(ledger, ledger.longest[0], known, rows);
     ASSERT_EQ(found.size(), 2U);
     EXPECT_EQ(found[0].cause, Cause::filesystem);
     EXPECT_EQ(found[0].checks, Names{"stall"});

@@ -75,8 +75,12 @@ class Watch {
             " or more");
         if (!known.not_traced.empty()) options_.on_notice(estimate_caveat(known));
         const auto end_ns = static_cast<std::uint64_t>(options_.duration.count());
+        peer::Time due = peer::now();
         while (!options_.interrupted() && (end_ns == 0 || known.watched_ns < end_ns)) {
-            metrics.serve(peer::now() + poll_interval, [this] { return scrape(); });
+            metrics.serve(due, [this] { return scrape(); });
+            if (const std::chrono::nanoseconds late = peer::now() - due; late > poll_interval)
+                observer_.overslept(static_cast<std::uint64_t>(late.count()));
+            due = peer::now() + poll_interval;
             observer_.poll();
             if (known.watched_ns < checked_ns_ + second_ns / 2) continue;
             checked_ns_ = known.watched_ns;

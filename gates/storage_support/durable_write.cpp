@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <chrono>
+#include <optional>
 #include <thread>
 #include <utility>
 #include <vector>
@@ -13,6 +14,7 @@
 #include <promtact/gates/format.hpp>
 #include <promtact/uring/block_writer.hpp>
 
+#include "stalls/gate_trace_internal.hpp"
 #include "storage_support/direct_target_internal.hpp"
 #include "storage_support/durable_write_internal.hpp"
 #include "storage_support/flush_evidence_internal.hpp"
@@ -231,6 +233,12 @@ void check_latency(
     }
 }
 
+stalls::Rows traced_rows(const DiskMeasurement& disk) {
+    stalls::Rows rows{.frequent = {"overwrite_p99", "append_p99", "write_steadiness"}};
+    rows.add_stall("write_stall", disk.slowest_pause_ns > disk.slowest_ns / 2);
+    return rows;
+}
+
 std::string speed_summary(const DiskMeasurement& disk) {
     const Histogram& overwrites = disk.overwrites.latency;
     std::string text =
@@ -264,6 +272,11 @@ run_durable_writes(const GateContext& context, DurableTarget target, WriteMode m
         .blocks = blocks,
         .appends = target.kind == "file"};
     if (!timed.file) return Error::from_errno(errno, "duplicate a descriptor");
+    std::optional<stalls::GateTrace> trace;
+    if (timed.appends) {
+        trace.emplace(context, target_directory(context), stalls::GateTrace::Timed::all_threads);
+        timed.every_second = [&] { trace->poll(); };
+    }
     context.step("open the writer");
     PROMTACT_TRY_ASSIGN(
         SyncWriter writer, SyncWriter::open(std::exchange(target.writer, {}), mode));
@@ -296,6 +309,7 @@ run_durable_writes(const GateContext& context, DurableTarget target, WriteMode m
     }
     add_measurements(overwrites, tally, watch.has_value(), report);
     const DiskMeasurement disk = read_disk_measurement(report.measurements, report.samples);
+    if (trace) trace->record(report, traced_rows(disk));
     report.summary = difference ? "" : speed_summary(disk) + ", flushes " + report.summary;
     // The control must fail for its missing flushes, not for its speed.
     if (!context.sabotaged())

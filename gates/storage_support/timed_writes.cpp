@@ -38,13 +38,16 @@ class TimedRun {
     TimedRun(const GateContext& context, std::span<std::byte> block)
         : context_(context), block_(block) {}
 
-    Result<void> run(const std::vector<WritePattern>& patterns, std::uint64_t duration_ns) {
+    Result<void>
+    run(const std::vector<WritePattern>& patterns, std::uint64_t duration_ns,
+        const std::function<void()>& every_second) {
         const std::string total = format_duration(context_.options().duration);
         std::uint64_t announced = UINT64_MAX;
         do {
             if (const std::uint64_t second = now() / 1'000'000'000; second != announced) {
                 context_.step("timed writes, " + std::to_string(second) + "s of " + total);
                 announced = second;
+                every_second();
             }
             for (const WritePattern& pattern : patterns)
                 PROMTACT_TRY(take_turn(pattern, std::min(now() + pattern.turn_ns, duration_ns)));
@@ -159,7 +162,7 @@ Result<void> run_timed_writes(
              [&] { return log->make_room(); }});
     }
     TimedRun run(context, writer.block());
-    PROMTACT_TRY(run.run(patterns, duration_ns));
+    PROMTACT_TRY(run.run(patterns, duration_ns, target.every_second));
 
     report.measurements.push_back(
         {"timed_duration", "ns", "for which the patterns took turns", Scalar{duration_ns}});

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 
 #include <promtact/base/unique_fd.hpp>
 #include <promtact/gates/gate.hpp>
@@ -20,7 +21,8 @@ struct TimedTarget {
     UniqueFd file{};
     std::uint64_t first_byte = 0;
     std::uint64_t blocks = 0;
-    bool appends = false; // also append to a new file in target_directory()
+    bool appends = false;                       // also append to a new file in target_directory()
+    std::function<void()> every_second = [] {}; // between two writes
 };
 
 /// Adds the overwrites to `overwrites`, and all else that read_disk_measurement() takes to

@@ -4,12 +4,14 @@
 
 A busy machine adds causes, so these tests ask for the planted one and not that it comes first.
 """
+import json
 import re
 import shutil
 import signal
 import socket
 import subprocess
 import sys
+import time
 import unittest
 from pathlib import Path
 
@@ -126,10 +128,51 @@ class Causes(Watched):
         self.assertRegex(watch.log.read_text(), r"so far .*wal  device")
         self.assertGreater(metrics(watch.address)["promtact_watch_unfinished_seconds"], 1)
 
+    def test_a_pause_of_the_whole_machine_is_not_blamed_on_the_disk(self):
+        self.serve()
+        watch = self.watch()
+        self.machine.disk.send_signal(signal.SIGSTOP)
+        self.addCleanup(self.machine.disk.send_signal, signal.SIGCONT)
+        self.tell("append()", wait=False)
+        name = "promtact_watch_unfinished_seconds"
+        self.assertTrue(eventually(lambda: metrics(watch.address)[name]))
+        watch.process.send_signal(signal.SIGSTOP)
+        time.sleep(1)
+        watch.process.send_signal(signal.SIGCONT)
+        scrape(watch.address)
+        self.machine.disk.send_signal(signal.SIGCONT)
+        self.assertGreater(watch.stop()["wait_ns"]["unexplained"], 0.5e9)
+
     def test_a_seed_draws_every_kind(self):
         self.assertEqual({one.kind for one in draw(1, 30)}, set(KINDS))
         self.assertEqual(draw(1, 30), draw(1, 30))
         self.assertNotEqual(draw(1, 30), draw(2, 30))
+
+
+class Gates(Watched):
+    def diagnose(self, gate, *problem):
+        self.build(*problem)
+        self.problem.apply(self.machine)
+        flags = "--duration", "2s", "--bulk-io", "force"
+        verdict = self.machine.gates("run", gate, *flags)["verdict"]
+        [record] = self.machine.scratch.glob(f"out/*/*/{gate}.json")
+        method = json.loads(record.read_text())["parameters"]["sync_tracing"]
+        if method.startswith("tracing needs"):
+            self.skipTest(method)
+        self.assertEqual((method, verdict["answer"]), ("BPF", "no"))
+        return self.planted(verdict)
+
+    def test_a_limit_is_not_blamed_on_the_disk(self):
+        self.assertIn("cgroup I/O limit", self.diagnose("durable_write_file", "iops_limit", 20))
+
+    def test_a_neighbour_that_reads(self):
+        self.assertIn("of dd (pid", self.diagnose("durable_write_file", "reader", 60, "btrfs"))
+
+    def test_discards_after_a_snapshot(self):
+        self.assertIn("nodiscard", self.diagnose("disk_at_work", "discard", 100))
+
+    def test_a_frozen_file_system(self):
+        self.assertIn("frozen", self.diagnose("host_health", "freeze", 900, "xfs"))
 
 
 class Counts(Watched):
