@@ -69,7 +69,8 @@ constexpr std::array<Setting, 23> settings{{
      "paths outside {data} where every run's writes reach the host; with commas"},
     {"cuts,runs", "NUMBER", "cuts", "number of power cuts (default 20)"},
     {"fs", "LIST", "fs",
-     "ext4 (default), ext4-nojournal, xfs, btrfs, all of those, or posix; several with commas"},
+     "ext4, ext4-nojournal, xfs, btrfs, all of those, or posix; several with commas (default ext4; "
+     "posix for a command after -- or without root)"},
     {"sector", "NUMBER", "sector", "writes tear at multiples of 512 (default) or 4096 bytes"},
     {"cuts-per-disk", "NUMBER", "cutsPerDisk", "cuts before the disk is replaced (default 10)"},
     {"load", "DURATION", "load",

@@ -65,6 +65,7 @@ void hide_servers(const OverlayMounts& mounts) {
 struct Overlay::Walk {
     Overlay& overlay;
     bool thorough;
+    bool preparing = overlay.scans_ == 1; // the first scan of new mounts needs no content
     std::chrono::nanoseconds began = std::chrono::system_clock::now().time_since_epoch();
     LayerScan found{};
     std::uint64_t bytes = 0;
@@ -94,19 +95,19 @@ struct Overlay::Walk {
         LayerFile file{status.st_mode, status.st_uid, status.st_gid};
         if (S_ISDIR(file.mode)) return directory(at, path, own, file);
         if (S_ISCHR(file.mode) && status.st_rdev == 0) file = {}; // a whiteout
-        bytes += static_cast<std::uint64_t>(status.st_size);
+        if (S_ISREG(file.mode)) file.modified_ns = nanoseconds_of(status.st_mtim);
+        if (const auto given = overlay.prepared_.find(path);
+            given != overlay.prepared_.end() && given->second.mode == file.mode &&
+            given->second.modified_ns == file.modified_ns)
+            return {};
+        if (!preparing) bytes += static_cast<std::uint64_t>(status.st_size);
         if (bytes > overlay.options_.bytes_max) {
             return Error{
                 Errc::out_of_range, 0,
                 path + " and the other files outside the modelled disk exceed " +
                     format_size({overlay.options_.bytes_max})};
         }
-        if (S_ISREG(file.mode)) file.modified_ns = nanoseconds_of(status.st_mtim);
-        if (const auto given = overlay.prepared_.find(path);
-            given != overlay.prepared_.end() && given->second.mode == file.mode &&
-            given->second.modified_ns == file.modified_ns)
-            return {};
-        if (S_ISREG(file.mode) || S_ISLNK(file.mode)) read(at, path, status, file);
+        if (!preparing && (S_ISREG(file.mode) || S_ISLNK(file.mode))) read(at, path, status, file);
         note(path, file);
         return {};
     }
@@ -205,6 +206,7 @@ Result<LayerScan> Overlay::scan(bool thorough) {
 Result<void> Overlay::mount(const std::function<Result<void>()>& prepare) {
     mounts_.reset();
     prepared_ = layer_ = {};
+    scans_ = 0;
     seen_.clear();
     auto mounts = std::make_unique<OverlayMounts>();
     Result<void> made;
@@ -262,6 +264,10 @@ Result<void> Overlay::show(const Layer& wanted, const std::function<Result<void>
     }
     PROMTACT_TRY(scan());
     return {};
+}
+
+std::string Overlay::reach(const std::string& path) const {
+    return process_path(mounts_->root) + path;
 }
 
 std::set<std::string> Overlay::unprotected() const {

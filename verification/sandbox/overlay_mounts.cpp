@@ -15,6 +15,7 @@
 
 #include <promtact/base/list_directory.hpp>
 #include <promtact/base/read_file.hpp>
+#include <promtact/sandbox/delivery.hpp>
 
 #include "overlay_mounts_internal.hpp"
 #include "root_path_internal.hpp"
@@ -124,17 +125,60 @@ class Builder {
         return Error::from_errno(error, "bind " + path);
     }
 
+    // The host's own files appear at `path`.
+    Result<void> leave_uncovered(const std::string& path, unsigned long flags) {
+        PROMTACT_TRY(bind(path));
+        if (!options_.seals) return {};
+        const std::string at = "view" + path;
+        if (::mount(
+                "none", at.c_str(), "none", MS_REMOUNT | MS_BIND | MS_RDONLY | flags, nullptr) == 0)
+            return {};
+        const int error = errno; // EINVAL: nothing was bound
+        if (error == EINVAL || ::access(at.c_str(), F_OK) != 0) return {};
+        return Error::from_errno(error, "make " + path + " read-only for the commands");
+    }
+
+    // A file over 1 MiB is copied only if a program could change it, and while the budget lasts.
+    bool copy_file(const fs::path& from, const fs::path& to, const struct stat& status) {
+        if (status.st_size > (1 << 20)) {
+            if (!options_.seals || status.st_size > spare_bytes_ ||
+                ::access(from.c_str(), W_OK) != 0)
+                return false;
+            spare_bytes_ -= status.st_size;
+        }
+        std::error_code ignored;
+        if (!fs::copy_file(from, to, fs::copy_options::overwrite_existing, ignored)) return false;
+        copy_owner(to, status);
+        set_attributes(to, attributes_of(from));
+        fs::last_write_time(to, fs::last_write_time(from, ignored), ignored);
+        copied_.insert(from);
+        return true;
+    }
+
+    // overlayfs cannot cover a single file, but that of its directory can hold a copy.
+    Result<void> cover_file(const std::string& path, unsigned long flags) {
+        struct stat status {};
+        if (::lstat(path.c_str(), &status) != 0 || !S_ISREG(status.st_mode) ||
+            ::access(path.c_str(), W_OK) != 0)
+            return bind(path);
+        if (!options_.seals) {
+            std::error_code ignored;
+            mounts_.bound_files[path] = fs::last_write_time(path, ignored);
+            return bind(path);
+        }
+        if (!mounts_.lower_path(path).empty() &&
+            (copied_.contains(path) || copy_file(path, "view" + path, status)))
+            return {};
+        mounts_.unprotected.insert(path + " (no room for a copy)");
+        return leave_uncovered(path, flags);
+    }
+
     Result<void> cover(const std::string& path) {
         struct statvfs status {};
         if (::statvfs(path.c_str(), &status) != 0 || (status.f_flag & ST_RDONLY) != 0)
             return bind(path);
-        if (const FileKind kind = file_kind(path); kind != FileKind::directory) {
-            std::error_code ignored;
-            if (kind == FileKind::regular && ::access(path.c_str(), W_OK) == 0)
-                mounts_.bound_files[path] = fs::last_write_time(path, ignored);
-            return bind(path);
-        }
         const unsigned long flags = status.f_flag & (ST_NOSUID | ST_NODEV | ST_NOEXEC);
+        if (file_kind(path) != FileKind::directory) return cover_file(path, flags);
         // A user namespace may not look under the mounts that it has inherited.
         const bool locked =
             !mounts_.privileged &&
@@ -148,7 +192,7 @@ class Builder {
                     : fmt::format(
                           "{} (overlayfs: {})", path, std::generic_category().message(error)));
         }
-        return bind(path);
+        return leave_uncovered(path, flags);
     }
 
     // A directory with copies of the small files, and mount points for the other entries.
@@ -164,12 +208,7 @@ class Builder {
             if (::lstat(from.c_str(), &status) != 0) continue;
             if (S_ISLNK(status.st_mode)) {
                 fs::copy_symlink(from, to, ignored);
-            } else if (
-                S_ISREG(status.st_mode) && status.st_size <= (1 << 20) &&
-                fs::copy_file(from, to, ignored)) {
-                copy_owner(to, status);
-                fs::last_write_time(to, fs::last_write_time(from, ignored), ignored);
-            } else {
+            } else if (!S_ISREG(status.st_mode) || !copy_file(from, to, status)) {
                 S_ISDIR(status.st_mode) ? ::mkdir(to.c_str(), 0755)
                                         : ::mknod(to.c_str(), S_IFREG, 0);
                 if (!places_.contains(from)) add(from);
@@ -207,6 +246,8 @@ class Builder {
     std::map<std::string, bool> places_{
         {"/", false}, {"/dev", true}, {"/proc", true}, {"/sys", true}};
     std::uint64_t directories_ = 0;
+    std::set<std::string> copied_{};
+    off_t spare_bytes_ = 32 << 20; // every new view pays for its copies
 };
 
 } // namespace

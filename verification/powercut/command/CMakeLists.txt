@@ -6,7 +6,7 @@ promtact_library(durability UNIT verification/powercut/command
           commands.cpp confirm.cpp explorer.cpp findings.cpp findings_report.cpp first_run.cpp
           failed_syncs.cpp saved_state.cpp schedule.cpp search.cpp search_rules.cpp
           station.cpp stray_line.cpp subject.cpp
-          accepted.cpp io_errors.cpp old_or_new.cpp
+          accepted.cpp checker_files.cpp io_errors.cpp old_or_new.cpp
   DEPENDS promtact::base promtact::powercut promtact::sandbox
   PRIVATE promtact::netns promtact::posix Threads::Threads fmt::fmt)
 # Programs written for 0.2 and 0.3 may reach promtact::chaos through this target.
@@ -22,6 +22,8 @@ promtact_test(durability KIND kernel SLOW "AtEachStep" FILES command_test.cpp se
 promtact_fuzz(durability durability_fuzz.cpp DEPENDS promtact::durability)
 promtact_script_test(PowercutOutside.Command KERNEL TIMEOUT 900 LABELS kernel durability
   COMMAND python3 -B verification/powercut/command/outside_test.py "$<TARGET_FILE:promtact>")
+promtact_script_test(PowercutHostFiles.Command KERNEL TIMEOUT 900 LABELS kernel durability
+  COMMAND python3 -B verification/powercut/command/host_files_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(PowercutCauses.Command KERNEL TIMEOUT 900 LABELS kernel durability
   COMMAND python3 -B verification/powercut/command/causes_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(PowercutSource.Command KERNEL TIMEOUT 900 LABELS kernel durability

@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include <sys/inotify.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include <promtact/base/atomic_file.hpp>
 #include <promtact/base/list_directory.hpp>
@@ -41,6 +43,47 @@ void Outside::start(bool checker) {
     settle();
     running_ = true;
     checker_ = checker;
+    unsampled_.clear();
+    if (!checker) return;
+    before_ = overlay_.layer();
+    watch_files();
+}
+
+void Outside::watch_files() {
+    if (before_.empty()) return;
+    if (!opens_) opens_ = UniqueFd(::inotify_init1(IN_NONBLOCK | IN_CLOEXEC));
+    take_opened(); // by other commands
+    for (const auto& [path, file] : before_) {
+        if (!S_ISREG(file.mode) || sandbox::is_within(path, root_graft)) continue;
+        constexpr std::uint32_t events = IN_OPEN | IN_ONESHOT | IN_DONT_FOLLOW;
+        watched_.emplace(
+            ::inotify_add_watch(opens_.get(), overlay_.reach(path).c_str(), events), path);
+    }
+}
+
+// In doubt a file counts as opened, which keeps more from the host.
+std::vector<std::string> Outside::take_opened() {
+    std::set<int> fired{-1};
+    bool overflowed = false;
+    inotify_event event{}; // that of a watched file has no name
+    while (opens_ && ::read(opens_.get(), &event, sizeof event) > 0) {
+        if ((event.mask & IN_OPEN) != 0) fired.insert(event.wd);
+        if ((event.mask & IN_Q_OVERFLOW) != 0) overflowed = true;
+    }
+    std::vector<std::string> opened;
+    for (const auto& [watch, path] : std::exchange(watched_, {}))
+        if (overflowed || fired.contains(watch)) opened.push_back(path);
+    return opened;
+}
+
+void Outside::offer_sample(
+    const std::function<Result<posix::Image>()>& disk, const std::string& lines,
+    std::uint64_t run) {
+    const std::lock_guard lock(mutex_);
+    PROMTACT_ASSERT(!running_);
+    if (unsampled_.empty()) return;
+    if (Result<posix::Image> image = disk())
+        ledger_.note_sample({*std::move(image), lines, run, before_, unsampled_});
 }
 
 // What is found holds for every point since the latest operation, up to `point`.
@@ -85,8 +128,13 @@ void Outside::before_operation(std::uint64_t index) {
 
 void Outside::settle() {
     if (!std::exchange(running_, false)) return;
+    if (checker_) ledger_.note_opened(take_opened());
     scan(true, next_point_);
-    ledger_.note(checker_, {changed_.begin(), changed_.end()}, overlay_.layer());
+    if (checker_) {
+        unsampled_ = ledger_.note_check(changed_, before_, overlay_);
+    } else {
+        ledger_.note_program(changed_, overlay_.layer());
+    }
     ledger_.note_unprotected(overlay_.unprotected());
     changed_.clear();
 }

@@ -11,6 +11,8 @@
 #include <promtact/durability/runner.hpp>
 #include <promtact/sandbox/overlay.hpp>
 
+#include "checker_files_internal.hpp"
+
 namespace promtact::durability {
 
 /// Where layers have the files of the plan's root.
@@ -24,29 +26,44 @@ class OutsideLedger {
   public:
     explicit OutsideLedger(const Plan& plan);
 
-    /// `layer` has the result of these changes.
-    void
-    note(bool by_checker, const std::vector<std::string>& changed, const sandbox::Layer& layer);
+    /// The setup, the writer or the command has changed these paths, and left `layer`.
+    void note_program(const std::set<std::string>& changed, const sandbox::Layer& layer);
+    /// A check has changed these paths of `view`. Returns those for which it wants a sample.
+    std::vector<std::string> note_check(
+        const std::set<std::string>& changed, const sandbox::Layer& before,
+        const sandbox::Overlay& view);
+    void note_sample(CheckSample sample);
+    void note_opened(const std::vector<std::string>& paths);
     void note_unprotected(const std::set<std::string>& places);
     /// A check failed, but perhaps on files outside that never existed together with its disk.
     void note_undecided();
-    /// Writes what only checkers wrote to the host, and completes the report. Call it once.
+    /// Completes the verdict. Later checks, which only explain it, add to logs and to nothing else.
     void close(Report& report);
+    /// Writes the checker's files to the host. Call it once, when no command runs any more.
+    void deliver(const RunOptions& options, Report& report);
 
   private:
     [[nodiscard]] bool is_scratch(const std::filesystem::path& path) const;
-    [[nodiscard]] bool is_part_of_the_store(const std::filesystem::path& path) const;
-    Result<bool> deliver(const std::string& path, const sandbox::LayerFile& file) const;
-    void deliver_copies(Report& report) const;
+    [[nodiscard]] bool belongs_to_program(const std::filesystem::path& path, bool log) const;
+    bool note_text(
+        const std::string& path, const sandbox::Layer& before, std::string_view after,
+        CheckerFile& file) const;
+    void keep_within_memory();
+    std::map<std::string, sandbox::Delivery> deliveries(std::vector<std::string>& discarded) const;
 
     const Plan& plan_;
     std::string checker_; // its words
     timespec began_{};
     std::mutex mutex_;                // guards the rest
     std::set<std::string> written_{}; // by the setup, the writer or the command
-    sandbox::Layer copies_{};
-    std::uint64_t copied_bytes_ = 0;
-    bool copies_dropped_ = false;
+    sandbox::Layer directories_{};    // those among them
+    std::set<std::string> used_{};    // those that a check has opened or changed
+    std::map<std::string, CheckerFile> files_{};
+    std::vector<CheckSample> samples_{};
+    std::uint64_t bytes_ = 0; // of the last versions
+    std::uint64_t part_bytes_ = 0;
+    bool files_dropped_ = false;
+    bool closed_ = false;
     std::set<std::string> unprotected_{};
     bool undecided_ = false;
 };
@@ -69,6 +86,10 @@ class Outside {
     Result<void> boot(sandbox::Layer files, const std::function<Result<void>()>& prepare);
     /// A command starts, after the previous one has ended.
     void start(bool checker);
+    /// Call it after files() or end(), if a check has ended by itself. The ledger may want `disk`.
+    void offer_sample(
+        const std::function<Result<posix::Image>()>& disk, const std::string& lines,
+        std::uint64_t run);
     /// For posix::RecordOptions::before_operation.
     void before_operation(std::uint64_t index);
     /// A clock for timeouts, which leaves out the time spent there.
@@ -83,6 +104,8 @@ class Outside {
   private:
     sandbox::LayerScan scan(bool thorough, std::uint64_t point);
     void settle();
+    void watch_files();
+    std::vector<std::string> take_opened();
 
     OutsideLedger& ledger_;
     std::uint64_t bytes_max_;
@@ -91,7 +114,11 @@ class Outside {
     sandbox::Overlay overlay_;
     bool running_ = false;
     bool checker_ = false;
-    std::set<std::string> changed_{}; // by the running command
+    std::set<std::string> changed_{};           // by the running command
+    sandbox::Layer before_{};                   // the latest check
+    std::vector<std::string> unsampled_{};      // its files that may be logs
+    UniqueFd opens_{};                          // inotify
+    std::multimap<int, std::string> watched_{}; // by watch, or -1 if none could be set
     OutsideHistory history_{};
     std::uint64_t next_point_ = 0;  // the first that follows the latest operation
     std::uint64_t compared_at_ = 0; // the point of the latest thorough scan

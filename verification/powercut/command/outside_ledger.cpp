@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
-#include <tuple>
+#include <cctype>
+#include <utility>
 
-#include <fcntl.h>
 #include <sys/stat.h>
 
 #include <fmt/format.h>
 
+#include <promtact/base/error_text.hpp>
 #include <promtact/base/list_directory.hpp>
 #include <promtact/base/read_file.hpp>
 #include <promtact/base/text.hpp>
@@ -34,20 +35,6 @@ std::string summary_of(const std::vector<std::string>& paths) {
     return strings::joined(shown) + (more == 0 ? "" : fmt::format(" and {} more", more));
 }
 
-// Also anywhere below a directory, since replacing that would remove the change.
-bool changed_since(const std::filesystem::path& path, const timespec& time) {
-    struct stat status {};
-    if (::lstat(path.c_str(), &status) != 0) return false;
-    if (std::tie(status.st_ctim.tv_sec, status.st_ctim.tv_nsec) >
-        std::tie(time.tv_sec, time.tv_nsec))
-        return true;
-    if (!S_ISDIR(status.st_mode)) return false;
-    const auto names = list_directory(path);
-    return !names || std::ranges::any_of(*names, [&](const std::string& name) {
-        return changed_since(path / name, time);
-    });
-}
-
 } // namespace
 
 OutsideLedger::OutsideLedger(const Plan& plan)
@@ -69,21 +56,92 @@ bool OutsideLedger::is_scratch(const std::filesystem::path& path) const {
     return true;
 }
 
-void OutsideLedger::note(
-    bool by_checker, const std::vector<std::string>& changed, const sandbox::Layer& layer) {
+void OutsideLedger::note_program(
+    const std::set<std::string>& changed, const sandbox::Layer& layer) {
     const std::lock_guard lock(mutex_);
     for (const std::string& path : changed) {
-        if (!by_checker && !is_volatile(path)) written_.insert(path);
+        if (!is_volatile(path)) written_.insert(path);
         const auto file = layer.find(path);
-        if (!by_checker || file == layer.end() || is_scratch(path)) continue;
-        if (const auto old = copies_.extract(path)) copied_bytes_ -= old.mapped().bytes().size();
-        if (copied_bytes_ + file->second.bytes().size() > plan_.memory_bytes) {
-            copies_dropped_ = true;
+        if (file != layer.end() && S_ISDIR(file->second.mode)) directories_.insert(*file);
+    }
+}
+
+bool OutsideLedger::note_text(
+    const std::string& path, const sandbox::Layer& before, std::string_view after,
+    CheckerFile& file) const {
+    const bool on_host = file_kind(path) == FileKind::regular;
+    if (const auto left = before.find(path); left != before.end()) {
+        if (on_host && !left->second.bytes().empty()) file.extends_host = true;
+        return file.add_text(left->second.bytes(), after);
+    }
+    std::string host = on_host ? read_text_file(path, Bytes{plan_.memory_bytes}).value_or("") : "";
+    // Another program may have added lines since the check took its copy.
+    if (!after.starts_with(host) && sandbox::changed_since(path, began_)) {
+        host.erase(std::ranges::mismatch(host, after).in1, host.end());
+        host.resize(host.rfind('\n') + 1);
+    }
+    if (!host.empty()) file.extends_host = true;
+    return file.add_text(host, after);
+}
+
+// The largest history goes first, as it is most likely that of a copy and not of a log.
+void OutsideLedger::keep_within_memory() {
+    while (part_bytes_ > plan_.memory_bytes / 8) {
+        const auto size = [](const auto& entry) { return entry.second.part_bytes; };
+        CheckerFile& largest = std::ranges::max_element(files_, {}, size)->second;
+        PROMTACT_ASSERT(largest.part_bytes > 0);
+        part_bytes_ -= largest.part_bytes;
+        largest.drop_parts();
+        largest.overflowed = true;
+    }
+}
+
+std::vector<std::string> OutsideLedger::note_check(
+    const std::set<std::string>& changed, const sandbox::Layer& before,
+    const sandbox::Overlay& view) {
+    constexpr std::size_t samples_max = 16;
+    const std::lock_guard lock(mutex_);
+    std::vector<std::string> unsampled;
+    for (const std::string& path : changed) {
+        if (written_.contains(path)) used_.insert(path);
+        if (written_.contains(path) || !view.layer().contains(path) || is_scratch(path)) continue;
+        const sandbox::LayerFile& after = view.layer().at(path);
+        const bool known = files_.contains(path);
+        if (S_ISSOCK(after.mode) || S_ISFIFO(after.mode) || (known ? after.mode == 0 : closed_))
+            continue;
+        CheckerFile& file = files_[path];
+        const std::uint64_t bytes = bytes_ - file.last.file.bytes().size() + after.bytes().size();
+        if (bytes > plan_.memory_bytes) {
+            files_dropped_ = true;
             continue;
         }
-        copied_bytes_ += file->second.bytes().size();
-        copies_.insert(*file);
+        if (!closed_) {
+            file.last = {after, sandbox::attributes_of(view.reach(path))};
+            bytes_ = bytes;
+        }
+        part_bytes_ -= file.part_bytes;
+        if (!S_ISREG(after.mode) || !S_ISREG(file.last.file.mode)) file.is_text = false;
+        const bool wrote = file.is_text && note_text(path, before, after.bytes(), file);
+        if (known && wrote && !file.sampled && samples_.size() < samples_max)
+            unsampled.push_back(path);
+        part_bytes_ += file.part_bytes;
     }
+    keep_within_memory();
+    return unsampled;
+}
+
+void OutsideLedger::note_sample(CheckSample sample) {
+    const std::lock_guard lock(mutex_);
+    std::erase_if(sample.paths, [&](const std::string& path) {
+        return std::exchange(files_.at(path).sampled, true);
+    });
+    if (!sample.paths.empty()) samples_.push_back(std::move(sample));
+}
+
+void OutsideLedger::note_opened(const std::vector<std::string>& paths) {
+    const std::lock_guard lock(mutex_);
+    for (const std::string& path : paths)
+        if (written_.contains(path)) used_.insert(path);
 }
 
 void OutsideLedger::note_unprotected(const std::set<std::string>& places) {
@@ -96,75 +154,92 @@ void OutsideLedger::note_undecided() {
     undecided_ = true;
 }
 
-// A checker opens the store, and what its recovery writes is no copy: `db-wal` for the writer's
-// `db`, or any file beside that, unless the checker runs there or names the directory.
-bool OutsideLedger::is_part_of_the_store(const std::filesystem::path& path) const {
-    const std::string parent = path.parent_path();
-    std::error_code ignored;
-    const bool users = checker_.find(parent) != std::string::npos ||
-                       std::filesystem::equivalent(parent, plan_.directory, ignored);
-    for (auto at = written_.lower_bound(parent + "/");
-         at != written_.end() && at->starts_with(parent + "/"); ++at) {
-        const bool beside = at->find('/', parent.size() + 1) == std::string::npos;
-        if ((beside && !users) || path.native().starts_with(*at) ||
-            sandbox::is_within(*at, path.native()))
-            return true;
+// A checker runs the store's recovery, whose files would damage a real store on the host.
+bool OutsideLedger::belongs_to_program(const std::filesystem::path& path, bool log) const {
+    const std::string& name = path.native();
+    const std::filesystem::path parent = path.parent_path();
+    const std::string prefix = parent / "";
+    for (std::size_t end = prefix.size() + 1; end <= name.size(); ++end) { // db, for db-wal
+        if (std::isalnum(static_cast<unsigned char>(name[end])) != 0) continue;
+        const std::string stem = name.substr(0, end);
+        if (written_.contains(stem) && !directories_.contains(stem)) return true;
     }
-    return false;
+    struct stat status {};
+    const bool exists = ::stat(parent.c_str(), &status) == 0;
+    std::error_code ignored;
+    if (log || (status.st_mode & S_ISVTX) != 0 ||
+        std::filesystem::equivalent(parent, plan_.directory, ignored))
+        return false;
+    for (auto at = used_.lower_bound(prefix); at != used_.end() && at->starts_with(prefix); ++at)
+        if (at->find('/', prefix.size()) == std::string::npos) return true;
+    return !exists && parent != path && belongs_to_program(parent, false);
 }
 
-// False if there was nothing to write.
-Result<bool> OutsideLedger::deliver(const std::string& path, const sandbox::LayerFile& file) const {
-    if (S_ISSOCK(file.mode) || S_ISFIFO(file.mode)) return false;
-    if (file.mode == 0 || is_part_of_the_store(path)) return Error{Errc::refused, 0, path};
-    if (struct stat host{}; ::lstat(path.c_str(), &host) == 0) {
-        if (S_ISDIR(host.st_mode) && S_ISDIR(file.mode) && !file.replaces) return false;
-        const bool only_opened =
-            host.st_mtim.tv_sec == file.modified_ns / 1'000'000'000 &&
-            host.st_mtim.tv_nsec == file.modified_ns % 1'000'000'000 && S_ISREG(host.st_mode) &&
-            read_text_file(path, Bytes{plan_.memory_bytes}).value_or("") == file.bytes();
-        if (only_opened) return false;
-        // A new file would leave the other names of a hard link behind.
-        if (changed_since(path, began_) || (S_ISREG(host.st_mode) && host.st_nlink > 1))
-            return Error{Errc::refused, 0, path};
-    }
-    // The setup may have made a directory just for the copies.
-    const std::string parent = std::filesystem::path(path).parent_path();
-    const auto inside = written_.lower_bound(parent + "/");
-    std::error_code ignored;
-    if (written_.contains(parent) &&
-        (inside == written_.end() || !sandbox::is_within(*inside, parent)))
-        std::filesystem::create_directories(parent, ignored);
-    const UniqueFd root(::open("/", O_PATH | O_CLOEXEC));
-    PROMTACT_TRY(sandbox::put_file(root.get(), path, file));
-    return true;
-}
-
-void OutsideLedger::deliver_copies(Report& report) const {
-    std::vector<std::string> delivered;
-    std::vector<std::string> discarded;
-    for (const auto& [path, file] : copies_) {
+std::map<std::string, sandbox::Delivery>
+OutsideLedger::deliveries(std::vector<std::string>& discarded) const {
+    std::map<std::string, sandbox::Delivery> all;
+    for (const auto& [path, file] : files_) {
         if (written_.contains(path)) continue;
-        const Result<bool> done = deliver(path, file);
-        if (done && *done) delivered.push_back(path);
-        if (done) continue;
-        const int error = done.error().sys_errno;
-        discarded.push_back(
-            error == 0 || error == ENOENT
-                ? path
-                : path + " (" + std::generic_category().message(error) + ")");
+        const auto inside = written_.lower_bound(path + "/");
+        if (file.last.file.mode == 0 || belongs_to_program(path, file.is_log()) ||
+            (inside != written_.end() && sandbox::is_within(*inside, path))) {
+            discarded.push_back(path);
+            continue;
+        }
+        if (file.is_log() && file.overflowed)
+            discarded.push_back(path + " (the earlier lines exceeded --memory)");
+        all[path] = file.merged();
+        for (auto up = std::filesystem::path(path).parent_path();
+             !all.contains(up) && file_kind(up) == FileKind::absent; up = up.parent_path()) {
+            if (directories_.contains(up)) {
+                all[up] = {directories_.at(up)};
+            } else if (files_.contains(up) && S_ISDIR(files_.at(up).last.file.mode)) {
+                all[up] = files_.at(up).last;
+            }
+        }
     }
-    if (copies_dropped_) discarded.emplace_back("what exceeded --memory");
-    if (!delivered.empty()) {
+    return all;
+}
+
+void OutsideLedger::deliver(const RunOptions& options, Report& report) {
+    const auto uses = find_logs(plan_, options, samples_);
+    if (!uses) {
         report.warnings.push_back(
-            "the checker wrote outside {data}, and the host got only the last version of: " +
-            summary_of(delivered) + ". With --share, it gets every write");
+            "a new log of the checker may have only the last check: " + describe(uses.error()));
+    } else {
+        for (const auto& [path, use] : *uses)
+            files_.at(path).use = use;
     }
-    if (!discarded.empty()) {
-        report.warnings.push_back(
-            "these changes of the checker outside {data} were discarded: " + summary_of(discarded) +
-            ". Keep them with --share");
+    std::vector<std::string> logs;
+    std::vector<std::string> versions;
+    std::vector<std::string> previous;
+    std::vector<std::string> discarded;
+    const auto all = deliveries(discarded);
+    const auto reserved = [&](const std::string& path) { return all.contains(path); };
+    for (const auto& [path, delivery] : all) {
+        const auto done = sandbox::deliver(path, delivery, began_, reserved);
+        if (!done) {
+            const int error = done.error().sys_errno;
+            discarded.push_back(
+                error == 0 ? path : path + " (" + std::generic_category().message(error) + ")");
+            continue;
+        }
+        const bool log = files_.contains(path) && files_.at(path).is_log();
+        if (!done->written.empty()) (log ? logs : versions).push_back(done->written);
+        if (!done->previous.empty()) previous.push_back(done->previous);
     }
+    if (files_dropped_) discarded.emplace_back("what exceeded --memory");
+    const auto warn = [&](const char* start, const auto& paths, const char* end) {
+        if (!paths.empty()) report.warnings.push_back(start + summary_of(paths) + end);
+    };
+    warn("the checker wrote outside {data}, and the host got every check's lines in: ", logs, "");
+    warn(
+        "the checker wrote outside {data}, and the host got only the last version of: ", versions,
+        ". With --share, it gets every write");
+    warn("what the checker replaced is kept in: ", previous, "");
+    warn(
+        "these changes of the checker outside {data} were discarded: ", discarded,
+        ". Keep them with --share");
 }
 
 void OutsideLedger::close(Report& report) {
@@ -181,12 +256,12 @@ void OutsideLedger::close(Report& report) {
             ". The host's files were not changed. To test them, list their directories in "
             "--volumes");
     }
-    deliver_copies(report);
+    closed_ = true;
     if (!unprotected_.empty()) {
         report.warnings.push_back(
-            "this host cannot keep writes private in " + strings::joined(unprotected_) +
-            ". If the commands write there, each run changes the real files, and the verdict may "
-            "be wrong");
+            "this host cannot keep writes private in " +
+            summary_of({unprotected_.begin(), unprotected_.end()}) +
+            ", so the commands could only read there. If they must write, use --share");
     }
     if (undecided_ && report.verdict == Verdict::pass) {
         report.verdict = Verdict::vacuous;

@@ -73,11 +73,12 @@ class Outside(Case):
         for name in ("copy/deep/edited", "linked"):
             (self.home / name).write_text("mine\n")
             os.link(self.home / name, self.home / "live" / os.path.basename(name))
-        checker = "rm -r copy; cp -a {data} copy; echo >>linked; sleep .05; echo edit >>live/edited"
+        checker = "rm -r copy; cp -a {data} copy; echo new >linked; sleep .05; echo edit >>live/edited"
         self.cut(("--recheck", "powercut-out/failure-1", "--share", "live", "--checker", checker),
                  0, "were discarded")
         self.assertEqual((self.home / "copy/deep/edited").read_text(), "mine\nedit\n")
         self.assertEqual((self.home / "linked").stat().st_nlink, 2)
+        self.assertEqual((self.home / "linked.~1~").read_text(), "new\n")
 
     def test_a_real_bug_is_confirmed_and_saved_with_the_files_outside(self) -> None:
         broken = store("list", "{data}")
@@ -137,7 +138,7 @@ class Outside(Case):
         (self.home / "all").touch()
         scratch = f"/t''mp/{self.home.name}-scratch"
         words = ("--writer", writer("echo v >{data}/$k; sync; :>db"), "--checker",
-                 f"mkdir copies {scratch} || exit; cp {{acks}} copies/$$; echo >>once; echo >>all;"
+                 f"mkdir copies {scratch} || exit; cp {{acks}} copies/$$; echo >once; echo >>all;"
                  ":>db-wal; rm client.sh; " + STORED) + POSIX
         self.cut(words + ("--share", "typo"), 2, '--share: "typo" does not exist')
         self.cut(words + ("--share", "all"), 0, "only the last version", "were discarded")
@@ -161,13 +162,6 @@ class Outside(Case):
             self.skipTest("needs user namespaces")
         self.cut(store("list") + POSIX, 0, NAMED, under=unshare)
         self.assertFalse((self.home / "list").exists())
-
-    def test_a_file_that_cannot_be_covered_is_reported(self) -> None:
-        (self.home / "a b").touch()
-        bound = ("unshare", "-m", "--propagation", "unchanged", "sh", "-ec",
-                 'mount --make-rslave / || exit 77; mount --bind "a b" "a b"; exec "$@"', "sh")
-        self.cut(POSIX + ("--", "sh", "-ec", "echo >>'a b'; :>{data}/f; sync"), 0,
-                 "cannot keep writes private in", "/a b (a file", under=bound)
 
     def test_commands_inherit_the_umask_and_no_signal_state_or_descriptor(self) -> None:
         (self.home / "show.json").write_text(json.dumps({

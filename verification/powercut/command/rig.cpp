@@ -153,6 +153,12 @@ Rig::run_to_end(Role role, std::uint64_t run, const std::function<bool()>& stop)
         code = sandbox.exit_code(std::chrono::milliseconds(2));
     kill_and_release(sandbox, volume_);
     PROMTACT_TRY(outside());
+    const auto disk = [&]() -> Result<posix::Image> {
+        disarm(); // a cut would hold our reads for ever
+        if (!volume_.powered()) return Error{Errc::io, 0, "the disk has no power"};
+        return posix::read_image(volume_.data(), "data", plan_.memory_bytes);
+    };
+    if (code) base_.outside->offer_sample(disk, acknowledged, run);
     return code;
 }
 

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include <promtact/base/error_text.hpp>
+#include <promtact/base/read_file.hpp>
 #include <promtact/durability/rootless.hpp>
 #include <promtact/sandbox/rootless.hpp>
 
@@ -29,10 +30,18 @@ Result<std::string> adapt_to_user(Plan& plan, bool chosen) {
             return Error{Errc::unsupported, 0, "/dev/fuse is not available: modprobe fuse"};
         return Error{Errc::denied, 0, "the model needs root, or permission to open /dev/fuse"};
     }
+    const bool restricted =
+        read_text_file("/proc/sys/kernel/apparmor_restrict_unprivileged_userns", Bytes{16})
+            .value_or("") == "1\n";
+    const char* hint = restricted
+                           ? ". AppArmor restricts them here, as Ubuntu 24.04 does: use sudo, or "
+                             "set the sysctl kernel.apparmor_restrict_unprivileged_userns to 0"
+                           : "";
     if (const Result<void> entered = sandbox::become_rootless(work_directory); !entered) {
         return Error{
             Errc::denied, 0,
-            "the model needs root, or unprivileged user namespaces: " + describe(entered.error())};
+            "the model needs root, or unprivileged user namespaces: " + describe(entered.error()) +
+                hint};
     }
     const bool expects_real = real || !plan.confirm.empty();
     plan.posix = true;

@@ -84,6 +84,9 @@ class Rootless(Case):
         self.expect(self.as_user("--writer", "true", mode="600"), 2, "give a writer and a checker")
         masked = "for p in $(findmnt -nlt proc -o TARGET); do mount -t tmpfs test $p/fs || :; done"
         self.expect(self.as_user(*SED, more=masked), 77, "unprivileged user namespaces", "/proc")
+        ubuntu = ("; mount -t tmpfs test /proc/sys/kernel;"
+                  "echo 1 >/proc/sys/kernel/apparmor_restrict_unprivileged_userns")
+        self.expect(self.as_user(*SED, more=masked + ubuntu), 77, "AppArmor restricts them")
 
     def test_saved_files_of_other_users_are_denied(self) -> None:
         self.finish(self.start("powercut", "--fs", "posix", "--confirm", "none", "--setup",

@@ -2,6 +2,8 @@
 // Copyright the Promtact authors
 #include <chrono>
 
+#include <sys/stat.h>
+
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/list_directory.hpp>
 #include <promtact/base/shell_word.hpp>
@@ -182,6 +184,25 @@ void name_commands(const Plan& plan, Report& report) {
     }
 }
 
+Result<void> test_and_save(Trial& trial) {
+    PROMTACT_TRY(trial.conclude(test(trial)));
+    trial.ledger.close(trial.report);
+    Report& report = trial.report;
+    name_commands(trial.plan, report);
+    if (!report.failure || report.failure->replayed) { // a search has saved its cases
+        if (const Result<void> saved = save_report(report); !saved)
+            report.warnings.push_back("the report was not saved: " + describe(saved.error()));
+        return {};
+    }
+    const bool saves = report.failure->cut > 0 ||
+                       (trial.suspect == Suspect::sigkill &&
+                        (report.verdict == Verdict::fail || report.verdict == Verdict::stuck));
+    read_output(*report.failure, saves ? saved_output_lines : unsaved_output_lines);
+    if (const Result<void> saved = saves ? save(trial) : Result<void>{}; !saved)
+        report.reason += "; the case was not saved: " + describe(saved.error());
+    return find_cause(trial);
+}
+
 Result<Report> run_resolved(const Plan& plan, const RunOptions& options) {
     PROMTACT_TRY(check_plan(plan));
     PROMTACT_TRY(prepare_host(plan));
@@ -194,23 +215,10 @@ Result<Report> run_resolved(const Plan& plan, const RunOptions& options) {
     }
     PROMTACT_TRY(check_output(options.out));
     Trial trial(plan, options);
-    PROMTACT_TRY(trial.conclude(test(trial)));
-    trial.ledger.close(trial.report);
-    Report& report = trial.report;
-    name_commands(plan, report);
-    if (!report.failure || report.failure->replayed) { // a search has saved its cases
-        if (const Result<void> saved = save_report(report); !saved)
-            report.warnings.push_back("the report was not saved: " + describe(saved.error()));
-        return report;
-    }
-    const bool saves = report.failure->cut > 0 ||
-                       (trial.suspect == Suspect::sigkill &&
-                        (report.verdict == Verdict::fail || report.verdict == Verdict::stuck));
-    read_output(*report.failure, saves ? saved_output_lines : unsaved_output_lines);
-    if (const Result<void> saved = saves ? save(trial) : Result<void>{}; !saved)
-        report.reason += "; the case was not saved: " + describe(saved.error());
-    PROMTACT_TRY(find_cause(trial));
-    return report;
+    const Result<void> ended = test_and_save(trial);
+    trial.ledger.deliver(options, trial.report);
+    if (!ended) return ended.error();
+    return trial.report;
 }
 
 } // namespace
@@ -247,18 +255,25 @@ recheck(const Plan& plan, const std::filesystem::path& directory, const RunOptio
     }
 
     PROMTACT_TRY_ASSIGN(saved.outside, load_outside(trial.plan, directory));
-    for (const auto& [path, file] : saved.outside)
-        trial.ledger.note(false, {path}, saved.outside);
+    for (const auto& [path, file] : saved.outside) {
+        // Earlier checks of that disk have left their logs. The failure may have moved since.
+        const bool of_checker =
+            S_ISREG(file.mode) && saved.program_names &&
+            !saved.program_names->contains(std::filesystem::path(path).filename());
+        if (!of_checker) trial.ledger.note_program({path}, saved.outside);
+    }
     if (plan.file_systems.empty()) {
         saved.writer_came_first = saved.writer_came_first && same_checker;
         PROMTACT_TRY(trial.conclude(
             recheck_state(here, directory, saved, options, trial.ledger, trial.report)));
         trial.ledger.close(trial.report);
+        trial.ledger.deliver(options, trial.report);
         return trial.report;
     }
     PROMTACT_TRY(trial.conclude(test_again(trial, saved, same_checker)));
     trial.ledger.close(trial.report);
     if (trial.report.failure) read_output(*trial.report.failure, unsaved_output_lines);
+    trial.ledger.deliver(options, trial.report);
     return trial.report;
 }
 

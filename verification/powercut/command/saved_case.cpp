@@ -138,6 +138,13 @@ Result<SavedCase> read_case(const std::filesystem::path& directory) {
     const JsonValue* checked = failure->find("checked"); // older reports lack it
     saved.writer_came_first =
         checked != nullptr && checked->kind == JsonKind::boolean && !checked->truth;
+    const JsonValue* files = report.find("outside_files");
+    const JsonValue* total = report.find("outside_files_total");
+    if (files != nullptr && total != nullptr && total->integer == files->children.size()) {
+        saved.program_names.emplace();
+        for (const JsonValue& file : files->children)
+            saved.program_names->insert(std::filesystem::path(file.text).filename());
+    }
     return saved;
 }
 

@@ -47,6 +47,8 @@ struct SavedCase {
     bool writer_came_first = false; // it ran on this disk before the checker did
     bool new_checker = false;       // the recheck has another one, which passed no control
     sandbox::Layer outside{};       // see load_outside()
+    /// The last names of the files that the program wrote there, if the report lists them all.
+    std::optional<std::set<std::string>> program_names{};
 };
 Result<SavedCase> read_case(const std::filesystem::path& directory);
 

@@ -55,6 +55,7 @@ class Station {
     OutsideHistory take_outside() { return std::move(outside_); }
     /// Adds a warning for each difference of the recorder that a command has met.
     void report_differences(Report& report) const;
+    [[nodiscard]] Outside& outside() const noexcept { return *base_.outside; }
     [[nodiscard]] posix::Mount& mount() noexcept { return mount_; }
 
     /// Runs the setup, the checker or the command until it ends, or the timeout. Like write(), it

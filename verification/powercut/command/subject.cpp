@@ -69,6 +69,8 @@ Result<Checked> run_check(
                                  : station.run(Role::checker, run, lines));
     PROMTACT_TRY_ASSIGN(checked.recording, station.shut_down());
     checked.outside = station.take_outside();
+    const auto start = [&] { return Result<posix::Image>(checked.recording.start); };
+    if (checked.outcome.code) station.outside().offer_sample(start, lines, run);
     if (!restart || checked.outcome.failed()) return checked;
     lines += lines_of(checked.recording.ops);
     if (lines.empty()) return checked; // the checker may not accept a store that is still empty

@@ -20,6 +20,8 @@ struct OverlayOptions {
     /// Further views: by the existing directory where each appears, the directory that it shows.
     std::map<std::string, std::string> grafts{};
     std::uint64_t bytes_max = std::uint64_t{2} << 30; // of layer()
+    /// What overlayfs cannot cover is copied if it is a small file, and else made read-only.
+    bool seals = false;
 };
 
 /// What a scan found changed since the one before.
@@ -50,7 +52,9 @@ class Overlay {
     /// lists no directory if nothing is written. Errors: out_of_range beyond bytes_max
     Result<LayerScan> scan(bool thorough = true);
     [[nodiscard]] const Layer& layer() const noexcept { return layer_; }
-    /// Where writes reach the host although that was not asked for, each as "PATH (reason)".
+    /// How the caller reaches a file of the view. Requires: show()
+    [[nodiscard]] std::string reach(const std::string& path) const;
+    /// What no overlay covers, each as "PATH (reason)". Unless sealed, writes reach the host there.
     [[nodiscard]] std::set<std::string> unprotected() const;
 
   private:
