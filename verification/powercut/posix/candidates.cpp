@@ -116,10 +116,13 @@ class Enumerator {
         // Losing the last operation alone gives the previous crash point.
         if (index != last_ || acknowledged)
             emit(Variant::one, index, detail + facts.caller, facts.shape, rank);
+        const bool last_chance = facts.durable_at < next_ || next_ == model_.size();
+        // A lost append takes the later ones with it, so only a hole lets them overtake it.
+        if (!newest && last_chance && facts.resizes && facts.changed_from < facts.changed_to)
+            emit(Variant::data_of_one, index, detail, facts.shape, rank);
         if (!newest) return;
         if (op.changes_data() && op.call != Call::write && index != last_)
             emit(Variant::rest_of_file, index, detail, facts.shape, rank);
-        const bool last_chance = facts.durable_at < next_ || next_ == model_.size();
         const bool same_file = model_.op(last_).inode == op.inode; // perhaps it was just published
         if (op.call == Call::write && (same_file || at_line_ || last_chance)) {
             visit_tears(
