@@ -18,6 +18,13 @@
 namespace promtact::durability {
 namespace {
 
+struct LimitWord {
+    std::string_view word;
+    Limits limit;
+};
+constexpr std::array<LimitWord, 3> limit_words{
+    {{"at_end", only_at_end}, {"first_start", only_first_start}, {"recovery", only_recovery}}};
+
 // Also keeps a name from acting as a pattern.
 std::string as_one_word(std::string text) {
     std::ranges::replace_if(
@@ -92,12 +99,19 @@ Result<Signature> read_entry(const std::string& line) {
                 word, {Phase::after_kill, Phase::after_failed_sync, Phase::after_io_error},
                 entry.phase))
             continue;
+        if (const auto* found = std::ranges::find(limit_words, word, &LimitWord::word);
+            found != limit_words.end()) {
+            entry.limits |= found->limit;
+            continue;
+        }
         if (word != "renamed") {
             return bad(
                 fmt::format("unknown word \"{}\"; a comment starts with #", as_one_word(word)));
         }
         entry.renamed = true;
     }
+    // 0.4.0 named a sanitizer's wrapper, which stands for any function of the program.
+    if (entry.function.find("__interceptor_") != std::string::npos) entry.function.clear();
     return entry;
 }
 
@@ -108,6 +122,8 @@ std::string Signature::line() const {
         "{} {} {} {}", to_string(harm), kind, as_one_word(call),
         posix::path_pattern(as_one_word(file)));
     if (renamed) text += " renamed";
+    for (const auto& [word, limit] : limit_words)
+        if (applies(limit, limits)) text.append(" ").append(word);
     if (phase != Phase::run) text.append(" ").append(to_string(phase));
     return function.empty() ? text : text + " in " + as_one_word(function);
 }
@@ -138,8 +154,8 @@ Result<AcceptedCauses> AcceptedCauses::load(const std::filesystem::path& path) {
     return read(*text, path.string());
 }
 
-bool AcceptedCauses::accepts(const Signature& cause) {
-    bool any = false;
+std::optional<Limits> AcceptedCauses::match(const Signature& cause) {
+    std::optional<Limits> widest;
     for (Entry& entry : entries_) {
         const Signature& wanted = entry.wanted;
         const bool same_function = wanted.function.empty() || cause.function.empty() ||
@@ -147,11 +163,12 @@ bool AcceptedCauses::accepts(const Signature& cause) {
         if (wanted.harm == cause.harm && wanted.kind == cause.kind &&
             wanted.call == as_one_word(cause.call) && wanted.renamed == cause.renamed &&
             (wanted.phase == cause.phase || wanted.phase == Phase::run) && same_function &&
-            file_matches(wanted.file, cause)) {
-            any = entry.matched = true;
+            applies(wanted.limits, cause.circumstances()) && file_matches(wanted.file, cause)) {
+            entry.matched = true;
+            widest = std::min(widest.value_or(wanted.limits), wanted.limits);
         }
     }
-    return any;
+    return widest;
 }
 
 void AcceptedCauses::report_stale(Report& report) const {

@@ -4,6 +4,7 @@
 // The file of known causes. docs/POWER_CUTS_REFERENCE.md has its format.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -11,6 +12,17 @@
 #include <promtact/durability/runner.hpp>
 
 namespace promtact::durability {
+
+/// Circumstances that make a cause milder or rarer than its line would say, as a set of bits.
+using Limits = unsigned;
+inline constexpr Limits only_at_end = 1;      // a tear of a write that extends its file
+inline constexpr Limits only_first_start = 2; // nothing was acknowledged yet
+inline constexpr Limits only_recovery = 4;    // after a crash, SIGKILL or an error
+inline constexpr Limits all_limits = only_at_end | only_first_start | only_recovery;
+/// Whether an entry or a repair with `limits` applies in these circumstances.
+constexpr bool applies(Limits limits, Limits circumstances) {
+    return (limits & ~circumstances) == 0;
+}
 
 /// What stays the same about a cause from run to run, and from build to build.
 struct Signature {
@@ -22,7 +34,11 @@ struct Signature {
     Phase phase{};          // `run`, unless the cause needs SIGKILL or an error
     std::string function{}; // of the program, if known
     bool temporary = false; // the file is deleted later, so any name may be a random one
+    Limits limits = 0;
 
+    [[nodiscard]] Limits circumstances() const {
+        return limits | (phase >= Phase::after_kill ? only_recovery : 0);
+    }
     /// The entry that accepts this cause.
     [[nodiscard]] std::string line() const;
 };
@@ -34,8 +50,9 @@ class AcceptedCauses {
     /// An empty path accepts nothing. Errors: those of read(); invalid_argument
     static Result<AcceptedCauses> load(const std::filesystem::path& path);
 
-    /// Marks the entries that match.
-    bool accepts(const Signature& cause);
+    /// Marks the entries that match, and returns the limits of the widest.
+    std::optional<Limits> match(const Signature& cause);
+    bool accepts(const Signature& cause) { return match(cause).has_value(); }
     /// Adds those that never did.
     void report_stale(Report& report) const;
 

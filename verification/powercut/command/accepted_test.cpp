@@ -38,6 +38,17 @@ TEST(AcceptedCauses, AnEntryHidesNoOtherCause) {
     EXPECT_FALSE(accepts(lost_write("*").line(), cause));
 }
 
+TEST(AcceptedCauses, ALimitedEntryAcceptsNoWiderCause) {
+    Signature cause = lost_write("f");
+    cause.function = "put";
+    for (cause.limits = 0; cause.limits < 8; ++cause.limits) {
+        Signature entry = cause;
+        for (entry.limits = 0; entry.limits < 8; ++entry.limits)
+            EXPECT_EQ(accepts(entry.line(), cause), (entry.limits | cause.limits) == cause.limits);
+        EXPECT_TRUE(accepts("lost unsynced_data write f in __interceptor_write", cause));
+    }
+}
+
 TEST(AcceptedCauses, AnEntryMatchesItsOwnCauseAndAnyTemporaryName) {
     for (std::uint64_t seed = 0; seed < 2000; ++seed) {
         const ChoiceStream choice(seed, Purpose::crash, 0);

@@ -319,6 +319,26 @@ class Causes(unittest.TestCase):
         self.assertEqual(entries(self.powercut("fail", *rebuilt, *self.accept(both[:1]))), both[1:])
         self.powercut("pass", *rebuilt, *self.accept(both))
 
+    def test_the_entries_of_one_release_hide_no_bug_of_the_next(self):
+        subprocess.run(["cc", "-g", "-o", self.work / "pages",
+                        Path(__file__).parent / "testdata/pages.c"], check=True)
+
+        def pages(verdict, bugs, *flags):
+            return entries(self.powercut(
+                verdict, *MODEL, "--states", "100", "--failed-syncs", "false", *flags, "--setup",
+                ":>{data}/db", "--checker", "./pages {data}",
+                "--writer", f"./pages {{data}} {bugs} {{run}}"))
+        for old, new, entry in (("creates", "overwrites", "destroyed torn_write write db in put"),
+                                ("reopens", "overwrites", "destroyed torn_write write db in put"),
+                                ("reorders", "forgets", "lost unsynced_data write db in put")):
+            with self.subTest(old):
+                known = self.accept(pages("fail", old, "--keep-going"))
+                pages("pass", old, *known)
+                self.assertIn(entry, pages("fail", f"{old},{new}", *known))
+        written_by_0_4_0 = [f"destroyed {kind} write db in put"
+                            for kind in ("torn_write", "torn_end", "ordering")]
+        pages("pass", "creates,reopens,reorders", *self.accept(written_by_0_4_0))
+
     def test_a_recurring_cause_does_not_end_the_search(self):
         report = self.once("fail", "seq 4000 >a; chmod 600 a; chown 1 a; sync a .; echo new >t; "
                                    "sync t || :; mv t f; sync .", "--keep-going")

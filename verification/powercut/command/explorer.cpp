@@ -36,7 +36,9 @@ enum Tag : std::uint64_t {
     crash_after,
     state_tag,
     damage_tag,
-    recovery_tag
+    recovery_tag,
+    overtaken,
+    crash_at_line_after
 };
 
 std::uint64_t sample_size(const Plan& plan) {
@@ -46,6 +48,12 @@ std::uint64_t sample_size(const Plan& plan) {
 // A cause that needs SIGKILL or an error says nothing about the other phases.
 std::uint64_t repair_key(Tag tag, std::uint64_t what, Phase phase) {
     return mixed({tag, what, phase >= Phase::after_kill ? static_cast<std::uint64_t>(phase) : 0});
+}
+
+// `witness` is the site of the operation that overtakes.
+std::uint64_t place_of(Tag tag, const posix::Facts& facts, Limits limits, std::uint64_t witness) {
+    const bool window = tag == crash_after || tag == crash_at_line_after;
+    return mixed({window ? facts.shape : facts.site, limits, witness});
 }
 
 std::uint64_t place_in(const Scenario& scenario, std::uint64_t place) {
@@ -196,29 +204,46 @@ Explorer::without_known_causes(const Scenario& scenario, posix::Crash crash) con
     const posix::Model& model = scenario.model;
     if (repaired_.empty()) return crash;
     const Phase phase = scenario.phase_at(crash.point);
-    const auto repaired = [&](Tag tag, const posix::Facts& facts) {
-        const std::uint64_t place = tag == crash_after ? facts.shape : facts.site;
-        return std::ranges::any_of(
-            std::array{place, mixed({place, facts.caller}), place_in(scenario, place)},
-            [&](std::uint64_t what) {
-                return repaired_.contains(repair_key(tag, what, Phase::run)) ||
-                       repaired_.contains(repair_key(tag, what, phase));
-            });
+    const bool empty = scenario.earlier_lines.empty() && model.acknowledged(crash.point) == 0;
+    const Limits circumstances =
+        (empty ? only_first_start : 0) | (phase >= Phase::recovery ? only_recovery : 0);
+    const auto known = [&](Tag tag, std::uint64_t what) {
+        return repaired_.contains(repair_key(tag, what, Phase::run)) ||
+               repaired_.contains(repair_key(tag, what, phase));
+    };
+    const auto repaired = [&](Tag tag, const posix::Facts& facts, std::uint64_t witness = 0) {
+        return std::ranges::any_of(limits_, [&](Limits limits) {
+            const std::uint64_t place = place_of(tag, facts, limits, witness);
+            return applies(limits, circumstances | (facts.resizes ? only_at_end : 0)) &&
+                   (known(tag, place) || known(tag, mixed({place, facts.caller})) ||
+                    known(tag, place_in(scenario, place)));
+        });
     };
     Index last = crash.point;
     while (last > 0 && !model.op(last - 1).mutates())
         --last;
     // An error that strands the program in a known window needs no crash, so it is another cause.
     const bool stranded = phase == Phase::after_io_error && subject_.runs_once();
-    if (last > 0 && !stranded && repaired(crash_after, model.facts(last - 1))) return std::nullopt;
+    const Tag window = model.acknowledged(last) < model.acknowledged(crash.point)
+                           ? crash_at_line_after
+                           : crash_after;
+    if (last > 0 && !stranded && repaired(window, model.facts(last - 1))) return std::nullopt;
     // What is kept also keeps the operations that it depends on.
     std::set<Index> kept;
     const bool restarted =
         phase == Phase::after_failed_sync && end_of_failed_run(model) < crash.point;
     const std::vector<posix::Loss> all = model.closed(crash).losses;
+    std::set<std::uint64_t> on_disk; // the witnesses among the operations from `next` on
+    Index next = crash.point;
     for (auto loss = all.rbegin(); loss != all.rend(); ++loss) {
         const posix::Facts& facts = model.facts(loss->op);
+        while (!witnesses_.empty() && next > loss->op + 1) {
+            const std::uint64_t site = model.facts(--next).site;
+            if (model.op(next).mutates() && witnesses_.contains(site)) on_disk.insert(site);
+        }
+        const auto overtakes = [&](std::uint64_t site) { return repaired(overtaken, facts, site); };
         if (kept.contains(loss->op) || repaired(any_loss, facts) ||
+            std::ranges::any_of(on_disk, overtakes) ||
             (facts.acknowledged < model.acknowledged(crash.point) &&
              repaired(acknowledged_loss, facts)) ||
             (!loss->whole() && repaired(tear_tag(*loss), facts)) ||
@@ -226,13 +251,16 @@ Explorer::without_known_causes(const Scenario& scenario, posix::Crash crash) con
              (repaired(dropped, facts) ||
               (restarted && repaired(dropped_before_restart, facts))))) {
             kept.insert({loss->op, facts.after[0], facts.after[1], facts.after[2]});
+        } else if (loss->whole()) {
+            next = loss->op;
         }
     }
     std::erase_if(crash.losses, [&](const posix::Loss& loss) { return kept.contains(loss.op); });
     return crash;
 }
 
-void Explorer::assume_repaired(const Scenario& scenario, const posix::Cause& cause, Scope scope) {
+void Explorer::assume_repaired(
+    const Scenario& scenario, const posix::Cause& cause, Scope scope, std::optional<Limits> exact) {
     using posix::CauseKind;
     if (cause.culprit == posix::never || cause.kind == CauseKind::io_error) return;
     const posix::Model& model = scenario.model;
@@ -243,8 +271,16 @@ void Explorer::assume_repaired(const Scenario& scenario, const posix::Cause& cau
     if (partial) tag = tear_tag(cause.crash.losses.front());
     if (cause.kind == CauseKind::failed_sync) tag = dropped;
     if (cause.kind == CauseKind::trusted_cache) tag = dropped_before_restart;
+    // Ordering two operations makes neither durable, so a crash may still lose both.
+    std::uint64_t witness = 0;
+    if (exact && cause.kind == CauseKind::ordering && cause.witness > cause.culprit) {
+        PROMTACT_ASSERT(cause.witness < model.size());
+        tag = overtaken;
+        witnesses_.insert(witness = model.facts(cause.witness).site);
+    }
+    limits_.insert(exact.value_or(0));
     const auto repair = [&](Tag what, const posix::Facts& facts) {
-        const std::uint64_t place = what == crash_after ? facts.shape : facts.site;
+        const std::uint64_t place = place_of(what, facts, exact.value_or(0), witness);
         if (scope == Scope::scenario) {
             repaired_.insert(repair_key(what, place_in(scenario, place), phase));
             return;
@@ -258,8 +294,12 @@ void Explorer::assume_repaired(const Scenario& scenario, const posix::Cause& cau
         if (tag == cut_at_page) repair(cut_at_sector, model.facts(cause.culprit));
     } else {
         const Index end = cause.witness == posix::never ? cause.culprit + 1 : cause.witness;
-        for (Index index = cause.culprit; index < end; ++index)
+        const bool has_line = cause.witness == posix::never ||
+                              model.acknowledged(cause.culprit) < model.acknowledged(end);
+        for (Index index = cause.culprit; index < end; ++index) {
             repair(crash_after, model.facts(index));
+            if (!exact || has_line) repair(crash_at_line_after, model.facts(index));
+        }
     }
 }
 

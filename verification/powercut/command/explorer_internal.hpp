@@ -16,6 +16,7 @@
 
 #include <promtact/posix/cause.hpp>
 
+#include "accepted_internal.hpp"
 #include "schedule_internal.hpp"
 #include "search_rules_internal.hpp"
 
@@ -51,7 +52,10 @@ class Explorer {
 
     enum class Scope : std::uint8_t { everywhere, call_stack, scenario };
     /// Goes on as if the cause had been repaired within the scope, so that it hides no other.
-    void assume_repaired(const Scenario& scenario, const posix::Cause& cause, Scope scope);
+    /// With `exact`, it assumes the least repair that would do, and only within those limits.
+    void assume_repaired(
+        const Scenario& scenario, const posix::Cause& cause, Scope scope,
+        std::optional<Limits> exact);
     /// The crash without the losses that were assumed repaired. Empty if it is in a known window.
     [[nodiscard]] std::optional<posix::Crash>
     without_known_causes(const Scenario& scenario, posix::Crash crash) const;
@@ -74,8 +78,10 @@ class Explorer {
     const Subject& subject_;
     const Scenario& first_;
     Enough enough_;
-    std::set<std::uint64_t> repaired_{}; // changes only while no worker runs
-    bool cuts_after_errors_ = true;      // likewise
+    std::set<std::uint64_t> repaired_{};  // changes only while no worker runs
+    std::set<std::uint64_t> witnesses_{}; // likewise; the sites of repaired orderings
+    std::set<Limits> limits_{};           // likewise; those of all repairs
+    bool cuts_after_errors_ = true;       // likewise
 
     std::mutex mutex_; // guards the rest
     std::condition_variable changed_;

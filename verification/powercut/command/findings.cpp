@@ -160,12 +160,17 @@ signature_of(const posix::Model& model, const posix::Cause& cause, const Finding
     Signature signature{finding.harm, finding.kind, finding.call, finding.file};
     if (finding.phase >= Phase::after_kill && cause.kind < CauseKind::failed_sync)
         signature.phase = finding.phase;
+    if (finding.run > 0 && finding.acknowledged == 0) signature.limits |= only_first_start;
+    if (finding.phase == Phase::recovery) signature.limits |= only_recovery;
     if (cause.culprit == posix::never) return signature;
     signature.function = source_function(finding);
     const posix::Op& op = model.op(cause.culprit);
     if (cause.kind == CauseKind::io_error && op.error == 0) signature.kind = "short_write";
-    if (cause.kind == CauseKind::torn_write || cause.kind == CauseKind::size_without_data)
-        signature.kind = cause.crash.losses.front().size_kept ? "torn_write" : "torn_end";
+    if (cause.kind == CauseKind::torn_write || cause.kind == CauseKind::size_without_data) {
+        const bool size_kept = cause.crash.losses.front().size_kept;
+        signature.kind = size_kept ? "torn_write" : "torn_end";
+        if (size_kept && model.facts(cause.culprit).resizes) signature.limits |= only_at_end;
+    }
     if (posix::is_late(model, cause)) signature.kind = "not_written";
     // A temporary file is known by what it becomes. One that does harm under its own name is not
     // temporary, even if it is later rotated or moved away with its directory.

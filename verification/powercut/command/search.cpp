@@ -171,11 +171,18 @@ class Search {
         return {};
     }
 
+    // A loss of acknowledged data must not shrink to a known fault of the first start.
+    [[nodiscard]] posix::Index shrink_floor(const Lead& lead) const {
+        const Scenario& scenario = *lead.scenario;
+        const bool needs_line =
+            (!subject_.accepts_unused_disk && lead.check == Check::checker) ||
+            (knows_first_start_ && scenario.model.acknowledged(lead.crash.point) > 0);
+        return needs_line && scenario.earlier_lines.empty() ? scenario.first_line() : 0;
+    }
+
     Result<posix::Cause> shrink(Lead& lead) {
         using namespace std::chrono_literals;
         const Scenario& scenario = *lead.scenario;
-        const bool needs_line = !subject_.accepts_unused_disk && lead.check == Check::checker &&
-                                scenario.earlier_lines.empty();
         std::map<posix::Crash, Outcome> failures;
         std::optional<Error> error;
         std::uint64_t checks = 0;
@@ -183,7 +190,7 @@ class Search {
         if (lead.outcome.stuck())
             station.timeout = std::min<std::chrono::nanoseconds>(plan_.timeout, 5s);
         const posix::Cause cause = posix::shrink(
-            scenario.model, lead.crash, needs_line ? scenario.first_line() : 0,
+            scenario.model, lead.crash, shrink_floor(lead),
             [&](const posix::Crash& crash, posix::Index lines) {
                 if (error || ++checks > shrink_checks_max) return false;
                 const Result<Outcome> outcome = test(lead, crash, lines);
@@ -217,50 +224,82 @@ class Search {
         bool repeated = false;
         PROMTACT_TRY(repeat_alone(lead, repeated));
         if (!repeated) return {};
-        const posix::Crash found = lead.crash;
+        const Lead found = lead;
+        const posix::Index floor = shrink_floor(found);
         PROMTACT_TRY_ASSIGN(posix::Cause cause, shrink(lead));
         PROMTACT_TRY(refuse_stray_line(stations_[0], subject_, *lead.scenario, cause));
-        cause = posix::blame_error(lead.scenario->model, found, cause);
+        cause = posix::blame_error(lead.scenario->model, found.crash, cause);
         lead.crash = cause.crash;
-        return list_cause(lead, cause);
+        PROMTACT_TRY(list_cause(lead, cause));
+        if ((plan_.accept.empty() && !plan_.keep_going) || settled()) return {};
+        // The crash may have had a second cause.
+        const bool differs =
+            floor != shrink_floor(found) ||
+            explorer_->without_known_causes(*found.scenario, found.crash) != found.crash;
+        return differs ? investigate(found) : Step{};
     }
 
-    // A cause that no file system has confirmed gets a second chance with another instance.
-    bool is_repeat(Signature signature, const posix::Cause& cause) {
-        const std::string line = signature.line();
-        const Phase phase = std::exchange(signature.phase, Phase::run);
-        if (!known_.contains(signature.line()) && known_.insert(line).second) {
-            signature.function.clear(); // as a recovery would show it
-            if (phase == Phase::run) known_.insert(signature.line());
-            return false;
+    // Whether the line of a listed cause would accept this one.
+    [[nodiscard]] bool is_known(const Signature& signature) const {
+        Signature wider = signature;
+        for (const Phase phase : {Phase::run, signature.phase}) {
+            wider.phase = phase;
+            for (wider.limits = 0; wider.limits <= all_limits; ++wider.limits) {
+                if (applies(wider.limits, signature.circumstances()) &&
+                    known_.contains(wider.line()))
+                    return true;
+            }
         }
-        const auto earlier = std::ranges::find(report_.causes, line, &Finding::signature);
+        return false;
+    }
+
+    // A cause that no file system has confirmed gets a second chance with another instance, which
+    // replaces it unless that has further limits.
+    bool is_repeat(Signature signature, const posix::Cause& cause) {
+        const bool known = is_known(signature);
+        Signature other = signature;
+        if (!known) {
+            known_.insert(signature.line());
+            signature.function.clear(); // as a recovery would show it
+            if (signature.phase == Phase::run) known_.insert(signature.line());
+        }
         const bool may_differ = cause.kind == posix::CauseKind::torn_write ||
                                 cause.kind == posix::CauseKind::io_error || drops_data(cause);
-        if (!may_differ || earlier == report_.causes.end() || !earlier->confirmed_on.empty() ||
-            earlier->not_confirmed_on.empty() || !retried_.insert(line).second) {
-            return true;
+        for (other.limits = 0; may_differ && other.limits <= all_limits; ++other.limits) {
+            const auto earlier =
+                std::ranges::find(report_.causes, other.line(), &Finding::signature);
+            if (earlier == report_.causes.end() || !earlier->confirmed_on.empty() ||
+                earlier->not_confirmed_on.empty() || !retried_.insert(other.line()).second)
+                continue;
+            if (!applies(signature.limits, other.limits)) return false;
+            std::error_code ignored;
+            if (!earlier->directory.empty())
+                std::filesystem::remove_all(earlier->directory, ignored);
+            report_.causes.erase(earlier);
+            return false;
         }
-        std::error_code ignored;
-        if (!earlier->directory.empty()) std::filesystem::remove_all(earlier->directory, ignored);
-        report_.causes.erase(earlier);
-        return false;
+        return known;
     }
 
     Step list_cause(const Lead& lead, const posix::Cause& cause) {
         const posix::Model& model = lead.scenario->model;
         Finding described = describe(lead, cause);
-        const bool in_recovery = lead.scenario->parent != nullptr; // whose logs are still needed
+        // A recovery without stacks runs again for them, but its logs are still needed.
+        const bool in_recovery =
+            lead.scenario->parent != nullptr && model.recording().stacks.empty();
         if (!in_recovery) find_source(stations_[0], plan_, *lead.scenario, cause, described);
         const Signature signature = signature_of(model, cause, described);
         described.signature = signature.line();
-        const bool accepted = accepted_.accepts(signature);
+        std::optional<Limits> exact = accepted_.match(signature);
+        const bool accepted = exact.has_value();
+        if (!accepted && plan_.keep_going) exact = signature.limits;
+        if (exact && applies(only_first_start, *exact)) knows_first_start_ = true;
         // One failed sync may do no harm on the file system, so it must not hide the next.
-        const bool may_retry =
-            real_ && drops_data(cause) && !accepted && !known_.contains(described.signature);
+        const bool may_retry = real_ && drops_data(cause) && !accepted && !is_known(signature);
         using Scope = Explorer::Scope;
         const Scope scope = signature.function.empty() ? Scope::everywhere : Scope::call_stack;
-        explorer_->assume_repaired(*lead.scenario, cause, may_retry ? Scope::scenario : scope);
+        explorer_->assume_repaired(
+            *lead.scenario, cause, may_retry ? Scope::scenario : scope, exact);
         if (accepted) {
             if (std::ranges::count(report_.accepted, described.signature, &Finding::signature) == 0)
                 report_.accepted.push_back(std::move(described));
@@ -286,7 +325,7 @@ class Search {
         for (const powercut::FileSystem kind : real_ ? plan_.file_systems : plan_.confirm)
             PROMTACT_TRY(confirm(lead, cause, kind, finding, others));
         if (may_retry && finding.not_confirmed_on.empty())
-            explorer_->assume_repaired(*lead.scenario, cause, scope);
+            explorer_->assume_repaired(*lead.scenario, cause, scope, exact);
         if (cause.kind == posix::CauseKind::io_error && !finding.confirmed_on.empty() &&
             !plan_.keep_going)
             explorer_->skip_errors_like(model, cause.culprit);
@@ -516,6 +555,7 @@ class Search {
     AcceptedCauses accepted_{};
     std::set<std::string> known_{}; // signatures
     std::set<std::string> retried_{};
+    bool knows_first_start_ = false; // a cause is limited to it
     bool errors_left_ = false;
     std::uint64_t repeats_ = 0;
     Outcome symptom_{};

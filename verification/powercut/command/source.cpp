@@ -44,14 +44,16 @@ Result<posix::Stack> stack_in_recovery(
 }
 
 bool in_standard_library(const SourceFrame& frame) {
-    constexpr std::array<std::string_view, 5> directories{
-        "/rustc/", "/rustlib/src/", "/usr/src/rustc-", "/include/c++/", "/bits/"};
+    constexpr std::array<std::string_view, 7> directories{
+        "/rustc/", "/rustlib/src/",  "/usr/src/rustc-", "/include/c++/",
+        "/bits/",  "/libsanitizer/", "/compiler-rt/"};
     constexpr std::array<std::string_view, 9> go_packages{
         "runtime.", "runtime/", "syscall.", "internal/", "os.", "io.", "io/", "bufio.", "fmt."};
     const auto holds = [&](auto name) { return frame.file.find(name) != std::string::npos; };
     const auto starts = [&](auto name) { return frame.function.starts_with(name); };
     return posix::is_runtime_library(frame.binary) || std::ranges::any_of(directories, holds) ||
-           std::ranges::any_of(go_packages, starts);
+           std::ranges::any_of(go_packages, starts) || starts("__interceptor_") ||
+           starts("___interceptor_");
 }
 
 // Without the standard library's frames at both ends. A static one shows as frames without lines

@@ -150,6 +150,17 @@ class Source(Case):
                 self.build(compiler + " -g -DCALL=append")
                 self.expect_frames()
 
+    def test_a_sanitizer_changes_neither_the_source_nor_the_entry(self) -> None:
+        entries = set()
+        for compiler in ("gcc", "gcc -fsanitize=address", "gcc -fsanitize=address -static-libasan",
+                         "gcc -fsanitize=thread", "clang -fsanitize=address,undefined"):
+            with self.subTest(compiler):
+                self.build(compiler + " -g -DCALL=append")
+                if subprocess.run("printf o >f; ./store f", shell=True, cwd=self.home).returncode:
+                    self.skipTest("this sanitizer does not run here")
+                entries.add(self.expect_frames()["accept"])
+        self.assertEqual(len(entries), 1, entries)
+
     def test_old_return_addresses_are_no_callers(self) -> None:
         for compiler in ("gcc -O0", "gcc -O2", "clang -O2"):
             for size, call in (("600", "pointer"), ("70000", "pointer"), ("fd*200", "append")):

@@ -62,8 +62,11 @@ Result<Checked> run_check(
     PROMTACT_ASSERT(!plan.checker.empty());
     Checked checked;
     const bool restart = check == Check::restart;
+    // A known cause must not hide another function's in the writer's recovery.
+    const bool stacks = restart && (plan.keep_going || !plan.accept.empty());
     PROMTACT_TRY(station.boot(
-        std::move(disk), outside, {.enough_lines = recorded_lines_max, .races = restart}));
+        std::move(disk), outside,
+        {.enough_lines = recorded_lines_max, .races = restart, .stacks = stacks}));
     PROMTACT_TRY_ASSIGN(
         checked.outcome, restart ? station.write(run + 1, lines, few_lines(plan))
                                  : station.run(Role::checker, run, lines));

@@ -17,8 +17,9 @@ std::vector<SourceLine> source_lines(const Stack& stack) {
 }
 
 bool is_runtime_library(std::string_view path) {
-    constexpr std::array<std::string_view, 7> names{
-        "libc.so", "libc-2.", "libpthread", "libstdc++.so", "libc++.so", "ld-linux", "ld-musl"};
+    constexpr std::array<std::string_view, 11> names{
+        "libc.so", "libc-2.",    "libpthread", "libstdc++.so", "libc++.so",   "ld-linux",
+        "ld-musl", "libasan.so", "libtsan.so", "libhwasan.so", "libclang_rt."};
     const std::string_view file = path.substr(path.rfind('/') + 1);
     return std::ranges::any_of(names, [=](auto name) { return file.starts_with(name); });
 }
