@@ -48,6 +48,10 @@ class Database:
     def __init__(self, data: str, settings: Mapping[str, Any]) -> None:
         self.data = data
         self.settings = settings
+        self.options: Mapping[str, str] = {}  # of the workload; the seed decides the others
+
+    def check_setting(self, name: str, value: str) -> None:
+        """Raises ValueError for a setting that the database would silently ignore."""
 
     def create(self) -> None:
         """Prepares an empty directory, if open() cannot."""

@@ -72,7 +72,7 @@ class Workload:
         self.dialect = dialect
         self.random = Random(seed).random  # the one method that Python keeps stable
         self.tables: dict[str, Table] = {}
-        self.focus = FOCUSES[seed // 100 % len(FOCUSES)]
+        self.focus = dialect.options.get("focus", FOCUSES[seed // 100 % len(FOCUSES)])
         self.number = 0
         self.serial = 0
         self.bare_steps = 0

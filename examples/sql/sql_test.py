@@ -17,7 +17,7 @@ from random import Random
 
 from sql_checker import Refusal, Violation, check
 from sql_steps import Step, Workload, expand
-from sql_workload import SEED, check_recovery, draw_settings, perform, write
+from sql_workload import SEED, check_recovery, configure, draw_settings, perform, write
 from sqlite_sql import SQLite
 
 
@@ -186,6 +186,24 @@ class Writer(Case):
                             401: "VACUUM"}.items():
             self.assertGreater(count(seed, words), 3 * count(1, words), words)
 
+    def test_named_settings_override_the_digits_of_a_seed(self):
+        def made(seed, *words):
+            return configure(SQLite, str(self.file.parent), seed, words)
+        self.assertEqual(made(2, "vary=no").settings, {})
+        self.assertEqual(set(made(1, "vary=yes").settings), set(SQLite.varied))
+        self.assertEqual(Workload(made(101, "focus=indexes"), 101).focus, "indexes")
+        for name, values in SQLite.varied.items():
+            for value in values:
+                self.assertEqual(made(1, f"{name}={value}").settings, {name: str(value)})
+        for seed, answer in ((1, "yes"), (5, "no")):
+            with tempfile.TemporaryDirectory() as data, contextlib.redirect_stderr(io.StringIO()):
+                database = configure(SQLite, data, seed, [f"check_twice={answer}"])
+                database.open()
+                first = database.connection
+                check_recovery(database, seed, 0)
+                self.assertEqual(database.connection is not first, answer == "yes")
+                database.close()
+
     def test_a_savepoint_rolls_back_several_large_writes(self):
         while "SAVEPOINT s" not in (step := self.workload.advance()).statements:
             pass
@@ -200,6 +218,11 @@ class Writer(Case):
                 ("1", ["write", data], "usage:"),
                 ("x", ["print", "1"], "must be a whole number"),
                 ("1", ["print", "1", "wal"], "expected SETTING=VALUE"),
+                ("1", ["check", data, acks, "synchronus=OFF"], "synchronus=OFF: the database has"),
+                ("1", ["print", "1", "synchronous=OF"], "expected one of OFF, NORMAL"),
+                ("1", ["print", "1", "cache_size=lots"], "expected a number"),
+                ("1", ["print", "1", "focus=index"], "expected one of mixed"),
+                ("1", ["print", "1", "fokus=tables"], "did you mean focus?"),
                 ("1", ["check", data, data / "none"], "none: No such file"),
                 ("1", ["check", data, acks], "acks:2: expected 'seed 1 step N")):
             done = subprocess.run(

@@ -8,26 +8,30 @@ PROMTACT_POWERCUT_SEED. Guide: docs/SQL.md"""
 import os
 import sys
 from contextlib import suppress
+from difflib import get_close_matches
 from random import Random
-from typing import Iterator, NoReturn
+from typing import Iterator, NoReturn, Sequence
 
 from sql_checker import Refusal, Violation, check, query
 from sql_database import Database
-from sql_steps import REOPEN, Step, Workload, expand
+from sql_steps import FOCUSES, REOPEN, Step, Workload, expand
 
 SEED = "PROMTACT_POWERCUT_SEED"
 OPERANDS = {"setup": 1, "write": 2, "check": 2, "print": 1}
+OPTIONS = {"vary": ("yes", "no"), "focus": FOCUSES, "check_twice": ("yes", "no")}
 
 
 class UsageError(Exception):
     pass
 
 
-def draw_settings(adapter: type[Database], seed: int) -> dict[str, object]:
-    """Odd seeds keep the defaults."""
+def draw_settings(adapter: type[Database], seed: int, vary: str = "") -> dict[str, object]:
+    """Unless `vary` says otherwise, odd seeds keep the defaults."""
+    if vary == "no" or (not vary and seed % 2):
+        return {}
     random = Random(f"settings {seed}").random
     drawn = {name: values[int(random() * len(values))] for name, values in adapter.varied.items()}
-    return {} if seed % 2 else {name: value for name, value in drawn.items() if value is not None}
+    return {name: value for name, value in drawn.items() if value is not None}
 
 
 def last_acknowledged(path: str, seed: int) -> int:
@@ -87,7 +91,7 @@ def write(database: Database, seed: int, acknowledged: int) -> Iterator[str]:
 def check_recovery(database: Database, seed: int, acknowledged: int) -> None:
     """A recovery can be right in memory and wrong on disk, so half of the seeds check twice."""
     check(database, seed, acknowledged)
-    if seed % 10 >= 5:
+    if database.options.get("check_twice", "yes" if seed % 10 >= 5 else "no") == "yes":
         print("the recovered tables are right; checking after a clean restart", file=sys.stderr)
         database.close()
         database.open()
@@ -95,7 +99,8 @@ def check_recovery(database: Database, seed: int, acknowledged: int) -> None:
 
 
 def describe(database: Database, seed: int) -> str:
-    settings = " ".join(f"{name}={value}" for name, value in database.settings.items())
+    chosen = {**database.options, **database.settings}
+    settings = " ".join(f"{name}={value}" for name, value in chosen.items())
     return f"seed {seed}, {settings or 'default settings'}"
 
 
@@ -115,17 +120,33 @@ def natural(what: str, text: str) -> int:
     return int(text)
 
 
+def configure(adapter: type[Database], data: str, seed: int, words: Sequence[str]) -> Database:
+    given: dict[str, str] = {}
+    for word in words:
+        name, _, value = word.partition("=")
+        if not name or not value:
+            raise UsageError(f"expected SETTING=VALUE, not {word!r}")
+        if name in OPTIONS and value not in OPTIONS[name]:
+            raise UsageError(f"{word}: expected one of {', '.join(OPTIONS[name])}")
+        given[name] = value
+    options = {name: given.pop(name) for name in OPTIONS if name in given}
+    database = adapter(data, {**draw_settings(adapter, seed, options.get("vary", "")), **given})
+    database.options = options
+    for name, value in given.items():
+        try:
+            for option in get_close_matches(name, OPTIONS, 1, 0.75):
+                raise ValueError(f"no such setting; did you mean {option}?")
+            database.check_setting(name, value)
+        except ValueError as error:
+            raise UsageError(f"{name}={value}: {error}") from error
+    return database
+
+
 def run(adapter: type[Database], role: str = "", *words: str) -> NoReturn:
     if role not in OPERANDS or len(words) < OPERANDS[role]:
         raise UsageError(__doc__)
     seed = natural(SEED, os.environ.get(SEED, "1"))
-    settings = draw_settings(adapter, seed)
-    for word in words[OPERANDS[role]:]:
-        name, _, value = word.partition("=")
-        if not name or not value:
-            raise UsageError(f"expected SETTING=VALUE, not {word!r}")
-        settings[name] = value
-    database = adapter(os.path.abspath(words[0]), settings)
+    database = configure(adapter, os.path.abspath(words[0]), seed, words[OPERANDS[role]:])
     if role == "print":
         with suppress(BrokenPipeError):
             print_steps(database, seed, natural("STEPS", words[0]))
