@@ -218,7 +218,7 @@ class Writer(Case):
                 ("1", ["write", data], "usage:"),
                 ("x", ["print", "1"], "must be a whole number"),
                 ("1", ["print", "1", "wal"], "expected SETTING=VALUE"),
-                ("1", ["check", data, acks, "synchronus=OFF"], "synchronus=OFF: the database has"),
+                ("1", ["check", data, acks, "sync_mode=OFF"], "sync_mode=OFF: the database has"),
                 ("1", ["print", "1", "synchronous=OF"], "expected one of OFF, NORMAL"),
                 ("1", ["print", "1", "cache_size=lots"], "expected a number"),
                 ("1", ["print", "1", "focus=index"], "expected one of mixed"),

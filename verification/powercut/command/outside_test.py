@@ -73,12 +73,12 @@ class Outside(Case):
         for name in ("copy/deep/edited", "linked"):
             (self.home / name).write_text("mine\n")
             os.link(self.home / name, self.home / "live" / os.path.basename(name))
-        checker = "rm -r copy; cp -a {data} copy; echo new >linked; sleep .05; echo edit >>live/edited"
+        checker = "rm -r copy; cp -a {data} copy; echo n >linked; sleep .1; echo edit >>live/edited"
         self.cut(("--recheck", "powercut-out/failure-1", "--share", "live", "--checker", checker),
                  0, "were discarded")
         self.assertEqual((self.home / "copy/deep/edited").read_text(), "mine\nedit\n")
         self.assertEqual((self.home / "linked").stat().st_nlink, 2)
-        self.assertEqual((self.home / "linked.~1~").read_text(), "new\n")
+        self.assertEqual((self.home / "linked.~1~").read_text(), "n\n")
 
     def test_a_real_bug_is_confirmed_and_saved_with_the_files_outside(self) -> None:
         broken = store("list", "{data}")
