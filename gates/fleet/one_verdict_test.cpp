@@ -69,6 +69,7 @@ class OneVerdict : public ::testing::Test {
              .earlier =
                  local_results({facts_.kernel, facts_.storage, origin_}, facts_.name, hosts_)});
         ASSERT_TRUE(writer->add_verdict(reported_));
+        ASSERT_TRUE(writer->add_report("<p>"));
         newest_ = *writer->finish(time_++, "unknown");
     }
     void run_disk(std::uint64_t ns = ms) { run({ended("direct_wal"), disk_with(ns)}); }
@@ -100,6 +101,7 @@ class OneVerdict : public ::testing::Test {
         const std::vector<Document> pages = render_evidence(evidence, {});
         EXPECT_THAT(pages.at(0).text, says);
         EXPECT_THAT(pages.at(2).text, says);
+        EXPECT_THAT(pages.at(2).text, HasSubstr(newest_.filename().string() + "/report.html)"));
     }
 
     test_support::TemporaryDirectory root_{test_build_path("")};

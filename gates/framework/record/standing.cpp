@@ -17,6 +17,9 @@ namespace {
 
 using Kind = GateRole::Kind;
 
+// Marks an earlier result that is listed among those of a run. It still counts as earlier.
+constexpr const char* shown_parameter = "shown_from_an_earlier_run";
+
 // Device names are reused, by the next loop device or after a reboot.
 std::string disk_identity(const StorageFacts& disk) {
     std::string text = disk.device + " (model " + disk.model;
@@ -163,8 +166,10 @@ std::vector<Entry> entries_of(const RunOutcome& outcome, std::string_view gate) 
             add_newest(kept, {*result.record, &result.campaign, outcome.profile});
     }
     if (role_of(gate).kind == Kind::volume && !outcome.records.empty()) kept.clear();
-    for (const GateRecord& record : outcome.records)
-        if (record.id == gate) add_newest(kept, {record, nullptr, outcome.profile});
+    for (const GateRecord& record : outcome.records) {
+        if (record.id == gate && parameter_of(record, shown_parameter).empty())
+            add_newest(kept, {record, nullptr, outcome.profile});
+    }
     return kept;
 }
 
@@ -324,8 +329,10 @@ RunOutcome with_standing_measurements(RunOutcome outcome) {
     for (const std::string& gate :
          {gate_for(GateRole::Kind::latency), gate_for(GateRole::Kind::paths)}) {
         if (std::ranges::count(outcome.records, gate, &GateRecord::id) > 0) continue;
-        if (Standing standing = standing_result(outcome, gate); standing.record)
-            outcome.records.push_back(std::move(*standing.record));
+        Standing standing = standing_result(outcome, gate);
+        if (!standing.record) continue;
+        standing.record->parameters.push_back({standing_rules::shown_parameter, true});
+        outcome.records.push_back(std::move(*standing.record));
     }
     return outcome;
 }

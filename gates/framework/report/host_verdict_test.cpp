@@ -112,6 +112,22 @@ TEST(HostVerdict, AHostShortOfCpuIsRefusedButNotItsDisk) {
     }
 }
 
+TEST(HostVerdict, ACgroupLimitExplainsOnlyTheRunThatHadIt) {
+    GateReport report;
+    add_check(report, {.id = "io_limit", .result = CheckResult::warning, .remedy = "lift it"});
+    GateRecord health = ended("host_health");
+    health.parameters = report.parameters;
+    for (const bool together : {true, false}) {
+        const std::string page = html_report(
+            {.directory = "/proc",
+             .earlier = {
+                 {"durable_write_file", disk_with(20 * ms), "a"},
+                 {health.id, health, together ? "a" : "b"}}});
+        for (const char* blame : {"NOT suitable", "faster disk"})
+            EXPECT_EQ(page.find(blame) == std::string::npos, together) << blame;
+    }
+}
+
 TEST(HostVerdict, DiagnosesGiveOneRemedyPerCauseAndChangeNoAnswer) {
     const auto seed = static_cast<std::uint64_t>(::testing::UnitTest::GetInstance()->random_seed());
     SCOPED_TRACE("--gtest_random_seed=" + std::to_string(seed));
