@@ -273,7 +273,8 @@ TEST_F(PowercutCommand, FindsABugInTheWritersRecovery) {
 TEST_F(PowercutCommand, ARecheckSeesAWriterThatFailsLate) {
     const std::string fails_late =
         "cd {data}; test -e empty && ! test -s empty && broken=1; echo x >empty; sync .; "
-        "echo {run} >>log; sync log .; echo {run}; sleep 0.01; test -z $broken || exit 3; "
+        "printf '\\n{run}\\n' >>log; sync log .; echo {run}; sleep 0.01; test -z $broken || exit "
+        "3; "
         "sync empty; : >empty; sync empty; echo x >empty; sleep 9";
     const Words phrases{"fail: the writer exited with code 3"};
     expect(
