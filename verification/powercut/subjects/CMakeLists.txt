@@ -30,5 +30,10 @@ if(PROMTACT_SANITIZE STREQUAL "thread")
 endif()
 promtact_script_test(PowercutSubjects.BrokenOnesFailAndTwinsPass KERNEL LABELS kernel durability TIMEOUT 900
   COMMAND ${driver} ${sample})
+if(NOT PROMTACT_SANITIZE)
+  promtact_script_test(PowercutSubjects.Generated KERNEL LABELS kernel durability TIMEOUT 900
+    COMMAND python3 -B verification/powercut/subjects/generated_test.py "$<TARGET_FILE:promtact>" 0 1 4
+            --twin-states 60)
+endif()
 promtact_script_test(PowercutSubjects.Campaign KERNEL LABELS campaign durability TIMEOUT 7200
   COMMAND ${driver} --campaign)
