@@ -34,7 +34,7 @@ int main(int count, char** words) {
         return letter_of(0, PAGE) < 0;
     }
     const char* bugs = words[2];
-    const int run = strtol(words[3], NULL, 10);
+    const int run = words[3][0] - '0';
     if (strstr(bugs, "creates") && lseek(file, 0, SEEK_END) == 0) put(0, 'h', PAGE, 1);
     if (strstr(bugs, "reopens") && run > 1) put(0, 'r' + run, PAGE, 1);
     for (int key = 4 * run; key < 4 * run + 4; ++key) {
