@@ -17,6 +17,7 @@ MAX_P99 ?=
 BULK_IO ?=
 DURATION ?=
 HOST_ONLY ?=
+FOR ?=
 PEER ?=
 TOKEN ?=
 LABEL ?=
@@ -41,7 +42,7 @@ CTEST = tools/run_tests.sh $(if $(LABEL),-L '$(LABEL)',-LE '^(bench-smoke|campai
 PROMTACT = build/release/bin/promtact
 PORTABLE = build/release/portable/promtact
 # promtact-host has only the host gates and builds quickly. GATE may name any gate, so it needs the full program.
-HOST_BUILD = $(and $(filter-out 0,$(HOST_ONLY)),$(if $(GATE),,1))
+RUN_GATES = $(if $(GATE),$(PROMTACT),$(if $(filter-out 0,$(HOST_ONLY)),$(PROMTACT)-host,tools/run_gates.sh $(PROMTACT)))
 
 .DEFAULT_GOAL := help
 .PHONY: help setup build release test gates bench evidence evidence-check chaos verify fuzz fmt lint \
@@ -81,10 +82,10 @@ mutants: ## build the Raft, WAL and service mutants and run their tests
 test: build ## run the tests of the build, without campaigns (LABEL=unit|kernel|campaign|slow, FILTER=regex, SEEDS=n for random Raft tests)
 	@$(CTEST) --test-dir build/$(PRESET)
 
-gates: $(if $(HOST_BUILD),host-binary,binary) ## qualify this host and record it (DIRECTORY=/data, HOST_ONLY=1, DURATION=10m, BULK_IO=skip, PEER=host:port TOKEN=t, MAX_P99=10ms, CLASS=quick|full, GATE=id, HOST=name, OUT=folder)
+gates: $(if $(GATE),binary,host-binary) ## qualify this host and record it (DIRECTORY=/data, HOST_ONLY=1, FOR=consul, DURATION=10m, BULK_IO=skip, PEER=host:port TOKEN=t, MAX_P99=10ms, CLASS=quick|full, GATE=id, HOST=name, OUT=folder)
 	@$(if $(TOKEN),PROMTACT_TOKEN="$$TOKEN") \
-	  $(PROMTACT)$(if $(HOST_BUILD),-host) gates run $(GATE) --class $(CLASS) $(if $(HOST),--host '$(HOST)') --out '$(OUT)' \
-	  $(foreach peer,$(PEER),--peer '$(peer)') $(if $(BULK_IO),--bulk-io '$(BULK_IO)') \
+	  $(RUN_GATES) gates run $(GATE) --class $(CLASS) $(if $(HOST),--host '$(HOST)') --out '$(OUT)' \
+	  $(foreach peer,$(PEER),--peer '$(peer)') $(if $(BULK_IO),--bulk-io '$(BULK_IO)') $(if $(FOR),--for "$$FOR") \
 	  $(if $(DIRECTORY),--directory "$$DIRECTORY") $(if $(MAX_P99),--max-p99 "$$MAX_P99") \
 	  $(if $(DURATION),--duration "$$DURATION") $(if $(filter-out 0,$(HOST_ONLY)),--host-only)
 

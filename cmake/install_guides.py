@@ -26,7 +26,7 @@ UNCHANGED = re.compile(r"(CHANGELOG|CONTRIBUTING|docs/(DEVELOPERS|INSTALL|STYLE)
 FENCE = re.compile(r"^( *```(\w*)\n)(.*?)(^ *```)", re.MULTILINE | re.DOTALL)
 GATES_FLAGS = {"DIRECTORY": "--directory", "DURATION": "--duration", "MAX_P99": "--max-p99",
                "CLASS": "--class", "HOST": "--host", "OUT": "--out", "TOKEN": "--token",
-               "BULK_IO": "--bulk-io"}
+               "BULK_IO": "--bulk-io", "FOR": "--for"}
 BUILD = "cmake -S examples/{0} -B build/{0} && cmake --build build/{0}   # needs promtact-dev"
 
 

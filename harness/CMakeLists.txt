@@ -46,6 +46,7 @@ if(PROMTACT_KERNEL)
        commands/evidence.cpp
        commands/evidence_run.cpp
        commands/gates.cpp
+       commands/gates_checkpoint.cpp
        commands/gates_listen.cpp
        commands/gates_peer.cpp
        commands/gates_plug_pull.cpp
@@ -100,7 +101,7 @@ if(PROMTACT_KERNEL)
   promtact_part(promtact_gates_commands OF promtact SOURCES ${gates_commands}
                 DEPENDS promtact::build_info promtact::cli promtact::gate_fleet promtact::gate_peer promtact::gates
                         promtact::gate_stalls promtact::netns fmt::fmt)
-  # What `make gates HOST_ONLY=1` builds.
+  # What `make gates` builds first.
   promtact_executable(promtact_host SOURCES promtact_host.cpp ../gates/host_catalog.cpp
                       DEPENDS promtact_chaos_network promtact_gates_commands promtact_host_gates)
   set_target_properties(promtact_host PROPERTIES OUTPUT_NAME promtact-host

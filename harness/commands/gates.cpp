@@ -30,6 +30,7 @@
 #include <promtact/harness/flags.hpp>
 #include <promtact/netns/named_namespace.hpp>
 
+#include "commands/gates_checkpoint.hpp"
 #include "commands/gates_peer.hpp"
 #include "commands/gates_profile.hpp"
 #include "commands/gates_summary.hpp"
@@ -116,6 +117,7 @@ constexpr std::chrono::milliseconds host_sampling_max{1500};
 struct RunOptions {
     std::string host{};
     std::string out{};
+    std::string checkpoint{};
     std::string max_p99{};
     std::string duration{};
     std::string gate_class = "quick";
@@ -151,6 +153,9 @@ int print_text(const std::string& text) {
 void add_run_flags(FlagSet& flags, RunOptions& options) {
     flags.text("host=NAME", options.host, "slug that names this host in results; default: derived");
     flags.text("out=DIR", options.out, "folder that holds one folder of campaigns per host");
+    flags.text(
+        "checkpoint=FILE", options.checkpoint,
+        "save the campaign's path; if FILE has one, add the gates that this campaign lacks");
     flags.choice("class", options.gate_class, {"quick", "full"}, "how much to run and to sample");
     flags.flag(
         "host-only", options.host_only, "test only this host's kernel, disk and network stack");
@@ -413,7 +418,11 @@ int run_command(std::span<const std::string> arguments) {
         avoid_unusable_out(*config);
     }
 
-    announce_bulk_io(*plan, config->options);
+    const Result<fs::path> continued = read_checkpoint(options.checkpoint);
+    if (!continued) return fail("run", "-checkpoint: " + describe(continued.error()), 2);
+    config->continued = *continued;
+
+    if (continued->empty()) announce_bulk_io(*plan, config->options);
     Printer printer(plan->size(), longest_id(*plan), !options.json);
     const Result<gates::RunOutcome> outcome = gates::run_gates(*config, printer);
     printer.clear();
@@ -428,7 +437,9 @@ int run_command(std::span<const std::string> arguments) {
     const std::string text = options.json
                                  ? outcome_json(*outcome, verdict, dirty, code)
                                  : outcome_summary(*outcome, verdict, dirty, options.verbose);
-    return print_text(text) != 0 ? 1 : code;
+    if (print_text(text) != 0) return 1;
+    const Result<void> saved = write_checkpoint(options.checkpoint, outcome->campaign);
+    return saved ? code : fail("run", "-checkpoint: " + describe(saved.error()), 1);
 }
 
 int list_command(std::span<const std::string> arguments) {

@@ -6,6 +6,7 @@ usage: host_build_test.py BUILD_DIRECTORY NINJA
 """
 
 import json
+import os
 import re
 import subprocess
 import sys
@@ -55,8 +56,51 @@ class HostBuild(unittest.TestCase):
 
         self.assertRegex(plan("HOST_ONLY=1"),
                          r"(?s)TARGET=promtact_host\n.*bin/promtact-host gates .*--host-only")
-        for variables in (["HOST_ONLY=1", "GATE=raft_sweep"], ["HOST_ONLY=0"], []):
-            self.assertRegex(plan(*variables), r"(?s)TARGET=promtact\n.*bin/promtact gates ")
+        self.assertRegex(plan("HOST_ONLY=1", "GATE=raft_sweep"),
+                         r"(?s)TARGET=promtact\n.*bin/promtact gates ")
+        for variables in (["HOST_ONLY=0"], []):
+            self.assertRegex(plan(*variables), r"(?s)TARGET=promtact_host\n.*tools/run_gates.sh ")
+
+
+class Stages(unittest.TestCase):
+    def setUp(self):
+        self.work = Path(self.enterContext(tempfile.TemporaryDirectory(dir="/var/tmp")))
+        self.flags = ["gates", "run", "--out", self.work, "--duration", "100ms"]
+
+    def make_gates(self, build, *flags):
+        """`build` stands for the compilation between the stages."""
+        make = self.work / "make"
+        make.write_text(f"#!/bin/sh\ncd {self.work}\necho COMPILING\n{build}\n")
+        make.chmod(0o755)
+        return subprocess.run(["tools/run_gates.sh", BUILD / "bin/promtact", *self.flags, *flags],
+                              env={**os.environ, "MAKE": str(make)}, text=True, capture_output=True)
+
+    def test_the_verdict_precedes_the_build_and_outlasts_its_failure(self):
+        run = self.make_gates("exit 9", "uring_probe")
+        self.assertEqual(run.returncode, 9, run.stderr)
+        self.assertRegex(run.stdout, r"(?s)uring_probe.*report\.html.*COMPILING\n$")
+        self.assertEqual(len(list(self.work.glob("*/*/report.html"))), 1)
+
+    def test_a_bad_flag_builds_nothing(self):
+        run = self.make_gates("", "--max-p99", "soon")
+        self.assertEqual((run.returncode, run.stdout), (2, ""))
+
+    def test_a_checkpoint_never_repeats_an_old_pass_or_replaces_another_file(self):
+        checkpoint = self.work / "checkpoint"
+
+        def run(*flags):
+            return subprocess.run([BUILD / "bin/promtact", *self.flags, "uring_probe", *flags,
+                                   "--checkpoint", checkpoint], text=True, capture_output=True)
+
+        run()
+        for flags, reason in (([], "it is complete"), (["direct_io"], "other flags"),
+                              (["--host", "other"], "another host")):
+            refused = run(*flags)
+            self.assertEqual(refused.returncode, 1)
+            self.assertIn(reason, refused.stderr)
+        checkpoint.write_text("notes\n")
+        self.assertEqual(run().returncode, 2)
+        self.assertEqual(checkpoint.read_text(), "notes\n")
 
 
 unittest.main()

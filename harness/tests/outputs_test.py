@@ -39,7 +39,8 @@ INPUTS = {"c", "ca", "cert", "tls-key", "value-file", "restore", "expect", "jar"
           "recheck", "bpf-object", "scenarios", "again", "wal append file", "wal import file",
           "accept"}
 ELSEWHERE = {"directory", "data-dir", "backup file", "backup backup-dir", "uring-bench file",
-             "sweep corpus", "mutants out", "chaos out", "powercut out", "verify out"}
+             "sweep corpus", "mutants out", "chaos out", "powercut out", "verify out",
+             "checkpoint"}
 CAMPAIGNS = ("gates", "bench", "wal bench", "evidence run")  # --out gets a new subdirectory
 FOREIGN = ('<!doctype html>\n<html lang="en"><title>Notes on Promtact</title></html>',
            '<?xml version="1.0"?>\n<phpunit><testsuites><testsuite/></testsuites></phpunit>',

@@ -119,14 +119,35 @@ Result<fs::path> CampaignWriter::work_directory() {
     return work;
 }
 
-Result<fs::path> CampaignWriter::finish(std::int64_t started, std::string_view commit) {
+Result<void> CampaignWriter::seal() {
     PROMTACT_ASSERT(!host_reference_.empty());
     std::error_code error;
     fs::remove_all(directory_.path() / work_name, error);
     if (error) return Error::from_errno(error.value(), "remove " + std::string(work_name));
     PROMTACT_TRY(write_file_atomic(directory_.path() / "SHA256SUMS", std::string_view(sums_)));
     kill_point();
-    PROMTACT_TRY(sync_directory(directory_.path()));
+    return sync_directory(directory_.path());
+}
+
+Result<void> CampaignWriter::replace(const fs::path& campaign) {
+    PROMTACT_TRY(seal());
+    std::error_code error;
+    fs::copy(
+        campaign, directory_.path(),
+        fs::copy_options::recursive | fs::copy_options::skip_existing |
+            fs::copy_options::copy_symlinks,
+        error);
+    if (error) return Error::from_errno(error.value(), "copy " + campaign.string());
+    // The earlier campaign gets the temporary name, and is removed with it.
+    const char* const temporary = directory_.path().c_str();
+    if (::renameat2(AT_FDCWD, temporary, AT_FDCWD, campaign.c_str(), RENAME_EXCHANGE) != 0)
+        return Error::from_errno(errno, "replace " + campaign.string());
+    kill_point();
+    return sync_directory(hosts_ / host_);
+}
+
+Result<fs::path> CampaignWriter::finish(std::int64_t started, std::string_view commit) {
+    PROMTACT_TRY(seal());
     const fs::path folder = hosts_ / host_;
     // Two campaigns of one commit in one second: the later one takes the next second.
     for (int i = 0; i < names_max; ++i) {

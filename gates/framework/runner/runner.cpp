@@ -117,6 +117,13 @@ class Run {
         return record;
     }
 
+    // A result of the campaign that this run continues.
+    Result<void> adopt(GateRecord& record) {
+        verdicts_.push_back({.id = record.id, .verdict = record.verdict});
+        done_ = std::min(done_ + 1, total_);
+        return writer_.add(record);
+    }
+
     // The result that says why the directory cannot be used.
     Result<GateRecord> defect() {
         PROMTACT_ASSERT(place_.defect.has_value());
@@ -321,6 +328,41 @@ Error unknown_gate(std::span<const GateEntry> catalog, const std::string& name) 
         Errc::invalid_argument, 0, "there is no gate \"" + name + "\"; there are " + known};
 }
 
+bool has_result(const RunOutcome& outcome, std::string_view id) {
+    return std::ranges::count(outcome.records, id, &GateRecord::id) > 0;
+}
+
+// Starts the outcome from the campaign that the run continues.
+Result<void> resume(
+    const RunnerConfig& config, std::span<const GateEntry* const> plan, const Origin& origin,
+    RunOutcome& outcome) {
+    PROMTACT_ASSERT(outcome.records.empty());
+    const auto refuse = [&](const std::string& reason) {
+        return Error{
+            Errc::invalid_argument, 0,
+            "cannot continue " + config.continued.string() + ": " + reason};
+    };
+    PROMTACT_TRY_ASSIGN(Campaign campaign, load_campaign(config.continued));
+    if (campaign.host != outcome.host || !origin.same_machine(origin_of(campaign)) ||
+        !origin.same_filesystem(origin_of(campaign)) ||
+        campaign.facts.kernel.release != outcome.facts.kernel.release)
+        return refuse("it measured another host, kernel or disk");
+    for (const GateRecord& record : campaign.records) {
+        if (record.run.commit != config.run.commit || record.run.command != config.run.command)
+            return refuse("it was run with another commit or other flags");
+    }
+    outcome.campaign = config.continued;
+    outcome.facts = std::move(campaign.facts);
+    outcome.records = std::move(campaign.records);
+    const auto done = [&](const GateEntry* entry) { return has_result(outcome, entry->info->id); };
+    if (std::ranges::all_of(plan, done)) return refuse("it is complete");
+    std::erase_if(outcome.earlier, [&](const DiskResult& result) {
+        std::error_code absent;
+        return fs::equivalent(result.campaign, config.continued, absent);
+    });
+    return {};
+}
+
 } // namespace
 
 Result<std::vector<const GateEntry*>> plan_gates(
@@ -376,15 +418,21 @@ Result<RunOutcome> run_gates(const RunnerConfig& config, RunnerObserver& observe
         facts.kernel, facts.storage, local_origin(outcome.directory),
         disk_fingerprint(facts.storage), outcome.profile};
     outcome.earlier = local_results(subject, facts.name, folders);
-    PROMTACT_TRY_ASSIGN(CampaignWriter writer, CampaignWriter::open(config.hosts, facts.name));
-    PROMTACT_TRY(writer.write_host(facts));
+    const bool continuing = !config.continued.empty();
+    if (continuing) PROMTACT_TRY(resume(config, plan, subject.origin, outcome));
+    const fs::path hosts = continuing ? config.continued.parent_path().parent_path() : config.hosts;
+    PROMTACT_TRY_ASSIGN(CampaignWriter writer, CampaignWriter::open(hosts, facts.name));
+    PROMTACT_TRY(writer.write_host(outcome.facts));
     PROMTACT_TRY_ASSIGN(WorkPlace place, open_work_place(target, writer));
     Run run(config, observer, writer, place, plan.size());
-    if (place.defect) {
+    for (GateRecord& record : outcome.records)
+        PROMTACT_TRY(run.adopt(record));
+    if (place.defect && !has_result(outcome, gate_for(GateRole::Kind::volume))) {
         PROMTACT_TRY_ASSIGN(outcome.records.emplace_back(), run.defect());
         observer.finished(outcome.records.back());
     }
     for (const GateEntry* entry : plan) {
+        if (has_result(outcome, entry->info->id)) continue;
         Result<GateRecord> record = run.gate(*entry);
         if (!record && caught_signal != 0) {
             outcome.stopped_by = caught_signal;
@@ -398,7 +446,11 @@ Result<RunOutcome> run_gates(const RunnerConfig& config, RunnerObserver& observe
         PROMTACT_TRY(writer.add_verdict(host_verdict(outcome)));
         PROMTACT_TRY(writer.add_report(html_report(outcome)));
     }
-    PROMTACT_TRY_ASSIGN(outcome.campaign, writer.finish(started, config.run.commit));
+    if (continuing) {
+        PROMTACT_TRY(writer.replace(outcome.campaign));
+    } else {
+        PROMTACT_TRY_ASSIGN(outcome.campaign, writer.finish(started, config.run.commit));
+    }
     return outcome;
 }
 

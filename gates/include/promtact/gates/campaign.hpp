@@ -44,6 +44,9 @@ class CampaignWriter {
     /// SHA256SUMS, then the rename. started: when the campaign began; commit: 40 hex or "unknown".
     /// Returns the campaign's directory. Durable: yes.
     Result<std::filesystem::path> finish(std::int64_t started, std::string_view commit);
+    /// Instead of finish(): atomically takes the place of a campaign in the same host's folder, and
+    /// keeps the files that only that one has. Durable: yes.
+    Result<void> replace(const std::filesystem::path& campaign);
 
     /// Adds summary/verdict.json, after the last result. Errors: those of writing.
     Result<void> add_verdict(const HostVerdict& verdict);
@@ -66,6 +69,7 @@ class CampaignWriter {
           directory_(std::move(dir)) {}
     static void unmake(const std::filesystem::path& hosts, std::string_view host, Made made);
     Result<void> write(const std::string& name, std::string_view text);
+    Result<void> seal();
 
     std::filesystem::path hosts_;
     std::string host_;
