@@ -2,7 +2,7 @@
 # Copyright the Promtact authors
 promtact_library(consistency UNIT engine/consistency
                  SOURCES bank.cpp bank_reads.cpp counter.cpp cycles.cpp graph.cpp ledger.cpp levels.cpp list_append.cpp
-                         log.cpp log_readers.cpp
+                         log.cpp log_readers.cpp liveness/operators.cpp liveness/replicas.cpp liveness/stability.cpp
                          precedence.cpp queue.cpp registers.cpp report.cpp rw_register.cpp schedule.cpp set.cpp
                          version_order.cpp versions.cpp views.cpp write_order.cpp commit_order.cpp
                  DEPENDS promtact::base_pure)

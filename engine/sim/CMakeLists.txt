@@ -51,7 +51,7 @@ promtact_library(sim_main UNIT engine/sim SOURCES
   coverage.cpp host_inputs.cpp liveness_premise.cpp node/invariants.cpp node/fiber.cpp node/read_coverage.cpp
   node/disk.cpp node/later_answers.cpp node/outcomes.cpp node/progress.cpp slow_network.cpp active_time.cpp
   overtime.cpp
-  program/acknowledged_updates.cpp program/convergence.cpp program/eventual_workloads.cpp program/members.cpp
+  program/convergence.cpp program/eventual_workloads.cpp program/members.cpp
   program/observed.cpp program/operator.cpp program/oversight.cpp program/own_workload.cpp program/quiet.cpp
   link_order.cpp request_plan.cpp trail.cpp relevance.cpp suspects.cpp
   call_log.cpp model_report.cpp node/calls.cpp workloads.cpp workloads_json.cpp folds.cpp idle_gaps.cpp
@@ -105,6 +105,10 @@ if(PROMTACT_TOOLS AND NOT PROMTACT_SANITIZE)
     promtact_script_test(NodeTemplate.${language} LABELS unit script sim TIMEOUT 900
       COMMAND python3 engine/sim/skeleton/templates_test.py "$<TARGET_FILE:promtact>"
               "${CMAKE_CURRENT_BINARY_DIR}/cargo" ${language})
+  endforeach()
+  foreach(suite IN ITEMS Flapping Wedged AddedFaults)
+    promtact_script_test(NodeProgram.${suite} LABELS unit script sim TIMEOUT 900
+      COMMAND python3 -B engine/sim/program/liveness_test.py "$<TARGET_FILE:promtact>" ${suite})
   endforeach()
   foreach(suite IN ITEMS Operations Membership Eventually Convergence OwnWorkload)
     promtact_script_test(NodeProgram.${suite} LABELS unit script sim TIMEOUT 900

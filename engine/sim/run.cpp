@@ -18,6 +18,7 @@
 #include "host_inputs_internal.hpp"
 #include "link_order_internal.hpp"
 #include "node/progress_internal.hpp"
+#include "slow_network_internal.hpp"
 #include "step_watch_internal.hpp"
 
 namespace promtact::sim {
@@ -301,6 +302,7 @@ detail::run_without_probe(const Protocol& protocol, const Case& run, const RunOp
 
 RunReport run_case(const Protocol& protocol, const Case& run, const RunOptions& options) {
     RunReport report = run_once(protocol, run, options);
+    resolve_unsettled(protocol, run, !run.fates && options.until_kept.empty(), report);
     const auto progress =
         std::ranges::find(report.properties, detail::progress_property, &PropertyCount::name);
     if (progress == report.properties.end() || !std::exchange(progress->open, false)) return report;

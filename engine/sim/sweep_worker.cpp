@@ -171,11 +171,11 @@ struct SeedRun {
     RunReport report{};
 };
 
-/// Sets the report. False if the run lacks a verdict only because of the delay that it drew.
+/// Sets the report. False if the run lacks a verdict only because of the network that it drew.
 bool try_seed(
     const Protocol& protocol, const Scenario& scenario, const SweepOptions& options, Guide* guide,
     SeedRun& one) {
-    program::expect_stalls(is_slower(protocol, scenario, one.run));
+    program::expect_stalls(is_harsher(protocol, scenario, one.run));
     one.report = carry_out(protocol, one.run, one.twin, guide);
     if (!one.twin && options.twin_every > 0 && is_suspect(one.report)) {
         one.twin = true;
@@ -188,11 +188,35 @@ bool try_seed(
     return retry != Retry::recovered;
 }
 
-/// The options with which a seed draws the same faults, and at most half the delay of its run.
-StrategyOptions faster_than(const Case& run, StrategyOptions strategy) {
-    PROMTACT_ASSERT(run.scenario.max_delay.value > 0);
-    strategy.delay_max = static_cast<std::uint32_t>(run.scenario.max_delay.value / 2);
-    return strategy;
+/// The seed with at most half the delay of its run, or else without the loss and duplication that
+/// it drew.
+Case gentler_than(
+    Case run, const Protocol& protocol, const Scenario& scenario, StrategyOptions strategy,
+    std::uint64_t seed) {
+    PROMTACT_ASSERT(is_harsher(protocol, scenario, run));
+    if (run.scenario.max_delay.value > scenario.max_delay.value) {
+        strategy.delay_max = static_cast<std::uint32_t>(run.scenario.max_delay.value / 2);
+        return plan(strategy, scenario, protocol, seed);
+    }
+    run.scenario.drop = std::min(run.scenario.drop, scenario.drop);
+    run.scenario.duplicate = std::min(run.scenario.duplicate, scenario.duplicate);
+    return run;
+}
+
+/// A sweep that has found a failure needs no audit of the runs that passed.
+void audit_passes(const SweepControl& control, SweepSlot& slot, int failures_fd) {
+    const auto count = [&slot](engine::Verdict verdict) -> SharedCount& {
+        return slot.verdicts[static_cast<std::size_t>(verdict)];
+    };
+    SharedCount& passed =
+        count(count(engine::Verdict::pass) > 0 ? engine::Verdict::pass : engine::Verdict::vacuous);
+    if (control.last != ~std::uint64_t{0} || passed == 0 || count(engine::Verdict::error) > 0)
+        return;
+    const std::optional<program::FailedAudit> failed = program::run_postponed_audit();
+    if (!failed) return;
+    --passed;
+    ++count(failed->outcome.verdict);
+    tell(failures_fd, failed->seed, failed->outcome, "");
 }
 
 } // namespace
@@ -203,6 +227,7 @@ void sweep_worker(
     SweepControl& control = shared.control();
     SweepSlot& slot = shared.slots()[worker];
     keep_memory();
+    program::postpone_audits();
     std::optional<Guide> guide;
     if (options.strategy.kind == StrategyKind::guided)
         guide.emplace(options.strategy, scenario, protocol.abilities);
@@ -235,7 +260,7 @@ void sweep_worker(
         if (guide) aim_faults(protocol, one.run);
         while (!try_seed(protocol, scenario, options, guide ? &*guide : nullptr, one)) {
             count_work(one.run.scenario, one.report, shared, slot);
-            one.run = plan(faster_than(one.run, options.strategy), scenario, protocol, seed);
+            one.run = gentler_than(one.run, protocol, scenario, options.strategy, seed);
             one.derived = true;
         }
         current = nullptr;
@@ -259,6 +284,7 @@ void sweep_worker(
         slot.index = SweepSlot::idle;
     }
     slot.index = SweepSlot::idle;
+    audit_passes(control, slot, failures_fd);
 }
 
 std::vector<SweepFailure> take_failures(std::string& bytes) {

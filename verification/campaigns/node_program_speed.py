@@ -40,14 +40,16 @@ def main() -> None:
     parser.add_argument("command", help="such as 'simulate -c scenario.json' or 'sweep -c ...'")
     parser.add_argument("builds", nargs="+", help="each is 'PROMTACT PROGRAM [ARGUMENT...]'")
     parser.add_argument("--rounds", type=int, default=3, help="the first has an empty audit cache")
+    parser.add_argument("--cold", action="store_true", help="so has every other round")
     options = parser.parse_args()
     arguments = shlex.split(options.command)
     run = sweep if arguments[0] == "sweep" else simulate
     with tempfile.TemporaryDirectory() as cache:
         for number in range(1, options.rounds + 1):
             for build in options.builds if number % 2 else reversed(options.builds):
+                used = tempfile.mkdtemp(dir=cache) if options.cold else cache
                 print(f"round {number}, load {os.getloadavg()[0]:.1f}, {build}: "
-                      f"{run(build, arguments, cache)}", flush=True)
+                      f"{run(build, arguments, used)}", flush=True)
 
 
 if __name__ == "__main__":

@@ -7,6 +7,7 @@
 
 #include <promtact/base/read_file.hpp>
 #include <promtact/base/shell_word.hpp>
+#include <promtact/consistency/operators.hpp>
 #include <promtact/harness/outputs.hpp>
 #include <promtact/sim/crash.hpp>
 #include <promtact/sim/shrink.hpp>
@@ -61,6 +62,12 @@ int replay_case(const Tool& tool, const ReplayFlags& flags, const Recording& kep
     if (now.outcome.property == program::failure_property &&
         same_failure(now.outcome, kept.outcome))
         now.outcome.text = kept.outcome.text;
+    if (program::is_hang(now.outcome) && program::is_hang(kept.outcome))
+        now.outcome.text = kept.outcome.text;
+    // A case of an earlier release may name only the stall that two configurations led to.
+    if (now.outcome.property == consistency::configuration_property &&
+        kept.outcome.verdict == engine::Verdict::stuck && report.end.trace == kept.outcome.trace)
+        now.outcome = kept.outcome;
     const auto difference = first_difference(kept, now);
     const std::string command =
         fmt::format("{} replay {}{}", called(tool), shell_word(path), tool.command_suffix);

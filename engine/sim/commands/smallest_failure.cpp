@@ -15,6 +15,7 @@
 #include "program/program_internal.hpp"
 #include "shrink_once_internal.hpp"
 #include "simpler_scenario_internal.hpp"
+#include "slow_network_internal.hpp"
 #include "smallest_failure_internal.hpp"
 
 namespace promtact::sim {
@@ -82,6 +83,13 @@ class Smallest {
                              processor_time() - progress_time_ > patience();
         return weight <= 2 || stalled || runs_left() == 0 || over(time);
     }
+    /// Whether a correct protocol could be stuck too, on the network that this seed draws.
+    [[nodiscard]] bool
+    may_accuse(const Scenario& scenario, std::uint64_t seed, const Outcome& outcome) const {
+        return outcome.verdict == engine::Verdict::stuck &&
+               is_harsher(
+                   protocol_, scenario, plan(strategy_, scenario, protocol_.abilities, seed));
+    }
     /// How long a randomised search goes on without finding anything smaller.
     [[nodiscard]] std::chrono::nanoseconds patience() const { return budget_.time / 15; }
     void note_progress() {
@@ -104,6 +112,7 @@ class Smallest {
             if (is_over(best, budget_.time / 2)) break;
             Start next = starts[n % starts.size()];
             next.failure.seed += n / starts.size() + 1;
+            if (may_accuse(next.scenario, next.failure.seed, next.failure.outcome)) continue;
             auto other = smallest_from(next, first.scenario);
             if (!other) continue;
             ++failures;
@@ -202,6 +211,7 @@ class Smallest {
             std::min(budget_.time / 2, processor_time() - begin_ + budget_.time / 25);
         for (std::uint64_t n = 0; n < seeds_of_each && !over(end); ++n) {
             ++spent_;
+            if (may_accuse(scenario, failure.seed + n, failure.outcome)) continue;
             const Case run = plan(strategy_, scenario, protocol_, failure.seed + n);
             if (!protocol_.problems(run).empty()) return std::nullopt;
             const RunReport report =
@@ -221,9 +231,15 @@ class Smallest {
             if (!kept) return std::nullopt;
             run = kept->run;
         }
-        const Outcome again = outcome_of(run_case(protocol_, run));
-        if (!same_failure(again, failure.outcome)) return std::nullopt;
-        if (runs == 0) return ShrinkReport{.small = record(protocol_, run)};
+        if (runs == 0) {
+            ShrinkReport whole{.small = record(protocol_, run)};
+            const Outcome& again = whole.small.outcome;
+            const bool hangs = program::is_hang(again) && program::is_hang(failure.outcome);
+            if (!hangs && !same_failure(again, failure.outcome)) return std::nullopt;
+            return whole;
+        }
+        if (!same_failure(outcome_of(run_case(protocol_, run)), failure.outcome))
+            return std::nullopt;
         return shrunk(run, time, runs);
     }
     ShrinkReport shrunk(const Case& run, std::chrono::nanoseconds time, std::uint64_t runs) {

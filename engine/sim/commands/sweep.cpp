@@ -6,13 +6,13 @@
 #include <cerrno>
 #include <filesystem>
 #include <system_error>
-#include <thread>
 
 #include <unistd.h>
 
 #include <fmt/format.h>
 
 #include <promtact/base/clock.hpp>
+#include <promtact/base/cores.hpp>
 #include <promtact/base/durations.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/base/progress.hpp>
@@ -145,8 +145,11 @@ Result<SmallCase> first_failure(
     const bool crashes = is_crash(failure.outcome);
     if (!can_be_shrunk(failure.outcome.verdict))
         return SmallCase{.file = met, .words = "not shrunk: no property was violated\n"};
-    if (const auto why = program::why_not_shrunk(failure.outcome); !why.empty())
-        return SmallCase{.file = met, .words = fmt::format("not shrunk: {}\n", why)};
+    const std::string_view why = program::why_not_shrunk(failure.outcome);
+    const std::string unshrunk = why.empty() ? "" : fmt::format("not shrunk: {}\n", why);
+    // A hang runs once more, so that its case has the events that `replay` compares.
+    const bool hangs = program::is_hang(failure.outcome);
+    if (!why.empty() && !hangs) return SmallCase{.file = met, .words = unshrunk};
     if (failure.ended_process && !crashes)
         return SmallCase{.file = met, .words = "not shrunk: the run does not terminate\n"};
     PROMTACT_TRY_ASSIGN(const std::chrono::nanoseconds time, parse_duration(flags.shrink_time));
@@ -155,7 +158,7 @@ Result<SmallCase> first_failure(
         SmallCases cases(subject, clock, pass);
         const auto small = smallest_failure(
             subject, report.scenario, options.strategy, failure,
-            {.runs = time.count() == 0 ? 0 : flags.shrink_runs,
+            {.runs = time.count() == 0 || hangs ? 0 : flags.shrink_runs,
              .time = time,
              .run_seconds = flags.seed_seconds,
              .interrupted = InterruptGuard::seen},
@@ -166,10 +169,11 @@ Result<SmallCase> first_failure(
         std::optional<SmallCase> small, make_small(protocol, crashes, flags.seed_seconds, work));
     if (!small) {
         return SmallCase{
-            .file = crashes ? met : "",
+            .file = crashes || hangs ? met : "",
             .words =
                 "it did not fail again: the protocol is not deterministic; try --twin-every 1\n"};
     }
+    small->words += unshrunk;
     reran = !small->file.empty();
     if (small->file.empty()) small->file = met;
     return *std::move(small);
@@ -304,8 +308,10 @@ int sweep_seeds(
     const Tool& tool, const harness::FlagSet& set, SweepFlags& flags, SweepEnding& ending) {
     if (const std::string wrong = together(set, flags); !wrong.empty()) return refuse(tool, wrong);
     const bool launched = flags.shard.starts_with("auto");
-    if (flags.jobs == 0)
-        flags.jobs = launched ? shard_cores() : std::max(1U, std::thread::hardware_concurrency());
+    if (flags.jobs == 0) flags.jobs = launched ? shard_cores() : usable_cores();
+    // The audits of a node program check its determinism.
+    if (flags.protocol.starts_with(program::name_prefix) && !set.given("twin-every"))
+        flags.twin_every = 0;
     Result<SweepOptions> options = options_of(flags);
     if (!options) return refuse(tool, options.error());
     if (const auto time = parse_duration(flags.shrink_time); !time)

@@ -40,7 +40,8 @@ void define(harness::FlagSet& set, const Tool& tool, SweepFlags& flags) {
         "bounds of an exhaustive search: a file, or key=value,... with the keys " + bound_names());
     set.number(
         "twin-every", flags.twin_every, 0, std::uint64_t{1} << 60,
-        "run one seed in this many twice to check determinism; 0: never");
+        "run one seed in this many twice to check determinism; 0, the default with -- COMMAND: "
+        "never");
     set.text(
         "out=FILE", flags.out,
         "file for checkpoints and the result; {shard} becomes the shard index");

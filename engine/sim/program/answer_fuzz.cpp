@@ -34,6 +34,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
             json_line(*full, JsonStyle::compact) == json_line(*plain, JsonStyle::compact));
     }
     const Result<Answer> answer = read_answer(line, 1);
+    // A line feed rules out the fast paths.
+    PROMTACT_ASSERT(answer.has_value() == read_answer(std::string(line) + "\n", 1).has_value());
     if (!answer) {
         PROMTACT_ASSERT(is_explained(answer.error()));
         return 0;

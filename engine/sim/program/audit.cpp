@@ -6,6 +6,7 @@
 #include <chrono>
 #include <cstdint>
 #include <cstdio>
+#include <set>
 #include <utility>
 
 #include <fmt/format.h>
@@ -22,7 +23,7 @@ namespace {
 /// early warning there.
 constexpr std::size_t new_process_events_audited = 1000;
 constexpr std::uint64_t events_per_process_start = 1000; // at about the same cost
-constexpr std::uint64_t audit_share = 8;                 // audits cost 1/8 of the runs
+constexpr std::uint64_t audit_share = 16;                // audits cost 1/16 of the runs
 /// Of an event of a program that waits, in both passes under the tracer; in ordinary events.
 constexpr std::uint64_t traced_event_cost = 7;
 /// Longer than a day, and no multiple of a unit in which a program may round the time.
@@ -38,6 +39,15 @@ constexpr std::size_t single_steps_per_run = 1000;
 
 bool audits_ended = false;
 bool stalls_expected = false;
+
+/// Runs that have passed and await their audit. They hold only transcripts.
+struct Postponed {
+    Program* program = nullptr;
+    std::deque<Incarnation> first{};
+    std::deque<Incarnation> latest{};
+    std::optional<FailedAudit> failed{}; // the sweep may discard the report of a continued run
+};
+std::optional<Postponed> postponed;
 
 // Not vacuous, because a sweep would then pass on the strength of its unaudited runs.
 Failure out_of_reach(NodeId node, std::string_view cause) {
@@ -112,7 +122,149 @@ std::optional<Failure> compare(const Incarnation& one, Child& other, const Repea
     return std::nullopt;
 }
 
+/// Repeats incarnations one after the other in a new process. The newest of those that had a reused
+/// process comes first, so each meets another past than in its run.
+class Audit {
+  public:
+    explicit Audit(Program& program) : program_(program) {}
+
+    /// Older runs first. Lifetime: the run outlives the audit.
+    void add(const std::deque<Incarnation>& run) {
+        for (const Incarnation& one : run) {
+            if (one.transcript.empty()) continue;
+            order_.insert(one.reused ? order_.begin() : order_.end(), &one);
+            events_ += std::ssize(one.transcript);
+        }
+    }
+    std::optional<Failure> run() {
+        // Only a difference is examined with the host's clocks.
+        if (!program_.clocks_unchecked.empty()) return repeat_plainly();
+        std::optional<Failure> shifted = repeat_with_shifted_clocks();
+        if (!shifted) return std::nullopt;
+        std::optional<Failure> plain = repeat_plainly();
+        return plain ? plain : shifted;
+    }
+    std::optional<Failure> run_unless_cached() {
+        // Only the tracer can tell which files make up the program.
+        if (!program_.clocks_unchecked.empty()) return run();
+        const AuditCacheEntry entry(program_.options, digest());
+        if (const std::optional<PassedAudit> passed = entry.load()) {
+            program_.waits = program_.waits || passed->waits;
+            return std::nullopt;
+        }
+        inputs_.emplace();
+        std::optional<Failure> found = run();
+        if (!found && inputs_) entry.store({.waits = program_.waits}, *inputs_);
+        return found;
+    }
+    [[nodiscard]] std::uint64_t failed_seed() const { return failed_seed_; }
+
+  private:
+    std::optional<Failure> repeat_plainly() {
+        return repeat_all(
+            ClockKind::host,
+            {program_.options.fresh_processes ? "in two new processes"
+                                              : "in a reused and in a new process"});
+    }
+    /// Long jumps find timeouts that read a clock, and short steps those that wait.
+    std::optional<Failure> repeat_with_shifted_clocks() {
+        if (order_.empty()) return std::nullopt;
+        const ClockKind clocks = inputs_ ? ClockKind::audited : ClockKind::shifted;
+        Repeat repeat{
+            "when the host's clock jumped forward between them",
+            std::min(clock_jump_max, clock_jumps_sum_max / events_)};
+        if (auto found = repeat_all(clocks, repeat)) return found;
+        if (!waits_) return std::nullopt;
+        program_.waits = true;
+        repeat.jump = std::min<std::chrono::nanoseconds>(repeat.jump, time_step_max);
+        repeat.stepped_events = static_cast<std::size_t>(events_);
+        return repeat_all(clocks, repeat);
+    }
+    std::optional<Failure> repeat_all(ClockKind clocks, const Repeat& repeat) {
+        std::unique_ptr<Child> child;
+        for (const Incarnation* one : order_) {
+            if (auto found = repeat_one(*one, child, clocks, repeat)) {
+                failed_seed_ = one->seed;
+                return found;
+            }
+        }
+        return std::nullopt;
+    }
+    std::optional<Failure> repeat_one(
+        const Incarnation& one, std::unique_ptr<Child>& child, ClockKind clocks,
+        const Repeat& repeat) {
+        if (!child || !child->usable() || program_.options.fresh_processes) {
+            auto started = start_process(program_, clocks);
+            if (!started) return not_started(one.node, started.error());
+            child = *std::move(started);
+        }
+        if (auto found = compare(one, *child, repeat)) return found;
+        if (clocks == ClockKind::host) return std::nullopt;
+        if (const auto cause = why_out_of_reach(*child->clock()); !cause.empty())
+            return out_of_reach(one.node, cause);
+        if (inputs_ && !child->inputs().merge_into(*inputs_)) inputs_.reset();
+        if (child->clock()->may_wait) waits_ = true;
+        return std::nullopt;
+    }
+    [[nodiscard]] Digest128 digest() const {
+        TraceHash hash;
+        hash.add(std::as_bytes(std::span(program_.hello_line)));
+        for (const Incarnation* one : order_) {
+            hash.add<2>({one->transcript.size(), one->reused ? 1U : 0U});
+            for (const Incarnation::Exchange& exchange : one->transcript) {
+                hash.add(std::as_bytes(std::span(exchange.event)));
+                hash.add(std::as_bytes(std::span(exchange.reply.text)));
+            }
+        }
+        return hash.value();
+    }
+
+    Program& program_;
+    std::deque<const Incarnation*> order_{};
+    std::int64_t events_ = 0;
+    bool waits_ = false;
+    std::uint64_t failed_seed_ = 0;
+    std::optional<process::FileInputs> inputs_{}; // while the audit may still enter the cache
+};
+
+FailedAudit failed_audit(std::uint64_t seed, const Failure& found) {
+    return {
+        seed,
+        {.verdict = found.verdict,
+         .property = std::string(failure_property),
+         .key = found.key,
+         .text = found.text}};
+}
+
+void postpone(Program& program, std::deque<Incarnation>& run) {
+    postponed->program = &program;
+    std::deque<Incarnation>& kept = postponed->first.empty() ? postponed->first : postponed->latest;
+    kept.clear();
+    for (Incarnation& one : run) {
+        kept.push_back(
+            {.node = one.node,
+             .seed = one.seed,
+             .reused = one.reused,
+             .transcript = std::move(one.transcript)});
+    }
+}
+
 } // namespace
+
+void postpone_audits() {
+    postponed.emplace();
+}
+
+std::optional<FailedAudit> run_postponed_audit() {
+    PROMTACT_ASSERT(postponed.has_value());
+    if (postponed->failed || postponed->program == nullptr) return postponed->failed;
+    Audit audit(*postponed->program);
+    audit.add(postponed->first);
+    audit.add(postponed->latest);
+    const std::optional<Failure> found = audit.run_unless_cached();
+    if (!found) return std::nullopt;
+    return failed_audit(audit.failed_seed(), *found);
+}
 
 void end_audits() {
     audits_ended = true;
@@ -122,91 +274,46 @@ void expect_stalls(bool expected) {
     stalls_expected = expected;
 }
 
-/// The first run has only new processes and the second reused ones. A failure is audited so that a
+/// The first run has new processes and the second reused ones. A failure is audited so that a
 /// leak is not reported as a bug of the protocol. The runs that shrink or explain it keep its seed.
 bool Run::is_audit_due(bool failed) {
-    if (audits_ended) return false;
     Program::Counts& counts = program_.counts;
-    std::uint64_t cost = 0;
-    for (const Incarnation& one : incarnations_) {
-        cost += events_per_process_start +
-                one.transcript.size() * (program_.waits ? traced_event_cost : 1);
-    }
+    std::uint64_t cost = events_per_process_start;
+    for (const Incarnation& one : incarnations_)
+        cost += one.transcript.size() * (program_.waits ? traced_event_cost : 1);
     const bool new_failure =
         failed && std::exchange(counts.failed_seed, scenario_.seed) != scenario_.seed;
-    const bool due = ++counts.runs <= 2 || new_failure || counts.events >= audit_share * cost;
+    const bool due =
+        (++counts.runs <= 2 && !postponed) || new_failure || counts.events >= audit_share * cost;
     if (due) counts.events = 0;
     return due;
 }
 
-/// Long jumps find timeouts that read a clock, and short steps those that wait.
-std::optional<Failure> Run::audit_clocks(const Incarnation& one, ShiftedProcesses& processes) {
-    Repeat repeat{
-        "when the host's clock jumped forward between them",
-        std::min(clock_jump_max, clock_jumps_sum_max / transcript_events_)};
-    for (std::unique_ptr<Child>& child : processes) {
-        if (!child) {
-            auto started =
-                start_process(program_, inputs_ ? ClockKind::audited : ClockKind::shifted);
-            if (!started) return not_started(one.node, started.error());
-            child = *std::move(started);
-        }
-        if (auto found = compare(one, *child, repeat)) return found;
-        if (const auto cause = why_out_of_reach(*child->clock()); !cause.empty())
-            return out_of_reach(one.node, cause);
-        if (inputs_ && !child->inputs().merge_into(*inputs_)) inputs_.reset();
-        if (!child->clock()->may_wait) break;
-        program_.waits = true;
-        repeat.jump = std::min<std::chrono::nanoseconds>(repeat.jump, time_step_max);
-        repeat.stepped_events = static_cast<std::size_t>(transcript_events_);
+/// Shows what each new process has kept of its first incarnation, and starts no other.
+std::optional<Failure> Run::audit_own_processes() {
+    if (program_.options.fresh_processes) return std::nullopt;
+    for (Incarnation& holder : incarnations_) {
+        discard_lookahead(holder);
+        if (!holder.child || !holder.child->usable()) continue;
+        const Incarnation& first = incarnations_[holder.served.front()];
+        if (first.reused) continue;
+        const Repeat repeat{
+            .where = "in a new and in a reused process", .events_max = new_process_events_audited};
+        if (auto found = compare(first, *holder.child, repeat)) return found;
     }
     return std::nullopt;
 }
 
-/// Only a difference is examined with the host's clocks.
-std::optional<Failure>
-Run::audit_in_new_process(const Incarnation& one, ShiftedProcesses& processes) {
-    std::optional<Failure> shifted;
-    if (program_.clocks_unchecked.empty()) {
-        shifted = audit_clocks(one, processes);
-        if (!shifted) return std::nullopt;
+/// The last incarnation of each node must do the same in a process without any past.
+std::optional<Failure> Run::audit_failure() {
+    std::set<NodeId> seen;
+    for (auto one = incarnations_.rbegin(); one != incarnations_.rend(); ++one) {
+        if (!seen.insert(one->node).second || !one->reused) continue;
+        const auto child = start_process(program_);
+        if (!child) return not_started(one->node, child.error());
+        if (auto found = compare(*one, **child, {"in a reused and in a new process"})) return found;
     }
-    const auto plain = start_process(program_);
-    if (!plain) return not_started(one.node, plain.error());
-    std::optional<Failure> found = compare(
-        one, **plain, {one.reused ? "in a reused and in a new process" : "in two new processes"});
-    return found ? found : shifted;
-}
-
-std::optional<Failure> Run::audit(std::size_t index, ShiftedProcesses& spare) {
-    const Incarnation& one = incarnations_[index];
-    if (one.transcript.empty()) return std::nullopt;
-    if (one.reused || program_.options.fresh_processes) {
-        ShiftedProcesses own;
-        return audit_in_new_process(one, own);
-    }
-    // Its own process shows what it left behind, and another what differs between processes.
-    for (const std::size_t other : {index, (index + 1) % incarnations_.size()}) {
-        Child* child = incarnations_[other].child.get();
-        if (child == nullptr || !child->usable()) continue;
-        const Repeat repeat{
-            .where = "in a new and in a reused process", .events_max = new_process_events_audited};
-        if (auto found = compare(one, *child, repeat)) return found;
-    }
-    return program_.clocks_unchecked.empty() ? audit_in_new_process(one, spare) : std::nullopt;
-}
-
-Digest128 Run::transcripts_digest() const {
-    TraceHash hash;
-    hash.add(std::as_bytes(std::span(program_.hello_line)));
-    for (const Incarnation& one : incarnations_) {
-        hash.add<2>({one.transcript.size(), one.reused ? 1U : 0U});
-        for (const Incarnation::Exchange& exchange : one.transcript) {
-            hash.add(std::as_bytes(std::span(exchange.event)));
-            hash.add(std::as_bytes(std::span(exchange.reply.text)));
-        }
-    }
-    return hash.value();
+    return std::nullopt;
 }
 
 void Run::finish(const std::optional<engine::Stop>& stop) {
@@ -216,28 +323,23 @@ void Run::finish(const std::optional<engine::Stop>& stop) {
                                         failure_->key == nondeterminism_key);
     const bool failed =
         failure_ || (stop && !(stalls_expected && stop->verdict == engine::Verdict::stuck));
-    if (!is_audit_due(failed) || pointless) return;
-    // Only the tracer can tell which files make up the program.
-    std::optional<AuditCacheEntry> entry;
-    if (!failed && program_.clocks_unchecked.empty()) {
-        entry.emplace(program_.options, transcripts_digest());
-        if (const std::optional<PassedAudit> passed = entry->load()) {
-            program_.waits = program_.waits || passed->waits;
-            return;
-        }
-        inputs_.emplace();
+    if (audits_ended) return;
+    const bool due = is_audit_due(failed);
+    if (pointless) return;
+    std::optional<Failure> found;
+    if (!failure_ && (due || program_.counts.runs == 1)) found = audit_own_processes();
+    if (!found && due && failed) found = audit_failure();
+    if (!found && due && !failure_) {
+        Audit audit(program_);
+        audit.add(incarnations_);
+        found = failed ? audit.run() : audit.run_unless_cached();
     }
-    std::ranges::for_each(incarnations_, discard_lookahead);
-    ShiftedProcesses spare;
-    for (std::size_t i = 0; i < incarnations_.size(); ++i) {
-        // The audit of a new process adds nothing to the program's own failure.
-        if (failure_ && !incarnations_[i].reused) continue;
-        if (std::optional<Failure> found = audit(i, spare)) {
-            failure_ = std::move(found);
-            return;
-        }
+    if (found) {
+        if (postponed) postponed->failed = failed_audit(scenario_.seed, *found);
+        failure_ = std::move(found);
+    } else if (postponed && !due && !failed) {
+        postpone(program_, incarnations_);
     }
-    if (entry && inputs_) entry->store({.waits = program_.waits}, *inputs_);
 }
 
 } // namespace promtact::sim::program

@@ -174,6 +174,7 @@ Child::Reply Child::next_reply() {
         if (const std::size_t end = received_.find('\n', searched); end != std::string::npos) {
             Reply reply{.text = received_.substr(0, end)};
             received_.erase(0, end + 1);
+            may_lack_flush_ = false;
             return reply;
         }
         searched = received_.size();
@@ -210,10 +211,20 @@ Child::Reply Child::ended() {
     return {Reply::Kind::ended, exit ? exit_text(exit->code) : "closed its standard output"};
 }
 
+std::chrono::nanoseconds Child::cpu_time() const {
+    clockid_t id{};
+    timespec time{};
+    if (!usable() || ::clock_getcpuclockid(process_->pid(), &id) != 0 ||
+        ::clock_gettime(id, &time) != 0)
+        return {};
+    return std::chrono::seconds(time.tv_sec) + std::chrono::nanoseconds(time.tv_nsec);
+}
+
 Child::Reply Child::silent() {
     std::string text = fmt::format(
         "did not answer within {} s (--event-timeout){}", limit_.count(),
         received_.empty() ? "" : ", apart from an unfinished line");
+    if (cpu_time() * 2 > limit_) may_lack_flush_ = false;
     // Python then prints where it is.
     static_cast<void>(process_->signal(SIGINT));
     collect_errors(last_words_time);
@@ -252,6 +263,7 @@ void pin_worker(std::uint32_t worker, std::uint32_t workers) {
     for (std::size_t cpu = 0; cpu < CPU_SETSIZE; ++cpu)
         if (CPU_ISSET(cpu, &allowed)) cpus.push_back(cpu);
     if (workers >= cpus.size()) pin_to(cpus[worker % cpus.size()]);
+    if (workers == 1) pin_here();
 }
 
 void pin_here() {
@@ -267,13 +279,8 @@ void end_children() {
 std::chrono::nanoseconds children_cpu_time() {
     const OwnClockReads own;
     std::chrono::nanoseconds sum{};
-    for (const Child* child : all_children()) {
-        clockid_t clock{};
-        timespec time{};
-        if (child->usable() && ::clock_getcpuclockid(child->process_->pid(), &clock) == 0 &&
-            ::clock_gettime(clock, &time) == 0)
-            sum += std::chrono::seconds(time.tv_sec) + std::chrono::nanoseconds(time.tv_nsec);
-    }
+    for (const Child* child : all_children())
+        sum += child->cpu_time();
     return sum;
 }
 

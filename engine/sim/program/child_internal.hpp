@@ -54,6 +54,8 @@ class Child {
     /// What it wrote to stderr since the last call of ask() began; at most the last 64 KiB.
     [[nodiscard]] const std::string& errors() const { return errors_; }
     [[nodiscard]] bool usable() const;
+    /// Whether it fell silent before its first line, and not because it was computing.
+    [[nodiscard]] bool may_lack_flush() const { return may_lack_flush_; }
     /// Null unless its clocks are shifted.
     [[nodiscard]] process::TracedClock* clock() {
         return traced_ == nullptr ? nullptr : &traced_->clock;
@@ -73,11 +75,13 @@ class Child {
     /// Waits until the program reads, writes or ends. False if it does not within the time.
     bool exchange(std::chrono::milliseconds time);
     void collect_errors(std::chrono::milliseconds time);
+    [[nodiscard]] std::chrono::nanoseconds cpu_time() const;
     Reply ended();
     Reply silent();
     void end();
 
     int owner_;
+    bool may_lack_flush_ = true;
     std::chrono::seconds limit_;
     Traced* traced_ = nullptr; // a mapping that is shared with the tracer
     std::chrono::nanoseconds step_ = std::chrono::seconds(1);
@@ -95,7 +99,7 @@ class Child {
 
 /// Keeps this process and the programs that it starts on one CPU. They take turns anyway, and
 /// waking another CPU costs as much as an event. Workers are spread over the CPUs, and left to the
-/// scheduler if there are fewer of them than CPUs.
+/// scheduler if there are several, but fewer than CPUs.
 void pin_worker(std::uint32_t worker, std::uint32_t workers);
 /// The same for a lone process, on the CPU that it is running on.
 void pin_here();

@@ -13,38 +13,6 @@ namespace {
 constexpr std::string_view convergence_property = "replicas converge";
 constexpr std::uint64_t final_read_retry_steps = 20;
 
-struct Reading {
-    NodeId node{};
-    std::span<const std::int64_t> elements{};
-};
-
-/// Requires: they differ
-std::string difference_of(const Reading& a, const Reading& b) {
-    const auto whole = [](const Reading& one) {
-        return one.elements.empty() ? "nothing" : std::to_string(one.elements[0]);
-    };
-    if (a.elements.size() <= 1 && b.elements.size() <= 1) {
-        return fmt::format(
-            "node {} has {} and node {} has {}", a.node.value(), whole(a), b.node.value(),
-            whole(b));
-    }
-    for (const auto& [one, other] : {std::pair(a, b), std::pair(b, a)}) {
-        std::multiset<std::int64_t> unmatched(other.elements.begin(), other.elements.end());
-        for (const std::int64_t element : one.elements) {
-            if (unmatched.extract(element)) continue;
-            return fmt::format(
-                "node {} has {}{}, which node {} lacks", one.node.value(),
-                std::ranges::count(other.elements, element) > 0 ? "another copy of " : "", element,
-                other.node.value());
-        }
-    }
-    const auto [in_a, in_b] = std::ranges::mismatch(a.elements, b.elements);
-    PROMTACT_ASSERT(in_a != a.elements.end());
-    return fmt::format(
-        "node {} has {} before {}, and node {} has the opposite order", a.node.value(), *in_a,
-        *in_b, b.node.value());
-}
-
 } // namespace
 
 Convergence::Convergence(const detail::ClusterAccess& cluster, QuietTime& quiet)
@@ -54,28 +22,46 @@ Convergence::Convergence(const detail::ClusterAccess& cluster, QuietTime& quiet)
 void Convergence::sent(NodeId node, const Request& request) {
     const Call* call = cluster_.world->calls->find(request.id);
     PROMTACT_ASSERT(call != nullptr);
-    updates_.sent(unanswered_[request.id] = {call, node, cluster_.world->now()});
+    const Step now = cluster_.world->now();
+    unanswered_[request.id] = {call, node, now};
+    for (const KeyUpdate& one : updates_of(call->invocation.input)) {
+        updates_.sent(
+            {one.key, one.element},
+            {node.value(), now.value(), call->invocation.text, one.deletes});
+    }
 }
 
 void Convergence::answered(const engine::ClientAnswer& answer) {
     const auto entry = unanswered_.extract(answer.id);
     if (!entry) return;
-    const AcknowledgedUpdates::Receipt& request = entry.mapped();
+    const Receipt& request = entry.mapped();
     detail::NodeWorld& world = *cluster_.world;
     const Step now = world.now();
     const bool is_final = answer.client == detail::supervisor_client;
     if (is_final) world.calls->complete(answer, now);
+    for (const KeyUpdate& one : updates_of(request.call->invocation.input)) {
+        if (answer.done) {
+            updates_.acknowledged(
+                {one.key, one.element}, now.value(), fmt::format("step {}", now.value()));
+        } else if (!answer.unknown) {
+            updates_.rejected({one.key, one.element});
+        }
+    }
     if (!answer.done) return;
     servers_.insert(request.node);
     const std::any& output = world.calls->output_of(answer);
-    updates_.succeeded(request, output, now);
+    std::vector<KeyView> views = views_of(request.call->invocation.input, output);
+    for (const KeyView& view : views) {
+        if (!view.elements.empty())
+            updates_.returned({view.key, view.elements[0]}, request.node.value(), now.value());
+    }
     if (request.call->invocation.changes) quiet_.disturb(now);
     if (!is_final || !round_ || request.step < round_->began) return;
     world.last_read = request.step;
     ++world.successes; // the clients may have stopped before the faults did
     Replica& replica = round_->replicas.at(request.node);
     replica.answered = now;
-    for (KeyView& view : views_of(request.call->invocation.input, output))
+    for (KeyView& view : views)
         replica.values.emplace(view.key, std::move(view.elements));
 }
 
@@ -99,14 +85,16 @@ std::string Convergence::when() const {
 }
 
 std::optional<Breach> Convergence::divergence() const {
+    using consistency::Reading;
     std::map<std::int64_t, Reading> first; // by key
     for (const auto& [node, replica] : round_->replicas) {
         for (const auto& [key, elements] : replica.values) {
-            const Reading& other = first.try_emplace(key, Reading{node, elements}).first->second;
+            const Reading& other =
+                first.try_emplace(key, Reading{node.value(), elements}).first->second;
             if (std::ranges::equal(other.elements, elements)) continue;
             const std::string text = fmt::format(
                 "{}, {}{}", when(), key == 0 ? "" : fmt::format("in k{} ", key),
-                difference_of(other, {node, elements}));
+                difference_of(other, {node.value(), elements}));
             return Breach{
                 .property = std::string(convergence_property), .broken = {text, "differ"}};
         }
@@ -116,7 +104,7 @@ std::optional<Breach> Convergence::divergence() const {
 
 std::optional<Breach> Convergence::lost_update() const {
     for (const auto& [key, elements] : round_->replicas.begin()->second.values) {
-        if (const std::optional<std::string> lost = updates_.lost({key, elements})) {
+        if (const std::optional<std::string> lost = updates_.lost(key, elements)) {
             return Breach{
                 engine::Verdict::fail,
                 std::string(convergence_property),
@@ -151,7 +139,7 @@ std::optional<Breach> Convergence::end_step(const std::set<NodeId>& members) {
         round_.reset();
         decided_.reset();
     }
-    if (!quiet_since_ || quiet_.has_endless_clients() || updates_.empty()) return std::nullopt;
+    if (!quiet_since_ || quiet_.has_endless_clients() || updates_.count() == 0) return std::nullopt;
     const Step now = cluster_.world->now();
     if (!round_) {
         // Rounds repeat, because replicas can part again, as when they drop their tombstones.
@@ -179,7 +167,7 @@ PropertyCount Convergence::count() const {
     if (decided_ || !count.from) return count;
     if (quiet_.has_endless_clients()) {
         count.unchecked = R"(the clients never stop; give the workload an "end")";
-    } else if (updates_.empty()) {
+    } else if (updates_.count() == 0) {
         count.unchecked = "no update was acknowledged";
     } else if (const std::optional<NodeId> node = round_ ? unread_member() : std::nullopt) {
         count.unchecked = fmt::format(

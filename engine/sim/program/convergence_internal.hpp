@@ -13,51 +13,13 @@
 #include <utility>
 #include <vector>
 
+#include <promtact/consistency/replicas.hpp>
+
 #include "eventual_workloads_internal.hpp"
 #include "node/supervisor_internal.hpp"
 #include "quiet_internal.hpp"
 
 namespace promtact::sim::program {
-
-/// What the final value of each key must contain.
-class AcknowledgedUpdates {
-  public:
-    /// A request as a node received it.
-    struct Receipt {
-        const Call* call = nullptr;
-        NodeId node{};
-        Step step{};
-    };
-
-    explicit AcknowledgedUpdates(bool registers) : registers_(registers) {}
-
-    void sent(const Receipt& request);
-    void succeeded(const Receipt& request, const std::any& output, Step now);
-    void crashed(NodeId node);
-
-    [[nodiscard]] bool empty() const { return empty_; }
-    [[nodiscard]] std::vector<std::int64_t> keys() const;
-    /// An update that this final value has lost, in words.
-    [[nodiscard]] std::optional<std::string> lost(const KeyView& view) const;
-
-  private:
-    struct Update {
-        Receipt request{};
-        bool deletes = false;
-        std::optional<Step> acknowledged{};
-        const Update* replaced_by = nullptr;
-    };
-    using Updates = std::map<std::int64_t, Update>; // by element
-
-    [[nodiscard]] static const Update* lost_write(const Updates& updates, const KeyView& view);
-
-    bool registers_;
-    bool empty_ = true;
-    std::map<std::int64_t, Updates> updates_{}; // by key
-    /// By node and key: since when it has known each element. Any of the concurrent writes to a
-    /// register may win, but a write replaces those that its node had acknowledged or returned.
-    std::map<NodeId, std::map<std::int64_t, std::map<std::int64_t, Step>>> known_{};
-};
 
 class Convergence {
   public:
@@ -66,11 +28,17 @@ class Convergence {
 
     void sent(NodeId node, const Request& request);
     void answered(const engine::ClientAnswer& answer);
-    void crashed(NodeId node) { updates_.crashed(node); }
+    void crashed(NodeId node) { updates_.crashed(node.value()); }
     std::optional<Breach> end_step(const std::set<NodeId>& members);
     [[nodiscard]] PropertyCount count() const;
 
   private:
+    /// A request as a node received it.
+    struct Receipt {
+        const Call* call = nullptr;
+        NodeId node{};
+        Step step{};
+    };
     struct Replica {
         std::map<std::int64_t, std::vector<std::int64_t>> values{}; // by key
         Step answered{};                                            // or when the round began
@@ -91,9 +59,9 @@ class Convergence {
 
     const detail::ClusterAccess& cluster_;
     QuietTime& quiet_;
-    AcknowledgedUpdates updates_;
-    std::map<std::uint64_t, AcknowledgedUpdates::Receipt> unanswered_{}; // by request
-    std::set<NodeId> servers_{};                                         // have served a request
+    consistency::AcknowledgedUpdates updates_;
+    std::map<std::uint64_t, Receipt> unanswered_{}; // by request
+    std::set<NodeId> servers_{};                    // have served a request
     std::optional<Round> round_{};
     std::optional<Step> decided_{};     // when the last round ended, unless a disturbance followed
     std::optional<Step> quiet_since_{}; // of both

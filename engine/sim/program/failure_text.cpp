@@ -66,11 +66,12 @@ std::string key_of(std::string_view text) {
 }
 
 std::string no_answer_text(const Child::Reply& reply, std::string_view event, const Child& child) {
+    const char* hint = child.may_lack_flush()
+                           ? "\n  hint:   flush stdout after each answer"
+                           : "\n  hint:   look for an endless loop or a blocking call";
     return fmt::format(
         "{}\n  event:  {}{}{}", reply.text, excerpt(event),
-        reply.kind == Child::Reply::Kind::silent ? "\n  hint:   flush stdout after each answer"
-                                                 : "",
-        stderr_text(child.errors()));
+        reply.kind == Child::Reply::Kind::silent ? hint : "", stderr_text(child.errors()));
 }
 
 std::string

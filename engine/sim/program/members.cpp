@@ -23,14 +23,10 @@ Members::Members(const detail::ClusterAccess& cluster, const std::set<NodeId>& i
     replace(initial);
 }
 
-std::vector<NodeId> Members::candidates() const {
-    std::vector<NodeId> fresh;
-    std::vector<NodeId> removed;
-    for (std::uint32_t id = 1; id <= cluster_.world->scenario.nodes; ++id) {
-        if (!members_.contains(NodeId(id)))
-            (past_members_.contains(NodeId(id)) ? removed : fresh).emplace_back(id);
-    }
-    return fresh.empty() ? removed : fresh;
+consistency::Roster Members::roster(NodeId leader) const {
+    return {
+        cluster_.world->scenario.nodes, numbers_of(members_), numbers_of(past_members_),
+        leader.value()};
 }
 
 void Members::replace(const std::set<NodeId>& members) {

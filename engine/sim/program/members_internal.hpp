@@ -11,12 +11,22 @@
 #include <utility>
 #include <vector>
 
+#include <promtact/consistency/operators.hpp>
+
 #include "node/supervisor_internal.hpp"
 
 namespace promtact::sim::program {
 
 /// Nodes 1 to the setting "members", or all.
 std::set<NodeId> initial_members(const Scenario& scenario);
+
+template <class Nodes>
+consistency::NodeSet numbers_of(const Nodes& nodes) {
+    consistency::NodeSet numbers;
+    for (const NodeId node : nodes)
+        numbers.insert(node.value());
+    return numbers;
+}
 
 /// A non-member still gets requests, since a removed leader must not serve stale data. It owes no
 /// answer, so a client soon gives up, and the node is then spared requests of that kind.
@@ -26,8 +36,7 @@ class Members {
     Members(const detail::ClusterAccess& cluster, const std::set<NodeId>& initial);
 
     [[nodiscard]] const std::set<NodeId>& all() const { return members_; }
-    /// The nodes that have never been members, or if there are none, all non-members.
-    [[nodiscard]] std::vector<NodeId> candidates() const;
+    [[nodiscard]] consistency::Roster roster(NodeId leader) const;
     /// Requires: at least one
     void replace(const std::set<NodeId>& members);
 

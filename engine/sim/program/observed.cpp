@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
+#include <utility>
 
 #include <fmt/format.h>
 
 #include <promtact/harness/word.hpp>
 
 #include "observed_internal.hpp"
+#include "slow_network_internal.hpp"
 
 namespace promtact::sim::program {
 namespace {
@@ -55,11 +57,19 @@ std::optional<Breach> ObservedProperty::end_step(const std::set<NodeId>& members
     holds_ = false;
     if (!quiet_.since()) return std::nullopt;
     owed_since_ = std::max(owed_since_, *quiet_.since());
+    if (std::exchange(watched_since_, *quiet_.since()) != *quiet_.since())
+        stability_ = consistency::Stability(watched_since_.value());
     if (now <= owed_since_) advanced_.clear();
     if (now < owed_since_) return std::nullopt;
     ++evaluations_;
     const std::string reason = obstacle(members);
     holds_ = reason.empty();
+    const std::uint64_t lapses = stability_.lapses();
+    stability_.note(
+        now.value(), holds_,
+        now - watched_since_ <= quiet_.within() || quiet_.follows_fault(now) ||
+            quiet_.has_endless_clients());
+    if (stability_.lapses() > lapses) last_lapse_ = fmt::format("{}: {}", now.value(), reason);
     // Replicas that all follow a stream of updates need never be equal.
     if (holds_ || (quiet_.has_endless_clients() && std::ranges::includes(advanced_, members))) {
         owed_since_ = now;
@@ -74,10 +84,21 @@ std::optional<Breach> ObservedProperty::end_step(const std::set<NodeId>& members
             reason)}};
 }
 
+std::optional<Breach> ObservedProperty::flapping() const {
+    if (!stability_.flaps()) return std::nullopt;
+    const std::string text = fmt::format(
+        "it does not stay true: after step {} it ceased to hold {} times without a fault, last at "
+        "step {}",
+        watched_since_.value() + quiet_.within(), stability_.lapses(), last_lapse_);
+    return Breach{.property = name_, .broken = {text, "flaps"}};
+}
+
 PropertyCount ObservedProperty::count() const {
     const std::optional<Step> from = holds_ || !quiet_.since() ? quiet_.since() : owed_since_;
-    PropertyCount count = quiet_.count(name_, from, quiet_.within(), holds_ || overdue_);
+    PropertyCount count =
+        quiet_.count(name_, from, quiet_.within(), holds_ || overdue_ || stability_.flaps());
     count.evaluations = evaluations_;
+    if (stability_.in_doubt()) mark_unsettled(count);
     return count;
 }
 

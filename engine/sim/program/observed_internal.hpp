@@ -11,6 +11,8 @@
 #include <string>
 #include <utility>
 
+#include <promtact/consistency/stability.hpp>
+
 #include "quiet_internal.hpp"
 
 namespace promtact::sim::program {
@@ -26,6 +28,8 @@ class ObservedProperty {
     void observe(NodeId node, std::string value);
     void crashed(NodeId node) { values_.erase(node); }
     std::optional<Breach> end_step(const std::set<NodeId>& members, Step now);
+    /// After the last step: whether it keeps ceasing to hold.
+    [[nodiscard]] std::optional<Breach> flapping() const;
     [[nodiscard]] PropertyCount count() const;
 
   private:
@@ -36,6 +40,9 @@ class ObservedProperty {
     const QuietTime& quiet_;
     std::map<NodeId, std::string> values_{};
     Step owed_since_{};
+    Step watched_since_{};
+    consistency::Stability stability_{}; // since then
+    std::string last_lapse_{};
     std::set<NodeId> advanced_{}; // from one value to another, since then
     std::uint64_t evaluations_ = 0;
     bool holds_ = false;

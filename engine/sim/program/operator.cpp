@@ -11,9 +11,6 @@ namespace {
 
 constexpr Purpose operation_purpose = user_purpose(9);
 constexpr Purpose target_purpose = user_purpose(10);
-/// Only a scenario that names the node removes one of so few.
-constexpr std::size_t members_min = 2;
-constexpr std::uint64_t tries_per_target = 16;
 
 } // namespace
 
@@ -39,10 +36,8 @@ void draw_operations(std::span<const OperationType> types, Case& run, std::uint6
     for (const std::uint64_t start : starts) {
         std::vector<std::string> possible;
         for (const OperationType& type : types) {
-            const bool has_no_target = (type.name == add_operation && members >= scenario.nodes) ||
-                                       (type.name == remove_operation && members <= members_min) ||
-                                       (type.name == transfer_operation && members < 2);
-            if (!has_no_target) possible.push_back(type.name);
+            if (consistency::has_target(type.name, members, scenario.nodes))
+                possible.push_back(type.name);
         }
         if (possible.empty()) return;
         scenario.operations.push_back(
@@ -64,12 +59,13 @@ NodeId Operator::leader_or_substitute(std::uint64_t turn) const {
     return found;
 }
 
-std::vector<NodeId> Operator::possible_targets(const std::string& name, NodeId leader) const {
-    if (name == add_operation) return members_.candidates();
-    std::vector<NodeId> nodes(members_.all().begin(), members_.all().end());
-    if (name == remove_operation && nodes.size() <= members_min) return {};
-    if (name == transfer_operation) std::erase(nodes, leader);
-    return nodes;
+bool Operator::awaits_member(const Operation& operation) const {
+    const auto attempt = attempts_.find(&operation);
+    return attempt != attempts_.end() &&
+           std::ranges::any_of(attempt->second.receivers, [this](const auto& one) {
+               return members_.all().contains(one.first) &&
+                      one.second.value_or(Tried::not_now) == Tried::not_now;
+           });
 }
 
 void Operator::choose(
@@ -80,10 +76,12 @@ void Operator::choose(
     attempt.receivers.clear();
     attempt.targets = operation.nodes;
     if (attempt.targets.empty()) {
-        const std::vector<NodeId> possible = possible_targets(operation.word, leader);
+        const auto possible = possible_targets(operation.word, members_.roster(leader));
         if (possible.empty()) return;
-        const std::uint64_t turn = draw.between(0, UINT32_MAX) + tries / tries_per_target;
-        attempt.targets.push_back(possible[turn % possible.size()]);
+        const std::uint64_t turn =
+            draw.between(0, UINT32_MAX) + tries / consistency::offers_per_target;
+        attempt.targets.emplace_back(
+            *std::next(possible.begin(), static_cast<std::ptrdiff_t>(turn % possible.size())));
     }
     for (const NodeId target : attempt.targets)
         attempt.receivers[to_leader ? leader : target] = Tried::not_now;

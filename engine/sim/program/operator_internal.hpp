@@ -40,6 +40,8 @@ class Operator {
     /// As Parts::operate.
     Tried operate(const Operation& operation, const OperationType& type, std::uint64_t times);
     void crashed(NodeId node);
+    /// Whether a member has yet to decide about its last offer.
+    [[nodiscard]] bool awaits_member(const Operation& operation) const;
 
   private:
     struct Attempt {
@@ -49,8 +51,6 @@ class Operator {
     };
 
     [[nodiscard]] NodeId leader_or_substitute(std::uint64_t turn) const;
-    [[nodiscard]] std::vector<NodeId>
-    possible_targets(const std::string& name, NodeId leader) const;
     void choose(Attempt& attempt, const Operation& operation, bool to_leader, std::uint64_t times);
 
     const detail::ClusterAccess& cluster_;

@@ -6,6 +6,7 @@
 
 #include "node/host_internal.hpp"
 #include "oversight_internal.hpp"
+#include "slow_network_internal.hpp"
 
 namespace promtact::sim::program {
 namespace {
@@ -34,9 +35,9 @@ class NoteSink final : public EventSink {
     const std::string& note_;
 };
 
-bool changes_members(std::string_view operation) {
-    return operation == add_operation || operation == remove_operation;
-}
+using consistency::changes_members;
+
+constexpr std::string_view finish_property = "operations finish";
 
 bool draws_operations(const Scenario& scenario) {
     return setting_of(scenario, std::string(nemesis_setting), 0) > 0;
@@ -67,9 +68,10 @@ void Oversight::attach(detail::ClusterAccess cluster) {
     cluster_ = std::move(cluster);
     const Scenario& scenario = cluster_.world->scenario;
     // Without operations, a setting "members" is the program's own.
-    reported_ =
+    const std::set<NodeId> initial =
         initial_members(hello_.operations.empty() ? Scenario{.nodes = scenario.nodes} : scenario);
-    members_.emplace(cluster_, reported_);
+    members_.emplace(cluster_, initial);
+    ledger_ = consistency::OperatorLedger(numbers_of(initial));
     operator_.emplace(cluster_, *members_, [this](NodeId node, Offer offer) {
         cluster_.host(node).post(
             [this, node, event = std::move(offer)] { receivers_.at(node)(event); });
@@ -95,7 +97,17 @@ void Oversight::declare_goal(const std::string& operation) {
 Tried Oversight::operate(const Operation& operation, std::uint64_t times) {
     const auto type = std::ranges::find(hello_.operations, operation.word, &OperationType::name);
     PROMTACT_ASSERT(type != hello_.operations.end());
-    return operator_->operate(operation, *type, times);
+    excuse_operations();
+    const Tried tried = operator_->operate(operation, *type, times);
+    const Step now = cluster_.world->now();
+    const std::size_t index = indices_.try_emplace(&operation, indices_.size()).first->second;
+    ++offers_;
+    if (operator_->awaits_member(operation) && now + 1 < operation.end) {
+        ledger_.postponed(index, operation.word, now.value());
+    } else {
+        ledger_.closed(index);
+    }
+    return tried;
 }
 
 detail::Admission Oversight::admit(NodeId node, const Request& request, bool changes) {
@@ -116,6 +128,7 @@ void Oversight::answered(const engine::ClientAnswer& answer) {
 void Oversight::crashed(NodeId node) {
     receivers_.erase(node);
     operator_->crashed(node);
+    ledger_.crashed(node.value());
     quiet_.disturb(cluster_.world->now());
     if (convergence_) convergence_->crashed(node);
     for (auto& [name, property] : observed_)
@@ -132,7 +145,44 @@ void Oversight::trace_notes() {
     note_.clear();
 }
 
+void Oversight::excuse_operations() {
+    if (quiet_.follows_fault(cluster_.world->now())) ledger_.network_failed();
+    for (std::uint32_t id = 1; id <= cluster_.world->scenario.nodes; ++id) {
+        const std::optional<std::uint64_t> term = cluster_.host(NodeId(id)).leader_term();
+        if (std::exchange(terms_[NodeId(id)], term) != term) ledger_.leadership_changed();
+    }
+}
+
+PropertyCount Oversight::finish_count() const {
+    const auto unfinished = ledger_.unfinished();
+    std::optional<Step> from = quiet_.since();
+    if (from && unfinished) from = std::max(*from, Step(unfinished->since));
+    PropertyCount count = quiet_.count(
+        std::string(finish_property), from, std::max(hello_.within, hello_.answer_within), true);
+    count.evaluations = offers_;
+    if (from && unfinished) mark_unsettled(count);
+    return count;
+}
+
+std::optional<Breach> Oversight::overdue_operation() const {
+    const auto unfinished = ledger_.unfinished();
+    const PropertyCount count = finish_count();
+    const Step now = cluster_.world->now();
+    if (!unfinished || !count.deadline || now < *count.deadline) return std::nullopt;
+    const std::string text =
+        fmt::format("after {} quiet steps, {}", now - *count.from, unfinished->text);
+    return Breach{
+        .property = count.name, .broken = {text, unfinished->accepted ? "accepted" : "postponed"}};
+}
+
+std::optional<Breach> Oversight::last_breach() const {
+    for (const auto& [name, property] : observed_)
+        if (auto found = property.flapping()) return found;
+    return overdue_operation();
+}
+
 void Oversight::end_step() {
+    if (offers_ > 0) excuse_operations();
     trace_notes();
     members_->end_step();
     if (convergence_) breach_ = convergence_->end_step(members_->all());
@@ -160,13 +210,16 @@ void Oversight::note_tested(std::string_view operation) {
 
 void Oversight::accepted(NodeId node, const Offer& offer) {
     notes_.emplace_back(node, fmt::format("{} {}: accepted", offer.name, json_ids(offer.targets)));
+    ledger_.accepted(
+        {offer.name, numbers_of(offer.targets), node.value(),
+         cluster_.host(node).leader_term().has_value(), cluster_.world->now().value()});
     Coverage& coverage = coverage_.at(offer.name);
     // An answer may report the new members before it accepts.
     if (++coverage.accepted == 1 && coverage.tested > 0)
         cluster_.world->goals->reach(coverage.goal);
     if (!changes_members(offer.name)) note_tested(offer.name);
     if (offer.name != snapshot_operation) disturb();
-    if (offer.name != remove_operation || version_) return;
+    if (offer.name != remove_operation || ledger_.has_reports()) return;
     // The program may never report its members, and the target must not be accused for that.
     std::set<NodeId> rest = members_->all();
     for (const NodeId target : offer.targets)
@@ -176,12 +229,12 @@ void Oversight::accepted(NodeId node, const Offer& offer) {
 
 void Oversight::report_members(
     NodeId node, const std::set<NodeId>& members, std::uint64_t version) {
-    if (version <= version_) return;
-    version_ = version;
-    if (members == reported_ && members == members_->all()) return;
-    if (!std::ranges::includes(reported_, members)) note_tested(add_operation);
-    if (!std::ranges::includes(members, reported_)) note_tested(remove_operation);
-    reported_ = members;
+    const consistency::NodeSet before = ledger_.members();
+    const consistency::NodeSet after = numbers_of(members);
+    if (!ledger_.report(node.value(), after, version)) return;
+    if (after == before && members == members_->all()) return;
+    if (!std::ranges::includes(before, after)) note_tested(add_operation);
+    if (!std::ranges::includes(after, before)) note_tested(remove_operation);
     members_->replace(members);
     disturb();
     notes_.emplace_back(node, "the members are now " + json_ids({members.begin(), members.end()}));
@@ -212,7 +265,14 @@ void Oversight::count_properties(std::vector<PropertyCount>& all) const {
         all.push_back(property.count());
     const Scenario& scenario = cluster_.world->scenario;
     // That an operation ran must not turn a run that checks nothing into a pass.
-    if (!scenario.workload && std::ranges::count(all, "", &PropertyCount::unchecked) == 0) return;
+    const bool alone =
+        !scenario.workload && std::ranges::count(all, "", &PropertyCount::unchecked) == 0;
+    if (offers_ > 0) {
+        PropertyCount& finish = all.emplace_back(finish_count());
+        if (alone && !overdue_operation()) finish.unchecked = "the run checked nothing else";
+        finish.required = finish.required && finish.unchecked.empty();
+    }
+    if (alone) return;
     for (const auto& [name, coverage] : coverage_) {
         const std::uint64_t tested = std::min(coverage.accepted, coverage.tested);
         all.push_back(

@@ -48,6 +48,11 @@ class Oversight final : public detail::Supervisor, private engine::FateEditor {
     engine::FateEditor* intercept(engine::FateEditor* editor);
     EventSink* intercept(EventSink* sink);
     [[nodiscard]] const std::optional<Breach>& breach() const { return breach_; }
+    /// Two configurations with one version. The run goes on, and shows what follows from it.
+    [[nodiscard]] const std::string& conflict() const { return ledger_.conflict(); }
+    /// After the last step: an operation that never finished, or a property that does not stay
+    /// true.
+    [[nodiscard]] std::optional<Breach> last_breach() const;
     void count_properties(std::vector<PropertyCount>& all) const;
 
   private:
@@ -62,6 +67,9 @@ class Oversight final : public detail::Supervisor, private engine::FateEditor {
     void note_tested(std::string_view operation);
     void disturb();
     void trace_notes();
+    void excuse_operations();
+    [[nodiscard]] PropertyCount finish_count() const;
+    [[nodiscard]] std::optional<Breach> overdue_operation() const;
 
     const Hello& hello_;
     QuietTime quiet_;
@@ -72,8 +80,10 @@ class Oversight final : public detail::Supervisor, private engine::FateEditor {
     std::map<std::string, ObservedProperty> observed_{};
     std::map<NodeId, std::function<void(const Offer&)>> receivers_{};
     std::map<std::string, Coverage, std::less<>> coverage_{}; // by operation
-    std::set<NodeId> reported_{};                             // the members of version_
-    std::optional<std::uint64_t> version_{};
+    consistency::OperatorLedger ledger_{};
+    std::map<NodeId, std::optional<std::uint64_t>> terms_{}; // in which each node leads
+    std::map<const Operation*, std::size_t> indices_{};      // for the ledger; never iterated
+    std::uint64_t offers_ = 0;
     std::vector<std::pair<NodeId, std::string>> notes_{}; // for the trace, of this step
     std::string note_{};                                  // that is being traced
     engine::FateEditor* editor_ = nullptr;

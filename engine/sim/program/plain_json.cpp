@@ -9,6 +9,11 @@
 namespace promtact::sim::program {
 namespace {
 
+constexpr unsigned plain_depth_max = 16;
+constexpr auto ends_plain_string = [](char c) {
+    return c == '"' || c == '\\' || c < ' ' || c > '~';
+};
+
 class PlainParser {
   public:
     explicit PlainParser(std::string_view text) : rest_(text) {}
@@ -35,7 +40,6 @@ class PlainParser {
     [[nodiscard]] bool at_end() const { return rest_.empty(); }
 
   private:
-    static constexpr unsigned depth_max = 16;
     static constexpr std::size_t members_max = 32; // the search for duplicates is quadratic
 
     bool take(char wanted) {
@@ -51,8 +55,7 @@ class PlainParser {
         return true;
     }
     bool read_string(std::string& text) {
-        const auto ends = [](char c) { return c == '"' || c == '\\' || c < ' ' || c > '~'; };
-        text.assign(rest_.begin(), std::ranges::find_if(rest_, ends));
+        text.assign(rest_.begin(), std::ranges::find_if(rest_, ends_plain_string));
         rest_.remove_prefix(text.size());
         return take_word("\"");
     }
@@ -60,7 +63,7 @@ class PlainParser {
         const bool named = kind == JsonKind::object;
         value.kind = kind;
         if (take(named ? '}' : ']')) return true;
-        if (depth == depth_max) return false;
+        if (depth == plain_depth_max) return false;
         value.children.reserve(4);
         do {
             JsonValue& child = value.children.emplace_back();
@@ -76,6 +79,35 @@ class PlainParser {
 };
 
 } // namespace
+
+bool CompactScanner::number(std::uint64_t& value) {
+    const char* first = rest_.data();
+    const auto [end, error] = std::from_chars(first, first + rest_.size(), value);
+    rest_.remove_prefix(static_cast<std::size_t>(end - first));
+    return error == std::errc{} && (*first != '0' || end == first + 1);
+}
+
+bool CompactScanner::string(std::string_view& text) {
+    if (!take("\"")) return false;
+    text = {rest_.begin(), std::ranges::find_if(rest_, ends_plain_string)};
+    rest_.remove_prefix(text.size());
+    return take("\"");
+}
+
+std::string_view CompactScanner::value(unsigned depth) {
+    if (rest_.empty() || depth == plain_depth_max) return {};
+    const std::string_view before = rest_;
+    const auto child = [this, depth](auto...) { return !value(depth + 1).empty(); };
+    const auto skip = [&] {
+        std::string_view text;
+        std::uint64_t integer = 0;
+        if (before.front() == '{') return object(child);
+        if (before.front() == '[') return array(child);
+        if (before.front() == '"') return string(text);
+        return take("null") || take("true") || take("false") || number(integer);
+    };
+    return skip() ? before.substr(0, before.size() - rest_.size()) : std::string_view();
+}
 
 std::optional<JsonValue> parse_plain_json(std::string_view text) {
     PlainParser parser(text);

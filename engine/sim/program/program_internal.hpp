@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -37,6 +38,17 @@ void end_audits();
 /// While set, a missed liveness bound is not audited as a failure, because another run decides it.
 void expect_stalls(bool expected);
 
+/// From now on, the first and the latest run of this process that passed wait for
+/// run_postponed_audit().
+void postpone_audits();
+struct FailedAudit {
+    std::uint64_t seed = 0;
+    Outcome outcome{};
+};
+std::optional<FailedAudit> run_postponed_audit();
+
+/// Whether the program did not answer an event.
+bool is_hang(const Outcome& outcome);
 /// Why such a failure is not shrunk; empty if it is.
 std::string_view why_not_shrunk(const Outcome& outcome);
 

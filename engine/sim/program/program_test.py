@@ -224,6 +224,23 @@ class Errors(Project):
         self.expect(output, "verdict   stuck", "node 1 did not answer within 3 s",
                     '"event":"start"', "stderr: looping", "not shrunk", "--event-timeout 3s -- sh")
 
+    def test_a_hang_is_saved_and_replays(self):
+        self.ring("pass", nodes=1)
+        script = """read l; echo '{"name":"n"}'
+            while read l; do
+                case $l in *timer*) echo $$ >&2; $1;; esac
+                echo "${l%%,*}"',"effects":[{"do":"set_timer","timer":1,"ticks":5}]}'
+            done"""
+        pathlib.Path("hang.sh").write_text(script)
+        node = "--event-timeout 1s -- sh hang.sh"
+        output = self.shell(f"promtact sweep -c s.json --runs 1 --corpus found {node} 'read l'", 1)
+        self.assertNotIn("flush", output)
+        self.expect(self.shell(self.printed("again", output)), "the same, event by event")
+        self.expect(self.shell(f"promtact regress found {node} 'read l'", 1), "verdict   stuck")
+        self.shell(f"promtact regress found {node} true")
+        self.expect(self.shell("promtact simulate -c s.json --event-timeout 1s -- sleep 99", 2),
+                    "flush stdout")
+
     def test_no_process_outlives_the_command(self):
         def is_running(pid):
             try:
@@ -275,7 +292,20 @@ class Determinism(Project):
     def test_seeded_randomness_and_sets_of_strings_are_deterministic(self):
         self.ring("self.files.write('f', str((self.random.random(), set('abcdefg'))).encode())",
                   faults=self.RESTART)
-        self.expect(self.sweep(0), "1 run twice")
+        self.expect(self.sweep(0, "--twin-every 16"), "1 run twice")
+
+    def test_a_short_sweep_starts_few_processes_and_none_serves_a_node_twice_in_a_run(self):
+        self.node("""
+            def on_start(self):
+                self.check(True, "it starts")
+                print(os.getpid())""", nodes=3, steps=50,
+                  faults=[{"type": "restart", "nodes": [1, 2, 3], "start": step}
+                          for step in (10, 20, 30, 40)])
+        served = re.findall(r"(node \d: \d+)\n", self.simulate(0, "--show-stderr"))
+        self.assertEqual(len(set(served)), 15)
+        self.shell("promtact sweep -c s.json --jobs 1 --runs 5 -- "
+                   "sh -c 'echo >>starts; exec python3 -S node.py'")
+        self.assertLessEqual(len(pathlib.Path("starts").read_text()), 10)
 
     def test_a_leak_is_an_error_that_its_printed_command_repeats(self):
         self.ring("SEEN.append(count); self.files.write('f', bytes(len(SEEN)))", top="SEEN = []")

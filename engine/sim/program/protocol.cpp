@@ -52,15 +52,23 @@ class ProgramSession final : private RunOwner, public ForwardingSession {
         if (has_own_stop()) return false;
         program->current = &run;
         const bool goes_on = inner().step();
-        if (goes_on && oversight && oversight->breach()) {
-            const auto& [verdict, property, broken] = *oversight->breach();
-            set_stop({verdict, broken.text, place(), engine::Violation{property, broken, place()}});
-        }
+        if (goes_on && oversight && oversight->breach()) stop_with(*oversight->breach(), place());
+        if (oversight && !conflict_at_ && !oversight->conflict().empty()) conflict_at_ = place();
         note_failure();
         return goes_on && !has_own_stop();
     }
     void finish(const std::function<bool()>& give_up) override {
         if (!has_own_stop()) inner().finish(give_up);
+        if (conflict_at_ && (!stop() || stop()->verdict == engine::Verdict::stuck)) {
+            stop_with(
+                {engine::Verdict::fail,
+                 std::string(consistency::configuration_property),
+                 {oversight->conflict()}},
+                *conflict_at_);
+        }
+        if (oversight && !stop()) {
+            if (const auto breach = oversight->last_breach()) stop_with(*breach, place());
+        }
         run.finish(stop());
         note_failure();
     }
@@ -85,6 +93,11 @@ class ProgramSession final : private RunOwner, public ForwardingSession {
     }
 
   private:
+    void stop_with(const Breach& breach, const engine::RunPlace& at) {
+        set_stop(
+            {breach.verdict, breach.broken.text, at,
+             engine::Violation{breach.property, breach.broken, at}});
+    }
     void note_failure() {
         const std::optional<Failure>& failure = run.failure();
         if (!failure) return;
@@ -100,6 +113,8 @@ class ProgramSession final : private RunOwner, public ForwardingSession {
         }
         set_stop(std::move(own));
     }
+
+    std::optional<engine::RunPlace> conflict_at_{};
 };
 
 /// Each process takes 7 descriptors, and two runs of 64 nodes may be alive.
@@ -144,12 +159,15 @@ Result<Protocol> protocol_of(const Options& options) {
     return protocol;
 }
 
+bool is_hang(const Outcome& outcome) {
+    return outcome.verdict == engine::Verdict::stuck && outcome.property.empty() &&
+           outcome.text.starts_with(failure_property);
+}
+
 std::string_view why_not_shrunk(const Outcome& outcome) {
     if (outcome.property == failure_property && outcome.key == nondeterminism_key)
         return "the program is not deterministic";
-    const bool hangs = outcome.verdict == engine::Verdict::stuck && outcome.property.empty() &&
-                       outcome.text.starts_with(failure_property);
-    return hangs ? "the program does not answer" : "";
+    return is_hang(outcome) ? "each attempt would wait for --event-timeout" : "";
 }
 
 } // namespace promtact::sim::program

@@ -30,6 +30,7 @@ QuietTime::QuietTime(const Case& run, std::uint64_t within)
       permanent_delay_(run.scenario.max_delay.value) {
     const engine::RunConfig config = config_of(run);
     since_ = engine::healed_at(config);
+    last_fault_ = since_.value_or(end_of_run);
     if (const auto& workload = run.scenario.workload) {
         endless_clients_ = workload->end == end_of_run;
         if (!endless_clients_) disturb(workload->end);
@@ -42,6 +43,9 @@ QuietTime::QuietTime(const Case& run, std::uint64_t within)
         if (config.faults[i].end != end_of_run) continue;
         permanent_causes_.insert(config.fault_id(i));
         permanent_delay_ += usual_delay_max(config.faults[i], config.tick_ns);
+        // Neither the longest delay nor the drift of a clock has a bound.
+        if (permanent_delay_ >= UINT32_MAX || config.faults[i].kind == FaultKind::clock)
+            last_fault_ = end_of_run;
     }
 }
 
@@ -50,6 +54,8 @@ void QuietTime::note(const engine::Fate& fate, Step now) {
         disturb(now);
     const std::uint64_t delay = std::max(fate.delay, fate.copy_delay);
     if (!fate.is_lost() && delay > permanent_delay_) disturb(now + delay);
+    if (fate.is_lost() || fate.is_corrupted() || delay > permanent_delay_)
+        last_fault_ = std::max(last_fault_, now + delay);
 }
 
 PropertyCount QuietTime::count(

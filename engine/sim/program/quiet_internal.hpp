@@ -30,6 +30,10 @@ class QuietTime {
     [[nodiscard]] std::uint64_t within() const { return within_; }
     /// Whether the workload lasts as long as the run. Otherwise since() includes its end.
     [[nodiscard]] bool has_endless_clients() const { return endless_clients_; }
+    /// Whether a fault, even a permanent one, may have affected the last within() steps.
+    [[nodiscard]] bool follows_fault(Step now) const {
+        return last_fault_ != Step(0) && (now <= last_fault_ || now - last_fault_ <= within_);
+    }
     /// A property that has `steps` from `from` on.
     [[nodiscard]] PropertyCount
     count(std::string name, std::optional<Step> from, std::uint64_t steps, bool decided) const;
@@ -38,6 +42,7 @@ class QuietTime {
     std::uint64_t within_;
     bool required_;
     std::optional<Step> since_{};
+    Step last_fault_{};
     bool endless_clients_ = false;
     std::set<std::uint32_t> permanent_causes_{engine::Cause::none};
     std::uint64_t permanent_delay_;

@@ -104,30 +104,57 @@ Run::~Run() {
         if (one.child && one.child->usable()) program_.idle.push_back(std::move(one.child));
 }
 
+/// A crashed incarnation whose process has not served this node. Once the events have paid for
+/// another process, there is none, so that a long sweep has one for each incarnation.
+Incarnation* Run::donor_for(NodeId node) {
+    constexpr std::uint64_t events_per_spare_process = 50'000;
+    if (program_.options.fresh_processes ||
+        program_.counts.events_since_start >= events_per_spare_process)
+        return nullptr;
+    const auto is_same = [&](std::size_t index) { return incarnations_[index].node == node; };
+    for (Incarnation& other : incarnations_) {
+        if (other.ended && other.child && other.child->usable() &&
+            std::ranges::none_of(other.served, is_same))
+            return &other;
+    }
+    return nullptr;
+}
+
 Incarnation& Run::begin(NodeId node) {
     Incarnation& one = incarnations_.emplace_back();
     one.node = node;
+    one.seed = scenario_.seed;
     if (failure_) return one;
     one.reused = !program_.idle.empty();
     if (one.reused) {
         one.child = std::move(program_.idle.back());
         program_.idle.pop_back();
+    } else if (Incarnation* donor = donor_for(node)) {
+        one.reused = true;
+        one.child = std::move(donor->child);
+        one.served = donor->served;
+        PROMTACT_ASSERT(ended_ > 0);
+        --ended_;
     } else if (auto child = start_process(program_)) {
         one.child = *std::move(child);
+        program_.counts.events_since_start = 0;
     } else {
         failure_ = not_started(node, child.error());
     }
+    one.served.push_back(incarnations_.size() - 1);
     return one;
 }
 
 void Run::end(Incarnation& one) {
     discard_lookahead(one);
+    one.ended = true;
     const std::size_t kept = program_.options.fresh_processes ? 0 : spare_processes_max;
     if (++ended_ > kept + scenario_.nodes) one.child.reset();
 }
 
 void Run::record(Incarnation& one) {
     ++program_.counts.events;
+    ++program_.counts.events_since_start;
     if (program_.options.show_stderr && program_.counts.runs == 0) {
         for (const std::string_view line : lines_of(one.child->errors())) {
             log_ += fmt::format(
@@ -136,7 +163,6 @@ void Run::record(Incarnation& one) {
         }
     }
     if (transcript_bytes_ > transcript_bytes_max) return;
-    ++transcript_events_;
     transcript_bytes_ += sizeof one.last + one.last.event.size() + one.last.reply.text.size();
     one.transcript.push_back(one.last);
 }

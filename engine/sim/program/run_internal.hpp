@@ -4,10 +4,10 @@
 // The processes of one run, and the check that a reused process behaves like a new one.
 //
 // Starting an interpreter costs as much as a thousand events, so processes are reused. Within a
-// run each incarnation has a process of its own, so memory neither survives a crash nor reaches
-// another node. What a process keeps from an earlier run is found by the audit, which repeats an
-// incarnation's events in a process with another past and compares the answers. The clocks of
-// that process advance between events, so that a timeout on the host's clock changes an answer.
+// run no process serves a node twice, so a node's memory never survives its crash. What a process
+// keeps from another node or run is found by the audit, which repeats an incarnation's events in a
+// process with another past and compares the answers. The clocks of that process advance between
+// events, so that a timeout on the host's clock changes an answer.
 #pragma once
 
 #include <array>
@@ -48,6 +48,7 @@ struct Program {
         std::uint64_t runs = 0;
         std::optional<std::uint64_t> failed_seed{}; // of the last failure
         std::uint64_t events = 0;                   // since the last audit
+        std::uint64_t events_since_start = 0;       // of a process for a node
     };
     Counts counts{};
 };
@@ -66,7 +67,10 @@ struct Incarnation {
     };
     NodeId node{};
     std::unique_ptr<Child> child{};
-    bool reused = false; // its process has served an earlier run
+    std::uint64_t seed = 0; // of its run
+    bool reused = false;    // its process has served another incarnation
+    bool ended = false;
+    std::vector<std::size_t> served{}; // the run's incarnations in its process, up to this one
     std::uint64_t events = 0;
     Exchange last{};
     std::deque<std::string> ahead{};    // the fields of the events that it has been sent early
@@ -109,27 +113,19 @@ class Run {
     Oversight* oversight = nullptr;                // if the run needs one
 
   private:
-    /// One for long jumps and one for short steps; each is started when it is first needed.
-    using ShiftedProcesses = std::array<std::unique_ptr<Child>, 2>;
-
     void record(Incarnation& one);
+    [[nodiscard]] Incarnation* donor_for(NodeId node);
     [[nodiscard]] bool is_audit_due(bool failed);
-    [[nodiscard]] Digest128 transcripts_digest() const;
-    /// spare: shared by the audits of new processes
-    std::optional<Failure> audit(std::size_t index, ShiftedProcesses& spare);
-    std::optional<Failure>
-    audit_in_new_process(const Incarnation& one, ShiftedProcesses& processes);
-    std::optional<Failure> audit_clocks(const Incarnation& one, ShiftedProcesses& processes);
+    std::optional<Failure> audit_own_processes();
+    std::optional<Failure> audit_failure();
 
     Program& program_;
     Scenario scenario_;
     std::deque<Incarnation> incarnations_{};
     std::size_t ended_ = 0;
     std::size_t transcript_bytes_ = 0;
-    std::int64_t transcript_events_ = 0;
     std::optional<Failure> failure_{};
-    std::optional<process::FileInputs> inputs_{}; // while the audit may still enter the cache
-    std::string log_{};                           // for Options::show_stderr
+    std::string log_{}; // for Options::show_stderr
 };
 
 /// Constructs a node of program.current, and says what its hello asks for.

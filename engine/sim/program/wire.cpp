@@ -297,6 +297,54 @@ Answer answer_in(const JsonValue& root, std::uint64_t seq, JsonProblems& problem
     return answer;
 }
 
+/// Most effects are messages, whose bodies need no parsing. False for anything else.
+bool scan_message(CompactScanner& text, Effect& effect) {
+    std::string_view kind;
+    std::string_view body;
+    std::string_view label;
+    const bool read = text.object([&](std::string_view name) {
+        if (name == "do") return text.string(kind);
+        if (name == "to") return text.number(effect.subject) && effect.subject - 1 < nodes_max;
+        if (name == "label") return text.take("null") || (text.string(label) && is_label(label));
+        return name == "body" && !(body = text.value()).empty();
+    });
+    if (!read || body.empty() || kind != (effect.subject == 0 ? "broadcast" : "send")) return false;
+    effect.kind = effect.subject == 0 ? EffectKind::broadcast : EffectKind::send;
+    effect.text = body;
+    effect.name = label;
+    return true;
+}
+
+bool scan_effect(CompactScanner& text, Effect& effect) {
+    const CompactScanner start = text;
+    if (scan_message(text, effect)) return true;
+    text = start;
+    const std::optional<JsonValue> value = parse_plain_json(text.value());
+    JsonProblems unplaced;
+    if (value) effect = read_effect(*value, unplaced);
+    return value && unplaced.empty();
+}
+
+/// False unless the answer is compact, plain and valid.
+bool scan_answer(std::string_view line, std::uint64_t seq, Answer& answer) {
+    CompactScanner text(line);
+    answer.effects.reserve(3);
+    std::optional<std::uint64_t> given;
+    const bool read = text.object([&](std::string_view name) {
+        if (name == "seq") return text.number(given.emplace());
+        if (name == "effects")
+            return text.take("null") ||
+                   text.array([&] { return scan_effect(text, answer.effects.emplace_back()); });
+        if (name != "state") return false;
+        if (text.take("null")) return true;
+        std::string_view state;
+        if (!text.string(state)) return false;
+        answer.state = state.substr(0, state_bytes_max);
+        return true;
+    });
+    return read && text.at_end() && given == seq;
+}
+
 } // namespace
 
 Result<Hello> read_hello(std::string_view line) {
@@ -327,6 +375,8 @@ Result<Hello> read_hello(std::string_view line) {
 }
 
 Result<Answer> read_answer(std::string_view line, std::uint64_t seq) {
+    if (Answer scanned; line.size() <= line_bytes_max && scan_answer(line, seq, scanned))
+        return scanned;
     if (const auto plain = line.size() <= line_bytes_max ? parse_plain_json(line) : std::nullopt) {
         JsonProblems unplaced;
         Answer answer = answer_in(*plain, seq, unplaced);

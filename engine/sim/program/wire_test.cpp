@@ -211,4 +211,33 @@ TEST(PlainJson, AgreesWithTheFullParserOnEveryOneByteChange) {
     }
 }
 
+TEST(ProgramWire, TheScannerReadsEveryChangedAnswerAsTheParserDoes) {
+    const auto meaning = [](const std::string& line) {
+        const auto answer = read_answer(line, 1);
+        if (!answer) return std::string("refused");
+        std::string text = answer->state.value_or("none");
+        for (const Effect& one : answer->effects) {
+            text += std::to_string(static_cast<int>(one.kind)) + "|" + std::to_string(one.subject) +
+                    "|" + one.name + "|" + one.text + "|";
+        }
+        return text;
+    };
+    // A line feed rules out the fast paths.
+    const auto agrees = [&](const std::string& line) {
+        return meaning(line) == meaning(line + "\n");
+    };
+    const std::string line =
+        R"({"seq":1,"effects":[{"do":"send","to":2,"body":{"a":[10,null],"b":"x"},"label":"l"},)"
+        R"({"body":true,"do":"broadcast"},{"do":"reject","request":3}],"state":"s"})";
+    ASSERT_NE(meaning(line), "refused");
+    for (std::size_t at = 0; at < line.size(); ++at) {
+        EXPECT_TRUE(agrees(line.substr(0, at))) << at;
+        EXPECT_TRUE(agrees(std::string(line).erase(at, 1))) << at;
+        for (char c = ' '; c <= '~'; ++c) {
+            EXPECT_TRUE(agrees(std::string(line).replace(at, 1, 1, c))) << at << c;
+            EXPECT_TRUE(agrees(std::string(line).insert(at, 1, c))) << at << c;
+        }
+    }
+}
+
 } // namespace promtact::sim::program::wire_test

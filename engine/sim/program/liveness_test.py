@@ -1,0 +1,193 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright the Promtact authors
+"""The liveness rule, on correct and wedged nodes with drawn periods, under every strategy.
+Usage: [PROMTACT_TEST_SEED=N] liveness_test.py PROMTACT [TEST...]"""
+import os
+import random
+import unittest
+
+from oversight_test import VACUOUS, Verdicts, do
+from program_test import NODE
+
+SEED = int(os.environ.get("PROMTACT_TEST_SEED", "1"))
+STRATEGIES = ("random", "swarm", "pct", "guided")
+# Node 1 announces the leader. Until step UNTIL there is none for DOWN of every PERIOD steps.
+LEADER = """
+def on_start(self):
+    self.heard = 0
+    if self.id == 1:
+        self.on_timer(0)
+def on_timer(self, timer):
+    self.broadcast(self.now)
+    self.set_timer(0, 4)
+def on_message(self, sender, sent):
+    self.heard = max(self.heard, sent)
+    self.observe("one leader", None if self.heard < UNTIL and self.heard % PERIOD < DOWN else 1)
+def on_request(self, request):
+    self.reply(request.id)
+"""
+# Node 1 takes DELAY steps for a change of members, and has the BUG after GOOD of them.
+CHANGES = """
+def on_start(self):
+    self.check(True, "it starts")
+    self.version, self.members = json.loads(self.files.read("m") or "0") or (0, self.members)
+    self.next = None
+    if self.id == 1:
+        self.set_leader_term(1)
+        self.set_members(self.members, self.version)
+def on_operation(self, name, targets):
+    bug = self.version >= GOOD and BUG
+    if self.id != 1 or self.next or bug == "postpones":
+        return None
+    if targets == [1]:
+        return False
+    if bug == "is deposed":
+        self.set_timer(1, 1)
+    if not bug:
+        self.next = sorted((set.union if name == "add" else set.difference)(
+            set(self.members), targets))
+        self.set_timer(0, DELAY)
+    return True
+def on_timer(self, timer):
+    if timer:
+        return self.set_leader_term(self.now)
+    self.version, self.members, self.next = self.version + 1, self.next, None
+    self.files.save("m", json.dumps([self.version, self.members]).encode())
+    self.set_members(self.members, self.version)
+"""
+GOSSIP = """
+def on_start(self):
+    self.elements = set()
+    self.set_timer(0, PERIOD)
+def on_timer(self, timer):
+    self.send(3 - self.id, sorted(self.elements))
+    if REPEATS:
+        self.set_timer(0, PERIOD)
+def on_message(self, sender, elements):
+    self.elements |= set(elements)
+def on_request(self, request):
+    if request.f == "add":
+        self.elements.add(request.value)
+    self.reply(request.id, sorted(self.elements))
+"""
+
+
+class Drawn(Verdicts):
+    def setUp(self):
+        super().setUp()
+        print("PROMTACT_TEST_SEED", SEED)
+        self.draw = random.Random(SEED).randint
+
+    def tells_apart(self, write, broken, correct, flags, text, seeds=6):
+        """The broken node's shrunk case replays, and does not accuse the correct node."""
+        write(broken)
+        self.shell("rm -rf found")
+        output = self.sweep(1, f"{flags} --corpus found --shrink-runs 12", seeds)
+        self.expect(output, "verdict   stuck", text)
+        self.expect(self.shell(self.printed("again", output)), "the same, event by event")
+        write(correct)
+        self.sweep(0, flags, seeds)
+        self.shell(f"promtact regress found {NODE}")
+
+
+class Flapping(Drawn):
+    def leader(self, period, down, until, **scenario):
+        self.node(LEADER, "eventually=['one leader'], within=50",
+                  f"PERIOD, DOWN, UNTIL = {period}, {down}, {until}", steps=400, **scenario)
+
+    def test_a_property_must_stay_true(self):
+        clients = {"workload": {"clients": 1, "reads": 1000000}, "settings": {"requireReads": 0}}
+        for strategy in STRATEGIES:
+            for scenario in ({}, {"dropPermille": 50}, clients):
+                period = self.draw(20, 120)
+                down = self.draw(5, min(40, period - 10))
+                with self.subTest(strategy=strategy, period=period, down=down, **scenario):
+                    self.tells_apart(lambda until: self.leader(period, down, until, **scenario),
+                                     10**9, 45, f"--strategy {strategy} --faults 1",
+                                     "does not stay true", seeds=4)
+
+    def test_lapses_that_end_pass_and_rare_ones_do_not(self):
+        self.leader(30, 10, 250)
+        self.simulate(0)
+        self.leader(350, 10, 10**9)
+        self.expect(self.simulate(VACUOUS), "does not stay true")
+        self.expect(self.sweep(1, "--shrink-runs 0"), "does not stay true")
+
+    def test_a_lapse_that_permanent_loss_explains_passes(self):
+        self.node("""
+            def on_start(self):
+                self.on_timer(0)
+            def on_timer(self, timer):
+                if timer:
+                    return self.observe("connected", False)
+                self.send(3 - self.id, 0)
+                self.set_timer(0, 4)
+            def on_message(self, sender, body):
+                self.observe("connected", True)
+                self.set_timer(1, 6)
+            """, "eventually=['connected'], within=50", steps=400, dropPermille=100)
+        self.sweep(0)
+
+
+class Wedged(Drawn):
+    def changes(self, bug, good=0, delay=5, **scenario):
+        self.node(CHANGES, "operations=['add', 'remove'], within=60",
+                  f"BUG, GOOD, DELAY = {bug!r}, {good}, {delay}",
+                  **{"nodes": 4, "steps": 400, "settings": {"members": 3, "nemesis": 8},
+                     **scenario})
+
+    def test_every_operation_must_finish(self):
+        for strategy in STRATEGIES:
+            for bug, text in (("postpones", "neither accepted"), ("forgets", "members are still")):
+                good, delay = self.draw(0, 2), self.draw(1, 25)
+                script = [do(("add", "remove")[i % 2], 20 + 70 * i, 4) for i in range(4)]
+                scenario = {"operations": script} if strategy == "guided" else {}
+                with self.subTest(strategy=strategy, bug=bug, good=good, delay=delay):
+                    self.tells_apart(lambda one: self.changes(one, good, delay, **scenario),
+                                     bug, "", f"--strategy {strategy} --faults 2", text)
+
+    def test_one_that_is_in_flight_at_the_end_is_followed(self):
+        late = {"operations": [do("add", 10), do("remove", 30, 4), do("add", 398)],
+                "settings": {"members": 3}}
+        for bug in ("", "is deposed"):
+            self.changes(bug, 2, **late)
+            self.simulate(0)
+        self.changes("forgets", 2, **late)
+        self.expect(self.simulate(VACUOUS), "members are still")
+        self.expect(self.sweep(1, "--shrink-runs 0"), "operations finish")
+
+    def test_an_operation_that_repeats_hides_no_other(self):
+        self.node("""
+            def on_operation(self, name, targets):
+                self.check(True, "it runs")
+                return name == "compact" or None
+            """, "operations=['compact', 'repair'], within=30", steps=200,
+                  operations=[do("compact", 5, every=10), do("repair", 5)])
+        self.expect(self.sweep(1, "--shrink-runs 0"), '"repair" has been neither')
+
+    def test_two_configurations_with_one_version_fail_even_if_it_is_old(self):
+        self.node("""
+            def on_start(self):
+                self.set_members([1, 2], 9)
+                self.set_members([self.id], 7)
+            """, "operations=['add']")
+        self.expect(self.simulate(1), "verdict   fail", "version 7, node 1 has the members [1]")
+        self.shrunk()
+
+
+class AddedFaults(Drawn):
+    def test_the_loss_that_a_strategy_adds_ends_before_the_bound_counts(self):
+        for strategy in ("swarm", "guided"):
+            period = self.draw(20, 60)
+
+            def gossip(repeats):
+                self.node(GOSSIP, f"consistency='eventual', within={period + 4}",
+                          f"PERIOD, REPEATS = {period}, {repeats}", steps=200, maxDelay=2,
+                          workload={"type": "set", "clients": 1, "end": 15})
+
+            with self.subTest(strategy=strategy, period=period):
+                self.tells_apart(gossip, False, True, f"--strategy {strategy}", "converge", 120)
+
+
+if __name__ == "__main__":
+    unittest.main()
