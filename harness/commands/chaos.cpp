@@ -249,17 +249,19 @@ int ask_to_confirm(const Job& job) {
 }
 
 // Decides whether the command after -- is the program of the nodes.
-Result<void> add_program(Job& job, bool node_program, const std::string& maelstrom) {
+Result<void>
+add_program(Job& job, bool node_program, const std::string& maelstrom, const std::string& level) {
     const auto bad = [](const char* cause) { return Error{Errc::invalid_argument, 0, cause}; };
     const bool stated = node_program || !maelstrom.empty();
     if (node_program && !maelstrom.empty())
         return bad("--node-program and --maelstrom exclude each other");
+    if (maelstrom.empty() && !level.empty()) return bad("--consistency needs --maelstrom");
     if (stated && job.run.command.empty()) return bad("the program must follow --");
     if (node_program && job.config.empty()) return bad("--node-program needs a scenario (-c FILE)");
     if (job.run.command.empty()) return {};
     const std::string text = read_text_file(job.config, scenario_bytes_max).value_or("");
     if (!stated && !chaos::wants_program(text, job.search.has_value())) return {};
-    job.program = {std::exchange(job.run.command, {}), maelstrom};
+    job.program = {std::exchange(job.run.command, {}), maelstrom, level};
     job.has_file = !job.config.empty();
     if (!job.has_file) job.config = "maelstrom " + maelstrom;
     return {};
@@ -283,6 +285,7 @@ int run(std::span<const std::string> arguments) {
     std::string out = "chaos-out";
     std::string seed_text;
     std::string maelstrom;
+    std::string level;
     bool node_program = false;
     bool confirmed = false;
     FlagSet flags(
@@ -299,8 +302,8 @@ int run(std::span<const std::string> arguments) {
     flags.flag(
         "yes-really", confirmed, "confirm creating namespaces and running the scenario's commands");
     flags.flag("node-program", node_program, "the command after -- is a node program");
-    flags.text(
-        "maelstrom=WORKLOAD", maelstrom, "it is a Maelstrom node for lin-kv or txn-list-append");
+    flags.text("maelstrom=WORKLOAD", maelstrom, "it is a Maelstrom node, such as for broadcast");
+    flags.text("consistency=LEVEL", level, "with --maelstrom: the isolation level to check");
     ChaosSearchFlags search(flags);
     ChaosLink link(flags);
     flags.footer(footer);
@@ -317,16 +320,16 @@ int run(std::span<const std::string> arguments) {
     if (!seed_text.empty()) job.seed = *seed;
     const Result<void> added = [&]() -> Result<void> {
         PROMTACT_TRY_ASSIGN(job.search, search.options());
-        PROMTACT_TRY(add_program(job, node_program, maelstrom));
+        PROMTACT_TRY(add_program(job, node_program, maelstrom, level));
         return add_search(job, search, flags.given("out"));
     }();
     if (!added) return report_error(added.error());
 
     const auto link_flag = flags.given_besides(
-        {"c",       "config",      "out",         "seed",        "json", "junit",
-         "html",    "yes-really",  "faults",      "runs",        "time", "kinds",
-         "weights", "shard",       "shrink-time", "reruns",      "save", "search",
-         "jobs",    "no-feedback", "maelstrom",   "node-program"});
+        {"c",       "config",      "out",         "seed",         "json",       "junit",
+         "html",    "yes-really",  "faults",      "runs",         "time",       "kinds",
+         "weights", "shard",       "shrink-time", "reruns",       "save",       "search",
+         "jobs",    "no-feedback", "maelstrom",   "node-program", "consistency"});
     if (!job.config.empty() && link_flag)
         return misuse(*link_flag + " cannot be combined with a scenario; add a fault to the file");
     if (job.config.empty() && (job.json || flags.given("out")))

@@ -17,6 +17,7 @@ promtact_library(chaos UNIT verification/chaos
           nodes/cpu_delay.cpp nodes/exit_words.cpp nodes/log_record.cpp plan/properties_plan.cpp
           verdict/checks.cpp verdict/log_watch.cpp verdict/outage.cpp verdict/violations.cpp
           hosted/client.cpp hosted/convergence.cpp hosted/declaration.cpp hosted/hub.cpp hosted/ledger.cpp
+          hosted/kafka.cpp hosted/own_workload.cpp hosted/traffic.cpp
           hosted/line_stream.cpp hosted/maelstrom.cpp hosted/operator.cpp hosted/session.cpp plan/hosted_plan.cpp
   DEPENDS promtact::base promtact::history promtact::netns promtact::sandbox promtact::workload
   PRIVATE promtact::ebpf promtact::engine promtact::powercut promtact::raft_wire promtact::scenario

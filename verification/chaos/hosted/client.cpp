@@ -43,25 +43,27 @@ Answered from_node_program(Response response) {
     PROMTACT_UNREACHABLE();
 }
 
-Error bad_reply(const Query& query, const JsonValue& value, std::string_view cause) {
-    return {
-        Errc::format, 0,
-        fmt::format(
-            R"(the program answered {{"f":"{}"{}}} with {:.200}: {})", query.f, query.fields,
-            json_line(value, JsonStyle::compact), cause)};
-}
-
-Result<Answered> from_maelstrom(const Query& query, const JsonValue& body) {
-    const Result<Outcome> outcome = maelstrom_outcome(query.f, body);
+Result<Answered> from_maelstrom(const Query& query, const JsonValue& body, bool registers) {
+    const Result<Outcome> outcome = maelstrom_outcome(query.f, body, registers);
     if (!outcome) return bad_reply(query, body, outcome.error().context);
     Answered answered{*outcome};
     if (field(body, "type").text != "error") {
-        answered.value = field(body, query.f == "txn" ? "txn" : "value");
+        if (query.result.empty()) return answered;
+        if (body.find(query.result) == nullptr)
+            return bad_reply(query, body, json_string(query.result) + " is missing");
+        answered.value = field(body, query.result);
     } else if (*outcome != Outcome::ok) {
         answered.error =
             fmt::format("error {}: {:.180}", field(body, "code").integer, field(body, "text").text);
     }
     return answered;
+}
+
+// No client writes 0, which a Go map returns for a missing key.
+std::string registers_text(JsonValue steps) {
+    for (JsonValue& step : steps.children)
+        if (step.children.size() == 3 && integer_of(step.children[2]) == 0) step.children[2] = {};
+    return json_line(steps, JsonStyle::compact);
 }
 
 class HubClient final : public workload::Client {
@@ -97,6 +99,7 @@ class HubClient final : public workload::Client {
     }
 
     Result<void> call(const workload::Spec& spec, workload::Call& sent) override {
+        if (routing_.own) return call_own(sent);
         for (workload::ListStep& step : sent.steps)
             step.key += first_key_;
         Result<void> called = call_as_is(spec, sent);
@@ -121,6 +124,7 @@ class HubClient final : public workload::Client {
         Query query{
             std::string(f == Function::erase ? "delete" : to_string(f)),
             fmt::format(R"(,"key":{})", key_of(operation.key)), f != Function::read};
+        if (f == Function::read) query.result = "value";
         if (f == Function::write) query.fields += fmt::format(R"(,"value":{})", *operation.value);
         if (f != Function::cas) return query;
         query.fields += fmt::format(
@@ -129,22 +133,54 @@ class HubClient final : public workload::Client {
         return query;
     }
 
-    Result<void> call_as_is(const workload::Spec& spec, workload::Call& sent) {
+    // The call gets the outcome of its last request.
+    Result<void> call_own(workload::Call& sent) {
+        if (routing_.phase == Phase::startup) { // the answer to `init` has shown that it serves
+            sent.record.outcome = Outcome::ok;
+            sent.result = {0};
+            return {};
+        }
+        const auto exchange = [&](const Query& query) -> Result<Exchange> {
+            consistency::Call made{
+                .client = sent.record.client, .begin = ns_on<std::chrono::steady_clock>()};
+            PROMTACT_TRY_ASSIGN(Answered answered, ask(query, sent.record));
+            made.end = ns_on<std::chrono::steady_clock>();
+            if (answered.outcome == Outcome::ok) made.outcome = consistency::Outcome::ok;
+            if (answered.outcome == Outcome::fail) made.outcome = consistency::Outcome::fail;
+            sent.record.outcome = answered.outcome;
+            sent.record.error = std::move(answered.error);
+            return Exchange{made, std::move(answered.value)};
+        };
+        const Turn turn{sent.record.client, node_, exchange};
+        return sent.is_final ? routing_.own->read_back(turn)
+                             : routing_.own->perform(turn, !sent.updates());
+    }
+
+    [[nodiscard]] Query query_of(const workload::Spec& spec, const workload::Call& sent) const {
         const Result<JsonValue> request = read_json(workload::to_line({}, spec, sent), "request");
-        const Query query{
-            std::string(to_string(sent.action)),
-            fmt::format(
-                R"(,"{}":{})", maelstrom_ ? "txn" : "value",
-                json_line(field(*request, "value"), JsonStyle::compact)),
-            sent.updates()};
+        const auto as = [&request](std::string_view name) {
+            return fmt::format(
+                R"(,"{}":{})", name, json_line(field(*request, "value"), JsonStyle::compact));
+        };
+        if (!maelstrom_) return {std::string(to_string(sent.action)), as("value"), sent.updates()};
+        if (has_transactions(spec.type)) return {"txn", as("txn"), sent.updates(), "txn"};
+        const bool broadcasts = plan_.hosting.workload_type == "broadcast";
+        if (!sent.updates()) return {"read", "", false, broadcasts ? "messages" : "value"};
+        return {broadcasts ? "broadcast" : "add", as(broadcasts ? "message" : "element"), true};
+    }
+
+    Result<void> call_as_is(const workload::Spec& spec, workload::Call& sent) {
+        const Query query = query_of(spec, sent);
         PROMTACT_TRY_ASSIGN(Answered answered, ask(query, sent.record));
         if (answered.outcome != Outcome::ok) {
             sent.record.outcome = answered.outcome;
             sent.record.error = std::move(answered.error);
             return {};
         }
-        const std::string line =
-            fmt::format(R"({{"type":"ok","value":{}}})", lists_text(answered.value));
+        const std::string line = fmt::format(
+            R"({{"type":"ok","value":{}}})", spec.type == workload::Type::rw_register
+                                                 ? registers_text(answered.value)
+                                                 : lists_text(answered.value));
         const Result<void> parsed = workload::parse_reply(line, {}, spec.type, sent);
         if (!parsed) return bad_reply(query, answered.value, parsed.error().context);
         return {};
@@ -158,7 +194,7 @@ class HubClient final : public workload::Client {
         Response response = hub_.call(next_, number_, query);
         const Response::Kind kind = response.kind;
         Result<Answered> answered = maelstrom_ && kind == Response::Kind::reply
-                                        ? from_maelstrom(query, response.value)
+                                        ? from_maelstrom(query, response.value, !plan_.workload)
                                         : from_node_program(std::move(response));
         if (!answered) return answered;
         // As in the simulator, a client whose request may still be in flight is replaced.

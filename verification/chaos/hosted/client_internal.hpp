@@ -10,6 +10,7 @@
 #include <promtact/workload/client.hpp>
 
 #include "hub_internal.hpp"
+#include "own_workload_internal.hpp"
 
 namespace promtact::chaos::hosted {
 
@@ -24,6 +25,7 @@ struct Routing {
     /// By node id: it has refused a request in a way that a correct node may do for ever.
     std::array<std::atomic<bool>, nodes_max + 1> declined{};
     std::array<std::atomic<bool>, nodes_max + 1> read_back{}; // it has served a final read
+    std::unique_ptr<OwnWorkload> own{};                       // if set, it makes the requests
 };
 
 /// Lifetime: the arguments outlive it.

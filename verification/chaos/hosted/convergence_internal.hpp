@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include <promtact/consistency/replicas.hpp>
 #include <promtact/workload/call.hpp>
 
 namespace promtact::chaos::hosted {
@@ -27,7 +28,7 @@ class Convergence {
     explicit Convergence(std::span<const workload::Call> calls);
 
     [[nodiscard]] std::vector<std::uint64_t> keys() const;
-    [[nodiscard]] std::uint64_t acknowledged() const { return acknowledged_; }
+    [[nodiscard]] std::uint64_t acknowledged() const { return updates_.count(); }
     /// The first read of the load with an element twice, or with one that no update explains.
     [[nodiscard]] const std::string& bad_read() const { return bad_read_; }
     /// What is wrong with the contents that all members have; empty if nothing is.
@@ -35,22 +36,20 @@ class Convergence {
     [[nodiscard]] std::string problem(const Contents& contents) const;
 
   private:
-    struct Updates {
-        std::map<std::int64_t, history::Operation> by_value{}; // without rejected ones
-        std::vector<history::Operation> deletes{};             // likewise
+    struct Update {
+        consistency::AcknowledgedUpdates::Id id{};
+        std::string text{};
+        const history::Operation* record = nullptr;
     };
 
-    void add(std::uint64_t key, std::int64_t value, const history::Operation& record);
+    void add(std::vector<Update> all);
     void check_read(
         std::uint64_t key, std::vector<std::int64_t> values, const history::Operation& record);
-    static std::string unexplained(const Updates& updates, std::vector<std::int64_t> values);
-    static std::string lost_element(const Updates& updates, std::vector<std::int64_t> values);
-    static std::string lost_write(const Updates& updates, std::span<const std::int64_t> values);
+    [[nodiscard]] std::string
+    unexplained(std::uint64_t key, std::vector<std::int64_t> values) const;
 
-    bool overwrites_;
+    consistency::AcknowledgedUpdates updates_;
     std::string bad_read_{};
-    std::map<std::uint64_t, Updates> updates_{};
-    std::uint64_t acknowledged_ = 0;
 };
 
 } // namespace promtact::chaos::hosted

@@ -112,6 +112,10 @@ Result<Declaration> declare(const JsonValue& hello, const Plan& plan) {
                     (chosen.empty() ? field(hello, "consistency").text : chosen) == "eventual",
         .must_answer = bounded,
         .unchecked = plan.hosting.ignored};
+    const bool maelstrom = plan.cluster.speaks == Dialect::maelstrom;
+    if (maelstrom) declared.within = 10;
+    if (const std::uint64_t given = field(hello, "within").integer; given > 0)
+        declared.within = given;
     for (std::uint32_t id = 1; id <= scenario.nodes; ++id)
         declared.members.insert(id);
     PROMTACT_TRY(check_names(hello, plan, declared));
@@ -127,7 +131,7 @@ Result<Declaration> declare(const JsonValue& hello, const Plan& plan) {
     std::vector<std::string_view> bounds;
     if (bounded) bounds.emplace_back("answer_within");
     if (declared.eventual || !declared.eventually.empty()) bounds.emplace_back("within");
-    if (!bounds.empty()) {
+    if (!bounds.empty() && !maelstrom) {
         declared.unchecked.push_back(fmt::format(
             R"("{}" (here the healed cluster has {} to recover))", fmt::join(bounds, R"(" and ")"),
             format_duration(plan.cluster.ready_timeout)));

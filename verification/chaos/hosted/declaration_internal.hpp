@@ -24,6 +24,7 @@ struct Declaration {
     bool must_answer = false;                 // a member may not ignore the clients
     std::string start_fields{};               // those that are the same for all nodes
     std::vector<std::string> unchecked{};     // what only the simulator does
+    std::uint64_t within = 100;               // steps for which an eventual property must stay true
 };
 
 /// Requires: the simulator's parser has accepted `hello`, or it is null for a Maelstrom program

@@ -108,6 +108,7 @@ void Hub::close(Connection& gone) {
         if (waiting.serial == gone.serial) answer(request, {Response::Kind::crashed});
     for (const std::size_t operation : gone.offers)
         operator_->settle(operation, gone.node, Decision::later);
+    if (operator_) operator_->ledger().crashed(gone.node);
 }
 
 void Hub::send(Connection& to, std::string_view line) {
@@ -175,11 +176,14 @@ Result<void> Hub::take(Connection& from, const JsonValue& line) {
         ticks_[from.node] = value.integer;
     } else if (kind == "sent") {
         used_network_ = true;
+        if (measures_) traffic_.messages += value.integer;
     } else if (kind == "decided") {
         PROMTACT_ASSERT(!from.offers.empty());
         const Decision made = value.truth ? Decision::accepted : Decision::declined;
         operator_->settle(
-            from.offers.front(), from.node, value.kind == JsonKind::null ? Decision::later : made);
+            from.offers.front(), from.node, value.kind == JsonKind::null ? Decision::later : made,
+            from.term.has_value());
+        if (!healed_ns_ && !plan_.faults.empty()) operator_->ledger().network_failed();
         from.offers.pop_front();
     } else {
         return take_effect(from, line);
@@ -195,12 +199,14 @@ Result<void> Hub::take_effect(Connection& from, const JsonValue& effect) {
         const auto failure = kind == "reject" ? Response::Kind::rejected : Response::Kind::unknown;
         answer(request->integer, {kind == "reply" ? Response::Kind::reply : failure, value});
     } else if (kind == "leader") {
-        from.term = value.kind == JsonKind::null ? std::nullopt : std::optional(value.integer);
+        const auto term =
+            value.kind == JsonKind::null ? std::nullopt : std::optional(value.integer);
+        if (std::exchange(from.term, term) != term) operator_->ledger().leadership_changed();
     } else if (kind == "members") {
         NodeIds nodes;
         for (const JsonValue& node : value.children)
             nodes.insert(static_cast<std::uint32_t>(node.integer));
-        operator_->note_members(nodes, field(effect, "version").integer);
+        operator_->note_members(from.node, nodes, field(effect, "version").integer);
     } else if (kind == "observe") {
         const std::string& name = field(effect, "name").text;
         if (!declared_.eventually.contains(name)) {
@@ -209,9 +215,31 @@ Result<void> Hub::take_effect(Connection& from, const JsonValue& effect) {
                 fmt::format(R"("{}" is not in "eventually" of the answer to hello)", name)};
         }
         from.views[name] = json_line(value, JsonStyle::sorted);
+        note_view(name);
     } else {
         return ledger_.note_property(from.node, effect);
     }
+    return {};
+}
+
+Result<void> Hub::take_setup_reply(Connection& from, const JsonValue& body) {
+    const std::string& type = field(body, "type").text;
+    const bool broadcasts = plan_.hosting.workload_type == "broadcast";
+    if (type == (broadcasts ? "topology_ok" : "init_ok")) {
+        from.stage = Stage::serving;
+        return {};
+    }
+    if (type != "init_ok") {
+        return Error{
+            Errc::format, 0,
+            (broadcasts ? "init or topology got " : "init got ") +
+                json_line(body, JsonStyle::compact)};
+    }
+    send(
+        from, fmt::format(
+                  R"({{"id":0,"src":"{}","dest":"{}",)"
+                  R"("body":{{"type":"topology","msg_id":2,"topology":{}}}}})",
+                  init_client, maelstrom_name(from.node), grid_topology(plan_.scenario.nodes)));
     return {};
 }
 
@@ -223,6 +251,7 @@ Result<void> Hub::take_envelope(Connection& from, const JsonValue& message) {
         const std::string line = fmt::format(
             R"({{"id":0,"src":"{}","dest":{},"body":{{{},"in_reply_to":{}}}}})", to,
             json_string(source), *reply, json_line(field(body, "msg_id"), JsonStyle::compact));
+        if (measures_ && !source.starts_with('c')) traffic_.messages += 2;
         // A node may forward a client's message, and so have the service answer the client.
         if (source.starts_with('c'))
             return take_envelope(from, *read_json(line, to, control_limits));
@@ -231,12 +260,7 @@ Result<void> Hub::take_envelope(Connection& from, const JsonValue& message) {
         return {};
     }
     if (!to.starts_with('c')) return Error{Errc::format, 0, "there is no node " + json_string(to)};
-    if (to == init_client) {
-        if (field(body, "type").text != "init_ok")
-            return Error{Errc::format, 0, "init got " + json_line(body, JsonStyle::compact)};
-        from.stage = Stage::serving;
-        return {};
-    }
+    if (to == init_client) return take_setup_reply(from, body);
     const auto waiting = waiting_.find(field(body, "in_reply_to").integer);
     if (waiting != waiting_.end() && to == fmt::format("c{}", waiting->second.client))
         answer(waiting->first, {Response::Kind::reply, body});
@@ -271,6 +295,8 @@ Response Hub::call(std::uint32_t node, std::uint64_t client, const Query& query)
     Waiting& waiting = waiting_[id];
     waiting.serial = host->serial;
     waiting.client = client;
+    const bool measured = measures_;
+    const std::uint64_t begin_ns = ns_on<std::chrono::steady_clock>();
     send(
         *host, maelstrom_ ? fmt::format(
                                 R"({{"id":{0},"src":"c{1}","dest":"{2}",)"
@@ -279,10 +305,16 @@ Response Hub::call(std::uint32_t node, std::uint64_t client, const Query& query)
                           : fmt::format(
                                 R"({{"event":"request","request":{},"client":{},"f":"{}"{}}})", id,
                                 client, query.f, query.fields));
-    waiting.done.wait_for(
-        lock, plan_.cluster.client_timeout, [&waiting] { return waiting.response.has_value(); });
+    // A final read of a Maelstrom program may fetch all its data from a service.
+    const int patience = maelstrom_ && declared_.eventual && !measured ? 5 : 1;
+    waiting.done.wait_for(lock, plan_.cluster.client_timeout * patience, [&waiting] {
+        return waiting.response.has_value();
+    });
     Response response = std::move(waiting.response).value_or(Response{});
     waiting_.erase(id);
+    if (measured) ++traffic_.operations;
+    if (measured && response.kind == Response::Kind::reply)
+        traffic_.latencies_ns.push_back(ns_on<std::chrono::steady_clock>() - begin_ns);
     return response;
 }
 
@@ -294,15 +326,25 @@ std::optional<std::uint64_t> Hub::leader_term(std::uint32_t node) {
 
 std::vector<std::string> Hub::advance(std::uint64_t step, std::uint32_t leader) {
     const std::lock_guard lock(mutex_);
+    offer(step, leader);
+    return operator_->take_news();
+}
+
+void Hub::offer(std::uint64_t step, std::uint32_t leader) {
     NodeIds running;
     for (std::uint32_t id = 1; id <= plan_.scenario.nodes; ++id)
         if (serving(id) != nullptr) running.insert(id);
-    for (const Operator::Offer& offer : operator_->offers(step, leader, running)) {
-        Connection& host = *serving(offer.node);
-        host.offers.push_back(offer.operation);
-        send(host, offer.event);
+    for (const Operator::Offer& one : operator_->offers(step, leader, running)) {
+        Connection& host = *serving(one.node);
+        host.offers.push_back(one.operation);
+        send(host, one.event);
     }
-    return operator_->take_news();
+}
+
+Traffic Hub::measure(bool on) {
+    const std::lock_guard lock(mutex_);
+    measures_ = on && maelstrom_;
+    return traffic_;
 }
 
 bool Hub::is_eventual() {
@@ -333,6 +375,38 @@ std::string Hub::disagreement(const std::string& property) {
     return fmt::format("\"{}\" to hold ({})", property, fmt::join(described, ", "));
 }
 
+void Hub::note_view(const std::string& property) {
+    const std::uint64_t now = ns_on<std::chrono::steady_clock>();
+    Eventual& one = eventual_[property];
+    const bool holds = disagreement(property).empty();
+    if (std::exchange(one.held, holds) && !holds)
+        one.period_ns = now - std::exchange(one.lapsed_ns, now).value_or(origin_ns_);
+    if (one.settling) one.settling->note(now, holds);
+}
+
+Settling Hub::watch_for(std::uint64_t at_least_ns) const {
+    return {
+        ns_on<std::chrono::steady_clock>(),
+        std::max(at_least_ns, declared_.within * plan_.scenario.tick_ns),
+        plan_.cluster.ready_timeout};
+}
+
+Settling Hub::watch() {
+    const std::lock_guard lock(mutex_);
+    return watch_for(0);
+}
+
+std::string Hub::unfinished_operation() {
+    const std::uint64_t waited_ns = ns_on<std::chrono::steady_clock>() - *healed_ns_;
+    const auto leader = std::ranges::max_element(connections_, {}, &Connection::term);
+    operator_->end_run();
+    offer(
+        operator_->last_step() + 1 + waited_ns / plan_.scenario.tick_ns,
+        leader != connections_.end() && leader->term ? leader->node : 0);
+    const auto unfinished = operator_->ledger().unfinished();
+    return unfinished ? fmt::format("an operation to finish ({})", unfinished->text) : "";
+}
+
 std::string Hub::unsettled() {
     const std::lock_guard lock(mutex_);
     if (maelstrom_) return {};
@@ -345,10 +419,29 @@ std::string Hub::unsettled() {
         if (one.ping != Ping::answered)
             busy = fmt::format("node {} to handle its events", one.node);
     }
-    if (!busy.empty()) return busy;
-    for (const std::string& property : declared_.eventually)
-        if (std::string text = disagreement(property); !text.empty()) return text;
-    return {};
+    for (const std::string& property : declared_.eventually) {
+        // If it lapses at regular times, the next one must not be missed.
+        Eventual& one = eventual_[property];
+        if (!one.settling) one.settling = watch_for(one.period_ns * 3 / 2);
+    }
+    const std::uint64_t now = ns_on<std::chrono::steady_clock>();
+    if (busy.empty()) {
+        healed_ns_ = healed_ns_.value_or(now);
+        busy = unfinished_operation();
+    }
+    std::string pending = busy;
+    for (auto& [property, one] : eventual_) {
+        if (!busy.empty()) one.settling->disturb(now);
+        const std::string text = disagreement(property);
+        if (one.settling->note(now, text.empty()) || !pending.empty()) continue;
+        const consistency::Stability& seen = one.settling->stability();
+        pending =
+            text.empty() || seen.flaps()
+                ? fmt::format(
+                      "\"{}\" to stay true (it ceased to hold {} times)", property, seen.lapses())
+                : text;
+    }
+    return pending;
 }
 
 void Hub::note_findings(std::uint64_t now_ns, Report& report) {
@@ -356,6 +449,11 @@ void Hub::note_findings(std::uint64_t now_ns, Report& report) {
     for (Violation violation : ledger_.violations()) {
         violation.time_ns = now_ns;
         add_violation(report, std::move(violation));
+    }
+    if (operator_ && !operator_->ledger().conflict().empty()) {
+        add_violation(
+            report, {ViolationKind::program, std::string(consistency::configuration_property),
+                     operator_->ledger().conflict(), 0, now_ns});
     }
     if (broken_ && std::ranges::count(report.reasons, broken_->second) == 0)
         report.add(broken_->first, broken_->second);
@@ -378,6 +476,10 @@ void Hub::conclude(bool complete, Report& report) {
     if (!complete) return;
     for (const std::string& property : declared_.eventually)
         ++report.program->evaluations[property];
+    for (const auto& [property, one] : eventual_) {
+        if (one.settling && one.settling->stability().in_doubt())
+            report.add(Verdict::vacuous, fmt::format("\"{}\" {}", property, unsettled_advice));
+    }
     for (std::string& gap : operator_->untested())
         report.add(Verdict::vacuous, std::move(gap));
 }

@@ -14,6 +14,8 @@
 #include "line_stream_internal.hpp"
 #include "maelstrom_internal.hpp"
 #include "operator_internal.hpp"
+#include "settling_internal.hpp"
+#include "traffic_internal.hpp"
 
 namespace promtact::chaos::hosted {
 
@@ -48,9 +50,13 @@ class Hub {
     /// Whether the run is stuck if the node neither serves nor rejects requests.
     bool must_answer(std::uint32_t node);
 
-    /// Describes a node that is still busy with what it had at the first call, or else an eventual
-    /// property that does not hold. Empty if there is neither.
+    /// Describes a node that is still busy with what it had at the first call, an unfinished
+    /// operation, or an eventual property that has yet to stay true. Empty if there is none.
     std::string unsettled();
+    /// Starts to watch a condition of the healed cluster.
+    Settling watch();
+    /// Starts or stops counting, and returns what was counted.
+    Traffic measure(bool on);
     /// Adds the violations and errors so far that the report lacks.
     void note_findings(std::uint64_t now_ns, Report& report);
     /// Errors: those of declare()
@@ -74,6 +80,13 @@ class Hub {
         std::map<std::string, std::string> views{}; // by eventual property
         std::deque<std::size_t> offers{};           // operations that it has yet to answer
     };
+    /// An eventual property.
+    struct Eventual {
+        bool held = false;
+        std::optional<std::uint64_t> lapsed_ns{};
+        std::uint64_t period_ns = 0;        // between its last two lapses
+        std::optional<Settling> settling{}; // once the cluster has healed
+    };
     struct Waiting {
         std::uint64_t serial = 0;
         std::uint64_t client = 0;
@@ -94,6 +107,11 @@ class Hub {
     Result<void> take_envelope(Connection& from, const JsonValue& message);
     Connection* serving(std::uint32_t node);
     std::string disagreement(const std::string& property);
+    void note_view(const std::string& property);
+    void offer(std::uint64_t step, std::uint32_t leader);
+    std::string unfinished_operation();
+    [[nodiscard]] Settling watch_for(std::uint64_t at_least_ns) const;
+    Result<void> take_setup_reply(Connection& from, const JsonValue& body);
 
     const Plan& plan_;
     const bool maelstrom_;
@@ -114,6 +132,11 @@ class Hub {
     std::optional<std::pair<Verdict, std::string>> broken_{}; // the first error of a program
     bool released_ = false;                                   // the first nodes have their `start`
     bool used_network_ = false;
+    std::map<std::string, Eventual> eventual_{};
+    std::optional<std::uint64_t>
+        healed_ns_{}; // the first call of unsettled() that found no node busy
+    Traffic traffic_{};
+    bool measures_ = false;
     bool stopping_ = false;
     UniqueFd wake_{};
     std::thread thread_{};

@@ -15,6 +15,7 @@ struct Query {
     std::string f{};
     std::string fields{}; // its other members, each after a comma
     bool updates = false;
+    std::string result{}; // the member that the reply of a Maelstrom program must have
 };
 
 /// The value of a reply, with [] for each list that is written as null.

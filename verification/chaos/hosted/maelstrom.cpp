@@ -20,6 +20,18 @@ constexpr std::uint64_t precondition_failed = 22;
 constexpr std::array<std::uint64_t, 9> definite_codes{1, 10, 11, 12, 14, 20, 21, 22, 30};
 constexpr std::uint64_t stale_updates_max = 31;
 
+constexpr std::array<MaelstromWorkload, 10> maelstrom_workloads{
+    {{"broadcast", "set"},
+     {"echo", "counter"},
+     {"g-counter", "counter"},
+     {"g-set", "set"},
+     {"kafka", "counter"},
+     {"lin-kv", "register", false},
+     {"pn-counter", "counter"},
+     {"txn-list-append", "list-append", false},
+     {"txn-rw-register", "rw-register", false},
+     {"unique-ids", "counter"}}};
+
 struct Served {
     std::string reply{};
     std::optional<std::string> written{};
@@ -47,11 +59,41 @@ Served serve(const JsonValue& body, const std::string& current) {
 
 } // namespace
 
-Result<history::Outcome> maelstrom_outcome(std::string_view f, const JsonValue& body) {
+const MaelstromWorkload* maelstrom_workload(std::string_view name) {
+    const auto* found = std::ranges::find(maelstrom_workloads, name, &MaelstromWorkload::name);
+    return found == maelstrom_workloads.end() ? nullptr : found;
+}
+
+std::string maelstrom_workload_names() {
+    std::string names;
+    for (const MaelstromWorkload& one : maelstrom_workloads)
+        names.append(names.empty() ? "" : ", ").append(one.name);
+    return names;
+}
+
+std::string grid_topology(std::uint32_t nodes) {
+    std::uint32_t side = 1;
+    while (side * side < nodes)
+        ++side;
+    std::string text;
+    for (std::uint32_t node = 0; node < nodes; ++node) {
+        std::string near;
+        for (std::uint32_t other = 0; other < nodes; ++other) {
+            const std::uint32_t apart = std::max(node, other) - std::min(node, other);
+            if (apart == side || (apart == 1 && node / side == other / side))
+                near += fmt::format(R"({}"n{}")", near.empty() ? "" : ",", other);
+        }
+        text += fmt::format(R"({}"n{}":[{}])", node == 0 ? "{" : ",", node, near);
+    }
+    return text + "}";
+}
+
+Result<history::Outcome>
+maelstrom_outcome(std::string_view f, const JsonValue& body, bool registers) {
     using history::Outcome;
     const std::string& type = field(body, "type").text;
     if (type == std::string(f) + "_ok") {
-        if (f != "read" || body.find("value") != nullptr) return Outcome::ok;
+        if (!registers || f != "read" || body.find("value") != nullptr) return Outcome::ok;
         return Error{Errc::format, 0, R"("value" is missing)"};
     }
     const JsonValue& code = field(body, "code");
@@ -61,7 +103,7 @@ Result<history::Outcome> maelstrom_outcome(std::string_view f, const JsonValue& 
     }
     if (code.negative || std::ranges::count(definite_codes, code.integer) == 0)
         return Outcome::info;
-    if (f == "read" && code.integer == key_does_not_exist) return Outcome::ok;
+    if (registers && f == "read" && code.integer == key_does_not_exist) return Outcome::ok;
     const bool differs = code.integer == key_does_not_exist || code.integer == precondition_failed;
     return f == "cas" && differs ? Outcome::mismatch : Outcome::fail;
 }

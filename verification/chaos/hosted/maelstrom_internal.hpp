@@ -15,9 +15,24 @@
 
 namespace promtact::chaos::hosted {
 
-/// What the reply `body` says about a request of the type `f`. A read of a missing key is `ok`.
-/// Errors: format, if it is no reply to such a request
-Result<history::Outcome> maelstrom_outcome(std::string_view f, const JsonValue& body);
+/// One of Maelstrom's workloads.
+struct MaelstromWorkload {
+    std::string_view name{};
+    std::string_view type{}; // the workload that paces its clients
+    bool eventual = true;    // otherwise it is that workload, with its check
+};
+/// Null if there is none of that name.
+const MaelstromWorkload* maelstrom_workload(std::string_view name);
+/// For messages.
+std::string maelstrom_workload_names();
+
+/// The neighbours of each node in a square grid, as JSON.
+std::string grid_topology(std::uint32_t nodes);
+
+/// What the reply `body` says about a request of the type `f`. A read of a missing register is
+/// `ok`. Errors: format, if it is no reply to such a request
+Result<history::Outcome>
+maelstrom_outcome(std::string_view f, const JsonValue& body, bool registers = true);
 
 /// lin-kv, seq-kv, lww-kv and lin-tso.
 class MaelstromServices {

@@ -19,7 +19,7 @@ NodeIds one_of(const NodeIds& nodes, std::uint64_t turn) {
 }
 
 bool changes_members(const Operation& operation) {
-    return operation.word == "add" || operation.word == "remove";
+    return consistency::changes_members(operation.word);
 }
 
 // As in a sweep, they start in the first 3/5 of the run and leave at least 2 members.
@@ -36,10 +36,7 @@ std::vector<Operation> drawn_operations(const Scenario& scenario, const Declarat
     for (const std::uint64_t start : starts) {
         std::vector<std::string> possible;
         for (const auto& [name, to_leader] : declared.operations) {
-            const bool has_no_target = (name == "add" && members >= scenario.nodes) ||
-                                       (name == "remove" && members <= 2) ||
-                                       (name == "transfer" && members < 2);
-            if (!has_no_target) possible.push_back(name);
+            if (consistency::has_target(name, members, scenario.nodes)) possible.push_back(name);
         }
         if (possible.empty()) break;
         all.push_back(
@@ -56,43 +53,50 @@ Operator::Operator(const Scenario& scenario, const Declaration& declared)
     : scenario_(scenario), declared_(declared),
       operations_(
           declared.drawn_max > 0 ? drawn_operations(scenario, declared) : scenario.operations),
-      members_(declared.members), ever_members_(declared.members) {
+      members_(declared.members), ever_members_(declared.members), ledger_(declared.members) {
     for (const Operation& one : operations_)
         progress_.push_back({.due = one.start.value()});
 }
 
 NodeIds Operator::choose_targets(
-    const Operation& operation, std::uint64_t round, std::uint32_t leader) const {
+    const Operation& operation, const Progress& state, std::uint32_t leader) const {
     NodeIds nodes;
     for (const NodeId node : operation.nodes)
         nodes.insert(node.value());
     if (!nodes.empty()) return nodes;
-    if (operation.word == "add") {
-        const NodeIds& taken = ever_members_.size() < scenario_.nodes ? ever_members_ : members_;
-        for (std::uint32_t id = 1; id <= scenario_.nodes; ++id)
-            if (!taken.contains(id)) nodes.insert(id);
-    } else if (operation.word != "remove" || members_.size() > 2) {
-        nodes = members_;
-    }
-    if (operation.word == "transfer") nodes.erase(leader);
+    if (!state.decided.empty()) return state.targets;
+    nodes = consistency::possible_targets(
+        operation.word, {scenario_.nodes, members_, ever_members_, leader});
     const ChoiceStream choices(scenario_.seed, Purpose::fault, operation.start.value());
-    return one_of(nodes, choices.bits({round}));
+    return one_of(
+        nodes, choices.bits({state.round}) + state.tries / consistency::offers_per_target);
 }
 
 std::vector<Operator::Offer>
 Operator::offers(std::uint64_t step, std::uint32_t leader, const NodeIds& running) {
     std::vector<Offer> all;
+    step_ = step;
     for (std::size_t index = 0; index < progress_.size(); ++index) {
         const Operation& operation = operations_[index];
         Progress& state = progress_[index];
-        const bool due = step >= std::max(state.due, state.next) && step < operation.end.value();
+        const bool over = step >= operation.end.value();
+        if (over) ledger_.closed(index);
+        const bool due = !over && step >= state.next && last_step() >= state.due;
         if (!due || !state.asked.empty()) continue;
         state.next = step + 1;
-        state.targets = choose_targets(operation, state.round, leader);
-        if (state.targets.empty()) continue;
+        state.targets = choose_targets(operation, state, leader);
+        ++state.tries;
         NodeIds receivers = state.targets;
-        if (declared_.operations.at(operation.word))
+        if (!receivers.empty() && declared_.operations.at(operation.word))
             receivers = members_.contains(leader) ? NodeIds{leader} : one_of(members_, step);
+        const auto owes = [&](std::uint32_t node) {
+            return members_.contains(node) && !state.decided.contains(node);
+        };
+        if (std::ranges::any_of(receivers, owes)) {
+            ledger_.postponed(index, operation.word, step);
+        } else {
+            ledger_.closed(index);
+        }
         const std::string event = fmt::format(
             R"({{"event":"operation","operation":{},"targets":[{}]}})", json_string(operation.word),
             fmt::join(state.targets, ","));
@@ -109,7 +113,7 @@ Operator::offers(std::uint64_t step, std::uint32_t leader, const NodeIds& runnin
     return all;
 }
 
-void Operator::settle(std::size_t operation, std::uint32_t node, Decision decision) {
+void Operator::settle(std::size_t operation, std::uint32_t node, Decision decision, bool leads) {
     const Operation& planned = operations_.at(operation);
     Progress& state = progress_[operation];
     PROMTACT_ASSERT(state.asked.contains(node));
@@ -117,19 +121,22 @@ void Operator::settle(std::size_t operation, std::uint32_t node, Decision decisi
     if (decision == Decision::later) return;
     state.accepted |= decision == Decision::accepted;
     state.decided.insert(node);
+    if (decision == Decision::accepted)
+        ledger_.accepted({planned.word, state.targets, node, leads, step_});
     news_.push_back(fmt::format(
         "node {} {} \"{} {}\"", node, decision == Decision::accepted ? "accepted" : "declined",
         planned.word, fmt::join(state.targets, ",")));
     if (!declared_.operations.at(planned.word) && state.decided != state.targets) return;
     state.decided.clear();
     ++state.round;
+    state.tries = 0;
+    ledger_.closed(operation);
     const std::uint64_t every = planned.every.value;
     state.due = every == 0 ? UINT64_MAX : std::max(state.due + every, state.next);
 }
 
-void Operator::note_members(const NodeIds& nodes, std::uint64_t version) {
-    if (version_ && version <= *version_) return;
-    version_ = version;
+void Operator::note_members(std::uint32_t reporter, const NodeIds& nodes, std::uint64_t version) {
+    if (!ledger_.report(reporter, nodes, version)) return;
     if (members_ != nodes)
         news_.push_back(fmt::format("the members are {}", fmt::join(nodes, ",")));
     members_ = nodes;

@@ -6,6 +6,8 @@
 
 #include <utility>
 
+#include <promtact/consistency/operators.hpp>
+
 #include "declaration_internal.hpp"
 
 namespace promtact::chaos::hosted {
@@ -24,8 +26,12 @@ class Operator {
 
     /// Each must be settled. `leader`: 0 if there is none.
     std::vector<Offer> offers(std::uint64_t step, std::uint32_t leader, const NodeIds& running);
-    void settle(std::size_t operation, std::uint32_t node, Decision decision);
-    void note_members(const NodeIds& nodes, std::uint64_t version);
+    void settle(std::size_t operation, std::uint32_t node, Decision decision, bool leads = false);
+    /// From now on it offers only what was due.
+    void end_run() { last_step_ = last_step_.value_or(step_); }
+    [[nodiscard]] std::uint64_t last_step() const { return last_step_.value_or(step_); }
+    [[nodiscard]] consistency::OperatorLedger& ledger() { return ledger_; }
+    void note_members(std::uint32_t reporter, const NodeIds& nodes, std::uint64_t version);
 
     [[nodiscard]] const NodeIds& members() const { return members_; }
     /// A sentence for each scripted operation that was never carried out.
@@ -40,6 +46,7 @@ class Operator {
         std::uint64_t due = 0;  // of this occurrence
         std::uint64_t next = 0; // the first step for another offer
         std::uint64_t round = 0;
+        std::uint64_t tries = 0; // in this occurrence
         NodeIds targets{};
         NodeIds asked{};    // have an offer in flight
         NodeIds decided{};  // in this occurrence
@@ -49,7 +56,7 @@ class Operator {
     };
 
     [[nodiscard]] NodeIds
-    choose_targets(const Operation& operation, std::uint64_t round, std::uint32_t leader) const;
+    choose_targets(const Operation& operation, const Progress& state, std::uint32_t leader) const;
 
     [[nodiscard]] bool took_effect(std::size_t operation) const;
 
@@ -60,7 +67,9 @@ class Operator {
     std::vector<Progress> progress_{};
     NodeIds members_;
     NodeIds ever_members_;
-    std::optional<std::uint64_t> version_{};
+    consistency::OperatorLedger ledger_;
+    std::uint64_t step_ = 0; // of the last offers
+    std::optional<std::uint64_t> last_step_{};
 };
 
 } // namespace promtact::chaos::hosted

@@ -7,6 +7,7 @@
 
 #include <promtact/base/counted.hpp>
 
+#include "control_internal.hpp"
 #include "session_internal.hpp"
 #include "verdict/violations_internal.hpp"
 
@@ -24,8 +25,13 @@ bool wipes_memory(const FaultReport& one) {
 
 void Session::expect_convergence(workload::Driver& driver) {
     driver.stop();
+    hub_.measure(false);
+    settling_ = hub_.watch();
+    if (routing_.own) return;
     if (plan_.workload) {
-        convergence_.emplace(driver.take_calls());
+        const std::vector<workload::Call> calls = driver.take_calls();
+        convergence_.emplace(calls);
+        if (plan_.cluster.speaks == Dialect::maelstrom) stable_ns_ = stable_latencies(calls);
     } else {
         convergence_.emplace(driver.take_operations());
     }
@@ -35,6 +41,12 @@ void Session::expect_convergence(workload::Driver& driver) {
 Result<std::optional<Contents>> Session::read_contents(std::uint32_t node) {
     const std::unique_ptr<workload::Client> reader = client(node);
     Contents contents;
+    if (routing_.own) {
+        workload::Call last{
+            .record = {.client = plan_.scenario.workload->clients}, .is_final = true};
+        PROMTACT_TRY(reader->call(*plan_.workload, last));
+        return last.ok() ? std::optional(contents) : std::nullopt;
+    }
     for (const std::uint64_t key : convergence_->keys()) {
         workload::Call read{.record = {.key = fmt::format("k{}", key)}};
         if (plan_.workload && has_transactions(plan_.workload->type))
@@ -60,10 +72,15 @@ Result<std::string> Session::diverged(const NodeIds& nodes) {
         all[node] = *std::move(contents);
     }
     if (all.empty()) return std::string("a member to read from");
-    if (const std::string text = difference(all); !text.empty())
-        return fmt::format("the replicas to converge ({})", text);
-    problem_ = convergence_->problem(all.begin()->second);
-    return std::string(problem_.empty() ? "" : "the replicas to converge");
+    Standing standing = routing_.own ? routing_.own->standing() : Standing{difference(all)};
+    if (convergence_ && standing.difference.empty())
+        standing.problem = convergence_->problem(all.begin()->second);
+    problem_ = standing.problem;
+    const bool holds = standing.difference.empty() && problem_.empty();
+    if (settling_->note(ns_on<std::chrono::steady_clock>(), holds)) return std::string();
+    if (!standing.difference.empty())
+        return fmt::format("the replicas to converge ({})", standing.difference);
+    return std::string(holds ? "the replicas to stay equal" : "the replicas to converge");
 }
 
 void Session::excuse_nodes(Coverage& coverage) const {
@@ -98,16 +115,23 @@ void Session::conclude(bool complete, Report& report) {
     if (routing_.phase == Phase::startup) return;
     hub_.conclude(complete, report);
     add_warnings(complete, report);
-    if (!convergence_) return;
+    Traffic traffic = hub_.measure(false);
+    traffic.stable_ns = stable_ns_;
+    report.program->traffic = traffic.summary();
+    const OwnWorkload* own = routing_.own.get();
+    if (!convergence_ && own == nullptr) return;
+    const std::string property = own != nullptr ? own->property() : convergence_property;
+    std::string text = own != nullptr ? own->violation() : convergence_->bad_read();
     // Until the wait has run out, a missing update may still be in flight.
-    const bool lasted = report.verdict == Verdict::stuck && !problem_.empty();
-    if (const std::string& text = lasted ? problem_ : convergence_->bad_read(); !text.empty()) {
-        add_violation(
-            report, {ViolationKind::program, convergence_property, text, 0, report.duration_ns});
-    }
-    report.program->evaluations[convergence_property] = convergence_->acknowledged();
-    if (complete && convergence_->acknowledged() == 0)
-        report.add(Verdict::vacuous, "no update succeeded");
+    if (report.verdict == Verdict::stuck && !problem_.empty()) text = problem_;
+    if (!text.empty())
+        add_violation(report, {ViolationKind::program, property, text, 0, report.duration_ns});
+    const std::uint64_t updates =
+        own != nullptr ? own->acknowledged.load() : convergence_->acknowledged();
+    report.program->evaluations[property] = updates;
+    if (complete && updates == 0) report.add(Verdict::vacuous, "no update succeeded");
+    if (complete && settling_ && settling_->stability().in_doubt())
+        report.add(Verdict::vacuous, fmt::format("\"{}\" {}", property, unsettled_advice));
 }
 
 std::string program_text(const ProgramCoverage& covered) {
@@ -119,10 +143,16 @@ std::string program_text(const ProgramCoverage& covered) {
             "goal: {}: {}\n", name,
             count == 0 ? "not reached" : "reached " + strings::counted(count, "time"));
     }
-    return text;
+    return text + traffic_text(covered.traffic);
 }
 
 void write_program(JsonWriter& json, const ProgramCoverage& covered) {
+    if (!covered.traffic.empty()) {
+        json.object("traffic");
+        for (const auto& [name, value] : covered.traffic)
+            json.field(name, value);
+        json.end();
+    }
     for (const auto* counts : {&covered.evaluations, &covered.goals}) {
         json.array(counts == &covered.goals ? "goals" : "properties");
         for (const auto& [name, count] : *counts) {

@@ -15,13 +15,18 @@ namespace promtact::chaos::hosted {
 /// For the thread of the run.
 class Session {
   public:
-    explicit Session(const Plan& plan) : plan_(plan), hub_(plan) {}
+    explicit Session(const Plan& plan) : plan_(plan), hub_(plan) {
+        routing_.own = own_workload(plan);
+    }
 
     Hub& hub() { return hub_; }
     std::unique_ptr<workload::Client> client(std::uint32_t node) {
         return hub_client(plan_, hub_, routing_, node);
     }
-    void enter(Phase phase) { routing_.phase = phase; }
+    void enter(Phase phase) {
+        routing_.phase = phase;
+        hub_.measure(phase == Phase::direct);
+    }
     /// False without clients, and if the program is eventually consistent.
     bool checks_history() { return plan_.scenario.workload && !hub_.is_eventual(); }
 
@@ -46,6 +51,8 @@ class Session {
     Hub hub_;
     Routing routing_{};
     std::optional<Convergence> convergence_{};
+    std::optional<Settling> settling_{}; // once the clients have stopped
+    std::vector<std::uint64_t> stable_ns_{};
     std::string problem_{}; // with the last round of reads, if the members agreed
 };
 

@@ -6,6 +6,10 @@ promtact_library(node_host UNIT verification/chaos/node_host
   PRIVATE promtact::chaos promtact::cli promtact::netns promtact::sim_main fmt::fmt)
 promtact_test(node_host FILES hosted_test.cpp DEPENDS promtact::node_host promtact::chaos_search)
 promtact_fuzz(node_host datagram_fuzz.cpp DEPENDS promtact::node_host)
+foreach(suite IN ITEMS Liveness Workloads)
+  promtact_script_test(ChaosPrograms.${suite} KERNEL TIMEOUT 900 LABELS kernel chaos
+    COMMAND python3 -B verification/chaos/tests/hosted_test.py "$<TARGET_FILE:promtact>" ${suite})
+endforeach()
 foreach(suite IN ITEMS Template Properties Maelstrom)
   promtact_script_test(ChaosPrograms.${suite} KERNEL TIMEOUT 900 LABELS kernel chaos
     COMMAND python3 -B verification/chaos/tests/programs_test.py "$<TARGET_FILE:promtact>" ${suite})

@@ -115,8 +115,8 @@ TEST(HostedOperator, OffersUntilAcceptedAndWaitsForTheNewMembers) {
     hands.settle(0, 3, Decision::accepted);
     EXPECT_THAT(hands.offers(8, 3, all), IsEmpty());
     EXPECT_THAT(hands.untested(), ElementsAre(HasSubstr("never showed")));
-    hands.note_members(all, 9);
-    hands.note_members({1}, 8);
+    hands.note_members(1, all, 9);
+    hands.note_members(1, {1}, 8);
     EXPECT_EQ(hands.members(), all);
     EXPECT_THAT(hands.untested(), IsEmpty());
 }
@@ -143,7 +143,7 @@ TEST(HostedConvergence, NeedsEqualAndCompleteReplicas) {
     nodes[2][0].push_back(2);
     EXPECT_THAT(difference(nodes), HasSubstr("node 2 has 2, which node 1 lacks"));
     nodes[1][0] = {2, 1};
-    EXPECT_THAT(difference(nodes), HasSubstr("node 2 has 1 where node 1 has 2"));
+    EXPECT_THAT(difference(nodes), HasSubstr("node 2 has 1 before 2"));
     calls.push_back({.result = {2}, .record = {.outcome = Outcome::ok}});
     EXPECT_EQ(Convergence(calls).bad_read(), "");
     calls.back().result.push_back(3);
@@ -168,15 +168,15 @@ TEST(HostedConvergence, ARegisterKeepsTheLastUpdateOfSomeNode) {
     update("1", "1");
     update("2", "2");
     EXPECT_EQ(problem({1}), "");
-    EXPECT_THAT(problem({}), HasSubstr("lack 1"));
+    EXPECT_THAT(problem({}), HasSubstr("nil despite"));
     update("1", std::nullopt);
     EXPECT_EQ(problem({}), "");
     EXPECT_EQ(problem({2}), "");
-    EXPECT_THAT(problem({1}), HasSubstr("lack the delete"));
+    EXPECT_THAT(problem({1}), HasSubstr("despite \"delete"));
     update("1", "3");
     update("2", "4");
-    EXPECT_THAT(problem({}), HasSubstr("lack 3"));
-    EXPECT_THAT(problem({2}), HasSubstr("lack 4"));
+    EXPECT_THAT(problem({}), HasSubstr("nil despite"));
+    EXPECT_THAT(problem({2}), HasSubstr("despite \"write 4"));
 }
 
 TEST(HostedOperator, DrawsOperationsAndCountsThoseThatTookEffect) {

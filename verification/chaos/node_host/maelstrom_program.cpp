@@ -11,7 +11,7 @@
 namespace promtact::node_host {
 namespace {
 
-Result<void> route(Station& station, const std::string& line) {
+Result<void> route(Station& station, const std::string& line, std::uint64_t& sent) {
     JsonProblems problems;
     const std::optional<JsonValue> message = parse_json(line, problems);
     if (message) {
@@ -31,6 +31,7 @@ Result<void> route(Station& station, const std::string& line) {
         if (field(*message, "dest").text != chaos::hosted::maelstrom_name(node)) continue;
         // Maelstrom gives every message an id, and some libraries insist on one.
         const bool has_id = message->find("id") != nullptr;
+        if (node != station.setup().node) ++sent;
         station.send(node, has_id ? line : R"({"id":0,)" + line.substr(line.find('{') + 1));
         return {};
     }
@@ -46,11 +47,13 @@ Result<void> host_maelstrom_program(Station& station) {
         PROMTACT_TRY(station.wait(std::chrono::milliseconds(50)));
         while (const std::optional<std::string> line = station.from_hub())
             station.tell_program(*line);
+        std::uint64_t sent = 0;
         while (const std::optional<std::string> line = station.from_program()) {
             if (strings::trimmed(*line).empty()) continue;
-            PROMTACT_TRY(route(station, *line));
+            PROMTACT_TRY(route(station, *line, sent));
             has_spoken = true;
         }
+        if (sent > 0) station.tell_hub("sent", std::to_string(sent));
         // A program with a thread for each message could otherwise handle one before its `init`.
         if (!has_spoken) continue;
         for (const Message& message : station.from_nodes())

@@ -5,6 +5,7 @@
 #include <promtact/scenario/kernel.hpp>
 
 #include "hosted/control_internal.hpp"
+#include "hosted/maelstrom_internal.hpp"
 #include "hosted_plan_internal.hpp"
 
 namespace promtact::chaos {
@@ -17,15 +18,33 @@ bool drop(JsonValue& object, std::string_view name) {
     return std::erase_if(object.children, [name](const auto& one) { return one.name == name; }) > 0;
 }
 
+/// Replaces one of Maelstrom's workloads with the one that paces its clients.
+void adapt_maelstrom(
+    const hosted::MaelstromWorkload& named, JsonValue& load, JsonProblems& problems,
+    Hosting& hosting) {
+    std::ranges::find(load.children, "type", &JsonValue::name)->text = named.type;
+    if (!named.eventual) return;
+    hosting.consistency = "eventual";
+    for (const std::string name : {"consistency", "allow", "keys"}) {
+        if (const JsonValue* given = load.find(name))
+            problems.add(given->at, "Maelstrom's " + std::string(named.name) + " has no " + name);
+    }
+    if (load.find("reads") == nullptr)
+        load.children.push_back(
+            {.kind = JsonKind::integer, .name = "reads", .integer = Ppm::one / 2});
+}
+
 void adapt_workload(JsonValue& load, JsonProblems& problems, Plan& plan) {
     Hosting& hosting = plan.hosting;
     const std::string& type = hosting.workload_type = field(load, "type").text;
-    const bool registers = type.empty() || type == "register";
+    const bool registers = type.empty() || type == "register" || type == "lin-kv";
     const bool maelstrom = plan.cluster.speaks == Dialect::maelstrom;
-    if (!registers && type != "list-append" && (maelstrom || type != "set")) {
+    const auto* named = maelstrom ? hosted::maelstrom_workload(type) : nullptr;
+    if (named == nullptr && !registers && type != "list-append" && (maelstrom || type != "set")) {
         problems.add(
             field(load, "type").at,
-            maelstrom ? R"("type" must be register or list-append for a Maelstrom program)"
+            maelstrom ? R"(for a Maelstrom program, "type" must be one of )" +
+                            hosted::maelstrom_workload_names()
                       : R"("type" must be register, set or list-append outside the simulator)");
     }
     if (maelstrom && field(load, "deletes").integer > 0)
@@ -34,6 +53,9 @@ void adapt_workload(JsonValue& load, JsonProblems& problems, Plan& plan) {
         problems.add(field(load, "sessions").at, R"("sessions" needs the client of promtactd)");
     hosting.consistency = field(load, "consistency").text;
     if (hosting.consistency == "eventual") drop(load, "consistency");
+    if (named != nullptr && named->type == "rw-register" && hosting.consistency == "eventual")
+        problems.add(load.at, "txn-rw-register needs an isolation level, such as read-committed");
+    if (named != nullptr) adapt_maelstrom(*named, load, problems, hosting);
     if (drop(load, "expectSeen")) hosting.ignored.emplace_back("workload.expectSeen");
     if (!registers && field(load, "compareAndSets").integer == 0) drop(load, "compareAndSets");
     if (type == "set" && field(load, "keys").integer == 1) drop(load, "keys");

@@ -3,6 +3,7 @@
 #include <promtact/chaos_search/program_scenario.hpp>
 
 #include "chaos/hosted/control_internal.hpp"
+#include "chaos/hosted/maelstrom_internal.hpp"
 #include "chaos/plan/hosted_plan_internal.hpp"
 #include "schedule_internal.hpp"
 
@@ -27,18 +28,21 @@ std::string as_literal(std::string word) {
     return word;
 }
 
-Result<void> set_maelstrom_workload(JsonValue& root, const std::string& name) {
+Result<void> set_maelstrom_workload(JsonValue& root, const GivenProgram& program) {
+    const std::string& name = program.maelstrom;
     const auto bad = [](const std::string& cause) {
         return Error{Errc::invalid_argument, 0, "--maelstrom " + cause};
     };
-    if (name != "lin-kv" && name != "txn-list-append")
-        return bad("takes lin-kv or txn-list-append");
-    const std::string type = name == "lin-kv" ? "register" : "list-append";
+    const hosted::MaelstromWorkload* named = hosted::maelstrom_workload(name);
+    if (named == nullptr) return bad("takes one of " + hosted::maelstrom_workload_names());
     JsonValue load = object_at(root, "workload");
-    if (load.find("type") != nullptr && text_at(load, "type") != type)
-        return bad(name + " needs the workload type " + type + ", and the scenario has another");
-    set_member(load, "type", json_text(type));
-    if (load.find("keys") == nullptr) set_member(load, "keys", json_number(4));
+    if (load.find("type") != nullptr && text_at(load, "type") != named->type &&
+        text_at(load, "type") != name)
+        return bad(name + " does not fit the workload type of the scenario");
+    set_member(load, "type", json_text(name));
+    if (!program.consistency.empty())
+        set_member(load, "consistency", json_text(program.consistency));
+    if (!named->eventual && load.find("keys") == nullptr) set_member(load, "keys", json_number(4));
     set_member(root, "workload", std::move(load));
     return {};
 }
@@ -76,7 +80,7 @@ Result<std::string> scenario_with(
     if (root.kind != JsonKind::object || cluster.kind != JsonKind::object)
         return read_plan(text, file).error();
     if (!program.maelstrom.empty()) {
-        PROMTACT_TRY(set_maelstrom_workload(root, program.maelstrom));
+        PROMTACT_TRY(set_maelstrom_workload(root, program));
         set_member(cluster, "speaks", json_text("maelstrom"));
     } else if (cluster.find("speaks") == nullptr) {
         set_member(cluster, "speaks", json_text("node"));

@@ -177,6 +177,8 @@ enum class KeyTrialResult : std::uint8_t {
 struct ProgramCoverage {
     std::map<std::string, std::uint64_t> evaluations{}; // by property
     std::map<std::string, std::uint64_t> goals{};       // how often each was reached
+    /// Of a Maelstrom program, by their names in report.json; docs/MAELSTROM.md lists them.
+    std::map<std::string, std::uint64_t> traffic{};
 };
 
 /// How ptrace took part in a run.

@@ -16,6 +16,7 @@ namespace promtact::chaos {
 struct GivenProgram {
     std::vector<std::string> command{}; // runs in the working directory
     std::string maelstrom{};            // its Maelstrom workload, if the command line names one
+    std::string consistency{};          // of that workload, likewise
 };
 
 /// Whether a command after `--` can only be meant as the scenario's nodes, and not as its workload.
