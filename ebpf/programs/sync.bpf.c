@@ -396,8 +396,10 @@ static __always_inline int head_request(struct bio* bio) {
     struct task_struct* task = bpf_get_current_task_btf();
     if (!note_bio(bio, task)) return 0;
     const struct owner owner = owner_of(bio, task);
-    const __u64 key = (__u64)bio;
-    bpf_map_update_elem(&promtact_bios, &key, &owner, BPF_ANY);
+    __u64 address = 0; /* as a number, since the verifier lets no pointer be multiplied */
+    bpf_probe_read_kernel(&address, sizeof address, &bio);
+    struct bio_slot* slot = slot_of(address);
+    if (slot) *slot = (struct bio_slot){address, owner};
     if (owner.wait != PROMTACT_WAIT_NEIGHBOUR) note_helper(task);
     return 0;
 }

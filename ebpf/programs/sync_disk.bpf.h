@@ -24,6 +24,7 @@
 #define FLUSHED_BYTES_MIN (1 << 20)
 #define FLUSHED_BYTE_NS_MAX 20
 #define BATCHED_SPEEDUP 200 /* 2 GB/s: it was served together with the request before it */
+#define BIO_SLOT_BITS 16
 #define LEAD_NS_MAX (100 * MS)
 
 struct disk {
@@ -45,6 +46,11 @@ struct owner {
     __u32 process;
 };
 
+struct bio_slot {
+    __u64 bio;
+    struct owner owner;
+};
+
 struct issued {
     struct owner owner;
     __u64 at_ns;
@@ -62,8 +68,8 @@ struct issued {
 
 TABLE(stacks, HASH, 4096, __u32, __u32); /* the disks of one dm or md stack count as one */
 TABLE(disks, HASH, 256, __u32, struct disk);
-TABLE(bios, LRU_HASH, 8192, __u64, struct owner);
-TABLE(issued, LRU_HASH, 8192, __u64, struct issued);
+TABLE(bios, ARRAY, 1 << BIO_SLOT_BITS, __u32, struct bio_slot);
+TABLE(issued, HASH, 8192, __u64, struct issued);
 TABLE(dirty, LRU_HASH, 8192, __u64, struct owner); /* who last wrote to a file's page cache */
 TABLE(users, LRU_HASH, 4096, __u32, struct promtact_disk_user);
 
@@ -73,6 +79,12 @@ static __always_inline __u64 least(__u64 a, __u64 b) {
 
 static __always_inline __u64 less(__u64 a, __u64 b) {
     return a - least(a, b);
+}
+
+/* A rare collision loses an owner. An LRU map would miss the CPU's cache on every request. */
+static __always_inline struct bio_slot* slot_of(__u64 bio) {
+    const __u32 index = bio * 0x9e3779b97f4a7c15ULL >> (64 - BIO_SLOT_BITS);
+    return bpf_map_lookup_elem(&promtact_bios, &index);
 }
 
 static __always_inline __u32 stack_of(__u32 number) {
@@ -156,10 +168,10 @@ int promtact_issue(__u64* context) {
     const __u32 op = request->cmd_flags & OP_MASK;
     struct issued issued = {{}, bpf_ktime_get_ns(), disk->busy_ns, request->__data_len};
     __u64 key = (__u64)BPF_CORE_READ(request, bio);
-    const struct owner* owner = bpf_map_lookup_elem(&promtact_bios, &key);
-    if (owner) {
-        issued.owner = *owner;
-        bpf_map_delete_elem(&promtact_bios, &key);
+    struct bio_slot* slot = slot_of(key);
+    if (key && slot && slot->bio == key) {
+        issued.owner = slot->owner;
+        slot->bio = 0;
     } else if (issued.bytes >= BULK_BYTES && op != OP_DISCARD) {
         return 0;
     }

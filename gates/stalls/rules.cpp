@@ -179,6 +179,7 @@ std::vector<Diagnosis> explain_rows(
     if (rows.frequent.empty()) return list;
     const Split time = time_by_group(ledger);
     for (const Wait wait : ranked(time)) {
+        if (wait == device && rows.device_keeps_up) continue;
         const bool lasting = time[wait] >= known.watched_ns / 10;
         if (is_major(wait, time) && (ledger.groups[wait].count >= frequent_min || lasting))
             add_rows(diagnosis_of(wait, ledger, known, list), rows.frequent);

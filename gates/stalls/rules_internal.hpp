@@ -46,6 +46,7 @@ struct Rows {
     std::vector<std::string> frequent{}; // quantiles and rates
     std::vector<std::string> longest{};  // one stall
     std::vector<std::string> paused{};   // one stall in which the process did not run
+    bool device_keeps_up = false;        // the quantiles pass without the wait for a CPU
 
     /// In a trace, a pause of the whole machine looks like a slow device.
     void add_stall(const std::string& row, bool host_paused) {

@@ -119,6 +119,13 @@ TEST_F(StallRules, EachRowGetsTheCauseOfWhatItMeasured) {
     EXPECT_EQ(found[1].checks, Names{"p99"});
 }
 
+TEST_F(StallRules, ADeviceWhoseQuantilesPassWithoutTheCpuWaitExplainsNone) {
+    stall(device, 20, 100);
+    EXPECT_EQ(explain_rows(ledger, {}, known, {.frequent = {"p99"}}).size(), 1U);
+    EXPECT_TRUE(
+        explain_rows(ledger, {}, known, {.frequent = {"p99"}, .device_keeps_up = true}).empty());
+}
+
 TEST(StallLedger, ADeviceThatKeptTheLimitIsNotBlamedForWhatCameOnTop) {
     Stall stall{.took_ns = 13 * ms, .split = {8 * ms, 5 * ms}, .slow_ns = 10 * ms};
     EXPECT_EQ(stall.main_wait(), neighbour);

@@ -233,8 +233,14 @@ void check_latency(
     }
 }
 
-stalls::Rows traced_rows(const DiskMeasurement& disk) {
+stalls::Rows traced_rows(const DiskMeasurement& disk, std::uint64_t limit_ns) {
+    const auto keeps_up = [&](const PatternLatency& pattern) {
+        return pattern.cpu_wait && pattern.cpu_wait->p99_without_ns < limit_ns;
+    };
     stalls::Rows rows{.frequent = {"overwrite_p99", "append_p99", "write_steadiness"}};
+    rows.device_keeps_up =
+        keeps_up(disk.overwrites) && keeps_up(disk.appends) &&
+        std::max(disk.overwrites.latency.p99(), disk.appends.latency.p99()) > limit_ns;
     rows.add_stall("write_stall", disk.slowest_pause_ns > disk.slowest_ns / 2);
     return rows;
 }
@@ -309,7 +315,7 @@ run_durable_writes(const GateContext& context, DurableTarget target, WriteMode m
     }
     add_measurements(overwrites, tally, watch.has_value(), report);
     const DiskMeasurement disk = read_disk_measurement(report.measurements, report.samples);
-    if (trace) trace->record(report, traced_rows(disk));
+    if (trace) trace->record(report, traced_rows(disk, context.options().profile.sync_p99_ns));
     report.summary = difference ? "" : speed_summary(disk) + ", flushes " + report.summary;
     // The control must fail for its missing flushes, not for its speed.
     if (!context.sabotaged())

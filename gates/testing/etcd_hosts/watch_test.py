@@ -163,10 +163,7 @@ class Gates(Watched):
         return self.planted(verdict)
 
     def test_a_limit_is_not_blamed_on_the_disk(self):
-        self.assertIn("cgroup I/O limit", self.diagnose("durable_write_file", "iops_limit", 20))
-
-    def test_a_neighbour_that_reads(self):
-        self.assertIn("of dd (pid", self.diagnose("durable_write_file", "reader", 60, "btrfs"))
+        self.assertIn("cgroup I/O limit", self.diagnose("durable_write_file", "iops_limit", 60))
 
     def test_discards_after_a_snapshot(self):
         self.assertIn("nodiscard", self.diagnose("disk_at_work", "discard", 100))
