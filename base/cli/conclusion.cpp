@@ -128,7 +128,12 @@ std::string verdict_of(const Error& error) {
 void remove_reports(const ReportFiles& files) {
     for (const Output& output : {junit_output(files), html_output(files)}) {
         std::error_code ignored;
-        if (holds_a_report(output))
+        if (!holds_a_report(output)) continue;
+        // A private report is emptied instead, so that the next one inherits its mode.
+        const auto mode = std::filesystem::status(output.path, ignored).permissions();
+        const bool open =
+            (mode & std::filesystem::perms::others_read) != std::filesystem::perms::none;
+        if (open || !write_report(output, ""))
             std::filesystem::remove(std::filesystem::canonical(output.path, ignored), ignored);
     }
 }

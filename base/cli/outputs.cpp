@@ -21,6 +21,7 @@
 #include <promtact/base/atomic_file.hpp>
 #include <promtact/base/bytes.hpp>
 #include <promtact/base/numbers.hpp>
+#include <promtact/base/private_files.hpp>
 #include <promtact/base/read_file.hpp>
 #include <promtact/base/trace_hash.hpp>
 #include <promtact/base/unique_fd.hpp>
@@ -131,6 +132,21 @@ bool is_writable(const Destination& to, const fs::path& created) {
     return ::access(folder.c_str(), W_OK | X_OK) == 0;
 }
 
+// A file that was closed to other users stays closed. With an ACL, the group's bits are its mask.
+Result<void> replace_file(const fs::path& path, std::string_view text) {
+    struct stat old {};
+    if (::stat(path.c_str(), &old) != 0 || (old.st_mode & S_IROTH) != 0)
+        return write_file_atomic(path, text);
+    const bool has_acl = ::getxattr(path.c_str(), "system.posix_acl_access", nullptr, 0) > 0;
+    PROMTACT_TRY(create_privately([&] { return write_file_atomic(path, text); }));
+    const UniqueFd fd(::open(path.c_str(), O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC));
+    struct stat made {};
+    const bool same_group = ::fstat(fd.get(), &made) == 0 && made.st_gid == old.st_gid;
+    // File systems without modes refuse this.
+    ::fchmod(fd.get(), same_group && !has_acl ? old.st_mode & 0660U : 0600U);
+    return {};
+}
+
 } // namespace
 
 Recogniser starting_with(std::string_view text) {
@@ -206,7 +222,7 @@ bool is_stream(const fs::path& path) {
 
 Result<void> write_output(const fs::path& path, std::string_view text) {
     PROMTACT_TRY_ASSIGN(const Destination to, destination_of(path));
-    if (!to.stream) return write_file_atomic(to.path, text);
+    if (!to.stream) return replace_file(to.path, text);
     std::fflush(stdout);
     if (to.descriptor >= 0) return write_all(to.descriptor, bytes_of(text), path.string());
     PROMTACT_TRY_ASSIGN(const UniqueFd fd, open_stream(to.path));

@@ -116,6 +116,16 @@ class Outputs(unittest.TestCase):
         self.assertIn("is read by", self.call("check file --junit file").stderr)
         self.assertEqual(self.file.read_text(), "<testsuites/>")
 
+    def test_a_private_file_stays_private(self):
+        self.addCleanup(os.umask, os.umask(0o022))
+        for line in self.lines("file", UNWRITTEN):
+            self.file.write_text("")
+            for mode in (0o640, 0o600):
+                self.file.chmod(mode)
+                self.call(line)
+                self.assertTrue(self.file.read_text(), line)
+                self.assertEqual(self.file.stat().st_mode & 0o777, mode, line)
+
     def test_an_empty_file_and_then_our_own_are_replaced_behind_a_link(self):
         self.link.symlink_to("file")
         for line in self.lines("link", UNWRITTEN):

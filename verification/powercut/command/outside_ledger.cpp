@@ -254,7 +254,7 @@ void OutsideLedger::close(Report& report) {
             "show: " +
             summary_of(report.outside_files) +
             ". The host's files were not changed. To test them, list their directories in "
-            "--volumes");
+            "--volumes; to keep a log, list it in --share");
     }
     closed_ = true;
     if (!unprotected_.empty()) {
