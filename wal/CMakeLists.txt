@@ -52,7 +52,7 @@ promtact_test(wal FILES format/block_test.cpp core/clean_close_test.cpp tests/cr
   tests/crash_images_test.cpp tests/damage_files_test.cpp tests/damage_test.cpp storage/fault_storage_test.cpp
   format/format_test.cpp core/full_disk_test.cpp core/log_begin_test.cpp core/log_core_test.cpp core/log_faults_test.cpp
   format/record_test.cpp legacy/recovery_memory_test.cpp legacy/recovery_test.cpp core/tail_test.cpp
-  core/errno_matrix_test.cpp core/unwritten_segment_test.cpp
+  core/errno_matrix_test.cpp core/unwritten_segment_test.cpp core/adjacent_frames_test.cpp
   DEPENDS promtact::wal_crash allocation_peak promtact::wal_tools TIMEOUT 600)
 promtact_test(wal KIND campaign FILES tests/crash_campaign.cpp DEPENDS promtact::wal_crash TIMEOUT 3600)
 promtact_fuzz(wal format/record_fuzz.cpp DEPENDS promtact::wal)

@@ -4,6 +4,7 @@
 // Disks that tear, fail and give back what they held before, each under the number of its report.
 #include <gmock/gmock.h>
 
+#include <promtact/base/bytes.hpp>
 #include <promtact/base/choice.hpp>
 #include <promtact/base/crash_images.hpp>
 
@@ -50,14 +51,14 @@ class LastWrites {
         while (pending(0).kind != disk::ChangeKind::data)
             ++names_;
         for (std::size_t i = 0; i < atoms(); ++i) {
-            if (writes_.empty() || writes_.back() != pending(i).ticket)
-                writes_.push_back(pending(i).ticket);
+            const bool new_write = i == 0 || pending(i - 1).ticket != pending(i).ticket;
+            if (new_write || text_of(pool_.bytes(pending(i).atom)).starts_with("PFRM")) ++frames_;
+            frame_of_.push_back(frames_ - 1);
         }
         crash([](std::size_t) { return true; });
         whole_ = image_;
-        for (std::size_t kept = 0; kept <= writes_.size(); ++kept) {
-            crash(
-                [&](std::size_t i) { return kept > 0 && pending(i).ticket <= writes_[kept - 1]; });
+        for (std::size_t kept = 0; kept <= frames_; ++kept) {
+            crash([&](std::size_t i) { return frame_of_[i] < kept; });
             expected_.push_back(found());
         }
     }
@@ -71,7 +72,7 @@ class LastWrites {
             crash(keep);
             for (std::size_t i = 0; i < atoms() && left != Left::before; ++i)
                 if (!keep(i)) spoil(pending(i), left);
-            ASSERT_EQ(found(), expected_[whole_writes()]) << "atoms " << kept;
+            ASSERT_EQ(found(), expected_[whole_frames()]) << "atoms " << kept;
             pool_.rollback(mark);
         }
     }
@@ -99,15 +100,14 @@ class LastWrites {
         image_.files[change.inode].set_atom(
             static_cast<std::size_t>(change.where), pool_.intern(bytes));
     }
-    /// Writes that are there to the last atom, up to the first that is not.
-    std::size_t whole_writes() const {
-        std::size_t whole = writes_.size();
+    /// Frames that are there to the last atom, up to the first that is not.
+    std::size_t whole_frames() const {
+        std::size_t whole = frames_;
         for (std::size_t i = 0; i < atoms(); ++i) {
             const disk::Change& change = pending(i);
             const auto at = static_cast<std::size_t>(change.where);
-            const auto write = std::find(writes_.begin(), writes_.end(), change.ticket);
             if (image_.files[change.inode].atom(at) != whole_.files[change.inode].atom(at))
-                whole = std::min(whole, static_cast<std::size_t>(write - writes_.begin()));
+                whole = std::min(whole, frame_of_[i]);
         }
         return whole;
     }
@@ -122,8 +122,9 @@ class LastWrites {
     raft::Index last_ = 0;
     std::optional<disk::DiskModel> model_{};
     std::size_t names_ = 0; // changes before the writes: snapshots that were removed
-    std::vector<disk::Ticket> writes_{};
-    std::vector<std::string> expected_{}; // entries, by the number of writes that are whole
+    std::size_t frames_ = 0;
+    std::vector<std::size_t> frame_of_{}; // by atom
+    std::vector<std::string> expected_{}; // entries, by the number of frames that are whole
     disk::Image whole_{};
     disk::Image image_{};
 };

@@ -21,6 +21,11 @@ inline bool out_of_space(std::int64_t result) noexcept {
     return result == -ENOSPC || result == -EDQUOT || result == -EFBIG;
 }
 
+/// Another program has deleted, linked or replaced the file.
+inline bool is_taken_away(std::int64_t result) noexcept {
+    return result == -ENOENT || result == -ELOOP || result == -ESTALE;
+}
+
 /// For allocate: the storage cannot reserve space in advance.
 inline bool cannot_reserve(std::int64_t result) noexcept {
     return result == -EOPNOTSUPP || result == -EINVAL || result == -ENOSYS;

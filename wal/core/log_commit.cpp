@@ -34,6 +34,10 @@ std::uint32_t LogCore::blocks_left() const noexcept {
     return static_cast<std::uint32_t>(blocks - 1 - current_.next_block);
 }
 
+std::uint32_t LogCore::blocks_for_record(std::size_t payload_bytes) const noexcept {
+    return layout_ == Layout::fixed ? 1 : blocks_for_body(record_body_bytes(payload_bytes));
+}
+
 Result<void> LogCore::open_frame(std::size_t payload_bytes, Room room) {
     PROMTACT_ASSERT(!open_buffer_);
     const std::uint64_t data =
@@ -42,8 +46,7 @@ Result<void> LogCore::open_frame(std::size_t payload_bytes, Room room) {
     if (data == 0 || frame_tail_ - frame_head_ + 4 > frames_max) {
         return Error{Errc::busy, 0, "log is busy"};
     }
-    const std::uint32_t blocks =
-        layout_ == Layout::fixed ? 1 : blocks_for_body(record_body_bytes(payload_bytes));
+    const std::uint32_t blocks = blocks_for_record(payload_bytes);
     if (begins_segment(room)) {
         PROMTACT_TRY(rotate(true));
     } else {
@@ -55,6 +58,27 @@ Result<void> LogCore::open_frame(std::size_t payload_bytes, Room room) {
     open_buffer_ = index;
     builder_.start(buffer(index).subspan(block_bytes), layout_, next_lsn_);
     builder_.limit(std::size_t{blocks_left()} * block_bytes);
+    return {};
+}
+
+/// The open frame is full. If the next buffer of the arena is free, the next frame begins where
+/// this one ends, so that one write takes both and can carry their sync.
+Result<void> LogCore::next_frame(std::size_t payload_bytes, Room room) {
+    finish_frame();
+    const std::uint32_t index = *open_buffer_ + run_.frames;
+    const std::uint32_t left = blocks_left() - run_.blocks;
+    const bool has_buffer = index <= options_.pipeline_depth && (buffers_free_ >> index & 1U) != 0;
+    if (!has_buffer || run_.frames == options_.pipeline_depth ||
+        left < blocks_for_record(payload_bytes)) {
+        push_run();
+        return open_frame(payload_bytes, room);
+    }
+    buffers_free_ &= ~(std::uint64_t{1} << index);
+    std::byte* const begin =
+        buffer(*open_buffer_).data() + (1 + std::size_t{run_.blocks}) * block_bytes;
+    PROMTACT_ASSERT(begin <= buffer(index).data());
+    builder_.start({begin, options_.frame_bytes_max}, layout_, next_lsn_);
+    builder_.limit(std::size_t{left} * block_bytes);
     return {};
 }
 
@@ -91,7 +115,7 @@ void LogCore::encode_control(
         buffer(index).subspan(block_bytes).first<block_bytes>(), layout_, kind, next_lsn_, closing,
         a, b);
     if (kind == FrameKind::trunc_suffix) ++next_lsn_;
-    push_frame(kind, 1, next_lsn_ - 1, index);
+    push_frame(kind, {.frames = 1, .blocks = 1}, next_lsn_ - 1, index);
     frame(frame_tail_ - 1).fence_segment = b;
 }
 
@@ -158,28 +182,35 @@ void LogCore::encode_segment_header(std::span<std::byte> out) {
     encode(header, out.first<block_bytes>());
 }
 
-void LogCore::close_frame() {
-    if (!open_buffer_) return;
-    const std::uint32_t index = *open_buffer_;
-    open_buffer_.reset();
-    if (builder_.records() == 0) {
-        buffers_free_ |= std::uint64_t{1} << index;
-        return;
-    }
-    const Lsn last_lsn = builder_.first_lsn() + builder_.records() - 1;
-    PROMTACT_ASSERT(last_lsn == next_lsn_ - 1);
+void LogCore::finish_frame() {
+    PROMTACT_ASSERT(open_buffer_.has_value());
+    PROMTACT_ASSERT(builder_.first_lsn() + builder_.records() == next_lsn_);
     const FrameBuilder::Closed closed = builder_.finish(
         {.salt = current_.salt,
          .prev_chain = current_.chain,
          .durable_lsn = durable_,
-         .block_no = current_.next_block});
+         .block_no = current_.next_block + run_.blocks});
     current_.chain = closed.chain;
-    push_frame(FrameKind::data, closed.blocks, last_lsn, index);
+    ++run_.frames;
+    run_.blocks += closed.blocks;
+    PROMTACT_ASSERT(run_.blocks <= blocks_left());
 }
 
-void LogCore::push_frame(FrameKind kind, std::uint32_t blocks, Lsn last_lsn, std::uint32_t index) {
+void LogCore::push_run() {
+    push_frame(FrameKind::data, run_, next_lsn_ - 1, *open_buffer_);
+    run_ = {};
+    open_buffer_.reset();
+}
+
+void LogCore::close_frame() {
+    if (!open_buffer_) return;
+    finish_frame();
+    push_run();
+}
+
+void LogCore::push_frame(FrameKind kind, Run run, Lsn last_lsn, std::uint32_t index) {
     PROMTACT_ASSERT(frame_tail_ - frame_head_ < frames_max);
-    const std::uint64_t bytes = std::uint64_t{blocks} * block_bytes;
+    std::byte* const blocks = buffer(index).data() + block_bytes;
     const bool header = current_.header_due;
     Frame& added = frames_[frame_tail_ % frames_max];
     added = {
@@ -188,22 +219,23 @@ void LogCore::push_frame(FrameKind kind, std::uint32_t blocks, Lsn last_lsn, std
         .segment = current_.segment,
         .file = current_.file,
         .offset = header ? 0 : std::uint64_t{current_.next_block} * block_bytes,
-        .data = buffer(index).subspan(
-            header ? 0 : block_bytes, static_cast<std::size_t>(bytes) + (header ? block_bytes : 0)),
-        .buffer = index};
+        .data =
+            {header ? blocks - block_bytes : blocks,
+             blocks + std::size_t{run.blocks} * block_bytes},
+        .buffers = ((std::uint64_t{1} << run.frames) - 1) << index};
     if (header) encode_segment_header(added.data);
     current_.header_due = false;
     ++frame_tail_;
-    ++stats_.frames;
+    stats_.frames += run.frames;
     SegmentFacts& facts = live_.back();
     if (facts.index.empty() ||
         current_.next_block - facts.index.back().block >= options_.scan.index_stride_blocks) {
         facts.index.push_back({.first_lsn = facts.end.next_lsn, .block = current_.next_block});
     }
-    current_.next_block += blocks;
+    current_.next_block += run.blocks;
     facts.end = {current_.segment, last_lsn + 1, current_.chain};
     facts.end_block = current_.next_block;
-    ++facts.frames;
+    facts.frames += run.frames;
     hinted_ = durable_;
 }
 
@@ -243,6 +275,7 @@ void LogCore::submit_frames() {
         // A segment is begun only when everything in the one before it is durable.
         if (next.segment != frame(frame_head_).segment) return;
         if (writing_ >= options_.pipeline_depth) return;
+        if (next.offset == 0 && !spare_is_in_place(next)) return;
         if (!submit(
                 Op::frame,
                 {.kind = IoKind::write,
@@ -278,7 +311,7 @@ void LogCore::on_frame(std::uint64_t number, std::int64_t result) {
         return;
     }
     written.state = Frame::State::written;
-    buffers_free_ |= std::uint64_t{1} << written.buffer;
+    buffers_free_ |= written.buffers;
 }
 
 /// One sync for everything written without a gap. It waits for the writes that were under way when

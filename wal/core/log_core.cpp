@@ -112,6 +112,8 @@ void LogCore::on_done(const IoDone& done) {
         return on_repair(done.result);
     case Op::read:
         return on_read(done.result);
+    case Op::check:
+        return on_spare_checked(done.result);
     }
     PROMTACT_UNREACHABLE();
 }
@@ -204,9 +206,8 @@ Result<Lsn> LogCore::append(std::span<const std::byte> payload, RecordTag tag, R
         PROMTACT_TRY(open_frame(payload.size(), room));
     }
     if (!builder_.append(payload, tag)) {
-        close_frame();
         const bool reserve = room != Room::ordinary; // in the segment that it began
-        PROMTACT_TRY(open_frame(payload.size(), reserve ? Room::reserve : room));
+        PROMTACT_TRY(next_frame(payload.size(), reserve ? Room::reserve : room));
         const bool fits = builder_.append(payload, tag);
         PROMTACT_ASSERT(fits);
     }

@@ -159,13 +159,14 @@ struct HeldLog {
     std::uint64_t now_ns = 0;
 };
 
-TEST(WalLogCore, OneSyncServesABurstLongerThanAFrame) {
+TEST(WalLogCore, OneSyncServesABurstOfSeveralWrites) {
     HeldLog held;
     ASSERT_TRUE(held.log.idle());
     const std::uint64_t before = held.log.stats().syncs;
-    for (Lsn lsn = 1; lsn <= 3; ++lsn)
+    for (Lsn lsn = 1; lsn <= 3; ++lsn) {
         ASSERT_TRUE(held.log.append(payload_of(lsn, 3 * block_bytes)));
-    held.pump();
+        held.pump();
+    }
     held.pump();
 
     for (int frame = 0; frame < 3; ++frame) {
@@ -186,9 +187,10 @@ TEST(WalLogCore, ASyncDoesNotWaitForWritesSubmittedAfterTheFirstWasWhole) {
     HeldLog held;
     ASSERT_TRUE(held.log.idle());
     const std::uint64_t before = held.log.stats().syncs;
-    for (Lsn lsn = 1; lsn <= 2; ++lsn)
+    for (Lsn lsn = 1; lsn <= 2; ++lsn) {
         ASSERT_TRUE(held.log.append(payload_of(lsn, 3 * block_bytes)));
-    held.pump();
+        held.pump();
+    }
     held.pump();
     ASSERT_TRUE(held.answer(IoKind::write)); // from here on the sync waits for the second
     ASSERT_TRUE(held.log.append(payload_of(3, 3 * block_bytes)));

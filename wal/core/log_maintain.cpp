@@ -124,6 +124,41 @@ void LogCore::close_work() {
 
 // Spares and released segments: one job at a time.
 
+/// A spare may have been deleted long after it was opened, and records written through the old
+/// descriptor would be lost. So it is opened again by name just before its first write. Only the
+/// storages of a file system, which are the sparse ones, share their files with other programs.
+bool LogCore::spare_is_in_place(const Frame& first) {
+    using Step = SpareCheck::Step;
+    if (!storage_->limits().sparse) return true;
+    if (check_.segment != first.segment) {
+        PROMTACT_ASSERT(check_.step == Step::passed);
+        check_ = {
+            .step = Step::due,
+            .segment = first.segment,
+            .file = first.file,
+            .name = segment_name(first.segment)};
+    }
+    if (check_.step == Step::due &&
+        submit(Op::check, {.kind = IoKind::open, .file = check_.file, .name = check_.name})) {
+        check_.step = Step::submitted;
+    }
+    return check_.step == Step::passed;
+}
+
+/// Other errors, such as a lack of descriptors, say nothing about the file, which stays open.
+void LogCore::on_spare_checked(std::int64_t result) {
+    using Step = SpareCheck::Step;
+    PROMTACT_ASSERT(check_.step == Step::submitted);
+    const bool truncated = result >= 0 && static_cast<std::uint64_t>(result) < segment_bytes_;
+    check_.step = truncated || is_taken_away(result) ? Step::missing : Step::passed;
+    if (check_.step == Step::missing && check_.renewals++ == rewrites_max)
+        fail(truncated ? EIO : static_cast<int>(-result), "opening " + check_.name);
+}
+
+bool LogCore::frames_await_job() const noexcept {
+    return check_.step == SpareCheck::Step::missing && job_.segment == check_.segment;
+}
+
 void LogCore::maintain() {
     using Step = Maintenance::Step;
     if (job_.step == Step::idle && !choose_job()) return;
@@ -132,6 +167,10 @@ void LogCore::maintain() {
 
 bool LogCore::choose_job() {
     using Step = Maintenance::Step;
+    if (check_.step == SpareCheck::Step::missing) {
+        start_create(check_.segment, check_.file); // which frees the space of a deleted file
+        return true;
+    }
     const bool opened =
         state_ == State::ready || (state_ == State::opening && repair_ == Repair::segment);
     if (!opened) return false;
@@ -163,7 +202,7 @@ bool LogCore::choose_job() {
         return true;
     }
     if (!wanted || waits_for_space) return false;
-    start_create();
+    start_create(last_segment_ + 1, take_file());
     return true;
 }
 
@@ -174,9 +213,8 @@ std::uint64_t LogCore::take_released() {
     return segment;
 }
 
-void LogCore::start_create() {
-    job_ = {.step = Maintenance::Step::create, .segment = last_segment_ + 1};
-    job_.file = take_file();
+void LogCore::start_create(std::uint64_t segment, std::uint32_t file) {
+    job_ = {.step = Maintenance::Step::create, .segment = segment, .file = file};
     job_.name = segment_name(job_.segment, true);
     job_.new_name = segment_name(job_.segment);
 }
@@ -246,7 +284,8 @@ void LogCore::submit_step() {
     job_.submitted = submit(Op::maintain, op);
 }
 
-/// Lack of space only means that there is no spare. Any other lasting error stops the log.
+/// Lack of space only means that there is no spare, and a file without records can be made again.
+/// Any other lasting error stops the log.
 void LogCore::on_step_failed(std::int64_t result) {
     using Step = Maintenance::Step;
     const Step step = job_.step;
@@ -263,11 +302,15 @@ void LogCore::on_step_failed(std::int64_t result) {
         return;
     }
     // A released segment that a backup has hard-linked must not be overwritten.
-    if (step == Step::empty || (step == Step::recycle_open && result == -ELOOP))
+    if (step == Step::empty || (step == Step::recycle_open && is_taken_away(result)))
         return give_up_file();
+    if (step == Step::reopen && is_taken_away(result)) return start_create(job_.segment, job_.file);
+    const bool by_name = step == Step::create || step == Step::rename;
+    if (by_name && is_taken_away(result) && jobs_disturbed_++ < rewrites_max) return give_up_file();
     const bool reserves = step == Step::allocate || step == Step::reserve;
     if (reserves && cannot_reserve(result)) return on_step(0); // writing allocates too
-    if (out_of_space(result) && (reserves || step == Step::create || step == Step::zero)) {
+    const bool allocates = reserves || step == Step::create || step == Step::zero;
+    if (out_of_space(result) && allocates && !frames_await_job()) {
         disk_full_ = true;
         space_retry_at_ns_ = now_ns_ + options_.space_retry_ns;
         if (step == Step::reserve) { // SUPER may name this file, so it stays
@@ -285,7 +328,7 @@ void LogCore::on_step_failed(std::int64_t result) {
 }
 
 void LogCore::give_up_file() noexcept {
-    give_file(job_.file);
+    if (!frames_await_job()) give_file(job_.file);
     job_.step = Maintenance::Step::abandon;
 }
 
@@ -344,7 +387,10 @@ void LogCore::on_step(std::int64_t result) {
 
 void LogCore::finish_spare() {
     using Step = Maintenance::Step;
-    if (job_.step == Step::reserve) {
+    jobs_disturbed_ = 0;
+    if (frames_await_job()) {
+        check_.step = SpareCheck::Step::due;
+    } else if (job_.segment <= last_segment_) {
         for (Spare& spare : spares_)
             if (spare.segment == job_.segment) spare.file = job_.file;
     } else {

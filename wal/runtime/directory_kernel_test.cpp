@@ -2,7 +2,9 @@
 // Copyright the Promtact authors
 //
 // A log in a real directory: locking, durability of its path, and copies made by backup tools.
+#include <atomic>
 #include <set>
+#include <thread>
 
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -89,6 +91,46 @@ TEST_F(WalDirectory, AHardLinkedSegmentIsNeverRecycled) {
     ASSERT_TRUE((*log)->close());
     EXPECT_EQ(fs::hard_link_count(where / "backup"), 1U);
     EXPECT_TRUE(fs::last_write_time(where / "backup") == written);
+}
+
+TEST_F(WalDirectory, SparesThatAreDeletedLinkedOrTruncatedAreMadeAgain) {
+    auto log = Log::open(path, config);
+    ASSERT_TRUE(log);
+    for (std::uint64_t spare = 2; spare <= 4; ++spare) {
+        const fs::path file = path / segment_name(spare);
+        while (!fs::exists(file))
+            ASSERT_FALSE((*log)->poison());
+        if (spare == 2) fs::remove(file);
+        if (spare == 3) fs::create_hard_link(file, where / "backup");
+        if (spare == 4) fs::resize_file(file, 0);
+        while ((*log)->stats().rotations < spare)
+            ASSERT_TRUE((*log)->append_durable(payload));
+        EXPECT_EQ(fs::file_size(file), config.log.segment_bytes);
+    }
+    ASSERT_TRUE((*log)->close());
+    const auto again = Log::open(path, config);
+    ASSERT_TRUE(again) << again.error().context;
+    EXPECT_EQ((*again)->durable(), (*log)->durable());
+}
+
+TEST_F(WalDirectory, AReadThatOverlapsCloseReturns) {
+    for (int round = 0; round < 50; ++round) {
+        const auto log = Log::open(path, config);
+        ASSERT_TRUE(log && (*log)->append_durable({}));
+        std::atomic<bool> reading = false;
+        Result<void> read;
+        std::thread reader([&] {
+            while (read) {
+                read = (*log)->read(1, 1, [](const RecordView&) {});
+                reading = true;
+            }
+        });
+        while (!reading)
+            std::this_thread::yield();
+        EXPECT_TRUE((*log)->close());
+        reader.join();
+        EXPECT_EQ(read.error().code, Errc::refused);
+    }
 }
 
 } // namespace directory_kernel_test

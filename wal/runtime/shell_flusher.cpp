@@ -115,6 +115,7 @@ void Log::Flusher::run() {
     while (!open_error_ && !over())
         turn(lock);
     ended_ = true;
+    event_.notify_all();
     lock.unlock();
     opened_.storage.reset(); // by the thread that opened it
 }

@@ -98,11 +98,13 @@ Result<void> Log::Flusher::release_prefix(Lsn first_live) {
 
 Result<LogCore::FrameRead> Log::Flusher::read_frame(Lsn from, std::span<std::byte> buffer) {
     std::unique_lock lock(mutex_);
-    if (ended_) return Error{Errc::refused, 0, "the log is closed"};
+    if (stopping_) return Error{Errc::refused, 0, "the log is closed"};
     PROMTACT_TRY(core_->start_read(from, buffer));
     if (std::exchange(resting_, false)) work_.notify_one();
     for (;;) {
         if (auto read = core_->take_read()) return std::move(*read);
+        // The flusher ends with no request in flight, so the buffer is the caller's again.
+        if (ended_) return Error{Errc::refused, 0, "the log is closed"};
         event_.wait(lock);
     }
 }

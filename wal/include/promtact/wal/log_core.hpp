@@ -99,7 +99,7 @@ class LogCore {
     [[nodiscard]] Lsn durable() const noexcept { return durable_; }
     [[nodiscard]] Lsn last() const noexcept { return next_lsn_ - 1; }
     [[nodiscard]] Lsn first_live() const noexcept { return first_live_lsn_; }
-    /// Number of the frame that is filled or that begins next; what shares it becomes durable
+    /// Number of the write that is filled or that begins next; what shares it becomes durable
     /// together.
     [[nodiscard]] std::uint64_t group() const noexcept { return frame_tail_; }
     [[nodiscard]] std::uint64_t record_bytes_max() const noexcept;
@@ -110,6 +110,8 @@ class LogCore {
     [[nodiscard]] bool idle() const noexcept;
     [[nodiscard]] const LogStats& stats() const noexcept { return stats_; }
     [[nodiscard]] const std::vector<SegmentFacts>& segments() const noexcept { return live_; }
+    /// No record has been written to a later segment, although segments() may list one already.
+    [[nodiscard]] std::uint64_t highest_opened() const noexcept { return super_.highest_opened; }
     [[nodiscard]] const std::vector<VoidRange>& voids() const noexcept { return voids_; }
 
     /// Starts reading the durable frame that holds `from`, or the next one; one at a time. buffer
@@ -126,7 +128,7 @@ class LogCore {
     [[nodiscard]] Layout layout() const noexcept { return layout_; }
 
   private:
-    enum class Op : std::uint8_t { frame, sync, super, maintain, repair, read };
+    enum class Op : std::uint8_t { frame, sync, super, maintain, repair, read, check };
     static constexpr std::size_t frames_max = 64;
     static constexpr std::uint32_t control_buffers = 4;
     static constexpr std::uint32_t files_max = 16;
@@ -139,6 +141,7 @@ class LogCore {
         Op op = Op::frame;
         std::uint64_t number = 0; // of the frame or sync
     };
+    /// Adjacent frames that go out in one write, each with a buffer. Usually there is one.
     struct Frame {
         enum class State : std::uint8_t { queued, writing, written };
         State state = State::queued;
@@ -149,9 +152,23 @@ class LogCore {
         std::uint32_t file = 0;
         std::uint64_t offset = 0;
         std::span<std::byte> data{};
-        std::uint32_t buffer = 0;
+        std::uint64_t buffers = 0; // a bit for each
         std::uint32_t rewrites = 0;
         bool short_seen = false;
+    };
+    /// The finished frames that precede the builder's in the open write.
+    struct Run {
+        std::uint32_t frames = 0;
+        std::uint32_t blocks = 0;
+    };
+    /// Whether a spare is still under its name when its first frame is due.
+    struct SpareCheck {
+        enum class Step : std::uint8_t { due, submitted, missing, passed };
+        Step step = Step::passed;
+        std::uint64_t segment = 0;
+        std::uint32_t file = 0;
+        std::uint32_t renewals = 0;
+        std::string name{};
     };
     struct Sync {
         std::uint64_t through = 0; // covers frames numbered below
@@ -249,8 +266,12 @@ class LogCore {
     Result<void> rotate(bool use_reserve);
     [[nodiscard]] std::size_t ready_spares() const noexcept;
     [[nodiscard]] std::uint32_t blocks_left() const noexcept;
+    [[nodiscard]] std::uint32_t blocks_for_record(std::size_t payload_bytes) const noexcept;
+    Result<void> next_frame(std::size_t payload_bytes, Room room);
+    void finish_frame();
+    void push_run();
     void close_frame();
-    void push_frame(FrameKind kind, std::uint32_t blocks, Lsn last_lsn, std::uint32_t buffer);
+    void push_frame(FrameKind kind, Run run, Lsn last_lsn, std::uint32_t buffer);
     Result<void> push_control(FrameKind kind, std::uint64_t a, std::uint64_t b, bool use_reserve);
     Result<void> seal_current();
     Result<std::uint32_t> take_control_buffer();
@@ -295,7 +316,10 @@ class LogCore {
     void give_up_file() noexcept;
     void finish_spare();
     std::uint64_t take_released();
-    void start_create();
+    void start_create(std::uint64_t segment, std::uint32_t file);
+    bool spare_is_in_place(const Frame& first);
+    void on_spare_checked(std::int64_t result);
+    [[nodiscard]] bool frames_await_job() const noexcept;
     void start_recycle(std::uint64_t segment);
     [[nodiscard]] std::uint64_t first_needed(Lsn lsn) const noexcept;
     void fence_work();
@@ -333,6 +357,7 @@ class LogCore {
     // frame_tail_).
     FrameBuilder builder_{};
     std::optional<std::uint32_t> open_buffer_{};
+    Run run_{};
     std::array<Frame, frames_max> frames_{};
     std::uint64_t frame_head_ = 0;
     std::uint64_t frame_tail_ = 0;
@@ -370,6 +395,8 @@ class LogCore {
     std::vector<std::string> leftovers_{};
     std::uint64_t last_segment_ = 0; // highest number in use, spares included
     Maintenance job_{};
+    SpareCheck check_{};
+    std::uint32_t jobs_disturbed_ = 0; // in a row, by the loss of their file
     bool disk_full_ = false;
     std::uint64_t space_retry_at_ns_ = 0;
     Lsn first_live_lsn_ = 1;

@@ -20,7 +20,7 @@ struct LogOptions {
     Layout layout = Layout::variable;                      // of a log that is created
     Lsn first_lsn = 1; // of a log that is created: that of its first record, 1 to lsn_last
     std::uint32_t frame_bytes_max = 640U << 10;    // whole blocks, at most 1 MiB
-    std::uint32_t pipeline_depth = 4;              // frames whose writes may be in flight, 1..16
+    std::uint32_t pipeline_depth = 4;              // writes in flight, and frames in each, 1..16
     std::uint32_t syncs_max = 1;                   // syncs in flight, 1 or 2
     std::uint32_t spares = 2;                      // unused segments kept ready, 2..8
     bool recycle = true;                           // make spares of released segments
