@@ -46,6 +46,24 @@ TEST(ServiceReport, PassesAtEachTargetAndFailsJustBeyondIt) {
     }
 }
 
+TEST(ServiceReport, MissesATargetOnlyOutsideTheInterval) {
+    const auto record_with = [](std::uint64_t noise) {
+        ServiceRow row{"get", {.write = false, .clients = 64}, {}, LoadResult{}};
+        for (std::uint64_t turn = 0; turn < 12; ++turn) {
+            row.our_turns.push_back(measured(turn % 2 == 0 ? 480 - noise : 480 + noise, 1));
+            row.etcd_turns.push_back(measured(100, 2));
+            row.ours.merge(row.our_turns.back());
+            row.etcd->merge(row.etcd_turns.back());
+        }
+        return service_record({.rows = {row}}, {});
+    };
+    // 12 coin tosses give 3 to 9 heads in 96 % of cases: about half of the noise in each direction.
+    EXPECT_EQ(record_with(20).verdict, gates::Verdict::fail);
+    EXPECT_THAT(record_with(20).reason, ::testing::ContainsRegex("4.800 .4.[67].0, 4.9[0-3]0"));
+    EXPECT_EQ(record_with(60).verdict, gates::Verdict::pass);
+    EXPECT_THAT(record_with(60).summary, ::testing::HasSubstr("nor missed: get throughput"));
+}
+
 TEST(ServiceTurns, AlternateOverWholeSnapshotCyclesAndContinueThroughTheKeys) {
     for (const auto& [seconds, expected] :
          {std::pair{1, "lLlslsLslslsLs"}, {7, "lLlslsLslslsLslslsLs"}}) {

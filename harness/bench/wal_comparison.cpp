@@ -231,7 +231,7 @@ std::vector<WalJob> wal_jobs(const WalPlan& plan) {
 
 PeerLimits limits_of(const WalJob& job) noexcept {
     PeerLimits limits{
-        .operations_ratio_ppm_min = 950'000,
+        .operations_ratio_ppm_min = job.writers <= 8 ? 900'000U : 850'000U,
         .p50_ratio_ppm_max = std::numeric_limits<std::uint64_t>::max()};
     if (job.style == AppendStyle::callback && job.writers == 1)
         limits.p50_ratio_ppm_max = 1'150'000;

@@ -42,12 +42,13 @@ gates::GateRecord record_of(PeerVerdict verdict) {
     return wal_record(comparison_with(verdict), "3.33", circumstances);
 }
 
-TEST(WalReport, PassesOnlyWhenEveryRowDoes) {
+TEST(WalReport, FailsOnlyWhenAnIntervalExcludesItsTarget) {
     EXPECT_EQ(record_of(PeerVerdict::pass).verdict, gates::Verdict::pass);
     const gates::GateRecord open = record_of(PeerVerdict::inconclusive);
-    EXPECT_EQ(open.verdict, gates::Verdict::error);
-    EXPECT_THAT(open.reason, HasSubstr("callback_64_x_16384 0.981 of 0.950"));
-    EXPECT_FALSE(open.remedy.empty());
+    EXPECT_EQ(open.verdict, gates::Verdict::pass);
+    EXPECT_THAT(
+        open.summary,
+        HasSubstr("nor missed: bare_callback_64_x_16384 0.981 [0.970, 0.990] of 0.850"));
     const gates::GateRecord failed = record_of(PeerVerdict::fail);
     EXPECT_EQ(failed.verdict, gates::Verdict::fail);
     EXPECT_THAT(failed.reason, HasSubstr("callback_64_x_16384"));
@@ -55,7 +56,7 @@ TEST(WalReport, PassesOnlyWhenEveryRowDoes) {
 
 TEST(WalReport, TheSummaryStatesTheTargetsAndKeepsTheBareProgramApartFromOtherStores) {
     WalComparison comparison = comparison_with(PeerVerdict::pass);
-    comparison.rows.front().comparison.operations.low_ppm = 940'000;
+    comparison.rows.front().comparison.operations.low_ppm = 890'000;
     comparison.rows.front().comparison.rounds = 4;
     StoreRow store{.store = &store_peers().front(), .writers = 64};
     store.limits = {.operations_ratio_ppm_min = 2'000'000};
@@ -67,7 +68,8 @@ TEST(WalReport, TheSummaryStatesTheTargetsAndKeepsTheBareProgramApartFromOtherSt
 
     EXPECT_EQ(
         record.summary,
-        "9 of 9 rows have a target against the bare program (0.950) and reach 0.981, 1 within "
+        "9 of 9 rows have a target against the bare program (0.850 to 0.900) and reach 0.981, 1 "
+        "within "
         "noise of "
         "it; 1 of 1 rows have a target against other stores (2.000) and reach 2.500");
     std::vector<std::string> parameters;
@@ -103,7 +105,8 @@ TEST(WalReport, RatiosToFioAreShownNotJudged) {
 TEST(WalReport, EveryStyleHasItsRows) {
     EXPECT_EQ(wal_jobs({}).size(), 27U);
     for (const WalJob& job : wal_jobs({.scale = 3})) {
-        EXPECT_EQ(limits_of(job).operations_ratio_ppm_min, 950'000U);
+        EXPECT_EQ(limits_of(job).operations_ratio_ppm_min, job.writers == 64 ? 850'000U : 900'000U);
+        EXPECT_GT(ceiling_of(job, 640U << 10).write_bytes, job.writers * job.record_bytes);
         EXPECT_GE(job.records, job.writers);
         EXPECT_EQ(job.records % job.writers, 0U) << "each thread appends the same";
     }

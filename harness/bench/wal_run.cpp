@@ -188,13 +188,20 @@ Result<WalRun> run_wal(wal::Log& log, const WalJob& job) {
 
 Ceiling ceiling_of(const WalJob& job, std::uint64_t frame_bytes_max) {
     const std::uint64_t each = wal::record_body_bytes(job.record_bytes);
-    for (std::uint64_t records = job.writers; records > 0; --records) {
+    Ceiling ceiling{.records = job.writers};
+    for (std::uint64_t left = job.writers, records = left; left > 0;) {
+        PROMTACT_ASSERT(records > 0);
         const std::uint64_t bytes =
             std::uint64_t{wal::blocks_for_body(each * records)} * wal::block_bytes;
-        if (bytes > 0 && bytes <= frame_bytes_max)
-            return {.write_bytes = bytes, .records = records};
+        if (bytes == 0 || bytes > frame_bytes_max) {
+            --records;
+            continue;
+        }
+        ceiling.write_bytes += bytes;
+        left -= records;
+        records = left;
     }
-    PROMTACT_UNREACHABLE();
+    return ceiling;
 }
 
 } // namespace promtact::harness::bench

@@ -58,8 +58,8 @@ Result<WalRun> run_wal(wal::Log& log, const WalJob& job);
 /// The same in an event loop. Requires: job.style is loop
 Result<WalRun> run_wal(wal::LoopLog& log, const WalJob& job);
 
-/// What fio writes at once to be the ceiling: the frame that holds one record of every writer, cut
-/// to what one frame can hold. records: how many of ours that is.
+/// What fio writes at once to be the ceiling: the frames that hold one record of every writer.
+/// records: how many of ours that is.
 struct Ceiling {
     std::uint64_t write_bytes = 0;
     std::uint64_t records = 0;

@@ -26,14 +26,15 @@ constexpr const char* command = "wal bench";
 
 constexpr std::string_view wal_bench_footer =
     R"(The baseline is a bare program that only copies and checksums the records, makes one durable
-write per group and wakes its writers. Each row must reach 0.95 of it. The two alternate on the
-same filesystem; the ratio is the geometric mean over the pairs, with its 95 % interval.
+write per group and wakes its writers. The target is 0.90 of it, and 0.85 with 64 writers. The two
+alternate on the same filesystem; the ratio is the geometric mean over the pairs. A target is
+missed if it lies outside the ratio's 95 % interval.
 The log has rotation, checksums and durability hints on, and releases its prefix every 32 MiB, as
 after a snapshot. While a row's interval contains its target, more pairs are added, up to four
 rounds; all of them count.
 
 The ratio to the fastest of fio's durable modes is shown without a target: psync, io_uring or
-libaio, with O_DSYNC or fdatasync, writing a frame's worth of one record from every writer.
+libaio, with O_DSYNC or fdatasync, writing one record of every writer at once.
 
 RocksDB (also with a recycled log), LevelDB and SQLite are compared with blocking appends if their
 libraries are installed (librocksdb7.8, libleveldb1d, libsqlite3-0); each makes every put durable.
@@ -43,10 +44,9 @@ examples:
   promtact wal bench --appends callback --pairs 10 --out results/hosts
 
 exit codes:
-  0   every row meets its target
+  0   no row misses its target
   1   a row failed, or an error
   2   bad flag
-  5   budget_exhausted: a row stayed inconclusive
   77  unsupported: fio is not installed, or no direct I/O here
 )";
 

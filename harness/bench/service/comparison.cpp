@@ -7,7 +7,7 @@
 namespace promtact::harness::bench {
 namespace {
 
-constexpr int rounds = 4;
+constexpr int rounds = 12;
 constexpr std::uint64_t small_keys = 10'000;
 constexpr std::uint64_t large_snapshot_cycles = 2;
 constexpr std::chrono::milliseconds large_turn{500};
@@ -56,6 +56,7 @@ class Comparer {
                 const bool ours = turn % 4 == 0 || turn % 4 == 3;
                 PROMTACT_TRY_ASSIGN(const LoadResult part, run_load(ours ? *ours_ : *etcd_, load));
                 (ours ? row.ours : *row.etcd).merge(part);
+                (ours ? row.our_turns : row.etcd_turns).push_back(part);
             }
         }
         result_.rows.push_back(std::move(row));
@@ -139,6 +140,8 @@ Result<void> alternate_over_snapshots(
         large.ours.merge(part);
         PROMTACT_TRY_ASSIGN(const LoadResult other, run_small(reference));
         small.ours.merge(other);
+        large.our_turns.push_back(part);
+        small.our_turns.push_back(other);
         if (part.snapshot_cycles > 0 && large.ours.snapshot_cycles >= large_snapshot_cycles &&
             large.ours.elapsed >= large.load.duration) {
             return {};

@@ -29,6 +29,9 @@ struct ServiceRow {
     Load load{};
     LoadResult ours{};
     std::optional<LoadResult> etcd{};
+    /// What the two were merged from, if they alternated. Equal positions ran side by side.
+    std::vector<LoadResult> our_turns{};
+    std::vector<LoadResult> etcd_turns{};
 };
 
 struct ServiceComparison {
@@ -51,7 +54,7 @@ Result<void> alternate_over_snapshots(
 Result<ServiceComparison> compare_service(const ServiceOptions& options);
 
 std::string service_text(const ServiceComparison& comparison);
-/// The verdict is fail if a target is missed. The caller fills in `run`.
+/// The verdict is fail if a ratio's whole interval misses its target. The caller fills in `run`.
 gates::GateRecord
 service_record(const ServiceComparison& comparison, const ServiceOptions& options);
 

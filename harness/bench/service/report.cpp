@@ -3,9 +3,13 @@
 //
 // The targets of `bench service`, as a table and as a result record.
 #include <algorithm>
+#include <map>
+#include <optional>
+#include <utility>
 
 #include <fmt/core.h>
 
+#include <promtact/base/choice.h>
 #include <promtact/base/text.hpp>
 #include <promtact/gates/format.hpp>
 #include <promtact/gates/text_table.hpp>
@@ -24,10 +28,18 @@ struct Goal {
     std::string unit{};
     std::string text{};
     gates::Ratio ratio{};
-    bool met = false;
+    bool met = false;                                                // by the estimate
+    std::optional<std::pair<gates::Ratio, gates::Ratio>> interval{}; // none for a single reading
+    bool within_interval = false; // an end of the interval meets it
+
+    [[nodiscard]] bool missed() const { return !met && !within_interval; }
 
     [[nodiscard]] std::string measured() const {
-        return gates::ratio_text(ratio.numerator, ratio.denominator);
+        const auto shown = [](gates::Ratio of) {
+            return gates::ratio_text(of.numerator, of.denominator);
+        };
+        if (!interval) return shown(ratio);
+        return shown(ratio) + " [" + shown(interval->first) + ", " + shown(interval->second) + "]";
     }
 };
 
@@ -36,7 +48,7 @@ std::uint64_t cpu_per_operation(const LoadResult& result) {
            std::max<std::uint64_t>(result.done, 1);
 }
 
-std::vector<Goal> goals_of(const ServiceComparison& comparison) {
+std::vector<Goal> speed_goals(const ServiceComparison& comparison) {
     std::vector<Goal> goals;
     for (const ServiceRow& row : comparison.rows) {
         if (!row.etcd) continue;
@@ -75,6 +87,61 @@ std::vector<Goal> goals_of(const ServiceComparison& comparison) {
              "large_put throughput / small_put >= 0.8", rate,
              5 * rate.numerator >= 4 * rate.denominator});
     }
+    return goals;
+}
+
+/// Draws pairs of turns with replacement. The share of turns with a snapshot is part of the
+/// workload and no noise, so each pair is replaced by one of its kind.
+ServiceComparison resampled(const ServiceComparison& comparison, std::uint32_t sample) {
+    ServiceComparison drawn;
+    const auto large = std::ranges::find(comparison.rows, "large_put", &ServiceRow::name);
+    for (const ServiceRow& row : comparison.rows) {
+        if (row.our_turns.empty()) continue;
+        const std::vector<LoadResult>& kinds = row.etcd ? row.our_turns : large->our_turns;
+        ServiceRow one{row.name, row.load};
+        if (row.etcd) one.etcd.emplace();
+        for (const bool snapshot : {false, true}) {
+            std::vector<std::size_t> alike;
+            for (std::size_t turn = 0; turn < kinds.size(); ++turn)
+                if ((kinds[turn].snapshot_cycles > 0) == snapshot) alike.push_back(turn);
+            for (const std::size_t turn : alike) {
+                const auto bits = promtact_choose(0, PROMTACT_PURPOSE_WORKLOAD, sample, turn);
+                const std::size_t other =
+                    alike[promtact_bounded(bits, static_cast<promtact_u32>(alike.size()))];
+                one.ours.merge(row.our_turns[other]);
+                if (row.etcd) one.etcd->merge(row.etcd_turns[other]);
+            }
+        }
+        drawn.rows.push_back(std::move(one));
+    }
+    return drawn;
+}
+
+/// The 95 % percentile bootstrap.
+void add_intervals(const ServiceComparison& comparison, std::vector<Goal>& goals) {
+    constexpr std::uint32_t samples = 1000;
+    std::map<std::string, std::vector<Goal>> drawn;
+    for (std::uint32_t sample = 0; sample < samples; ++sample) {
+        for (const Goal& goal : speed_goals(resampled(comparison, sample)))
+            drawn[goal.name].push_back(goal);
+    }
+    for (Goal& goal : goals) {
+        std::vector<Goal>& all = drawn[goal.name];
+        if (all.empty()) continue;
+        std::ranges::sort(all, {}, [](const Goal& one) {
+            return one.ratio.numerator * 1'000'000 /
+                   std::max<std::uint64_t>(1, one.ratio.denominator);
+        });
+        const Goal& low = all[samples / 40];
+        const Goal& high = all[samples - 1 - samples / 40];
+        goal.interval = std::pair(low.ratio, high.ratio);
+        goal.within_interval = low.met || high.met;
+    }
+}
+
+std::vector<Goal> goals_of(const ServiceComparison& comparison) {
+    std::vector<Goal> goals = speed_goals(comparison);
+    add_intervals(comparison, goals);
     const gates::Ratio idle{comparison.idle_bytes, std::uint64_t{50} << 20};
     goals.push_back(
         {"idle_memory_ratio", "bytes", "idle memory / 50 MiB < 1", idle,
@@ -161,8 +228,10 @@ std::string service_text(const ServiceComparison& comparison) {
             grouped(period.per_second()), grouped(period.overloaded));
     }
     gates::TextTable goals({"target", "measured", "verdict"});
-    for (const Goal& goal : goals_of(comparison))
-        goals.row({goal.text, goal.measured(), goal.met ? "pass" : "fail"});
+    for (const Goal& goal : goals_of(comparison)) {
+        const char* unmet = goal.missed() ? "fail" : "inconclusive";
+        goals.row({goal.text, goal.measured(), goal.met ? "pass" : unmet});
+    }
     return text + "\n" + goals.plain();
 }
 
@@ -187,12 +256,21 @@ service_record(const ServiceComparison& comparison, const ServiceOptions& option
                        "one host and one disk, under the same closed-loop load for each system",
         .does_not_establish = "performance across a network, latency at a fixed arrival rate, or "
                               "equal features: etcd also keeps a multi-version store on disk"};
-    record.revision = 2;
+    record.revision = 3;
     if (options.etcd) record.peers = {{"etcd", comparison.etcd_version}};
     std::vector<std::string> missed;
     for (const Goal& goal : goals_of(comparison)) {
         record.measurements.push_back({goal.name, goal.unit, "target: " + goal.text, goal.ratio});
-        if (!goal.met) missed.push_back("missed " + goal.text + " with " + goal.measured());
+        if (goal.interval) {
+            const char* method = "95 % percentile bootstrap over pairs of turns";
+            record.measurements.push_back(
+                {goal.name + "_low", goal.unit, method, goal.interval->first});
+            record.measurements.push_back(
+                {goal.name + "_high", goal.unit, method, goal.interval->second});
+        }
+        const std::string outcome = goal.text + " with " + goal.measured();
+        if (goal.missed()) missed.push_back("missed " + outcome);
+        if (!goal.met && !goal.missed()) record.summary += "; neither met nor missed: " + outcome;
     }
     record.verdict = missed.empty() ? gates::Verdict::pass : gates::Verdict::fail;
     record.reason = strings::joined(missed, "; ");

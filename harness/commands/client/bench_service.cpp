@@ -23,14 +23,15 @@ TLS are then measured for Promtact alone.
 Targets: 5 times etcd's puts and linearizable gets, with a lower p99; at most 0.1 times its servers'
 CPU time per put; at most 0.7 times its put p50 with one client; an idle node below 50 MiB; flat
 memory under overload; with the large key space, 0.8 of a small one's rate of puts, in alternating
-turns over whole snapshot cycles. The first etcd in PATH is used.
+turns over whole snapshot cycles. A target is missed if it lies outside the ratio's 95 % interval.
+The first etcd in PATH is used.
 
 examples:
   promtact bench service --peer etcd --directory /var/tmp
   promtact bench service --basic --clients 256 --duration 2s
 
 exit codes:
-  0   all targets were met
+  0   no target was missed
   1   a target was missed, or the run failed
   2   bad flag
   77  etcd is not installed
