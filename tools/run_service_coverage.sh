@@ -17,4 +17,4 @@ build/dev/raft/service/service_coverage sweep -c examples/scenarios/service-swar
   --strategy swarm --faults 3 --seeds "${1:-500}" --twin-every 0
 # The excluded files call the operating system; the simulator has its own Host in their place.
 gcovr --root . --filter 'raft/service/(disk|replica)/' --exclude-throw-branches --print-summary --txt - \
-  --exclude '.*/disk/(host|capacity|empty_directory|private_tmp|thread_storage)\.cpp' "$objects"
+  --exclude '.*/disk/(host|capacity|empty_directory|plain_files|private_tmp|thread_storage)\.cpp' "$objects"

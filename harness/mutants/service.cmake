@@ -1,12 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
 #
-# The replica and the client built a second time, with the mutants of service_catalogue.txt as switches. These objects
-# define every symbol of their folders, so the linker takes only the rest from the libraries.
+# The replica, the client and the WAL core built a second time, with the mutants of service_catalogue.txt as switches.
+# These objects define every symbol of their folders, so the linker takes only the rest from the libraries.
 get_target_property(sources promtact_raft_service SOURCES)
 list(FILTER sources INCLUDE REGEX "^(disk|replica)/")
 list(TRANSFORM sources PREPEND "raft/service/")
-list(APPEND sources raft/client/retrier.cpp)
+get_target_property(log_sources promtact_wal SOURCES)
+list(FILTER log_sources INCLUDE REGEX "^(core|format|legacy|storage)/") # one object of the library
+list(FILTER log_sources EXCLUDE REGEX avx2)
+list(TRANSFORM log_sources PREPEND "wal/")
+list(APPEND sources raft/client/retrier.cpp ${log_sources})
 set(out "${CMAKE_CURRENT_BINARY_DIR}/generated_service")
 set(generated "${out}/mutants.cpp")
 foreach(source IN LISTS sources)
@@ -24,7 +28,11 @@ add_custom_command(OUTPUT ${generated}
 promtact_executable(service_mutants SOURCES service_main.cpp ${generated}
                     DEPENDS promtact::service_sim promtact::client)
 target_include_directories(service_mutants PRIVATE "$<TARGET_PROPERTY:promtact_raft_service,INCLUDE_DIRECTORIES>"
-                           "${PROJECT_SOURCE_DIR}/raft/client")
+                           "${PROJECT_SOURCE_DIR}/raft/client" "${PROJECT_SOURCE_DIR}/wal"
+                           "${PROJECT_SOURCE_DIR}/wal/core"
+                           "${PROJECT_SOURCE_DIR}/wal/format"
+                           "${PROJECT_SOURCE_DIR}/wal/legacy"
+                           "${PROJECT_SOURCE_DIR}/wal/storage")
 set_target_properties(service_mutants PROPERTIES EXCLUDE_FROM_ALL TRUE
                       RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/bin")
 promtact_cold(service_mutants)

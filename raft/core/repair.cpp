@@ -21,6 +21,24 @@ void Core::begin_repair(const HardState& hard) {
     if (log_end() < floor && !alone) lost_floor_ = floor;
 }
 
+/// The forgotten time may include terms that the witness missed. With a loss term above all that it
+/// knows, its log cannot pass for one that covers the loss, even if it was the leader.
+bool Core::rolled_back(Term seen, LogPosition reached) {
+    const Term highest = std::max(seen, term_);
+    if (fault_ != Fault::none || highest >= number_max || highest - term_ > options_.term_jump_max)
+        return false;
+    if (reached.term > highest || reached.index > number_max) return false;
+    follow(highest + 1, no_node);
+    PROMTACT_ASSERT(hard_dirty_);
+    now_.clear(); // a vote among them would count in full
+    vote_ = options_.id;
+    loss_term_ = term_;
+    loss_bounded_ = false;
+    repair_target_ = 0;
+    if (reached > log_end()) lost_floor_ = std::max(reached, lost_floor_);
+    return true;
+}
+
 /// The loss term that goes with a vote. If the log is known to have ended at the floor, a candidate
 /// that reaches it would have had this vote without the loss.
 Term Core::loss_against(LogPosition candidate) const noexcept {

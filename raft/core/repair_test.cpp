@@ -65,6 +65,32 @@ TEST(RaftRepair, AShortenedLogElectsNobodyEvenAfterASecondRestart) {
     }
 }
 
+TEST(RaftRepair, ARolledBackMemberDoesNotElectTheLeaderThatItHelpedToReplace) {
+    Network net(3, {});
+    net.core(1).campaign();
+    net.settle();
+    const Image checkpoint = net[3].store.image();
+    net.isolate(1);
+    net.pass(100);
+    net.propose(net.leader(), "acked");
+    net.settle();
+    net.crash(2);
+    net.crash(3);
+    net[3].store.image() = checkpoint;
+    net.restart(3);
+    EXPECT_FALSE(net.core(3).rolled_back(number_max, {}));
+    EXPECT_FALSE(net.core(3).rolled_back(1, {2, 1}));
+    ASSERT_TRUE(net.core(3).rolled_back(net.core(1).term(), {1, 1}));
+    net.heal();
+    net.pass(100);
+    net.restart(3);
+    net.pass(100);
+    EXPECT_EQ(net.leader(), no_node);
+    net.restart(2);
+    net.pass(300);
+    expect_repaired(net, {1, 2, 3});
+}
+
 TEST(RaftRepair, AllMembersTornAndOneCorruptRecoverUnattended) {
     for (std::uint64_t seed = 0; seed < 8; ++seed) {
         Network net = with_bare_majority({.seed = seed});

@@ -21,6 +21,7 @@ promtact_library(raft_service UNIT raft/service SOURCES
   replica/members.cpp replica/replica.cpp replica/requests.cpp replica/snapshots.cpp replica/status.cpp
   disk/empty_directory.cpp disk/host.cpp disk/loss_record.cpp
   replica/admission.cpp replica/log_watch.cpp replica/lost_log.cpp
+  disk/plain_files.cpp disk/store_files.cpp disk/witness_file.cpp replica/rollback.cpp replica/witness.cpp
   DEPENDS promtact::raft_wire
   PRIVATE promtact::raft_kv promtact::raft_store promtact::wal_tools ${ring} PkgConfig::PROMETHEUS Threads::Threads)
 if(NOT TARGET promtact_raft_service)
@@ -33,7 +34,7 @@ target_compile_definitions(promtact_raft_service PRIVATE ASIO_STANDALONE ASIO_DI
 promtact_library(service_sim UNIT raft/service/sim SOURCES
   sim/accidents.cpp sim/admin.cpp sim/audit.cpp sim/ballast.cpp sim/caller.cpp sim/conduct.cpp sim/drive.cpp
   sim/machine.cpp sim/nemesis.cpp sim/probes.cpp sim/process.cpp sim/protocol.cpp sim/sim_host.cpp sim/users.cpp
-  sim/copies.cpp sim/durability.cpp sim/version1.cpp
+  sim/copies.cpp sim/durability.cpp sim/rollback.cpp sim/tampering.cpp sim/version1.cpp
   DEPENDS promtact::sim_main PRIVATE promtact::raft_service promtact::client promtact::raft_kv promtact::raft_store)
 # The simulator with a copy of disk/ and replica/ that counts its lines, for tools/run_service_coverage.sh.
 if(PROJECT_IS_TOP_LEVEL AND TARGET promtact_service_sim)
@@ -48,14 +49,14 @@ endif()
 promtact_test(service_sim FILES sim/service_sim_test.cpp DEPENDS promtact::service_sim TIMEOUT 300)
 promtact_test(raft_service TIMEOUT 180 FILES
   tests/divergence_test.cpp tests/founding_test.cpp tests/quota_test.cpp tests/released_test.cpp tests/retries_test.cpp
-  tests/client_ring_test.cpp tests/network_test.cpp tests/tls_test.cpp
+  tests/client_ring_test.cpp tests/network_test.cpp tests/tls_test.cpp tests/rollback_test.cpp
   tests/bad_input_test.cpp tests/peers_test.cpp tests/requests_test.cpp tests/storage_test.cpp
   tests/recovery_test.cpp tests/lost_files_test.cpp tests/clones_test.cpp tests/snapshot_errors_test.cpp
   DEPENDS promtact::raft_service promtact::client promtact::raft_store)
 promtact_test(raft_service KIND kernel TIMEOUT 180 FILES tests/names_kernel_test.cpp
   DEPENDS promtact::raft_service promtact::client)
 if(PROMTACT_TESTS)
-  foreach(commit IN ITEMS bc9aa67 c11fda1d 13a2e7e4)
+  foreach(commit IN ITEMS bc9aa67 c11fda1d 13a2e7e4 be205ec9)
     file(ARCHIVE_EXTRACT INPUT "${CMAKE_CURRENT_SOURCE_DIR}/testdata/${commit}.tar.gz"
          DESTINATION "${CMAKE_CURRENT_BINARY_DIR}/${commit}")
   endforeach()

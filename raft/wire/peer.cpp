@@ -13,6 +13,7 @@ namespace {
 
 constexpr std::uint8_t unfit_to_lead_flag = 1;
 constexpr std::uint8_t process_flag = 2;
+constexpr std::uint8_t sightings_flag = 4;
 
 void hello_fields(auto& io, auto& h) {
     io(h.cluster, h.from, h.origin, h.settings, h.client_address);
@@ -23,14 +24,30 @@ void process_fields(auto& io, auto& report) {
     io(report.process, report.challenge, report.echo, report.refused, report.text);
 }
 
-/// Ignores what follows the text.
-Result<void> decode_process(std::span<const std::byte> bytes, Report& report) {
-    constexpr std::size_t numbers = 4 * sizeof(std::uint64_t);
-    std::size_t known = numbers + sizeof(std::uint32_t);
-    if (bytes.size() >= known) known += load_le<std::uint32_t>(bytes, numbers);
+void sighting_fields(auto& io, auto& report) {
+    io.list(report.sightings, sightings_max, [&io](auto& one) {
+        io(one.member, one.start, one.process, one.term, one.committed.term, one.committed.index);
+    });
+    io.list(report.terms, term_starts_max, [&io](auto& one) {
+        io(one.entry.term, one.entry.index, one.leader);
+    });
+}
+
+/// Where the string or list that begins at `at` ends, which may be beyond the bytes.
+std::size_t end_of_list(std::span<const std::byte> bytes, std::size_t at, std::size_t item_bytes) {
+    const std::size_t items = at + sizeof(std::uint32_t);
+    return bytes.size() < items ? items : items + item_bytes * load_le<std::uint32_t>(bytes, at);
+}
+
+/// Ignores what follows the known fields.
+Result<void> decode_process(std::span<const std::byte> bytes, bool sightings, Report& report) {
+    constexpr std::size_t number = sizeof(std::uint64_t);
+    std::size_t known = end_of_list(bytes, 4 * number, 1);
+    if (sightings) known = end_of_list(bytes, end_of_list(bytes, known, 6 * number), 3 * number);
     Reader io(bytes.first(std::min(bytes.size(), known)));
     process_fields(io, report);
-    io.require(report.process != 0);
+    if (sightings) sighting_fields(io, report);
+    io.require(report.process != 0 && sightings != report.sightings.empty());
     return io.finish("the report");
 }
 
@@ -73,10 +90,13 @@ void encode(const Report& report, Bytes& out) {
     Writer io(out);
     io(report.applied, report.digest, report.quota_bytes);
     io.list(report.instances, instances_max, [&io](auto& one) { io(one.member, one.number); });
+    const bool sightings = report.process != 0 && !report.sightings.empty();
     const auto flags = static_cast<std::uint8_t>(
-        (report.unfit_to_lead ? unfit_to_lead_flag : 0) | (report.process != 0 ? process_flag : 0));
+        (report.unfit_to_lead ? unfit_to_lead_flag : 0) | (report.process != 0 ? process_flag : 0) |
+        (sightings ? sightings_flag : 0));
     if (flags != 0) io(flags);
     if (report.process != 0) process_fields(io, report);
+    if (sightings) sighting_fields(io, report);
     end_frame(out, start, FrameKind::ping);
 }
 
@@ -95,8 +115,9 @@ Result<Report> decode_report(std::span<const std::byte> payload) {
     if (!listed || payload.size() == known) return report;
     const auto flags = std::to_integer<std::uint8_t>(payload[known]);
     report.unfit_to_lead = (flags & unfit_to_lead_flag) != 0;
+    const bool sightings = (flags & sightings_flag) != 0;
     if ((flags & process_flag) != 0)
-        PROMTACT_TRY(decode_process(payload.subspan(known + 1), report));
+        PROMTACT_TRY(decode_process(payload.subspan(known + 1), sightings, report));
     return report;
 }
 

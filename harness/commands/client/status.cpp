@@ -41,8 +41,11 @@ struct Survey {
     Result<void> consistency() const {
         const auto name = [](const Row& row) { return "member " + std::to_string(row.node.id); };
         for (const Row& row : rows) {
-            if (row.node.role == "diverged")
-                return Error{Errc::corrupt, 0, name(row) + " has diverged; replace it"};
+            if (row.node.role == "diverged") {
+                return Error{
+                    Errc::corrupt, 0,
+                    name(row) + " has diverged; take an offline backup of it, then replace it"};
+            }
         }
         for (const Row& row : rows) {
             const auto other = std::ranges::find_if(rows, [&row](const Row& one) {
@@ -66,6 +69,24 @@ struct Survey {
     }
 };
 
+// Both voters may be ready, because each needs only the leader.
+void warn_of_missing_links(Survey& all) {
+    const auto votes = [&all](std::uint64_t id) {
+        const auto member = std::ranges::find(all.best.members, id, &wire::Member::id);
+        const auto answers = [id](const Row& row) { return !row.error && row.node.id == id; };
+        return member != all.best.members.end() && !member->learner &&
+               std::ranges::any_of(all.rows, answers);
+    };
+    for (Row& row : all.rows) {
+        for (const wire::Member& peer : row.node.members) {
+            if (peer.connected || !votes(row.node.id) || !votes(peer.id)) continue;
+            row.node.warnings.push_back(
+                "cannot reach voter " + std::to_string(peer.id) + " at " + peer.peer +
+                ", although it runs; the two cannot elect each other if the leader stops");
+        }
+    }
+}
+
 // Asks the given addresses, then the other members that they know of.
 Survey survey(const client::Options& options) {
     Survey all;
@@ -86,6 +107,7 @@ Survey survey(const client::Options& options) {
             row.node.role = "not a member";
         }
     }
+    warn_of_missing_links(all);
     std::ranges::stable_sort(all.rows, {}, [](const Row& row) { return row.node.id; });
     return all;
 }

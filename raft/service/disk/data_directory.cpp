@@ -11,6 +11,7 @@
 
 #include "disk/backup_file.hpp"
 #include "disk/session_ids.hpp"
+#include "disk/witness_file.hpp"
 
 namespace promtact::service {
 namespace {
@@ -24,6 +25,11 @@ constexpr const char* restore_name = "restore.backup";
 /// Keeps the indexes that clients see from going back, and with them the session ids of clusters
 /// that still hand out plain indexes.
 constexpr raft::Index restore_index_gap = 1'000'000'000;
+
+bool is_unused_volume(const Host& host, const std::string& path) {
+    const auto names = host.list(path);
+    return names && (names->empty() || *names == std::vector<std::string>{"lost+found"});
+}
 
 /// Installs the backup as if a leader had sent it as a snapshot.
 Result<void> seed(Disk& disk, Backup& backup, const raft::Configuration& founders) {
@@ -92,6 +98,9 @@ Result<void> DataDirectory::require_empty(bool allow_restore) const {
     PROMTACT_TRY_ASSIGN(const auto names, host_->list(path_));
     for (const std::string& name : names) {
         if (name == "lost+found" || (allow_restore && name == restore_name)) continue;
+        if (name == witness_name) continue; // it counts only beside its own member.json
+        if ((name == "wal" || name == "snapshots") && is_unused_volume(*host_, path_ + "/" + name))
+            continue;
         const char* problem =
             allow_restore ? " has no member.json and is not empty" : " is not empty";
         std::string why = "data directory " + path_ + problem + " (found " + name + ")";

@@ -3,19 +3,24 @@
 #include "disk/disk.hpp"
 
 #include <array>
+#include <cerrno>
 
 namespace promtact::service {
 
 bool LoopStorage::submit(const IoOp& op) {
-    const bool taken = below->submit(op);
+    const Ruling ruling = screen ? screen(op) : Ruling::pass;
+    if (ruling == Ruling::hold) return false;
+    if (ruling == Ruling::stale) stale_.push_back(op.id);
+    const bool taken = ruling == Ruling::stale || below->submit(op);
     active = active || taken;
-    if (on_open && (op.kind == IoKind::open || op.kind == IoKind::create)) on_open(op.name);
     return taken;
 }
 
 std::size_t LoopStorage::poll(std::span<IoDone> done) {
     if (!active) return 0;
-    const std::size_t count = below->poll(done);
+    std::size_t count = below->poll(done);
+    for (; count < done.size() && !stale_.empty(); stale_.pop_back())
+        done[count++] = {stale_.back(), -ESTALE};
     active = count > 0;
     return count;
 }

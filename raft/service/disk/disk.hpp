@@ -9,6 +9,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include <promtact/service/server.hpp>
 #include <promtact/store/wal_store.hpp>
@@ -21,13 +22,19 @@ namespace promtact::service {
 /// a Background job give way to the event loop while it waits.
 class LoopStorage final : public Storage {
   public:
+    enum class Ruling : std::uint8_t {
+        pass,
+        hold,  // submit() returns false
+        stale, // the request is answered with ESTALE
+    };
+
     std::unique_ptr<Storage> below{};
     /// poll() has something to submit or may find a completion. Set it when event_fd() fires.
     bool active = true;
     /// If set, wait() calls it first, and sleeps only if it returns false.
     std::function<bool()> yield{};
-    /// If set, called for each request that opens or creates a file.
-    std::function<void(std::string_view name)> on_open{};
+    /// If set, called before each request.
+    std::function<Ruling(const IoOp& op)> screen{};
 
     [[nodiscard]] StorageLimits limits() const override { return below->limits(); }
     [[nodiscard]] int event_fd() const override { return below->event_fd(); }
@@ -35,6 +42,9 @@ class LoopStorage final : public Storage {
     bool submit(const IoOp& op) override;
     std::size_t poll(std::span<IoDone> done) override;
     std::size_t wait(std::span<IoDone> done, std::uint64_t timeout_ns) override;
+
+  private:
+    std::vector<std::uint64_t> stale_{}; // ids of requests that await that answer
 };
 
 class Disk {

@@ -20,6 +20,7 @@ Result<void> make_empty_directory(const std::string& path) {
     PROMTACT_TRY_ASSIGN(const auto names, list_directory(path));
     const std::string attempt = "empty " + path;
     for (const std::string& name : names) {
+        if (name == "lost+found") continue;
         const std::int64_t result = directory.perform({.kind = IoKind::unlink, .name = name});
         if (result < 0) return Error::from_errno(static_cast<int>(-result), attempt);
     }

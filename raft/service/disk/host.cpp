@@ -37,6 +37,7 @@
 #include "disk/capacity.hpp"
 #include "disk/disk.hpp"
 #include "disk/empty_directory.hpp"
+#include "disk/plain_files.hpp"
 #include "disk/thread_storage.hpp"
 
 namespace promtact::service {
@@ -222,6 +223,18 @@ class SystemHost final : public Host {
     }
     Result<void> write_file(const std::string& path, std::string_view text) override {
         return write_file_atomic(path, text);
+    }
+    PendingWrite
+    overwrite(const std::string& path, std::uint64_t offset, std::string bytes) override {
+        return overwrite_on_thread(path, offset, std::move(bytes));
+    }
+    [[nodiscard]] bool is_linked(const std::string& path) const override {
+        struct stat facts {};
+        if (::lstat(path.c_str(), &facts) != 0) return false;
+        return S_ISLNK(facts.st_mode) || (S_ISREG(facts.st_mode) && facts.st_nlink > 1);
+    }
+    Result<void> copy_file(const std::string& from, const std::string& to) override {
+        return copy_file_atomic(from, to);
     }
     Result<void> settle_file(const std::string& path) override {
         const UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));

@@ -23,6 +23,8 @@
 #include <promtact/service/server.hpp>
 #include <promtact/store/options.hpp>
 
+#include "disk/event.hpp"
+
 namespace promtact::service {
 
 class LoopStorage;
@@ -35,6 +37,9 @@ struct InputFile {
 };
 /// Appends to a file that is being written.
 using Append = std::function<Result<void>(std::span<const std::byte> bytes)>;
+
+/// Returns the result of a write once, or nothing while it is in flight and `wait` is false.
+using PendingWrite = std::function<std::optional<Result<void>>(bool wait)>;
 
 /// 0 where the host does not know.
 struct FileFacts {
@@ -83,6 +88,7 @@ class Host {
     [[nodiscard]] virtual ProcessUsage usage() const { return {}; }
     /// Returns freed memory to the system.
     virtual void trim_heap() {}
+    virtual void note(Event /*event*/) {}
     /// May shrink buffers and limits, so that a short run reaches them.
     virtual void scale(raft::Options& /*options*/) const {}
     virtual void scale(raft_store::StoreOptions& /*options*/) const {}
@@ -109,6 +115,13 @@ class Host {
         const std::function<Result<void>(const std::string& partial)>& check) = 0;
     /// Atomic. Durable: yes
     virtual Result<void> write_file(const std::string& path, std::string_view text) = 0;
+    /// Writes in place and syncs, without blocking the caller. Creates a missing file.
+    virtual PendingWrite
+    overwrite(const std::string& path, std::uint64_t offset, std::string bytes) = 0;
+    /// Whether it is a symbolic link, or a file with a second hard link.
+    [[nodiscard]] virtual bool is_linked(const std::string& path) const = 0;
+    /// Atomically gives the name `to`, which may be `from`, to a new copy. Durable: yes
+    virtual Result<void> copy_file(const std::string& from, const std::string& to) = 0;
     /// After a process was killed in write_file(): makes the file durable and removes temporaries.
     virtual Result<void> settle_file(const std::string& /*path*/) { return {}; }
     /// A missing file is no error. Durable: yes

@@ -13,41 +13,26 @@
 
 #include "disk/loss_record.hpp"
 #include "disk/remains.hpp"
+#include "disk/store_files.hpp"
 
 namespace promtact::service {
 namespace {
 
 constexpr std::uint64_t sync_mark_interval_ns = 100'000'000;
 constexpr const char* log_set_aside = "wal.damaged"; // later ones have a number too
-constexpr const char* partial_log = "/wal.partial";
-constexpr const char* rebuilt_log = "/wal.rebuilt"; // complete, and not yet in its place
 
 std::string child(const std::string& directory, const std::string& name) {
     return directory + "/" + name;
-}
-
-/// An earlier copy may hold the only remains of an entry, so it is never replaced.
-Result<void> set_aside(Host& host, const std::string& path) {
-    std::string name = path + ".damaged";
-    for (int copy = 2; host.exists(name); ++copy)
-        name = path + ".damaged." + std::to_string(copy);
-    PROMTACT_TRY(host.rename(path, name));
-    log_event(LogLevel::warn, "kept damaged data; delete it after the repair", {{"path", name}});
-    return {};
-}
-
-Result<void> install_rebuilt_log(Host& host, const std::string& path) {
-    if (!host.exists(path + rebuilt_log)) return {};
-    if (host.exists(path + "/wal")) PROMTACT_TRY(set_aside(host, path + "/wal"));
-    return host.rename(path + rebuilt_log, path + "/wal");
 }
 
 /// A founder needs the first configuration back, because a leader sends it only inside a snapshot.
 Result<void> replace_snapshots(
     Host& host, Storage& files, const std::string& path, const raft_store::StoreOptions& store) {
     PROMTACT_TRY_ASSIGN(const auto names, host.list(path));
-    for (const std::string& name : names)
-        if (wal::parse_snapshot_name(name)) PROMTACT_TRY(set_aside(host, child(path, name)));
+    for (const std::string& name : names) {
+        const std::string file = child(path, name);
+        if (wal::parse_snapshot_name(name)) PROMTACT_TRY(set_aside(host, file, file));
+    }
     if (store.first == raft::Configuration{}) return {};
     PROMTACT_TRY_ASSIGN(auto snapshots, raft_store::Snapshots::open(files, store));
     PROMTACT_TRY(snapshots.begin({.configuration = store.first}));
@@ -182,6 +167,7 @@ Result<OpenedDisk> open_with_repairs(
     store.cluster = directory.identity().cluster;
     store.member = directory.identity().member;
     PROMTACT_TRY(install_rebuilt_log(host, path));
+    PROMTACT_TRY(copy_linked_files(host, path));
     Result<OpenedDisk> opened = open_store(directory, mode, store);
     if (opened ? !may_regain_entries(host, path, opened->recovered)
                : opened.error().code != Errc::corrupt)
@@ -205,6 +191,7 @@ Result<OpenedDisk> open_with_repairs(
     if (!rebuilt) damage.context += "; rebuilding the store failed: " + rebuilt.error().context;
     if (rebuilt && !*rebuilt) damage.context += "; replace this member, or restore a backup";
     if (!rebuilt || !*rebuilt) return damage;
+    host.note(Event::store_rebuilt);
     log_event(
         LogLevel::warn, "rebuilt the damaged store with its term and vote",
         {{"damage", damage.context}});

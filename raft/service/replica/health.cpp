@@ -159,8 +159,10 @@ void Health::watch_identity(DataDirectory& directory, Time now) {
     if (const Result<void> repaired = directory.repair_identity(); !repaired) {
         lost = "cannot write a deleted or changed member.json again: " + describe(repaired.error());
     }
-    if (!lost.empty() && lost != lost_file_)
+    if (!lost.empty() && lost != lost_file_) {
+        directory.host().note(Event::file_lost);
         log_event(LogLevel::error, "a file of the data directory is lost", {{"reason", lost}});
+    }
     lost_file_ = std::move(lost);
 }
 

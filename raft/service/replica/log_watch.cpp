@@ -14,11 +14,44 @@ namespace promtact::service {
 LogWatch::LogWatch(const DataDirectory& directory, Disk& disk)
     : directory_(directory),
       disk_(disk), super_{(directory.path() + "/wal/").append(wal::super_name)} {
-    disk_.wal_files().on_open = [this](std::string_view name) {
-        const auto known = segments_.find(wal::parse_segment_name(name));
-        if (known != segments_.end() && !known->second.live) segments_.erase(known);
-    };
+    disk_.wal_files().screen = [this](const IoOp& op) { return screen(op); };
     check_all();
+    for (std::uint64_t spare = disk_.store().log().highest_opened() + 1;; ++spare) {
+        segment(spare).first = facts_of(wal::segment_name(spare));
+        if (segment(spare).first.inode == 0) return;
+    }
+}
+
+FileFacts LogWatch::facts_of(std::string_view name) const {
+    return directory_.host()
+        .examine((directory_.path() + "/wal/").append(name))
+        .value_or(FileFacts{});
+}
+
+/// The WAL opens a spare again before its first write, and makes a new one if that fails. A file
+/// that has taken the spare's place may be neither zero nor durable, so opening it must fail too,
+/// as must renaming one that has taken the place of a segment that is being recycled.
+LoopStorage::Ruling LogWatch::screen(const IoOp& op) {
+    using Ruling = LoopStorage::Ruling;
+    if (op.kind == IoKind::write) {
+        if (op.file == wal::LogScan::super_file || op.offset == 0) check_written();
+        return holds_writes() ? Ruling::hold : Ruling::pass;
+    }
+    if (op.kind != IoKind::open && op.kind != IoKind::rename) return Ruling::pass;
+    // Without SUPER, the path may lead to another directory.
+    const FileFacts now = examine(super_, false).empty() ? facts_of(op.name) : FileFacts{};
+    const std::uint64_t number = wal::parse_segment_name(op.name);
+    FileFacts before;
+    if (op.kind == IoKind::rename) {
+        if (number != 0) before = recycled_;
+        segment(wal::parse_segment_name(op.new_name)).first = now;
+    } else if (number > disk_.store().log().highest_opened()) {
+        before = std::exchange(segment(number).first, now);
+    } else {
+        recycled_ = now;
+    }
+    const bool replaced = before.inode != 0 && now.inode != 0 && before.inode != now.inode;
+    return replaced ? Ruling::stale : Ruling::pass;
 }
 
 LogWatch::File& LogWatch::segment(std::uint64_t number) {
@@ -46,12 +79,19 @@ std::string LogWatch::examine(File& file, bool sealed) {
 
 void LogWatch::check(bool all) {
     std::string found = examine(super_, false);
-    const auto& live = disk_.store().log().segments();
+    const wal::LogCore& log = disk_.store().log();
+    const auto& live = log.segments();
     for (auto one = live.rbegin(); one != live.rend() && found.empty(); ++one) {
+        if (one->segment > log.highest_opened()) continue;
         File& file = segment(one->segment);
         if (file.complete && !all) break;
-        found = examine(file, one->sealed);
+        found = examine(file, one->segment < log.highest_opened());
+        if (one->first_lsn <= log.first_live()) break; // the older ones are being released
     }
+    // While the path may lead to a copy, examine() must not learn a new segment's inode from it.
+    File& newest = segment(log.highest_opened());
+    partial_ = !found.empty() && (examine(super_, false).empty() ||
+                                  (newest.first.inode != 0 && examine(newest, false).empty()));
     if (found == reason_) return;
     if (!found.empty()) {
         found += ", so the log would not survive a restart; this member neither acknowledges nor "
@@ -60,6 +100,7 @@ void LogWatch::check(bool all) {
     }
     if (found == std::exchange(reason_, found)) return;
     if (!lost()) return log_event(LogLevel::info, "the files of the log are back");
+    directory_.host().note(Event::file_lost);
     log_event(LogLevel::error, "a file of the data directory is lost", {{"reason", reason_}});
 }
 
@@ -73,13 +114,6 @@ void LogWatch::check_all() {
     const auto& live = disk_.store().log().segments();
     PROMTACT_ASSERT(!live.empty());
     segments_.erase(segments_.begin(), segments_.lower_bound(live.front().segment));
-    // Spares are open too, and may be replaced long before their first write.
-    for (std::uint64_t number = live.back().segment + 1;; ++number) {
-        File& spare = segment(number);
-        if (spare.first.inode == 0)
-            spare.first = directory_.host().examine(spare.path).value_or(FileFacts{});
-        if (spare.first.inode == 0) return;
-    }
 }
 
 } // namespace promtact::service

@@ -21,7 +21,7 @@ class LogWatch {
     LogWatch(const DataDirectory& directory, Disk& disk);
     LogWatch(const LogWatch&) = delete;
     LogWatch& operator=(const LogWatch&) = delete;
-    ~LogWatch() { disk_.wal_files().on_open = nullptr; }
+    ~LogWatch() { disk_.wal_files().screen = nullptr; }
 
     /// Looks at SUPER and the segments that were written since the last check: usually 2 files.
     void check_written();
@@ -29,6 +29,9 @@ class LogWatch {
     void check_all();
 
     [[nodiscard]] bool lost() const noexcept { return !reason_.empty(); }
+    /// Only a part of the log is lost. Writes then wait, or the files that remain would vouch for
+    /// records that went to the lost one, and a restart would take those for acknowledged.
+    [[nodiscard]] bool holds_writes() const noexcept { return lost() && partial_; }
     /// Empty unless lost().
     [[nodiscard]] const std::string& reason() const noexcept { return reason_; }
 
@@ -45,12 +48,16 @@ class LogWatch {
     /// Empty if it is intact.
     std::string examine(File& file, bool sealed);
     void check(bool all);
+    [[nodiscard]] FileFacts facts_of(std::string_view name) const;
+    LoopStorage::Ruling screen(const IoOp& op);
 
     const DataDirectory& directory_;
     Disk& disk_;
     File super_;
     std::map<std::uint64_t, File> segments_{};
     std::string reason_{};
+    bool partial_ = false;
+    FileFacts recycled_{}; // the released segment that is becoming a spare
 };
 
 } // namespace promtact::service

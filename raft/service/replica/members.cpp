@@ -90,7 +90,9 @@ void Replica::on_peer_opened(ConnectionId connection, PeerOrigin origin) {
 }
 
 Result<void> Replica::on_peer_frame(ConnectionId connection, const wire::Frame& frame) {
-    PROMTACT_TRY_ASSIGN(const std::uint64_t member, admission_.on_frame(connection, frame));
+    Result<std::uint64_t> admitted = admission_.on_frame(connection, frame);
+    if (!admitted && !admission_.why_refused().empty()) host_.note(Event::refused_as_copy);
+    PROMTACT_TRY_ASSIGN(const std::uint64_t member, std::move(admitted));
     return member == 0 ? Result<void>() : on_message(member, frame);
 }
 

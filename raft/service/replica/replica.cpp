@@ -55,6 +55,7 @@ Result<void> Replica::start(const raft::Recovered& recovered) {
     }
     PROMTACT_TRY(founding_.begin(cluster_, directory_.identity(), core_.term() == 0));
     synced_ = recovered.hard.reached;
+    known_loss_ = std::max(synced_, recovered.hard.floor);
     addresses_ = state_.addresses;
     PROMTACT_TRY(note_addresses(recovered.entries));
     const wire::Member self = address_of(options_.id);
@@ -70,6 +71,7 @@ Result<void> Replica::start(const raft::Recovered& recovered) {
          {"term", core_.term()},
          {"last_index", core_.log().last()}});
     PROMTACT_TRY(Health::check_start(core_, recovered.hard, cluster_.strict_recovery));
+    restore_witness();
     if (!founding_.waiting() && core_.configuration().voters == std::vector{self.id})
         core_.campaign();
     return {};
@@ -77,7 +79,7 @@ Result<void> Replica::start(const raft::Recovered& recovered) {
 
 Result<void> Replica::on_message(std::uint64_t member, const wire::Frame& frame) {
     if (frame.kind == wire::FrameKind::ping) return on_report(member, frame);
-    if (diverged()) return {};
+    if (diverged() || witness_.forked().contains(member)) return {};
     PROMTACT_TRY_ASSIGN(raft::Message message, wire::decode_message(frame.payload));
     if (message.from != member) {
         return Error{
@@ -109,6 +111,7 @@ void Replica::on_partial_message(std::uint64_t member) {
 
 void Replica::on_tick() {
     watch_files();
+    update_witness(false);
     admission_.tick();
     if (founding_.waiting()) {
         founding_.tick(cluster_, network_, core_.term() == 0);
@@ -125,8 +128,10 @@ void Replica::on_tick() {
         core_, network_, writing ? std::optional(batches_begun_.front().second) : std::nullopt,
         now());
     if (const raft::NodeId successor = best_successor(); successor != raft::no_node) {
-        if (!unfit_.contains(successor) && health_.should_transfer(why_unfit_to_lead(), now()))
+        if (!unfit_.contains(successor) && health_.should_transfer(why_unfit_to_lead(), now())) {
+            if (why_unfit_to_lead().empty()) host_.note(Event::slow_leader);
             core_.transfer(successor);
+        }
     }
     trim_heap_when_idle();
     expire(now() - cluster_.request_timeout);
@@ -174,6 +179,8 @@ Result<void> Replica::drive() {
         core_.take_failures(output_);
         answer_failures();
     }
+    if (core_.fault() == raft::Fault::committed_truncation)
+        return Error{Errc::corrupt, 0, std::string(last_copy_advice)};
     if (core_.fault() != raft::Fault::none)
         return Error{Errc::corrupt, 0, "Raft stopped: " + std::string(to_string(core_.fault()))};
     health_.on_progress(core_, now());
@@ -191,8 +198,8 @@ Result<void> Replica::pump_store() {
         proof_ = proof;
     }
     // A leader or a candidate would count itself without sending a message.
-    if (proof_ && (!abstains() || core_.role() == raft::Role::follower))
-        core_.persisted(*std::exchange(proof_, std::nullopt));
+    const bool follows = core_.role() == raft::Role::follower && !log_watch_.holds_writes();
+    if (proof_ && (!abstains() || follows)) core_.persisted(*std::exchange(proof_, std::nullopt));
     if (!proof) return {};
     const std::uint64_t durable = proof->through().number;
     snapshots_.on_durable(durable);
@@ -235,6 +242,8 @@ Result<void> Replica::apply_committed() {
             PROMTACT_TRY_ASSIGN(kv::Answer answer, state_.apply(entry));
             digests_.record(entry.index, state_.machine.digest().low);
             if (entry.kind == raft::EntryKind::command) ++counters_.committed;
+            if (entry.kind == raft::EntryKind::noop)
+                witness_.on_term_start({entry.term, entry.index});
             if (answer.duplicate) ++counters_.duplicates;
             if (entry.index == core_.configuration_index()) {
                 log_event(
@@ -318,6 +327,11 @@ Result<void> Replica::close() {
     log_watch_.check_all();
     record_loss();
     if (failure_) return *failure_;
+    if (log_watch_.holds_writes()) return {}; // as after a crash
+    update_witness(true);
+    send_reports();
+    network_.flush();
+    disk_->wal_files().screen = nullptr; // nothing would end a hold
     auto closed = disk_->close();
     // Batches that still wait for room were never acknowledged, so nothing is lost with them.
     return !closed && closed.error().code == Errc::no_space ? Result<void>() : closed;

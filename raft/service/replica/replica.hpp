@@ -18,6 +18,7 @@
 
 #include "disk/data_directory.hpp"
 #include "disk/loss_record.hpp"
+#include "disk/witness_file.hpp"
 #include "replica/admission.hpp"
 #include "replica/counters.hpp"
 #include "replica/digest_watch.hpp"
@@ -28,6 +29,7 @@
 #include "replica/queues.hpp"
 #include "replica/quota.hpp"
 #include "replica/snapshots.hpp"
+#include "replica/witness.hpp"
 
 namespace promtact::service {
 
@@ -35,6 +37,11 @@ class Replica final : public Node {
   public:
     /// Limit on commands waiting to be proposed, and again on those not yet committed.
     static constexpr std::size_t write_bytes_max = std::size_t{16} << 20;
+    static constexpr std::string_view last_copy_advice =
+        "the cluster has lost committed entries that this member holds, as after a rollback of "
+        "another member; "
+        "it may have the only copy of acknowledged writes, so stop it and run `backup create "
+        "-data-dir` before you replace it";
 
     Replica(
         const ServerOptions& options, Network& network, DataDirectory directory,
@@ -97,6 +104,12 @@ class Replica final : public Node {
     [[nodiscard]] bool abstains() const;
     /// For messages in both directions.
     [[nodiscard]] bool abstains_from(const raft::Message& message) const;
+
+    // rollback.cpp
+    void restore_witness();
+    void hear_witness(raft::NodeId peer, const wire::Report& report);
+    void notice_rollback(raft::NodeId witness, const wire::Report& report);
+    void update_witness(bool closing);
 
     // requests.cpp
     void on_version1(Caller caller, const wire::Frame& frame);
@@ -174,7 +187,11 @@ class Replica final : public Node {
     std::optional<Time> shutdown_deadline_{};
     raft::NodeId successor_ = 0; // at shutdown
 
-    raft::LogPosition synced_{}; // how far a damaged log had reached; from recovery
+    raft::LogPosition synced_{};     // how far a damaged log had reached; from recovery
+    raft::LogPosition known_loss_{}; // the same, or the floor if that is later
+    Witness witness_{core_, process_};
+    WitnessFile witness_file_{directory_};
+    Time witness_due_{};
     Founding founding_{};
     std::set<raft::NodeId> disowned_by_{}; // nodes of the file that knew us with other data
     DigestWatch digests_{};

@@ -19,6 +19,7 @@ Result<void> Replica::on_report(std::uint64_t member, const wire::Frame& frame) 
         answer.echo = report.challenge;
         send_report(member, answer);
     }
+    hear_witness(member, report);
     digests_.hear(member, report);
     unfit_.erase(member);
     if (report.unfit_to_lead) unfit_.insert(member);
@@ -55,6 +56,7 @@ wire::Report Replica::own_report() const {
         .process = process_};
     for (const auto& [member, number] : directory_.identity().instances)
         report.instances.push_back({member, number});
+    witness_.add_to(report);
     return report;
 }
 
@@ -89,18 +91,22 @@ void Replica::compare_digests() {
     if (diverged()) return;
     digests_.record(state_.machine.applied(), state_.machine.digest().low);
     digests_.compare(core_.configuration(), options_.id);
-    if (digests_.verdict() != DigestWatch::Verdict::diverged) return;
-    log_event(
-        LogLevel::error, why_state_is_suspect(),
-        {{"node", options_.id}, {"index", digests_.differs_at()}});
+    if (digests_.verdict() != DigestWatch::Verdict::diverged && !witness_.outvoted()) return;
+    const raft::Index index =
+        witness_.outvoted() ? witness_.committed().index : digests_.differs_at();
+    log_event(LogLevel::error, why_state_is_suspect(), {{"node", options_.id}, {"index", index}});
     Identity identity = directory_.identity();
-    identity.diverged_at = digests_.differs_at();
+    identity.diverged_at = index;
     stop_on(directory_.save_identity(identity));
 }
 
 std::string_view Replica::why_state_is_suspect() const {
-    if (diverged() || digests_.verdict() == DigestWatch::Verdict::diverged)
-        return "this member's state has diverged from the others; replace it";
+    if (witness_.outvoted()) return last_copy_advice;
+    if (diverged() || digests_.verdict() == DigestWatch::Verdict::diverged) {
+        return "this member's state has diverged from the others; if the cluster has lost "
+               "committed entries, it may have the only copy of acknowledged writes, so stop it "
+               "and run `backup create -data-dir` before you replace it";
+    }
     if (digests_.verdict() == DigestWatch::Verdict::disputed)
         return "state digests differ, and no quorum has confirmed this member's";
     return {};

@@ -178,6 +178,7 @@ Result<void> Snapshotter::after_last_piece() {
     warning_.clear();
     ++written_;
     if (store_.log().disk_full()) retry_at_ = host_.now() + std::chrono::seconds(1);
+    host_.note(Event::snapshot_stored);
     log_event(
         LogLevel::info, "snapshot written",
         {{"index", meta_.index},
@@ -198,6 +199,7 @@ Result<void> Snapshotter::abandon_snapshot(const Error& why) {
     writing_ = false;
     state_.machine.end_snapshot();
     retry_at_ = host_.now() + std::chrono::seconds(1);
+    host_.note(Event::snapshot_abandoned);
     log_event(LogLevel::warn, "snapshot abandoned", {{"reason", describe(why)}});
     if (backup_needs_snapshot() || (backup_ && rewrite_due_))
         backup_->failure = "cannot write a snapshot: " + describe(why);
@@ -215,6 +217,7 @@ void Snapshotter::note_failure(std::string_view what, const Error& why) {
 
 void Snapshotter::on_damage(const Error& why) {
     rewrite_due_ = needed_ = true;
+    host_.note(Event::snapshot_damaged);
     log_event(
         LogLevel::warn, "a snapshot file is damaged or missing; writing a new one from memory",
         {{"reason", describe(why)}});
@@ -283,6 +286,7 @@ Result<void> Snapshotter::after_load() {
         } else if (error.code == Errc::format) {
             return error;
         }
+        host_.note(Event::snapshot_rejected);
         log_event(LogLevel::warn, "snapshot rejected", {{"reason", describe(error)}});
         core_.install_failed(meta_.index);
         return {};
@@ -296,6 +300,7 @@ Result<void> Snapshotter::after_load() {
     fault_.clear();
     uncompacted_.reset();
     growth_ = {.wal_mark = store_.log().stats().bytes_written};
+    host_.note(Event::snapshot_stored);
     log_event(
         LogLevel::info, "snapshot installed", {{"index", meta_.index}, {"bytes", meta_.bytes}});
     return {};

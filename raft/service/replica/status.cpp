@@ -131,6 +131,7 @@ std::string_view Replica::why_not_ready() const {
     if (founding_.waiting()) return founding_.reason();
     if (!core_.configuration().contains(options_.id)) return "not a member";
     if (store().log().disk_full()) return "the disk is full";
+    if (log_watch_.holds_writes()) return log_watch_.reason();
     if (!health_.stall().empty()) return health_.stall();
     if (const std::string_view why = why_unfit_to_lead(); !why.empty()) return why;
     if (core_.leader() == raft::no_node) return health_.why_no_leader();
@@ -163,6 +164,13 @@ wire::NodeStatus Replica::status() const {
         .quota_member = quota_.limited_by(),
         .warnings = admission_.warnings()};
     if (!snapshots_.warning().empty()) node.warnings.emplace_back(snapshots_.warning());
+    if (!witness_file_.warning().empty()) node.warnings.push_back(witness_file_.warning());
+    for (const raft::NodeId id : witness_.forked()) {
+        if (!core_.configuration().contains(id)) continue;
+        node.warnings.push_back(
+            "member " + std::to_string(id) +
+            " has committed other entries; take a backup of both before you replace either");
+    }
     for (const raft::NodeId id : members_of(core_.configuration())) {
         wire::Member& member = node.members.emplace_back(address_of(id));
         member.learner = !core_.configuration().is_voter(id);

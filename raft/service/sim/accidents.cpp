@@ -61,7 +61,7 @@ Machine* Admin::leader() const {
 /// With "strictRecovery", a crash of one more member would then stop all elections.
 bool Admin::may_harm(const Machine& machine) const {
     return steady() && members_.size() >= 3 && !world_.strict && !machine.condition.misconfigured &&
-           !several_harmed_ && !machine.condition.swapped &&
+           !several_harmed_ && !machine.condition.swapped && !machine.condition.tampered &&
            (!members_.contains(harmed_) || harmed_ == member_on(machine));
 }
 
@@ -80,6 +80,9 @@ sim::Tried Admin::cause(const std::string& word, Machine& machine, std::uint64_t
     if (member_on(machine) == 0 || machine.condition.misconfigured) return sim::Tried::not_now;
     if (word == "clone") return clone(machine, end);
     if (word == "swap") return swap_for_copies(machine, end);
+    if (word == "deleteFile") return tamper(Tampering::remove, machine, end);
+    if (word == "linkFile") return tamper(Tampering::link, machine, end);
+    if (word == "replaceFile") return tamper(Tampering::replace, machine, end);
     if (word == "failSnapshots") {
         fail_snapshots(machine, end);
         return sim::Tried::taken;
@@ -97,6 +100,7 @@ sim::Tried Admin::cause(const std::string& word, Machine& machine, std::uint64_t
         return sim::Tried::taken;
     }
     if (!may_harm(machine)) return sim::Tried::not_now;
+    if (word == "rollback") return take_checkpoints(machine, end);
     if (word == "swapOlder") return swap_for_older_copy(machine, end);
     if (word == "damageSeveral") return damage_several(machine, end);
     if (word == "diverge" || word == "deleteDirectory") return disable(word, machine);
@@ -185,7 +189,6 @@ sim::Tried Admin::damage(const std::string& word, Machine& machine, std::uint64_
     }
     if (word == "mislay") mislay_snapshots(machine, end);
     if (word == "deleteSegment" && draws_.one_in(2)) {
-        drive.harm.failed = machine.process() != nullptr; // reusing the segment fails
         later(within(8 * election_steps, end), machine, [&machine] { machine.kill(1); });
     } else if (word != "mislay" && (of_log || draws_.one_in(4))) {
         machine.kill(1);

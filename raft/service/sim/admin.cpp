@@ -26,35 +26,14 @@ Admin::Admin(World& world, std::deque<Machine>& machines, Users& users)
 }
 
 std::vector<std::string> Admin::words() {
-    return {
-        "backup",
-        "clone",
-        "cutAnywhere",
-        "cutSnapshot",
-        "cutStart",
-        "damageSeveral",
-        "deleteDirectory",
-        "deleteSegment",
-        "deleteSnapshots",
-        "diverge",
-        "expire",
-        "failSnapshots",
-        "flipLog",
-        "flipSnapshot",
-        "kill",
-        "lag",
-        "misconfigure",
-        "mislay",
-        "rebuild",
-        "replace",
-        "restore",
-        "salvage",
-        "settime",
-        "stop",
-        "swap",
-        "swapOlder",
-        "transfer",
-        "wipe"};
+    return {"backup",        "clone",           "cutAnywhere",     "cutSnapshot",
+            "cutStart",      "damageSeveral",   "deleteDirectory", "deleteFile",
+            "deleteSegment", "deleteSnapshots", "diverge",         "expire",
+            "failSnapshots", "flipLog",         "flipSnapshot",    "kill",
+            "lag",           "linkFile",        "misconfigure",    "mislay",
+            "rebuild",       "replace",         "replaceFile",     "restore",
+            "rollback",      "salvage",         "settime",         "stop",
+            "swap",          "swapOlder",       "transfer",        "wipe"};
 }
 
 /// A member that joins may take over the peer address of the machine's former one.
@@ -117,7 +96,8 @@ void Admin::found(const std::optional<Users::Backup>& backup) {
     for (const auto& [member, place] : members_) {
         // It must know its cluster, and be unable to serve alone.
         const wire::NodeStatus* node = at(place).status();
-        const bool fit = node != nullptr && node->ready && node->members.size() >= 3;
+        const bool fit = node != nullptr && node->ready && node->members.size() >= 3 &&
+                         !at(place).condition.tampered;
         if (!world_.varied || !fit || place.value() <= world_.founders || leftover_ != nullptr)
             continue;
         leftover_ = &at(place);
@@ -393,7 +373,7 @@ sim::Tried Admin::start_over(const std::string& word) {
     // A request that is still in flight would change the members of the next cluster.
     if (calling_ || (word == "restore" && !users_.last_backup())) return sim::Tried::not_now;
     if (word == "salvage" && (!steady() || std::ranges::any_of(machines_, [](const Machine& one) {
-            return one.condition.swapped;
+            return one.condition.swapped || one.condition.tampered;
         }) || harmed_ != 0 || !all_ready()))
         return sim::Tried::not_now;
     if (word == "salvage" && !salvage()) return sim::Tried::refused;
@@ -431,7 +411,8 @@ sim::Tried Admin::operate(const Operation& operation, const Users::Runs& runs) {
     }
     Machine& machine = target_of(operation);
     if (machine.condition.leftover) return sim::Tried::not_now;
-    if (machine.condition.swapped && word != "kill" && word != "stop") return sim::Tried::not_now;
+    const bool meddled = machine.condition.swapped || machine.condition.tampered;
+    if (meddled && word != "kill" && word != "stop") return sim::Tried::not_now;
     if (word == "wipe") return wipe(machine);
     if (word == "replace") return replace(machine);
     if (word == "settime") { // by more than the session timeout

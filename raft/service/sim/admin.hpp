@@ -78,6 +78,26 @@ class Admin {
     sim::Tried swap_for_older_copy(Machine& machine, std::uint64_t end);
     void swap_in(Machine& machine, bool older, std::uint64_t end);
 
+    // rollback.cpp
+    /// What is kept of a machine besides the copy of its store.
+    struct Checkpoint {
+        Machine* machine = nullptr;
+        std::uint64_t member = 0;
+        std::uint64_t last_index = 0;
+        std::map<std::string, std::string> files{};
+    };
+    sim::Tried take_checkpoints(Machine& machine, std::uint64_t end);
+    [[nodiscard]] bool may_roll_back(const Checkpoint& checkpoint) const;
+    void roll_back(std::vector<Checkpoint> checkpoints, std::uint64_t end);
+
+    // tampering.cpp
+    enum class Tampering : std::uint8_t { remove, link, replace };
+    sim::Tried tamper(Tampering how, Machine& machine, std::uint64_t end);
+    void tamper_with_file(
+        Tampering how, Machine& machine, const std::string& path, bool holds_data,
+        std::uint64_t end);
+    void remove_for_a_while(Machine& machine, const std::string& path, std::uint64_t end);
+
     // accidents.cpp
     /// The machine, and each other member's with a probability of 1/2.
     std::vector<Machine*> with_others(Machine& machine);

@@ -84,27 +84,51 @@ void Conduct::on_response(ConnectionId client) {
     pending_.erase(found);
 }
 
-void Conduct::on_log(LogLevel level, std::string_view text) {
-    const bool harmed = condition_.damaged || condition_.swapped || harm_.failed || harm_.misread ||
-                        harm_.snapshot_failed;
-    if (text.starts_with("this process is a second copy")) {
+bool Conduct::harmed() const {
+    return condition_.damaged || condition_.swapped || condition_.tampered || harm_.failed ||
+           harm_.misread || harm_.snapshot_failed;
+}
+
+void Conduct::blame_files(std::string_view reached) const {
+    world_.reach(reached);
+    if (!harmed())
+        violate(
+            "intact files are not called damaged", std::string("reports that ").append(reached));
+}
+
+void Conduct::on_event(service::Event event) {
+    using service::Event;
+    switch (event) {
+    case Event::refused_as_copy:
         return condition_.clone ? world_.reach(goal::clone)
-                                : violate("only a clone is refused as one", text);
+                                : violate("only a clone is refused as one", "is refused");
+    case Event::rolled_back:
+        if (condition_.clone) return;
+        if (condition_.excused == 0)
+            violate("only a member that lost data is told of a rollback", "is told");
+        return world_.reach(goal::rolled_back);
+    case Event::file_lost:
+        return blame_files(goal::lost_log);
+    case Event::store_rebuilt:
+        return blame_files(goal::rebuilt);
+    case Event::slow_leader:
+        return world_.reach(goal::slow_leader);
+    case Event::snapshot_damaged:
+        return blame_files(goal::rewritten);
+    case Event::snapshot_rejected:
+        return world_.reach(goal::rejected);
+    case Event::snapshot_abandoned:
+        abandoned_ = true;
+        return world_.reach(goal::abandoned);
+    case Event::snapshot_stored:
+        abandoned_ = false;
+        return;
     }
-    const auto blames_files = [&](std::string_view start, std::string_view reached) {
-        if (!text.starts_with(start)) return;
-        world_.reach(reached);
-        if (!harmed) violate("intact files are not called damaged", text);
-    };
-    blames_files("a snapshot file is damaged", goal::rewritten);
-    blames_files("a file of the data directory is lost", goal::lost_log);
-    blames_files("rebuilt the damaged store", goal::rebuilt);
-    if (text == "snapshot rejected") world_.reach(goal::rejected);
-    if (text == "snapshot abandoned") world_.reach(goal::abandoned);
-    if (text.starts_with("snapshot ") && text != "snapshot rejected")
-        abandoned_ = text == "snapshot abandoned";
-    if (text.starts_with("the disk is much slower")) world_.reach(goal::slow_leader);
-    if (level == LogLevel::error && !harmed && world_.skewed == 0 && text != "exited")
+    PROMTACT_UNREACHABLE();
+}
+
+void Conduct::on_log(LogLevel level, std::string_view text) const {
+    if (level == LogLevel::error && !harmed() && world_.skewed == 0 && !condition_.clone)
         violate("a healthy member logs no error", text);
 }
 

@@ -35,6 +35,7 @@ struct Condition {
     bool clone = false;         // a copy of a running member; also `leftover`
     bool copied = false;        // a copy waits to be swapped in
     bool swapped = false;       // the server's directories have been replaced by copies
+    bool tampered = false;      // the operator has yet to deal with a deleted or replaced file
     std::uint64_t excused = 0;  // the run may have destroyed its entries up to this index
 };
 
@@ -58,7 +59,8 @@ class Conduct {
     void on_request(ConnectionId client, bool backup);
     void on_response(ConnectionId client);
     void on_shutdown() { stopping_since_ = stopping_since_.value_or(ticks_); }
-    void on_log(LogLevel level, std::string_view text);
+    void on_event(service::Event event);
+    void on_log(LogLevel level, std::string_view text) const;
     void on_status(const wire::NodeStatus& node, const std::map<std::uint64_t, std::string>& peers);
 
     /// The next snapshot may come later than "snapshotEntries" says.
@@ -70,6 +72,8 @@ class Conduct {
         std::uint64_t due = 0; // tick
     };
 
+    [[nodiscard]] bool harmed() const;
+    void blame_files(std::string_view reached) const;
     void check_founding(
         const wire::NodeStatus& node, const std::map<std::uint64_t, std::string>& peers) const;
     void check_readiness(const wire::NodeStatus& node) const;

@@ -3,6 +3,8 @@
 //
 // Accidents with copies of a data directory: one runs beside the member, or takes the place of the
 // directory under it.
+#include "sim/copies.hpp"
+
 #include <algorithm>
 #include <string>
 #include <utility>
@@ -14,8 +16,9 @@
 namespace promtact::service_sim {
 namespace {
 
-constexpr const char* copy_directory = "/dev/null/copy";
 constexpr const char* moved_directory = "/dev/null/moved";
+
+} // namespace
 
 bool copy_store(Drive& drive) {
     return drive.copy_directory(drive, log_directory, std::string(copy_directory) + "/wal") &&
@@ -33,10 +36,8 @@ void move_store(Drive& drive, const std::string& from, const std::string& to) {
 bool may_swap(const Machine& machine) {
     const Condition& condition = machine.condition;
     return machine.status() != nullptr && !condition.swapped && !condition.copied &&
-           !condition.damaged && !condition.misconfigured;
+           !condition.damaged && !condition.misconfigured && !condition.tampered;
 }
-
-} // namespace
 
 sim::Tried Admin::clone(Machine& original, std::uint64_t end) {
     const auto spare = std::ranges::find_if(machines_, [this](const Machine& one) {

@@ -20,17 +20,8 @@ engine::SimDiskOptions disk_options(const World& world, NodeId machine) {
         .max_delay = world.disk_steps,
         .tick_ns = static_cast<std::uint64_t>(world.step.count())};
     options.limits.atomic_bytes = world.sector_bytes; // writes tear between sectors
+    options.limits.sparse = true;                     // as on a real file system
     return options;
-}
-
-std::int64_t write_listing(const std::vector<std::string>& names, const IoOp& op) {
-    std::string text;
-    for (std::size_t n = op.offset; n < names.size(); ++n) {
-        if (text.size() + names[n].size() + 2 > op.data.size()) break;
-        text.append(1, DirectoryEntry::regular).append(names[n]).push_back('\0');
-    }
-    std::ranges::copy(std::as_bytes(std::span(text)), op.data.begin());
-    return std::ssize(text);
 }
 
 } // namespace
@@ -103,6 +94,35 @@ bool Drive::admit(IoKind kind, bool of_snapshots) {
     return false;
 }
 
+std::int64_t Drive::write_listing(const View& view, const IoOp& op) const {
+    const std::vector<std::string> names = names_with(view.prefix);
+    std::string text;
+    for (std::size_t n = op.offset; n < names.size(); ++n) {
+        if (text.size() + names[n].size() + 2 > op.data.size()) break;
+        text += linked_.contains(view.prefix + names[n]) ? DirectoryEntry::other
+                                                         : DirectoryEntry::regular;
+        text.append(names[n]).push_back('\0');
+    }
+    std::ranges::copy(std::as_bytes(std::span(text)), op.data.begin());
+    return std::ssize(text);
+}
+
+void Drive::set_linked(const std::string& path, bool linked) {
+    if (!examine(path)) return;
+    linked_.erase(disk_name(path));
+    if (linked) linked_.insert(disk_name(path));
+}
+
+bool Drive::is_linked(const std::string& path) const {
+    return examine(path) && linked_.contains(disk_name(path));
+}
+
+void Drive::forget_links(const IoOp& op) {
+    if (op.kind != IoKind::rename && op.kind != IoKind::unlink) return;
+    linked_.erase(std::string(op.name));
+    linked_.erase(std::string(op.new_name));
+}
+
 bool Drive::submit(View& view, const IoOp& op) {
     PROMTACT_ASSERT(op.file < files_per_view);
     const auto answer = [&](std::int64_t result) {
@@ -117,7 +137,7 @@ bool Drive::submit(View& view, const IoOp& op) {
         note_failure(true);
         return answer(-outage.error);
     }
-    if (op.kind == IoKind::list) return answer(write_listing(names_with(view.prefix), op));
+    if (op.kind == IoKind::list) return answer(write_listing(view, op));
     const auto is_ours = [&view](const auto& one) { return one.second == view.prefix; };
     if (op.kind == IoKind::create && std::ranges::none_of(prefixes_, is_ours))
         return answer(-ENOENT);
@@ -128,7 +148,12 @@ bool Drive::submit(View& view, const IoOp& op) {
     std::string new_name;
     if (!op.name.empty()) asked.name = name.append(view.prefix).append(op.name);
     if (!op.new_name.empty()) asked.new_name = new_name.append(view.prefix).append(op.new_name);
+    if ((op.kind == IoKind::open || op.kind == IoKind::create) && linked_.contains(name)) {
+        if (view.of_snapshots) harm.snapshot_failed = true;
+        return answer(-ELOOP);
+    }
     if (!disk_.submit(asked)) return false;
+    forget_links(asked);
     ++view.in_flight;
     flights_.push_back({asked.id, &view, op});
     return true;
@@ -206,6 +231,7 @@ bool Drive::perform(const IoOp& op) {
 }
 
 void Drive::change(IoOp op) {
+    forget_links(op);
     perform(op);
     perform({.kind = IoKind::sync_dir});
 }
@@ -237,29 +263,38 @@ std::unique_ptr<Storage> Drive::durable(const std::string& directory) {
         pool_, part, disk::ModelStorageOptions{.limits = disk_.limits()});
 }
 
-bool Drive::copy_directory(Drive& source, const std::string& from, const std::string& to) {
+bool Drive::copy_file(Drive& source, const std::string& from, const std::string& to) {
     constexpr std::uint32_t number = 16 * files_per_view; // beyond those of the views
+    constexpr std::string_view partial = "copy";
+    const disk::Image& image = source.disk_.model().completed();
+    const disk::FileImage& file =
+        image.files[image.find(source.pool_.name(source.disk_name(from)))->inode];
+    wire::Bytes bytes;
+    for (std::size_t atom = 0; bytes.size() < file.size; ++atom) {
+        const auto piece = source.pool_.bytes(file.atom(atom));
+        bytes.insert(bytes.end(), piece.begin(), piece.end());
+    }
+    bytes.resize(file.size);
+    const bool copied =
+        perform({.kind = IoKind::create, .file = number, .name = partial}) &&
+        (bytes.empty() || perform({.kind = IoKind::write, .file = number, .data = bytes})) &&
+        perform({.kind = IoKind::sync_all, .file = number});
+    if (copied) {
+        change({.kind = IoKind::rename, .name = partial, .new_name = disk_name(to)});
+    } else {
+        change({.kind = IoKind::unlink, .name = partial});
+    }
+    return copied;
+}
+
+bool Drive::copy_directory(Drive& source, const std::string& from, const std::string& to) {
     if (!source.prefixes_.contains(from)) return false;
     make_directory(to);
     empty_directory(to);
     source.disk_.hurry();
-    for (const std::string& name : source.list(from)) {
-        const disk::Image& image = source.disk_.model().completed();
-        const disk::FileImage& file =
-            image.files[image.find(source.pool_.name(source.prefixes_.at(from) + name))->inode];
-        wire::Bytes bytes;
-        for (std::size_t atom = 0; bytes.size() < file.size; ++atom) {
-            const auto piece = source.pool_.bytes(file.atom(atom));
-            bytes.insert(bytes.end(), piece.begin(), piece.end());
-        }
-        bytes.resize(file.size);
-        const bool copied =
-            perform({.kind = IoKind::create, .file = number, .name = prefixes_.at(to) + name}) &&
-            (bytes.empty() || perform({.kind = IoKind::write, .file = number, .data = bytes})) &&
-            perform({.kind = IoKind::sync_all, .file = number});
-        if (!copied) return false;
-    }
-    return perform({.kind = IoKind::sync_dir});
+    return std::ranges::all_of(source.list(from), [&](const std::string& name) {
+        return copy_file(source, from + "/" + name, to + "/" + name);
+    });
 }
 
 void Drive::make_directory(const std::string& path) {

@@ -9,6 +9,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -82,6 +83,11 @@ class Drive {
     // These are durable at once.
     /// Replaces the files of `to`. False if `from` is missing or the disk is full.
     bool copy_directory(Drive& source, const std::string& from, const std::string& to);
+    /// Atomic. False if the disk is full. Requires: `from` exists
+    bool copy_file(Drive& source, const std::string& from, const std::string& to);
+    /// Adds or removes a second hard link, which lasts as long as the file keeps its name.
+    void set_linked(const std::string& path, bool linked);
+    [[nodiscard]] bool is_linked(const std::string& path) const;
     void make_directory(const std::string& path);
     void empty_directory(const std::string& path);
     void remove_directory(const std::string& path);
@@ -105,6 +111,8 @@ class Drive {
     void await(View& view);
     void change(IoOp op);
     bool perform(const IoOp& op);
+    void forget_links(const IoOp& op);
+    [[nodiscard]] std::int64_t write_listing(const View& view, const IoOp& op) const;
     void note_failure(bool of_snapshots);
     [[nodiscard]] std::string disk_name(const std::string& path) const;
     [[nodiscard]] std::vector<std::string> names_with(const std::string& prefix) const;
@@ -113,6 +121,7 @@ class Drive {
     disk::Pool pool_;
     engine::SimDisk disk_;
     std::map<std::string, std::string> prefixes_{};
+    std::set<std::string> linked_{}; // names on the disk
     std::uint64_t directories_made_ = 0;
     std::vector<View*> views_{}; // the position selects a range of file numbers; nullptr if free
     std::vector<Flight> flights_{};

@@ -85,7 +85,7 @@ void Machine::on_exit(const Result<void>& result) {
     }
     if (result) return kill(steps_per_tick);
     last_error_ = result.error().context;
-    log_event(LogLevel::error, "exited", {{"reason", last_error_}});
+    log_event(LogLevel::warn, "exited", {{"reason", last_error_}});
     const Errc code = result.error().code;
     const bool may_refuse = condition.doomed || condition.leftover || condition.misconfigured;
     if (may_refuse && code == Errc::refused) {

@@ -43,10 +43,11 @@ class Incidents {
   private:
     void add_accident_kinds(std::vector<std::string_view>& kinds) {
         for (const char* kind :
-             {"cutAnywhere", "cutSnapshot", "cutStart", "deleteDirectory", "deleteSegment",
-              "deleteSnapshots", "diverge", "expire", "flipLog", "flipSnapshot", "misconfigure",
-              "mislay", "salvage", "full disk", "clone", "damageSeveral", "failSnapshots", "swap",
-              "swapOlder"}) {
+             {"cutAnywhere",     "cutSnapshot",   "cutStart",   "deleteDirectory", "deleteSegment",
+              "deleteSnapshots", "diverge",       "expire",     "flipLog",         "flipSnapshot",
+              "misconfigure",    "mislay",        "salvage",    "full disk",       "clone",
+              "damageSeveral",   "failSnapshots", "swap",       "swapOlder",       "rollback",
+              "deleteFile",      "linkFile",      "replaceFile"}) {
             if (draws_.one_in(3)) kinds.emplace_back(kind);
         }
         if (!draws_.one_in(4)) kinds.insert(kinds.end(), 3, "lag");
@@ -65,7 +66,8 @@ class Incidents {
             return hinder_repair(kind, machine, at);
         if (kind == "slow disks") return slow_down_disks(at, end);
         if (kind == "freeze") return freeze(at, end);
-        if (kind == "backup" || kind == "settime" || kind.starts_with("cut"))
+        if (kind == "backup" || kind == "settime" || kind.starts_with("cut") ||
+            kind.ends_with("File"))
             return repeat(kind, at, end);
         if (kind == "slow link") {
             const RateParams rate{1000 * draws_.between(20, 400), Bytes{64 << 10}};

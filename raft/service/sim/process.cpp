@@ -72,6 +72,7 @@ std::uint64_t Process::metric(const std::string& text, std::string_view name) {
 }
 
 Process::~Process() {
+    host_.on_event = nullptr;
     sockets_.listen(false);
     sockets_.drop_unaccepted();
     for (const auto& stream : streams_)
@@ -79,6 +80,7 @@ Process::~Process() {
 }
 
 Result<void> Process::open() {
+    host_.on_event = [this](service::Event event) { conduct_.on_event(event); };
     const bool empty = host_.list(data_directory)->empty();
     PROMTACT_TRY_ASSIGN(node_, service::Node::open(options_, *this, host_));
     conduct_.on_start(node_->status(), empty);

@@ -38,6 +38,7 @@ void vary(World& world) {
     world.strict = draws.one_in(12);
     // One wiped founder of 3 is no majority, so it must be found out even without "founded".
     if (world.founders >= 3 && draws.one_in(3)) world.close_founding = false;
+    world.log_volume = draws.one_in(3);
 }
 
 World world_of(const Scenario& scenario) {
@@ -168,14 +169,14 @@ void Site::attach(SiteEngine& run) {
     world_.note_state = std::bind_front(&Site::note_state, this);
     run.goals().declare(std::string(goal::written));
     for (const std::string_view name :
-         {goal::duplicate,   goal::no_effect, goal::expired,      goal::backup,
-          goal::installed,   goal::promoted,  goal::removed,      goal::turned_away,
-          goal::restored,    goal::timed_out, goal::version1,     goal::no_commit,
-          goal::slow_leader, goal::start_cut, goal::snapshot_cut, goal::rewritten,
-          goal::rejected,    goal::abandoned, goal::rebuilt,      goal::leftover,
-          goal::over_quota,  goal::diverged,  goal::salvaged,     goal::audited,
-          goal::clone,       goal::lost_log,  goal::older_copy,   goal::failed_call,
-          goal::several}) {
+         {goal::duplicate,   goal::no_effect,   goal::expired,      goal::backup,
+          goal::installed,   goal::promoted,    goal::removed,      goal::turned_away,
+          goal::restored,    goal::timed_out,   goal::version1,     goal::no_commit,
+          goal::slow_leader, goal::start_cut,   goal::snapshot_cut, goal::rewritten,
+          goal::rejected,    goal::abandoned,   goal::rebuilt,      goal::leftover,
+          goal::over_quota,  goal::diverged,    goal::salvaged,     goal::audited,
+          goal::clone,       goal::lost_log,    goal::older_copy,   goal::failed_call,
+          goal::several,     goal::rolled_back, goal::tidied}) {
         run.goals().declare(std::string(name), true);
     }
     run.watch("replicas agree at every index", [this] { return disagreement_; });

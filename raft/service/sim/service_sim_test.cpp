@@ -133,6 +133,23 @@ TEST(ServiceSim, SurvivesClonesSwapsFailingCallsAndDamageToSeveralMembers) {
     EXPECT_EQ(report.verdict, engine::Verdict::pass) << report.text;
 }
 
+TEST(ServiceSim, SurvivesTidiedDirectoriesAndARollback) {
+    sim::Case run{example("service-copies.json")};
+    Scenario& scenario = run.scenario;
+    scenario.operations.clear();
+    std::uint64_t step = 200;
+    for (int round = 0; round < 4; ++round) {
+        for (const char* word : {"deleteFile", "linkFile", "replaceFile"})
+            scenario.operations.push_back({word, {}, Step(step += 80), Step(1500)});
+    }
+    scenario.operations.push_back({"rollback", {}, Step(1800), Step(2600)});
+    scenario.expect.goals = {
+        "a segment without data is deleted, linked or replaced",
+        "a member learns that it was rolled back"};
+    const sim::RunReport report = sim::run_case(protocol(), run);
+    EXPECT_EQ(report.verdict, engine::Verdict::pass) << report.text;
+}
+
 TEST(ServiceSim, RefusesWhatItCannotSimulate) {
     sim::Case run{example("service-operations.json")};
     EXPECT_TRUE(protocol().problems(run).empty());

@@ -161,9 +161,28 @@ Result<void> SimHost::write_file(const std::string& path, std::string_view text)
     return {};
 }
 
+/// A write that fails is torn.
+service::PendingWrite
+SimHost::overwrite(const std::string& path, std::uint64_t offset, std::string bytes) {
+    const Result<void> admitted = admit(path);
+    if (!admitted) bytes.resize(wire::frame_header_bytes);
+    std::string& file = files_[path];
+    file.resize(std::max(file.size(), offset + bytes.size()));
+    std::ranges::copy(bytes, file.data() + offset);
+    return [admitted](bool /*wait*/) { return std::optional(admitted); };
+}
+
+Result<void> SimHost::copy_file(const std::string& from, const std::string& to) {
+    PROMTACT_TRY(admit(to));
+    if (drive_.copy_file(drive_, from, to)) return {};
+    drive_.harm.failed = true;
+    return Error::from_errno(ENOSPC, "copy " + from);
+}
+
 Result<void> SimHost::remove_file(const std::string& path) {
     PROMTACT_TRY(admit(path));
     files_.erase(path);
+    if (drive_.examine(path)) drive_.remove_file(path);
     return {};
 }
 
@@ -176,6 +195,8 @@ Result<void> SimHost::reset_directory(const std::string& path) {
 
 Result<void> SimHost::rename(const std::string& from, const std::string& to) {
     PROMTACT_TRY(admit(from));
+    if (world_.log_volume && from == log_directory)
+        return Error::from_errno(EBUSY, "rename " + from);
     if (drive_.directories().contains(from)) {
         drive_.rename_directory(from, to);
     } else {

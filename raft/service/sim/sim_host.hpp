@@ -30,6 +30,8 @@ class SimHost final : public service::Host {
     /// False if a directory is missing or the disk is full. Requires: no replica runs here
     bool copy_data_of(SimHost& source);
     [[nodiscard]] Drive& drive() { return drive_; }
+    /// The files outside the Drive, by path.
+    [[nodiscard]] std::map<std::string, std::string>& files() { return files_; }
     /// Whether a snapshot call can return now.
     [[nodiscard]] bool job_due() const { return now_ >= job_due_; }
     /// Snapshot calls that begin within `steps` return only after that time.
@@ -37,6 +39,7 @@ class SimHost final : public service::Host {
 
     std::uint64_t quota = 0;
     bool cramped = false; // it has room for no key at all, until it is wiped
+    std::function<void(service::Event)> on_event{};
 
     [[nodiscard]] Time now() const override { return now_; }
     [[nodiscard]] Time wall_time() const override;
@@ -44,6 +47,9 @@ class SimHost final : public service::Host {
     std::unique_ptr<service::Background> background(service::LoopStorage& files) override;
     [[nodiscard]] std::uint64_t default_quota(const std::string& /*directory*/) const override {
         return cramped ? 1 : quota;
+    }
+    void note(service::Event event) override {
+        if (on_event) on_event(event);
     }
     void scale(raft::Options& options) const override;
     void scale(raft_store::StoreOptions& options) const override;
@@ -62,6 +68,12 @@ class SimHost final : public service::Host {
         const std::string& path, const std::function<Result<void>(const service::Append&)>& write,
         const std::function<Result<void>(const std::string&)>& check) override;
     Result<void> write_file(const std::string& path, std::string_view text) override;
+    service::PendingWrite
+    overwrite(const std::string& path, std::uint64_t offset, std::string bytes) override;
+    [[nodiscard]] bool is_linked(const std::string& path) const override {
+        return drive_.is_linked(path);
+    }
+    Result<void> copy_file(const std::string& from, const std::string& to) override;
     Result<void> remove_file(const std::string& path) override;
     Result<void> reset_directory(const std::string& path) override;
     Result<void> rename(const std::string& from, const std::string& to) override;

@@ -113,6 +113,7 @@ struct World {
     bool terse_files = false;   // a file has only the addresses that its member needs
     bool wildcard = false;      // client addresses have the host 0.0.0.0
     bool strict = false;        // "strictRecovery"
+    bool log_volume = false;    // wal/ is a mount point
 
     std::uint64_t calm = ~std::uint64_t{0}; // the step in which the last fault and operation end
     std::map<std::uint64_t, wire::Member> addresses{}; // of all members that this cluster has had
@@ -167,6 +168,8 @@ inline constexpr std::string_view lost_log = "a member notices that its log is l
 inline constexpr std::string_view older_copy = "a member restarts on an older copy";
 inline constexpr std::string_view failed_call = "a call on a snapshot file fails";
 inline constexpr std::string_view several = "several members are damaged at once";
+inline constexpr std::string_view rolled_back = "a member learns that it was rolled back";
+inline constexpr std::string_view tidied = "a segment without data is deleted, linked or replaced";
 inline constexpr std::string_view audited = "the audit is complete";
 } // namespace goal
 

@@ -127,22 +127,53 @@ TEST_F(ServiceLostFiles, FollowersRestartedOnOlderCopiesWaitForTheMemberThatHasT
     EXPECT_TRUE(eventually([&] { return !fs::exists(record); }));
 }
 
-TEST_F(ServiceLostFiles, ASpareSegmentThatWasReplacedTakesNoAcknowledgedWrite) {
-    file.request_timeout = 1s;
+TEST_F(ServiceLostFiles, SparesThatWereDeletedOrReplacedAreMadeAgain) {
     launch();
     copy(1, 0);
-    fs::remove(data(1) / "member.json");
-    ASSERT_TRUE(logs("wrote it again")); // so a check of the files has seen the spare
-    const std::string spare = "wal/" + std::string(wal::segment_name(2));
-    fs::rename(beside(1, ".copy") / spare, data(1) / spare);
-    std::uint64_t sent = 0;
-    std::uint64_t acknowledged = 0;
-    while (sent < 6 && metric("promtact_log_lost") == 0) {
-        const wire::Request put{
-            .op = Op::put, .key = std::to_string(++sent), .value = std::string(300'000, 'v')};
-        if (ask(put).status == Status::ok) ++acknowledged;
-    }
-    EXPECT_LE(acknowledged, 3U) << "the first segment has no room for more";
+    fs::remove(data(1) / "wal" / wal::segment_name(2));
+    std::ofstream(directory / "other") << std::string(file.segment_bytes, 'x');
+    fs::rename(directory / "other", data(1) / "wal" / wal::segment_name(3));
+    for (int key = 0; key < 7; ++key)
+        ASSERT_TRUE(user().put(std::to_string(key), std::string(300'000, 'v')).ok());
+    stop(1);
+    EXPECT_EQ(contents(data(1) / "wal" / wal::segment_name(3)).back(), '\0');
+    launch();
+    EXPECT_EQ(status().keys, 7U);
+}
+
+TEST_F(ServiceLostFiles, AMemberStartsWithoutChangingItsHardLinkedBackup) {
+    launch();
+    stop(1);
+    fs::copy(
+        data(1), beside(1, ".copy"),
+        fs::copy_options::recursive | fs::copy_options::create_hard_links);
+    const auto backup = [&] {
+        std::map<fs::path, std::string> files;
+        for (const auto& entry : fs::recursive_directory_iterator(beside(1, ".copy")))
+            if (entry.is_regular_file()) files[entry.path()] = contents(entry.path());
+        return files;
+    };
+    const auto before = backup();
+    launch();
+    ASSERT_TRUE(user().put("k", "value").ok());
+    stop(1);
+    EXPECT_TRUE(backup() == before);
+}
+
+TEST_F(ServiceLostFiles, ALogOnItsOwnVolumeIsRebuiltThere) {
+    declare(3);
+    const fs::path volume = directory / "volume";
+    fs::create_directories(volume / "lost+found");
+    fs::create_directory(data(3));
+    fs::create_directory_symlink(volume, data(3) / "wal");
+    launch(3);
+    ASSERT_TRUE(user().put("k", "value").ok());
+    stop(3);
+    fs::remove(volume / wal::segment_name(1));
+    start(3);
+    ASSERT_TRUE(eventually([&] { return status(3).ready && status(3).keys == 1; }));
+    EXPECT_TRUE(fs::equivalent(data(3) / "wal", volume));
+    EXPECT_TRUE(fs::exists(data(3) / "wal.damaged/SUPER"));
 }
 
 TEST_F(ServiceLostFiles, AMemberWithoutAnySegmentIsRepaired) {

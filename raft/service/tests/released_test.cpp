@@ -31,7 +31,9 @@ constexpr Release releases[] = {
     {"c11fda1d", "c11fda1d000000000000000000000001", "dfe445bd4d098c2dfc115760c2b78d03",
      "9529e9ecd9d344a55e24da51ef11f687", false, true},
     {"13a2e7e4", "13a2e7e4000000000000000000000001", "16c472fa6e4d6c3e831f57449768a224",
-     "5c70cee6a7bfa3a495d09b5af86e3fa5", false, true}};
+     "5c70cee6a7bfa3a495d09b5af86e3fa5", false, true},
+    {"be205ec9", "be205ec9000000000000000000000001", "b44e3bc2edcd2556fe552adbb79b24a6",
+     "ffe1a8f81c5bfe9410061e0731430137", false, true}};
 
 struct ServiceReleased : Service, ::testing::WithParamInterface<std::size_t> {
     const Release& release = releases[GetParam()];

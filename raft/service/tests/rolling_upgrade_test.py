@@ -7,6 +7,7 @@ other two, whatever their releases. Member 1 also moves to an address that its p
 """
 import json
 import pathlib
+import re
 import signal
 import socket
 import subprocess
@@ -88,6 +89,24 @@ def roll(cluster, older, newer):
     for member in IDS:
         log = (cluster.top / f"{member}.log").read_text()
         assert "runs twice" not in log, f"member {member} took a restart for a clone"
+        assert "rolled back" not in log, f"member {member} took a restart for a rollback"
+
+
+def separate_followers(cluster, program):
+    """Members 2 and 3 move, each without knowing of the other's move. Status must say so."""
+    for member in (2, 3):
+        cluster.stop(member, signal.SIGTERM)
+        known, cluster.nodes[member]["peer"] = cluster.nodes[member]["peer"], cluster.address()
+        cluster.start(member, program)
+        cluster.nodes[member]["peer"] = known
+    deadline = time.monotonic() + 60
+    while True:
+        status = cluster.ctl(program, "status", check=False)
+        if sorted(re.findall(r"node (.): warning: cannot reach voter (.)", status)) == [
+                ("2", "3"), ("3", "2")]:
+            return
+        assert time.monotonic() < deadline, f"status hides the missing link: {status}"
+        time.sleep(0.1)
 
 
 def main():
@@ -98,6 +117,7 @@ def main():
         cluster = Cluster(pathlib.Path(top))
         try:
             roll(cluster, *sys.argv[1:])
+            separate_followers(cluster, sys.argv[2])
         except (AssertionError, subprocess.SubprocessError):
             for log in sorted(cluster.top.glob("*.log")):
                 print(log.read_text(), file=sys.stderr)

@@ -76,6 +76,11 @@ class Core {
     void persisted(const Durable& durable);
     /// The store has failed: the core stops and promises nothing more.
     void storage_failed();
+    /// Another member has seen this one in a later state than its store holds. `seen` is the
+    /// highest term known to the witness, and `reached` a committed entry that was durable here.
+    /// The member moves to a later term, in which it grants no vote, and has a possible_loss() of
+    /// unknown extent. False, and nothing changes, for numbers that no correct member reports.
+    bool rolled_back(Term seen, LogPosition reached);
 
     // Output.
 

@@ -11,6 +11,7 @@
 
 #include <promtact/base/result.hpp>
 #include <promtact/raft/message.hpp>
+#include <promtact/raft/output.hpp>
 #include <promtact/wire/frame.hpp>
 #include <promtact/wire/identity.hpp>
 
@@ -36,6 +37,26 @@ struct Hello {
     friend bool operator==(const Hello&, const Hello&) = default;
 };
 
+/// A state that a member has durably reached. Only a rollback or damage takes it back behind that.
+struct Sighting {
+    std::uint64_t member = 0;
+    std::uint64_t start = 0;   // its store's incarnation
+    std::uint64_t process = 0; // as in Report
+    raft::Term term = 0;
+    raft::LogPosition committed{}; // an entry that it holds
+    friend bool operator==(const Sighting&, const Sighting&) = default;
+};
+
+/// The first entry of a term, once that is committed.
+struct TermStart {
+    raft::LogPosition entry{};
+    std::uint64_t leader = 0; // 0: unknown
+    friend bool operator==(const TermStart&, const TermStart&) = default;
+};
+
+inline constexpr std::size_t sightings_max = 128;
+inline constexpr std::size_t term_starts_max = 32;
+
 /// The payload of a ping, which earlier releases ignore.
 struct Report {
     std::uint64_t applied = 0;
@@ -50,6 +71,10 @@ struct Report {
     std::uint64_t echo = 0;
     std::uint64_t refused = 0; // the sender's or the receiver's process, if that is a second copy
     std::string text{}; // for the log: why it was refused; after a hello, where the sender runs
+    /// The sender's present state, and the latest that it has seen of each peer. If it is empty, as
+    /// up to release 0.4.0, `terms` is not sent.
+    std::vector<Sighting> sightings{};
+    std::vector<TermStart> terms{}; // the latest that the sender has applied, oldest first
     friend bool operator==(const Report&, const Report&) = default;
 };
 
