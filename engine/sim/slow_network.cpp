@@ -133,9 +133,10 @@ bool fails_when_calm(const Protocol& protocol, const Scenario& own, Case& run, R
     if (auto& load = calm.scenario.workload) load->end = std::min(load->end, healed);
     std::uint64_t more = 0;
     for (const PropertyCount& one : report.properties) {
-        if (is_unsettled(one))
+        if (is_unsettled(one)) {
             more =
                 std::max({more, 3 * (*one.deadline - *one.from), last - std::min(last, *one.from)});
+        }
     }
     const std::uint64_t most = std::max(cheap_steps, 2 * last.value());
     for (std::uint64_t attempt = 0; attempt < attempts; ++attempt, more *= 2) {

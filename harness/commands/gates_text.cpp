@@ -241,9 +241,10 @@ std::string checklist_text(const gates::HostVerdict& verdict, bool verbose) {
     std::vector<std::string> not_run;
     for (const gates::Check& check : verdict.checks)
         if (check.result == gates::CheckResult::not_run) not_run.push_back(printable(check.title));
-    if (!verbose && !not_run.empty())
+    if (!verbose && !not_run.empty()) {
         rest += (rest.empty() ? "\n  " : "  ") + padded("not run", result_width) + joined(not_run) +
                 "\n";
+    }
     return text + (text.empty() || rest.empty() ? "" : "\nOther checks") + rest;
 }
 

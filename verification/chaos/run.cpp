@@ -152,9 +152,10 @@ class LiveRun {
     void note_violations() {
         succeeded(log_watch_.poll(elapsed_ns(), report_));
         if (hosted_ != nullptr) hosted_->hub().note_findings(elapsed_ns(), report_);
-        if (const auto lost = driver_.unseen_update())
+        if (const auto lost = driver_.unseen_update()) {
             add_violation(
                 report_, {ViolationKind::recovery, "", lost->text, lost->node, elapsed_ns()});
+        }
         for (Violation& violation : nodes_.reported_violations()) {
             violation.time_ns = elapsed_ns();
             add_violation(report_, std::move(violation));

@@ -332,9 +332,10 @@ bool scan_answer(std::string_view line, std::uint64_t seq, Answer& answer) {
     std::optional<std::uint64_t> given;
     const bool read = text.object([&](std::string_view name) {
         if (name == "seq") return text.number(given.emplace());
-        if (name == "effects")
+        if (name == "effects") {
             return text.take("null") ||
                    text.array([&] { return scan_effect(text, answer.effects.emplace_back()); });
+        }
         if (name != "state") return false;
         if (text.take("null")) return true;
         std::string_view state;

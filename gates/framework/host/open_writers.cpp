@@ -80,9 +80,10 @@ std::set<FileId> own_output(const std::vector<OpenFile>& files) {
     std::error_code ignored;
     const std::string self = std::filesystem::read_symlink("/proc/self", ignored);
     std::set<std::string> relays;
-    for (std::string pid = self; !pid.empty() && relays.insert(pid).second;)
+    for (std::string pid = self; !pid.empty() && relays.insert(pid).second;) {
         pid = line_value(read_fact("/proc/" + pid + "/status").value_or(""), "PPid", ':')
                   .value_or("");
+    }
     std::set<FileId> output;
     for (bool grew = true; std::exchange(grew, false);) {
         for (const OpenFile& file : files) {

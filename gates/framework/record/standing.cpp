@@ -255,9 +255,10 @@ std::vector<DiskResult> results_for(const Subject& subject, std::span<const Past
                 continue;
             }
             misfits[record.id] = record.id + " " + why;
-            if (!here && run.same_volume && is_disk_gate(record.id))
+            if (!here && run.same_volume && is_disk_gate(record.id)) {
                 standing_rules::add_borrowed(
                     kept[record.id], {record, &run.place, subject.profile});
+            }
         }
     }
     std::vector<DiskResult> results;

@@ -69,9 +69,10 @@ std::string reason_of(const Finding& finding, const Profile& profile) {
     const Kind kind = finding.role.kind;
     if (kind == Kind::latency) return latency_finding(record, profile).reason;
     if (kind == Kind::volume) return record.reason;
-    if (kind == Kind::log)
+    if (kind == Kind::log) {
         return record.id + " ended in " + std::string(to_string(record.verdict)) + ": " +
                record.reason;
+    }
     if (record.verdict == Verdict::fail) {
         return (kind == Kind::power_cut ? "the plug-pull test of " + date_of(record) : record.id) +
                " failed: " + record.reason;

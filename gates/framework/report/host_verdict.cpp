@@ -30,9 +30,10 @@ Assessment worst_of(std::span<const Assessment> all) {
     PROMTACT_ASSERT(!all.empty());
     const Fitness worst = std::ranges::max(all, {}, &Assessment::answer).answer;
     std::vector<std::string_view> reasons;
-    for (const Assessment& one : all)
+    for (const Assessment& one : all) {
         if (one.answer == worst && std::ranges::count(reasons, one.reason) == 0)
             reasons.push_back(one.reason);
+    }
     return {worst, strings::joined(reasons, "; ")};
 }
 
@@ -124,10 +125,11 @@ Assessment assess_disk(const HostFindings& findings) {
         at_fault = at_fault || (each.back().answer == Fitness::no && !finding.by_the_host);
     }
     Assessment disk = verdict_rules::worst_of(each);
-    if (disk.answer == Fitness::no && !at_fault)
+    if (disk.answer == Fitness::no && !at_fault) {
         return {
             Fitness::unknown,
             "the disk cannot be judged until the cause is removed: " + disk.reason};
+    }
     if (disk.answer != Fitness::yes) return disk;
     disk.reason = findings.of(GateRole::Kind::latency).reason;
     if (!findings.of(GateRole::Kind::power_cut).source.record)

@@ -28,19 +28,21 @@ struct Defect {
 Defect no_room(const std::filesystem::path& directory) {
     struct statvfs volume {};
     // The attempt needed 2 inodes. XFS makes them from free space.
-    if (::statvfs(directory.c_str(), &volume) == 0 && volume.f_files > 0 && volume.f_favail < 2)
+    if (::statvfs(directory.c_str(), &volume) == 0 && volume.f_files > 0 && volume.f_favail < 2) {
         return {
             "no free inode", "The volume is out of inodes", "delete files, or grow the volume",
             "free_inodes"};
+    }
     return {"no space", "The volume is full", "free space, or grow the volume", "free_space"};
 }
 
 std::optional<Defect> defect_of(int code, const std::filesystem::path& directory) {
     if (code == ENOSPC) return no_room(directory);
-    if (code == EDQUOT)
+    if (code == EDQUOT) {
         return Defect{
             "over quota", "The quota of space or inodes is used up",
             "delete files, or raise the quota"};
+    }
     if (code == EROFS) {
         return Defect{
             "read-only", "The volume is read-only",

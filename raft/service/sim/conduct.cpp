@@ -91,9 +91,10 @@ bool Conduct::harmed() const {
 
 void Conduct::blame_files(std::string_view reached) const {
     world_.reach(reached);
-    if (!harmed())
+    if (!harmed()) {
         violate(
             "intact files are not called damaged", std::string("reports that ").append(reached));
+    }
 }
 
 void Conduct::on_event(service::Event event) {

@@ -186,9 +186,10 @@ std::string Kafka::violation() const {
         const consistency::Report report = check_log(logs_[key].history);
         // The offsets of different clients need not follow real time.
         for (const consistency::Anomaly& one : report.anomalies) {
-            if (one.type != "regressed")
+            if (one.type != "regressed") {
                 return fmt::format(
                     "in key {}, {} {}; for example, {}", key, one.count, one.type, one.text);
+            }
         }
     }
     return violation_;

@@ -29,9 +29,10 @@ void adapt_maelstrom(
         if (const JsonValue* given = load.find(name))
             problems.add(given->at, "Maelstrom's " + std::string(named.name) + " has no " + name);
     }
-    if (load.find("reads") == nullptr)
+    if (load.find("reads") == nullptr) {
         load.children.push_back(
             {.kind = JsonKind::integer, .name = "reads", .integer = Ppm::one / 2});
+    }
 }
 
 void adapt_workload(JsonValue& load, JsonProblems& problems, Plan& plan) {
