@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
-""".ci/setup with the real apt and dpkg, on a repository and a package database of the test's own."""
+""".ci/setup with the real apt and dpkg, on a repository and a package database of its own."""
 
 import fcntl
 import hashlib

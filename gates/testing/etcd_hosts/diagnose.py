@@ -15,8 +15,8 @@ from pathlib import Path
 from typing import Any
 
 import etcd
-from causes import KINDS, NEIGHBOUR, Problem, draw
 from machine import Machine, Unsupported, eventually, isolate
+from problems import KINDS, NEIGHBOUR, Problem, draw
 from watching import Watch, replace_section
 
 

@@ -16,8 +16,8 @@ import unittest
 from pathlib import Path
 
 import etcd
-from causes import KINDS, Problem, draw
 from machine import Machine, Unsupported, eventually, isolate, run
+from problems import KINDS, Problem, draw
 from watching import Watch, metrics, scrape
 
 isolate()
