@@ -289,7 +289,9 @@ class Finder {
         const FaultReport* anywhere = last_before(any_node, violation.time_ns, false);
         const FaultReport* last = last_before(violation.node, violation.time_ns, false);
         std::string sentence = fmt::format(
-            "{} was seen on node {} at {}; {}", violation_title(violation), violation.node,
+            "{} {} at {}; {}", violation_title(violation),
+            violation.node == any_node ? "failed"
+                                       : fmt::format("was seen on node {}", violation.node),
             instant(violation.time_ns),
             anywhere == nullptr ? "no fault had started"
                                 : "the last fault to start was " + titled(*anywhere));
