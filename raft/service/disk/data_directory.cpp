@@ -277,7 +277,7 @@ DataDirectory::open_disk(IoMode mode, raft_store::StoreOptions store) const {
     return Error{
         Errc::refused, 0,
         "data directory " + path_ + " was partly wiped (" + disk.error().context +
-            "); remove this member and add one with a new id"};
+            "); put it back, or remove this member and add one with a new id"};
 }
 
 } // namespace promtact::service

@@ -5,16 +5,27 @@
 #include <cerrno>
 #include <cstdint>
 
+#include <fcntl.h>
 #include <sys/stat.h>
 
 #include <promtact/base/atomic_file.hpp>
+#include <promtact/base/directory_owner.hpp>
 #include <promtact/base/list_directory.hpp>
 #include <promtact/base/storage_directory.hpp>
+#include <promtact/base/unique_fd.hpp>
 
 namespace promtact::service {
 
 Result<void> make_empty_directory(const std::string& path) {
-    if (::mkdir(path.c_str(), 0700) == 0) return {};
+    if (::mkdir(path.c_str(), 0700) == 0) {
+        // An offline command may run as root.
+        constexpr int flags = O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC;
+        const UniqueFd made(::open(path.c_str(), flags));
+        const UniqueFd parent(::openat(made.get(), "..", flags));
+        if (!parent) return Error::from_errno(errno, "open " + path);
+        PROMTACT_TRY(give_to_directory_owner({.made = made.get(), .directory = parent.get()}));
+        return sync_directory(path + "/..");
+    }
     if (errno != EEXIST) return Error::from_errno(errno, "create " + path);
     PROMTACT_TRY_ASSIGN(auto directory, StorageDirectory::open(path, {}));
     PROMTACT_TRY_ASSIGN(const auto names, list_directory(path));

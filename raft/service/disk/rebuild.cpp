@@ -167,6 +167,10 @@ Result<OpenedDisk> open_with_repairs(
     store.cluster = directory.identity().cluster;
     store.member = directory.identity().member;
     PROMTACT_TRY(install_rebuilt_log(host, path));
+    // The log says whether a snapshot is missing too. A link to an absent volume stays an error.
+    if (host.exists(path + "/wal") && !host.exists(path + "/snapshots") &&
+        host.reset_directory(path + "/snapshots"))
+        log_event(LogLevel::warn, "snapshots/ was deleted; made it again", {{"path", path}});
     PROMTACT_TRY(copy_linked_files(host, path));
     Result<OpenedDisk> opened = open_store(directory, mode, store);
     if (opened ? !may_regain_entries(host, path, opened->recovered)

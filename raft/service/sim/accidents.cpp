@@ -224,6 +224,7 @@ sim::Tried Admin::disable(const std::string& word, Machine& machine) {
         world_.skewed = member;
     } else {
         machine.drive().remove_directory(snapshot_directory);
+        machine.host().lost_snapshot_volume = true;
         machine.condition.broken = machine.condition.damaged = true;
         machine.condition.excused = ~std::uint64_t{0};
     }

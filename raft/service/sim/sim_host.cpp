@@ -188,6 +188,8 @@ Result<void> SimHost::remove_file(const std::string& path) {
 
 Result<void> SimHost::reset_directory(const std::string& path) {
     PROMTACT_TRY(admit(path));
+    if (lost_snapshot_volume && path == snapshot_directory)
+        return Error::from_errno(ENOENT, "open " + path);
     drive_.make_directory(path);
     drive_.empty_directory(path);
     return {};

@@ -38,7 +38,8 @@ class SimHost final : public service::Host {
     void stall_jobs(std::uint64_t steps) { stalled_until_ = now_ + world_.steps(steps); }
 
     std::uint64_t quota = 0;
-    bool cramped = false; // it has room for no key at all, until it is wiped
+    bool cramped = false;              // it has room for no key at all, until it is wiped
+    bool lost_snapshot_volume = false; // snapshots/ cannot be made again, until it is wiped
     std::function<void(service::Event)> on_event{};
 
     [[nodiscard]] Time now() const override { return now_; }

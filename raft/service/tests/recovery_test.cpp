@@ -413,6 +413,17 @@ TEST_F(ServiceRecovery, ADeletedSnapshotDirectoryIsMadeAgain) {
     EXPECT_EQ(user().get("k").value, "value");
 }
 
+TEST_F(ServiceRecovery, AClusterWithWholeLogsStartsWithoutItsSnapshotDirectories) {
+    launch(3);
+    put_on({1, 2, 3}, "value");
+    stop_all();
+    for (const std::uint64_t id : {1U, 2U, 3U}) {
+        ASSERT_GT(fs::remove_all(data(id) / "snapshots"), 0U);
+        start(id);
+    }
+    EXPECT_TRUE(eventually([&] { return user().get("k").value == "value"; }));
+}
+
 TEST_F(ServiceRecovery, AMemberWhoseLogFileWasDeletedIsNotReadyAndDoesNotLead) {
     launch(3);
     lead(1);
