@@ -127,7 +127,6 @@ void Machine::clear() {
     host_.wipe();
     unit.reset();
     condition = {};
-    host().lost_snapshot_volume = false;
     turned_away = held = false;
 }
 
