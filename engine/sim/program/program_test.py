@@ -343,7 +343,8 @@ class Determinism(Project):
 @unittest.skipUnless(SHIFTS_CLOCKS, "needs x86-64")
 class HostClocks(Project):
     """Programs without the helper, whose check fails once a timeout has expired."""
-    FOUND = ("verdict   error", "node 1 is not deterministic", "the host's clock jumped forward")
+    # Both nodes have the timeout. Their own threads decide in which it expires first.
+    FOUND = ("verdict   error", "is not deterministic", "the host's clock jumped forward")
     C_NODE = r"""
         #include <stdio.h>
         #include <stdlib.h>
