@@ -116,7 +116,10 @@ case $2 in
     echo 0123456789abcdef0123456789abcdef >id && mount --bind id /etc/machine-id
     # Whether the verdict of a run without a disk gate rests on an earlier measurement.
     later=(promtact gates run tla_model --directory disk --host later --json)
-    knows() { ("$@" env -u TLA2TOOLS_JAR -u TLA_TOOLS_JAR "${later[@]}" || true) 2>&1 | grep -c overwrite_p99; }
+    ask() { "$@" env -u TLA2TOOLS_JAR -u TLA_TOOLS_JAR "${later[@]}" >answer 2>&1 || true; }
+    knows() { ask; grep -c -m 1 overwrite_p99 answer; }
+    # A failure of the volume, which a busy host may have measured, does follow it to a twin.
+    trusts() { ask "$@"; grep -v -z '"answer": *"no"' answer | grep -c -m 1 overwrite_p99; }
     loop=$(losetup --find --show image) || skip "a loop device"
     trap 'cd /; umount -l "$work"; losetup -d "$loop"; rmdir "$work"' EXIT
     format() { wipefs -qa "$loop" && "mkfs.$1" -q "$loop" >/dev/null && mount "$loop" disk; }
@@ -128,9 +131,9 @@ case $2 in
       expect 1 '^$' grep -rf id state
       unmount; mount "$loop" disk
       expect 0 1 knows
-      expect 1 0 knows unshare --uts sh -c 'echo twin >/proc/sys/kernel/hostname; exec "$@"' sh
+      expect 1 0 trusts unshare --uts sh -c 'echo twin >/proc/sys/kernel/hostname; exec "$@"' sh
       echo fedcba9876543210fedcba9876543210 >other
-      expect 1 0 knows unshare --mount sh -c 'mount --bind other /etc/machine-id; exec "$@"' sh
+      expect 1 0 trusts unshare --mount sh -c 'mount --bind other /etc/machine-id; exec "$@"' sh
       unmount; format $kind
       expect 1 0 knows
       unmount

@@ -31,9 +31,11 @@ FILES = {
     "bench storage": ("--dir .", "html"),
     "evidence run": ("-id a -title t -qualifies base -- echo text", "log"),
     "gates summary": ("fleet", "html csv paths-csv prometheus json-file"),
+    "gates watch": (f"--pid {os.getpid()} --duration 1s", "html"),
 }
 # These lines take long, or end before there is something to write.
-UNWRITTEN = {("shrink", "out"), ("chaos", "save"), ("bench storage", "html")}
+UNWRITTEN = {("shrink", "out"), ("chaos", "save"), ("bench storage", "html"),
+             ("gates watch", "html")}
 # Flags that are only read, and those whose protection their command's own tests cover.
 INPUTS = {"c", "ca", "cert", "tls-key", "value-file", "restore", "expect", "jar", "spec", "root",
           "recheck", "bpf-object", "scenarios", "again", "wal append file", "wal import file",

@@ -67,7 +67,7 @@ class File(Scratch):
             trace = self.work / "trace"
             done = run("strace", "-f", "-e", "trace=clock_gettime", "-o", trace, program, "gates",
                        "run", "host_health", "--duration", "100ms", "--out", self.work / "out",
-                       exits=(0, 1, 77))
+                       "--verbose", exits=(0, 1, 77))
             self.assertIn("Cost of reading the clock", done.stdout)
             return trace.read_text().count("CLOCK_MONOTONIC,") >= 1000  # the gate's timed reads
 
