@@ -81,7 +81,7 @@ if(PROMTACT_KERNEL)
   promtact_gate(wal_throughput SLOW KilledAtEachPoint
                 SOURCES wal_throughput/ceiling.cpp wal_throughput/interval.cpp wal_throughput/same_cpu.cpp
                 DEPENDS promtact::wal_uring promtact::uring)
-  promtact_gate(durable_write_block DEPENDS promtact::uring)
+  promtact_gate(durable_write_block SLOW WhenKilled DEPENDS promtact::uring)
 
   set(group network)
   promtact_gate(netns_lifecycle HOST DEPENDS promtact::netns)
