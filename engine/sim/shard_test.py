@@ -4,6 +4,7 @@
 
 Usage: shard_test.py PROMTACT Launchers|OpenMpi
 """
+import ctypes
 import json
 import os
 import pathlib
@@ -16,9 +17,12 @@ import unittest
 PROMTACT = os.path.abspath(sys.argv.pop(1))
 SCENARIO = pathlib.Path(__file__).parents[2] / "examples/scenarios/paxos.json"
 SWEEP = "./promtact sweep -c paxos.json --strategy swarm --faults 2 --from 7"
-MPIRUN = ("mpirun --host localhost --oversubscribe --mca plm isolated --mca btl self "
-          "--mca oob_tcp_if_include lo")
+# Open MPI 5 has another launcher, with other names for staying on loopback.
+LOCAL = ("--mca plm isolated --mca oob_tcp_if_include lo"
+         if shutil.which("orted") else "--prtemca prte_if_include lo")
+MPIRUN = f"mpirun --host localhost --oversubscribe --mca btl self {LOCAL}"
 NOBODY = 65534
+CLONE_NEWNET = 0x40000000
 
 
 def array(*values: int) -> str:
@@ -137,4 +141,10 @@ class Launchers(Sweeps):
 if "OpenMpi" in sys.argv and not (shutil.which("mpirun") and shutil.which("ompi_info")):
     print("skipped: no Open MPI (apt-get install openmpi-bin)")
     sys.exit(77)
+if "OpenMpi" in sys.argv and not shutil.which("orted"):
+    # Open MPI 5 uses loopback only where there is no other interface.
+    if ctypes.CDLL(None).unshare(CLONE_NEWNET) != 0:
+        print("skipped: Open MPI 5 needs a network namespace to stay on loopback")
+        sys.exit(77)
+    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
 unittest.main()

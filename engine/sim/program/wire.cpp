@@ -269,8 +269,10 @@ std::vector<OperationType> operations_in(ObjectReader& object, JsonProblems& pro
 void require_no_conflict(ObjectReader& object, const Hello& hello) {
     for (const SettingRange& setting : hello.settings) {
         const bool taken = setting.name == members_setting || setting.name == nemesis_setting;
-        if (taken && !hello.operations.empty())
-            object.complain("settings", "names " + setting.name + R"(, which "operations" adds)");
+        if (taken && !hello.operations.empty()) {
+            object.complain(
+                "settings", fmt::format(R"(names {}, which "operations" adds)", setting.name));
+        }
     }
     for (const std::string& name : hello.eventually) {
         if (std::ranges::count(hello.invariants, name) > 0)

@@ -195,7 +195,8 @@ class Counts(Watched):
                                  stdout=subprocess.PIPE)
         self.server = box
         self.tell("pass")
-        enter = ("nsenter", "-m", "-t", box.pid, f"--pid=/proc/{box.pid}/ns/pid_for_children")
+        enter = ("nsenter", "--root", "-m", "-t", box.pid,
+                 f"--pid=/proc/{box.pid}/ns/pid_for_children")
         watch = self.watch(pid=1, wrapper=enter)
         self.tell("append()")
         name = 'promtact_watch_sync_duration_seconds_count{call="fdatasync"}'
