@@ -33,6 +33,13 @@ bool shows_update(Type type, const Call& update, const Call& before, const Call&
     return after.result != before.result;
 }
 
+// Without real-time or session order, a transaction that only reads may see old data for ever.
+bool reads_own_updates(const Spec& spec) {
+    if (spec.type != Type::list_append && spec.type != Type::rw_register) return true;
+    const std::string& level = spec.consistency;
+    return level.empty() || level.starts_with("strict-") || level.starts_with("strong-");
+}
+
 } // namespace
 
 std::optional<UnseenUpdate> Driver::unseen_update() {
@@ -104,7 +111,8 @@ Result<void> Driver::update_once(Worker& worker) {
     const Type type = generator_->spec().type;
     if (type == Type::lock || worker.mix.read_only) return {};
     std::optional<Call> before;
-    const bool verifies = verifies_recovery_ && type != Type::log;
+    const bool verifies =
+        verifies_recovery_ && type != Type::log && reads_own_updates(generator_->spec());
     PROMTACT_TRY_ASSIGN(const bool sent, send_new_update(worker, verifies ? &before : nullptr));
     if (!sent || !verifies || !worker.calls.back().ok()) return {};
     PROMTACT_ASSERT(before.has_value());
