@@ -24,9 +24,12 @@ set(driver python3 -B verification/powercut/subjects/subjects_test.py "$<TARGET_
            "$<TARGET_FILE:powercut_subjects>")
 # ThreadSanitizer's shadow memory makes each fork, and so each state, over 10 times slower. It gets one subject for each
 # way in which the recorder's threads work together.
-set(sample)
+set(sample --only "^[a-n]")
 if(PROMTACT_SANITIZE STREQUAL "thread")
   set(sample --only "^no-data-sync|(mmap-no-msync|aio-early-sync|uring-no-fsync|commit-race|in-writer) broken")
+else() # in two halves that run at once
+  promtact_script_test(PowercutSubjects.TheOtherHalf KERNEL LABELS kernel durability TIMEOUT 900
+    COMMAND ${driver} --only "^[^a-n]")
 endif()
 promtact_script_test(PowercutSubjects.BrokenOnesFailAndTwinsPass KERNEL LABELS kernel durability TIMEOUT 900
   COMMAND ${driver} ${sample})
