@@ -45,7 +45,8 @@ std::string describe_wait(const raft::Core& core, const Network& network) {
     }
     const bool quorum = has_quorum(members, reachable);
     return "no leader: waiting for " + name_members(absent) +
-           (damaged && quorum ? ", which may hold entries that a damaged log has lost" : "");
+           (damaged && quorum ? ", which may hold entries that a damaged or rolled-back log lacks"
+                              : "");
 }
 
 } // namespace

@@ -142,13 +142,17 @@ struct ServiceRecovery : Service {
     }
 
     /// Leaves what a power cut leaves: "old" on all members, and `value` on 1 and 2. The mark of
-    /// member 2 covers `value` or not.
+    /// member 2 covers `value` or not. The WITNESS files, which are written on a timer, never do.
     void crash_after(const std::string& value, bool marked) {
         launch(3);
         lead(1);
         put_on({1, 2, 3}, "old");
         stop(3);
         std::string super = settled_superblock(2);
+        for (const std::uint64_t id : {1U, 2U}) {
+            ASSERT_TRUE(eventually([&] { return fs::exists(data(id) / "WITNESS"); }));
+            fs::copy(data(id) / "WITNESS", directory.path() / (std::to_string(id) + ".before"));
+        }
         put_on({1, 2}, value);
         if (marked) super = settled_superblock(2);
         settled_superblock(1);
@@ -158,8 +162,10 @@ struct ServiceRecovery : Service {
         }
         stop_all();
         for (const std::string id : {"1", "2"}) {
-            fs::remove_all(directory.path() / id);
-            fs::rename(directory.path() / (id + "c"), directory.path() / id);
+            const fs::path folder = directory.path() / id;
+            fs::rename(folder, directory.path() / (id + ".stopped"));
+            fs::rename(directory.path() / (id + "c"), folder);
+            fs::rename(directory.path() / (id + ".before"), folder / "WITNESS");
         }
         std::ofstream(data(2) / "wal/SUPER") << super;
     }
@@ -193,6 +199,14 @@ TEST_F(ServiceRecovery, AMajorityElectsALeaderAfterATornWrite) {
     start(2);
     start(3);
     EXPECT_EQ(user().get("k").value, "old");
+}
+
+TEST_F(ServiceRecovery, AnEntryAfterTheMarkIsWaitedForIfTheMemberRecordedItsCommit) {
+    crash_after(two_blocks, false);
+    fs::rename(directory.path() / "2.stopped/WITNESS", data(2) / "WITNESS");
+    erase_from(2, "its end");
+    expect_wait_for_member_1();
+    expect_repaired(two_blocks);
 }
 
 TEST_F(ServiceRecovery, OneIntactCopyRepairsASyncedEntry) {
