@@ -217,12 +217,15 @@ TEST_F(EvidenceAccept, AHeadlineCanGiveTheWorstRowAndCountTheMissedTargets) {
         row("loop_8", 800'000, 800'000);
         row("loop_without_target", 100'000, 0);
         row("blocking_1", 500'000, 950'000);
+        row("blocking_8", 940'000, 950'000);
+        result.measurements.push_back({"blocking_1_ratio_high", "ppm", "end", Scalar{600'000}});
+        result.measurements.push_back({"blocking_8_ratio_high", "ppm", "end", Scalar{960'000}});
     };
     tree.add(1000, add_rows, false);
     tree.write("results/accepted.json", to_json(std::vector<CampaignName>{}));
     headline("{worst:loop}; {missed:loop}; {missed:}; {lowest:}.");
     accept();
-    EXPECT_THAT(tree.read("README.md"), HasSubstr("80.00 % (loop\\_8); 1 of 2; 2 of 3; 50.00 %."));
+    EXPECT_THAT(tree.read("README.md"), HasSubstr("80.00 % (loop\\_8); 1 of 2; 2 of 4; 50.00 %."));
     headline("{worst:callback}");
     EXPECT_THAT(tree.check(history).problems, Contains(HasSubstr("no measurement worst:callback")));
 }

@@ -28,6 +28,7 @@ struct Row {
     std::string name{};
     std::uint64_t ratio = 0; // ppm, as the next
     std::uint64_t target = 0;
+    std::uint64_t high = 0; // the end of the ratio's interval, or the ratio if it has none
 };
 
 std::vector<Row> rows_of(const GateRecord& record, std::string_view start) {
@@ -39,8 +40,11 @@ std::vector<Row> rows_of(const GateRecord& record, std::string_view start) {
         const auto* ratio = std::get_if<Scalar>(&one.value);
         const auto* target = minimum == nullptr ? nullptr : std::get_if<Scalar>(&minimum->value);
         if (ratio == nullptr || target == nullptr || target->value == 0) continue;
+        const Measurement* end = find_measurement(record.measurements, one.name + "_high");
+        const auto* high = end == nullptr ? nullptr : std::get_if<Scalar>(&end->value);
         rows.push_back(
-            {one.name.substr(0, one.name.size() - suffix.size()), ratio->value, target->value});
+            {one.name.substr(0, one.name.size() - suffix.size()), ratio->value, target->value,
+             (high == nullptr ? ratio : high)->value});
     }
     return rows;
 }
@@ -56,7 +60,7 @@ std::optional<std::string> rows_value(const GateRecord& record, std::string_view
     if (name.starts_with("worst:")) return value_text(worst.ratio, "ppm") + " (" + worst.name + ")";
     if (!name.starts_with("missed:")) return std::nullopt;
     const auto missed =
-        std::ranges::count_if(rows, [](const Row& one) { return one.ratio < one.target; });
+        std::ranges::count_if(rows, [](const Row& one) { return one.high < one.target; });
     return std::to_string(missed) + " of " + std::to_string(rows.size());
 }
 
