@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
 promtact_library(durability UNIT verification/powercut/command
-  SOURCES image.cpp plan.cpp report.cpp rig.cpp run.cpp saved_case.cpp
-          controls.cpp cuts.cpp diagnosis.cpp trial.cpp outside.cpp outside_ledger.cpp rootless.cpp source.cpp
-          commands.cpp confirm.cpp explorer.cpp findings.cpp findings_report.cpp first_run.cpp
-          failed_syncs.cpp saved_state.cpp schedule.cpp search.cpp search_rules.cpp
-          station.cpp stray_line.cpp subject.cpp
-          accepted.cpp checker_files.cpp io_errors.cpp old_or_new.cpp
+  SOURCES machine/image.cpp plan.cpp report/report.cpp trial/rig.cpp run.cpp report/saved_case.cpp
+          cuts/controls.cpp cuts/cuts.cpp cuts/diagnosis.cpp cuts/sampler.cpp machine/outside.cpp machine/outside_ledger.cpp rootless.cpp explain/source.cpp
+          machine/commands.cpp confirm/confirm.cpp explore/explorer.cpp explain/findings.cpp report/findings_report.cpp trial/first_run.cpp
+          explore/failed_syncs.cpp report/saved_state.cpp explore/schedule.cpp search.cpp explore/search_rules.cpp
+          trial/station.cpp explain/stray_line.cpp trial/subject.cpp
+          explain/accepted.cpp machine/checker_files.cpp explore/io_errors.cpp trial/old_or_new.cpp
   DEPENDS promtact::base promtact::powercut promtact::sandbox
   PRIVATE promtact::netns promtact::posix Threads::Threads fmt::fmt)
 # Programs written for 0.2 and 0.3 may reach promtact::chaos through this target.

@@ -4,7 +4,7 @@
 
 #include <promtact/base/choice.hpp>
 
-#include "accepted_internal.hpp"
+#include "explain/accepted_internal.hpp"
 
 namespace promtact::durability {
 namespace accepted_test {

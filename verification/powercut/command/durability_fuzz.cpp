@@ -5,7 +5,7 @@
 // The same bytes are also a file of accepted causes, and the name of a file in a cause.
 #include <promtact/durability/plan.hpp>
 
-#include "accepted_internal.hpp"
+#include "explain/accepted_internal.hpp"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
     using namespace promtact::durability;

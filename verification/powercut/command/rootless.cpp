@@ -10,7 +10,7 @@
 #include <promtact/durability/rootless.hpp>
 #include <promtact/sandbox/rootless.hpp>
 
-#include "commands_internal.hpp"
+#include "machine/commands_internal.hpp"
 
 namespace promtact::durability {
 

@@ -9,9 +9,9 @@
 #include <promtact/base/shell_word.hpp>
 #include <promtact/posix/image.hpp>
 
-#include "saved_case_internal.hpp"
+#include "cuts/sampler_internal.hpp"
+#include "report/saved_case_internal.hpp"
 #include "search_internal.hpp"
-#include "trial_internal.hpp"
 
 namespace promtact::durability {
 namespace {

@@ -11,14 +11,14 @@
 #include <promtact/base/cores.hpp>
 #include <promtact/base/error_text.hpp>
 
-#include "confirm_internal.hpp"
-#include "explorer_internal.hpp"
-#include "findings_internal.hpp"
-#include "first_run_internal.hpp"
-#include "saved_case_internal.hpp"
+#include "confirm/confirm_internal.hpp"
+#include "explain/findings_internal.hpp"
+#include "explain/source_internal.hpp"
+#include "explain/stray_line_internal.hpp"
+#include "explore/explorer_internal.hpp"
+#include "report/saved_case_internal.hpp"
 #include "search_internal.hpp"
-#include "source_internal.hpp"
-#include "stray_line_internal.hpp"
+#include "trial/first_run_internal.hpp"
 
 namespace promtact::durability {
 namespace {

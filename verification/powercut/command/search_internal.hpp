@@ -8,8 +8,8 @@
 #include <set>
 #include <string>
 
-#include "saved_case_internal.hpp"
-#include "trial_internal.hpp"
+#include "cuts/sampler_internal.hpp"
+#include "report/saved_case_internal.hpp"
 
 namespace promtact::durability {
 

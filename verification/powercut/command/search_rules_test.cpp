@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 #include <gtest/gtest.h>
 
-#include "search_rules_internal.hpp"
+#include "explore/search_rules_internal.hpp"
 
 namespace promtact::durability {
 namespace search_rules_test {

@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// Replays a recording on a real file system, cuts the power at a chosen point, and checks.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+
+#include <promtact/posix/cause.hpp>
+
+#include "trial/rig_internal.hpp"
+#include "trial/subject_internal.hpp"
+
+namespace promtact::durability {
+
+/// A real cut that the program did not survive. The rig still has the disk as that cut left it.
+struct RealFailure {
+    Rig rig;
+    Failure cut{};
+    Outcome outcome{};
+    posix::Crash observed{}; // what the disk had lost, before any program ran on it
+};
+
+/// One replay at a time, on the thread that called prepare_work_directory().
+class Confirmer {
+  public:
+    Confirmer(const Subject& subject, const RunOptions& options, powercut::FileSystem kind)
+        : subject_(subject), options_(options), kind_(kind) {}
+
+    /// False if this file system cannot be made to return the error that led to the failure.
+    [[nodiscard]] bool can_try(const Lead& lead) const;
+    /// Tries to bring the crash about with what the kernel and the disk may do at any time: write
+    /// back some pages, commit the journal, tear unflushed writes. Returns a failure that
+    /// shows the cause. The first failure that shows something else goes to `other`, which must not
+    /// keep its rig. Errors: refused if the program fails with nothing lost.
+    Result<std::optional<RealFailure>> confirm(
+        const Lead& lead, const posix::Cause& cause,
+        const std::function<void(RealFailure&)>& other);
+    /// The replays of confirm() that missed the cause, or the earlier crash that it needs.
+    [[nodiscard]] std::uint64_t tries() const { return tries_; }
+    /// One cut, of the kind that `number` selects. Errors: as above.
+    Result<std::optional<RealFailure>> cut_once(const Lead& lead, std::uint64_t number);
+
+    struct Attempt;
+
+  private:
+    Result<RealFailure>
+    cut(const Scenario& scenario, const posix::Crash& crash, const Attempt& attempt);
+    Result<std::optional<RealFailure>> try_attempt(const Lead& lead, const Attempt& attempt);
+    Result<std::optional<RealFailure>> confirm_later(const Lead& lead, const posix::Cause& cause);
+    Result<void> run_control(const Lead& lead, posix::Index point);
+    Result<bool> reaches(const Scenario& scenario, const posix::Crash& crash);
+    Result<Outcome> test(Rig& rig, const Lead& lead);
+
+    const Subject& subject_;
+    const RunOptions& options_;
+    powercut::FileSystem kind_;
+    std::uint64_t tries_ = 0;
+};
+
+} // namespace promtact::durability

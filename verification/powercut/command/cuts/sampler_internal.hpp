@@ -1,0 +1,141 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// One run of `promtact powercut` on real file systems: its current disk, the commands that run on
+// it, and whose fault it is when one of them fails.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <filesystem>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <variant>
+
+#include <promtact/durability/runner.hpp>
+#include <promtact/powercut/file_changes.hpp>
+
+#include "trial/rig_internal.hpp"
+
+namespace promtact::durability {
+
+struct Conclusion {
+    Verdict verdict = Verdict::error;
+    std::string reason{};
+};
+
+/// The run goes on, or it ends with a verdict or an error. PROMTACT_TRY passes on either ending.
+class [[nodiscard]] Step {
+  public:
+    Step() = default;
+    Step(Conclusion conclusion) : ending_(std::move(conclusion)) {}
+    Step(Error error) : ending_(std::move(error)) {}
+    Step(Result<void> result) {
+        if (!result) ending_ = std::move(result).error();
+    }
+
+    explicit operator bool() const noexcept { return ending_.index() == 0; }
+    Step error() && { return std::move(*this); }
+    [[nodiscard]] const Conclusion* conclusion() const { return std::get_if<Conclusion>(&ending_); }
+    [[nodiscard]] const Error* host_error() const { return std::get_if<Error>(&ending_); }
+
+  private:
+    std::variant<std::monostate, Conclusion, Error> ending_{};
+};
+
+/// The latest thing done to the program on this disk that may explain a failure.
+enum class Suspect : std::uint8_t { none, sigkill, power_cut };
+
+struct CutRecord {
+    Failure facts{};
+    Result<powercut::FileTree> view = powercut::FileTree{}; // what the program saw at the cut
+    std::size_t acknowledged_bytes = 0;
+    sandbox::Layer outside{};
+};
+
+/// What the writer took from its start to its first line.
+struct StartCost {
+    powercut::Counters requests{};
+    std::chrono::nanoseconds time{};
+};
+
+/// Used by one thread.
+class Trial {
+  public:
+    Trial(const Plan& test, const RunOptions& caller) : plan(test), options(caller) {}
+
+    Rig& rig() { return *rig_; }
+    powercut::Volume& volume() { return rig_->volume(); }
+    Writer& writer() { return *writer_; }
+    /// True once waiting for a command has become pointless.
+    bool over() { return !volume().powered() || options.interrupted(); }
+    powercut::Counters requests_since(const powercut::Counters& before);
+
+    /// Replaces the disk with a saved one, or with a new one that the setup has prepared.
+    Step open_disk(powercut::FileSystem kind, const std::filesystem::path& image);
+    Step new_disk(powercut::FileSystem kind);
+    void close_disk();
+    /// Reboots and loses nothing.
+    Step restart_cleanly();
+
+    /// `code` stays empty after a timeout or a cut.
+    Step run_command(Role role, std::optional<int>& code);
+    /// Blames the checker unless it succeeds or the power fails.
+    Step check();
+
+    Step launch_writer();
+    /// Returns once the writer has acknowledged something, or the power has failed.
+    Step await_first_line();
+    Step start_writer();
+    /// Call this while the disk has power or holds its requests: a line printed later may stand
+    /// for a discarded write.
+    Step take_lines_and_kill();
+    Step write_for(std::chrono::nanoseconds time);
+
+    /// An empty `code` means a timeout.
+    Step blame(Role role, std::optional<int> code);
+    /// The report of a run that has ended thus. The failure's output is still to be read.
+    Result<void> conclude(const Step& ending);
+
+    const Plan& plan;
+    const RunOptions& options;
+    OutsideLedger ledger{plan};
+    Report report{};
+    std::uint64_t run = 0; // the writer's latest {run}
+    StartCost last_start{};
+    /// The checker accepts a disk as the setup leaves it, so it can check a store's creation.
+    bool accepts_unused_disk = false;
+    bool new_checker = false; // see SavedCase
+
+    std::set<std::string> changed_paths{}; // by the cuts of a failure; diagnose() finds them
+
+    // About the current disk:
+    Suspect suspect = Suspect::none;
+    std::optional<CutRecord> last_cut{};
+    std::optional<CutRecord> unchecked_cut{}; // the one before it; the volume has pinned its image
+
+  private:
+    Step still_valid();
+    void note_memory();
+    void note_failure(std::string_view role);
+
+    std::optional<Rig> rig_{};
+    std::optional<Writer> writer_{};
+    powercut::Counters requests_at_launch_{};
+    std::chrono::steady_clock::time_point launched_{};
+};
+
+/// Runs the checker on an unused disk, after a run that lost nothing, and after one that lost
+/// everything. Sets `first_start` to the cost of the writer's start on an unused disk.
+Step run_controls(Trial& trial, StartCost& first_start);
+/// Makes the plan's cuts and checks them.
+Step run_cuts(Trial& trial, const StartCost& first_start);
+/// Adds to the report of a saved failure what its cuts changed, and which of them did the harm.
+/// Replaces the trial's disk.
+void diagnose(Trial& trial);
+
+} // namespace promtact::durability

@@ -1,0 +1,267 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <algorithm>
+#include <array>
+#include <cctype>
+#include <map>
+#include <set>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "explain/findings_internal.hpp"
+#include "explain/source_internal.hpp"
+#include "machine/commands_internal.hpp"
+
+namespace promtact::durability {
+namespace {
+
+using posix::Index;
+
+constexpr std::size_t listed_losses_max = 20;
+
+// The events around the losses and the crash, with a remark in place of each stretch between.
+void add_timeline(
+    const posix::Model& model, const posix::Crash& crash, const posix::Cause* cause,
+    std::vector<Event>& events) {
+    std::set<Index> shown;
+    const auto show = [&](Index around, Index before, Index after) {
+        if (around == posix::never) return;
+        for (Index index = around - std::min(around, before); index <= around + after; ++index)
+            if (index < model.size()) shown.insert(index);
+    };
+    std::map<Index, posix::Loss> losses;
+    for (const posix::Loss& loss : model.closed(crash).losses) {
+        losses[loss.op] = loss;
+        if (losses.size() <= listed_losses_max) show(loss.op, 8, 8);
+    }
+    show(crash.point, 12, 5);
+    show(model.first_error(), 3, 3);
+    if (cause != nullptr) show(cause->culprit, 3, 3);
+    if (cause != nullptr) show(cause->witness, 3, 3);
+    shown.insert(crash.point);
+    Index next = 0;
+    for (const Index index : shown) {
+        if (index > next) events.push_back({.call = fmt::format("{} more events", index - next)});
+        next = index + 1;
+        if (index == crash.point) {
+            const bool cut = cause == nullptr || cause->kind != posix::CauseKind::io_error;
+            events.push_back(
+                {Event::Role::crash, 0, "", cut ? "the power fails" : "the files are checked"});
+        }
+        if (index == model.size()) continue;
+        Event event{
+            index < crash.point ? Event::Role::plain : Event::Role::later, index + 1U,
+            std::string(model.op(index).process), posix::call_text(model, index)};
+        if (index >= crash.point) {
+            event.fate = "would have come next";
+        } else if (const auto lost = losses.find(index); lost != losses.end()) {
+            event.role = Event::Role::lost;
+            event.fate = posix::loss_text(model, lost->second);
+        } else if (model.op(index).mutates()) {
+            event.fate = model.pending(index, crash.point) ? "not synced, but kept" : "durable";
+        }
+        if (cause != nullptr && index == cause->culprit) event.role = Event::Role::blamed;
+        if (cause != nullptr && index == cause->witness) event.role = Event::Role::witness;
+        events.push_back(std::move(event));
+    }
+}
+
+bool looks_like_scratch(std::string path) {
+    constexpr std::array<std::string_view, 7> marks{"log",  "tmp",  "temp", "lock",
+                                                    ".pid", ".err", ".out"};
+    std::ranges::transform(
+        path, path.begin(), [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
+    return std::ranges::any_of(
+        marks, [&](std::string_view mark) { return path.find(mark) != std::string::npos; });
+}
+
+// For each operation, whether it is worth a warning that it was not synced.
+std::vector<bool>
+lasting_operations(const posix::Model& model, const std::set<posix::Inode>& read) {
+    const posix::Image end = model.image({model.size()});
+    std::vector<bool> lasting(model.size());
+    std::set<posix::Inode> deleted;
+    std::set<posix::Inode> renamed;
+    for (Index index = model.size(); index-- > 0;) {
+        const posix::Op& op = model.op(index);
+        if (!op.mutates()) continue;
+        if (op.call == posix::Call::unlink && end.tree[op.inode].links == 0)
+            deleted.insert(op.inode);
+        const bool superseded = op.changes_names() && renamed.contains(op.inode);
+        if (op.to_directory != 0) renamed.insert(op.inode);
+        if (op.call == posix::Call::unlink || superseded || deleted.contains(op.inode)) continue;
+        lasting[index] =
+            read.contains(op.inode) || !looks_like_scratch(std::string(end.tree[op.inode].name));
+    }
+    return lasting;
+}
+
+} // namespace
+
+Finding describe(const Lead& lead, const posix::Cause& cause) {
+    const Scenario& scenario = *lead.scenario;
+    const posix::Model& model = scenario.model;
+    Finding finding{
+        .kind = std::string(to_string(cause.kind)),
+        .phase = scenario.phase_at(cause.crash.point),
+        .explanation = posix::explanation(model, cause),
+        .remedy = posix::remedy(model, cause),
+        .symptom = lead.outcome.symptom,
+        .output = lead.outcome.output,
+        .stuck = lead.outcome.stuck(),
+        .after_restart = lead.check == Check::restart,
+        .run = scenario.run,
+        .acknowledged = count_lines(scenario.lines(cause.crash.point))};
+    // The crash is the earliest that fails, so all was well until that acknowledgement.
+    const bool at_line =
+        cause.witness != posix::never && model.op(cause.witness).call == posix::Call::acknowledge;
+    finding.harm = at_line ? Harm::lost : Harm::destroyed;
+    if (model.first_error() < cause.crash.point) {
+        finding.error = posix::error_name(model.op(model.first_error()));
+        if (cause.kind < posix::CauseKind::failed_sync) {
+            finding.explanation.insert(
+                0, "after " + posix::call_text(model, model.first_error()) + ", ");
+        }
+    }
+    if (scenario.run == 0) {
+        replace_all(
+            finding.explanation, "\"exit 0\" was acknowledged", "the command exited with 0");
+        replace_all(finding.remedy, "before acknowledging", "before exiting");
+    }
+    if (cause.culprit != posix::never) {
+        finding.call = posix::call_name(model, cause.culprit);
+        finding.file = model.path(model.facts(cause.culprit).path);
+        finding.process = model.op(cause.culprit).process;
+    }
+    const std::vector<posix::Loss> losses = model.closed(cause.crash).losses;
+    for (std::size_t i = 0; i < std::min(losses.size(), listed_losses_max); ++i) {
+        finding.lost.push_back(
+            posix::call_text(model, losses[i].op) +
+            (losses[i].whole() ? "" : ": " + posix::loss_text(model, losses[i])));
+    }
+    // A store reaches the recording only when its page is written back, which may be later.
+    if (cause.kind == posix::CauseKind::unsynced_data && losses.empty() &&
+        model.op(cause.culprit).mapped)
+        finding.lost.push_back(posix::call_text(model, cause.culprit));
+    if (losses.size() > listed_losses_max)
+        finding.lost.push_back(fmt::format("and {} more", losses.size() - listed_losses_max));
+    if (scenario.parent != nullptr) {
+        add_timeline(scenario.parent->model, scenario.origin, nullptr, finding.timeline);
+        finding.timeline.push_back({Event::Role::crash, 0, "", "recovery from that state begins"});
+    }
+    add_timeline(model, cause.crash, &cause, finding.timeline);
+    return finding;
+}
+
+Signature
+signature_of(const posix::Model& model, const posix::Cause& cause, const Finding& finding) {
+    using posix::CauseKind;
+    Signature signature{finding.harm, finding.kind, finding.call, finding.file};
+    if (finding.phase >= Phase::after_kill && cause.kind < CauseKind::failed_sync)
+        signature.phase = finding.phase;
+    if (finding.run > 0 && finding.acknowledged == 0) signature.limits |= only_first_start;
+    if (finding.phase == Phase::recovery) signature.limits |= only_recovery;
+    if (cause.culprit == posix::never) return signature;
+    signature.function = source_function(finding);
+    const posix::Op& op = model.op(cause.culprit);
+    if (cause.kind == CauseKind::io_error && op.error == 0) signature.kind = "short_write";
+    if (cause.kind == CauseKind::torn_write || cause.kind == CauseKind::size_without_data) {
+        const bool size_kept = cause.crash.losses.front().size_kept;
+        signature.kind = size_kept ? "torn_write" : "torn_end";
+        if (size_kept && model.facts(cause.culprit).resizes) signature.limits |= only_at_end;
+    }
+    if (posix::is_late(model, cause)) signature.kind = "not_written";
+    // A temporary file is known by what it becomes. One that does harm under its own name is not
+    // temporary, even if it is later rotated or moved away with its directory.
+    const bool harms_at_once = finding.harm != Harm::leftover && cause.culprit < cause.crash.point;
+    const Index end = harms_at_once ? cause.crash.point : model.size();
+    for (Index index = cause.culprit + 1; index < end && op.to_directory == 0; ++index) {
+        const posix::Op& later = model.op(index);
+        if (later.call != posix::Call::rename && later.call != posix::Call::link) continue;
+        const std::string& from = model.path(model.facts(index).from_path);
+        const bool inside =
+            later.call == posix::Call::rename && finding.file.starts_with(from + "/");
+        if (later.inode != op.inode && !inside) continue;
+        signature.file =
+            model.path(model.facts(index).path) + (inside ? finding.file.substr(from.size()) : "");
+        signature.renamed = true;
+        return signature;
+    }
+    signature.temporary =
+        op.to_directory == 0 && (op.inode == 0 || model.end()[op.inode].links == 0);
+    return signature;
+}
+
+std::vector<Finding>
+find_leftovers(const Subject& subject, const Scenario& scenario, AcceptedCauses& accepted) {
+    if (subject.files->inputs.empty()) return {};
+    const posix::Model& model = scenario.model;
+    OldOrNew strict = *subject.files;
+    strict.inputs.clear();
+    const auto outcome = [&](const posix::Crash& crash, Index lines) {
+        const posix::Image disk = model.image(crash);
+        const bool finished = !subject.promised(scenario, crash, lines).empty();
+        return subject.files->check(disk.tree, finished).failed()
+                   ? Outcome{}
+                   : strict.check(disk.tree, finished);
+    };
+    const auto fails = [&](const posix::Crash& crash, Index lines) {
+        return outcome(crash, lines).failed();
+    };
+    std::vector<Finding> leftovers;
+    std::set<posix::Call> found;
+    for (Index index = 0; index < model.size(); ++index) {
+        const posix::Call call = model.op(index).call;
+        const bool undone = call == posix::Call::unlink && model.pending(index, model.size());
+        if ((call != posix::Call::create && !undone) || found.contains(call)) continue;
+        const posix::Crash crash =
+            undone ? posix::Crash{model.size(), {{index}}} : posix::Crash{index + 1};
+        if (!fails(crash, crash.point)) continue;
+        found.insert(call);
+        const posix::Cause cause = posix::shrink(model, crash, 0, fails);
+        Finding finding = describe(
+            {&scenario, cause.crash, Check::checker, outcome(cause.crash, cause.crash.point)},
+            cause);
+        finding.harm = Harm::leftover;
+        const Signature signature = signature_of(model, cause, finding);
+        finding.signature = signature.line();
+        if (!accepted.accepts(signature)) leftovers.push_back(std::move(finding));
+    }
+    return leftovers;
+}
+
+std::vector<std::string> unsynced_at_acknowledgements(
+    const posix::Model& model, const std::set<posix::Inode>& read, bool only_attributes) {
+    struct Kind {
+        std::uint64_t count = 0;
+        Index first = 0;
+    };
+    const std::vector<bool> lasting = lasting_operations(model, read);
+    std::map<std::uint64_t, Kind> kinds;
+    for (Index index = 0; index < model.size(); ++index) {
+        const posix::Facts& facts = model.facts(index);
+        const Index until = std::min(facts.durable_at, model.size());
+        if (!lasting[index] || model.acknowledged(until) <= facts.acknowledged) continue;
+        if (model.op(index).call == posix::Call::set_time) continue; // few programs rely on a time
+        if (only_attributes && !model.op(index).changes_attributes()) continue;
+        ++kinds.try_emplace(facts.site, Kind{0, index}).first->second.count;
+    }
+    std::multimap<std::pair<bool, std::uint64_t>, std::string, std::greater<>> sentences;
+    for (const auto& [site, kind] : kinds) {
+        sentences.emplace(
+            std::pair(model.op(kind.first).to_directory != 0, kind.count),
+            fmt::format(
+                "{} was not synced at the next acknowledgement{}; if that matters, {}",
+                posix::call_text(model, kind.first),
+                kind.count > 1 ? fmt::format(", nor were {} like it", kind.count - 1) : "",
+                posix::sync_text(model, kind.first)));
+    }
+    std::vector<std::string> ordered;
+    ordered.reserve(sentences.size());
+    for (auto& [weight, sentence] : sentences)
+        ordered.push_back(std::move(sentence));
+    return ordered;
+}
+
+} // namespace promtact::durability

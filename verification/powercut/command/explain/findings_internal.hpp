@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// Puts what a search found into words, JSON and a page.
+#pragma once
+
+#include <set>
+#include <span>
+#include <string>
+#include <vector>
+
+#include <promtact/base/json_writer.hpp>
+#include <promtact/posix/cause.hpp>
+
+#include "explain/accepted_internal.hpp"
+#include "trial/subject_internal.hpp"
+
+namespace promtact::durability {
+
+/// `lead` has the shrunk crash, and the outcome of checking it.
+Finding describe(const Lead& lead, const posix::Cause& cause);
+/// `finding` describes the cause.
+Signature
+signature_of(const posix::Model& model, const posix::Cause& cause, const Finding& finding);
+/// The first incomplete output and the first undeleted input that a crash can leave, if it loses
+/// nothing else. Requires: subject.files
+std::vector<Finding>
+find_leftovers(const Subject& subject, const Scenario& scenario, AcceptedCauses& accepted);
+/// One sentence for each kind of operation that was pending at an acknowledgement: renames, then
+/// the commonest. Left out are deletions, temporary files, and logs unless the checker has `read`
+/// them.
+std::vector<std::string> unsynced_at_acknowledgements(
+    const posix::Model& model, const std::set<posix::Inode>& read, bool only_attributes);
+
+/// "ext4, xfs; not seen on btrfs in 5 tries", or that it is a risk of the model alone.
+std::string confirmation_text(const Finding& finding);
+/// Lines of the text report. `with_output` adds what the failing command printed, and the saved
+/// case.
+std::string states_text(const StateCounts& states);
+std::string cause_text(const Finding& finding, bool with_output);
+void write_search(JsonWriter& json, const Report& report);
+
+} // namespace promtact::durability

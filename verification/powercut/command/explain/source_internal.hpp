@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// Where in its source the program made the call that a cause blames.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include <promtact/base/json_writer.hpp>
+#include <promtact/posix/cause.hpp>
+
+#include "trial/subject_internal.hpp"
+
+namespace promtact::durability {
+
+/// Sets the finding's `stack` and `stack_note`. Checks record no stacks, so a recovery is run once
+/// more for them, which replaces the station's logs.
+void find_source(
+    Station& station, const Plan& plan, const Scenario& scenario, const posix::Cause& cause,
+    Finding& finding);
+
+/// The program's own function that made the call, without parameters. Empty without its source
+/// line.
+std::string source_function(const Finding& finding);
+/// The program's own call first, then its callers, then the note.
+std::vector<std::string> source_text(const Finding& finding);
+/// The members `source`, `stack` and `stack_note` of a cause.
+void write_source(JsonWriter& json, const Finding& finding);
+
+} // namespace promtact::durability

@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <algorithm>
+#include <cctype>
+#include <map>
+#include <string>
+#include <string_view>
+
+#include <fmt/format.h>
+
+#include "explain/stray_line_internal.hpp"
+
+namespace promtact::durability {
+namespace {
+
+// "put 17-a3" becomes "w #-#", like "del 18-b4".
+std::string form_of(std::string_view line) {
+    std::string form;
+    bool in_word = false;
+    for (const char c : line) {
+        const auto byte = static_cast<unsigned char>(c);
+        const bool word = std::isalnum(byte) != 0;
+        if (!word || !in_word) form += word ? 'w' : c;
+        if (std::isdigit(byte) != 0) form.back() = '#';
+        in_word = word;
+    }
+    return form;
+}
+
+} // namespace
+
+Result<void> refuse_stray_line(
+    Station& station, const Subject& subject, const Scenario& scenario, const posix::Cause& cause) {
+    if (cause.kind != posix::CauseKind::not_written || cause.witness == posix::never ||
+        subject.runs_once() || scenario.phase == Phase::recovery ||
+        scenario.phase == Phase::after_kill) {
+        return {};
+    }
+    const posix::Model& model = scenario.model;
+    const std::string_view line = model.op(cause.witness).data;
+    std::map<std::string, std::string> by_form;
+    for (const posix::Op& op : model.recording().ops)
+        if (op.call == posix::Call::acknowledge) by_form[form_of(op.data)].append(op.data) += '\n';
+    by_form.erase(form_of(line));
+    constexpr int forms_max = 3; // the commonest
+    for (int tried = 0; tried < forms_max && !by_form.empty(); ++tried) {
+        const auto commonest = std::ranges::max_element(
+            by_form, {}, [](const auto& form) { return count_lines(form.second); });
+        const std::string lines = std::move(by_form.extract(commonest).mapped());
+        const auto check = [&](posix::Index point) {
+            return subject.test(station, scenario, Check::checker, {point}, lines);
+        };
+        PROMTACT_TRY_ASSIGN(const Checked written, check(model.size()));
+        if (written.outcome.failed()) continue;
+        PROMTACT_TRY_ASSIGN(const Checked unwritten, check(0));
+        if (!unwritten.outcome.failed()) continue;
+        return Error{
+            Errc::invalid_argument, 0,
+            fmt::format(
+                "the writer printed a line that does not look like its acknowledgements, and the "
+                "checker rejects it even with nothing lost:\n{}Only acknowledgements may go to the "
+                "writer's standard output; redirect the rest with >&2. If this is one, the program "
+                "never wrote it",
+                quoted_output(line.empty() ? " " : line.substr(0, 300)))};
+    }
+    return {};
+}
+
+} // namespace promtact::durability

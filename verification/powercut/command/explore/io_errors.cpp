@@ -1,0 +1,117 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <algorithm>
+#include <functional>
+#include <map>
+
+#include <promtact/base/assert.hpp>
+#include <promtact/posix/candidates.hpp>
+#include <promtact/posix/hash.hpp>
+
+#include "explore/io_errors_internal.hpp"
+
+namespace promtact::durability {
+namespace {
+
+using ErrorKind = posix::CallFault::Kind;
+
+// With their ranks.
+std::map<ErrorKind, std::uint64_t> possible_errors(const posix::Op& op, const posix::Facts& facts) {
+    if (op.call == posix::Call::sync) return {{ErrorKind::io_error, 1}};
+    if (op.call == posix::Call::unlink || op.call == posix::Call::truncate)
+        return {{ErrorKind::io_error, 3}};
+    if (op.call != posix::Call::write)
+        return {{ErrorKind::no_space, 2}, {ErrorKind::stays_full, 4}, {ErrorKind::io_error, 4}};
+    const std::uint64_t end = op.offset + op.length;
+    const std::uint64_t room = posix::whole_pages(std::max(op.offset, facts.crossed_end));
+    std::map<ErrorKind, std::uint64_t> errors{{ErrorKind::io_error, 2}};
+    if (!facts.resizes || end <= room) return errors;
+    errors.insert({{ErrorKind::no_space, 0}, {ErrorKind::stays_full, 1}});
+    if (!op.direct && posix::whole_pages(op.offset + 1) < end) errors[ErrorKind::short_write] = 0;
+    return errors;
+}
+
+} // namespace
+
+std::vector<ErrorToInject>
+errors_to_inject(const posix::Model& model, const std::set<posix::Inode>& read) {
+    using posix::mixed;
+    std::set<posix::Inode> stored = read; // the other files are probably logs for people
+    for (const posix::Op& op : model.recording().ops)
+        if (op.syncs() || op.to_directory != 0) stored.insert(op.inode);
+    std::map<std::pair<posix::Call, std::uint64_t>, std::uint64_t> calls;
+    std::map<std::uint64_t, std::set<std::uint64_t>> contexts;
+    std::multimap<std::uint64_t, ErrorToInject> by_rank;
+    for (posix::Index index = 0; index < model.size(); ++index) {
+        const posix::Op& op = model.op(index);
+        const posix::Facts& facts = model.facts(index);
+        const bool directory_sync = op.call == posix::Call::sync && facts.directory;
+        if (op.mapped || !(op.changes_names() || op.changes_data() || directory_sync)) continue;
+        const std::uint64_t name = directory_sync ? 0 : posix::name_key(model.path(facts.path));
+        const std::uint64_t on_any_file = calls[{op.call, 0}]++;
+        const std::uint64_t skipped = name == 0 ? on_any_file : calls[{op.call, name}]++;
+        const auto errors = possible_errors(op, facts);
+        // The last write to a file often comes from close(), whose result is easy to forget.
+        const std::uint64_t neighbours = mixed(
+            {facts.caller, model.facts(index - std::min(index, 1U)).site,
+             model.facts(std::min(index + 1, model.size() - 1)).site});
+        const bool early = facts.acknowledged == 0;
+        for (const auto& [kind, rank] : errors) {
+            const bool after_short =
+                kind == ErrorKind::no_space && errors.contains(ErrorKind::short_write);
+            auto& known = contexts[mixed({facts.site, static_cast<std::uint64_t>(kind), early})];
+            if (!known.insert(mixed({neighbours, after_short})).second) continue;
+            by_rank.emplace(
+                rank + 2 * known.size() + (early ? 2 : 0) + (stored.contains(op.inode) ? 0 : 4),
+                ErrorToInject{{kind, op.call, name, skipped}, on_any_file, facts.site});
+        }
+    }
+    std::vector<ErrorToInject> order;
+    order.reserve(by_rank.size());
+    for (const auto& [rank, error] : by_rank)
+        order.push_back(error);
+    return order;
+}
+
+std::vector<ErrorToInject> reads_to_fail(const posix::Recording& start) {
+    const posix::Tree& tree = start.start.tree;
+    std::vector<posix::Inode> files(start.read.begin(), start.read.end());
+    std::ranges::stable_sort(
+        files, std::greater(), [&](posix::Inode file) { return tree[file].content.size(); });
+    std::set<std::uint64_t> names;
+    std::vector<ErrorToInject> errors;
+    for (const posix::Inode file : files) {
+        const std::uint64_t name = posix::name_key(tree[file].name);
+        if (tree[file].content.size() > 0 && names.insert(name).second)
+            errors.push_back({{ErrorKind::io_error, posix::Call::read, name}});
+    }
+    return errors;
+}
+
+posix::Index end_of_failed_run(const posix::Model& model) {
+    const std::vector<posix::Op>& ops = model.recording().ops;
+    return static_cast<posix::Index>(
+        std::ranges::find(ops, posix::Call::kill, &posix::Op::call) - ops.begin());
+}
+
+std::vector<posix::Crash> crashes_after_error(const posix::Model& model, bool with_losses) {
+    const posix::Index error = model.first_error();
+    const posix::Index stop = end_of_failed_run(model);
+    PROMTACT_ASSERT(error < stop);
+    std::vector<posix::Crash> crashes{{stop}};
+    // The end alone is not enough, because a later write can repair the harm.
+    std::uint32_t lines_left = model.op(error).failed ? 4 : 1;
+    for (posix::Index point = error + 1; point <= model.size(); ++point) {
+        const bool at_line = model.op(point - 1).call == posix::Call::acknowledge && lines_left > 0;
+        if (at_line) lines_left = point > stop ? 0 : lines_left - 1;
+        if (!at_line && point < model.size()) continue;
+        posix::Crash crash = posix::crash_of(model, {point, 0, posix::Variant::everything}, 0);
+        std::erase_if(crash.losses, [&](const posix::Loss& loss) {
+            return !with_losses && model.facts(loss.op).dropped_at != error;
+        });
+        if (crash != crashes[0]) crashes.push_back(std::move(crash));
+    }
+    return crashes;
+}
+
+} // namespace promtact::durability

@@ -1,0 +1,182 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <algorithm>
+#include <utility>
+
+#include <sys/inotify.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <promtact/base/atomic_file.hpp>
+#include <promtact/base/list_directory.hpp>
+#include <promtact/base/read_file.hpp>
+
+#include "machine/outside_internal.hpp"
+
+namespace promtact::durability {
+
+bool is_volatile(const std::string& path) {
+    return std::ranges::any_of(
+        std::array{"/run/", "/var/run/", "/var/lock/"},
+        [&](const char* name) { return path.starts_with(root_graft + name); });
+}
+
+bool OutsideHistory::is_sure(std::uint64_t point) const {
+    return std::ranges::none_of(
+        unsure, [=](const auto& range) { return range.first <= point && point <= range.second; });
+}
+
+Result<void> Outside::boot(sandbox::Layer files, const std::function<Result<void>()>& prepare) {
+    const std::lock_guard lock(mutex_);
+    settle();
+    if (error_) return *error_;
+    std::erase_if(files, [](const auto& file) { return is_volatile(file.first); });
+    PROMTACT_TRY(overlay_.show(files, prepare));
+    history_ = {};
+    history_.layers.add(0, overlay_.layer());
+    next_point_ = compared_at_ = 0;
+    return {};
+}
+
+void Outside::start(bool checker) {
+    const std::lock_guard lock(mutex_);
+    settle();
+    running_ = true;
+    checker_ = checker;
+    unsampled_.clear();
+    if (!checker) return;
+    before_ = overlay_.layer();
+    watch_files();
+}
+
+void Outside::watch_files() {
+    if (before_.empty()) return;
+    if (!opens_) opens_ = UniqueFd(::inotify_init1(IN_NONBLOCK | IN_CLOEXEC));
+    take_opened(); // by other commands
+    for (const auto& [path, file] : before_) {
+        if (!S_ISREG(file.mode) || sandbox::is_within(path, root_graft)) continue;
+        constexpr std::uint32_t events = IN_OPEN | IN_ONESHOT | IN_DONT_FOLLOW;
+        watched_.emplace(
+            ::inotify_add_watch(opens_.get(), overlay_.reach(path).c_str(), events), path);
+    }
+}
+
+// In doubt a file counts as opened, which keeps more from the host.
+std::vector<std::string> Outside::take_opened() {
+    std::set<int> fired{-1};
+    bool overflowed = false;
+    inotify_event event{}; // that of a watched file has no name
+    while (opens_ && ::read(opens_.get(), &event, sizeof event) > 0) {
+        if ((event.mask & IN_OPEN) != 0) fired.insert(event.wd);
+        if ((event.mask & IN_Q_OVERFLOW) != 0) overflowed = true;
+    }
+    std::vector<std::string> opened;
+    for (const auto& [watch, path] : std::exchange(watched_, {}))
+        if (overflowed || fired.contains(watch)) opened.push_back(path);
+    return opened;
+}
+
+void Outside::offer_sample(
+    const std::function<Result<posix::Image>()>& disk, const std::string& lines,
+    std::uint64_t run) {
+    const std::lock_guard lock(mutex_);
+    PROMTACT_ASSERT(!running_);
+    if (unsampled_.empty()) return;
+    if (Result<posix::Image> image = disk())
+        ledger_.note_sample({*std::move(image), lines, run, before_, unsampled_});
+}
+
+// What is found holds for every point since the latest operation, up to `point`.
+sandbox::LayerScan Outside::scan(bool thorough, std::uint64_t point) {
+    if (error_) return {};
+    Result<sandbox::LayerScan> found = overlay_.scan(thorough);
+    if (history_.layers.bytes() > bytes_max_)
+        found = Error{Errc::out_of_range, 0, "the changes outside {data} reached the memory limit"};
+    if (!found) {
+        error_ = found.error();
+        error_->context += " (--share leaves a directory on the host)";
+        return {};
+    }
+    if (found->late && compared_at_ + 1 < next_point_)
+        history_.unsure.emplace_back(compared_at_ + 1, next_point_ - 1);
+    if (thorough) compared_at_ = point;
+    if (!found->changed.empty()) history_.layers.add(next_point_, overlay_.layer());
+    changed_.insert(found->changed.begin(), found->changed.end());
+    return *std::move(found);
+}
+
+void Outside::before_operation(std::uint64_t index) {
+    // Only reading a file shows a store to a mapping. Large layers are read less often.
+    constexpr std::uint64_t bytes_per_operation = 512U << 10;
+    constexpr std::uint64_t bytes_per_open = 16U << 10;
+    constexpr int scans_max = 5;
+    const std::lock_guard lock(mutex_);
+    const auto began = std::chrono::steady_clock::now();
+    if (index < next_point_) next_point_ = index; // the recorder has joined two writes
+    std::uint64_t cost = 0;
+    for (const auto& [path, file] : overlay_.layer())
+        cost += bytes_per_open + file.bytes().size();
+    sandbox::LayerScan found =
+        scan(cost > 0 && index >= compared_at_ + cost / bytes_per_operation, index);
+    // Other threads go on writing. A scan is one moment only if the next finds the same.
+    for (int scans = 1; scans < scans_max && !found.changed.empty(); ++scans)
+        found = scan(false, index);
+    if (!found.only_appends) history_.unsure.emplace_back(next_point_, index);
+    next_point_ = index + 1;
+    delay_ = delay_.load() + (std::chrono::steady_clock::now() - began);
+}
+
+void Outside::settle() {
+    if (!std::exchange(running_, false)) return;
+    if (checker_) ledger_.note_opened(take_opened());
+    scan(true, next_point_);
+    if (checker_) {
+        unsampled_ = ledger_.note_check(changed_, before_, overlay_);
+    } else {
+        ledger_.note_program(changed_, overlay_.layer());
+    }
+    ledger_.note_unprotected(overlay_.unprotected());
+    changed_.clear();
+}
+
+Result<sandbox::Layer> Outside::files() {
+    const std::lock_guard lock(mutex_);
+    settle();
+    if (error_) return *error_;
+    return overlay_.layer();
+}
+
+Result<OutsideHistory> Outside::end() {
+    const std::lock_guard lock(mutex_);
+    settle();
+    if (error_) return *error_;
+    return std::exchange(history_, {});
+}
+
+Result<void>
+save_outside(const Plan& plan, sandbox::Layer files, const std::filesystem::path& directory) {
+    std::error_code ignored;
+    const std::string home = std::filesystem::canonical(plan.directory, ignored);
+    // Every user can read a failure, and a setup that adds an account has copied /etc/shadow.
+    std::erase_if(files, [&](const auto& file) {
+        const std::string& path = file.first;
+        return S_ISREG(file.second.mode) && (file.second.mode & S_IROTH) == 0 &&
+               !sandbox::is_within(path, home) &&
+               (path.starts_with("/etc/") || file_kind(path) == FileKind::regular);
+    });
+    if (files.empty()) return {};
+    return write_file_atomic(directory / "outside.layer", sandbox::encode_layer(files, home));
+}
+
+Result<sandbox::Layer> load_outside(const Plan& plan, const std::filesystem::path& directory) {
+    const std::filesystem::path path = directory / "outside.layer";
+    if (file_kind(path) == FileKind::absent) return sandbox::Layer{};
+    PROMTACT_TRY_ASSIGN(
+        const std::string bytes, read_text_file(path, Bytes{std::uint64_t{64} << 30}));
+    std::error_code ignored;
+    auto files = sandbox::decode_layer(bytes, std::filesystem::canonical(plan.directory, ignored));
+    if (!files) return Error{Errc::format, 0, path.string() + ": " + files.error().context};
+    return files;
+}
+
+} // namespace promtact::durability

@@ -1,0 +1,293 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <algorithm>
+#include <array>
+
+#include <fmt/format.h>
+
+#include <promtact/base/counted.hpp>
+#include <promtact/base/markup.hpp>
+#include <promtact/base/shell_word.hpp>
+#include <promtact/base/text.hpp>
+#include <promtact/sandbox/rootless.hpp>
+
+#include "explain/findings_internal.hpp"
+#include "explain/source_internal.hpp"
+#include "machine/commands_internal.hpp"
+
+namespace promtact::durability {
+namespace {
+
+struct PhaseName {
+    std::string_view key;
+    std::string_view phrase;
+};
+constexpr std::array<PhaseName, 6> phase_names{{
+    {"run", "under load"},
+    {"first_start", "in the first start"},
+    {"recovery", "during recovery"},
+    {"after_kill", "after SIGKILL and a restart"},
+    {"after_failed_sync", "after a failed sync"},
+    {"after_io_error", "after an I/O error"},
+}};
+constexpr std::array<PhaseName, 3> harm_names{{
+    {"destroyed", "earlier data is destroyed, or a file or the store is unusable"},
+    {"lost", "an acknowledged change is lost"},
+    {"leftover", "only a leftover; nothing is lost"},
+}};
+
+std::string harm_text(const Finding& finding) {
+    return std::string(harm_names[static_cast<std::size_t>(finding.harm)].phrase);
+}
+
+std::string replay_command(const std::filesystem::path& directory) {
+    return directory.empty() ? "" : "promtact powercut --recheck " + shell_word(directory.string());
+}
+
+std::string row_html(std::string_view name, const std::string& value) {
+    if (value.empty()) return "";
+    return "<tr>" + markup::element("th", name) + markup::element("td", value) + "</tr>";
+}
+
+std::string_view phrase_of(Phase phase) {
+    return phase_names[static_cast<std::size_t>(phase)].phrase;
+}
+
+std::vector<std::string_view> names_of(const std::vector<powercut::FileSystem>& kinds) {
+    std::vector<std::string_view> names(kinds.size());
+    std::ranges::transform(kinds, names.begin(), [](auto kind) { return to_string(kind); });
+    return names;
+}
+
+std::string crash_text(const Finding& finding) {
+    if (finding.kind == to_string(posix::CauseKind::io_error)) return "none is needed";
+    if (finding.run == 0 && finding.phase == Phase::run)
+        return finding.acknowledged == 0 ? "while the command ran" : "after the command had ended";
+    return fmt::format(
+        "{}, with {} {} acknowledged{}", phrase_of(finding.phase), finding.acknowledged,
+        finding.acknowledged == 1 ? "line" : "lines",
+        finding.after_restart ? "; then the writer was restarted" : "");
+}
+
+std::string finding_html(const Finding& finding, std::size_t number) {
+    using markup::element;
+    constexpr std::array<std::string_view, 6> classes{"",        "lost",  "blamed",
+                                                      "witness", "crash", "later"};
+    std::string html = element("h2", fmt::format("Cause {}: {}", number, finding.explanation));
+    html += "<table>";
+    for (const auto& [name, value] :
+         {std::pair{"Harm", harm_text(finding)},
+          {"Remedy", finding.remedy},
+          {"Process", finding.process},
+          {"Source", strings::joined(source_text(finding), "\n")},
+          {"Crash", crash_text(finding)},
+          {"Symptom", finding.symptom},
+          {"Confirmed", confirmation_text(finding)},
+          {"Accept", finding.signature},
+          {"Replay", replay_command(finding.directory)}}) {
+        html += row_html(name, value);
+    }
+    html += "</table>" + (finding.output.empty() ? "" : element("pre", finding.output));
+    html += "<div class=\"scroll\"><table class=\"timeline\"><tr><th>Event</th><th>Process</th>"
+            "<th>Call</th><th>After the crash</th></tr>";
+    for (const Event& event : finding.timeline) {
+        const bool gap = event.number == 0 && event.role == Event::Role::plain;
+        html += fmt::format(
+            "<tr class=\"{}\">{}{}{}{}</tr>\n",
+            gap ? "later" : classes[static_cast<std::size_t>(event.role)],
+            element("td", event.number == 0 ? "" : std::to_string(event.number)),
+            element("td", event.process), element("td", event.call, "call"),
+            element("td", event.fate));
+    }
+    return html + "</table></div>";
+}
+
+void write_findings(JsonWriter& json, std::string_view name, const std::vector<Finding>& findings) {
+    json.array(name);
+    for (const Finding& finding : findings) {
+        json.object_item();
+        json.field("kind", finding.kind);
+        json.field("harm", to_string(finding.harm));
+        json.field("error", finding.error);
+        json.field("accept", finding.signature);
+        json.field("phase", to_string(finding.phase));
+        json.field("process", finding.process);
+        json.field("call", finding.call);
+        json.field("file", finding.file);
+        write_source(json, finding);
+        json.field("explanation", finding.explanation);
+        json.field("remedy", finding.remedy);
+        json.strings("lost", finding.lost);
+        json.strings("confirmed_on", names_of(finding.confirmed_on));
+        json.strings("not_confirmed_on", names_of(finding.not_confirmed_on));
+        json.field("symptom", finding.symptom);
+        json.field("output", finding.output);
+        json.array("other_tears");
+        for (const OtherTear& tear : finding.other_tears) {
+            json.object_item();
+            json.field("loss", tear.loss);
+            json.field("output", tear.output);
+            json.end();
+        }
+        json.end();
+        json.field_bool("matches_cut", finding.matches_cut);
+        json.field_bool("after_restart", finding.after_restart);
+        json.field("run", finding.run);
+        json.field("acknowledged", finding.acknowledged);
+        if (!finding.directory.empty()) json.field("directory", finding.directory.string());
+        json.end();
+    }
+    json.end();
+}
+
+} // namespace
+
+std::string_view to_string(Harm harm) noexcept {
+    return harm_names[static_cast<std::size_t>(harm)].key;
+}
+
+std::string_view to_string(Phase phase) noexcept {
+    return phase_names[static_cast<std::size_t>(phase)].key;
+}
+
+std::string confirmation_text(const Finding& finding) {
+    const std::string on = strings::joined(names_of(finding.confirmed_on));
+    std::vector<std::string> missed;
+    for (const powercut::FileSystem kind : finding.not_confirmed_on) {
+        std::string text(to_string(kind));
+        if (missed.size() < finding.tries.size()) {
+            const std::uint64_t tries = finding.tries[missed.size()];
+            text += fmt::format(" in {} {}", tries, tries == 1 ? "try" : "tries");
+        }
+        missed.push_back(std::move(text));
+    }
+    const std::string not_on = strings::joined(missed);
+    if (!on.empty()) {
+        const bool full = finding.phase == Phase::after_io_error;
+        return "on " + on + (full ? ", filled up" : "") +
+               (not_on.empty() ? "" : "; not seen on " + not_on);
+    }
+    if (finding.matches_cut) return "no; it is a guess from the files that the failing cut changed";
+    if (sandbox::is_rootless()) return "not tried on a real file system, which needs root";
+    if (not_on.empty()) return "not tried on a real file system";
+    return "no: not seen on " + not_on + ". POSIX allows it, so it is a portability risk at least";
+}
+
+std::string states_text(const StateCounts& states) {
+    std::vector<std::string> phases;
+    for (std::size_t i = 0; i < states.by_phase.size(); ++i) {
+        if (states.by_phase[i] > 0)
+            phases.push_back(fmt::format("{} {}", states.by_phase[i], phase_names[i].phrase));
+    }
+    std::string syncs;
+    if (states.syncs_to_fail > 0) {
+        syncs = fmt::format(
+            "failed syncs  {} of {} were made to return EIO\n", states.syncs_failed,
+            states.syncs_to_fail);
+    }
+    if (states.errors_to_inject > 0) {
+        syncs += fmt::format(
+            "I/O errors    {} of {} were injected\n", states.errors_injected,
+            states.errors_to_inject);
+    }
+    return fmt::format(
+        "recorded      {} and {}{}\nstates        {} of {} checked, covering {} of {} groups\n{}{}",
+        strings::counted(states.operations, "file operation"),
+        strings::counted(states.lines, "acknowledgement"),
+        states.writer_stopped ? "; what the writer does later needs a longer --load" : "",
+        states.checked, states.total, states.groups_checked, states.groups,
+        phases.empty() ? "" : "              " + strings::joined(phases) + "\n", syncs);
+}
+
+std::string cause_text(const Finding& finding, bool with_output) {
+    std::string text = fmt::format(
+        "\ncause      {}\nharm       {}\nremedy     {}\n", finding.explanation, harm_text(finding),
+        finding.remedy);
+    if (!finding.process.empty()) text += fmt::format("process    {}\n", finding.process);
+    if (const auto source = source_text(finding); !source.empty())
+        text += fmt::format("source     {}\n", strings::joined(source, "\n           "));
+    text += fmt::format(
+        "crash      {}\nlost       {}\nconfirmed  {}\n", crash_text(finding),
+        finding.lost.empty() ? "nothing" : strings::joined(finding.lost, "\n           "),
+        confirmation_text(finding));
+    text += "accept     " + finding.signature + "\n";
+    if (!with_output) return text;
+    text += fmt::format("symptom    {}\n{}", finding.symptom, quoted_output(finding.output));
+    for (const OtherTear& tear : finding.other_tears)
+        text += fmt::format("also if    {}\n{}", tear.loss, quoted_output(tear.output));
+    if (finding.directory.empty()) return text;
+    return text + fmt::format(
+                      "timeline   {}\nreplay     {}\n",
+                      (finding.directory / "report.html").string(),
+                      replay_command(finding.directory));
+}
+
+void write_search(JsonWriter& json, const Report& report) {
+    if (!report.states) return;
+    const StateCounts& states = *report.states;
+    json.object("states");
+    json.field("checked", states.checked);
+    json.field("total", states.total);
+    json.field("groups_checked", states.groups_checked);
+    json.field("groups", states.groups);
+    json.field("operations", states.operations);
+    json.field("lines", states.lines);
+    json.field_bool("writer_stopped", states.writer_stopped);
+    json.field("syncs_failed", states.syncs_failed);
+    json.field("syncs_to_fail", states.syncs_to_fail);
+    json.field("errors_injected", states.errors_injected);
+    json.field("errors_to_inject", states.errors_to_inject);
+    json.field("jobs", states.jobs);
+    json.field("duration_ns", states.duration_ns);
+    json.object("by_phase");
+    for (std::size_t i = 0; i < states.by_phase.size(); ++i)
+        json.field(phase_names[i].key, states.by_phase[i]);
+    json.end();
+    json.end();
+    json.field("replayed_cuts", report.replayed_cuts);
+    write_findings(json, "causes", report.causes);
+    write_findings(json, "risks", report.risks);
+    write_findings(json, "accepted", report.accepted);
+    json.strings("stale_entries", report.stale_entries);
+    if (report.failure || report.causes.empty()) return;
+    const Finding& first = report.causes[0];
+    json.object("failure");
+    json.field("cut", std::uint64_t{0});
+    json.field("run", first.run);
+    json.field("fs", "posix");
+    json.field("acknowledged", first.acknowledged);
+    json.field("output", first.output);
+    json.field_bool("checked", !first.after_restart);
+    if (!first.directory.empty()) {
+        json.field("directory", first.directory.string());
+        json.field("recheck", replay_command(first.directory));
+    }
+    json.end();
+}
+
+std::string to_html(const Report& report) {
+    constexpr std::string_view css =
+        "td,th{text-align:left}pre,td{white-space:pre-wrap}h2{overflow-wrap:anywhere}"
+        ".timeline td{padding:1px 10px}.call{font-family:monospace}.later{color:#777}"
+        ".lost,.blamed{background:#fde0dd}.blamed,.witness{font-weight:bold}"
+        ".witness{background:#fff3c4}.crash{background:#333;color:#fff}";
+    const bool failed = report.verdict == Verdict::fail || report.verdict == Verdict::stuck;
+    std::string html = markup::element(
+        "p", fmt::format("{}: {}", to_string(report.verdict), report.reason),
+        report.verdict == Verdict::pass ? "verdict good"
+        : failed                        ? "verdict bad"
+                                        : "verdict undecided");
+    html += "<table>";
+    for (const auto& [role, command] : report.commands)
+        html += row_html(role, command);
+    if (report.failure) html += row_html("Replay", replay_command(report.failure->directory));
+    html += "</table>";
+    for (std::size_t i = 0; i < report.causes.size(); ++i)
+        html += finding_html(report.causes[i], i + 1);
+    Report rest = report;
+    rest.causes.clear();
+    html += markup::element("h2", "The run") + markup::element("pre", to_text(rest));
+    return markup::page("Power cuts", css, html);
+}
+
+} // namespace promtact::durability

@@ -1,0 +1,290 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <algorithm>
+#include <cstdlib>
+#include <utility>
+
+#include <sys/resource.h>
+#include <sys/stat.h>
+
+#include <promtact/base/cores.hpp>
+#include <promtact/base/text.hpp>
+#include <promtact/posix/image.hpp>
+
+#include "explore/search_rules_internal.hpp"
+#include "machine/commands_internal.hpp"
+#include "trial/first_run_internal.hpp"
+
+namespace promtact::durability {
+namespace {
+
+std::chrono::microseconds cpu_of_children() {
+    rusage usage{};
+    ::getrusage(RUSAGE_CHILDREN, &usage);
+    return std::chrono::seconds(usage.ru_utime.tv_sec + usage.ru_stime.tv_sec) +
+           std::chrono::microseconds(usage.ru_utime.tv_usec + usage.ru_stime.tv_usec);
+}
+
+class FirstRunner {
+  public:
+    FirstRunner(Station& station, Subject& subject, FirstRun& first, Report& report)
+        : station_(station), subject_(subject), plan_(subject.plan), first_(first),
+          report_(report) {}
+
+    Step run() {
+        PROMTACT_TRY(set_up());
+        PROMTACT_TRY(subject_.runs_once() ? record_command() : record_writer());
+        const posix::Model& model = first_.scenario->model;
+        first_.scenario->outside = station_.take_outside();
+        outside_ = first_.scenario->outside.layers.at(model.size());
+        report_.acknowledged = model.acknowledged(model.size());
+        end_ = model.image({model.size()});
+        lines_ = model.lines(model.size());
+        if (subject_.runs_once() && same_files(start_.tree, end_.tree))
+            return Conclusion{Verdict::vacuous, "the command changed no file below {data}"};
+        if (plan_.checker.empty()) {
+            subject_.files = OldOrNew{start_, end_};
+            subject_.files->find_sources(model.recording());
+            if (const auto skipped = subject_.files->by_products(); !skipped.empty()) {
+                report_.warnings.push_back(
+                    "backups and lock files are not checked: " + strings::joined(skipped));
+            }
+            report_.control_caught = subject_.files->check(start_.tree, true).failed();
+            if (report_.control_caught) return {};
+            return Conclusion{
+                Verdict::vacuous, "the command changed no file's content; give a checker"};
+        }
+        PROMTACT_TRY(positive_controls());
+        return subject_.runs_once() ? lose_the_command() : lose_a_run();
+    }
+
+  private:
+    Conclusion blame(Verdict verdict, const Outcome& outcome, const std::string& reason) {
+        report_.output = outcome.output;
+        return {verdict, reason};
+    }
+    Conclusion broken(const Outcome& outcome) {
+        std::string reason = outcome.symptom + " before any crash";
+        if (!declined_.empty())
+            reason += "; the recorder lacks " + declined_ + ", which failed with EOPNOTSUPP";
+        return blame(Verdict::error, outcome, reason);
+    }
+    Result<posix::Recording> shut_down() {
+        Result<posix::Recording> recording = station_.shut_down();
+        if (recording) declined_ = recording->declined;
+        return recording;
+    }
+    Result<Outcome> check(
+        const posix::Image& disk, const sandbox::Layer& outside, const std::string& lines,
+        std::uint64_t run) {
+        PROMTACT_TRY_ASSIGN(
+            const Checked checked,
+            run_check(station_, plan_, Check::checker, disk, outside, lines, run));
+        declined_ = checked.recording.declined;
+        read_ = checked.recording.read;
+        return checked.outcome;
+    }
+
+    Result<void> seed_volumes() {
+        const std::filesystem::path scratch = std::filesystem::path(work_directory) / "seed";
+        std::error_code ignored;
+        std::filesystem::create_directory(scratch, ignored);
+        const Result<void> seeded = seed_disk(plan_, scratch);
+        auto image =
+            seeded ? posix::read_image(scratch, "data", plan_.memory_bytes) : seeded.error();
+        std::filesystem::remove_all(scratch, ignored);
+        PROMTACT_TRY_ASSIGN(start_, std::move(image));
+        return {};
+    }
+
+    Step set_up() {
+        if (!plan_.volumes.empty()) PROMTACT_TRY(seed_volumes());
+        if (plan_.setup.empty()) return {};
+        PROMTACT_TRY(station_.boot(start_, subject_.after_setup));
+        PROMTACT_TRY_ASSIGN(const Outcome outcome, station_.run(Role::setup, 0));
+        PROMTACT_TRY_ASSIGN(const posix::Recording recording, shut_down());
+        if (outcome.failed()) return broken(outcome);
+        start_ = recording.end();
+        subject_.after_setup = station_.take_outside().layers.last();
+        return {};
+    }
+
+    Step record_command() {
+        PROMTACT_TRY(station_.boot(start_, subject_.after_setup, {.races = true, .stacks = true}));
+        PROMTACT_TRY_ASSIGN(const Outcome outcome, station_.run(Role::command, 0));
+        station_.mount().add(posix::Call::acknowledge, success_line);
+        PROMTACT_TRY_ASSIGN(posix::Recording recording, shut_down());
+        if (outcome.failed()) return broken(outcome);
+        first_.scenario.emplace(
+            Scenario{.model = {std::move(recording), plan_.sector_bytes}, .run = 0});
+        return {};
+    }
+
+    Step record_writer() {
+        using namespace std::chrono_literals;
+        using std::chrono::nanoseconds;
+        // Enough to meet twice what happens once in 500 writes.
+        first_.enough = {
+            1200, std::max<nanoseconds>(plan_.load, 1s), std::max<nanoseconds>(plan_.load, 5s)};
+        if (double load = 0; ::getloadavg(&load, 1) == 1)
+            first_.enough.grace = recording_grace(static_cast<std::uint64_t>(load), usable_cores());
+        posix::RecordOptions options{.races = true, .stacks = true};
+        if (plan_.load <= 1s) options.enough_lines = recorded_lines_max;
+        if (plan_.load <= 1s) options.enough_operations = posix::operations_max / 10;
+        PROMTACT_TRY(station_.boot(start_, subject_.after_setup, options));
+        PROMTACT_TRY_ASSIGN(const Outcome outcome, station_.write(1, "", first_.enough));
+        const bool silent = station_.mount().status().lines == 0;
+        PROMTACT_TRY_ASSIGN(posix::Recording recording, shut_down());
+        if (outcome.code.value_or(0) != 0) return broken(outcome);
+        if (silent) {
+            return blame(
+                Verdict::vacuous, outcome,
+                (outcome.code ? "the writer ended without acknowledging anything"
+                              : outcome.symptom) +
+                    ". It must print and flush one line for each durable write");
+        }
+        first_.scenario.emplace(Scenario{.model = {std::move(recording), plan_.sector_bytes}});
+        first_.stopped = !outcome.code;
+        look_for_buffering(first_.scenario->model);
+        return {};
+    }
+
+    // A line that is printed late hides a sync that comes late.
+    void look_for_buffering(const posix::Model& model) {
+        std::uint64_t batches = 0;
+        std::uint64_t syncs = 0;
+        for (posix::Index index = 0; index < model.size(); ++index) {
+            const bool follows = index > 0 && model.op(index - 1).call == posix::Call::acknowledge;
+            if (model.op(index).call == posix::Call::acknowledge && !follows) ++batches;
+            if (model.op(index).syncs()) ++syncs;
+        }
+        if (model.acknowledged(model.size()) < 32 * batches || syncs < 16 * batches) return;
+        const std::string text =
+            "the writer's lines came in large batches with many syncs between them, so its output "
+            "seems to be buffered. It must flush each line at once";
+        if (model.recording().stalled_line) {
+            first_.doubt = {Verdict::vacuous, text};
+            report_.cannot_pass = text;
+        } else {
+            report_.warnings.push_back(text);
+        }
+    }
+
+    // A checker that accepts nothing at all is broken. One that rejects only the end of the run
+    // has found something.
+    Step positive_controls() {
+        const Scenario& scenario = *first_.scenario;
+        PROMTACT_TRY_ASSIGN(
+            const Outcome unused, check(start_, subject_.after_setup, "", scenario.run));
+        subject_.accepts_unused_disk = !unused.failed();
+        if (unused.failed() && subject_.runs_once()) {
+            return blame(
+                Verdict::error, unused,
+                unused.symptom +
+                    " on the files of the setup. With empty input it must accept them");
+        }
+        if (unused.failed() && plan_.cuts_per_disk == 1) {
+            report_.warnings.emplace_back(
+                "crashes before the first line are not checked, because the checker rejects an "
+                "unused disk and the writer is never restarted");
+        }
+        const auto cpu_before = cpu_of_children();
+        PROMTACT_TRY_ASSIGN(const Outcome ended, check(end_, outside_, lines_, scenario.run));
+        first_.check_cpu = cpu_of_children() - cpu_before;
+        first_.read = read_;
+        if (!ended.failed()) return {};
+        if (subject_.runs_once() || could_not_run(ended.code) || !ended.code) return broken(ended);
+        if (unused.failed()) {
+            const posix::Index early = scenario.first_line();
+            PROMTACT_TRY_ASSIGN(
+                const Outcome begun, check(
+                                         scenario.model.image({early}),
+                                         scenario.outside.layers.at(early), "", scenario.run));
+            PROMTACT_TRY_ASSIGN(const Outcome unasked, check(end_, outside_, "", scenario.run));
+            if (begun.failed() && unasked.failed()) return broken(ended);
+        }
+        first_.lead = Lead{&scenario, {scenario.model.size()}, Check::checker, ended};
+        return {};
+    }
+
+    Step lose_the_command() {
+        PROMTACT_TRY_ASSIGN(const Outcome undone, check(start_, outside_, lines_, 0));
+        report_.control_caught = undone.failed();
+        if (undone.failed()) return {};
+        // A checker of consistency alone must at least notice that the changed files are damaged.
+        const posix::Model& model = first_.scenario->model;
+        posix::Image damaged = end_;
+        for (posix::Index index = 0; index < model.size(); ++index) {
+            const posix::Inode inode = model.op(index).inode;
+            if (!model.op(index).mutates() || !S_ISREG(end_.tree[inode].attributes.mode)) continue;
+            damaged.tree.edit(inode).content.erase(0, UINT64_MAX);
+        }
+        PROMTACT_TRY_ASSIGN(const Outcome zeroed, check(damaged, outside_, lines_, 0));
+        report_.control_caught = zeroed.failed();
+        if (zeroed.failed()) {
+            report_.warnings.emplace_back(
+                "the checker accepts the old files after the command has succeeded, so only "
+                "consistency is checked. Its input is then the line \"exit 0\"");
+        } else {
+            first_.doubt = {
+                Verdict::vacuous, "the checker accepted files that were filled with zeros"};
+        }
+        return {};
+    }
+
+    // The checker must notice that the writer's latest run is lost.
+    Step lose_a_run() {
+        std::string lines = lines_;
+        const posix::Image* before = &start_;
+        if (plan_.cuts_per_disk > 1 && !first_.lead) {
+            PROMTACT_TRY(station_.boot(end_, outside_, {.enough_lines = recorded_lines_max}));
+            const Enough some{200, {}, few_lines(plan_).most};
+            PROMTACT_TRY_ASSIGN(const Outcome again, station_.write(2, lines, some));
+            PROMTACT_TRY_ASSIGN(const posix::Recording recording, shut_down());
+            const std::string more = lines_of(recording.ops);
+            subject_.restarts = !again.failed();
+            if (again.failed()) {
+                first_.doubt = blame(
+                    Verdict::error, again,
+                    again.symptom +
+                        " when it was restarted with nothing lost. If it cannot continue "
+                        "on existing data, use --cuts-per-disk 1");
+            } else if (!more.empty()) {
+                lines += more;
+                before = &end_;
+                outside_ = station_.take_outside().layers.at(recording.ops.size());
+            }
+        }
+        PROMTACT_TRY_ASSIGN(
+            const Outcome lost, check(*before, outside_, lines, before == &end_ ? 2 : 1));
+        report_.control_caught = lost.failed();
+        if (lost.failed() || first_.doubt) return {};
+        first_.doubt = {
+            Verdict::vacuous,
+            "the checker accepted a disk that had lost the writer's latest run. It must look below "
+            "{data} for every line of its input, and each run must write something new (use "
+            "{run})"};
+        return {};
+    }
+
+    Station& station_;
+    Subject& subject_;
+    const Plan& plan_;
+    FirstRun& first_;
+    Report& report_;
+    posix::Image start_ = empty_disk();
+    posix::Image end_{};
+    sandbox::Layer outside_{}; // after the latest run; a control loses only what a cut can
+    std::string lines_{};
+    // Of the latest command:
+    std::string declined_{};
+    std::set<posix::Inode> read_{};
+};
+
+} // namespace
+
+Step record_first_run(Station& station, Subject& subject, FirstRun& first, Report& report) {
+    return FirstRunner(station, subject, first, report).run();
+}
+
+} // namespace promtact::durability

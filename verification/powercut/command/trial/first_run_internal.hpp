@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// The recording that a search starts from, and the controls that show what the checker is worth.
+#pragma once
+
+#include <optional>
+#include <set>
+
+#include "cuts/sampler_internal.hpp"
+#include "trial/subject_internal.hpp"
+
+namespace promtact::durability {
+
+struct FirstRun {
+    std::optional<Scenario> scenario{};
+    Enough enough{};      // how long the writer was allowed to run
+    bool stopped = false; // it had not ended by then
+    /// The verdict unless a failure is found: a control did not hold.
+    std::optional<Conclusion> doubt{};
+    std::optional<Lead> lead{};            // the program fails although nothing was lost
+    std::set<posix::Inode> read{};         // by the checker, at the end of the recording
+    std::chrono::microseconds check_cpu{}; // of that check
+};
+
+/// Runs the setup, the writer or the command, and the controls. Completes `subject`.
+Step record_first_run(Station& station, Subject& subject, FirstRun& first, Report& report);
+
+} // namespace promtact::durability

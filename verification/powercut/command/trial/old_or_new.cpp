@@ -1,0 +1,237 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// The check of a command that has no checker.
+#include <algorithm>
+#include <array>
+#include <map>
+#include <set>
+
+#include <sys/stat.h>
+
+#include <fmt/format.h>
+
+#include <promtact/base/text.hpp>
+#include <promtact/posix/candidates.hpp>
+
+#include "trial/subject_internal.hpp"
+
+namespace promtact::durability {
+namespace {
+
+using Files = std::map<std::string, const posix::Node*>;
+
+// By path below the data directory.
+Files files_of(const posix::Tree& tree) {
+    Files files;
+    tree.walk([&](const std::string& path, posix::Inode, std::string_view, posix::Inode inode) {
+        if (path.starts_with("data/")) files[path.substr(5)] = &tree[inode];
+    });
+    return files;
+}
+
+const posix::Node* file_at(const Files& files, const std::string& path) {
+    const auto found = files.find(path);
+    return found == files.end() ? nullptr : found->second;
+}
+
+bool same_content(const posix::Node* one, const posix::Node* other) {
+    if (one == other || one == nullptr || other == nullptr) return one == other;
+    return ((one->attributes.mode ^ other->attributes.mode) & S_IFMT) == 0 &&
+           one->content == other->content;
+}
+
+std::string content_text(const posix::Node* file) {
+    if (file == nullptr) return "absent";
+    return file->is_directory() ? "a directory" : fmt::format("{} bytes", file->content.size());
+}
+
+bool is_backup_suffix(const std::string& suffix) {
+    constexpr std::array<std::string_view, 10> known{"~",    "-",    ".~#~",  ".bak",  ".backup",
+                                                     ".old", "-old", ".orig", ".save", ".dpkg-old"};
+    return std::ranges::count(known, posix::path_pattern(suffix)) > 0;
+}
+
+// Such as "; the old content is in f~".
+std::string whereabouts(const Files& now, const char* which, const posix::Node* wanted) {
+    if (wanted == nullptr || wanted->content.size() == 0) return "";
+    const auto found = std::ranges::find_if(
+        now, [&](const auto& file) { return same_content(file.second, wanted); });
+    return found == now.end() ? "" : fmt::format("; the {} content is in {}", which, found->first);
+}
+
+// The first of the sources that is gone, while no file holds its content or any new one.
+std::optional<std::string> lost_source(
+    const std::vector<std::string>& sources, const Files& before, const Files& after,
+    const Files& now) {
+    const auto somewhere = [&](const posix::Node* wanted) {
+        return std::ranges::any_of(
+            now, [&](const auto& file) { return same_content(file.second, wanted); });
+    };
+    const auto gone = std::ranges::find_if(sources, [&](const std::string& path) {
+        return !now.contains(path) && !somewhere(file_at(before, path));
+    });
+    if (gone == sources.end()) return std::nullopt;
+    bool makes_something = false;
+    for (const auto& [path, file] : after) {
+        if (file->content.size() == 0 || same_content(file, file_at(before, path))) continue;
+        if (somewhere(file)) return std::nullopt;
+        makes_something = true;
+    }
+    return makes_something ? std::optional(*gone) : std::nullopt;
+}
+
+// Whether the file is, or is a copy of, one that lacks bytes which a failed write was to put there.
+bool lacks_failed_write(
+    const posix::Model& run, const posix::Node* file, std::uint64_t usual_size) {
+    const std::vector<posix::Op>& ops = run.recording().ops;
+    for (auto op = ops.begin(); op != ops.end(); ++op) {
+        if (op->attempt != posix::Call::write || !same_content(file, &run.end()[op->inode]))
+            continue;
+        const posix::Extent rest{
+            op->offset + op->length - op->data.size(), op->data.size(), op->data.data()};
+        if (file->content.size() >= rest.end() && file->content.holds(rest)) continue;
+        // A second try may have other bytes.
+        const bool tried_again = std::any_of(op, ops.end(), [&](const posix::Op& later) {
+            return later.call == posix::Call::write && later.inode == op->inode &&
+                   later.offset <= op->offset && op->offset < later.offset + later.length;
+        });
+        if (!tried_again || file->content.size() < usual_size) return true;
+    }
+    return false;
+}
+
+// Another run may write other times and random names, so its complete files are the new ones.
+Files new_files_of(const posix::Model& run, const Files& before, Files after) {
+    const bool succeeded = run.acknowledged(run.size()) > 0;
+    std::set<const posix::Node*> renamed;
+    for (const posix::Op& op : run.recording().ops)
+        if (op.call == posix::Call::rename) renamed.insert(&run.end()[op.inode]);
+    const Files left = files_of(run.end());
+    for (const auto& entry : left) {
+        const auto& [path, file] = entry;
+        if (same_content(file, file_at(before, path))) continue;
+        auto first = after.find(path);
+        if (first == after.end() && (succeeded || renamed.contains(file))) {
+            first = std::ranges::find_if(after, [&](const auto& one) {
+                return !before.contains(one.first) && !left.contains(one.first) &&
+                       (one.first.size() == entry.first.size() ||
+                        posix::path_pattern(one.first) == posix::path_pattern(entry.first));
+            });
+        }
+        if (first == after.end()) continue;
+        const std::uint64_t size = file->content.size();
+        const bool complete = size == first->second->content.size() ||
+                              (size > 0 && (succeeded || renamed.contains(file)));
+        if (!complete || lacks_failed_write(run, file, first->second->content.size())) continue;
+        after.erase(first);
+        after[path] = file;
+    }
+    return after;
+}
+
+} // namespace
+
+void OldOrNew::find_sources(const posix::Recording& recording) {
+    const Files before = files_of(old.tree);
+    const Files after = files_of(fresh.tree);
+    bool only_converts = true;
+    old.tree.walk([&](const std::string& path, posix::Inode, std::string_view, posix::Inode inode) {
+        if (!path.starts_with("data/") || old.tree[inode].content.size() == 0) return;
+        const bool read = recording.read.contains(inode);
+        const posix::Node* later = file_at(after, path.substr(5));
+        if (later == nullptr && (read || fresh.tree[inode].links > 0))
+            sources.push_back(path.substr(5));
+        if (later != nullptr && !same_content(later, &old.tree[inode])) only_converts = false;
+        if (read) inputs.push_back(path.substr(5));
+    });
+    // A file that gets its name last is meant to be whole whenever it exists.
+    std::set<const posix::Node*> published;
+    for (const posix::Op& op : recording.ops) {
+        if (op.to_directory != 0 || op.call == posix::Call::link)
+            published.insert(&fresh.tree[op.inode]);
+    }
+    bool has_output = false;
+    for (const auto& [path, file] : after) {
+        if (before.contains(path) || file->content.size() == 0) continue;
+        has_output = true;
+        if (!published.contains(file)) written_in_place.insert(path);
+    }
+    if (!only_converts || !has_output) inputs.clear();
+}
+
+std::set<std::string> OldOrNew::by_products() const {
+    const Files before = files_of(old.tree);
+    const Files after = files_of(fresh.tree);
+    std::set<std::string> paths;
+    for (const auto& [path, file] : after) {
+        if (same_content(file, file_at(before, path))) continue;
+        const bool empty = !file->is_directory() && file->content.size() == 0;
+        if (empty && path.ends_with(".lock") && !before.contains(path)) paths.insert(path);
+        constexpr std::size_t suffix_max = 12;
+        for (std::size_t suffix = 1; suffix <= suffix_max && suffix < path.size(); ++suffix) {
+            const std::string original = path.substr(0, path.size() - suffix);
+            if (after.contains(original) && is_backup_suffix(path.substr(original.size())) &&
+                same_content(file, file_at(before, original)) &&
+                !same_content(file, after.at(original))) {
+                paths.insert(path);
+            }
+        }
+    }
+    return paths;
+}
+
+Outcome OldOrNew::check(const posix::Tree& disk, bool finished, const posix::Model* rerun) const {
+    const Files before = files_of(old.tree);
+    Files after = files_of(fresh.tree);
+    if (rerun != nullptr) after = new_files_of(*rerun, before, std::move(after));
+    const Files now = files_of(disk);
+    const auto intact = [&](const std::string& path) {
+        return same_content(file_at(now, path), file_at(before, path));
+    };
+    Files all = before;
+    all.insert(after.begin(), after.end());
+    for (const std::string& path : by_products())
+        all.erase(path);
+    const bool gave_up = rerun != nullptr && rerun->acknowledged(rerun->size()) == 0;
+    const bool can_repeat =
+        gave_up || (!finished && !inputs.empty() && std::ranges::all_of(inputs, intact));
+    std::vector<std::string> problems;
+    std::uint64_t count = 0;
+    for (const auto& entry : all) {
+        const std::string& path = entry.first;
+        const posix::Node* file = file_at(now, path);
+        const bool is_old = intact(path);
+        if (same_content(file, file_at(after, path)) || (is_old && !finished)) continue;
+        const bool leftover = is_old ? std::ranges::count(inputs, path) > 0
+                                     : can_repeat && written_in_place.contains(path);
+        if (leftover || ++count > 10) continue;
+        problems.push_back(
+            is_old ? fmt::format("{}: still as before the command ({})", path, content_text(file))
+                   : fmt::format(
+                         "{}: {}, which is neither the old content ({}) nor the new ({}){}{}", path,
+                         content_text(file), content_text(file_at(before, path)),
+                         content_text(file_at(after, path)),
+                         whereabouts(now, "old", file_at(before, path)),
+                         whereabouts(now, "new", file_at(after, path))));
+    }
+    if (count > problems.size()) problems.push_back(fmt::format("and {} more", count - 10));
+    const std::optional<std::string> lost = lost_source(sources, before, after, now);
+    if (lost) problems.push_back(*lost + ": gone, and no file has its new content yet");
+    if (problems.empty()) return {.code = 0};
+    if (count == 0) return {"neither the command's input nor its output existed", problems[0], 1};
+    return {
+        finished ? "a change of the finished command was missing"
+                 : "a file held neither its old nor its new content",
+        strings::joined(problems, "\n"), 1};
+}
+
+bool same_files(const posix::Tree& one, const posix::Tree& other) {
+    return std::ranges::equal(
+        files_of(one), files_of(other), [](const auto& left, const auto& right) {
+            return left.first == right.first && same_content(left.second, right.second) &&
+                   left.second->attributes.mode == right.second->attributes.mode;
+        });
+}
+
+} // namespace promtact::durability

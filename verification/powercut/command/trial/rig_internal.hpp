@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// One modelled disk, and the means to run the plan's commands on it.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <filesystem>
+#include <functional>
+#include <optional>
+#include <string>
+
+#include <promtact/chaos/machine.hpp>
+#include <promtact/chaos/sandbox.hpp>
+#include <promtact/durability/runner.hpp>
+#include <promtact/netns/fabric.hpp>
+
+#include "machine/commands_internal.hpp"
+
+namespace promtact::durability {
+
+/// A running writer and the complete lines that it has printed.
+class Writer {
+  public:
+    Writer(chaos::Sandbox sandbox, UniqueFd output)
+        : sandbox_(std::move(sandbox)), output_(std::move(output)) {}
+
+    /// Collects lines until `done`, the timeout, the writer's exit or 8 MiB of output.
+    void collect(std::chrono::nanoseconds timeout, const std::function<bool()>& done);
+    [[nodiscard]] std::string_view lines() const {
+        return std::string_view(text_).substr(0, text_.rfind('\n') + 1);
+    }
+    [[nodiscard]] std::optional<int> exit_code() const { return exit_code_; }
+    void pause() { sandbox_.pause(); }
+    /// Also releases the disk, once the writer can no longer act on its answers.
+    void kill(powercut::Volume& volume);
+
+  private:
+    void drain();
+
+    chaos::Sandbox sandbox_;
+    UniqueFd output_;
+    std::string text_{};
+    std::optional<int> exit_code_{};
+};
+
+/// Mounts the tmpfs that holds the disk's mount point, the logs and {acks}, in a private namespace.
+Result<void> prepare_work_directory();
+/// Each start of the command replaces its log.
+std::filesystem::path log_of(std::string_view role);
+/// Sets the failure's output to the end of its command's log.
+void read_output(Failure& failure, std::size_t lines_max);
+
+class Rig {
+  public:
+    /// Requires: prepare_work_directory(); only one rig at a time
+    static Result<Rig> create(
+        const Plan& plan, OutsideLedger& ledger, powercut::FileSystem kind,
+        const std::filesystem::path& image = {});
+
+    [[nodiscard]] powercut::Volume& volume() noexcept { return volume_; }
+    [[nodiscard]] powercut::FileSystem kind() const noexcept { return kind_; }
+
+    /// Later commands get a new boot id, /run, /dev/shm and IPC namespace. Each command gets a new
+    /// network in any case.
+    void reboot() { machine_.reset(); }
+    /// The same, after the disk got a new image. Requires: no command runs
+    Result<void> reboot_after_cut();
+    /// The files outside {data} that belong to that image.
+    [[nodiscard]] const sandbox::Layer& outside_at_cut() const noexcept { return outside_at_cut_; }
+    /// Replaces them, and reboots with them.
+    void restore_outside(const sandbox::Layer& files);
+    /// As the next command will find them. Requires: no command runs
+    Result<sandbox::Layer> outside();
+    /// Withdraws a trigger that has not fired.
+    void disarm() { volume_.arm({.count = UINT32_MAX}); }
+    Result<Writer> start_writer(std::uint64_t run);
+    /// Runs a command with the acknowledged lines as its input. Empty if it was stopped, by the
+    /// plan's timeout or by `stop`.
+    Result<std::optional<int>>
+    run_to_end(Role role, std::uint64_t run, const std::function<bool()>& stop);
+    /// Sets the cut's changes to the differences between `view` and the files now.
+    Result<void> compare_files(const powercut::FileTree& view, Failure& cut) const;
+    /// Whether the file system has too little space left to blame a program for failing.
+    [[nodiscard]] bool nearly_full() const;
+
+    std::string acknowledged{}; // whole lines, from every run on this disk
+
+  private:
+    Rig(const Plan& plan, netns::Fabric fabric, powercut::FileSystem kind, powercut::Volume volume,
+        BootImage base)
+        : plan_(plan), fabric_(std::move(fabric)), kind_(kind), volume_(std::move(volume)),
+          base_(std::move(base)) {}
+    Result<chaos::Sandbox> start(Role role, std::uint64_t run, int out);
+
+    const Plan& plan_;
+    netns::Fabric fabric_;
+    bool network_used_ = false;
+    powercut::FileSystem kind_;
+    powercut::Volume volume_;
+    BootImage base_;
+    std::optional<chaos::Machine> machine_{};
+    sandbox::Layer outside_at_cut_{};
+    bool restores_outside_ = false; // at the next boot
+};
+
+} // namespace promtact::durability

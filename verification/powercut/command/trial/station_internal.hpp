@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// One place to run the plan's commands on the POSIX model. Each worker of a search has its own.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include <promtact/chaos/machine.hpp>
+#include <promtact/durability/runner.hpp>
+#include <promtact/netns/fabric.hpp>
+#include <promtact/posix/mount.hpp>
+
+#include "machine/commands_internal.hpp"
+
+namespace promtact::durability {
+
+/// What a command made of a disk.
+struct Outcome {
+    std::string symptom{}; // empty if nothing went wrong
+    std::string output{};
+    std::optional<int> code{}; // empty if we ended the command
+    Role role = Role::checker;
+
+    [[nodiscard]] bool failed() const noexcept { return !symptom.empty(); }
+    [[nodiscard]] bool stuck() const noexcept { return failed() && !code; }
+};
+
+/// When to kill a writer that has acknowledged something.
+struct Enough {
+    std::uint64_t lines = 0;
+    std::chrono::nanoseconds least{}; // these count from its first line
+    std::chrono::nanoseconds most{};
+    std::chrono::nanoseconds grace{}; // follows `most`, until there are `grace_lines`
+    static constexpr std::uint64_t grace_lines = 100;
+};
+
+/// Used by one thread at a time, which may be any.
+class Station {
+  public:
+    /// Requires: prepare_work_directory()
+    static Result<Station>
+    create(const Plan& plan, const RunOptions& options, OutsideLedger& ledger);
+
+    /// Shows `start` to a freshly booted machine, and records until shut_down().
+    Result<void>
+    boot(posix::Image start, const sandbox::Layer& outside, posix::RecordOptions options = {});
+    Result<posix::Recording> shut_down();
+    /// What belongs to the recording that shut_down() has returned.
+    OutsideHistory take_outside() { return std::move(outside_); }
+    /// Adds a warning for each difference of the recorder that a command has met.
+    void report_differences(Report& report) const;
+    [[nodiscard]] Outside& outside() const noexcept { return *base_.outside; }
+    [[nodiscard]] posix::Mount& mount() noexcept { return mount_; }
+
+    /// Runs the setup, the checker or the command until it ends, or the timeout. Like write(), it
+    /// returns `cancelled` after an interrupt.
+    Result<Outcome> run(Role role, std::uint64_t run, std::string_view lines = {});
+    /// Runs the writer. A held sync ends it at once; after a failed one, `enough` counts anew.
+    Result<Outcome> write(
+        std::uint64_t run, std::string_view lines, const Enough& enough,
+        posix::SyncFault::Kind fault = {});
+    /// The latest output of a command.
+    [[nodiscard]] std::filesystem::path log(Role role) const;
+
+    std::chrono::nanoseconds timeout;
+    std::size_t output_lines = 12;
+
+  private:
+    Station(
+        const Plan& plan, const RunOptions& options, netns::Fabric fabric, posix::Mount mount,
+        BootImage base, UniqueFd files);
+    Result<Outcome> execute(
+        Role role, std::uint64_t run, std::string_view lines, const std::function<bool()>& stop);
+    [[nodiscard]] std::filesystem::path files() const;
+
+    const Plan& plan_;
+    const RunOptions& options_;
+    netns::Fabric fabric_;
+    posix::Mount mount_;
+    BootImage base_;
+    UniqueFd files_; // the work directory of its mount namespace
+    std::optional<chaos::Machine> machine_{};
+    OutsideHistory outside_{};
+};
+
+} // namespace promtact::durability

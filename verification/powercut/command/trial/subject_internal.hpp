@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// The program under test on the POSIX model: its recordings, and the checks of a crash state.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include <promtact/posix/model.hpp>
+
+#include "trial/station_internal.hpp"
+
+namespace promtact::durability {
+
+/// A recording of the writer ends at this line, unless `load` asks for more than a second.
+inline constexpr std::uint64_t recorded_lines_max = 10'000;
+/// How long a restarted writer runs.
+Enough few_lines(const Plan& plan);
+
+/// A recording, and what led up to it.
+struct Scenario {
+    posix::Model model;
+    Phase phase = Phase::run;
+    std::uint64_t run = 1;       // the writer's latest {run}; 0 for a command that runs once
+    posix::Index first = 0;      // the crash points up to this one belong to another scenario
+    std::string earlier_lines{}; // acknowledged before it began
+    const Scenario* parent = nullptr;
+    posix::Crash origin{}; // the parent's crash, from which this recording starts
+    OutsideHistory outside{};
+
+    [[nodiscard]] std::string lines(posix::Index point) const {
+        return earlier_lines + std::string(model.lines(point));
+    }
+    [[nodiscard]] Phase phase_at(posix::Index point) const;
+    /// The point just after the first acknowledgement, or the end.
+    [[nodiscard]] posix::Index first_line() const;
+    /// Up to `count` points from `floor` on: after the rarest operations, and after the
+    /// acknowledgements that follow them.
+    [[nodiscard]] std::vector<posix::Index>
+    rare_points(std::uint64_t count, posix::Index floor) const;
+};
+
+/// How a crash state is put to the test.
+enum class Check : std::uint8_t {
+    checker,
+    restart, // the writer runs on it first, and has to recover by itself
+};
+
+/// The result of a check, and what its first command did to the files.
+struct Checked {
+    Outcome outcome{};
+    posix::Recording recording{};
+    OutsideHistory outside{};
+};
+
+/// The check of a command that has no checker: every file that it found or left holds its old or
+/// its new content, and the new one once `finished`.
+struct OldOrNew {
+    posix::Image old{};
+    posix::Image fresh{};
+    /// Files that the command reads or renames, and then lacks. Until a file holds what it made of
+    /// them, they are the only copy.
+    std::vector<std::string> sources{};
+    /// What a command reads if it only makes new files from that, as a compressor does. One that it
+    /// deletes may come back. That is a leftover, which check() accepts.
+    std::vector<std::string> inputs{};
+    /// New files. An incomplete one is a leftover too, beside intact inputs or after an error.
+    std::set<std::string> written_in_place{};
+
+    /// Sets these three.
+    void find_sources(const posix::Recording& recording);
+    /// Backups of files that the command changes, such as `f~`, and lock files. check() skips them.
+    [[nodiscard]] std::set<std::string> by_products() const;
+
+    /// `rerun` is the run with an I/O error that the disk comes from.
+    [[nodiscard]] Outcome
+    check(const posix::Tree& disk, bool finished, const posix::Model* rerun = nullptr) const;
+};
+
+/// A crash state that the program did not survive.
+struct Lead {
+    const Scenario* scenario = nullptr;
+    posix::Crash crash{};
+    Check check = Check::checker;
+    Outcome outcome{};
+};
+
+/// What the controls have learnt about the plan's commands. Threads may share it.
+struct Subject {
+    const Plan& plan;
+    OutsideLedger& ledger;
+    std::optional<OldOrNew> files{}; // stands in for the checker
+    bool accepts_unused_disk = true; // the checker does
+    bool restarts = false;           // the writer can continue on existing data
+    /// If set, a crash state loses nothing, or one operation on a file like one of these paths.
+    std::optional<std::set<std::string>> focus{};
+    bool focus_on_content = false; // and no operation on a name
+    sandbox::Layer after_setup{};  // the files outside
+
+    [[nodiscard]] bool runs_once() const { return !plan.command.empty(); }
+    /// Those of the lines before `point` that the crash must not undo.
+    [[nodiscard]] std::string
+    promised(const Scenario& scenario, const posix::Crash& crash, posix::Index point) const;
+    /// Tests a crash of the scenario before which `lines` were acknowledged.
+    Result<Checked> test(
+        Station& station, const Scenario& scenario, Check check, const posix::Crash& crash,
+        const std::string& lines) const;
+    /// Requires: files
+    [[nodiscard]] Outcome
+    check_files(const Scenario& scenario, const posix::Tree& disk, std::string_view lines) const;
+};
+
+/// Requires: the plan has a checker
+Result<Checked> run_check(
+    Station& station, const Plan& plan, Check check, posix::Image disk,
+    const sandbox::Layer& outside, std::string lines, std::uint64_t run);
+
+/// Whether the data directories hold the same names, modes and bytes.
+bool same_files(const posix::Tree& one, const posix::Tree& other);
+
+/// An empty data directory.
+posix::Image empty_disk();
+
+} // namespace promtact::durability
