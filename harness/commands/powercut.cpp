@@ -31,7 +31,7 @@ namespace {
 
 constexpr std::string_view footer = R"(examples:
   promtact powercut --setup 'echo old > f' -- sed -i s/old/new/ f
-  promtact powercut -c examples/powercut/sqlite-off.json --fs posix
+  promtact powercut -c examples/powercut/sqlite-wal.json --survives kill,power-cut
   promtact powercut --writer './db load {data}' --checker './db verify {data}' --fs all
   promtact powercut --recheck powercut-out/failure-1
 
@@ -57,7 +57,7 @@ struct Setting {
     std::string_view help;
 };
 
-constexpr std::array<Setting, 23> settings{{
+constexpr std::array<Setting, 24> settings{{
     {"writer", "COMMAND", "writer", "shell command that writes below {data} until it is killed"},
     {"checker", "COMMAND", "checker",
      "shell command that checks the acknowledged lines against {data}"},
@@ -91,6 +91,7 @@ constexpr std::array<Setting, 23> settings{{
      "whether the model also lets a sync fail with EIO (default true)"},
     {"io-errors", "true|false", "ioErrors",
      "whether calls also come up short, or get ENOSPC or EIO (default: as --failed-syncs)"},
+    {"survives", "LIST", "survives", "the hazards that get the budget and decide the exit code: kill, full-disk, power-cut, disk-errors or posix; several with commas"},
     {"promise", "atomic|durable", "promise",
      "atomic: a crash may undo acknowledged changes, but damage nothing (default durable)"},
     {"accept", "FILE", "accept", "known causes, one on each line, that do not fail the run"},

@@ -1,12 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
 promtact_library(durability UNIT verification/powercut/command
-  SOURCES machine/image.cpp plan.cpp report/report.cpp trial/rig.cpp run.cpp report/saved_case.cpp
-          cuts/controls.cpp cuts/cuts.cpp cuts/diagnosis.cpp cuts/sampler.cpp machine/outside.cpp machine/outside_ledger.cpp rootless.cpp explain/source.cpp
-          machine/commands.cpp confirm/confirm.cpp explore/explorer.cpp explain/findings.cpp report/findings_report.cpp trial/first_run.cpp
-          explore/failed_syncs.cpp report/saved_state.cpp explore/schedule.cpp search.cpp explore/search_rules.cpp
-          trial/station.cpp explain/stray_line.cpp trial/subject.cpp
-          explain/accepted.cpp machine/checker_files.cpp explore/io_errors.cpp trial/old_or_new.cpp
+  SOURCES plan.cpp recheck.cpp rootless.cpp run.cpp search.cpp session.cpp verdict.cpp
+          confirm/attempts.cpp confirm/confirm.cpp confirm/real_failures.cpp
+          cuts/controls.cpp cuts/cuts.cpp cuts/diagnosis.cpp cuts/sampler.cpp
+          explain/accepted.cpp explain/explainer.cpp explain/findings.cpp explain/source.cpp explain/stray_line.cpp
+          explore/budget.cpp explore/explorer.cpp explore/faults.cpp explore/io_errors.cpp explore/repairs.cpp
+          explore/schedule.cpp explore/states.cpp
+          machine/checker_files.cpp machine/commands.cpp machine/image.cpp machine/outside.cpp
+          machine/outside_ledger.cpp
+          report/findings_report.cpp report/report.cpp report/saved_case.cpp
+          trial/first_run.cpp trial/old_or_new.cpp trial/rig.cpp trial/station.cpp trial/subject.cpp trial/trial.cpp
   DEPENDS promtact::base promtact::powercut promtact::sandbox
   PRIVATE promtact::netns promtact::posix Threads::Threads fmt::fmt)
 # Programs written for 0.2 and 0.3 may reach promtact::chaos through this target.
@@ -15,7 +19,7 @@ if(NOT PROJECT_IS_TOP_LEVEL)
   target_link_libraries(promtact_durability INTERFACE promtact::chaos)
 endif()
 set_property(GLOBAL APPEND PROPERTY PROMTACT_LINKS_durability promtact::chaos)
-promtact_test(durability FILES accepted_test.cpp plan_test.cpp search_rules_test.cpp
+promtact_test(durability FILES accepted_test.cpp plan_test.cpp
   DEPENDS promtact::durability promtact::posix)
 promtact_test(durability KIND kernel SLOW "AtEachStep" FILES command_test.cpp search_test.cpp
   DEPENDS promtact::durability promtact::posix)

@@ -16,6 +16,8 @@
 #include <promtact/durability/plan.hpp>
 #include <promtact/sandbox/volumes.hpp>
 
+#include "verdict_internal.hpp"
+
 namespace promtact::durability {
 namespace {
 
@@ -92,6 +94,20 @@ Result<void> set_confirm(Plan& plan, std::string_view text) {
     return {};
 }
 
+Result<void> set_survives(Plan& plan, std::string_view text) {
+    std::set<Hazard> chosen;
+    std::istringstream words(std::string(text) + ',');
+    for (std::string word; std::getline(words, word, ',');) {
+        const auto* found = std::ranges::find(all_hazards, strings::trimmed(word), [](Hazard one) { return to_string(one); });
+        if (found == all_hazards.end()) {
+            return invalid("must be any of kill, full-disk, power-cut, disk-errors and posix, separated by commas");
+        }
+        chosen.insert(*found);
+    }
+    plan.survives = chosen;
+    return {};
+}
+
 Result<void> set_switch(bool& field, std::string_view text) {
     if (text != "true" && text != "false") return invalid("must be true or false");
     field = text == "true";
@@ -101,6 +117,7 @@ Result<void> set_switch(bool& field, std::string_view text) {
 Result<void> set_search_field(Plan& plan, std::string_view name, std::string_view text) {
     using Number = std::uint64_t;
     if (name == "confirm") return set_confirm(plan, text);
+    if (name == "survives") return set_survives(plan, text);
     if (name == "keepGoing") return set_switch(plan.keep_going, text);
     if (name == "failedSyncs") return set_switch(plan.failed_syncs, text);
     if (name == "ioErrors") return set_switch(plan.io_errors.emplace(), text);
@@ -126,8 +143,7 @@ Result<void> set_search_field(Plan& plan, std::string_view name, std::string_vie
 }
 
 std::vector<std::string_view> kind_names(const std::vector<FileSystem>& kinds, const char* extra) {
-    std::vector<std::string_view> names(kinds.size());
-    std::ranges::transform(kinds, names.begin(), [](FileSystem kind) { return to_string(kind); });
+    std::vector<std::string_view> names = names_of(kinds);
     if (extra != nullptr) names.insert(names.begin(), extra);
     return names;
 }
@@ -179,7 +195,7 @@ Result<void> read_field(Plan& plan, const JsonValue& value, JsonProblems& proble
     Command* command = command_named(plan, value.name);
     if (value.name == "setup" && has_steps(value)) return read_steps(plan.setup, value, problems);
     const bool names_kinds =
-        value.name == "fs" || value.name == "fileSystem" || value.name == "confirm";
+        value.name == "fs" || value.name == "fileSystem" || value.name == "confirm" || value.name == "survives";
     if (value.kind == JsonKind::array && (command != nullptr || names_kinds)) {
         const std::vector<std::string> words = string_items(value, problems);
         if (command == nullptr) return set_field(plan, value.name, strings::joined(words, ","));
@@ -254,11 +270,11 @@ Result<void> set_field(Plan& plan, std::string_view name, std::string_view text)
 }
 
 Result<Plan> read_plan(std::string_view text, const std::filesystem::path& source) {
-    constexpr std::array<std::string_view, 26> names{
+    constexpr std::array<std::string_view, 27> names{
         "setup",    "writer",  "checker",   "fs",          "cuts",    "cutsPerDisk", "seed",
         "sector",   "load",    "timeout",   "size",        "memory",  "command",     "states",
         "duration", "jobs",    "keepGoing", "failedSyncs", "confirm", "root",        "fileSystem",
-        "share",    "volumes", "ioErrors",  "promise",     "accept"};
+        "share",    "volumes", "ioErrors",  "promise",     "accept", "survives"};
     constexpr std::string_view byte_order_mark = "\xEF\xBB\xBF";
     if (text.starts_with(byte_order_mark)) text.remove_prefix(byte_order_mark.size());
     JsonProblems problems;
@@ -324,6 +340,7 @@ std::string to_json(const Plan& plan) {
     if (plan.io_errors) json.field_bool("ioErrors", *plan.io_errors);
     if (plan.promise == Promise::atomic) json.field("promise", "atomic");
     if (!plan.accept.empty()) json.field("accept", plan.accept.string());
+    if (!plan.survives.empty()) json.strings("survives", names_of(plan.survives));
     if (plan.confirm != Plan{}.confirm)
         json.strings("confirm", kind_names(plan.confirm, plan.confirm.empty() ? "none" : nullptr));
     return json.finish();
@@ -340,6 +357,8 @@ Result<void> check_plan(const Plan& plan) {
     if (!plan.posix && plan.file_systems.empty()) return invalid("give a file system");
     if (plan.states == 0U && (plan.posix || !plan.command.empty()))
         return invalid("--states 0 is only for a writer on a real file system");
+    if (plan.states == 0U && !plan.survives.empty())
+        return invalid("--survives needs the model's causes, which --states 0 lacks");
     const bool unjournalled = std::ranges::count(plan.file_systems, FileSystem::ext4_nojournal) > 0;
     if ((plan.promise == Promise::atomic || !plan.accept.empty()) &&
         (plan.states == 0U || unjournalled)) {

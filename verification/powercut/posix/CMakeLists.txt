@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
 promtact_library(posix UNIT verification/powercut/posix
-  SOURCES candidates.cpp cause_text.cpp content.cpp crash.cpp draw.cpp
+  SOURCES candidates.cpp cause_text.cpp content.cpp crash.cpp draw.cpp linux_rules.cpp
           error_injector.cpp file_calls.cpp image.cpp model.cpp
           mount.cpp observe.cpp overtaken.cpp read_image.cpp recorder.cpp replay.cpp shapes.cpp shrink.cpp
           store_barrier.cpp sync_calls.cpp tree.cpp

@@ -39,10 +39,11 @@ std::string directory_text(std::string_view path) {
 }
 
 // "when "17" was acknowledged", or "when rename(...) reached the disk".
-std::string witness_text(const Model& model, Index witness) {
-    if (model.op(witness).call == Call::acknowledge)
-        return line_text(model, witness) + " was acknowledged";
-    return call_text(model, witness) + " reached the disk";
+std::string witness_text(const Model& model, const Cause& cause) {
+    if (model.op(cause.witness).call != Call::acknowledge)
+        return call_text(model, cause.witness) + " reached the disk";
+    if (cause.at_exit) return "the command exited with 0";
+    return line_text(model, cause.witness) + " was acknowledged";
 }
 
 bool killed_between(const Model& model, Index from, Index to) {
@@ -100,7 +101,7 @@ std::string error_explanation(const Model& model, const Cause& cause) {
     return fmt::format(
         "{} was not repaired{} when {}", call,
         killed_between(model, cause.culprit, cause.witness) ? ", even by a restart," : "",
-        witness_text(model, cause.witness));
+        witness_text(model, cause));
 }
 
 std::string error_remedy(const Model& model, const Cause& cause, const std::string& file) {
@@ -221,7 +222,7 @@ bool is_late(const Model& model, const Cause& cause) {
 std::string explanation(const Model& model, const Cause& cause) {
     if (cause.kind == CauseKind::not_written) {
         if (cause.witness == never) return "the state is rejected before any operation";
-        return witness_text(model, cause.witness) + ", and no operation wrote it";
+        return witness_text(model, cause) + ", and no operation wrote it";
     }
     if (cause.kind == CauseKind::io_error) return error_explanation(model, cause);
     const std::string call = call_text(model, cause.culprit);
@@ -235,7 +236,7 @@ std::string explanation(const Model& model, const Cause& cause) {
         return call + " extended the file, but its data did not reach the disk and reads as zeros";
     if (cause.kind == CauseKind::torn_write)
         return call + " was torn: " + loss_text(model, cause.crash.losses.front());
-    const std::string when = witness_text(model, cause.witness);
+    const std::string when = witness_text(model, cause);
     if (model.op(cause.culprit).failed && !cause.crash.losses.empty()) {
         return fmt::format(
             "{} did not make {} durable, but {} all the same", call,
@@ -262,9 +263,9 @@ std::string explanation(const Model& model, const Cause& cause) {
 }
 
 std::string remedy(const Model& model, const Cause& cause) {
+    const std::string acknowledging = cause.at_exit ? "exiting" : "acknowledging";
     if (cause.kind == CauseKind::not_written) {
-        return "write and sync before acknowledging; or the writer's output is not what the "
-               "checker expects";
+        return "write and sync before " + acknowledging + "; or the writer's output is not what the checker expects";
     }
     const std::string file = in_quotes(model.path(model.facts(cause.culprit).path));
     if (cause.kind == CauseKind::not_atomic) {
@@ -301,13 +302,13 @@ std::string remedy(const Model& model, const Cause& cause) {
     if (is_late(model, cause)) {
         return "a sync alone cannot help: finish the change and " +
                sync_text(model, cause.culprit) +
-               " before acknowledging, or check that recovery can read what was written";
+               " before " + acknowledging + ", or check that recovery can read what was written";
     }
     const bool line = model.op(cause.witness).call == Call::acknowledge;
     const bool killed = killed_between(model, cause.culprit, cause.crash.point);
     return fmt::format(
         "{}{} before {}", killed ? "on a restart, " : "", sync_text(model, cause.culprit),
-        line ? "acknowledging" : call_text(model, cause.witness));
+        line ? acknowledging : call_text(model, cause.witness));
 }
 
 } // namespace promtact::posix

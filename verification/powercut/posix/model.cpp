@@ -18,7 +18,7 @@ namespace promtact::posix {
 namespace {
 
 constexpr Index snapshots_max = 32;
-constexpr std::size_t callers_max = 6; // an interpreter or a recursion has any number
+constexpr std::size_t callers_max = 128; // an interpreter or a recursion has any number
 
 // Numbers the paths that operations use, and remembers their patterns.
 class PathTable {

@@ -8,9 +8,6 @@
 #include <utility>
 #include <vector>
 
-#include <fmt/format.h>
-
-#include <promtact/base/durations.hpp>
 #include <promtact/posix/image.hpp>
 #include <promtact/posix/observe.hpp>
 #include <promtact/powercut/file_changes.hpp>
@@ -20,60 +17,11 @@
 
 namespace promtact::durability {
 
-struct Confirmer::Attempt {
-    enum class WriteBack : std::uint8_t { nothing, what_is_kept, other_files, everything };
-    WriteBack write_back = WriteBack::nothing;
-    bool commit = false;
-    powercut::Keep keep = powercut::Keep::everything;
-    std::uint64_t seed = 0;
-    bool provokes_errors =
-        false; // the file system must return the recording's, or the attempt fails
-    posix::Index slow_at = posix::never; // the disk delays the writes that this operation starts
-    bool only_flush_fails = false;       // the data of a failed sync has already been written back
-};
-
 namespace {
 
-using Attempt = Confirmer::Attempt;
 using posix::Index;
 
-constexpr std::uint64_t untorn_attempts = 5;
-constexpr std::uint64_t torn_attempts = 8;
 constexpr Errc answered_otherwise = Errc::unsupported;
-
-Attempt attempt_number(std::uint64_t number, const Plan& plan) {
-    using WriteBack = Attempt::WriteBack;
-    using powercut::Keep;
-    if (number == 0) return {.keep = Keep::nothing};
-    if (number == 1) return {.commit = true};
-    // Writing back a later part of a file takes along what shares its page, or its folio.
-    if (number == 4) return {WriteBack::other_files, true};
-    if (number < untorn_attempts) return {WriteBack::what_is_kept, number == 3};
-    const Keep tear = plan.sector_bytes == 512 ? Keep::sectors_512 : Keep::sectors_4096;
-    return {WriteBack::everything, false, tear, plan.seed + number};
-}
-
-// Only an overwrite can tear within the disk's cache: a new block counts once it is flushed.
-std::uint64_t attempts_for(const posix::Model& model, const posix::Crash& crash) {
-    if (crash.losses.empty()) return 1;
-    const bool overwrites = std::ranges::any_of(crash.losses, [&](const posix::Loss& loss) {
-        return model.op(loss.op).call == posix::Call::write && !model.facts(loss.op).resizes;
-    });
-    return untorn_attempts + (overwrites ? torn_attempts : 0);
-}
-
-// ext4 starts to write a file when it is renamed over another, and does not wait. Whether a commit
-// of the journal overtakes that write is a race, which the commit wins on a slow disk.
-Index rename_of_lost_data(const posix::Model& model, const posix::Crash& crash) {
-    if (model.first_error() < crash.point) return posix::never; // provoke() controls the disk
-    for (const posix::Loss& loss : crash.losses) {
-        for (Index index = loss.op + 1; index < crash.point; ++index) {
-            const posix::Op& op = model.op(index);
-            if (op.call == posix::Call::rename && op.inode == model.op(loss.op).inode) return index;
-        }
-    }
-    return posix::never;
-}
 
 std::jthread delay_writes_briefly(powercut::Volume& volume) {
     static constexpr std::chrono::milliseconds delay{500};
@@ -153,31 +101,6 @@ Index start_of_error(const posix::Model& model) {
     return error;
 }
 
-// A failed sync may have written its data. A program that takes it for lost is harmed only then.
-bool keeps_failed_sync(const posix::Model& model, const posix::Crash& crash) {
-    const Index error = model.first_error();
-    return error < crash.point && model.op(error).failed &&
-           (crash.losses.empty() || crash.losses[0].op > error);
-}
-
-// A shrunk crash is the earliest that fails in the model. ext4 may leave zeros where the model has
-// a short file, and those may pass for valid data until more is acknowledged.
-std::vector<posix::Crash> later_crashes(const posix::Model& model, const posix::Crash& crash) {
-    if (crash.losses.empty()) return {};
-    Index next_line = crash.point;
-    while (next_line < model.size() &&
-           model.acknowledged(next_line) == model.acknowledged(crash.point))
-        ++next_line;
-    std::vector<posix::Crash> later;
-    for (const Index point : std::set{next_line, model.size()}) {
-        const bool still_dropped = std::ranges::all_of(crash.losses, [&](const posix::Loss& loss) {
-            return model.facts(loss.op).dropped_at < crash.point && model.pending(loss.op, point);
-        });
-        if (point > crash.point && still_dropped) later.push_back({point, crash.losses});
-    }
-    return later;
-}
-
 Result<void> replay_change(
     posix::Replayer& replayer, const posix::Op& op, const posix::Loss* loss, Attempt::WriteBack how,
     std::set<posix::Inode>& damaged) {
@@ -199,9 +122,9 @@ Result<posix::Originals> replay(
     powercut::Volume& volume, const posix::Model& model, const posix::Crash& crash,
     const Attempt& attempt) {
     const Index first_loss = crash.losses.empty() ? crash.point : crash.losses[0].op;
-    const bool provokes = attempt.provokes_errors && model.first_error() < crash.point;
+    const bool provokes = attempt.provoke != Attempt::Provoke::nothing;
     const Index error = provokes ? model.first_error() : posix::never;
-    const bool needs_dirty_pages = provokes && !attempt.only_flush_fails;
+    const bool needs_dirty_pages = attempt.provoke == Attempt::Provoke::call;
     const Index unsynced = std::min(first_loss, needs_dirty_pages ? start_of_error(model) : error);
     const Index from = start_of_replay(model, unsynced, crash.point);
     PROMTACT_TRY_ASSIGN(auto replayer, posix::Replayer::open(volume.data().parent_path()));
@@ -225,14 +148,14 @@ Result<posix::Originals> replay(
         const posix::Op& op = model.op(index);
         // ENOSPC may follow a short write. The later errors only repeat these.
         if (index == error || (provokes && index == error + 1 && op.call == posix::Call::error)) {
-            const bool at_flush = op.failed && attempt.only_flush_fails;
+            const bool at_flush = op.failed && attempt.provoke == Attempt::Provoke::flush;
             PROMTACT_TRY((at_flush ? fail_flush : provoke)(volume, replayer, op));
             shut_down = op.failed && !at_flush && model.facts(index).directory;
         }
         if (op.call == posix::Call::sync) continue;
         const posix::Loss* loss =
             next != crash.losses.end() && next->op == index ? &*next++ : nullptr;
-        if (index == attempt.slow_at) slow_disk = delay_writes_briefly(volume);
+        if (index == attempt.delayed) slow_disk = delay_writes_briefly(volume);
         PROMTACT_TRY(replay_change(replayer, op, loss, attempt.write_back, damaged));
     }
     if (attempt.commit && !shut_down) PROMTACT_TRY(volume.commit_journal());
@@ -283,46 +206,17 @@ Confirmer::cut(const Scenario& scenario, const posix::Crash& crash, const Attemp
 }
 
 Result<Outcome> Confirmer::test(Rig& rig, const Lead& lead) {
-    const Plan& plan = subject_.plan;
-    if (subject_.files) {
-        PROMTACT_TRY_ASSIGN(
-            const posix::Image disk,
-            posix::read_image(rig.volume().data(), "data", plan.memory_bytes));
-        return subject_.check_files(*lead.scenario, disk.tree, rig.acknowledged);
-    }
-    const auto outcome_of = [&](Role role, std::optional<int> code) {
-        if (code == 0) return Outcome{.code = 0};
-        const std::string what =
-            code ? chaos::describe_exit(*code) : "was stuck for " + format_duration(plan.timeout);
-        return Outcome{
-            fmt::format("the {} {}", name_of(role), what), last_lines(log_of(name_of(role))), code,
-            role};
-    };
-    std::uint64_t run = lead.scenario->run;
-    const std::string at_cut = rig.acknowledged;
-    if (lead.check == Check::restart) {
-        PROMTACT_TRY_ASSIGN(Writer writer, rig.start_writer(++run));
-        const Enough few = few_lines(plan);
-        writer.collect(
-            plan.timeout, [&] { return !writer.lines().empty() || options_.interrupted(); });
-        writer.collect(few.most, [&] { return count_lines(writer.lines()) >= few.lines; });
-        writer.kill(rig.volume());
-        if (writer.exit_code().value_or(writer.lines().empty() ? 1 : 0) != 0)
-            return outcome_of(Role::writer, writer.exit_code());
-        rig.acknowledged += writer.lines();
-        rig.reboot();
-    }
-    PROMTACT_TRY_ASSIGN(const auto code, rig.run_to_end(Role::checker, run, options_.interrupted));
-    rig.acknowledged = at_cut;
-    return outcome_of(Role::checker, code);
+    RealTrial trial(rig, subject_.plan, options_);
+    if (!subject_.files) return trial.test(lead.check, lead.scenario->run, rig.acknowledged, few_lines(subject_.plan));
+    PROMTACT_TRY_ASSIGN(const posix::Image disk, trial.files());
+    PROMTACT_TRY(rig.volume().healthy());
+    return subject_.check_files(*lead.scenario, disk.tree, rig.acknowledged);
 }
 
 Result<std::optional<RealFailure>>
 Confirmer::try_attempt(const Lead& lead, const Attempt& attempt) {
     PROMTACT_TRY_ASSIGN(RealFailure real, cut(*lead.scenario, lead.crash, attempt));
     PROMTACT_TRY_ASSIGN(real.outcome, test(real.rig, lead));
-    if (options_.interrupted()) return Error{Errc::cancelled, 0, "interrupted"};
-    PROMTACT_TRY(real.rig.volume().healthy());
     if (real.rig.nearly_full()) return Error{Errc::no_space, 0, "the disk is full; raise --size"};
     if (!real.outcome.failed()) return std::optional<RealFailure>();
     return std::optional(std::move(real));
@@ -339,33 +233,21 @@ Result<void> Confirmer::run_control(const Lead& lead, Index point) {
 Result<bool> Confirmer::reaches(const Scenario& scenario, const posix::Crash& crash) {
     if (crash.losses.empty()) return true;
     const posix::Image wanted = scenario.model.image(crash);
-    for (std::uint64_t number = 0; number < untorn_attempts; ++number) {
+    for (const Attempt& attempt : write_backs(subject_.plan, 0)) {
+++tries_;
         PROMTACT_TRY_ASSIGN(
-            RealFailure real, cut(scenario, crash, attempt_number(number, subject_.plan)));
+            RealFailure real, cut(scenario, crash, attempt));
         PROMTACT_TRY_ASSIGN(
             const posix::Image found,
             posix::read_image(real.rig.volume().data(), "data", subject_.plan.memory_bytes));
         if (same_files(wanted.tree, found.tree)) return true;
     }
-    tries_ = untorn_attempts;
     return false;
 }
 
 Result<std::optional<RealFailure>> Confirmer::confirm(
     const Lead& lead, const posix::Cause& cause, const std::function<void(RealFailure&)>& other) {
     const Scenario& scenario = *lead.scenario;
-    std::vector<Attempt> attempts;
-    while (attempts.size() < attempts_for(scenario.model, lead.crash))
-        attempts.push_back(attempt_number(attempts.size(), subject_.plan));
-    const Index rename = rename_of_lost_data(scenario.model, lead.crash);
-    if (kind_ == powercut::FileSystem::ext4 && rename != posix::never)
-        attempts.push_back({.commit = true, .slow_at = rename});
-    if (keeps_failed_sync(scenario.model, lead.crash)) {
-        for (Attempt again : std::vector(attempts)) {
-            again.only_flush_fails = true;
-            attempts.push_back(again);
-        }
-    }
     if (scenario.parent != nullptr) {
         PROMTACT_TRY_ASSIGN(const bool reached, reaches(*scenario.parent, scenario.origin));
         if (!reached) return std::optional<RealFailure>();
@@ -380,34 +262,21 @@ Result<std::optional<RealFailure>> Confirmer::confirm(
     }
     if (!control) return control.error();
     bool other_seen = false;
-    for (Attempt& attempt : attempts) {
-        attempt.provokes_errors = true;
-        auto failure = try_attempt(lead, attempt);
-        if (!failure && failure.error().code == answered_otherwise) continue;
-        if (!failure || (*failure && posix::shows(scenario.model, (*failure)->observed, cause)))
-            return failure;
-        if (*failure && !std::exchange(other_seen, true)) other(**failure);
-    }
-    tries_ = attempts.size();
-    return confirm_later(lead, cause);
-}
-
-// These cuts lose nothing but what the failed sync dropped.
-Result<std::optional<RealFailure>>
-Confirmer::confirm_later(const Lead& lead, const posix::Cause& cause) {
-    const Scenario& scenario = *lead.scenario;
-    const Attempt attempt{
-        .write_back = Attempt::WriteBack::what_is_kept, .commit = true, .provokes_errors = true};
-    for (const posix::Crash& crash : later_crashes(scenario.model, lead.crash)) {
-        if (!scenario.outside.is_sure(crash.point)) continue;
-        const Result<void> control = run_control(lead, crash.point);
-        if (!control && control.error().code == Errc::refused) continue; // that is another cause
-        if (!control) return control.error();
+    tries_ = 0;
+    for (const Attempt& attempt : confirmation_plan(subject_.plan, scenario.model, lead.crash, kind_)) {
+        const bool later = attempt.point > lead.crash.point;
+        if (later) {
+            if (!scenario.outside.is_sure(attempt.point)) continue;
+            control = run_control(lead, attempt.point);
+            if (!control && control.error().code == Errc::refused) continue; // another cause
+            if (!control) return control.error();
+        }
         ++tries_;
-        auto failure = try_attempt({&scenario, crash, lead.check}, attempt);
+        auto failure = try_attempt({&scenario, {attempt.point, lead.crash.losses}, lead.check}, attempt);
         if (!failure && failure.error().code == answered_otherwise) continue;
         if (!failure || (*failure && posix::shows(scenario.model, (*failure)->observed, cause)))
             return failure;
+        if (*failure && !later && !std::exchange(other_seen, true)) other(**failure);
     }
     return std::optional<RealFailure>();
 }
@@ -424,7 +293,8 @@ bool Confirmer::can_try(const Lead& lead) const {
 }
 
 Result<std::optional<RealFailure>> Confirmer::cut_once(const Lead& lead, std::uint64_t number) {
-    const Attempt attempt = attempt_number(number % (untorn_attempts + 1), subject_.plan);
+    const std::vector<Attempt> ways = write_backs(subject_.plan, 1);
+    const Attempt& attempt = ways[number % ways.size()];
     {
         auto failure = try_attempt(lead, attempt);
         if (!failure || !*failure) return failure;

@@ -10,7 +10,7 @@
 
 #include <promtact/posix/cause.hpp>
 
-#include "trial/rig_internal.hpp"
+#include "confirm/attempts_internal.hpp"
 #include "trial/subject_internal.hpp"
 
 namespace promtact::durability {
@@ -43,13 +43,10 @@ class Confirmer {
     /// One cut, of the kind that `number` selects. Errors: as above.
     Result<std::optional<RealFailure>> cut_once(const Lead& lead, std::uint64_t number);
 
-    struct Attempt;
-
   private:
     Result<RealFailure>
     cut(const Scenario& scenario, const posix::Crash& crash, const Attempt& attempt);
     Result<std::optional<RealFailure>> try_attempt(const Lead& lead, const Attempt& attempt);
-    Result<std::optional<RealFailure>> confirm_later(const Lead& lead, const posix::Cause& cause);
     Result<void> run_control(const Lead& lead, posix::Index point);
     Result<bool> reaches(const Scenario& scenario, const posix::Crash& crash);
     Result<Outcome> test(Rig& rig, const Lead& lead);

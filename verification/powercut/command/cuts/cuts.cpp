@@ -29,8 +29,8 @@ enum class Aim : std::uint8_t { load, flush, write_back, commit, sigkill, mount,
 
 class Cutter {
   public:
-    Cutter(Trial& trial, const StartCost& first_start)
-        : trial_(trial), plan_(trial.plan), report_(trial.report), first_start_(first_start) {
+    Cutter(Sampler& sampler, const StartCost& first_start)
+        : sampler_(sampler), plan_(sampler.plan), report_(sampler.report), first_start_(first_start) {
         if (std::min(plan_.cuts, plan_.cuts_per_disk) < first_start_interval)
             next_first_start_ = first_start_interval - 1;
     }
@@ -40,7 +40,7 @@ class Cutter {
         for (std::uint64_t i = 0; i < kinds; ++i) {
             const std::uint64_t goal = plan_.cuts * (i + 1) / kinds;
             while (report_.cuts < goal) {
-                PROMTACT_TRY(trial_.new_disk(plan_.file_systems[i]));
+                PROMTACT_TRY(sampler_.new_disk(plan_.file_systems[i]));
                 PROMTACT_TRY(use_disk(std::min(goal, report_.cuts + plan_.cuts_per_disk), goal));
             }
         }
@@ -53,12 +53,12 @@ class Cutter {
     }
 
   private:
-    powercut::Volume& volume() { return trial_.volume(); }
+    powercut::Volume& volume() { return sampler_.volume(); }
     std::uint64_t draw(std::uint64_t low, std::uint64_t high) {
         return ChoiceStream(plan_.seed, Purpose::fault, 0).between({++draws_}, low, high);
     }
     void let_write(nanoseconds time) {
-        trial_.writer().collect(time, [this] { return trial_.over(); });
+        sampler_.writer().collect(time, [this] { return sampler_.over(); });
     }
     void let_write_up_to(nanoseconds time) {
         let_write(nanoseconds(draw(0, static_cast<std::uint64_t>(time.count()))));
@@ -67,14 +67,14 @@ class Cutter {
     // `last` and `goal` are the numbers of the last cuts on this disk and on this file system.
     Step use_disk(std::uint64_t last, std::uint64_t goal) {
         note_durable_tree();
-        const bool checkable = trial_.accepts_unused_disk || plan_.cuts_per_disk > 1;
+        const bool checkable = sampler_.accepts_unused_disk || plan_.cuts_per_disk > 1;
         if (checkable && report_.cuts >= next_first_start_ && report_.cuts + 1 < goal) {
             next_first_start_ = report_.cuts + first_start_interval;
             PROMTACT_TRY(first_start_round());
         }
-        while (report_.cuts < last && trial_.rig().acknowledged.size() < acknowledged_bytes_max)
+        while (report_.cuts < last && sampler_.rig().acknowledged.size() < acknowledged_bytes_max)
             PROMTACT_TRY(round(next_aim(last)));
-        PROMTACT_ASSERT(trial_.last_cut->facts.checked);
+        PROMTACT_ASSERT(sampler_.last_cut->facts.checked);
         return {};
     }
 
@@ -102,7 +102,7 @@ class Cutter {
 
     // A running writer could sync its data, or change metadata while that is written in place.
     Step commit_journal() {
-        trial_.writer().pause();
+        sampler_.writer().pause();
         return volume().commit_journal();
     }
 
@@ -110,32 +110,32 @@ class Cutter {
     // from damaged data.
     Step kill_and_restart() {
         let_write_up_to(plan_.load);
-        PROMTACT_TRY(trial_.take_lines_and_kill());
-        trial_.suspect = Suspect::sigkill;
-        if (restart_needs_reboot_) trial_.rig().reboot();
-        Step started = trial_.start_writer();
-        const Conclusion* failed = started.conclusion();
-        if (failed == nullptr || restart_needs_reboot_ || trial_.options.interrupted())
+        PROMTACT_TRY(sampler_.take_lines_and_kill());
+        sampler_.suspect = Suspect::sigkill;
+        if (restart_needs_reboot_) sampler_.rig().reboot();
+        Step started = sampler_.start_writer();
+        const Observation* failed = started.observation();
+        if (failed == nullptr || restart_needs_reboot_ || sampler_.options.interrupted())
             return started;
         report_.failure.reset();
-        PROMTACT_TRY(trial_.restart_cleanly());
-        PROMTACT_TRY(trial_.start_writer());
+        PROMTACT_TRY(sampler_.restart_cleanly());
+        PROMTACT_TRY(sampler_.start_writer());
         restart_needs_reboot_ = true;
         report_.warnings.push_back(
-            "after SIGKILL, the writer started again only after a reboot: " + failed->reason);
+            "after SIGKILL, the writer started again only after a reboot: " + failed->text);
         return {};
     }
 
     Step cut_writer(Moment moment, Situation situation) {
         cut_began_ = steady_clock::now();
-        if (trial_.writer().exit_code() && volume().powered()) moment = Moment::idle;
+        if (sampler_.writer().exit_code() && volume().powered()) moment = Moment::idle;
         volume().power_off();
-        PROMTACT_TRY(trial_.take_lines_and_kill());
+        PROMTACT_TRY(sampler_.take_lines_and_kill());
         return settle(moment, situation, capture());
     }
 
     Step cut_write_back() {
-        PROMTACT_TRY(trial_.take_lines_and_kill());
+        PROMTACT_TRY(sampler_.take_lines_and_kill());
         cut_began_ = steady_clock::now();
         Result<powercut::FileTree> view = capture();
         volume().arm({Trigger::At::write, draw(1, std::uint64_t{2} << draw(0, 3)), false});
@@ -145,8 +145,8 @@ class Cutter {
     }
 
     Step write_and_cut(Aim aim) {
-        PROMTACT_TRY(trial_.start_writer());
-        if (trial_.last_cut) restart_ = trial_.last_start.requests;
+        PROMTACT_TRY(sampler_.start_writer());
+        if (sampler_.last_cut) restart_ = sampler_.last_start.requests;
         if (aim == Aim::sigkill) {
             PROMTACT_TRY(kill_and_restart());
             // The restarted writer's later syncs may cover what its predecessor left unsynced.
@@ -168,9 +168,9 @@ class Cutter {
 
     Step cut_restart() {
         arm_within(restart_.writes > 0 ? restart_ : first_start_.requests, true);
-        PROMTACT_TRY(trial_.start_writer());
+        PROMTACT_TRY(sampler_.start_writer());
         if (!volume().powered()) return cut_writer(Moment::recovery, Situation::ordinary);
-        restart_ = trial_.last_start.requests;
+        restart_ = sampler_.last_start.requests;
         let_write_up_to(plan_.load);
         return cut_writer(Moment::load, Situation::ordinary);
     }
@@ -179,21 +179,21 @@ class Cutter {
     Step first_start_round() {
         if (draw(0, 1) == 0 && first_start_.requests.writes > 0) {
             arm_within(first_start_.requests, true);
-            PROMTACT_TRY(trial_.start_writer());
+            PROMTACT_TRY(sampler_.start_writer());
         } else {
-            PROMTACT_TRY(trial_.launch_writer());
+            PROMTACT_TRY(sampler_.launch_writer());
             let_write_up_to(first_start_.time);
             if (draw(0, 1) == 0) PROMTACT_TRY(commit_journal());
         }
         PROMTACT_TRY(cut_writer(Moment::load, Situation::first_start));
         PROMTACT_TRY(mount(false));
-        if (trial_.accepts_unused_disk || !trial_.rig().acknowledged.empty()) return check(false);
+        if (sampler_.accepts_unused_disk || !sampler_.rig().acknowledged.empty()) return check(false);
         // This checker needs a store, so the writer must first finish creating one.
-        PROMTACT_TRY(trial_.write_for({}));
-        trial_.rig().reboot();
+        PROMTACT_TRY(sampler_.write_for({}));
+        sampler_.rig().reboot();
         Step checked = check(false);
         if (!checked && report_.failure) { // the saved lines must be those of the saved image
-            trial_.rig().acknowledged.clear();
+            sampler_.rig().acknowledged.clear();
             report_.failure->acknowledged = 0;
             report_.failure->checked = false;
         }
@@ -207,7 +207,7 @@ class Cutter {
         if (!volume().powered()) {
             // No program has run since the last cut.
             cut_began_ = steady_clock::now();
-            PROMTACT_TRY(settle(Moment::recovery, Situation::ordinary, trial_.last_cut->view));
+            PROMTACT_TRY(settle(Moment::recovery, Situation::ordinary, sampler_.last_cut->view));
         } else if (aim == Aim::restart) {
             // No check comes first, because the checker would do the writer's recovery for it.
             PROMTACT_TRY(cut_restart());
@@ -228,35 +228,35 @@ class Cutter {
     void note_durable_tree() { durable_ = powercut::list_tree(volume().data()).value_or({}); }
 
     Step settle(Moment moment, Situation situation, Result<powercut::FileTree> view) {
-        const bool unchecked = trial_.last_cut && !trial_.last_cut->facts.checked;
-        if (unchecked || trial_.unchecked_cut) PROMTACT_TRY(volume().pin_image(unchecked));
+        const bool unchecked = sampler_.last_cut && !sampler_.last_cut->facts.checked;
+        if (unchecked || sampler_.unchecked_cut) PROMTACT_TRY(volume().pin_image(unchecked));
         const std::uint64_t seed = draw(0, UINT64_MAX);
         Keep keep = powercut::draw_keep(seed);
         if (keep == Keep::sectors_512 && plan_.sector_bytes > 512) keep = Keep::sectors_4096;
-        keep = powercut::survivable(trial_.rig().kind(), keep);
+        keep = powercut::survivable(sampler_.rig().kind(), keep);
         PROMTACT_TRY_ASSIGN(const powercut::Cut effect, volume().settle(keep, seed));
         if (moment == Moment::load && effect.inside_flush) moment = Moment::flush;
-        const std::string& lines = trial_.rig().acknowledged;
+        const std::string& lines = sampler_.rig().acknowledged;
         const Failure facts{
             .cut = ++report_.cuts,
-            .run = trial_.run,
-            .file_system = trial_.rig().kind(),
+            .run = sampler_.run,
+            .file_system = sampler_.rig().kind(),
             .moment = moment,
             .keep = keep,
             .effect = effect,
             .acknowledged = count_lines(lines),
             .situation = situation};
-        trial_.suspect = Suspect::power_cut;
-        trial_.unchecked_cut = unchecked ? std::move(trial_.last_cut) : std::nullopt;
-        PROMTACT_TRY(trial_.rig().reboot_after_cut());
-        trial_.last_cut =
-            CutRecord{facts, std::move(view), lines.size(), trial_.rig().outside_at_cut()};
+        sampler_.suspect = Suspect::power_cut;
+        sampler_.unchecked_cut = unchecked ? std::move(sampler_.last_cut) : std::nullopt;
+        PROMTACT_TRY(sampler_.rig().reboot_after_cut());
+        sampler_.last_cut =
+            CutRecord{facts, std::move(view), lines.size(), sampler_.rig().outside_at_cut()};
         ++report_.by_moment[static_cast<std::size_t>(moment)];
         ++report_.by_situation[static_cast<std::size_t>(situation)];
         ++report_.by_file_system[static_cast<std::size_t>(facts.file_system)];
         if (effect.kept_bytes < effect.unflushed_bytes) ++report_.lossy_cuts;
         if (effect.torn_writes > 0) ++report_.torn_cuts;
-        trial_.options.progress(report_.cuts, to_string(facts.file_system));
+        sampler_.options.progress(report_.cuts, to_string(facts.file_system));
         return {};
     }
 
@@ -264,11 +264,11 @@ class Cutter {
         const powercut::Counters before = volume().counters();
         if (cut) arm_within(mount_, false);
         PROMTACT_TRY(volume().mount());
-        trial_.rig().disarm();
+        sampler_.rig().disarm();
         if (!volume().powered()) return {};
         costs_.push_back(static_cast<std::uint64_t>((steady_clock::now() - cut_began_).count()));
-        mount_ = trial_.requests_since(before);
-        if (const auto& view = trial_.last_cut->view) {
+        mount_ = sampler_.requests_since(before);
+        if (const auto& view = sampler_.last_cut->view) {
             PROMTACT_TRY_ASSIGN(const std::uint64_t count, volume().complete_half_done(*view));
             if (count > 0) ++report_.completed_cuts;
         }
@@ -279,12 +279,12 @@ class Cutter {
     Step check(bool cut) {
         const powercut::Counters before = volume().counters();
         if (cut) arm_within(check_, true);
-        PROMTACT_TRY(trial_.check());
-        if (volume().powered()) check_ = trial_.requests_since(before);
+        PROMTACT_TRY(sampler_.check());
+        if (volume().powered()) check_ = sampler_.requests_since(before);
         return {};
     }
 
-    Trial& trial_;
+    Sampler& sampler_;
     const Plan& plan_;
     Report& report_;
     StartCost first_start_;
@@ -303,10 +303,10 @@ class Cutter {
 
 } // namespace
 
-Step run_cuts(Trial& trial, const StartCost& first_start) {
-    Cutter cutter(trial, first_start);
+Step run_cuts(Sampler& sampler, const StartCost& first_start) {
+    Cutter cutter(sampler, first_start);
     Step ending = cutter.run();
-    trial.report.cut_p50_ns = cutter.median_cost_ns();
+    sampler.report.cut_p50_ns = cutter.median_cost_ns();
     return ending;
 }
 

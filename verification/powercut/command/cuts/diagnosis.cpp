@@ -3,7 +3,6 @@
 //
 // Recovers the images of a failure's cuts once more, so that a passing cut pays for no comparison
 // and the files are seen before any program has opened them.
-#include <chrono>
 #include <filesystem>
 #include <optional>
 #include <string>
@@ -17,69 +16,64 @@ namespace promtact::durability {
 namespace {
 
 Step list_changes(
-    Trial& trial, const CutRecord& cut, const std::filesystem::path& image, Failure& facts) {
-    PROMTACT_TRY(trial.open_disk(cut.facts.file_system, image));
-    trial.rig().restore_outside(cut.outside);
+    Sampler& sampler, const CutRecord& cut, const std::filesystem::path& image, Failure& facts) {
+    PROMTACT_TRY(sampler.open_disk(cut.facts.file_system, image));
+    sampler.rig().restore_outside(cut.outside);
     if (!cut.view) return cut.view.error();
-    PROMTACT_TRY(trial.volume().complete_half_done(*cut.view));
-    PROMTACT_TRY(trial.rig().compare_files(*cut.view, facts));
-    PROMTACT_TRY_ASSIGN(auto paths, changed_paths(*cut.view, trial.volume().data()));
-    trial.changed_paths.merge(paths);
+    PROMTACT_TRY(sampler.volume().complete_half_done(*cut.view));
+    PROMTACT_TRY(sampler.rig().compare_files(*cut.view, facts));
+    PROMTACT_TRY_ASSIGN(auto paths, changed_paths(*cut.view, sampler.volume().data()));
+    sampler.changed_paths.merge(paths);
     return {};
 }
 
 // False if the image cannot be checked.
 bool examine(
-    Trial& trial, const CutRecord& cut, const std::filesystem::path& image, Failure& facts) {
-    const Step listed = list_changes(trial, cut, image, facts);
+    Sampler& sampler, const CutRecord& cut, const std::filesystem::path& image, Failure& facts) {
+    const Step listed = list_changes(sampler, cut, image, facts);
     if (const Error* error = listed.host_error())
-        trial.report.warnings.push_back("the files were not compared: " + describe(*error));
+        sampler.report.warnings.push_back("the files were not compared: " + describe(*error));
     return static_cast<bool>(listed);
 }
 
 // Whether the command that failed after the last cut also fails on the open disk. Empty if unknown.
-std::optional<bool> fails_again(Trial& trial, const Failure& failure) {
+std::optional<bool> fails_again(Sampler& sampler, const Failure& failure) {
     const bool writer_failed = failure.command == "writer";
     if (!writer_failed || failure.checked) {
         std::optional<int> code;
-        if (!trial.run_command(Role::control, code)) return std::nullopt;
+        if (!sampler.run_command(Role::control, code)) return std::nullopt;
         if (!writer_failed) return code != 0;
         if (code != 0) return std::nullopt;
     }
-    Result<Writer> writer = trial.rig().start_writer(trial.run + 1);
-    if (!writer) return std::nullopt;
-    const auto interrupted = trial.options.interrupted;
-    writer->collect(trial.plan.timeout, [&] { return !writer->lines().empty() || interrupted(); });
-    writer->collect(2 * trial.plan.load + std::chrono::milliseconds(500), interrupted);
-    writer->kill(trial.volume());
-    if (interrupted()) return std::nullopt;
-    return writer->exit_code().value_or(writer->lines().empty() ? 1 : 0) != 0;
+    std::string lines = sampler.rig().acknowledged;
+    const Result<Outcome> outcome = RealTrial(sampler.rig(), sampler.plan, sampler.options).run_writer(sampler.run + 1, lines, longest_run(sampler.plan));
+    return outcome ? std::optional(outcome->failed()) : std::nullopt;
 }
 
 } // namespace
 
-void diagnose(Trial& trial) {
-    Report& report = trial.report;
+void diagnose(Sampler& sampler) {
+    Report& report = sampler.report;
     Failure& failure = *report.failure;
-    PROMTACT_ASSERT(failure.cut == trial.last_cut->facts.cut);
-    const CutRecord last = *std::move(trial.last_cut);
-    const std::optional<CutRecord> earlier = std::move(trial.unchecked_cut);
-    const std::string lines = trial.rig().acknowledged;
+    PROMTACT_ASSERT(failure.cut == sampler.last_cut->facts.cut);
+    const CutRecord last = *std::move(sampler.last_cut);
+    const std::optional<CutRecord> earlier = std::move(sampler.unchecked_cut);
+    const std::string lines = sampler.rig().acknowledged;
     const std::filesystem::path image = failure.directory / "unchecked.img";
-    const bool saved = earlier && trial.volume().save_pinned_image(image);
-    examine(trial, last, failure.directory / "disk.img", failure);
+    const bool saved = earlier && sampler.volume().save_pinned_image(image);
+    examine(sampler, last, failure.directory / "disk.img", failure);
     if (!earlier) {
         failure.harmful_cut = failure.cut;
         return;
     }
     report.unchecked_cut = earlier->facts;
-    const bool opened = saved && examine(trial, *earlier, image, *report.unchecked_cut);
+    const bool opened = saved && examine(sampler, *earlier, image, *report.unchecked_cut);
     std::error_code ignored;
     std::filesystem::remove(image, ignored);
     if (!opened) return;
-    trial.rig().acknowledged = lines.substr(0, earlier->acknowledged_bytes);
-    trial.run = earlier->facts.run;
-    if (const std::optional<bool> again = fails_again(trial, failure))
+    sampler.rig().acknowledged = lines.substr(0, earlier->acknowledged_bytes);
+    sampler.run = earlier->facts.run;
+    if (const std::optional<bool> again = fails_again(sampler, failure))
         failure.harmful_cut = *again ? earlier->facts.cut : failure.cut;
 }
 

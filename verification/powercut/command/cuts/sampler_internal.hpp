@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// One run of `promtact powercut` on real file systems: its current disk, the commands that run on
+// Sampled cuts on real file systems: the current disk, the commands that run on
 // it, and whose fault it is when one of them fails.
 #pragma once
 
@@ -13,39 +13,14 @@
 #include <set>
 #include <string>
 #include <string_view>
-#include <utility>
-#include <variant>
 
 #include <promtact/durability/runner.hpp>
 #include <promtact/powercut/file_changes.hpp>
 
-#include "trial/rig_internal.hpp"
+#include "session_internal.hpp"
+#include "trial/trial_internal.hpp"
 
 namespace promtact::durability {
-
-struct Conclusion {
-    Verdict verdict = Verdict::error;
-    std::string reason{};
-};
-
-/// The run goes on, or it ends with a verdict or an error. PROMTACT_TRY passes on either ending.
-class [[nodiscard]] Step {
-  public:
-    Step() = default;
-    Step(Conclusion conclusion) : ending_(std::move(conclusion)) {}
-    Step(Error error) : ending_(std::move(error)) {}
-    Step(Result<void> result) {
-        if (!result) ending_ = std::move(result).error();
-    }
-
-    explicit operator bool() const noexcept { return ending_.index() == 0; }
-    Step error() && { return std::move(*this); }
-    [[nodiscard]] const Conclusion* conclusion() const { return std::get_if<Conclusion>(&ending_); }
-    [[nodiscard]] const Error* host_error() const { return std::get_if<Error>(&ending_); }
-
-  private:
-    std::variant<std::monostate, Conclusion, Error> ending_{};
-};
 
 /// The latest thing done to the program on this disk that may explain a failure.
 enum class Suspect : std::uint8_t { none, sigkill, power_cut };
@@ -64,9 +39,9 @@ struct StartCost {
 };
 
 /// Used by one thread.
-class Trial {
+class Sampler {
   public:
-    Trial(const Plan& test, const RunOptions& caller) : plan(test), options(caller) {}
+    explicit Sampler(Session& shared) : session(shared) {}
 
     Rig& rig() { return *rig_; }
     powercut::Volume& volume() { return rig_->volume(); }
@@ -98,18 +73,17 @@ class Trial {
 
     /// An empty `code` means a timeout.
     Step blame(Role role, std::optional<int> code);
-    /// The report of a run that has ended thus. The failure's output is still to be read.
-    Result<void> conclude(const Step& ending);
+    /// Ends what still runs. The failure's output is still to be read.
+    void stop(const Step& ending);
 
-    const Plan& plan;
-    const RunOptions& options;
-    OutsideLedger ledger{plan};
-    Report report{};
+    Session& session;
+    const Plan& plan = session.plan;
+    const RunOptions& options = session.options;
+    Report& report = session.report;
     std::uint64_t run = 0; // the writer's latest {run}
     StartCost last_start{};
     /// The checker accepts a disk as the setup leaves it, so it can check a store's creation.
     bool accepts_unused_disk = false;
-    bool new_checker = false; // see SavedCase
 
     std::set<std::string> changed_paths{}; // by the cuts of a failure; diagnose() finds them
 
@@ -131,11 +105,11 @@ class Trial {
 
 /// Runs the checker on an unused disk, after a run that lost nothing, and after one that lost
 /// everything. Sets `first_start` to the cost of the writer's start on an unused disk.
-Step run_controls(Trial& trial, StartCost& first_start);
+Step run_controls(Sampler& sampler, StartCost& first_start);
 /// Makes the plan's cuts and checks them.
-Step run_cuts(Trial& trial, const StartCost& first_start);
+Step run_cuts(Sampler& sampler, const StartCost& first_start);
 /// Adds to the report of a saved failure what its cuts changed, and which of them did the harm.
-/// Replaces the trial's disk.
-void diagnose(Trial& trial);
+/// Replaces the sampler's disk.
+void diagnose(Sampler& sampler);
 
 } // namespace promtact::durability

@@ -99,9 +99,10 @@ lasting_operations(const posix::Model& model, const std::set<posix::Inode>& read
 
 } // namespace
 
-Finding describe(const Lead& lead, const posix::Cause& cause) {
+Finding describe(const Lead& lead, posix::Cause cause) {
     const Scenario& scenario = *lead.scenario;
     const posix::Model& model = scenario.model;
+    cause.at_exit = scenario.run == 0;
     Finding finding{
         .kind = std::string(to_string(cause.kind)),
         .phase = scenario.phase_at(cause.crash.point),
@@ -123,11 +124,6 @@ Finding describe(const Lead& lead, const posix::Cause& cause) {
             finding.explanation.insert(
                 0, "after " + posix::call_text(model, model.first_error()) + ", ");
         }
-    }
-    if (scenario.run == 0) {
-        replace_all(
-            finding.explanation, "\"exit 0\" was acknowledged", "the command exited with 0");
-        replace_all(finding.remedy, "before acknowledging", "before exiting");
     }
     if (cause.culprit != posix::never) {
         finding.call = posix::call_name(model, cause.culprit);
@@ -224,6 +220,7 @@ find_leftovers(const Subject& subject, const Scenario& scenario, AcceptedCauses&
             {&scenario, cause.crash, Check::checker, outcome(cause.crash, cause.crash.point)},
             cause);
         finding.harm = Harm::leftover;
+        finding.hazards = including(scenario.hazard_of(cause.crash));
         const Signature signature = signature_of(model, cause, finding);
         finding.signature = signature.line();
         if (!accepted.accepts(signature)) leftovers.push_back(std::move(finding));

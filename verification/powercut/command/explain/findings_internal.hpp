@@ -14,11 +14,12 @@
 
 #include "explain/accepted_internal.hpp"
 #include "trial/subject_internal.hpp"
+#include "verdict_internal.hpp"
 
 namespace promtact::durability {
 
 /// `lead` has the shrunk crash, and the outcome of checking it.
-Finding describe(const Lead& lead, const posix::Cause& cause);
+Finding describe(const Lead& lead, posix::Cause cause);
 /// `finding` describes the cause.
 Signature
 signature_of(const posix::Model& model, const posix::Cause& cause, const Finding& finding);
@@ -36,8 +37,11 @@ std::vector<std::string> unsynced_at_acknowledgements(
 std::string confirmation_text(const Finding& finding);
 /// Lines of the text report. `with_output` adds what the failing command printed, and the saved
 /// case.
+std::string hazards_text(const Report& report);
+std::string gaps_text(const Report& report);
 std::string states_text(const StateCounts& states);
 std::string cause_text(const Finding& finding, bool with_output);
+void write_hazards(JsonWriter& json, const Report& report);
 void write_search(JsonWriter& json, const Report& report);
 
 } // namespace promtact::durability

@@ -15,7 +15,7 @@ namespace promtact::durability {
 struct ErrorToInject {
     posix::CallFault fault{};
     std::uint64_t skipped_on_any_file = 0; // for a second try, if the file's name was random
-    std::uint64_t site = 0;
+    posix::Index op = posix::never; // the call, if the recording has it
 };
 
 /// Each error that Linux can return at each kind of call, the likeliest to be mishandled first. A
@@ -30,7 +30,7 @@ std::vector<ErrorToInject> reads_to_fail(const posix::Recording& start);
 /// The point before the restart that followed the error, or the end.
 posix::Index end_of_failed_run(const posix::Model& model);
 /// The states that show how the recording's error was handled. Unless `with_losses`, they lose only
-/// what a failed sync has dropped.
+/// what a failed sync has left unsynced.
 std::vector<posix::Crash> crashes_after_error(const posix::Model& model, bool with_losses);
 
 } // namespace promtact::durability

@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
-#include <set>
-#include <string>
 #include <tuple>
 #include <utility>
 
+#include <promtact/base/assert.hpp>
 #include <promtact/base/choice.hpp>
 
 #include "explore/schedule_internal.hpp"
@@ -13,262 +12,91 @@
 namespace promtact::durability {
 namespace {
 
-// For each operation, whether its file is like one of these, under any of its names.
-std::vector<bool> operations_on(const std::set<std::string>& paths, const posix::Model& model) {
-    std::set<std::string> patterns;
-    for (const std::string& path : paths)
-        patterns.insert(posix::path_pattern(path));
-    std::vector<bool> chosen(model.size());
-    std::set<posix::Inode> files;
-    for (posix::Index index = 0; index < model.size(); ++index) {
-        const posix::Facts& facts = model.facts(index);
-        chosen[index] = model.op(index).mutates() &&
-                        (patterns.contains(posix::path_pattern(model.path(facts.path))) ||
-                         patterns.contains(posix::path_pattern(model.path(facts.from_path))));
-        if (chosen[index]) files.insert(model.op(index).inode);
-    }
-    for (posix::Index index = 0; index < model.size(); ++index) {
-        if (!model.op(index).changes_names() && files.contains(model.op(index).inode))
-            chosen[index] = true;
-    }
-    return chosen;
-}
+struct Shares {
+    Hazard hazard;
+    std::array<std::uint8_t, 6> by_phase;
+};
+// By Work. The errors have a budget of their own. Columns: under load, first start, recovery, after
+// SIGKILL, after a failed sync, after another error.
+constexpr std::array<Shares, 10> shares{{
+    {Hazard::power_cut, {16, 4, 8, 3, 1, 0}}, // missing_sync
+    {Hazard::kill, {10, 5, 6, 1, 1, 0}}, // window
+    {Hazard::power_cut, {10, 3, 4, 1, 1, 0}}, // tear
+    {Hazard::power_cut, {8, 2, 4, 1, 1, 0}}, // reordering
+    {Hazard::kill, {2, 1, 0, 0, 0, 0}}, // restart
+    {Hazard::power_cut, {5, 1, 0, 0, 0, 0}}, // damaged_restart
+    {Hazard::kill, {0, 0, 0, 1, 0, 0}}, // kill
+    {Hazard::full_disk, {0, 0, 0, 0, 0, 40}}, // full_disk
+    {Hazard::disk_errors, {0, 0, 0, 0, 35, 0}}, // failed_sync
+    {Hazard::disk_errors, {0, 0, 0, 0, 0, 25}}, // failed_call
+}};
 
-// The first group of each kind of damage up to this rank is urgent, and joins rank 0.
-constexpr std::uint8_t urgent_rank_max = 2;
-constexpr std::uint32_t urgent_order_max = posix::Classified::ordinary + urgent_rank_max;
+Depth next_depth(const Group& group) { return group.taken > 0 ? Depth::repeat : group.depth; }
 
-// One kind of damage recurs in thousands of situations, and must not keep the others waiting.
-void take_turns(Groups& groups) {
-    std::vector<Group*> rarest_first;
-    for (auto& [key, group] : groups)
-        if (group.order == posix::Classified::ordinary) rarest_first.push_back(&group);
-    std::ranges::sort(rarest_first, {}, [](const Group* group) {
-        return std::pair(group->total, group->position);
-    });
-    std::map<std::pair<std::uint8_t, std::uint64_t>, std::uint32_t> earlier;
-    for (Group* group : rarest_first) {
-        const std::uint32_t turn = earlier[{group->rank, group->damage}]++;
-        if (turn == 0 && group->rank <= urgent_rank_max) {
-            group->order += std::exchange(group->rank, std::uint8_t{0});
-        } else {
-            group->order = urgent_order_max + 1 + turn;
-        }
-    }
-}
-
-// Of each classic kind of state, marks the groups with the most members.
-void mark_classics(Groups& groups, const Scenario& scenario) {
-    using posix::Variant;
-    const posix::Model& model = scenario.model;
-    std::map<std::pair<Phase, Variant>, int> wanted{
-        {{Phase::run, Variant::everything}, 1},
-        {{Phase::run, Variant::nothing}, 1},
-        {{Phase::run, Variant::first_page_of_append}, 2},
-        {{Phase::run, Variant::data_of_one}, 1},
-        {{Phase::run, Variant::all_but_first_sector}, 1},
-        {{Phase::first_start, Variant::nothing}, 2},
-        {{Phase::first_start, Variant::all_data}, 1},
-        {{Phase::first_start, Variant::data_of_one}, 1}};
-    std::vector<Group*> order;
-    for (auto& [key, group] : groups)
-        order.push_back(&group);
-    std::ranges::sort(order, {}, [&](const Group* group) {
-        const posix::Candidate& state = group->members[0].candidate;
-        const posix::Index op = state.variant < Variant::one ? state.point - 1 : state.op;
-        const bool never_synced =
-            model.op(op).mutates() && model.facts(op).durable_at == posix::never;
-        return std::tuple(never_synced, UINT64_MAX - group->total, group->position);
-    });
-    std::set<std::uint64_t> damage;
-    for (Group* group : order) {
-        const posix::Candidate& state = group->members[0].candidate;
-        int& left = wanted[{scenario.phase_at(state.point), state.variant}];
-        if (left == 0 || !damage.insert(group->damage).second) continue;
-        --left;
-        group->classic = true;
-        group->order =
-            group->rank == 0 ? std::min(group->order, urgent_order_max) : urgent_order_max;
-        group->rank = 0;
-    }
-}
-
-// Whether the state keeps the rename of a file, and loses the last write before it.
-bool publishes_lost_write(const posix::Model& model, const posix::Classified& state) {
-    if (state.urgency == posix::Classified::ordinary) return false;
-    const posix::Op& lost = model.op(state.candidate.op);
-    const posix::Op& last = model.op(state.candidate.point - 1);
-    return lost.call == posix::Call::write && last.call == posix::Call::rename &&
-           last.inode == lost.inode;
+// A lane that has been to all its call sites leaves more to those that have not.
+std::uint64_t price_of(const Group& group) {
+    return (std::uint64_t{100'000} << static_cast<unsigned>(next_depth(group))) / group.lane.share();
 }
 
 } // namespace
 
-Groups groups_of(const Subject& subject, const Scenario& scenario, std::uint64_t sample_max) {
-    constexpr std::uint64_t members_max = std::uint64_t{1} << 20; // then no sample grows further
-    const ChoiceStream draws(subject.plan.seed, Purpose::crash, 0);
-    const std::vector<bool> chosen =
-        subject.focus ? operations_on(*subject.focus, scenario.model) : std::vector<bool>();
-    Groups groups;
-    std::uint64_t seen = 0;
-    std::uint64_t kept = 0;
-    posix::enumerate(scenario.model, scenario.first, [&](const posix::Classified& state) {
-        const posix::Variant variant = state.candidate.variant;
-        if (subject.focus && variant != posix::Variant::nothing &&
-            (variant < posix::Variant::one || !chosen[state.candidate.op] ||
-             (subject.focus_on_content && scenario.model.op(state.candidate.op).changes_names())))
-            return;
-        const Phase phase = scenario.phase_at(state.candidate.point);
-        Group& group = groups[state.group + static_cast<std::uint64_t>(phase)];
-        const Member member{&scenario, state.candidate};
-        if (group.total++ == 0) {
-            group.position = groups.size();
-            group.damage = state.damage + static_cast<std::uint64_t>(phase);
-            // A bug is best reported in the plainest situation in which it shows.
-            const int delay = phase == Phase::run           ? 0
-                              : phase == Phase::first_start ? 3
-                                                            : later_rank;
-            group.rank = static_cast<std::uint8_t>(state.rank + delay);
-            group.order = state.urgency;
-            // Only a start may replace the store with a repaired copy, so this cannot wait long.
-            if (delay > 0 && publishes_lost_write(scenario.model, state)) {
-                group.rank = 0;
-                group.order = urgent_order_max + 1;
-            }
-        }
-        const std::uint64_t size = group.members.size();
-        if (size < 2 || (size < sample_max && kept < members_max)) {
-            group.members.push_back(member);
-            ++kept;
-        } else if (const std::uint64_t at = draws.below({++seen}, group.total);
-                   at > 0 && at < size) {
-            group.members[at] = member;
-        }
-    });
-    take_turns(groups);
-    if (scenario.phase == Phase::run) mark_classics(groups, scenario);
-    return groups;
+Hazard Lane::hazard() const {
+    return phase == Phase::after_failed_sync ? Hazard::disk_errors : shares[static_cast<std::size_t>(work)].hazard;
 }
 
-void Schedule::enqueue(Group& group) {
-    if (group.queued || group.taken == group.members.size()) return;
-    group.queued = true;
-    queue_[{group.taken, group.rank, group.order, group.total, ++arrivals_}] = {.group = &group};
+std::uint64_t Lane::share() const {
+    return shares[static_cast<std::size_t>(work)].by_phase[static_cast<std::size_t>(phase)];
 }
 
-void Schedule::add(Groups&& groups) {
+void Schedule::add(std::vector<Group> groups) {
     // Keys depend on file names, which may be random; the order of the search must not.
-    std::map<std::uint64_t, Group*> in_order;
-    for (auto& [key, more] : groups) {
-        const std::uint64_t position = more.position;
-        const auto [entry, fresh] = groups_.try_emplace(key);
+    std::ranges::stable_sort(groups, {}, [](const Group& one) { return std::tuple(one.lane.phase, one.rank, one.total); });
+    for (Group& more : groups) {
+        PROMTACT_ASSERT(more.lane.share() > 0);
+        PROMTACT_ASSERT(!more.tasks.empty());
+        const auto [entry, fresh] = groups_.try_emplace(more.key);
         Group& group = entry->second;
-        if (fresh) {
-            group = std::move(more);
-        } else {
+        if (!fresh) {
+            if (group.taken == group.tasks.size()) lanes_[group.lane].waiting.insert({{group.taken}, &group});
             group.total += more.total;
-            group.members.insert(group.members.end(), more.members.begin(), more.members.end());
+            group.tasks.insert(group.tasks.end(), more.tasks.begin(), more.tasks.end());
+            continue;
         }
-        in_order[position] = &group;
-    }
-    for (const auto& [position, group] : in_order)
-        enqueue(*group);
-}
-
-void Schedule::add(const Task& task, std::uint8_t rank) {
-    queue_[{0, rank, UINT32_MAX, UINT64_MAX, ++arrivals_}] = task;
-}
-
-void Schedule::add_first(const Task& task) {
-    queue_[{.arrival = ++arrivals_}] = task;
-}
-
-void Schedule::advance_classics() {
-    std::vector<Task> classics;
-    std::erase_if(queue_, [&](const auto& entry) {
-        const Group* group = entry.second.group;
-        const bool waits = group != nullptr && group->classic && group->taken == 0;
-        if (waits) classics.push_back(entry.second);
-        return waits;
-    });
-    for (const Task& task : classics)
-        add_first(task);
-}
-
-void Schedule::add_failed_syncs(const std::vector<std::uint64_t>& syncs) {
-    constexpr std::size_t essential_syncs = 16;
-    for (std::size_t i = 0; i < syncs.size(); ++i) {
-        const Task task{.fault = {posix::SyncFault::Kind::fail, syncs[i]}, .brief = true};
-        if (i < essential_syncs) {
-            add(task, essential_rank);
-        } else {
-            syncs_.push_back(task);
-        }
+        group = std::move(more);
+        const auto [phase, work] = group.lane;
+        Queue& queue = lanes_[group.lane];
+        const std::uint64_t of_kind = queue.groups_of_kind[group.kind]++;
+        // What only this phase does goes ahead of the work that an earlier phase has too.
+        const bool familiar = first_phase_.try_emplace({work, group.kind}, phase).first->second != phase;
+        const std::uint64_t of_site = of_kind > 0 || familiar ? 0 : queue.kinds_of_site[group.site]++;
+        group.depth = of_kind > 0 ? Depth::group : familiar || of_site > 0 ? Depth::kind : Depth::call_site;
+        queue.waiting.insert({{0, of_kind, familiar, of_site, group.rank}, &group});
     }
 }
 
-void Schedule::drop_waiting() {
-    for (const auto& [turn, task] : queue_)
-        if (task.group != nullptr) task.group->queued = false;
-    queue_.clear();
-    syncs_.clear();
-}
-
-std::optional<Task> Schedule::take() {
-    // A run of the writer costs as much as many states.
-    constexpr std::uint64_t tasks_per_sync = 50;
-    constexpr std::uint64_t tasks_before_classics = 8;
-    if (taken_++ == tasks_before_classics) advance_classics();
-    while (!queue_.empty() || !syncs_.empty()) {
-        if (!syncs_.empty() && tried_once(essential_rank) &&
-            (prefers_syncs_ || queue_.empty() || ++since_sync_ >= tasks_per_sync)) {
-            Task task = syncs_.front();
-            syncs_.pop_front();
-            since_sync_ = 0;
-            task.number = ++arrivals_;
-            return task;
-        }
-        Task task = queue_.extract(queue_.begin()).mapped();
-        task.number = ++arrivals_;
-        failed_a_sync_ = failed_a_sync_ || task.fault.kind == posix::SyncFault::Kind::fail;
-        if (task.group == nullptr) return task;
-        Group& group = *task.group;
-        group.queued = false;
-        if (group.failures > 1) continue;
-        PROMTACT_ASSERT(group.taken < group.members.size());
-        if (group.taken > 0) {
-            const std::uint64_t at =
-                ChoiceStream(seed_, Purpose::crash, 1)
-                    .between({++arrivals_}, group.taken, group.members.size() - 1);
-            std::swap(group.members[group.taken], group.members[at]);
-        }
-        task.member = group.members[group.taken++];
-        enqueue(group);
-        return task;
+std::optional<Schedule::Turn> Schedule::take(const Allows& allows) {
+    Queue* next = nullptr;
+    std::pair<bool, std::uint64_t> earliest;
+    for (auto& [lane, queue] : lanes_) {
+        while (!queue.waiting.empty() && queue.waiting.begin()->second->failures > 1)
+            queue.waiting.erase(queue.waiting.begin());
+        if (queue.waiting.empty()) continue;
+        const Group& head = *queue.waiting.begin()->second;
+        const std::pair due(head.taken > 0, queue.spent + price_of(head) / 2);
+        if ((next != nullptr && due >= earliest) || !allows(lane, next_depth(head))) continue;
+        next = &queue;
+        earliest = due;
     }
-    return std::nullopt;
-}
-
-bool Schedule::begins_failed_syncs() const {
-    return !failed_a_sync_ && !queue_.empty() &&
-           queue_.begin()->second.fault.kind == posix::SyncFault::Kind::fail;
-}
-
-bool Schedule::tried_once(std::uint8_t rank) const {
-    return queue_.empty() || queue_.begin()->first.round > 0 || queue_.begin()->first.rank > rank;
-}
-
-bool Schedule::tried_the_urgent() const {
-    return tried_once(0) || queue_.begin()->first.order > urgent_order_max;
-}
-
-void Schedule::count(StateCounts& counts) const {
-    counts.groups = groups_.size();
-    counts.groups_checked = counts.total = 0;
-    for (const auto& [key, group] : groups_) {
-        counts.total += group.total;
-        if (group.checked) ++counts.groups_checked;
+    if (next == nullptr) return std::nullopt;
+    Group& group = *next->waiting.extract(next->waiting.begin()).mapped();
+    next->spent += price_of(group);
+    PROMTACT_ASSERT(group.taken < group.tasks.size());
+    if (group.taken > 0) {
+        const std::uint64_t at = ChoiceStream(seed_, Purpose::crash, 1).between({taken_}, group.taken, group.tasks.size() - 1);
+        std::swap(group.tasks[group.taken], group.tasks[at]);
     }
+    if (++group.taken < group.tasks.size()) next->waiting.insert({{group.taken}, &group});
+    return Turn{group.tasks[group.taken - 1], &group, ++taken_};
 }
 
 } // namespace promtact::durability

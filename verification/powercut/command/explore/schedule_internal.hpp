@@ -1,117 +1,119 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// The order in which a search tries crash states: each group once before any group twice.
+// The order of a search. ../../README.md explains it.
 #pragma once
 
-#include <compare>
-#include <cstdint>
-#include <deque>
+#include <array>
+#include <functional>
 #include <map>
 #include <optional>
-#include <unordered_map>
+#include <variant>
 #include <vector>
 
+#include <promtact/durability/finding.hpp>
 #include <promtact/posix/candidates.hpp>
 
 #include "explore/io_errors_internal.hpp"
-#include "trial/subject_internal.hpp"
 
 namespace promtact::durability {
 
-/// Everything that needs another recording comes after the groups of the first.
-inline constexpr std::uint8_t later_rank = 7;
-/// With default limits, a pass needs every task up to this rank.
-inline constexpr std::uint8_t essential_rank = later_rank + 2;
+struct Scenario;
 
-/// One crash state of one recording.
-struct Member {
+/// The checker runs on a crash state.
+struct State {
     const Scenario* scenario = nullptr;
     posix::Candidate candidate{};
 };
-
-/// Crash states that are alike. `members` is a sample of them that starts with the earliest.
-struct Group {
-    std::vector<Member> members{};
-    std::uint64_t total = 0;
-    std::uint64_t damage = 0;
-    std::uint64_t position = 0; // among the groups of its recording
-    std::uint32_t taken = 0;
-    std::uint8_t rank = 0;
-    std::uint32_t order = 0; // within its rank
-    bool queued = false;
-    bool classic = false;       // a kind of state that even the smallest budget includes
-    std::uint32_t failures = 0; // a second one shows that assuming a repair has not helped
-    bool checked = false;       // a member was, rather than taken and skipped
+/// The writer runs on it too.
+struct Restart {
+    State state{};
 };
-using Groups = std::map<std::uint64_t, Group>;
-
-/// Keeps at most `sample_max` members of each group, and only those in the subject's focus.
-Groups groups_of(const Subject& subject, const Scenario& scenario, std::uint64_t sample_max);
-
-/// What a worker does next: a trial of `member`, or else a run of the writer with `fault` or
-/// `error`.
-struct Task {
-    Member member{};
-    Check check = Check::checker;
-    posix::SyncFault fault{};
-    std::uint64_t number = 0; // in the order of take()
-    Group* group = nullptr;   // null unless the member stands for it
-    bool brief = false;       // the run with the fault adds no groups
+/// A recorded run is repeated with SIGKILL or an error.
+struct Fault {
+    const Scenario* base = nullptr;
+    posix::SyncFault sync{};
     ErrorToInject error{};
-    std::uint64_t reads_to_fail = 0; // at most, in restarts like this task's
+};
+using Task = std::variant<State, Restart, Fault>;
+
+/// The kinds of damage.
+enum class Work : std::uint8_t {
+    missing_sync, // a state loses what an acknowledgement, a sync or a rename has overtaken
+    window, // it loses nothing
+    tear,
+    reordering,
+    restart, // on a state that has lost nothing
+    damaged_restart,
+    kill, // at a sync, with a restart in the same boot
+    full_disk,
+    failed_sync,
+    failed_call,
 };
 
-/// Not thread-safe.
+/// A cell of the table of shares.
+struct Lane {
+    Phase phase{};
+    Work work{};
+
+    [[nodiscard]] bool checks_states() const { return work <= Work::reordering; }
+    [[nodiscard]] bool injects_errors() const { return work >= Work::full_disk; }
+    [[nodiscard]] Hazard hazard() const;
+    [[nodiscard]] std::uint64_t share() const;
+    friend auto operator<=>(const Lane&, const Lane&) = default;
+};
+
+/// What a task is the first of in its lane.
+enum class Depth : std::uint8_t { call_site, kind, group, repeat };
+
+/// Tasks that are alike. `tasks` is a sample of them that starts with the earliest.
+struct Group {
+    Lane lane{};
+    std::uint64_t key = 0; // equal ones merge
+    std::uint64_t site = 0; // a call stack, and the kind of file
+    std::uint64_t kind = 0; // that, and what happens to the call
+    std::uint64_t rank = 0; // the lower, the likelier to fail
+    std::uint64_t total = 0; // among equal ranks, the rarest is first
+    const posix::Model* model = nullptr; // with `op`, names the call
+    posix::Index op = posix::never;
+    std::vector<Task> tasks{};
+
+    Depth depth{}; // of its first task
+    std::uint32_t taken = 0;
+    std::uint32_t failures = 0; // a second one shows that assuming a repair has not helped
+    bool checked = false; // a task was, rather than taken and skipped
+};
+
+/// Each lane gets its share of the tasks, and no group is repeated while another waits. Not thread-safe.
 class Schedule {
   public:
+    struct Turn {
+        Task task{};
+        Group* group = nullptr;
+        std::uint64_t number = 0; // ascending
+    };
+    /// Whether the budget has room for such a task. Requires: if so, also at a lesser depth
+    using Allows = std::function<bool(Lane, Depth)>;
+
     explicit Schedule(std::uint64_t seed) : seed_(seed) {}
 
-    void add(Groups&& groups);
-    /// Lower ranks come first.
-    void add(const Task& task, std::uint8_t rank);
-    /// Before everything else.
-    void add_first(const Task& task);
-    /// Syncs to fail, by their number in the recording. The first few are essential; the others
-    /// take turns with the states.
-    void add_failed_syncs(const std::vector<std::uint64_t>& syncs);
-    /// From now on, the remaining syncs come before any state that is not essential.
-    void prefer_failed_syncs() noexcept { prefers_syncs_ = true; }
-    [[nodiscard]] bool has_syncs_to_fail() const noexcept { return !syncs_.empty(); }
-    /// Drops what has not been taken. The groups still count.
-    void drop_waiting();
-    std::optional<Task> take();
-    /// Whether the next task is the first that fails a sync.
-    [[nodiscard]] bool begins_failed_syncs() const;
-    /// Whether every group and every other task has been taken once, up to that rank.
-    [[nodiscard]] bool tried_once(std::uint8_t rank = UINT8_MAX) const;
-    /// Whether each likely kind of damage has been taken once.
-    [[nodiscard]] bool tried_the_urgent() const;
-    void count(StateCounts& counts) const;
+    void add(std::vector<Group> groups);
+    std::optional<Turn> take(const Allows& allows);
+    [[nodiscard]] const std::map<std::uint64_t, Group>& groups() const { return groups_; }
 
   private:
-    struct Turn {
-        std::uint32_t round = 0;
-        std::uint8_t rank = 0;
-        std::uint32_t order = 0;
-        std::uint64_t group_size = 0;
-        std::uint64_t arrival = 0;
-
-        friend auto operator<=>(const Turn&, const Turn&) = default;
+    struct Queue {
+        std::multimap<std::array<std::uint64_t, 5>, Group*> waiting{};
+        std::map<std::uint64_t, std::uint64_t> groups_of_kind{};
+        std::map<std::uint64_t, std::uint64_t> kinds_of_site{};
+        std::uint64_t spent = 0;
     };
 
-    void enqueue(Group& group);
-    void advance_classics();
-
     std::uint64_t seed_;
-    std::uint64_t arrivals_ = 0;
     std::uint64_t taken_ = 0;
-    Groups groups_{};
-    std::map<Turn, Task> queue_{};
-    std::deque<Task> syncs_{};
-    std::uint64_t since_sync_ = 0; // tasks
-    bool prefers_syncs_ = false;
-    bool failed_a_sync_ = false;
+    std::map<std::uint64_t, Group> groups_{};
+    std::map<Lane, Queue> lanes_{};
+    std::map<std::pair<Work, std::uint64_t>, Phase> first_phase_{}; // of each kind
 };
 
 } // namespace promtact::durability

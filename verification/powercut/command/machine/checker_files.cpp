@@ -4,7 +4,7 @@
 #include <chrono>
 
 #include "machine/checker_files_internal.hpp"
-#include "trial/subject_internal.hpp"
+#include "trial/trial_internal.hpp"
 
 namespace promtact::durability {
 namespace log_probe {
@@ -20,12 +20,11 @@ TextUse use_of(std::string_view first, std::string_view second) {
 }
 
 Result<void> probe(
-    Station& station, const Plan& plan, CheckSample sample, std::map<std::string, TextUse>& uses) {
+    Station& station, CheckSample sample, std::map<std::string, TextUse>& uses) {
     const auto check = [&](const sandbox::Layer& files) -> Result<sandbox::Layer> {
-        PROMTACT_TRY_ASSIGN(
-            const Checked checked,
-            run_check(station, plan, Check::checker, sample.disk, files, sample.lines, sample.run));
-        return sandbox::Layer(checked.outside.layers.last());
+        ModelTrial trial(station, sample.disk, files);
+        PROMTACT_TRY(trial.run_checker(sample.run, sample.lines));
+        return sandbox::Layer(trial.first->outside.layers.last());
     };
     for (const std::string& path : sample.paths)
         sample.outside.erase(path);
@@ -75,7 +74,7 @@ find_logs(Plan plan, const RunOptions& options, const std::vector<CheckSample>& 
     OutsideLedger unused(plan);
     PROMTACT_TRY_ASSIGN(Station station, Station::create(plan, patient, unused));
     for (const CheckSample& sample : samples)
-        PROMTACT_TRY(log_probe::probe(station, plan, sample, uses));
+        PROMTACT_TRY(log_probe::probe(station, sample, uses));
     return uses;
 }
 

@@ -242,7 +242,7 @@ void OutsideLedger::deliver(const RunOptions& options, Report& report) {
         ". Keep them with --share");
 }
 
-void OutsideLedger::close(Report& report) {
+bool OutsideLedger::close(Report& report) {
     const std::lock_guard lock(mutex_);
     for (const std::string& path : written_) {
         report.outside_files.push_back(
@@ -263,11 +263,7 @@ void OutsideLedger::close(Report& report) {
             summary_of({unprotected_.begin(), unprotected_.end()}) +
             ", so the commands could only read there. If they must write, use --share");
     }
-    if (undecided_ && report.verdict == Verdict::pass) {
-        report.verdict = Verdict::vacuous;
-        report.reason = "a check failed at a moment for which the files outside {data} are not "
-                        "known exactly; list their directories in --volumes";
-    }
+    return !undecided_;
 }
 
 } // namespace promtact::durability

@@ -30,11 +30,31 @@ constexpr std::array<PhaseName, 6> phase_names{{
     {"after_failed_sync", "after a failed sync"},
     {"after_io_error", "after an I/O error"},
 }};
-constexpr std::array<PhaseName, 3> harm_names{{
+constexpr std::array<PhaseName, 4> harm_names{{
     {"destroyed", "earlier data is destroyed, or a file or the store is unusable"},
     {"lost", "an acknowledged change is lost"},
     {"leftover", "only a leftover; nothing is lost"},
+    {"unusable", "the store is unusable before it ever held data"},
 }};
+constexpr std::array<PhaseName, 3> status_names{{{"not_tested", "not tested"}, {"survived", "survived"}, {"failed", "failed"}}};
+
+std::string hazard_text(const Finding& finding) {
+    return std::string(finding.hazards.empty() ? "" : to_string(*finding.hazards.begin()));
+}
+
+std::string row_text(const HazardRow& row) {
+    using Status = HazardRow::Status;
+    std::vector<std::string> notes;
+    if (row.harm) notes.emplace_back(harm_names[static_cast<std::size_t>(*row.harm)].phrase);
+    if (row.status == Status::failed) {
+        notes.emplace_back(row.confirmed ? "confirmed" : "in the model");
+    } else if (row.checks > 0) {
+        notes.push_back((row.status == Status::survived ? "" : "undecided after ") + strings::counted(row.checks, "check"));
+    }
+    if (row.accepted) notes.emplace_back("has accepted causes");
+    if (row.chosen) notes.emplace_back("required");
+    return std::string(strings::trimmed(fmt::format("{:12}{}", status_names[static_cast<std::size_t>(row.status)].phrase, strings::joined(notes, "; "))));
+}
 
 std::string harm_text(const Finding& finding) {
     return std::string(harm_names[static_cast<std::size_t>(finding.harm)].phrase);
@@ -51,12 +71,6 @@ std::string row_html(std::string_view name, const std::string& value) {
 
 std::string_view phrase_of(Phase phase) {
     return phase_names[static_cast<std::size_t>(phase)].phrase;
-}
-
-std::vector<std::string_view> names_of(const std::vector<powercut::FileSystem>& kinds) {
-    std::vector<std::string_view> names(kinds.size());
-    std::ranges::transform(kinds, names.begin(), [](auto kind) { return to_string(kind); });
-    return names;
 }
 
 std::string crash_text(const Finding& finding) {
@@ -77,7 +91,8 @@ std::string finding_html(const Finding& finding, std::size_t number) {
     html += "<table>";
     for (const auto& [name, value] :
          {std::pair{"Harm", harm_text(finding)},
-          {"Remedy", finding.remedy},
+          {"Hazard", hazard_text(finding)},
+{"Remedy", finding.remedy},
           {"Process", finding.process},
           {"Source", strings::joined(source_text(finding), "\n")},
           {"Crash", crash_text(finding)},
@@ -108,6 +123,8 @@ void write_findings(JsonWriter& json, std::string_view name, const std::vector<F
         json.object_item();
         json.field("kind", finding.kind);
         json.field("harm", to_string(finding.harm));
+        json.field("hazard", hazard_text(finding));
+        json.strings("hazards", names_of(finding.hazards));
         json.field("error", finding.error);
         json.field("accept", finding.signature);
         json.field("phase", to_string(finding.phase));
@@ -150,6 +167,54 @@ std::string_view to_string(Phase phase) noexcept {
     return phase_names[static_cast<std::size_t>(phase)].key;
 }
 
+std::string_view to_string(Hazard hazard) noexcept {
+    return std::array{"kill", "full-disk", "power-cut", "disk-errors", "posix"}[row_of(hazard)];
+}
+
+std::string hazards_text(const Report& report) {
+    std::string text;
+    for (const Hazard hazard : all_hazards)
+        text += fmt::format("{:14}{}\n", to_string(hazard), row_text(report.hazards[row_of(hazard)]));
+    return text + "\n";
+}
+
+std::string gaps_text(const Report& report) {
+    std::string text;
+    for (const Gap& gap : report.not_reached) {
+        text += fmt::format("{:14}{} {}: ", text.empty() ? "not reached" : "", to_string(gap.hazard), phrase_of(gap.phase));
+        text += gap.total == 0 ? "the writer was never restarted" : fmt::format("{} of {}", gap.missed, strings::counted(gap.total, "case"));
+        text += (gap.calls.empty() ? "" : ", such as " + gap.calls[0]) + "\n";
+    }
+    return text;
+}
+
+void write_hazards(JsonWriter& json, const Report& report) {
+    json.object("hazards");
+    for (const Hazard hazard : all_hazards) {
+        const HazardRow& row = report.hazards[row_of(hazard)];
+        json.object(to_string(hazard));
+        json.field("result", status_names[static_cast<std::size_t>(row.status)].key);
+        if (row.harm) json.field("harm", to_string(*row.harm));
+        json.field("checks", row.checks);
+        json.field_bool("chosen", row.chosen);
+        json.field_bool("confirmed", row.confirmed);
+        json.field_bool("accepted", row.accepted);
+        json.end();
+    }
+    json.end();
+    json.array("not_reached");
+    for (const Gap& gap : report.not_reached) {
+        json.object_item();
+        json.field("hazard", to_string(gap.hazard));
+        json.field("phase", to_string(gap.phase));
+        json.field("missed", gap.missed);
+        json.field("total", gap.total);
+        json.strings("calls", gap.calls);
+        json.end();
+    }
+    json.end();
+}
+
 std::string confirmation_text(const Finding& finding) {
     const std::string on = strings::joined(names_of(finding.confirmed_on));
     std::vector<std::string> missed;
@@ -170,6 +235,7 @@ std::string confirmation_text(const Finding& finding) {
     if (finding.matches_cut) return "no; it is a guess from the files that the failing cut changed";
     if (sandbox::is_rootless()) return "not tried on a real file system, which needs root";
     if (not_on.empty()) return "not tried on a real file system";
+    if (finding.hazards != std::set{Hazard::posix}) return "no: not seen on " + not_on + ". The rules of Linux file systems allow it";
     return "no: not seen on " + not_on + ". POSIX allows it, so it is a portability risk at least";
 }
 
@@ -203,6 +269,7 @@ std::string cause_text(const Finding& finding, bool with_output) {
     std::string text = fmt::format(
         "\ncause      {}\nharm       {}\nremedy     {}\n", finding.explanation, harm_text(finding),
         finding.remedy);
+    text += "hazard     " + hazard_text(finding) + "\n";
     if (!finding.process.empty()) text += fmt::format("process    {}\n", finding.process);
     if (const auto source = source_text(finding); !source.empty())
         text += fmt::format("source     {}\n", strings::joined(source, "\n           "));
@@ -278,6 +345,8 @@ std::string to_html(const Report& report) {
         : failed                        ? "verdict bad"
                                         : "verdict undecided");
     html += "<table>";
+    for (const Hazard hazard : all_hazards)
+        html += row_html(to_string(hazard), row_text(report.hazards[row_of(hazard)]));
     for (const auto& [role, command] : report.commands)
         html += row_html(role, command);
     if (report.failure) html += row_html("Replay", replay_command(report.failure->directory));

@@ -202,13 +202,14 @@ void write_failure(JsonWriter& json, const Report& report) {
 } // namespace
 
 std::string to_text(const Report& report) {
-    std::string text = report.states ? states_text(*report.states) : "";
+    std::string text = hazards_text(report) + (report.states ? states_text(*report.states) : "");
     if (report.replayed_cuts > 0) {
         text +=
             fmt::format("replayed      {} cuts just after rare operations\n", report.replayed_cuts);
     }
     // A failure that a replay finds ends the run before the cuts that are counted here.
     if (report.cuts > 0 && !(report.failure && report.failure->replayed)) text += coverage(report);
+    if (report.verdict == Verdict::pass) text += gaps_text(report);
     for (const Finding& known : report.accepted)
         text += "accepted      " + known.signature + "\n";
     for (const std::string& warning : report.warnings)
@@ -229,6 +230,7 @@ std::string to_json(const Report& report) {
     json.field("schema", "promtact.powercut/1");
     json.field("verdict", to_string(report.verdict));
     json.field("reason", report.reason);
+    write_hazards(json, report);
     json.field_bool("control_caught", report.control_caught);
     json.field("cuts", report.cuts);
     json.object("cuts_by_moment");

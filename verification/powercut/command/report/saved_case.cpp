@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
+#include <sstream>
+
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <fmt/format.h>
 
 #include <promtact/base/atomic_file.hpp>
+#include <promtact/base/error_text.hpp>
 #include <promtact/base/json_reader.hpp>
 #include <promtact/base/list_directory.hpp>
 #include <promtact/base/private_files.hpp>
@@ -35,13 +38,29 @@ void give_case_to_invoker(const std::filesystem::path& directory) {
     make_private(paths);
 }
 
-} // namespace
-
-Result<void> save_plan(Plan plan, const std::filesystem::path& directory) {
-    const std::filesystem::path file = directory / "plan.json";
-    PROMTACT_TRY(save_origin({file, plan.directory, recheck_words(plan, true)}));
-    return write_file_atomic(file, to_json(plan));
+Result<std::filesystem::path> new_case_directory(const std::filesystem::path& out) {
+    PROMTACT_TRY(create_invoker_directories(out));
+    for (std::uint64_t number = 1;; ++number) {
+        const std::filesystem::path directory = out / fmt::format("failure-{}", number);
+        // An image holds files of any owner and mode, so no other user may read it at any time.
+        if (::mkdir(directory.c_str(), 0700) == 0) {
+            give_to_invoker(directory);
+            return directory;
+        }
+        if (errno != EEXIST) return Error::from_errno(errno, "create " + directory.string());
+    }
 }
+
+Result<void> save_old_and_new(const OldOrNew& files, const std::filesystem::path& directory) {
+    PROMTACT_TRY(write_file_atomic(directory / "old.state", posix::encode(files.old.tree)));
+    std::string sources;
+    for (const std::string& path : files.sources)
+        sources.append(path) += '\0';
+    PROMTACT_TRY(write_file_atomic(directory / "sources", sources));
+    return write_file_atomic(directory / "new.state", posix::encode(files.fresh.tree));
+}
+
+} // namespace
 
 Result<void> follow_case(Plan& plan, const std::filesystem::path& directory, bool with_writer) {
     std::string root = plan.root.string();
@@ -66,52 +85,58 @@ Result<void> check_output(const std::filesystem::path& out) {
         Errc::invalid_argument, 0, "--out: " + existing.string() + " is not a writable directory"};
 }
 
-Result<std::filesystem::path> new_case_directory(const std::filesystem::path& out) {
-    PROMTACT_TRY(create_invoker_directories(out));
-    for (std::uint64_t number = 1;; ++number) {
-        const std::filesystem::path directory = out / fmt::format("failure-{}", number);
-        // An image holds files of any owner and mode, so no other user may read it at any time.
-        if (::mkdir(directory.c_str(), 0700) == 0) {
-            give_to_invoker(directory);
-            return directory;
-        }
-        if (errno != EEXIST) return Error::from_errno(errno, "create " + directory.string());
-    }
+std::filesystem::path save_case(Session& session, Trial& trial, std::string_view lines, const std::optional<OldOrNew>& files) {
+    const auto saved = [&]() -> Result<std::filesystem::path> {
+        PROMTACT_TRY_ASSIGN(std::filesystem::path directory, new_case_directory(session.options.out));
+        Plan plan = session.plan;
+        PROMTACT_TRY(trial.save(plan, directory));
+        PROMTACT_TRY(write_file_atomic(directory / "acks", lines));
+        PROMTACT_TRY(save_origin({directory / "plan.json", plan.directory, recheck_words(plan, true)}));
+        PROMTACT_TRY(write_file_atomic(directory / "plan.json", to_json(plan)));
+        if (files) PROMTACT_TRY(save_old_and_new(*files, directory));
+        std::error_code ignored;
+        for (const auto& log : {trial.log(Role::writer), trial.log(Role::checker)})
+            std::filesystem::copy_file(log, directory / log.filename(), ignored);
+        return directory;
+    }();
+    if (!saved) session.report.warnings.push_back("the case was not saved: " + describe(saved.error()));
+    return saved.value_or({});
 }
 
-Result<void>
-save_case(const Plan& plan, Rig& rig, const std::filesystem::path& out, Report& report) {
-    PROMTACT_TRY_ASSIGN(const std::filesystem::path directory, new_case_directory(out));
-    std::error_code ignored;
-    Plan saved = plan;
-    saved.file_systems = {rig.kind()};
-    saved.posix = false;
-    PROMTACT_TRY(rig.volume().save_image(directory / "disk.img"));
-    PROMTACT_TRY(write_file_atomic(directory / "acks", rig.acknowledged));
-    PROMTACT_TRY(save_plan(saved, directory));
-    PROMTACT_TRY(save_outside(plan, rig.outside_at_cut(), directory));
-    for (const char* role : {"writer", "checker"})
-        std::filesystem::copy_file(log_of(role), directory / log_of(role).filename(), ignored);
-    report.failure->directory = directory;
-    return save_report(report);
-}
-
-Result<void> save_report(const Report& report) {
-    const auto save = [](const Report& one,
-                         const std::filesystem::path& directory) -> Result<void> {
-        if (directory.empty()) return {};
-        PROMTACT_TRY(write_file_atomic(directory / "report.json", to_json(one)));
-        PROMTACT_TRY(write_file_atomic(directory / "report.html", to_html(one)));
+void save_report(Report& report) {
+    const auto save = [&](const Report& one, const std::filesystem::path& directory) {
+        if (directory.empty()) return;
+        Result<void> saved = write_file_atomic(directory / "report.json", to_json(one));
+        if (saved) saved = write_file_atomic(directory / "report.html", to_html(one));
+        if (!saved) report.warnings.push_back("the report was not saved: " + describe(saved.error()));
         give_case_to_invoker(directory);
-        return {};
     };
     if (report.failure) return save(report, report.failure->directory);
     for (const Finding& finding : report.causes) {
         Report one = report;
         one.causes = {finding};
-        PROMTACT_TRY(save(one, finding.directory));
+        save(one, finding.directory);
     }
-    return {};
+}
+
+Result<posix::Image> load_state(const std::filesystem::path& path) {
+    PROMTACT_TRY_ASSIGN(
+        const std::string bytes, read_text_file(path, Bytes{std::uint64_t{64} << 30}));
+    Result<posix::Image> image = posix::decode(bytes);
+    if (!image) return Error{Errc::format, 0, path.string() + ": " + image.error().context};
+    return image;
+}
+
+Result<OldOrNew> load_old_and_new(const std::filesystem::path& directory) {
+    OldOrNew files;
+    PROMTACT_TRY_ASSIGN(files.old, load_state(directory / "old.state"));
+    PROMTACT_TRY_ASSIGN(files.fresh, load_state(directory / "new.state"));
+    PROMTACT_TRY_ASSIGN(
+        const std::string text, read_text_file(directory / "sources", Bytes{64U << 20}));
+    std::istringstream sources(text);
+    for (std::string path; std::getline(sources, path, '\0');)
+        files.sources.push_back(path);
+    return files;
 }
 
 Result<Plan> load_case(const std::filesystem::path& directory) {
@@ -119,7 +144,7 @@ Result<Plan> load_case(const std::filesystem::path& directory) {
 }
 
 Result<SavedCase> read_case(const std::filesystem::path& directory) {
-    SavedCase saved{.image = directory / "disk.img"};
+    SavedCase saved;
     PROMTACT_TRY_ASSIGN(saved.acknowledged, read_text_file(directory / "acks", Bytes{128U << 20}));
     const std::filesystem::path path = directory / "report.json";
     PROMTACT_TRY_ASSIGN(const std::string text, read_text_file(path, Bytes{32U << 20}));
@@ -134,6 +159,13 @@ Result<SavedCase> read_case(const std::filesystem::path& directory) {
         return value != nullptr && value->kind == JsonKind::integer && value->integer == 0;
     };
     saved.was_cut = !is_zero("cut");
+    if (failure->find("command") != nullptr) // on a real file system
+        saved.hazard = saved.was_cut ? Hazard::power_cut : Hazard::kill;
+    if (const JsonValue* causes = report.find("causes"); causes != nullptr && !causes->children.empty()) {
+        const JsonValue* name = causes->children[0].find("hazard"); // older reports lack it
+        for (const Hazard hazard : all_hazards)
+            if (name != nullptr && name->text == to_string(hazard)) saved.hazard = hazard;
+    }
     saved.before_first_line = is_zero("acknowledged");
     const JsonValue* checked = failure->find("checked"); // older reports lack it
     saved.writer_came_first =

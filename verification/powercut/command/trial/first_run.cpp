@@ -11,7 +11,7 @@
 #include <promtact/base/text.hpp>
 #include <promtact/posix/image.hpp>
 
-#include "explore/search_rules_internal.hpp"
+#include "explore/budget_internal.hpp"
 #include "machine/commands_internal.hpp"
 #include "trial/first_run_internal.hpp"
 
@@ -33,15 +33,17 @@ class FirstRunner {
 
     Step run() {
         PROMTACT_TRY(set_up());
+        subject_.start = start_;
         PROMTACT_TRY(subject_.runs_once() ? record_command() : record_writer());
         const posix::Model& model = first_.scenario->model;
         first_.scenario->outside = station_.take_outside();
         outside_ = first_.scenario->outside.layers.at(model.size());
         report_.acknowledged = model.acknowledged(model.size());
-        end_ = model.image({model.size()});
+        settled_ = model.size();
+        end_ = model.image({settled_});
         lines_ = model.lines(model.size());
         if (subject_.runs_once() && same_files(start_.tree, end_.tree))
-            return Conclusion{Verdict::vacuous, "the command changed no file below {data}"};
+            return Observation{Seen::nothing_to_test, "the command changed no file below {data}"};
         if (plan_.checker.empty()) {
             subject_.files = OldOrNew{start_, end_};
             subject_.files->find_sources(model.recording());
@@ -51,23 +53,22 @@ class FirstRunner {
             }
             report_.control_caught = subject_.files->check(start_.tree, true).failed();
             if (report_.control_caught) return {};
-            return Conclusion{
-                Verdict::vacuous, "the command changed no file's content; give a checker"};
+            return Observation{
+                Seen::nothing_to_test, "the command changed no file's content; give a checker"};
         }
         PROMTACT_TRY(positive_controls());
         return subject_.runs_once() ? lose_the_command() : lose_a_run();
     }
 
   private:
-    Conclusion blame(Verdict verdict, const Outcome& outcome, const std::string& reason) {
-        report_.output = outcome.output;
-        return {verdict, reason};
+    static Observation blame(Seen seen, const Outcome& outcome, const std::string& reason) {
+        return {seen, reason, outcome.output};
     }
-    Conclusion broken(const Outcome& outcome) {
+    Observation broken(const Outcome& outcome) {
         std::string reason = outcome.symptom + " before any crash";
         if (!declined_.empty())
             reason += "; the recorder lacks " + declined_ + ", which failed with EOPNOTSUPP";
-        return blame(Verdict::error, outcome, reason);
+        return blame(Seen::broken, outcome, reason);
     }
     Result<posix::Recording> shut_down() {
         Result<posix::Recording> recording = station_.shut_down();
@@ -77,12 +78,11 @@ class FirstRunner {
     Result<Outcome> check(
         const posix::Image& disk, const sandbox::Layer& outside, const std::string& lines,
         std::uint64_t run) {
-        PROMTACT_TRY_ASSIGN(
-            const Checked checked,
-            run_check(station_, plan_, Check::checker, disk, outside, lines, run));
-        declined_ = checked.recording.declined;
-        read_ = checked.recording.read;
-        return checked.outcome;
+        ModelTrial trial(station_, disk, outside);
+        PROMTACT_TRY(trial.run_checker(run, lines));
+        declined_ = trial.first->recording.declined;
+        read_ = trial.first->recording.read;
+        return trial.first->outcome;
     }
 
     Result<void> seed_volumes() {
@@ -138,7 +138,7 @@ class FirstRunner {
         if (outcome.code.value_or(0) != 0) return broken(outcome);
         if (silent) {
             return blame(
-                Verdict::vacuous, outcome,
+                Seen::nothing_to_test, outcome,
                 (outcome.code ? "the writer ended without acknowledging anything"
                               : outcome.symptom) +
                     ". It must print and flush one line for each durable write");
@@ -163,8 +163,7 @@ class FirstRunner {
             "the writer's lines came in large batches with many syncs between them, so its output "
             "seems to be buffered. It must flush each line at once";
         if (model.recording().stalled_line) {
-            first_.doubt = {Verdict::vacuous, text};
-            report_.cannot_pass = text;
+            first_.doubts.push_back({Seen::undecided, text});
         } else {
             report_.warnings.push_back(text);
         }
@@ -179,7 +178,7 @@ class FirstRunner {
         subject_.accepts_unused_disk = !unused.failed();
         if (unused.failed() && subject_.runs_once()) {
             return blame(
-                Verdict::error, unused,
+                Seen::broken, unused,
                 unused.symptom +
                     " on the files of the setup. With empty input it must accept them");
         }
@@ -204,6 +203,13 @@ class FirstRunner {
             if (begun.failed() && unasked.failed()) return broken(ended);
         }
         first_.lead = Lead{&scenario, {scenario.model.size()}, Check::checker, ended};
+        // The kill may have hit a window, which must not hide what comes after a restart.
+        while (scenario.model.op(settled_ - 1).call != posix::Call::acknowledge)
+            --settled_;
+        end_ = scenario.model.image({settled_});
+        outside_ = scenario.outside.layers.at(settled_);
+        PROMTACT_TRY_ASSIGN(const Outcome at_line, check(end_, outside_, lines_, scenario.run));
+        first_.sound = !at_line.failed();
         return {};
     }
 
@@ -214,10 +220,12 @@ class FirstRunner {
         // A checker of consistency alone must at least notice that the changed files are damaged.
         const posix::Model& model = first_.scenario->model;
         posix::Image damaged = end_;
+        bool reads_changes = false;
         for (posix::Index index = 0; index < model.size(); ++index) {
             const posix::Inode inode = model.op(index).inode;
             if (!model.op(index).mutates() || !S_ISREG(end_.tree[inode].attributes.mode)) continue;
             damaged.tree.edit(inode).content.erase(0, UINT64_MAX);
+            reads_changes = reads_changes || first_.read.contains(inode);
         }
         PROMTACT_TRY_ASSIGN(const Outcome zeroed, check(damaged, outside_, lines_, 0));
         report_.control_caught = zeroed.failed();
@@ -225,9 +233,18 @@ class FirstRunner {
             report_.warnings.emplace_back(
                 "the checker accepts the old files after the command has succeeded, so only "
                 "consistency is checked. Its input is then the line \"exit 0\"");
+            return {};
+        }
+        // The program may rebuild them from its other files, as it does a cache.
+        end_.tree.walk([&](const std::string&, posix::Inode, std::string_view, posix::Inode inode) {
+            if (S_ISREG(end_.tree[inode].attributes.mode)) damaged.tree.edit(inode).content.erase(0, UINT64_MAX);
+        });
+        PROMTACT_TRY_ASSIGN(const Outcome wiped, check(damaged, outside_, lines_, 0));
+        report_.control_caught = reads_changes && wiped.failed();
+        if (report_.control_caught) {
+            report_.warnings.emplace_back("the checker reads the command's files, but accepts zeros there while the others are intact. That is right only if the program rebuilds them");
         } else {
-            first_.doubt = {
-                Verdict::vacuous, "the checker accepted files that were filled with zeros"};
+            first_.doubts.push_back({Seen::blind_checker, "the checker accepted files that were filled with zeros"});
         }
         return {};
     }
@@ -235,35 +252,21 @@ class FirstRunner {
     // The checker must notice that the writer's latest run is lost.
     Step lose_a_run() {
         std::string lines = lines_;
-        const posix::Image* before = &start_;
-        if (plan_.cuts_per_disk > 1 && !first_.lead) {
-            PROMTACT_TRY(station_.boot(end_, outside_, {.enough_lines = recorded_lines_max}));
-            const Enough some{200, {}, few_lines(plan_).most};
-            PROMTACT_TRY_ASSIGN(const Outcome again, station_.write(2, lines, some));
-            PROMTACT_TRY_ASSIGN(const posix::Recording recording, shut_down());
-            const std::string more = lines_of(recording.ops);
+        if (plan_.cuts_per_disk > 1 && first_.sound) {
+            ModelTrial trial(station_, end_, outside_);
+            PROMTACT_TRY_ASSIGN(const Outcome again, trial.run_writer(2, lines, {200, {}, few_lines(plan_).most}));
             subject_.restarts = !again.failed();
             if (again.failed()) {
-                first_.doubt = blame(
-                    Verdict::error, again,
-                    again.symptom +
-                        " when it was restarted with nothing lost. If it cannot continue "
-                        "on existing data, use --cuts-per-disk 1");
-            } else if (!more.empty()) {
-                lines += more;
-                before = &end_;
-                outside_ = station_.take_outside().layers.at(recording.ops.size());
+                first_.doubts.push_back(blame(Seen::broken, again, again.symptom + " when it was restarted with nothing lost. If it cannot continue on existing data, use --cuts-per-disk 1"));
+            } else {
+                outside_ = trial.first->outside.layers.at(trial.first->recording.ops.size());
+                first_.reopening.emplace(subject_.recovery({&*first_.scenario, {settled_}, Check::restart}, *std::move(trial.first)));
             }
         }
-        PROMTACT_TRY_ASSIGN(
-            const Outcome lost, check(*before, outside_, lines, before == &end_ ? 2 : 1));
+        const bool twice = lines != lines_;
+        PROMTACT_TRY_ASSIGN(const Outcome lost, check(twice ? end_ : start_, outside_, lines, twice ? 2 : 1));
         report_.control_caught = lost.failed();
-        if (lost.failed() || first_.doubt) return {};
-        first_.doubt = {
-            Verdict::vacuous,
-            "the checker accepted a disk that had lost the writer's latest run. It must look below "
-            "{data} for every line of its input, and each run must write something new (use "
-            "{run})"};
+        if (!lost.failed()) first_.doubts.push_back({Seen::blind_checker, missed_a_lost_run});
         return {};
     }
 
@@ -273,6 +276,7 @@ class FirstRunner {
     FirstRun& first_;
     Report& report_;
     posix::Image start_ = empty_disk();
+    posix::Index settled_ = 0; // the point of end_
     posix::Image end_{};
     sandbox::Layer outside_{}; // after the latest run; a control loses only what a cut can
     std::string lines_{};

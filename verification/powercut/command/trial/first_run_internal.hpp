@@ -7,17 +7,18 @@
 #include <optional>
 #include <set>
 
-#include "cuts/sampler_internal.hpp"
+#include "session_internal.hpp"
 #include "trial/subject_internal.hpp"
 
 namespace promtact::durability {
 
 struct FirstRun {
     std::optional<Scenario> scenario{};
+    std::optional<Scenario> reopening{}; // a second run of the writer, with nothing lost
     Enough enough{};      // how long the writer was allowed to run
     bool stopped = false; // it had not ended by then
-    /// The verdict unless a failure is found: a control did not hold.
-    std::optional<Conclusion> doubt{};
+    std::vector<Observation> doubts{}; // controls that did not hold
+    bool sound = true; // the checker accepts the end, or else the last acknowledgement
     std::optional<Lead> lead{};            // the program fails although nothing was lost
     std::set<posix::Inode> read{};         // by the checker, at the end of the recording
     std::chrono::microseconds check_cpu{}; // of that check

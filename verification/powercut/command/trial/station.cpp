@@ -141,7 +141,7 @@ Result<Outcome> Station::run(Role role, std::uint64_t run, std::string_view line
         outcome.symptom =
             fmt::format("the {} did not end within {}", name_of(role), format_duration(timeout));
     }
-    if (outcome.failed()) outcome.output = last_lines(log(role), output_lines);
+    if (outcome.failed()) outcome.output = last_lines(log(role));
     return outcome;
 }
 
@@ -183,7 +183,7 @@ Result<Outcome> Station::write(
     const posix::Status status = mount_.status();
     if (!outcome.code && status.lines == start.lines && status.fault_fired == start.fault_fired)
         outcome.symptom = "the writer acknowledged nothing within " + format_duration(timeout);
-    outcome.output = last_lines(log(Role::writer), output_lines);
+    outcome.output = last_lines(log(Role::writer));
     return outcome;
 }
 

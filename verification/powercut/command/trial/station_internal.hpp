@@ -69,7 +69,6 @@ class Station {
     [[nodiscard]] std::filesystem::path log(Role role) const;
 
     std::chrono::nanoseconds timeout;
-    std::size_t output_lines = 12;
 
   private:
     Station(

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
+#include <cerrno>
 #include <map>
 #include <set>
 #include <utility>
@@ -8,19 +9,32 @@
 #include <sys/stat.h>
 
 #include <promtact/base/assert.hpp>
+#include <promtact/posix/cause.hpp>
 
 #include "trial/subject_internal.hpp"
 
 namespace promtact::durability {
 
-Enough few_lines(const Plan& plan) {
-    using namespace std::chrono_literals;
-    return {.lines = 4, .most = std::clamp<std::chrono::nanoseconds>(plan.load, 300ms, 5s)};
+Hazard Scenario::hazard_of(const posix::Crash& crash) const {
+    Hazard hazard = origin_hazard;
+    if (model.first_error() < crash.point) {
+        const posix::Op& op = model.op(model.first_error());
+        hazard = std::max(hazard, op.failed || op.error == EIO ? Hazard::disk_errors : Hazard::full_disk);
+    }
+    if (crash.losses.empty()) return hazard;
+    const bool possible = posix::on_linux(model, crash) == model.closed(crash);
+    return std::max(hazard, possible ? Hazard::power_cut : Hazard::posix);
+}
+
+bool Scenario::is_stranded(posix::Index point) const {
+    while (point > model.first_error() && !model.op(point - 1).mutates())
+        if (--point == model.first_error()) return true;
+    return false;
 }
 
 Phase Scenario::phase_at(posix::Index point) const {
-    if (parent != nullptr) return phase;
     if (point > first && phase != Phase::run) return phase;
+    if (parent != nullptr) return Phase::recovery;
     return model.acknowledged(point) == 0 && run > 0 ? Phase::first_start : Phase::run;
 }
 
@@ -56,33 +70,24 @@ std::vector<posix::Index> Scenario::rare_points(std::uint64_t count, posix::Inde
     return points;
 }
 
-Result<Checked> run_check(
-    Station& station, const Plan& plan, Check check, posix::Image disk,
-    const sandbox::Layer& outside, std::string lines, std::uint64_t run) {
-    PROMTACT_ASSERT(!plan.checker.empty());
-    Checked checked;
-    const bool restart = check == Check::restart;
-    // A known cause must not hide another function's in the writer's recovery.
-    const bool stacks = restart && (plan.keep_going || !plan.accept.empty());
-    PROMTACT_TRY(station.boot(
-        std::move(disk), outside,
-        {.enough_lines = recorded_lines_max, .races = restart, .stacks = stacks}));
-    PROMTACT_TRY_ASSIGN(
-        checked.outcome, restart ? station.write(run + 1, lines, few_lines(plan))
-                                 : station.run(Role::checker, run, lines));
-    PROMTACT_TRY_ASSIGN(checked.recording, station.shut_down());
-    checked.outside = station.take_outside();
-    const auto start = [&] { return Result<posix::Image>(checked.recording.start); };
-    if (checked.outcome.code) station.outside().offer_sample(start, lines, run);
-    if (!restart || checked.outcome.failed()) return checked;
-    lines += lines_of(checked.recording.ops);
-    if (lines.empty()) return checked; // the checker may not accept a store that is still empty
-    PROMTACT_TRY_ASSIGN(
-        const Checked then, run_check(
-                                station, plan, Check::checker, checked.recording.end(),
-                                checked.outside.layers.last(), lines, run + 1));
-    checked.outcome = then.outcome;
-    return checked;
+Scenario Subject::recovery(const Lead& lead, Checked checked) const {
+    const Scenario& parent = *lead.scenario;
+    PROMTACT_ASSERT(parent.parent == nullptr);
+    return {
+        .model = {std::move(checked.recording), plan.sector_bytes},
+        .phase = Phase::recovery,
+        .run = parent.run + (lead.check == Check::restart ? 1 : 0),
+        .earlier_lines = promised(parent, lead.crash, lead.crash.point),
+        .parent = &parent,
+        .origin = lead.crash,
+        .outside = std::move(checked.outside),
+        .origin_hazard = parent.hazard_of(lead.crash)};
+}
+
+Result<Outcome> Subject::test(Station& station, const Lead& lead) const {
+    const std::string lines = promised(*lead.scenario, lead.crash, lead.crash.point);
+    PROMTACT_TRY_ASSIGN(const Checked checked, test(station, *lead.scenario, lead.check, lead.crash, lines));
+    return checked.outcome;
 }
 
 Outcome Subject::check_files(
@@ -103,9 +108,10 @@ Result<Checked> Subject::test(
     const std::string& lines) const {
     const posix::Model& model = scenario.model;
     if (files) return Checked{check_files(scenario, model.image(crash).tree, lines)};
-    const sandbox::Layer outside = scenario.outside.layers.at(crash.point);
-    const auto run = [&](const std::string& input) {
-        return run_check(station, plan, check, model.image(crash), outside, input, scenario.run);
+    const auto run = [&](const std::string& input) -> Result<Checked> {
+        ModelTrial trial(station, model.image(crash), scenario.outside.layers.at(crash.point));
+        PROMTACT_TRY_ASSIGN(trial.first->outcome, trial.test(check, scenario.run, input, few_lines(plan)));
+        return *std::move(trial.first);
     };
     PROMTACT_TRY_ASSIGN(Checked checked, run(lines));
     if (!checked.outcome.failed() || scenario.outside.layers.empty()) return checked;

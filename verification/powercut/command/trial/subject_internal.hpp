@@ -14,14 +14,9 @@
 
 #include <promtact/posix/model.hpp>
 
-#include "trial/station_internal.hpp"
+#include "trial/trial_internal.hpp"
 
 namespace promtact::durability {
-
-/// A recording of the writer ends at this line, unless `load` asks for more than a second.
-inline constexpr std::uint64_t recorded_lines_max = 10'000;
-/// How long a restarted writer runs.
-Enough few_lines(const Plan& plan);
 
 /// A recording, and what led up to it.
 struct Scenario {
@@ -33,30 +28,22 @@ struct Scenario {
     const Scenario* parent = nullptr;
     posix::Crash origin{}; // the parent's crash, from which this recording starts
     OutsideHistory outside{};
+    Hazard origin_hazard = Hazard::kill;
 
     [[nodiscard]] std::string lines(posix::Index point) const {
         return earlier_lines + std::string(model.lines(point));
     }
     [[nodiscard]] Phase phase_at(posix::Index point) const;
+    /// The mildest hazard that can leave this state, with all that led up to it.
+    [[nodiscard]] Hazard hazard_of(const posix::Crash& crash) const;
+    /// Whether an error, and no later change, came before the point. The program may have stopped there by itself.
+    [[nodiscard]] bool is_stranded(posix::Index point) const;
     /// The point just after the first acknowledgement, or the end.
     [[nodiscard]] posix::Index first_line() const;
     /// Up to `count` points from `floor` on: after the rarest operations, and after the
     /// acknowledgements that follow them.
     [[nodiscard]] std::vector<posix::Index>
     rare_points(std::uint64_t count, posix::Index floor) const;
-};
-
-/// How a crash state is put to the test.
-enum class Check : std::uint8_t {
-    checker,
-    restart, // the writer runs on it first, and has to recover by itself
-};
-
-/// The result of a check, and what its first command did to the files.
-struct Checked {
-    Outcome outcome{};
-    posix::Recording recording{};
-    OutsideHistory outside{};
 };
 
 /// The check of a command that has no checker: every file that it found or left holds its old or
@@ -102,6 +89,7 @@ struct Subject {
     std::optional<std::set<std::string>> focus{};
     bool focus_on_content = false; // and no operation on a name
     sandbox::Layer after_setup{};  // the files outside
+    posix::Image start{}; // as the setup left it
 
     [[nodiscard]] bool runs_once() const { return !plan.command.empty(); }
     /// Those of the lines before `point` that the crash must not undo.
@@ -111,15 +99,14 @@ struct Subject {
     Result<Checked> test(
         Station& station, const Scenario& scenario, Check check, const posix::Crash& crash,
         const std::string& lines) const;
+    /// The same for a lead, with the lines that were promised at its crash.
+    Result<Outcome> test(Station& station, const Lead& lead) const;
+    /// What the first command of a check did to recover from the lead's crash.
+    [[nodiscard]] Scenario recovery(const Lead& lead, Checked checked) const;
     /// Requires: files
     [[nodiscard]] Outcome
     check_files(const Scenario& scenario, const posix::Tree& disk, std::string_view lines) const;
 };
-
-/// Requires: the plan has a checker
-Result<Checked> run_check(
-    Station& station, const Plan& plan, Check check, posix::Image disk,
-    const sandbox::Layer& outside, std::string lines, std::uint64_t run);
 
 /// Whether the data directories hold the same names, modes and bytes.
 bool same_files(const posix::Tree& one, const posix::Tree& other);

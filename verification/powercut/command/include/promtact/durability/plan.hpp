@@ -8,11 +8,13 @@
 #include <cstdint>
 #include <filesystem>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include <promtact/base/result.hpp>
+#include <promtact/durability/finding.hpp>
 #include <promtact/powercut/volume.hpp>
 
 namespace promtact::durability {
@@ -64,6 +66,7 @@ struct Plan {
     std::optional<bool> io_errors{}; // unset: as `failed_syncs`
     Promise promise = Promise::durable;
     std::filesystem::path accept{}; // absolute; a file of known causes, which then fail no run
+    std::set<Hazard> survives{}; // if any, their rows alone decide the verdict
 
     friend bool operator==(const Plan&, const Plan&) = default;
 };

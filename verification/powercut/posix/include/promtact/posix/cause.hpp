@@ -37,6 +37,7 @@ struct Cause {
     Index culprit = never; // the operation to blame; it may come after the crash
     Index witness = never; // the acknowledgement or operation that should have waited for it
     Index passes_at = 0;   // a point at which the program survives a crash that loses nothing
+    bool at_exit = false; // the program acknowledges by exiting with 0
 };
 
 /// Whether the program fails on the disk of a crash, given the lines acknowledged before `lines`.
@@ -47,6 +48,10 @@ Cause shrink(const Model& model, const Crash& crash, Index floor, const Probe& f
 
 /// Blames the recording's injected error instead, if that led to the shrunk cause of `found`.
 Cause blame_error(const Model& model, const Crash& found, Cause cause);
+
+/// The closest crash that ext4, XFS or btrfs can leave, which is closed. docs/CRASH_MODEL.md states
+/// the rules.
+Crash on_linux(const Model& model, const Crash& crash);
 
 /// "short", "ENOSPC" or "EIO"; empty for a call that succeeded.
 std::string_view error_name(const Op& op);

@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// Brings what replays show into the report. Where the plan needs one, the worst is its `failure`.
+#pragma once
+
+#include <functional>
+#include <vector>
+
+#include <promtact/posix/cause.hpp>
+
+#include "session_internal.hpp"
+#include "trial/subject_internal.hpp"
+
+namespace promtact::durability {
+
+/// Tries the cause on each real file system, and notes the results in `finding`. Returns what those
+/// lost when the program failed on them in another way.
+Result<std::vector<Lead>> confirm_cause(Session& session, const Subject& subject, const Lead& lead, const posix::Cause& cause, Finding& finding);
+/// The model is only sampled, and is not the file system. These cuts do not depend on it.
+Step cut_after_rare_operations(Session& session, const Subject& subject, const Scenario& scenario, const std::function<Step(const Lead&)>& explain);
+/// The confirmed causes that do at least this harm.
+std::size_t confirmed_causes(const Report& report, Harm harm = Harm::leftover);
+
+} // namespace promtact::durability

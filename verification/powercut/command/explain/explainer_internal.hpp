@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// Turns failing crash states into the causes of a report.
+#pragma once
+
+#include <map>
+#include <set>
+#include <string>
+
+#include "explore/repairs_internal.hpp"
+#include "session_internal.hpp"
+
+namespace promtact::durability {
+
+/// Used by one thread, while no worker runs.
+class Explainer {
+  public:
+    Explainer(Session& session, const Subject& subject, const Scenario& first, Station& station, AcceptedCauses& accepted)
+        : session_(session), subject_(subject), first_(first), station_(station), accepted_(accepted) {}
+
+    /// Adds the lead's causes to the report, if the program still fails without the known ones.
+    Step explain(Lead lead);
+    [[nodiscard]] const Repairs& repairs() const { return repairs_; }
+
+  private:
+    [[nodiscard]] posix::Index shrink_floor(const Lead& lead) const;
+    Result<posix::Cause> shrink(Lead& lead, bool on_linux);
+    Result<Hazard> mildest_hazard(Lead& lead, posix::Cause& cause);
+    Step find_cause(const Lead& found);
+    Step list_cause(const Lead& lead, const posix::Cause& cause, std::set<Hazard> hazards);
+    bool is_repeat(Signature signature, const posix::Cause& cause, Finding& finding);
+    Step try_other_tears(const Lead& lead, const posix::Cause& cause, Finding& finding);
+
+    Session& session_;
+    const Plan& plan_ = session_.plan;
+    Report& report_ = session_.report;
+    const Subject& subject_;
+    const Scenario& first_;
+    Station& station_;
+    AcceptedCauses& accepted_;
+    Repairs repairs_{!is_wanted(plan_, Hazard::posix)};
+    std::map<std::string, std::string> known_{}; // signatures, and that of the cause that is listed
+    std::set<std::string> retried_{};
+    bool knows_first_start_ = false; // a cause is limited to it
+};
+
+} // namespace promtact::durability

@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// Lets a search go on as if the known causes had been repaired, so that they hide no other.
+#pragma once
+
+#include <optional>
+#include <set>
+
+#include <promtact/posix/cause.hpp>
+
+#include "explain/accepted_internal.hpp"
+#include "trial/subject_internal.hpp"
+
+namespace promtact::durability {
+
+/// How far a repair is assumed to go.
+struct Reach {
+    enum class Scope : std::uint8_t { everywhere, call_stack, scenario };
+    Scope scope{};
+    Limits limits = 0;
+    bool least = false; // only what would just do
+    bool portability = false; // it rules out no state that Linux can leave
+};
+
+/// Threads may share it while nothing is added.
+class Repairs {
+  public:
+    /// `only_linux` turns every crash into one that Linux can leave.
+    explicit Repairs(bool only_linux) : only_linux_(only_linux) {}
+
+    void assume(const Scenario& scenario, const posix::Cause& cause, const Reach& reach);
+    /// The crash without the losses that were assumed repaired. Empty if it is in a known window.
+    [[nodiscard]] std::optional<posix::Crash> apply(const Scenario& scenario, posix::Crash crash) const;
+    [[nodiscard]] bool in_window(const Scenario& scenario, posix::Index point) const;
+
+  private:
+    class Lookup;
+    [[nodiscard]] posix::Crash without_losses(const Scenario& scenario, posix::Crash crash, bool portability) const;
+
+    bool only_linux_;
+    std::set<std::uint64_t> repaired_{};
+    std::set<std::uint64_t> witnesses_{}; // the sites of repaired orderings
+    std::set<Limits> limits_{}; // those of all repairs
+};
+
+} // namespace promtact::durability

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <algorithm>
+
+#include <promtact/base/error_text.hpp>
+#include <promtact/base/shell_word.hpp>
+#include <promtact/posix/mount.hpp>
+
+#include "session_internal.hpp"
+#include "trial/rig_internal.hpp"
+
+namespace promtact::durability {
+namespace {
+
+void name_commands(const Plan& plan, Report& report) {
+    for (const auto& [role, words] :
+         {std::pair{"Setup", plan.setup},
+          {"Command", plan.command},
+          {"Writer", plan.writer},
+          {"Checker", plan.checker}}) {
+        std::string line;
+        for (const std::string& word : words)
+            line += (line.empty() ? "" : " ") + shell_word(word);
+        if (words.size() == 3 && words[0] == "sh" && words[1] == "-c") line = words[2];
+        if (!words.empty()) report.commands.emplace_back(role, line);
+    }
+}
+
+} // namespace
+
+Result<void> prepare_host(const Plan& plan) {
+    PROMTACT_TRY(check_plan(plan));
+    for (const powercut::FileSystem kind : plan.file_systems)
+        PROMTACT_TRY(powercut::check_host(kind));
+    if (plan.posix) PROMTACT_TRY(posix::check_host());
+    PROMTACT_TRY(check_root(plan));
+    return prepare_work_directory();
+}
+
+
+bool Session::failed() const {
+    return report.failure || std::ranges::any_of(report.causes, [&](const Finding& one) { return fails_the_run(plan, one); });
+}
+
+Result<void> Session::conclude(const Step& ending) {
+    if (const Observation* seen = ending.observation()) note(*seen);
+    if (options.interrupted()) {
+        note({Seen::interrupted, "interrupted"});
+    } else if (const Error* error = ending.host_error()) {
+        const bool limit = error->code == Errc::out_of_range;
+        if (!limit && error->code != Errc::io && error->code != Errc::corrupt && error->code != Errc::busy) return *error;
+        note({Seen::broken, (error->sys_errno == 0 ? error->context : describe(*error)) + (limit ? "; raise --memory, or lower --cuts-per-disk or --load" : "")});
+    }
+    if (!ledger.close(report)) {
+        note({Seen::undecided, "a check failed at a moment for which the files outside {data} are not known exactly; list their directories in --volumes"});
+    }
+    name_commands(plan, report);
+    report = decide(plan, report, evidence);
+    return {};
+}
+
+} // namespace promtact::durability
