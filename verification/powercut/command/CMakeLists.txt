@@ -19,7 +19,7 @@ if(NOT PROJECT_IS_TOP_LEVEL)
   target_link_libraries(promtact_durability INTERFACE promtact::chaos)
 endif()
 set_property(GLOBAL APPEND PROPERTY PROMTACT_LINKS_durability promtact::chaos)
-promtact_test(durability FILES accepted_test.cpp plan_test.cpp
+promtact_test(durability FILES accepted_test.cpp order_test.cpp plan_test.cpp verdict_test.cpp
   DEPENDS promtact::durability promtact::posix)
 promtact_test(durability KIND kernel SLOW "AtEachStep" FILES command_test.cpp search_test.cpp
   DEPENDS promtact::durability promtact::posix)
@@ -30,6 +30,8 @@ promtact_script_test(PowercutHostFiles.Command KERNEL TIMEOUT 900 LABELS kernel 
   COMMAND python3 -B verification/powercut/command/host_files_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(PowercutCauses.Command KERNEL TIMEOUT 900 LABELS kernel durability
   COMMAND python3 -B verification/powercut/command/causes_test.py "$<TARGET_FILE:promtact>")
+promtact_script_test(PowercutHazards.Command KERNEL TIMEOUT 900 LABELS kernel durability
+  COMMAND python3 -B verification/powercut/command/hazards_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(PowercutSource.Command KERNEL TIMEOUT 900 LABELS kernel durability
   COMMAND python3 -B verification/powercut/command/source_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(PowercutRootless.Command KERNEL TIMEOUT 900 LABELS kernel durability

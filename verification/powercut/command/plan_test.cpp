@@ -49,7 +49,7 @@ TEST(PowercutPlan, ReadsAndSavesTheFieldsOfASearch) {
     const auto plan = read_plan(
         R"({"command": ["sed", "-i"], "states": 7, "duration": "5s", "jobs": 3, "keepGoing": true,
             "failedSyncs": false, "confirm": "none", "ioErrors": true, "promise": "atomic",
-            "accept": "known"})",
+            "accept": "known", "survives": ["posix", "full-disk"]})",
         "/plans/p.json");
     ASSERT_TRUE(plan) << plan.error().context;
     const Plan expected{
@@ -65,7 +65,7 @@ TEST(PowercutPlan, ReadsAndSavesTheFieldsOfASearch) {
         .confirm = {},
         .io_errors = true,
         .promise = Promise::atomic,
-        .accept = "/plans/known"};
+        .accept = "/plans/known", .survives = {Hazard::full_disk, Hazard::posix}};
     EXPECT_TRUE(*plan == expected) << to_json(*plan);
     EXPECT_TRUE(*read_plan(to_json(*plan), "/elsewhere/p.json") == expected);
 }
@@ -104,6 +104,7 @@ TEST(PowercutPlan, NamesThePlaceAndTheCause) {
         {R"({"load": 5})", "not a duration"},
         {R"({"size": "1MiB"})", "320MiB to 64GiB"},
         {R"({"confirm": "none,xfs"})", "must be none, or"},
+        {R"({"survives": "kill,"})", "any of kill, full-disk"},
         {R"({"keepGoing": "yes"})", "true or false"},
         {R"({"jobs": 257})", "0 to 256"},
         {R"({"workload": "x"})", "workload"}};

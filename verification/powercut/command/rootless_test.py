@@ -73,6 +73,12 @@ class Rootless(Case):
         self.expect(self.as_user("--json", *store("sync {data}/$k")), 1, ALONE, "unsynced_name")
         self.expect(self.as_user("--recheck", "powercut-out/failure-1"), 1, "on the saved state")
 
+    def test_root_does_not_change_what_a_program_survives(self) -> None:
+        for hazard, code in (("power-cut", 0), ("posix", 1)):
+            words = ("--survives", hazard, "--cuts", "1", *store("sync {data}/$k"))
+            self.expect(self.as_user(*words), code, "power-cut     survived")
+            self.finish(self.start("powercut", *words), code, "power-cut     survived")
+
     def test_a_real_file_system_is_denied(self) -> None:
         (self.home / "p.json").write_text(
             json.dumps({"writer": "true", "checker": "true", "fs": "ext4"}))

@@ -10,6 +10,7 @@
 #include <gtest/gtest.h>
 
 #include <promtact/posix/candidates.hpp>
+#include <promtact/posix/cause.hpp>
 #include <promtact/posix/hash.hpp>
 #include <promtact/posix/image.hpp>
 
@@ -220,6 +221,27 @@ TEST(PosixModel, AWriteThatItsFilesRenameOvertookIsUrgent) {
         urgent.push_back(crash_of(model, one.candidate, 1));
     });
     EXPECT_THAT(urgent, Contains(Crash{rename + 1, {{write}}}));
+}
+
+TEST(PosixModel, LinuxOrdersNamesSavesThemWithTheirFileAndAppendsWholePages) {
+    Script script = with_file("");
+    const auto left = [&](const Loss& loss) { return on_linux(script.model(), {script.now(), {loss}}).losses; };
+    using Losses = std::vector<Loss>;
+    const Index directory = script.create("d", S_IFDIR);
+    const Index file = script.create("d/g");
+    const Index unlink = script.unlink("f");
+    EXPECT_EQ(left({file}), (Losses{{file}, {unlink}}));
+    const Index write = script.append("d/g", std::string(3 * page_bytes, 'x'));
+    EXPECT_EQ(left({write, page_bytes + 512}), (Losses{{write, page_bytes}}));
+    EXPECT_EQ(left({write, 512, 1024, true}), (Losses{{write, 0, page_bytes, true}}));
+    script.sync("d/g");
+    EXPECT_EQ(left({directory}), Losses{});
+    EXPECT_EQ(left({unlink}), (Losses{{unlink}}));
+    const Index rename = script.rename("d/g", "d/h");
+    script.sync("d/h", {.data_only = true});
+    EXPECT_EQ(left({rename}), (Losses{{rename}}));
+    script.sync("d/h");
+    EXPECT_EQ(left({rename}), Losses{});
 }
 
 TEST(PosixModel, RandomLettersAreNoPartOfANamesPattern) {

@@ -1,0 +1,113 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright the Promtact authors
+"""The row of each hazard, and the share of each phase: hazards_test.py PROMTACT."""
+
+import json
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+PROMTACT = str(Path(sys.argv.pop(1)).resolve())
+HAZARDS = ["kill", "full-disk", "power-cut", "disk-errors", "posix"]
+MODEL = ("--fs", "posix", "--confirm", "none")
+# Each has one bug. Its rows: Survived or Failed.
+COMMANDS = {"seq 3000 >t; sync t; mv t f; sync .": "SSSSS",
+            "seq 3000 >t; sync t; rm f; until mv t f; do :; done; sync .": "FSFSF",
+            "seq 3000 >t 2>/run/e || grep -q space /run/e; sync t; mv t f; sync .": "SFSSS",
+            "seq 3000 >t; sync t; mv t f": "SSFSF",
+            "seq 3000 >t; sync t || :; mv t f; sync .": "SSSFS",
+            "seq 3000 >t; sync t; mv t f; sync f": "SSSSF"}
+LOGGED = "cd {data}; while read k; do grep -aqx $k log || exit; done"
+LOGS = "for i in 1 2 3; do printf '\\n%s\\n' {run}-$i >>log; sync log .; echo {run}-$i; done"
+
+
+def rows(report):
+    return "".join(report["hazards"][name]["result"][0].upper() for name in HAZARDS)
+
+
+def once(command):
+    return "--setup", "echo old >f", "--", "sh", "-ec", "export LC_ALL=C; " + command
+
+
+def store(start, checker=LOGGED):
+    return ("--states", "60", "--writer", f"set -e; cd {{data}}; {start}; {LOGS}",
+            "--checker", checker)
+
+
+class Hazards(unittest.TestCase):
+    def setUp(self):
+        work = tempfile.TemporaryDirectory()
+        self.addCleanup(work.cleanup)
+        self.work = Path(work.name)
+
+    def powercut(self, verdict, *flags):
+        done = subprocess.run([PROMTACT, "powercut", "--json", *flags], cwd=self.work,
+                              capture_output=True, text=True, check=False)
+        self.assertEqual(done.returncode, int(verdict != "pass"), done.stdout + done.stderr)
+        report = json.loads(done.stdout)
+        self.assertEqual(report["verdict"], verdict, done.stdout)
+        return report
+
+    def test_each_row_says_the_same_alone_and_with_the_others(self):
+        for command, expected in COMMANDS.items():
+            with self.subTest(command):
+                report = self.powercut("fail" if "F" in expected else "pass", *MODEL,
+                                       *once(command))
+                self.assertEqual(rows(report), expected)
+                for hazard, letter in zip(HAZARDS, expected):
+                    self.powercut("fail" if letter == "F" else "pass", *MODEL,
+                                  "--survives", hazard, *once(command))
+
+    def test_real_file_systems_agree_with_the_rules_for_linux(self):
+        for command, expected in COMMANDS.items():
+            if expected.endswith("F"):
+                report = self.powercut("fail", "--survives", "posix", *once(command))
+                self.assertEqual(rows(report)[::2], expected[::2])
+                self.assertEqual(report["hazards"]["posix"]["confirmed"], expected[2] == "F")
+
+    def test_a_chosen_row_that_was_not_tested_is_no_pass(self):
+        report = self.powercut("vacuous", "--survives", "kill,full-disk", *once("rm f; sync ."))
+        self.assertEqual(rows(report), "SNNNN")
+
+    def test_every_report_has_the_rows_and_a_pass_what_it_left_out(self):
+        report = self.powercut("pass", "--html", "r.html", "--junit", "r.xml", "--cuts", "1",
+                               "--states", "8", *store("sync .")[2:])
+        self.assertEqual(rows(report), "SSSSS")
+        self.assertTrue(any(gap["calls"] for gap in report["not_reached"]))
+        for name in ("r.html", "r.xml"):
+            self.assertRegex((self.work / name).read_text(),
+                             "(?s)>kill +survived.*\nposix +survived.*\nnot reached ")
+
+    def test_a_fault_of_the_first_start_is_milder_and_hides_none_of_a_reopening(self):
+        report = self.powercut("fail", *MODEL, "--failed-syncs", "false", *store(
+            "[ ! -e log ] || { cp log copy; mv copy log; }; [ -e v ] || echo 1 >v; sync v .",
+            "[ ! -e {data}/v ] || grep -q 1 {data}/v || exit; " + LOGGED))
+        self.assertEqual([report["hazards"][name]["harm"] for name in ("kill", "power-cut")],
+                         ["unusable", "destroyed"])
+        self.assertEqual(report["causes"][0]["file"], "copy")
+
+    def test_a_reopening_gets_errors(self):
+        start = "[ ! -e log ] || { cp log copy; sync copy || %s; mv copy log; }"
+        self.powercut("pass", *MODEL, "--survives", "disk-errors", *store(start % "exit"))
+        report = self.powercut("fail", "--survives", "disk-errors", *store(start % ":"))
+        again = self.powercut("fail", "--recheck", report["failure"]["directory"])
+        self.assertEqual((rows(report), rows(again)), ("NNNFN", "NNNFN"))
+
+    def test_an_error_that_strands_a_writer_in_a_known_window_fails_its_row(self):
+        report = self.powercut("fail", *MODEL, "--setup", "echo 1 >{data}/v", *store(
+            "echo 1 >v; sync v", "[ -s {data}/v ] || exit; " + LOGGED))
+        self.assertEqual(rows(report), "FFFFF")
+
+    def test_a_program_that_rebuilds_its_cache_passes_only_if_the_checker_reads_that(self):
+        for verdict, checker in (("pass", "grep -q old cache || grep -q old f"),
+                                 ("vacuous", "grep -q old f"), ("vacuous", "cat cache f; true")):
+            self.powercut(verdict, *MODEL, "--checker", checker, *once("cat f >cache"))
+
+
+if __name__ == "__main__":
+    if subprocess.run([PROMTACT, "powercut", "--fs", "posix,ext4", "--", "true"],
+                      capture_output=True, check=False).returncode == 77:
+        sys.exit(77)
+    unittest.main()

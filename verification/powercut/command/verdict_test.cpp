@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <gmock/gmock.h>
+
+#include "verdict_internal.hpp"
+
+namespace promtact::durability {
+namespace verdict_test {
+
+Finding cause(Hazard hazard, Harm harm = Harm::lost) { return {.harm = harm, .hazards = including(hazard)}; }
+
+Evidence tested(std::vector<Observation> observations = {}) {
+    Evidence evidence{std::move(observations)};
+    evidence.tallies.fill({.checks = 1});
+    return evidence;
+}
+
+// The verdict, and a letter for each row.
+std::string decided(const Plan& plan, const Report& report, const Evidence& evidence) {
+    const Report result = decide(plan, report, evidence);
+    std::string text = std::string(to_string(result.verdict)) + " ";
+    for (const HazardRow& row : result.hazards)
+        text += "-SF"[static_cast<std::size_t>(row.status)];
+    return text;
+}
+
+TEST(PowercutVerdict, ACauseFailsEachRowThatCanLeaveItsStateAndOnlyChosenRowsCount) {
+    const std::array<std::string, 5> rows{"FSFSF", "SFSSS", "SSFSF", "SSSFS", "SSSSF"};
+    for (const Hazard hazard : all_hazards) {
+        const std::string& row = rows[row_of(hazard)];
+        const Report report{.causes = {cause(hazard)}};
+        EXPECT_EQ(decided({.posix = true}, report, tested()), "fail " + row);
+        EXPECT_EQ(decided({}, report, tested()), "pass " + row); // ext4 has not shown it
+        for (const Hazard chosen : all_hazards) {
+            for (const bool without_root : {false, true}) {
+                EXPECT_EQ(decided({.posix = without_root, .survives = {chosen}}, report, tested()), (row[row_of(chosen)] == 'F' ? "fail " : "pass ") + row);
+            }
+        }
+    }
+}
+
+TEST(PowercutVerdict, WhatWasNotTestedIsNoPass) {
+    EXPECT_EQ(decided({}, {}, {}), "vacuous -----");
+    EXPECT_EQ(decided({}, {.cuts = 1}, {}), "pass --S--");
+    Evidence some = tested();
+    some.tallies[row_of(Hazard::full_disk)] = {};
+    some.tallies[row_of(Hazard::disk_errors)].abandoned = true;
+    EXPECT_EQ(decided({.survives = {Hazard::kill}}, {}, some), "pass S-S-S");
+    EXPECT_EQ(decided({.survives = {Hazard::kill, Hazard::full_disk}}, {}, some), "vacuous S-S-S");
+}
+
+TEST(PowercutVerdict, ADoubtRulesOutEveryPassAndNoFailure) {
+    const std::vector<std::pair<Seen, std::string>> doubts{{Seen::interrupted, "invalid"}, {Seen::broken, "error"}, {Seen::nothing_to_test, "vacuous"}, {Seen::blind_checker, "vacuous"}, {Seen::undecided, "vacuous"}, {Seen::out_of_time, "budget_exhausted"}};
+    for (const auto& [seen, verdict] : doubts) {
+        EXPECT_EQ(decided({}, {}, tested({{seen}})), verdict + " -----");
+        EXPECT_EQ(decided({.posix = true}, {.causes = {cause(Hazard::posix)}}, tested({{seen}})), "fail ----F");
+        EXPECT_EQ(decided({}, {.failure = Failure{}}, tested({{seen}, {Seen::hung}})), "stuck --F-F");
+    }
+}
+
+TEST(PowercutVerdict, ARowHasItsWorstHarm) {
+    Report report{.causes = {cause(Hazard::kill, Harm::leftover)}};
+    EXPECT_EQ(decided({.posix = true}, report, tested()), "pass SSSSS");
+    for (const Harm harm : {Harm::unusable, Harm::lost, Harm::destroyed}) {
+        report.causes.insert(report.causes.begin(), cause(Hazard::kill, harm));
+        EXPECT_EQ(decide({}, report, tested()).hazards[0].harm, harm);
+    }
+}
+
+} // namespace verdict_test
+
+} // namespace promtact::durability
