@@ -91,7 +91,9 @@ constexpr std::array<Setting, 24> settings{{
      "whether the model also lets a sync fail with EIO (default true)"},
     {"io-errors", "true|false", "ioErrors",
      "whether calls also come up short, or get ENOSPC or EIO (default: as --failed-syncs)"},
-    {"survives", "LIST", "survives", "the hazards that get the budget and decide the exit code: kill, full-disk, power-cut, disk-errors or posix; several with commas"},
+    {"survives", "LIST", "survives",
+     "the hazards that get the budget and decide the exit code: kill, full-disk, power-cut, "
+     "disk-errors or posix; several with commas"},
     {"promise", "atomic|durable", "promise",
      "atomic: a crash may undo acknowledged changes, but damage nothing (default durable)"},
     {"accept", "FILE", "accept", "known causes, one on each line, that do not fail the run"},

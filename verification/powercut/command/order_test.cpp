@@ -16,7 +16,13 @@ constexpr Lane syncs{Phase::after_failed_sync, Work::failed_sync};
 // Groups of two tasks.
 struct Groups : std::vector<Group> {
     void add(Lane lane, std::uint64_t site, std::uint64_t kind, std::uint64_t rank = 0) {
-        push_back({.lane = lane, .key = size(), .site = site, .kind = site * 100 + kind, .rank = rank, .tasks = std::vector<Task>(2)});
+        push_back(
+            {.lane = lane,
+             .key = size(),
+             .site = site,
+             .kind = site * 100 + kind,
+             .rank = rank,
+             .tasks = std::vector<Task>(2)});
     }
     [[nodiscard]] std::vector<Group> first(std::size_t count) const {
         Schedule schedule(1);
@@ -42,7 +48,9 @@ TEST(PowercutOrder, CallSitesComeBeforeKindsGroupsAndRepeats) {
         const ChoiceStream choice(seed, Purpose::crash, 0);
         Groups groups;
         for (std::uint64_t i = 0; i < 600; i += 3)
-            groups.add(syncs, 100 / choice.between({i}, 1, 100), choice.below({i + 1}, 4), choice.below({i + 2}, 9));
+            groups.add(
+                syncs, 100 / choice.between({i}, 1, 100), choice.below({i + 1}, 4),
+                choice.below({i + 2}, 9));
         for (const auto member : {&Group::site, &Group::kind, &Group::key}) {
             std::set<std::uint64_t> left;
             for (const Group& group : groups)
@@ -116,12 +124,19 @@ TEST(PowercutConfirmation, ThePlanFollowsFromTheCrash) {
     recording.ops = {
         {.call = Call::create, .inode = 2, .directory = 1, .name = "t"},
         {.call = Call::write, .inode = 2, .length = 1, .data = "a"},
-        {.call = Call::rename, .inode = 2, .directory = 1, .to_directory = 1, .name = "t", .to_name = "f"},
+        {.call = Call::rename,
+         .inode = 2,
+         .directory = 1,
+         .to_directory = 1,
+         .name = "t",
+         .to_name = "f"},
         {.call = Call::write, .inode = 2, .length = 1, .data = "b"},
         {.call = Call::sync, .failed = true, .inode = 2, .began = 4, .length = UINT64_MAX},
         {.call = Call::acknowledge}};
     const posix::Model model(recording, 512);
-    const auto plan = [&](const posix::Crash& crash) { return confirmation_plan({}, model, crash, powercut::FileSystem::ext4); };
+    const auto plan = [&](const posix::Crash& crash) {
+        return confirmation_plan({}, model, crash, powercut::FileSystem::ext4);
+    };
     EXPECT_EQ(plan({2}).size(), 1U);
     EXPECT_EQ(plan({2, {{1}}}).size(), 5U);
     EXPECT_EQ(plan({3, {{1}}}).back().delayed, 2U);

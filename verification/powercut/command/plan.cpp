@@ -98,9 +98,11 @@ Result<void> set_survives(Plan& plan, std::string_view text) {
     std::set<Hazard> chosen;
     std::istringstream words(std::string(text) + ',');
     for (std::string word; std::getline(words, word, ',');) {
-        const auto* found = std::ranges::find(all_hazards, strings::trimmed(word), [](Hazard one) { return to_string(one); });
+        const auto* found = std::ranges::find(
+            all_hazards, strings::trimmed(word), [](Hazard one) { return to_string(one); });
         if (found == all_hazards.end()) {
-            return invalid("must be any of kill, full-disk, power-cut, disk-errors and posix, separated by commas");
+            return invalid("must be any of kill, full-disk, power-cut, disk-errors and posix, "
+                           "separated by commas");
         }
         chosen.insert(*found);
     }
@@ -194,8 +196,8 @@ Result<void> set_volumes(Plan& plan, std::vector<std::string> paths) {
 Result<void> read_field(Plan& plan, const JsonValue& value, JsonProblems& problems) {
     Command* command = command_named(plan, value.name);
     if (value.name == "setup" && has_steps(value)) return read_steps(plan.setup, value, problems);
-    const bool names_kinds =
-        value.name == "fs" || value.name == "fileSystem" || value.name == "confirm" || value.name == "survives";
+    const bool names_kinds = value.name == "fs" || value.name == "fileSystem" ||
+                             value.name == "confirm" || value.name == "survives";
     if (value.kind == JsonKind::array && (command != nullptr || names_kinds)) {
         const std::vector<std::string> words = string_items(value, problems);
         if (command == nullptr) return set_field(plan, value.name, strings::joined(words, ","));
@@ -274,7 +276,7 @@ Result<Plan> read_plan(std::string_view text, const std::filesystem::path& sourc
         "setup",    "writer",  "checker",   "fs",          "cuts",    "cutsPerDisk", "seed",
         "sector",   "load",    "timeout",   "size",        "memory",  "command",     "states",
         "duration", "jobs",    "keepGoing", "failedSyncs", "confirm", "root",        "fileSystem",
-        "share",    "volumes", "ioErrors",  "promise",     "accept", "survives"};
+        "share",    "volumes", "ioErrors",  "promise",     "accept",  "survives"};
     constexpr std::string_view byte_order_mark = "\xEF\xBB\xBF";
     if (text.starts_with(byte_order_mark)) text.remove_prefix(byte_order_mark.size());
     JsonProblems problems;

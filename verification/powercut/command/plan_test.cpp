@@ -65,7 +65,8 @@ TEST(PowercutPlan, ReadsAndSavesTheFieldsOfASearch) {
         .confirm = {},
         .io_errors = true,
         .promise = Promise::atomic,
-        .accept = "/plans/known", .survives = {Hazard::full_disk, Hazard::posix}};
+        .accept = "/plans/known",
+        .survives = {Hazard::full_disk, Hazard::posix}};
     EXPECT_TRUE(*plan == expected) << to_json(*plan);
     EXPECT_TRUE(*read_plan(to_json(*plan), "/elsewhere/p.json") == expected);
 }

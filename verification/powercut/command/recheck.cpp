@@ -21,7 +21,6 @@ Result<void> refuse_other_users(const posix::Tree& tree) {
     return Error{Errc::denied, 0, "checking a saved state with files of other users needs root"};
 }
 
-
 class Recheck {
   public:
     Recheck(Session& session, const std::filesystem::path& directory, const SavedCase& saved)
@@ -34,36 +33,50 @@ class Recheck {
         PROMTACT_TRY(open());
         if (rig_ && report.acknowledged == 0 && !saved_.before_first_line)
             return Observation{Seen::nothing_to_test, "nothing was acknowledged"};
-        // The checker might repair what the writer failed on, or need a store that does not exist yet.
+        // The checker might repair what the writer failed on, or need a store that does not exist
+        // yet.
         PROMTACT_TRY_ASSIGN(Outcome outcome, test(saved_.writer_came_first && same_checker));
         if (station_) station_->report_differences(report);
         const std::string disk = rig_ ? "the saved disk" : "the saved state";
         if (!outcome.failed()) return Observation{Seen::accepted, disk + " was accepted"};
         std::string where = " on " + disk;
         if (rig_ && !plan_.checker.empty()) {
-            report.failure = {.run = saved_.run, .file_system = rig_->kind(), .acknowledged = report.acknowledged, .command = name_of(outcome.role)};
+            report.failure = {
+                .run = saved_.run,
+                .file_system = rig_->kind(),
+                .acknowledged = report.acknowledged,
+                .command = name_of(outcome.role)};
             read_output(*report.failure, output_lines);
             outcome.output.clear();
-            where = saved_.was_cut ? " after a power cut" : " after SIGKILL, with nothing lost from the disk";
+            where = saved_.was_cut ? " after a power cut"
+                                   : " after SIGKILL, with nothing lost from the disk";
         } else if (!plan_.checker.empty()) {
             outcome.output = last_lines(trial_->log(outcome.role), output_lines);
         }
         if (!same_checker && outcome.role == Role::checker && could_not_run(outcome.code))
-            return Observation{Seen::broken, outcome.symptom + checker_could_not_run, outcome.output};
-        return Observation{outcome.stuck() ? Seen::hung : Seen::rejected, outcome.symptom + where, outcome.output, saved_.hazard};
+            return Observation{
+                Seen::broken, outcome.symptom + checker_could_not_run, outcome.output};
+        return Observation{
+            outcome.stuck() ? Seen::hung : Seen::rejected, outcome.symptom + where, outcome.output,
+            saved_.hazard};
     }
 
   private:
     Result<void> open() {
         if (plan_.file_systems.empty()) {
             PROMTACT_TRY_ASSIGN(const posix::Image disk, load_state(directory_ / "crash.state"));
-            if (sandbox::is_rootless() && !plan_.checker.empty()) PROMTACT_TRY(refuse_other_users(disk.tree));
-            PROMTACT_TRY_ASSIGN(Station station, Station::create(plan_, session_.options, session_.ledger));
-            trial_ = std::make_unique<ModelTrial>(station_.emplace(std::move(station)), disk, saved_.outside);
+            if (sandbox::is_rootless() && !plan_.checker.empty())
+                PROMTACT_TRY(refuse_other_users(disk.tree));
+            PROMTACT_TRY_ASSIGN(
+                Station station, Station::create(plan_, session_.options, session_.ledger));
+            trial_ = std::make_unique<ModelTrial>(
+                station_.emplace(std::move(station)), disk, saved_.outside);
             return {};
         }
         rig_.reset();
-        PROMTACT_TRY_ASSIGN(Rig rig, Rig::create(plan_, session_.ledger, plan_.file_systems[0], directory_ / "disk.img"));
+        PROMTACT_TRY_ASSIGN(
+            Rig rig,
+            Rig::create(plan_, session_.ledger, plan_.file_systems[0], directory_ / "disk.img"));
         rig.restore_outside(saved_.outside);
         trial_ = std::make_unique<RealTrial>(rig_.emplace(std::move(rig)), plan_, session_.options);
         return {};

@@ -22,22 +22,29 @@ Step aim_with_a_recording(Session& session) {
     report.control_caught = control_caught;
     if (!report.failure) report.acknowledged = 0;
     const Error* error = ending.host_error();
-    if (ending || session.options.interrupted() || (error != nullptr && error->code == Errc::invalid_argument)) return ending;
-    const Observation why = error != nullptr ? Observation{.text = describe(*error)} : *ending.observation();
-    report.warnings.push_back("the cuts were not aimed with a recording: " + why.text + "\n" + quoted_output(why.output));
+    if (ending || session.options.interrupted() ||
+        (error != nullptr && error->code == Errc::invalid_argument))
+        return ending;
+    const Observation why =
+        error != nullptr ? Observation{.text = describe(*error)} : *ending.observation();
+    report.warnings.push_back(
+        "the cuts were not aimed with a recording: " + why.text + "\n" + quoted_output(why.output));
     report.warnings.back().pop_back();
     return {};
 }
 
 Step test(Session& session, Sampler& sampler) {
     const Plan& plan = session.plan;
-    const bool search_first = !needs_real_failure(plan) || !plan.command.empty() || !plan.accept.empty() || plan.promise == Promise::atomic;
+    const bool search_first = !needs_real_failure(plan) || !plan.command.empty() ||
+                              !plan.accept.empty() || plan.promise == Promise::atomic;
     if (search_first) {
         PROMTACT_TRY(search(session, false));
-        const bool cuts_follow = plan.command.empty() && !plan.file_systems.empty() && is_wanted(plan, Hazard::power_cut);
+        const bool cuts_follow = plan.command.empty() && !plan.file_systems.empty() &&
+                                 is_wanted(plan, Hazard::power_cut);
         if (!cuts_follow || session.failed() || !session.evidence.observations.empty()) return {};
         if (!any_loss_counts(plan, session.report)) {
-            session.report.warnings.emplace_back("no cuts were sampled, because they cannot tell an allowed loss from another");
+            session.report.warnings.emplace_back(
+                "no cuts were sampled, because they cannot tell an allowed loss from another");
             return {};
         }
     }
@@ -85,7 +92,8 @@ Result<Report> run_resolved(const Plan& plan, const RunOptions& options) {
     const Step ending = test(session, sampler);
     sampler.stop(ending);
     Result<void> ended = session.conclude(ending);
-    if (ended && report.failure && !report.failure->replayed) ended = save_and_explain(session, sampler);
+    if (ended && report.failure && !report.failure->replayed)
+        ended = save_and_explain(session, sampler);
     if (ended) save_report(report);
     ledger.deliver(options, report);
     if (!ended) return ended.error();

@@ -24,7 +24,6 @@ bool changed_only_content(const Failure& cut) {
            });
 }
 
-
 class Search {
   public:
     Search(Session& session, Subject subject) : session_(session), subject_(std::move(subject)) {}
@@ -61,7 +60,9 @@ class Search {
             if (subject_.focus) break;
             if (!needs_real_failure(plan_) || stage != Stage::states) continue;
             if (session_.failed() || !any_loss_counts(plan_, report_)) continue;
-            PROMTACT_TRY(cut_after_rare_operations(session_, subject_, *first_.scenario, [&](const Lead& lead) { return explainer_->explain(lead); }));
+            PROMTACT_TRY(cut_after_rare_operations(
+                session_, subject_, *first_.scenario,
+                [&](const Lead& lead) { return explainer_->explain(lead); }));
         }
         return {};
     }
@@ -74,10 +75,13 @@ class Search {
         spent.stage = stage;
         spent.time = {};
         const auto allows = [&](Lane lane, Depth depth) {
-            options_.progress(spent.states, stage == Stage::errors ? "crash states; injecting I/O errors" : "crash states");
+            options_.progress(
+                spent.states,
+                stage == Stage::errors ? "crash states; injecting I/O errors" : "crash states");
             return !options_.interrupted() && budget.allows(spent, lane, depth);
         };
-        for (std::uint64_t leads = 0; !subject_.focus || (!session_.failed() && leads < guesses_max); ++leads) {
+        for (std::uint64_t leads = 0;
+             !subject_.focus || (!session_.failed() && leads < guesses_max); ++leads) {
             note_causes(spent);
             PROMTACT_TRY_ASSIGN(const auto lead, explorer_->run(stations_, allows));
             if (!lead) break;
@@ -87,7 +91,9 @@ class Search {
             PROMTACT_TRY(explainer_->explain(*lead));
         }
         if (budget.ran_out(spent)) {
-            session_.note({Seen::out_of_time, "10 minutes were too few for the default number of states; set --duration or --states"});
+            session_.note(
+                {Seen::out_of_time, "10 minutes were too few for the default number of states; set "
+                                    "--duration or --states"});
         }
         return options_.interrupted() ? Observation{Seen::interrupted, "interrupted"} : Step{};
     }
@@ -113,9 +119,15 @@ class Search {
 
     Step use_one_job(const Outcome& outcome) {
         if (stations_.size() == 1) {
-            return Observation{Seen::broken, outcome.symptom + " on a crash state, and then succeeded on it 3 times. It must depend only on {data}", outcome.output};
+            return Observation{
+                Seen::broken,
+                outcome.symptom + " on a crash state, and then succeeded on it 3 times. It must "
+                                  "depend only on {data}",
+                outcome.output};
         }
-        report_.warnings.push_back(outcome.symptom + " beside another job but not alone, so the search began again with one. Let the commands share no file, or use --jobs 1");
+        report_.warnings.push_back(
+            outcome.symptom + " beside another job but not alone, so the search began again with "
+                              "one. Let the commands share no file, or use --jobs 1");
         while (stations_.size() > 1)
             stations_.pop_back();
         return {};
@@ -127,14 +139,17 @@ class Search {
         const bool complete = static_cast<bool>(ending);
         const bool in_errors = explorer_->spent.stage != Stage::states;
         for (const Hazard hazard : all_hazards) {
-            const bool finished = complete || (in_errors && including(Hazard::kill).contains(hazard));
+            const bool finished =
+                complete || (in_errors && including(Hazard::kill).contains(hazard));
             if (!finished || !first_.doubts.empty()) tallies[row_of(hazard)] = {};
         }
         for (const Observation& doubt : first_.doubts)
             if (!aims || doubt.seen == Seen::undecided) session_.note(doubt);
         if (!complete && in_errors && !options_.interrupted()) {
             const Error* error = ending.host_error();
-            const std::string why = "I/O errors were tested only in part: " + (error != nullptr ? describe(*error) : ending.observation()->text);
+            const std::string why =
+                "I/O errors were tested only in part: " +
+                (error != nullptr ? describe(*error) : ending.observation()->text);
             report_.warnings.push_back(why);
             ending = needs_real_failure(plan_) ? Step{} : Observation{Seen::broken, why};
         }
@@ -143,14 +158,18 @@ class Search {
         const auto has_cases = [](const Gap& gap) { return gap.total > 0; };
         const bool cases_left = std::ranges::any_of(report_.not_reached, has_cases);
         if (failed && !complete) {
-            report_.warnings.emplace_back("the search was interrupted, so there may be more causes");
+            report_.warnings.emplace_back(
+                "the search was interrupted, so there may be more causes");
         } else if (failed && cases_left && !plan_.keep_going) {
-            report_.warnings.emplace_back("the search stopped early; --keep-going looks for more causes");
+            report_.warnings.emplace_back(
+                "the search stopped early; --keep-going looks for more causes");
         } else if (complete) {
             accepted_.report_stale(report_);
         }
         if (failed) return {}; // whatever went wrong while looking for more
-        if (cases_left && complete) report_.warnings.emplace_back("not every case was reached; raise --duration or --states");
+        if (cases_left && complete)
+            report_.warnings.emplace_back(
+                "not every case was reached; raise --duration or --states");
         warn_of_risks();
         return ending;
     }
@@ -161,9 +180,11 @@ class Search {
             report_.causes.insert(report_.causes.end(), more.begin(), more.end());
         }
         std::ranges::stable_sort(report_.causes, {}, [this](const Finding& cause) {
-            return std::tuple(!fails_the_run(plan_, cause), mildness(cause.harm), cause.confirmed_on.empty());
+            return std::tuple(
+                !fails_the_run(plan_, cause), mildness(cause.harm), cause.confirmed_on.empty());
         });
-        if (subject_.files && session_.failed() && !report_.causes.empty() && report_.causes[0].acknowledged == 0) {
+        if (subject_.files && session_.failed() && !report_.causes.empty() &&
+            report_.causes[0].acknowledged == 0) {
             report_.warnings.emplace_back(
                 "only the files' bytes were compared. If the program repairs them when it opens "
                 "them, as a database does, this is no bug: give a --checker");
@@ -176,16 +197,21 @@ class Search {
         bool named = false; // a missing sync
         for (const Finding& risk : report_.risks) {
             if (risk.harm == Harm::leftover) {
-                warnings.push_back("a crash can leave a leftover, but loses nothing by that: " + risk.output);
+                warnings.push_back(
+                    "a crash can leave a leftover, but loses nothing by that: " + risk.output);
                 continue;
             }
             named = named || risk.phase < Phase::after_failed_sync;
-            warnings.push_back((plan_.survives.empty() ? "--fs posix" : std::string(to_string(*risk.hazards.begin()))) + " fails, because " + risk.explanation + "; " + risk.remedy);
+            warnings.push_back(
+                (plan_.survives.empty() ? "--fs posix"
+                                        : std::string(to_string(*risk.hazards.begin()))) +
+                " fails, because " + risk.explanation + "; " + risk.remedy);
         }
         // The model has lost everything else, but without a checker nobody looks at attributes.
         const bool real = needs_real_failure(plan_);
         if (named || !any_loss_counts(plan_, report_) || (!real && !subject_.files)) return;
-        std::vector<std::string> unsynced = unsynced_at_acknowledgements(first_.scenario->model, first_.read, !real);
+        std::vector<std::string> unsynced =
+            unsynced_at_acknowledgements(first_.scenario->model, first_.read, !real);
         unsynced.resize(std::min<std::size_t>(unsynced.size(), 3));
         warnings.insert(warnings.end(), unsynced.begin(), unsynced.end());
     }
@@ -222,7 +248,12 @@ Result<void> explain_failure(Session& session, const std::set<std::string>& chan
     const bool only_content =
         changed_only_content(*report.failure) &&
         (!report.unchecked_cut || changed_only_content(*report.unchecked_cut));
-    const Step ending = Search(inner, {.plan = narrow, .ledger = session.ledger, .focus = changed, .focus_on_content = only_content}).run(false);
+    const Step ending = Search(
+                            inner, {.plan = narrow,
+                                    .ledger = session.ledger,
+                                    .focus = changed,
+                                    .focus_on_content = only_content})
+                            .run(false);
     const Error* error = ending.host_error();
     if (error != nullptr && error->code == Errc::invalid_argument) return *error;
     const auto unconfirmed = [](const Finding& finding) { return finding.confirmed_on.empty(); };

@@ -11,8 +11,8 @@
 
 namespace promtact::durability {
 
-/// Adds what it finds and covers to the session. If it only `aims` the cuts that follow, their controls
-/// count in place of its own. Requires: prepare_work_directory(); no rig exists
+/// Adds what it finds and covers to the session. If it only `aims` the cuts that follow, their
+/// controls count in place of its own. Requires: prepare_work_directory(); no rig exists
 Step search(Session& session, bool aims);
 
 /// Looks for the cause of the report's failure, which a sampled cut or SIGKILL brought about, among

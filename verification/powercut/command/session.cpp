@@ -37,9 +37,10 @@ Result<void> prepare_host(const Plan& plan) {
     return prepare_work_directory();
 }
 
-
 bool Session::failed() const {
-    return report.failure || std::ranges::any_of(report.causes, [&](const Finding& one) { return fails_the_run(plan, one); });
+    return report.failure || std::ranges::any_of(report.causes, [&](const Finding& one) {
+               return fails_the_run(plan, one);
+           });
 }
 
 Result<void> Session::conclude(const Step& ending) {
@@ -48,11 +49,18 @@ Result<void> Session::conclude(const Step& ending) {
         note({Seen::interrupted, "interrupted"});
     } else if (const Error* error = ending.host_error()) {
         const bool limit = error->code == Errc::out_of_range;
-        if (!limit && error->code != Errc::io && error->code != Errc::corrupt && error->code != Errc::busy) return *error;
-        note({Seen::broken, (error->sys_errno == 0 ? error->context : describe(*error)) + (limit ? "; raise --memory, or lower --cuts-per-disk or --load" : "")});
+        if (!limit && error->code != Errc::io && error->code != Errc::corrupt &&
+            error->code != Errc::busy)
+            return *error;
+        note(
+            {Seen::broken,
+             (error->sys_errno == 0 ? error->context : describe(*error)) +
+                 (limit ? "; raise --memory, or lower --cuts-per-disk or --load" : "")});
     }
     if (!ledger.close(report)) {
-        note({Seen::undecided, "a check failed at a moment for which the files outside {data} are not known exactly; list their directories in --volumes"});
+        note(
+            {Seen::undecided, "a check failed at a moment for which the files outside {data} are "
+                              "not known exactly; list their directories in --volumes"});
     }
     name_commands(plan, report);
     report = decide(plan, report, evidence);

@@ -24,13 +24,14 @@ class [[nodiscard]] Step {
 
     explicit operator bool() const noexcept { return ending_.index() == 0; }
     Step error() && { return std::move(*this); }
-    [[nodiscard]] const Observation* observation() const { return std::get_if<Observation>(&ending_); }
+    [[nodiscard]] const Observation* observation() const {
+        return std::get_if<Observation>(&ending_);
+    }
     [[nodiscard]] const Error* host_error() const { return std::get_if<Error>(&ending_); }
 
   private:
     std::variant<std::monostate, Observation, Error> ending_{};
 };
-
 
 /// Used by one thread.
 struct Session {
@@ -51,6 +52,7 @@ struct Session {
 Result<void> prepare_host(const Plan& plan);
 
 inline constexpr const char* missed_a_lost_run =
-    "the checker accepted a disk that had lost the writer's latest run. It must look below {data} for every line of its input, and each run must write something new (use {run})";
+    "the checker accepted a disk that had lost the writer's latest run. It must look below {data} "
+    "for every line of its input, and each run must write something new (use {run})";
 
 } // namespace promtact::durability

@@ -14,27 +14,36 @@ using Status = HazardRow::Status;
 
 Verdict verdict_for(Seen seen) {
     switch (seen) {
-    case Seen::rejected: return Verdict::fail;
-    case Seen::hung: return Verdict::stuck;
-    case Seen::interrupted: return Verdict::invalid;
-    case Seen::broken: return Verdict::error;
+    case Seen::rejected:
+        return Verdict::fail;
+    case Seen::hung:
+        return Verdict::stuck;
+    case Seen::interrupted:
+        return Verdict::invalid;
+    case Seen::broken:
+        return Verdict::error;
     case Seen::nothing_to_test:
     case Seen::blind_checker:
-    case Seen::undecided: return Verdict::vacuous;
-    case Seen::out_of_time: return Verdict::budget_exhausted;
-    case Seen::accepted: break;
+    case Seen::undecided:
+        return Verdict::vacuous;
+    case Seen::out_of_time:
+        return Verdict::budget_exhausted;
+    case Seen::accepted:
+        break;
     }
     return Verdict::pass;
 }
 
 bool any_is_chosen(const Plan& plan, const std::set<Hazard>& hazards) {
-    return plan.survives.empty() || std::ranges::find_first_of(hazards, plan.survives) != hazards.end();
+    return plan.survives.empty() ||
+           std::ranges::find_first_of(hazards, plan.survives) != hazards.end();
 }
 
 HazardRow row_for(Hazard hazard, const Report& report, const Evidence& evidence) {
     const Tally& tally = evidence.tallies[row_of(hazard)];
     HazardRow row{.checks = tally.checks};
-    if (hazard == Hazard::power_cut && !report.failure) row.checks += report.cuts + report.replayed_cuts;
+    if (hazard == Hazard::power_cut && !report.failure)
+        row.checks += report.cuts + report.replayed_cuts;
     bool doubted = tally.abandoned;
     for (const Observation& one : evidence.observations) {
         doubted = doubted || one.seen > Seen::hung;
@@ -47,22 +56,27 @@ HazardRow row_for(Hazard hazard, const Report& report, const Evidence& evidence)
             if (!cause.hazards.contains(hazard) || cause.harm == Harm::leftover) continue;
             row.status = Status::failed;
             row.harm = std::ranges::min(row.harm.value_or(cause.harm), cause.harm, {}, mildness);
-            if (including(*cause.hazards.begin()).contains(hazard) && !cause.confirmed_on.empty()) row.confirmed = true;
+            if (including(*cause.hazards.begin()).contains(hazard) && !cause.confirmed_on.empty())
+                row.confirmed = true;
         }
     }
     if (row.status == Status::failed || doubted || row.checks == 0) return row;
     row.status = Status::survived;
-    row.accepted = std::ranges::any_of(report.accepted, [&](const Finding& one) { return one.hazards.contains(hazard); });
+    row.accepted = std::ranges::any_of(
+        report.accepted, [&](const Finding& one) { return one.hazards.contains(hazard); });
     return row;
 }
 
 std::string reason_of_pass(const Plan& plan, const Report& report) {
     if (!report.accepted.empty()) return "only accepted causes were found";
-    if (!plan.survives.empty()) return "the program survived " + strings::joined(names_of(plan.survives));
+    if (!plan.survives.empty())
+        return "the program survived " + strings::joined(names_of(plan.survives));
     if (report.cuts > 0) {
-        return std::string("the checker accepted the data after every cut") + (report.cuts < 200 ? ". A bug in a narrow window needs --cuts 200 or more" : "");
+        return std::string("the checker accepted the data after every cut") +
+               (report.cuts < 200 ? ". A bug in a narrow window needs --cuts 200 or more" : "");
     }
-    return plan.posix ? "every crash state that was checked was accepted" : "no real file system showed a failure";
+    return plan.posix ? "every crash state that was checked was accepted"
+                      : "no real file system showed a failure";
 }
 
 } // namespace
@@ -72,11 +86,14 @@ std::set<Hazard> including(Hazard hazard) {
     return {hazard, Hazard::power_cut, Hazard::posix};
 }
 
-bool is_wanted(const Plan& plan, Hazard hazard) { return any_is_chosen(plan, including(hazard)); }
+bool is_wanted(const Plan& plan, Hazard hazard) {
+    return any_is_chosen(plan, including(hazard));
+}
 
 bool fails_the_run(const Plan& plan, const Finding& cause) {
     if (cause.harm == Harm::leftover) return false;
-    return needs_real_failure(plan) ? !cause.confirmed_on.empty() : any_is_chosen(plan, cause.hazards);
+    return needs_real_failure(plan) ? !cause.confirmed_on.empty()
+                                    : any_is_chosen(plan, cause.hazards);
 }
 
 bool any_loss_counts(const Plan& plan, const Report& report) {
@@ -95,10 +112,15 @@ Report decide(const Plan& plan, Report report, const Evidence& evidence) {
     if (!report.failure && !report.causes.empty() && fails_the_run(plan, report.causes[0])) {
         const Finding& cause = report.causes[0];
         const bool crashed = cause.error.empty() || !cause.lost.empty();
-        all.push_back({cause.stuck ? Seen::hung : Seen::rejected, cause.symptom + (crashed ? " after a crash" : " after an I/O error")});
+        all.push_back(
+            {cause.stuck ? Seen::hung : Seen::rejected,
+             cause.symptom + (crashed ? " after a crash" : " after an I/O error")});
     }
     if (all.empty() && !untested.empty()) {
-        all.push_back({Seen::nothing_to_test, "not tested: " + strings::joined(names_of(untested)) + ". The program makes no call that this can hit, or the settings allow none"});
+        all.push_back(
+            {Seen::nothing_to_test,
+             "not tested: " + strings::joined(names_of(untested)) +
+                 ". The program makes no call that this can hit, or the settings allow none"});
     }
     if (all.empty() && std::ranges::max(report.hazards, {}, &HazardRow::checks).checks == 0)
         all.push_back({Seen::nothing_to_test, "no crash state could be checked"});

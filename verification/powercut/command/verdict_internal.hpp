@@ -16,12 +16,12 @@ namespace promtact::durability {
 /// In descending precedence.
 enum class Seen : std::uint8_t {
     rejected, // a command failed on a real disk, or on a saved state
-    hung, // it did not end there
+    hung,     // it did not end there
     interrupted,
     broken, // a command failed without a fault, or the host did
     nothing_to_test,
     blind_checker, // it accepted a negative control
-    undecided, // a failure can be neither shown nor ruled out, on any disk
+    undecided,     // a failure can be neither shown nor ruled out, on any disk
     out_of_time,
     accepted, // a saved case was
 };
@@ -39,7 +39,9 @@ struct Tally {
     bool abandoned = false; // a failure elsewhere ended it before each call site had its turn
 };
 using Tallies = std::array<Tally, all_hazards.size()>;
-constexpr std::size_t row_of(Hazard hazard) { return static_cast<std::size_t>(hazard); }
+constexpr std::size_t row_of(Hazard hazard) {
+    return static_cast<std::size_t>(hazard);
+}
 
 /// What the verdict needs besides the report's causes and counts.
 struct Evidence {
@@ -47,23 +49,29 @@ struct Evidence {
     Tallies tallies{};
 };
 
-/// The report with its verdict, its reason and its rows. Requires: the cause that counts most is first
+/// The report with its verdict, its reason and its rows. Requires: the cause that counts most is
+/// first
 Report decide(const Plan& plan, Report report, const Evidence& evidence);
 
 /// Whether a cause fails the run only if one of the plan's real file systems shows it.
-inline bool needs_real_failure(const Plan& plan) { return !plan.posix && plan.survives.empty(); }
+inline bool needs_real_failure(const Plan& plan) {
+    return !plan.posix && plan.survives.empty();
+}
 /// The hazard, and those that can leave every state that it can.
 std::set<Hazard> including(Hazard hazard);
 /// Whether a failure under this hazard would fail a row that the plan asks for.
 bool is_wanted(const Plan& plan, Hazard hazard);
 bool fails_the_run(const Plan& plan, const Finding& cause);
 /// 0 is the worst.
-constexpr int mildness(Harm harm) { return std::array{0, 1, 3, 2}[static_cast<std::size_t>(harm)]; }
+constexpr int mildness(Harm harm) {
+    return std::array{0, 1, 3, 2}[static_cast<std::size_t>(harm)];
+}
 /// False if the promise or an accepted cause allows some losses. A sampled cut cannot tell those
 /// from the others.
 bool any_loss_counts(const Plan& plan, const Report& report);
 
-template <class Values> std::vector<std::string_view> names_of(const Values& values) {
+template <class Values>
+std::vector<std::string_view> names_of(const Values& values) {
     std::vector<std::string_view> names;
     names.reserve(values.size());
     for (const auto value : values)

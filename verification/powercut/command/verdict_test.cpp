@@ -7,7 +7,9 @@
 namespace promtact::durability {
 namespace verdict_test {
 
-Finding cause(Hazard hazard, Harm harm = Harm::lost) { return {.harm = harm, .hazards = including(hazard)}; }
+Finding cause(Hazard hazard, Harm harm = Harm::lost) {
+    return {.harm = harm, .hazards = including(hazard)};
+}
 
 Evidence tested(std::vector<Observation> observations = {}) {
     Evidence evidence{std::move(observations)};
@@ -33,7 +35,9 @@ TEST(PowercutVerdict, ACauseFailsEachRowThatCanLeaveItsStateAndOnlyChosenRowsCou
         EXPECT_EQ(decided({}, report, tested()), "pass " + row); // ext4 has not shown it
         for (const Hazard chosen : all_hazards) {
             for (const bool without_root : {false, true}) {
-                EXPECT_EQ(decided({.posix = without_root, .survives = {chosen}}, report, tested()), (row[row_of(chosen)] == 'F' ? "fail " : "pass ") + row);
+                EXPECT_EQ(
+                    decided({.posix = without_root, .survives = {chosen}}, report, tested()),
+                    (row[row_of(chosen)] == 'F' ? "fail " : "pass ") + row);
             }
         }
     }
@@ -50,11 +54,17 @@ TEST(PowercutVerdict, WhatWasNotTestedIsNoPass) {
 }
 
 TEST(PowercutVerdict, ADoubtRulesOutEveryPassAndNoFailure) {
-    const std::vector<std::pair<Seen, std::string>> doubts{{Seen::interrupted, "invalid"}, {Seen::broken, "error"}, {Seen::nothing_to_test, "vacuous"}, {Seen::blind_checker, "vacuous"}, {Seen::undecided, "vacuous"}, {Seen::out_of_time, "budget_exhausted"}};
+    const std::vector<std::pair<Seen, std::string>> doubts{
+        {Seen::interrupted, "invalid"},     {Seen::broken, "error"},
+        {Seen::nothing_to_test, "vacuous"}, {Seen::blind_checker, "vacuous"},
+        {Seen::undecided, "vacuous"},       {Seen::out_of_time, "budget_exhausted"}};
     for (const auto& [seen, verdict] : doubts) {
         EXPECT_EQ(decided({}, {}, tested({{seen}})), verdict + " -----");
-        EXPECT_EQ(decided({.posix = true}, {.causes = {cause(Hazard::posix)}}, tested({{seen}})), "fail ----F");
-        EXPECT_EQ(decided({}, {.failure = Failure{}}, tested({{seen}, {Seen::hung}})), "stuck --F-F");
+        EXPECT_EQ(
+            decided({.posix = true}, {.causes = {cause(Hazard::posix)}}, tested({{seen}})),
+            "fail ----F");
+        EXPECT_EQ(
+            decided({}, {.failure = Failure{}}, tested({{seen}, {Seen::hung}})), "stuck --F-F");
     }
 }
 

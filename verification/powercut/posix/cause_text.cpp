@@ -265,7 +265,8 @@ std::string explanation(const Model& model, const Cause& cause) {
 std::string remedy(const Model& model, const Cause& cause) {
     const std::string acknowledging = cause.at_exit ? "exiting" : "acknowledging";
     if (cause.kind == CauseKind::not_written) {
-        return "write and sync before " + acknowledging + "; or the writer's output is not what the checker expects";
+        return "write and sync before " + acknowledging +
+               "; or the writer's output is not what the checker expects";
     }
     const std::string file = in_quotes(model.path(model.facts(cause.culprit).path));
     if (cause.kind == CauseKind::not_atomic) {
@@ -301,8 +302,8 @@ std::string remedy(const Model& model, const Cause& cause) {
     }
     if (is_late(model, cause)) {
         return "a sync alone cannot help: finish the change and " +
-               sync_text(model, cause.culprit) +
-               " before " + acknowledging + ", or check that recovery can read what was written";
+               sync_text(model, cause.culprit) + " before " + acknowledging +
+               ", or check that recovery can read what was written";
     }
     const bool line = model.op(cause.witness).call == Call::acknowledge;
     const bool killed = killed_between(model, cause.culprit, cause.crash.point);

@@ -13,16 +13,18 @@ namespace {
 // The directory operations that a later sync of something else takes along.
 std::set<Index> names_saved_by_syncs(const Model& model, Index from, Index point) {
     std::set<Index> saved;
-    std::set<Inode> synced; // and the directories that lead to them
+    std::set<Inode> synced;    // and the directories that lead to them
     std::set<Inode> committed; // with their metadata
     for (Index index = point; index-- > from;) {
         const Op& op = model.op(index);
         const Facts& facts = model.facts(index);
         const bool sync = op.call == Call::sync && !op.failed;
         if (sync) synced.insert(op.inode);
-        if ((sync && !op.data_only) || (facts.resizes && synced.contains(op.inode))) committed.insert(op.inode);
+        if ((sync && !op.data_only) || (facts.resizes && synced.contains(op.inode)))
+            committed.insert(op.inode);
         if (!op.changes_names()) continue;
-        const bool leads_there = op.call != Call::unlink && (op.call == Call::create ? synced : committed).contains(op.inode);
+        const bool leads_there = op.call != Call::unlink &&
+                                 (op.call == Call::create ? synced : committed).contains(op.inode);
         if (leads_there) synced.insert(op.to_directory != 0 ? op.to_directory : op.directory);
         if (leads_there || saved.contains(index) || facts.source_synced_at < point)
             saved.insert({index, facts.after[0], facts.after[1], facts.after[2]});

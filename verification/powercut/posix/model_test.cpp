@@ -225,7 +225,9 @@ TEST(PosixModel, AWriteThatItsFilesRenameOvertookIsUrgent) {
 
 TEST(PosixModel, LinuxOrdersNamesSavesThemWithTheirFileAndAppendsWholePages) {
     Script script = with_file("");
-    const auto left = [&](const Loss& loss) { return on_linux(script.model(), {script.now(), {loss}}).losses; };
+    const auto left = [&](const Loss& loss) {
+        return on_linux(script.model(), {script.now(), {loss}}).losses;
+    };
     using Losses = std::vector<Loss>;
     const Index directory = script.create("d", S_IFDIR);
     const Index file = script.create("d/g");

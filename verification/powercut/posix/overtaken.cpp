@@ -54,7 +54,8 @@ void enumerate_published(
         const auto write = last_write.find(op.inode);
         if (write == last_write.end() || !model.pending(write->second, index + 1)) continue;
         const Facts& facts = model.facts(index);
-        const std::uint64_t group = mixed({facts.site, facts.caller, facts.acknowledged == 0, true});
+        const std::uint64_t group =
+            mixed({facts.site, facts.caller, facts.acknowledged == 0, true});
         if (seen.insert(group).second)
             visit_urgent(model, {index + 1, write->second, Variant::one}, group, 1, visit);
     }
@@ -82,7 +83,8 @@ void enumerate_overtaken(
         if (point <= first || is_idle(model, index) || !model.pending(index, point)) continue;
         const Overtaken one{{point, index, Variant::one}, passed[until] - passed[index]};
         if (one.by == 0 || point == index + 1) continue;
-        const auto [entry, fresh] = by_site.try_emplace(mixed({facts.site, facts.caller}), worst.size());
+        const auto [entry, fresh] =
+            by_site.try_emplace(mixed({facts.site, facts.caller}), worst.size());
         if (fresh) worst.push_back(one);
         if (one.by > worst[entry->second].by) worst[entry->second] = one;
     }

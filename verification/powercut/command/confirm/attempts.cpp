@@ -66,7 +66,9 @@ std::vector<Attempt> write_backs(const Plan& plan, std::uint64_t tears) {
     return attempts;
 }
 
-std::vector<Attempt> confirmation_plan(const Plan& plan, const posix::Model& model, const posix::Crash& crash, powercut::FileSystem kind) {
+std::vector<Attempt> confirmation_plan(
+    const Plan& plan, const posix::Model& model, const posix::Crash& crash,
+    powercut::FileSystem kind) {
     // Only an overwrite can tear within the disk's cache: a new block counts once it is flushed.
     const bool overwrites = std::ranges::any_of(crash.losses, [&](const posix::Loss& loss) {
         return model.op(loss.op).call == posix::Call::write && !model.facts(loss.op).resizes;
@@ -74,7 +76,8 @@ std::vector<Attempt> confirmation_plan(const Plan& plan, const posix::Model& mod
     std::vector<Attempt> ways = write_backs(plan, overwrites ? 8 : 0);
     if (crash.losses.empty()) ways.resize(1);
     const Index rename = rename_of_lost_data(model, crash);
-    if (kind == powercut::FileSystem::ext4 && rename != posix::never) ways.push_back({.commit = true, .delayed = rename});
+    if (kind == powercut::FileSystem::ext4 && rename != posix::never)
+        ways.push_back({.commit = true, .delayed = rename});
     std::vector<Attempt> all;
     const auto add = [&](const std::vector<Attempt>& some, Attempt::Provoke provoke, Index point) {
         for (Attempt attempt : some) {

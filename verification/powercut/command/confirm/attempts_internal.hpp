@@ -13,8 +13,8 @@ namespace promtact::durability {
 
 struct Attempt {
     enum class WriteBack : std::uint8_t { nothing, what_is_kept, other_files, everything };
-    /// How the file system is made to return the recording's error. With `flush`, the data of a failed
-    /// sync has already been written back.
+    /// How the file system is made to return the recording's error. With `flush`, the data of a
+    /// failed sync has already been written back.
     enum class Provoke : std::uint8_t { nothing, call, flush };
     WriteBack write_back = WriteBack::nothing;
     bool commit = false;
@@ -28,6 +28,8 @@ struct Attempt {
 /// Each choice of write-back and commit, and then `tears` cuts within the disk's cache.
 std::vector<Attempt> write_backs(const Plan& plan, std::uint64_t tears);
 /// Every attempt that may bring this crash about, the plainest first.
-std::vector<Attempt> confirmation_plan(const Plan& plan, const posix::Model& model, const posix::Crash& crash, powercut::FileSystem kind);
+std::vector<Attempt> confirmation_plan(
+    const Plan& plan, const posix::Model& model, const posix::Crash& crash,
+    powercut::FileSystem kind);
 
 } // namespace promtact::durability

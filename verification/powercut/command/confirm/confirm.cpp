@@ -207,7 +207,9 @@ Confirmer::cut(const Scenario& scenario, const posix::Crash& crash, const Attemp
 
 Result<Outcome> Confirmer::test(Rig& rig, const Lead& lead) {
     RealTrial trial(rig, subject_.plan, options_);
-    if (!subject_.files) return trial.test(lead.check, lead.scenario->run, rig.acknowledged, few_lines(subject_.plan));
+    if (!subject_.files)
+        return trial.test(
+            lead.check, lead.scenario->run, rig.acknowledged, few_lines(subject_.plan));
     PROMTACT_TRY_ASSIGN(const posix::Image disk, trial.files());
     PROMTACT_TRY(rig.volume().healthy());
     return subject_.check_files(*lead.scenario, disk.tree, rig.acknowledged);
@@ -234,9 +236,8 @@ Result<bool> Confirmer::reaches(const Scenario& scenario, const posix::Crash& cr
     if (crash.losses.empty()) return true;
     const posix::Image wanted = scenario.model.image(crash);
     for (const Attempt& attempt : write_backs(subject_.plan, 0)) {
-++tries_;
-        PROMTACT_TRY_ASSIGN(
-            RealFailure real, cut(scenario, crash, attempt));
+        ++tries_;
+        PROMTACT_TRY_ASSIGN(RealFailure real, cut(scenario, crash, attempt));
         PROMTACT_TRY_ASSIGN(
             const posix::Image found,
             posix::read_image(real.rig.volume().data(), "data", subject_.plan.memory_bytes));
@@ -263,7 +264,8 @@ Result<std::optional<RealFailure>> Confirmer::confirm(
     if (!control) return control.error();
     bool other_seen = false;
     tries_ = 0;
-    for (const Attempt& attempt : confirmation_plan(subject_.plan, scenario.model, lead.crash, kind_)) {
+    for (const Attempt& attempt :
+         confirmation_plan(subject_.plan, scenario.model, lead.crash, kind_)) {
         const bool later = attempt.point > lead.crash.point;
         if (later) {
             if (!scenario.outside.is_sure(attempt.point)) continue;
@@ -272,7 +274,8 @@ Result<std::optional<RealFailure>> Confirmer::confirm(
             if (!control) return control.error();
         }
         ++tries_;
-        auto failure = try_attempt({&scenario, {attempt.point, lead.crash.losses}, lead.check}, attempt);
+        auto failure =
+            try_attempt({&scenario, {attempt.point, lead.crash.losses}, lead.check}, attempt);
         if (!failure && failure.error().code == answered_otherwise) continue;
         if (!failure || (*failure && posix::shows(scenario.model, (*failure)->observed, cause)))
             return failure;

@@ -12,28 +12,34 @@ namespace promtact::durability {
 namespace {
 
 // Replaces an earlier failure, whose cause was milder or not confirmed.
-void adopt(Session& session, const Subject& subject, const Lead& lead, RealFailure& real, Hazard hazard) {
+void adopt(
+    Session& session, const Subject& subject, const Lead& lead, RealFailure& real, Hazard hazard) {
     if (!needs_real_failure(session.plan) || subject.focus) return;
     Report& report = session.report;
     std::error_code ignored;
     if (report.failure) std::filesystem::remove_all(report.failure->directory, ignored);
-    std::erase_if(session.evidence.observations, [](const Observation& one) { return one.seen <= Seen::hung; });
-    const bool cut = !lead.crash.losses.empty() || lead.scenario->model.first_error() >= lead.crash.point;
-    session.note({real.outcome.stuck() ? Seen::hung : Seen::rejected, real.outcome.symptom + (cut ? " after a power cut" : " after an I/O error"), "", hazard});
-report.failure = real.cut;
-        report.failure->command = name_of(real.outcome.role);
-        report.failure->harmful_cut = real.cut.cut;
-        report.failure->checked = lead.check == Check::checker;
-        report.failure->output = real.outcome.output;
-        report.cuts = 1;
-        report.by_moment = {};
-        report.by_situation = report.by_file_system = {};
-        ++report.by_moment[static_cast<std::size_t>(real.cut.moment)];
-        ++report.by_situation[static_cast<std::size_t>(real.cut.situation)];
-        ++report.by_file_system[static_cast<std::size_t>(real.cut.file_system)];
-        report.lossy_cuts = real.cut.effect.kept_bytes < real.cut.effect.unflushed_bytes ? 1 : 0;
-        report.torn_cuts = real.cut.effect.torn_writes > 0 ? 1 : 0;
-        RealTrial trial(real.rig, session.plan, session.options);
+    std::erase_if(session.evidence.observations, [](const Observation& one) {
+        return one.seen <= Seen::hung;
+    });
+    const bool cut =
+        !lead.crash.losses.empty() || lead.scenario->model.first_error() >= lead.crash.point;
+    session.note(
+        {real.outcome.stuck() ? Seen::hung : Seen::rejected,
+         real.outcome.symptom + (cut ? " after a power cut" : " after an I/O error"), "", hazard});
+    report.failure = real.cut;
+    report.failure->command = name_of(real.outcome.role);
+    report.failure->harmful_cut = real.cut.cut;
+    report.failure->checked = lead.check == Check::checker;
+    report.failure->output = real.outcome.output;
+    report.cuts = 1;
+    report.by_moment = {};
+    report.by_situation = report.by_file_system = {};
+    ++report.by_moment[static_cast<std::size_t>(real.cut.moment)];
+    ++report.by_situation[static_cast<std::size_t>(real.cut.situation)];
+    ++report.by_file_system[static_cast<std::size_t>(real.cut.file_system)];
+    report.lossy_cuts = real.cut.effect.kept_bytes < real.cut.effect.unflushed_bytes ? 1 : 0;
+    report.torn_cuts = real.cut.effect.torn_writes > 0 ? 1 : 0;
+    RealTrial trial(real.rig, session.plan, session.options);
     report.failure->directory = save_case(session, trial, real.rig.acknowledged, subject.files);
     save_report(report);
 }
@@ -41,16 +47,21 @@ report.failure = real.cut;
 } // namespace
 
 std::size_t confirmed_causes(const Report& report, Harm harm) {
-    return static_cast<std::size_t>(std::ranges::count_if(report.causes, [harm](const Finding& one) {
-        return mildness(one.harm) <= mildness(harm) && !one.confirmed_on.empty();
-    }));
+    return static_cast<std::size_t>(
+        std::ranges::count_if(report.causes, [harm](const Finding& one) {
+            return mildness(one.harm) <= mildness(harm) && !one.confirmed_on.empty();
+        }));
 }
 
-Result<std::vector<Lead>> confirm_cause(Session& session, const Subject& subject, const Lead& lead, const posix::Cause& cause, Finding& finding) {
+Result<std::vector<Lead>> confirm_cause(
+    Session& session, const Subject& subject, const Lead& lead, const posix::Cause& cause,
+    Finding& finding) {
     const Plan& plan = session.plan;
     Report& report = session.report;
     // What a real file system shows is no matter of portability.
-    const Hazard of_cut = lead.scenario->hazard_of({lead.crash.point}) == Hazard::disk_errors ? Hazard::disk_errors : Hazard::power_cut;
+    const Hazard of_cut = lead.scenario->hazard_of({lead.crash.point}) == Hazard::disk_errors
+                              ? Hazard::disk_errors
+                              : Hazard::power_cut;
     std::vector<Lead> others;
     const auto other = [&](RealFailure& failure) {
         others.push_back({lead.scenario, failure.observed, lead.check});
@@ -65,11 +76,14 @@ Result<std::vector<Lead>> confirm_cause(Session& session, const Subject& subject
         auto real = host ? confirmer.confirm(lead, cause, other) : host.error();
         if (!real && session.options.interrupted()) return real.error();
         if (!real) {
-            report.warnings.push_back("a cause was not tried on " + name + ": " + describe(real.error()));
-            if (needs_real_failure(plan)) session.note({Seen::undecided, report.warnings.back() + ". --fs posix shows it"});
+            report.warnings.push_back(
+                "a cause was not tried on " + name + ": " + describe(real.error()));
+            if (needs_real_failure(plan))
+                session.note({Seen::undecided, report.warnings.back() + ". --fs posix shows it"});
         } else if (*real) {
             if (*finding.hazards.begin() == Hazard::posix) finding.hazards = including(of_cut);
-            if (confirmed_causes(report, finding.harm) == 0) adopt(session, subject, lead, **real, *finding.hazards.begin());
+            if (confirmed_causes(report, finding.harm) == 0)
+                adopt(session, subject, lead, **real, *finding.hazards.begin());
             finding.confirmed_on.push_back(kind);
         } else {
             finding.not_confirmed_on.push_back(kind);
@@ -79,36 +93,38 @@ Result<std::vector<Lead>> confirm_cause(Session& session, const Subject& subject
     return others;
 }
 
-Step cut_after_rare_operations(Session& session, const Subject& subject, const Scenario& scenario, const std::function<Step(const Lead&)>& explain) {
+Step cut_after_rare_operations(
+    Session& session, const Subject& subject, const Scenario& scenario,
+    const std::function<Step(const Lead&)>& explain) {
     const Plan& plan = session.plan;
     Report& report = session.report;
-const std::vector<posix::Index> points = scenario.rare_points(
-            std::max<std::uint64_t>(plan.cuts / 5 / plan.file_systems.size(), 2),
-            subject.accepts_unused_disk ? 0 : scenario.first_line());
-        for (const powercut::FileSystem kind : plan.file_systems) {
-            if (kind == powercut::FileSystem::ext4_nojournal) continue;
-            for (const posix::Index point : points) {
-                if (!scenario.outside.is_sure(point)) continue;
-                const Lead lead{
-                    &scenario,
-                    posix::crash_of(scenario.model, {point, 0, posix::Variant::everything}, 0)};
-                auto cut =
-                    Confirmer(subject, session.options, kind).cut_once(lead, report.replayed_cuts++);
-                if (!cut && cut.error().code == Errc::refused) { // SIGKILL may be enough
-                    PROMTACT_TRY(explain({&scenario, {point}}));
-                    if (session.failed() || !any_loss_counts(plan, report)) return {};
-                    continue;
-                }
-                PROMTACT_TRY_ASSIGN(auto real, std::move(cut));
-                if (!real) continue;
-                adopt(session, subject, lead, *real, Hazard::power_cut);
-                const Lead observed{&scenario, real->observed};
-                real.reset();
-                static_cast<void>(explain(observed)); // the failure stands without a cause
-                return {};
+    const std::vector<posix::Index> points = scenario.rare_points(
+        std::max<std::uint64_t>(plan.cuts / 5 / plan.file_systems.size(), 2),
+        subject.accepts_unused_disk ? 0 : scenario.first_line());
+    for (const powercut::FileSystem kind : plan.file_systems) {
+        if (kind == powercut::FileSystem::ext4_nojournal) continue;
+        for (const posix::Index point : points) {
+            if (!scenario.outside.is_sure(point)) continue;
+            const Lead lead{
+                &scenario,
+                posix::crash_of(scenario.model, {point, 0, posix::Variant::everything}, 0)};
+            auto cut =
+                Confirmer(subject, session.options, kind).cut_once(lead, report.replayed_cuts++);
+            if (!cut && cut.error().code == Errc::refused) { // SIGKILL may be enough
+                PROMTACT_TRY(explain({&scenario, {point}}));
+                if (session.failed() || !any_loss_counts(plan, report)) return {};
+                continue;
             }
+            PROMTACT_TRY_ASSIGN(auto real, std::move(cut));
+            if (!real) continue;
+            adopt(session, subject, lead, *real, Hazard::power_cut);
+            const Lead observed{&scenario, real->observed};
+            real.reset();
+            static_cast<void>(explain(observed)); // the failure stands without a cause
+            return {};
         }
-        return {};
     }
+    return {};
+}
 
 } // namespace promtact::durability

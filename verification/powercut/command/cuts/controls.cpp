@@ -52,12 +52,14 @@ Step positive_control(Sampler& sampler) {
         Seen::rejected,
         "the checker rejected the acknowledged lines after SIGKILL alone, with nothing lost from "
         "the disk. Either the program does not survive SIGKILL or acknowledges what it has not "
-        "written, or the checker and the writer do not match", "", Hazard::kill};
+        "written, or the checker and the writer do not match",
+        "", Hazard::kill};
 }
 
 // After a whole run of the writer has been lost, the checker must fail.
 Step negative_control(Sampler& sampler) {
-    if (sampler.plan.cuts_per_disk == 1) PROMTACT_TRY(sampler.new_disk(sampler.plan.file_systems[0]));
+    if (sampler.plan.cuts_per_disk == 1)
+        PROMTACT_TRY(sampler.new_disk(sampler.plan.file_systems[0]));
     sampler.volume().set({.ignores_flushes = true});
     PROMTACT_TRY(sampler.write_for(sampler.plan.load / 4));
     PROMTACT_TRY(sampler.volume().power_on(powercut::Keep::nothing, 0));

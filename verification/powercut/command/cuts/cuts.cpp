@@ -30,7 +30,8 @@ enum class Aim : std::uint8_t { load, flush, write_back, commit, sigkill, mount,
 class Cutter {
   public:
     Cutter(Sampler& sampler, const StartCost& first_start)
-        : sampler_(sampler), plan_(sampler.plan), report_(sampler.report), first_start_(first_start) {
+        : sampler_(sampler), plan_(sampler.plan), report_(sampler.report),
+          first_start_(first_start) {
         if (std::min(plan_.cuts, plan_.cuts_per_disk) < first_start_interval)
             next_first_start_ = first_start_interval - 1;
     }
@@ -187,7 +188,8 @@ class Cutter {
         }
         PROMTACT_TRY(cut_writer(Moment::load, Situation::first_start));
         PROMTACT_TRY(mount(false));
-        if (sampler_.accepts_unused_disk || !sampler_.rig().acknowledged.empty()) return check(false);
+        if (sampler_.accepts_unused_disk || !sampler_.rig().acknowledged.empty())
+            return check(false);
         // This checker needs a store, so the writer must first finish creating one.
         PROMTACT_TRY(sampler_.write_for({}));
         sampler_.rig().reboot();

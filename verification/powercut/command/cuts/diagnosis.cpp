@@ -46,7 +46,9 @@ std::optional<bool> fails_again(Sampler& sampler, const Failure& failure) {
         if (code != 0) return std::nullopt;
     }
     std::string lines = sampler.rig().acknowledged;
-    const Result<Outcome> outcome = RealTrial(sampler.rig(), sampler.plan, sampler.options).run_writer(sampler.run + 1, lines, longest_run(sampler.plan));
+    const Result<Outcome> outcome =
+        RealTrial(sampler.rig(), sampler.plan, sampler.options)
+            .run_writer(sampler.run + 1, lines, longest_run(sampler.plan));
     return outcome ? std::optional(outcome->failed()) : std::nullopt;
 }
 

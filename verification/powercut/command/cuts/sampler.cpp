@@ -161,7 +161,8 @@ Step Sampler::blame(Role role, std::optional<int> code) {
     const Seen seen = code ? Seen::rejected : Seen::hung;
     if (suspect == Suspect::power_cut) return Observation{seen, what + " after a power cut"};
     PROMTACT_TRY(restart_cleanly()); // no cut has made an image to save
-    return Observation{seen, what + " after SIGKILL, with nothing lost from the disk", "", Hazard::kill};
+    return Observation{
+        seen, what + " after SIGKILL, with nothing lost from the disk", "", Hazard::kill};
 }
 
 void Sampler::stop(const Step& ending) {

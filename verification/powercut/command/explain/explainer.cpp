@@ -35,7 +35,8 @@ bool outlasts_first_start(const posix::Model& model, const posix::Cause& cause) 
 // The point after the last operation of `model` that is like this one, or 0.
 posix::Index after_last_like(const posix::Model& model, const posix::Facts& facts) {
     posix::Index point = model.size();
-    while (point > 0 && (model.facts(point - 1).shape != facts.shape || model.facts(point - 1).caller != facts.caller))
+    while (point > 0 && (model.facts(point - 1).shape != facts.shape ||
+                         model.facts(point - 1).caller != facts.caller))
         --point;
     return point;
 }
@@ -53,57 +54,68 @@ Step Explainer::explain(Lead lead) {
         if (!lead.outcome.failed()) return {};
         const bool has_lines = !subject_.promised(*lead.scenario, *rest, rest->point).empty();
         if (lead.check == Check::restart && (has_lines || subject_.accepts_unused_disk)) {
-            PROMTACT_TRY_ASSIGN(const Outcome plain, subject_.test(station_, {lead.scenario, *rest}));
+            PROMTACT_TRY_ASSIGN(
+                const Outcome plain, subject_.test(station_, {lead.scenario, *rest}));
             if (plain.failed()) lead = {lead.scenario, *rest, Check::checker, plain};
         }
         const posix::Index floor = shrink_floor(lead);
         PROMTACT_TRY(find_cause(lead));
         // The crash may have had a second cause.
-        const bool differs = floor != shrink_floor(lead) || repairs_.apply(*lead.scenario, lead.crash) != lead.crash;
+        const bool differs =
+            floor != shrink_floor(lead) || repairs_.apply(*lead.scenario, lead.crash) != lead.crash;
         if (!differs || (round > 0 && session_.failed() && !plan_.keep_going)) break;
     }
     return {};
 }
 
 // A loss of acknowledged data must not shrink to a known fault of the first start.
-    posix::Index Explainer::shrink_floor(const Lead& lead) const {
-        const Scenario& scenario = *lead.scenario;
-        const bool needs_line =
-            (!subject_.accepts_unused_disk && lead.check == Check::checker) ||
-            (knows_first_start_ && scenario.model.acknowledged(lead.crash.point) > 0);
-        return needs_line && scenario.earlier_lines.empty() ? scenario.first_line() : 0;
-    }
+posix::Index Explainer::shrink_floor(const Lead& lead) const {
+    const Scenario& scenario = *lead.scenario;
+    const bool needs_line =
+        (!subject_.accepts_unused_disk && lead.check == Check::checker) ||
+        (knows_first_start_ && scenario.model.acknowledged(lead.crash.point) > 0);
+    return needs_line && scenario.earlier_lines.empty() ? scenario.first_line() : 0;
+}
 
 // The lead gets the shrunk crash.
 Result<posix::Cause> Explainer::shrink(Lead& lead, bool on_linux) {
     using namespace std::chrono_literals;
     constexpr std::uint64_t checks_max = 300;
     const Scenario& scenario = *lead.scenario;
-    const auto state_of = [&](const posix::Crash& crash) { return on_linux ? posix::on_linux(scenario.model, crash) : crash; };
+    const auto state_of = [&](const posix::Crash& crash) {
+        return on_linux ? posix::on_linux(scenario.model, crash) : crash;
+    };
     std::optional<Error> error;
     std::uint64_t checks = 0;
-    if (lead.outcome.stuck()) station_.timeout = std::min<std::chrono::nanoseconds>(plan_.timeout, 5s);
-    const posix::Cause cause = posix::shrink(scenario.model, lead.crash, shrink_floor(lead), [&](const posix::Crash& tried, posix::Index lines) {
-        if (error || ++checks > checks_max) return false;
-        const posix::Crash crash = state_of(tried);
-        const Result<Checked> checked = subject_.test(station_, scenario, lead.check, crash, subject_.promised(scenario, crash, lines));
-        if (!checked) error = checked.error();
-        return checked && checked->outcome.failed();
-    });
+    if (lead.outcome.stuck())
+        station_.timeout = std::min<std::chrono::nanoseconds>(plan_.timeout, 5s);
+    const posix::Cause cause = posix::shrink(
+        scenario.model, lead.crash, shrink_floor(lead),
+        [&](const posix::Crash& tried, posix::Index lines) {
+            if (error || ++checks > checks_max) return false;
+            const posix::Crash crash = state_of(tried);
+            const Result<Checked> checked = subject_.test(
+                station_, scenario, lead.check, crash, subject_.promised(scenario, crash, lines));
+            if (!checked) error = checked.error();
+            return checked && checked->outcome.failed();
+        });
     station_.timeout = plan_.timeout;
     if (error) return *error;
-    if (checks > checks_max) report_.warnings.emplace_back("shrinking stopped early, so a cause may be imprecise");
+    if (checks > checks_max)
+        report_.warnings.emplace_back("shrinking stopped early, so a cause may be imprecise");
     lead.crash = state_of(cause.crash);
     return cause;
 }
 
-// A crash that Linux cannot leave gives way to the closest that it can, if the program fails there too.
+// A crash that Linux cannot leave gives way to the closest that it can, if the program fails there
+// too.
 Result<Hazard> Explainer::mildest_hazard(Lead& lead, posix::Cause& cause) {
     const Scenario& scenario = *lead.scenario;
     const posix::Model& model = scenario.model;
     if (lead.crash.losses.empty()) {
         // SIGKILL loses no store to a mapping, however late the recording has it.
-        const bool mapped = cause.kind == CauseKind::unsynced_data && model.op(cause.culprit).mapped;
+        const bool mapped =
+            cause.kind == CauseKind::unsynced_data && model.op(cause.culprit).mapped;
         return std::max(scenario.hazard_of(lead.crash), mapped ? Hazard::power_cut : Hazard::kill);
     }
     Lead closest{&scenario, posix::on_linux(model, lead.crash), lead.check};
@@ -124,10 +136,16 @@ Step Explainer::find_cause(const Lead& found) {
         Lead lead = found;
         PROMTACT_TRY_ASSIGN(posix::Cause cause, shrink(lead, on_linux));
         PROMTACT_TRY(refuse_stray_line(station_, subject_, scenario, cause));
-        const bool stranded = cause.kind == CauseKind::not_atomic && scenario.is_stranded(found.crash.point);
+        const bool stranded =
+            cause.kind == CauseKind::not_atomic && scenario.is_stranded(found.crash.point);
         // We may have ended a run with an error in a window that is there without the error too.
-        if (cause.kind == CauseKind::not_atomic && !stranded && scenario.model.first_error() < cause.culprit && (!subject_.runs_once() || cause.witness != posix::never)) {
-            Lead control{&first_, {after_last_like(first_.model, scenario.model.facts(cause.culprit))}, lead.check};
+        if (cause.kind == CauseKind::not_atomic && !stranded &&
+            scenario.model.first_error() < cause.culprit &&
+            (!subject_.runs_once() || cause.witness != posix::never)) {
+            Lead control{
+                &first_,
+                {after_last_like(first_.model, scenario.model.facts(cause.culprit))},
+                lead.check};
             if (control.crash.point > 0 && control.crash.point >= shrink_floor(control)) {
                 PROMTACT_TRY_ASSIGN(control.outcome, subject_.test(station_, control));
                 if (control.outcome.failed()) return explain(control);
@@ -138,7 +156,8 @@ Step Explainer::find_cause(const Lead& found) {
         lead.crash.point = cause.crash.point;
         PROMTACT_TRY_ASSIGN(const Hazard hazard, mildest_hazard(lead, cause));
         // Shrinking must not turn a failure on Linux into a matter of portability.
-        if (!on_linux && hazard == Hazard::posix && scenario.hazard_of(found.crash) != hazard) continue;
+        if (!on_linux && hazard == Hazard::posix && scenario.hazard_of(found.crash) != hazard)
+            continue;
         // Once more, for its own logs and with the whole timeout.
         std::error_code ignored;
         for (const Role role : {Role::writer, Role::checker})
@@ -167,8 +186,12 @@ bool Explainer::is_repeat(Signature signature, const posix::Cause& cause, Findin
     }
     if (earlier != report_.causes.end()) {
         const auto order = *finding.hazards.begin() <=> *earlier->hazards.begin();
-        const bool may_differ = cause.kind == CauseKind::torn_write || cause.kind == CauseKind::io_error || drops_data(cause);
-        const bool better = earlier->confirmed_on.empty() && (std::is_lt(order) || (std::is_eq(order) && may_differ && !earlier->not_confirmed_on.empty() && retried_.insert(earlier->signature).second));
+        const bool may_differ = cause.kind == CauseKind::torn_write ||
+                                cause.kind == CauseKind::io_error || drops_data(cause);
+        const bool better = earlier->confirmed_on.empty() &&
+                            (std::is_lt(order) || (std::is_eq(order) && may_differ &&
+                                                   !earlier->not_confirmed_on.empty() &&
+                                                   retried_.insert(earlier->signature).second));
         if (!better && (fails_the_run(plan_, *earlier) || !fails_the_run(plan_, finding))) {
             earlier->hazards.insert(finding.hazards.begin(), finding.hazards.end());
             return true;
@@ -176,7 +199,8 @@ bool Explainer::is_repeat(Signature signature, const posix::Cause& cause, Findin
         if (earlier->signature == finding.signature) {
             finding.hazards.merge(earlier->hazards);
             std::error_code ignored;
-            if (!earlier->directory.empty()) std::filesystem::remove_all(earlier->directory, ignored);
+            if (!earlier->directory.empty())
+                std::filesystem::remove_all(earlier->directory, ignored);
             report_.causes.erase(earlier);
         }
     }
@@ -196,16 +220,21 @@ Step Explainer::list_cause(const Lead& lead, const posix::Cause& cause, std::set
     if (!in_recovery) find_source(station_, plan_, scenario, cause, described);
     const Signature signature = signature_of(model, cause, described);
     described.signature = signature.line();
-    const Limits limits = signature.limits & ~(outlasts_first_start(model, cause) ? only_first_start : 0);
+    const Limits limits =
+        signature.limits & ~(outlasts_first_start(model, cause) ? only_first_start : 0);
     const bool wrote_on = lead.check == Check::restart && lead.outcome.role == Role::checker;
-    if (applies(only_first_start, limits) && !wrote_on && !has_data(subject_.start.tree)) described.harm = Harm::unusable;
+    if (applies(only_first_start, limits) && !wrote_on && !has_data(subject_.start.tree))
+        described.harm = Harm::unusable;
     const std::optional<Limits> accepted = accepted_.match(signature);
     Reach reach{
         signature.function.empty() ? Reach::Scope::everywhere : Reach::Scope::call_stack,
-        accepted.value_or(plan_.keep_going ? signature.limits : limits), accepted || plan_.keep_going,
-        !accepted && scenario.origin_hazard != Hazard::posix && scenario.hazard_of(lead.crash) == Hazard::posix};
+        accepted.value_or(plan_.keep_going ? signature.limits : limits),
+        accepted || plan_.keep_going,
+        !accepted && scenario.origin_hazard != Hazard::posix &&
+            scenario.hazard_of(lead.crash) == Hazard::posix};
     if (applies(only_first_start, reach.limits)) knows_first_start_ = true;
-    if (accepted && std::ranges::count(report_.accepted, described.signature, &Finding::signature) == 0)
+    if (accepted &&
+        std::ranges::count(report_.accepted, described.signature, &Finding::signature) == 0)
         report_.accepted.push_back(described);
     if (accepted || is_repeat(signature, cause, described)) {
         repairs_.assume(scenario, cause, reach);
@@ -213,10 +242,13 @@ Step Explainer::list_cause(const Lead& lead, const posix::Cause& cause, std::set
     }
     Finding& finding = report_.causes.emplace_back(std::move(described));
     const auto save = [&] {
-        if (needs_real_failure(plan_) || !fails_the_run(plan_, finding) || !finding.directory.empty()) return;
+        if (needs_real_failure(plan_) || !fails_the_run(plan_, finding) ||
+            !finding.directory.empty())
+            return;
         const posix::Index point = lead.crash.point;
         ModelTrial trial(station_, model.image(lead.crash), scenario.outside.layers.at(point));
-        finding.directory = save_case(session_, trial, subject_.promised(scenario, lead.crash, point), subject_.files);
+        finding.directory = save_case(
+            session_, trial, subject_.promised(scenario, lead.crash, point), subject_.files);
     };
     save();
     if (in_recovery) find_source(station_, plan_, scenario, cause, finding);
@@ -229,7 +261,8 @@ Step Explainer::list_cause(const Lead& lead, const posix::Cause& cause, std::set
     }
     if (!finding.confirmed_on.empty()) {
         reach.portability = false;
-    } else if (drops_data(cause) && needs_real_failure(plan_) && !retried_.contains(finding.signature)) {
+    } else if (
+        drops_data(cause) && needs_real_failure(plan_) && !retried_.contains(finding.signature)) {
         reach.scope = Reach::Scope::scenario; // the next failed sync may do harm on the file system
     }
     repairs_.assume(scenario, cause, reach);
@@ -239,26 +272,26 @@ Step Explainer::list_cause(const Lead& lead, const posix::Cause& cause, std::set
 }
 
 // One unsafe append breaks a program in several ways, which users report as different bugs.
-    Step Explainer::try_other_tears(const Lead& lead, const posix::Cause& cause, Finding& finding) {
-        const posix::Model& model = lead.scenario->model;
-        const bool torn = cause.kind == posix::CauseKind::torn_write ||
-                          cause.kind == posix::CauseKind::size_without_data;
-        if (!torn || finding.stuck || subject_.files || !model.facts(cause.culprit).resizes)
-            return {};
-        const posix::Op& op = model.op(cause.culprit);
-        std::vector<posix::Loss> tears{{.op = cause.culprit, .size_kept = true}};
-        for (std::uint64_t page = op.offset / posix::page_bytes + 1;
-             tears.size() < 4 && page * posix::page_bytes < op.offset + op.length; ++page)
-            tears.push_back({cause.culprit, page * posix::page_bytes});
-        std::set<std::string> outputs{posix::path_pattern(finding.output)};
-        for (const posix::Loss& tear : tears) {
-            const posix::Crash crash{cause.crash.point, {tear}};
-            if (crash == cause.crash) continue;
-            PROMTACT_TRY_ASSIGN(const Outcome outcome, subject_.test(station_, {lead.scenario, crash, lead.check}));
-            if (outcome.failed() && outputs.insert(posix::path_pattern(outcome.output)).second)
-                finding.other_tears.push_back({posix::loss_text(model, tear), outcome.output});
-        }
-        return {};
+Step Explainer::try_other_tears(const Lead& lead, const posix::Cause& cause, Finding& finding) {
+    const posix::Model& model = lead.scenario->model;
+    const bool torn = cause.kind == posix::CauseKind::torn_write ||
+                      cause.kind == posix::CauseKind::size_without_data;
+    if (!torn || finding.stuck || subject_.files || !model.facts(cause.culprit).resizes) return {};
+    const posix::Op& op = model.op(cause.culprit);
+    std::vector<posix::Loss> tears{{.op = cause.culprit, .size_kept = true}};
+    for (std::uint64_t page = op.offset / posix::page_bytes + 1;
+         tears.size() < 4 && page * posix::page_bytes < op.offset + op.length; ++page)
+        tears.push_back({cause.culprit, page * posix::page_bytes});
+    std::set<std::string> outputs{posix::path_pattern(finding.output)};
+    for (const posix::Loss& tear : tears) {
+        const posix::Crash crash{cause.crash.point, {tear}};
+        if (crash == cause.crash) continue;
+        PROMTACT_TRY_ASSIGN(
+            const Outcome outcome, subject_.test(station_, {lead.scenario, crash, lead.check}));
+        if (outcome.failed() && outputs.insert(posix::path_pattern(outcome.output)).second)
+            finding.other_tears.push_back({posix::loss_text(model, tear), outcome.output});
     }
+    return {};
+}
 
 } // namespace promtact::durability

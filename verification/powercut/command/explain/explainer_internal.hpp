@@ -16,8 +16,11 @@ namespace promtact::durability {
 /// Used by one thread, while no worker runs.
 class Explainer {
   public:
-    Explainer(Session& session, const Subject& subject, const Scenario& first, Station& station, AcceptedCauses& accepted)
-        : session_(session), subject_(subject), first_(first), station_(station), accepted_(accepted) {}
+    Explainer(
+        Session& session, const Subject& subject, const Scenario& first, Station& station,
+        AcceptedCauses& accepted)
+        : session_(session), subject_(subject), first_(first), station_(station),
+          accepted_(accepted) {}
 
     /// Adds the lead's causes to the report, if the program still fails without the known ones.
     Step explain(Lead lead);

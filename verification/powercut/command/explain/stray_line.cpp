@@ -32,8 +32,7 @@ std::string form_of(std::string_view line) {
 Result<void> refuse_stray_line(
     Station& station, const Subject& subject, const Scenario& scenario, const posix::Cause& cause) {
     if (cause.kind != posix::CauseKind::not_written || cause.witness == posix::never ||
-        subject.runs_once() || scenario.parent != nullptr ||
-        scenario.phase == Phase::after_kill) {
+        subject.runs_once() || scenario.parent != nullptr || scenario.phase == Phase::after_kill) {
         return {};
     }
     const posix::Model& model = scenario.model;

@@ -20,8 +20,8 @@ enum class Stage : std::uint8_t { states, errors, last_states };
 struct Spent {
     Stage stage{};
     std::uint64_t states = 0;
-    std::uint64_t errors = 0; // runs with one
-    std::uint64_t syncs = 0; // those with a failed sync
+    std::uint64_t errors = 0;        // runs with one
+    std::uint64_t syncs = 0;         // those with a failed sync
     std::chrono::nanoseconds time{}; // in this stage, without explaining
     bool failed = false;
     bool grave = false; // no further cause could be worse

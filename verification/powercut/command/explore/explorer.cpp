@@ -34,7 +34,8 @@ void count_group(const Group& group, StateCounts& counts) {
         counts.groups_checked += checked;
         counts.total += group.total;
     } else if (group.lane.injects_errors()) {
-        const bool sync = group.lane.work == Work::failed_sync && std::get<Fault>(group.tasks[0]).base->parent == nullptr;
+        const bool sync = group.lane.work == Work::failed_sync &&
+                          std::get<Fault>(group.tasks[0]).base->parent == nullptr;
         ++(sync ? counts.syncs_to_fail : counts.errors_to_inject);
         (sync ? counts.syncs_failed : counts.errors_injected) += checked;
     }
@@ -54,7 +55,8 @@ Explorer::Explorer(const Subject& subject, const FirstRun& first, const Repairs&
     if (first.lead && count_state(*first.lead)) leads_[0] = *first.lead;
 }
 
-Result<std::optional<Lead>> Explorer::run(std::span<Station> stations, const Schedule::Allows& allows) {
+Result<std::optional<Lead>>
+Explorer::run(std::span<Station> stations, const Schedule::Allows& allows) {
     using std::chrono::steady_clock;
     const std::chrono::nanoseconds before = spent.time;
     const steady_clock::time_point began = steady_clock::now();
@@ -69,7 +71,8 @@ Result<std::optional<Lead>> Explorer::run(std::span<Station> stations, const Sch
         worker.join();
     PROMTACT_ASSERT(in_flight_.empty());
     counts_.jobs = stations.size();
-    if (spent.stage != Stage::errors) counts_.duration_ns += static_cast<std::uint64_t>((steady_clock::now() - began).count());
+    if (spent.stage != Stage::errors)
+        counts_.duration_ns += static_cast<std::uint64_t>((steady_clock::now() - began).count());
     if (leads_.empty() && error_) return *error_;
     if (leads_.empty()) return std::optional<Lead>();
     return std::optional(std::move(leads_.extract(leads_.begin()).mapped()));
@@ -88,7 +91,8 @@ void Explorer::work(Station& station, const Schedule::Allows& allows) {
         if (turn->group->lane.work == Work::failed_sync) ++spent.syncs;
         in_flight_.insert(turn->number);
         lock.unlock();
-        const Result<void> performed = std::visit([&](const auto& task) { return perform(station, *turn, task); }, turn->task);
+        const Result<void> performed =
+            std::visit([&](const auto& task) { return perform(station, *turn, task); }, turn->task);
         lock.lock();
         in_flight_.erase(turn->number);
         if (!performed && !error_) error_ = performed.error();
@@ -97,11 +101,13 @@ void Explorer::work(Station& station, const Schedule::Allows& allows) {
 }
 
 // Empty if nothing can be learnt from the crash.
-std::optional<Lead> Explorer::prepare(const Scenario& scenario, const posix::Crash& crash, Check check) const {
+std::optional<Lead>
+Explorer::prepare(const Scenario& scenario, const posix::Crash& crash, Check check) const {
     const std::optional<posix::Crash> rest = repairs_.apply(scenario, crash);
     if (!rest) return std::nullopt;
     // Only the writer can say whether a store that the checker does not know yet is usable.
-    const bool unknown = !subject_.accepts_unused_disk && subject_.promised(scenario, *rest, rest->point).empty();
+    const bool unknown =
+        !subject_.accepts_unused_disk && subject_.promised(scenario, *rest, rest->point).empty();
     if (unknown && subject_.plan.cuts_per_disk == 1) return std::nullopt;
     return Lead{&scenario, *rest, unknown ? Check::restart : check};
 }
@@ -123,7 +129,8 @@ bool Explorer::count_state(const Lead& lead) {
 Result<bool> Explorer::survives(Station& station, const Turn& turn, Lead lead) {
     const Scenario& scenario = *lead.scenario;
     const std::string lines = subject_.promised(scenario, lead.crash, lead.crash.point);
-    PROMTACT_TRY_ASSIGN(Checked checked, subject_.test(station, scenario, lead.check, lead.crash, lines));
+    PROMTACT_TRY_ASSIGN(
+        Checked checked, subject_.test(station, scenario, lead.check, lead.crash, lines));
     std::unique_lock lock(mutex_);
     turn.group->checked = true;
     if (checked.outcome.failed()) {
@@ -134,13 +141,16 @@ Result<bool> Explorer::survives(Station& station, const Turn& turn, Lead lead) {
         return false;
     }
     const bool restart = std::holds_alternative<Restart>(turn.task);
-    const bool wanted = restart || (lead.check == Check::checker && recoveries_.size() < recordings_max);
+    const bool wanted =
+        restart || (lead.check == Check::checker && recoveries_.size() < recordings_max);
     lock.unlock();
-    if (!wanted || scenario.phase != Phase::run || !scenario.outside.is_sure(lead.crash.point) || std::ranges::none_of(checked.recording.ops, &posix::Op::mutates)) {
+    if (!wanted || scenario.phase != Phase::run || !scenario.outside.is_sure(lead.crash.point) ||
+        std::ranges::none_of(checked.recording.ops, &posix::Op::mutates)) {
         return true;
     }
     std::list<Scenario> recovery;
-    const std::uint64_t changes = hash_of_changes(recovery.emplace_back(subject_.recovery(lead, std::move(checked))));
+    const std::uint64_t changes =
+        hash_of_changes(recovery.emplace_back(subject_.recovery(lead, std::move(checked))));
     lock.lock();
     if (!restart && !recoveries_.insert(changes).second) return true;
     lock.unlock();
@@ -149,7 +159,8 @@ Result<bool> Explorer::survives(Station& station, const Turn& turn, Lead lead) {
 }
 
 void Explorer::keep(const Turn& turn, std::list<Scenario>& one, bool with_states) {
-    std::vector<Group> groups = with_states ? states_of(subject_, one.front()) : std::vector<Group>();
+    std::vector<Group> groups =
+        with_states ? states_of(subject_, one.front()) : std::vector<Group>();
     std::unique_lock lock(mutex_);
     scenarios_.splice(scenarios_.end(), one);
     // A group's first member is checked first, so the workers' speed must not choose it.
@@ -160,7 +171,9 @@ void Explorer::keep(const Turn& turn, std::list<Scenario>& one, bool with_states
 
 Result<void> Explorer::perform(Station& station, const Turn& turn, const State& state) {
     const Scenario& scenario = *state.scenario;
-    const auto lead = prepare(scenario, posix::crash_of(scenario.model, state.candidate, subject_.plan.seed), Check::checker);
+    const auto lead = prepare(
+        scenario, posix::crash_of(scenario.model, state.candidate, subject_.plan.seed),
+        Check::checker);
     if (!lead) return {};
     std::unique_lock lock(mutex_);
     turn.group->checked = true;
@@ -172,13 +185,16 @@ Result<void> Explorer::perform(Station& station, const Turn& turn, const State& 
 
 Result<void> Explorer::perform(Station& station, const Turn& turn, const Restart& restart) {
     const Scenario& scenario = *restart.state.scenario;
-    const auto lead = prepare(scenario, posix::crash_of(scenario.model, restart.state.candidate, subject_.plan.seed), Check::restart);
+    const auto lead = prepare(
+        scenario, posix::crash_of(scenario.model, restart.state.candidate, subject_.plan.seed),
+        Check::restart);
     if (lead) PROMTACT_TRY(survives(station, turn, *lead));
     return {};
 }
 
 // Giving up after an error is right, and after SIGKILL a stale lock may be all that is wrong. A
-// writer that did not restart is therefore blamed only if it also fails on those files after a reboot.
+// writer that did not restart is therefore blamed only if it also fails on those files after a
+// reboot.
 Result<void> Explorer::perform(Station& station, const Turn& turn, const Fault& fault) {
     PROMTACT_TRY_ASSIGN(auto run, record_fault(station, subject_, first_, fault));
     if (!run) return {};
@@ -186,8 +202,12 @@ Result<void> Explorer::perform(Station& station, const Turn& turn, const Fault& 
     const Scenario& scenario = one.emplace_back(std::move(run->scenario));
     const Lane lane = turn.group->lane;
     // Once the search has stopped early, another loss may have a cause that it has not met.
-    const bool with_losses = is_wanted(subject_.plan, Hazard::power_cut) && (subject_.plan.keep_going || !spent.failed || !spent.failed_rows.contains(Hazard::posix));
-    const std::vector<posix::Crash> decisive = lane.injects_errors() ? crashes_after_error(scenario.model, with_losses) : std::vector{posix::Crash{scenario.first}};
+    const bool with_losses =
+        is_wanted(subject_.plan, Hazard::power_cut) &&
+        (subject_.plan.keep_going || !spent.failed || !spent.failed_rows.contains(Hazard::posix));
+    const std::vector<posix::Crash> decisive =
+        lane.injects_errors() ? crashes_after_error(scenario.model, with_losses)
+                              : std::vector{posix::Crash{scenario.first}};
     bool survived = true;
     for (const posix::Crash& crash : decisive) {
         const bool restart = std::exchange(run->restart_failed, false);
@@ -197,7 +217,9 @@ Result<void> Explorer::perform(Station& station, const Turn& turn, const Fault& 
     }
     std::unique_lock lock(mutex_);
     if (turn.group->checked) ++tallies_[row_of(lane.hazard())].checks;
-    const bool with_states = lane.work == Work::kill || (lane.work == Work::failed_sync && turn.group->depth <= Depth::kind && spent.syncs <= recordings_max);
+    const bool with_states = lane.work == Work::kill ||
+                             (lane.work == Work::failed_sync && turn.group->depth <= Depth::kind &&
+                              spent.syncs <= recordings_max);
     lock.unlock();
     if (with_states || !survived) keep(turn, one, with_states); // forgetting the rest bounds memory
     return {};
@@ -219,18 +241,24 @@ Tallies Explorer::summarise(Report& report) const {
     for (const auto& [order, group] : missed) {
         const Lane lane = group->lane;
         Gap& gap = gaps[{lane.hazard(), lane.phase}];
-        if (++gap.missed <= 10 && group->op != posix::never) gap.calls.push_back(posix::call_text(*group->model, group->op));
+        if (++gap.missed <= 10 && group->op != posix::never)
+            gap.calls.push_back(posix::call_text(*group->model, group->op));
         losses_left = losses_left || lane.hazard() == Hazard::power_cut;
-        const bool needed = group->depth == Depth::call_site && (lane.injects_errors() || lane.phase <= Phase::recovery);
+        const bool needed = group->depth == Depth::call_site &&
+                            (lane.injects_errors() || lane.phase <= Phase::recovery);
         if (!spent.failed || !needed || group->taken > 0) continue;
         for (const Hazard hazard : including(lane.hazard()))
             tallies[row_of(hazard)].abandoned = true;
     }
     for (const auto& [where, gap] : gaps) {
-        if (gap.missed > 0) report.not_reached.push_back({where.first, where.second, gap.missed, gap.total, gap.calls});
+        if (gap.missed > 0)
+            report.not_reached.push_back(
+                {where.first, where.second, gap.missed, gap.total, gap.calls});
     }
-    if (!subject_.restarts && !subject_.runs_once()) report.not_reached.push_back({Hazard::kill, Phase::recovery});
-    // A state also counts for the harsher hazards, but those that lose nothing do not stand for them.
+    if (!subject_.restarts && !subject_.runs_once())
+        report.not_reached.push_back({Hazard::kill, Phase::recovery});
+    // A state also counts for the harsher hazards, but those that lose nothing do not stand for
+    // them.
     std::uint64_t& cuts = tallies[row_of(Hazard::power_cut)].checks;
     if (cuts > 0 || !losses_left) cuts += tallies[row_of(Hazard::kill)].checks;
     tallies[row_of(Hazard::posix)].checks += cuts;

@@ -34,7 +34,8 @@ class Explorer {
     Result<void> perform(Station& station, const Turn& turn, const State& state);
     Result<void> perform(Station& station, const Turn& turn, const Restart& restart);
     Result<void> perform(Station& station, const Turn& turn, const Fault& fault);
-    [[nodiscard]] std::optional<Lead> prepare(const Scenario& scenario, const posix::Crash& crash, Check check) const;
+    [[nodiscard]] std::optional<Lead>
+    prepare(const Scenario& scenario, const posix::Crash& crash, Check check) const;
     bool count_state(const Lead& lead);
     Result<bool> survives(Station& station, const Turn& turn, Lead lead);
     void keep(const Turn& turn, std::list<Scenario>& one, bool with_states);
@@ -47,11 +48,11 @@ class Explorer {
     std::condition_variable changed_;
     Schedule schedule_;
     std::list<Scenario> scenarios_{};
-    std::set<std::uint64_t> seen_{}; // states
+    std::set<std::uint64_t> seen_{};       // states
     std::set<std::uint64_t> recoveries_{}; // of the checker
     StateCounts counts_{};
     Tallies tallies_{};
-    std::set<std::uint64_t> in_flight_{}; // turns
+    std::set<std::uint64_t> in_flight_{};   // turns
     std::map<std::uint64_t, Lead> leads_{}; // by turn, so that the workers' speed does not matter
     std::optional<Error> error_{};
 };

@@ -31,8 +31,10 @@ bool holds_no_data(const Scenario& base, Index op) {
 Group group_at(Lane lane, const Fault& fault, Index op, std::uint64_t detail, std::uint64_t rank) {
     const posix::Model& model = fault.base->model;
     const bool recorded = op != posix::never;
-    const std::uint64_t site = recorded ? mixed({model.facts(op).site, model.facts(op).caller}) : detail;
-    const std::uint64_t kind = mixed({site, detail, static_cast<std::uint64_t>(lane.work), holds_no_data(*fault.base, op)});
+    const std::uint64_t site =
+        recorded ? mixed({model.facts(op).site, model.facts(op).caller}) : detail;
+    const std::uint64_t kind = mixed(
+        {site, detail, static_cast<std::uint64_t>(lane.work), holds_no_data(*fault.base, op)});
     return {lane, mixed({kind, op, fault.base->run}), site, kind, rank, 1, &model, op, {fault}};
 }
 
@@ -46,32 +48,45 @@ void add_sync_faults(const Subject& subject, const Scenario& base, std::vector<G
     for (Index index = 0; index < model.size(); ++index) {
         const posix::Op& op = model.op(index);
         if (op.mutates()) change = model.facts(index).shape;
-        if (op.call == posix::Call::write) dirty[op.inode] |= posix::whole_pages(op.offset + 1) <= op.offset + op.length;
+        if (op.call == posix::Call::write)
+            dirty[op.inode] |= posix::whole_pages(op.offset + 1) <= op.offset + op.length;
         if (op.call != posix::Call::sync) continue;
         const std::uint64_t number = syncs++;
-        const Group kill = group_at({Phase::after_kill, Work::kill}, {&base, {SyncFault::Kind::hold, number}}, index, change, 0);
+        const Group kill = group_at(
+            {Phase::after_kill, Work::kill}, {&base, {SyncFault::Kind::hold, number}}, index,
+            change, 0);
         if (subject.restarts && known.insert(kill.kind).second) groups.push_back(kill);
         const auto file = dirty.extract(op.inode);
         if (!file || !subject.plan.failed_syncs) continue;
         // The first call of a site has the least to lose, so its second stands for it.
         const bool first = known.insert(kill.site).second;
         Group& group = groups.emplace_back(group_at(
-            {Phase::after_failed_sync, Work::failed_sync}, {&base, {SyncFault::Kind::fail, number}}, index,
-            mixed({change, first, file.mapped(), hash_of_neighbours(model, index, 3)}),
-            (holds_no_data(base, index) ? 4U : 0U) + (first ? 2U : 0U) + (file.mapped() ? 0U : 1U)));
+            {Phase::after_failed_sync, Work::failed_sync}, {&base, {SyncFault::Kind::fail, number}},
+            index, mixed({change, first, file.mapped(), hash_of_neighbours(model, index, 3)}),
+            (holds_no_data(base, index) ? 4U : 0U) + (first ? 2U : 0U) +
+                (file.mapped() ? 0U : 1U)));
         // A fixed stride could miss an error that is ignored periodically.
         if (!known.insert(group.kind).second) group.rank = mixed({subject.plan.seed, number}) | 8U;
     }
 }
 
-void add_errors(const Scenario& base, const std::vector<ErrorToInject>& errors, std::vector<Group>& groups) {
+void add_errors(
+    const Scenario& base, const std::vector<ErrorToInject>& errors, std::vector<Group>& groups) {
     std::map<std::uint64_t, std::uint64_t> alike;
     std::uint64_t rank = 0;
     for (const ErrorToInject& error : errors) {
         const posix::CallFault& fault = error.fault;
-        const Lane lane{Phase::after_io_error, fault.kind == posix::CallFault::Kind::io_error ? Work::failed_call : Work::full_disk};
-        const std::uint64_t place = error.op == posix::never ? fault.name : hash_of_neighbours(base.model, error.op, 1);
-        Group& group = groups.emplace_back(group_at(lane, {&base, {}, error}, error.op, mixed({place, static_cast<std::uint64_t>(fault.kind), static_cast<std::uint64_t>(fault.call)}), rank++));
+        const Lane lane{
+            Phase::after_io_error,
+            fault.kind == posix::CallFault::Kind::io_error ? Work::failed_call : Work::full_disk};
+        const std::uint64_t place =
+            error.op == posix::never ? fault.name : hash_of_neighbours(base.model, error.op, 1);
+        Group& group = groups.emplace_back(group_at(
+            lane, {&base, {}, error}, error.op,
+            mixed(
+                {place, static_cast<std::uint64_t>(fault.kind),
+                 static_cast<std::uint64_t>(fault.call)}),
+            rank++));
         group.key = group.kind = mixed({group.kind, alike[group.kind]++});
     }
 }
@@ -88,35 +103,54 @@ std::vector<Group> faults_of(const Subject& subject, const FirstRun& first) {
         add_sync_faults(subject, base, groups);
         if (subject.plan.io_errors.value_or(subject.plan.failed_syncs)) {
             add_errors(base, errors_to_inject(base.model, first.read), groups);
-            if (base.parent != nullptr) add_errors(base, reads_to_fail(base.model.recording()), groups);
+            if (base.parent != nullptr)
+                add_errors(base, reads_to_fail(base.model.recording()), groups);
         }
         // After its first line, a reopened writer mostly repeats the first run.
         for (Group& group : groups) {
             const bool new_kind = kinds.insert(group.kind).second;
-            const bool new_site = kinds.insert(mixed({group.site, static_cast<std::uint64_t>(group.lane.work)})).second;
-            const bool starting = group.op == posix::never || base.model.acknowledged(group.op) == 0;
-            if (base.parent == nullptr || new_site || (starting && new_kind)) all.push_back(std::move(group));
+            const bool new_site =
+                kinds.insert(mixed({group.site, static_cast<std::uint64_t>(group.lane.work)}))
+                    .second;
+            const bool starting =
+                group.op == posix::never || base.model.acknowledged(group.op) == 0;
+            if (base.parent == nullptr || new_site || (starting && new_kind))
+                all.push_back(std::move(group));
         }
     }
     return all;
 }
 
-Result<std::optional<FaultRun>> record_fault(Station& station, const Subject& subject, const FirstRun& first, Fault fault) {
+Result<std::optional<FaultRun>>
+record_fault(Station& station, const Subject& subject, const FirstRun& first, Fault fault) {
     const Scenario& base = *fault.base;
     const Plan& plan = subject.plan;
     const bool kill = fault.sync.kind == SyncFault::Kind::hold;
     const posix::Call call = fault.error.fault.call;
     // A slower run must still get as far as the last call of the recorded one.
-    const Enough enough{base.model.acknowledged(base.model.size()) * 5 / 4 + 4, first.enough.least, first.enough.most + first.enough.grace + plan.timeout};
+    const Enough enough{
+        base.model.acknowledged(base.model.size()) * 5 / 4 + 4, first.enough.least,
+        first.enough.most + first.enough.grace + plan.timeout};
     posix::Mount& mount = station.mount();
     const bool reopens = base.parent != nullptr;
     PROMTACT_TRY(station.boot(
-        reopens ? base.model.image({}) : subject.start, reopens ? base.parent->outside.layers.at(base.origin.point) : subject.after_setup,
-        {.enough_lines = recorded_lines_max, .races = true, .fault = fault.sync, .error = fault.error.fault, .stacks = call != posix::Call::read}));
-    Result<Outcome> outcome = subject.runs_once() ? station.run(Role::command, 0) : station.write(base.run, base.earlier_lines, enough, kill ? fault.sync.kind : SyncFault::Kind::fail);
-    if (outcome && subject.runs_once() && !outcome->failed()) mount.add(posix::Call::acknowledge, success_line);
+        reopens ? base.model.image({}) : subject.start,
+        reopens ? base.parent->outside.layers.at(base.origin.point) : subject.after_setup,
+        {.enough_lines = recorded_lines_max,
+         .races = true,
+         .fault = fault.sync,
+         .error = fault.error.fault,
+         .stacks = call != posix::Call::read}));
+    Result<Outcome> outcome = subject.runs_once()
+                                  ? station.run(Role::command, 0)
+                                  : station.write(
+                                        base.run, base.earlier_lines, enough,
+                                        kill ? fault.sync.kind : SyncFault::Kind::fail);
+    if (outcome && subject.runs_once() && !outcome->failed())
+        mount.add(posix::Call::acknowledge, success_line);
     // After a failed sync of a directory, the file system needs a new mount.
-    const bool restarts = subject.restarts && (kill || plan.io_errors.value_or(true)) && call != posix::Call::sync;
+    const bool restarts =
+        subject.restarts && (kill || plan.io_errors.value_or(true)) && call != posix::Call::sync;
     if (outcome && restarts && mount.status().fault_fired) {
         mount.add(posix::Call::kill);
         outcome = station.write(base.run + 1, base.earlier_lines + mount.lines(), few_lines(plan));

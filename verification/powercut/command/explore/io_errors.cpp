@@ -59,7 +59,8 @@ errors_to_inject(const posix::Model& model, const std::set<posix::Inode>& read) 
         for (const auto& [kind, rank] : errors) {
             const bool after_short =
                 kind == ErrorKind::no_space && errors.contains(ErrorKind::short_write);
-            auto& known = contexts[mixed({facts.site, facts.caller, static_cast<std::uint64_t>(kind), early})];
+            auto& known = contexts[mixed(
+                {facts.site, facts.caller, static_cast<std::uint64_t>(kind), early})];
             if (!known.insert(mixed({neighbours, after_short})).second) continue;
             by_rank.emplace(
                 rank + 2 * known.size() + (early ? 2 : 0) + (stored.contains(op.inode) ? 0 : 4),
@@ -108,7 +109,9 @@ std::vector<posix::Crash> crashes_after_error(const posix::Model& model, bool wi
         posix::Crash crash = posix::crash_of(model, {point, 0, posix::Variant::everything}, 0);
         std::erase_if(crash.losses, [&](const posix::Loss& loss) {
             const posix::Op& op = model.op(loss.op);
-            const bool in_directory = model.op(error).failed && op.changes_names() && (op.to_directory != 0 ? op.to_directory : op.directory) == model.op(error).inode;
+            const bool in_directory =
+                model.op(error).failed && op.changes_names() &&
+                (op.to_directory != 0 ? op.to_directory : op.directory) == model.op(error).inode;
             return !with_losses && !in_directory && model.facts(loss.op).dropped_at != error;
         });
         if (crash != crashes[0]) crashes.push_back(std::move(crash));

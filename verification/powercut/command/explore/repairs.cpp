@@ -14,12 +14,25 @@ using posix::Index;
 using posix::mixed;
 
 // What a repair rules out.
-enum Tag : std::uint64_t { any_loss, acknowledged_loss, torn, cut_at_sector, cut_at_page, dropped, dropped_before_restart, overtaken, crash_after, crash_at_line_after };
+enum Tag : std::uint64_t {
+    any_loss,
+    acknowledged_loss,
+    torn,
+    cut_at_sector,
+    cut_at_page,
+    dropped,
+    dropped_before_restart,
+    overtaken,
+    crash_after,
+    crash_at_line_after
+};
 
 // A cause that needs SIGKILL, an error or an earlier loss says nothing about states without that.
 std::uint64_t history_of(const Scenario& scenario, Index point) {
     const Phase phase = scenario.phase_at(point);
-    return (phase >= Phase::after_kill ? static_cast<std::uint64_t>(phase) * all_hazards.size() : 0) + static_cast<std::uint64_t>(scenario.hazard_of({point}));
+    return (phase >= Phase::after_kill ? static_cast<std::uint64_t>(phase) * all_hazards.size()
+                                       : 0) +
+           static_cast<std::uint64_t>(scenario.hazard_of({point}));
 }
 
 // `witness` is the site of the operation that overtakes.
@@ -44,18 +57,23 @@ Tag tear_tag(const posix::Loss& loss) {
 class Repairs::Lookup {
   public:
     Lookup(const Repairs& repairs, const Scenario& scenario, Index point, bool portability)
-        : repairs_(repairs), scenario_(scenario), history_(history_of(scenario, point)), portability_(portability) {
-        if (scenario.earlier_lines.empty() && scenario.model.acknowledged(point) == 0) circumstances_ |= only_first_start;
+        : repairs_(repairs), scenario_(scenario), history_(history_of(scenario, point)),
+          portability_(portability) {
+        if (scenario.earlier_lines.empty() && scenario.model.acknowledged(point) == 0)
+            circumstances_ |= only_first_start;
         if (scenario.phase_at(point) >= Phase::recovery) circumstances_ |= only_recovery;
     }
 
     bool operator()(Tag tag, const posix::Facts& facts, std::uint64_t witness = 0) const {
         const auto known = [&](std::uint64_t place) {
-            return repairs_.repaired_.contains(mixed({tag, place, 0, portability_})) || repairs_.repaired_.contains(mixed({tag, place, history_, portability_}));
+            return repairs_.repaired_.contains(mixed({tag, place, 0, portability_})) ||
+                   repairs_.repaired_.contains(mixed({tag, place, history_, portability_}));
         };
         return std::ranges::any_of(repairs_.limits_, [&](Limits limits) {
             const std::uint64_t place = place_of(tag, facts, limits, witness);
-            return applies(limits, circumstances_ | (facts.resizes ? only_at_end : 0)) && (known(place) || known(mixed({place, facts.caller})) || known(place_in(scenario_, place)));
+            return applies(limits, circumstances_ | (facts.resizes ? only_at_end : 0)) &&
+                   (known(place) || known(mixed({place, facts.caller})) ||
+                    known(place_in(scenario_, place)));
         });
     }
 
@@ -73,18 +91,23 @@ bool Repairs::in_window(const Scenario& scenario, Index point) const {
     while (last > 0 && !model.op(last - 1).mutates())
         --last;
     const bool at_line = model.acknowledged(last) < model.acknowledged(point);
-    return last > 0 && Lookup(*this, scenario, point, false)(at_line ? crash_at_line_after : crash_after, model.facts(last - 1));
+    return last > 0 && Lookup(*this, scenario, point, false)(
+                           at_line ? crash_at_line_after : crash_after, model.facts(last - 1));
 }
 
 std::optional<posix::Crash> Repairs::apply(const Scenario& scenario, posix::Crash crash) const {
     // An error that strands the program in a known window needs no crash, so it fails another row.
-    const bool stranded = (crash.losses.empty() && scenario.is_stranded(crash.point)) || (scenario.run == 0 && scenario.phase_at(crash.point) == Phase::after_io_error);
+    const bool stranded =
+        (crash.losses.empty() && scenario.is_stranded(crash.point)) ||
+        (scenario.run == 0 && scenario.phase_at(crash.point) == Phase::after_io_error);
     if (!stranded && in_window(scenario, crash.point)) return std::nullopt;
-    if (only_linux_ || without_losses(scenario, crash, true) != crash) crash = posix::on_linux(scenario.model, crash);
+    if (only_linux_ || without_losses(scenario, crash, true) != crash)
+        crash = posix::on_linux(scenario.model, crash);
     return without_losses(scenario, std::move(crash), false);
 }
 
-posix::Crash Repairs::without_losses(const Scenario& scenario, posix::Crash crash, bool portability) const {
+posix::Crash
+Repairs::without_losses(const Scenario& scenario, posix::Crash crash, bool portability) const {
     if (repaired_.empty()) return crash;
     const posix::Model& model = scenario.model;
     const Lookup repaired(*this, scenario, crash.point, portability);
@@ -140,7 +163,9 @@ void Repairs::assume(const Scenario& scenario, const posix::Cause& cause, const 
     limits_.insert(reach.limits);
     const auto repair = [&](Tag what, const posix::Facts& facts) {
         const std::uint64_t place = place_of(what, facts, reach.limits, witness);
-        const auto add = [&](std::uint64_t where) { repaired_.insert(mixed({what, where, history, reach.portability})); };
+        const auto add = [&](std::uint64_t where) {
+            repaired_.insert(mixed({what, where, history, reach.portability}));
+        };
         if (reach.scope == Reach::Scope::scenario) return add(place_in(scenario, place));
         add(reach.scope == Reach::Scope::call_stack ? mixed({place, facts.caller}) : place);
         add(mixed({place, 0})); // a check records no stacks

@@ -19,7 +19,7 @@ struct Reach {
     enum class Scope : std::uint8_t { everywhere, call_stack, scenario };
     Scope scope{};
     Limits limits = 0;
-    bool least = false; // only what would just do
+    bool least = false;       // only what would just do
     bool portability = false; // it rules out no state that Linux can leave
 };
 
@@ -31,17 +31,19 @@ class Repairs {
 
     void assume(const Scenario& scenario, const posix::Cause& cause, const Reach& reach);
     /// The crash without the losses that were assumed repaired. Empty if it is in a known window.
-    [[nodiscard]] std::optional<posix::Crash> apply(const Scenario& scenario, posix::Crash crash) const;
+    [[nodiscard]] std::optional<posix::Crash>
+    apply(const Scenario& scenario, posix::Crash crash) const;
     [[nodiscard]] bool in_window(const Scenario& scenario, posix::Index point) const;
 
   private:
     class Lookup;
-    [[nodiscard]] posix::Crash without_losses(const Scenario& scenario, posix::Crash crash, bool portability) const;
+    [[nodiscard]] posix::Crash
+    without_losses(const Scenario& scenario, posix::Crash crash, bool portability) const;
 
     bool only_linux_;
     std::set<std::uint64_t> repaired_{};
     std::set<std::uint64_t> witnesses_{}; // the sites of repaired orderings
-    std::set<Limits> limits_{}; // those of all repairs
+    std::set<Limits> limits_{};           // those of all repairs
 };
 
 } // namespace promtact::durability

@@ -19,29 +19,33 @@ struct Shares {
 // By Work. The errors have a budget of their own. Columns: under load, first start, recovery, after
 // SIGKILL, after a failed sync, after another error.
 constexpr std::array<Shares, 10> shares{{
-    {Hazard::power_cut, {16, 4, 8, 3, 1, 0}}, // missing_sync
-    {Hazard::kill, {10, 5, 6, 1, 1, 0}}, // window
-    {Hazard::power_cut, {10, 3, 4, 1, 1, 0}}, // tear
-    {Hazard::power_cut, {8, 2, 4, 1, 1, 0}}, // reordering
-    {Hazard::kill, {2, 1, 0, 0, 0, 0}}, // restart
-    {Hazard::power_cut, {5, 1, 0, 0, 0, 0}}, // damaged_restart
-    {Hazard::kill, {0, 0, 0, 1, 0, 0}}, // kill
-    {Hazard::full_disk, {0, 0, 0, 0, 0, 40}}, // full_disk
+    {Hazard::power_cut, {16, 4, 8, 3, 1, 0}},   // missing_sync
+    {Hazard::kill, {10, 5, 6, 1, 1, 0}},        // window
+    {Hazard::power_cut, {10, 3, 4, 1, 1, 0}},   // tear
+    {Hazard::power_cut, {8, 2, 4, 1, 1, 0}},    // reordering
+    {Hazard::kill, {2, 1, 0, 0, 0, 0}},         // restart
+    {Hazard::power_cut, {5, 1, 0, 0, 0, 0}},    // damaged_restart
+    {Hazard::kill, {0, 0, 0, 1, 0, 0}},         // kill
+    {Hazard::full_disk, {0, 0, 0, 0, 0, 40}},   // full_disk
     {Hazard::disk_errors, {0, 0, 0, 0, 35, 0}}, // failed_sync
     {Hazard::disk_errors, {0, 0, 0, 0, 0, 25}}, // failed_call
 }};
 
-Depth next_depth(const Group& group) { return group.taken > 0 ? Depth::repeat : group.depth; }
+Depth next_depth(const Group& group) {
+    return group.taken > 0 ? Depth::repeat : group.depth;
+}
 
 // A lane that has been to all its call sites leaves more to those that have not.
 std::uint64_t price_of(const Group& group) {
-    return (std::uint64_t{100'000} << static_cast<unsigned>(next_depth(group))) / group.lane.share();
+    return (std::uint64_t{100'000} << static_cast<unsigned>(next_depth(group))) /
+           group.lane.share();
 }
 
 } // namespace
 
 Hazard Lane::hazard() const {
-    return phase == Phase::after_failed_sync ? Hazard::disk_errors : shares[static_cast<std::size_t>(work)].hazard;
+    return phase == Phase::after_failed_sync ? Hazard::disk_errors
+                                             : shares[static_cast<std::size_t>(work)].hazard;
 }
 
 std::uint64_t Lane::share() const {
@@ -50,14 +54,17 @@ std::uint64_t Lane::share() const {
 
 void Schedule::add(std::vector<Group> groups) {
     // Keys depend on file names, which may be random; the order of the search must not.
-    std::ranges::stable_sort(groups, {}, [](const Group& one) { return std::tuple(one.lane.phase, one.rank, one.total); });
+    std::ranges::stable_sort(groups, {}, [](const Group& one) {
+        return std::tuple(one.lane.phase, one.rank, one.total);
+    });
     for (Group& more : groups) {
         PROMTACT_ASSERT(more.lane.share() > 0);
         PROMTACT_ASSERT(!more.tasks.empty());
         const auto [entry, fresh] = groups_.try_emplace(more.key);
         Group& group = entry->second;
         if (!fresh) {
-            if (group.taken == group.tasks.size()) lanes_[group.lane].waiting.insert({{group.taken}, &group});
+            if (group.taken == group.tasks.size())
+                lanes_[group.lane].waiting.insert({{group.taken}, &group});
             group.total += more.total;
             group.tasks.insert(group.tasks.end(), more.tasks.begin(), more.tasks.end());
             continue;
@@ -67,9 +74,13 @@ void Schedule::add(std::vector<Group> groups) {
         Queue& queue = lanes_[group.lane];
         const std::uint64_t of_kind = queue.groups_of_kind[group.kind]++;
         // What only this phase does goes ahead of the work that an earlier phase has too.
-        const bool familiar = first_phase_.try_emplace({work, group.kind}, phase).first->second != phase;
-        const std::uint64_t of_site = of_kind > 0 || familiar ? 0 : queue.kinds_of_site[group.site]++;
-        group.depth = of_kind > 0 ? Depth::group : familiar || of_site > 0 ? Depth::kind : Depth::call_site;
+        const bool familiar =
+            first_phase_.try_emplace({work, group.kind}, phase).first->second != phase;
+        const std::uint64_t of_site =
+            of_kind > 0 || familiar ? 0 : queue.kinds_of_site[group.site]++;
+        group.depth = of_kind > 0               ? Depth::group
+                      : familiar || of_site > 0 ? Depth::kind
+                                                : Depth::call_site;
         queue.waiting.insert({{0, of_kind, familiar, of_site, group.rank}, &group});
     }
 }
@@ -92,7 +103,8 @@ std::optional<Schedule::Turn> Schedule::take(const Allows& allows) {
     next->spent += price_of(group);
     PROMTACT_ASSERT(group.taken < group.tasks.size());
     if (group.taken > 0) {
-        const std::uint64_t at = ChoiceStream(seed_, Purpose::crash, 1).between({taken_}, group.taken, group.tasks.size() - 1);
+        const std::uint64_t at = ChoiceStream(seed_, Purpose::crash, 1)
+                                     .between({taken_}, group.taken, group.tasks.size() - 1);
         std::swap(group.tasks[group.taken], group.tasks[at]);
     }
     if (++group.taken < group.tasks.size()) next->waiting.insert({{group.taken}, &group});

@@ -40,7 +40,7 @@ using Task = std::variant<State, Restart, Fault>;
 /// The kinds of damage.
 enum class Work : std::uint8_t {
     missing_sync, // a state loses what an acknowledgement, a sync or a rename has overtaken
-    window, // it loses nothing
+    window,       // it loses nothing
     tear,
     reordering,
     restart, // on a state that has lost nothing
@@ -69,11 +69,11 @@ enum class Depth : std::uint8_t { call_site, kind, group, repeat };
 /// Tasks that are alike. `tasks` is a sample of them that starts with the earliest.
 struct Group {
     Lane lane{};
-    std::uint64_t key = 0; // equal ones merge
-    std::uint64_t site = 0; // a call stack, and the kind of file
-    std::uint64_t kind = 0; // that, and what happens to the call
-    std::uint64_t rank = 0; // the lower, the likelier to fail
-    std::uint64_t total = 0; // among equal ranks, the rarest is first
+    std::uint64_t key = 0;               // equal ones merge
+    std::uint64_t site = 0;              // a call stack, and the kind of file
+    std::uint64_t kind = 0;              // that, and what happens to the call
+    std::uint64_t rank = 0;              // the lower, the likelier to fail
+    std::uint64_t total = 0;             // among equal ranks, the rarest is first
     const posix::Model* model = nullptr; // with `op`, names the call
     posix::Index op = posix::never;
     std::vector<Task> tasks{};
@@ -81,10 +81,11 @@ struct Group {
     Depth depth{}; // of its first task
     std::uint32_t taken = 0;
     std::uint32_t failures = 0; // a second one shows that assuming a repair has not helped
-    bool checked = false; // a task was, rather than taken and skipped
+    bool checked = false;       // a task was, rather than taken and skipped
 };
 
-/// Each lane gets its share of the tasks, and no group is repeated while another waits. Not thread-safe.
+/// Each lane gets its share of the tasks, and no group is repeated while another waits. Not
+/// thread-safe.
 class Schedule {
   public:
     struct Turn {

@@ -36,7 +36,6 @@ std::vector<bool> operations_on(const std::set<std::string>& paths, const posix:
     return chosen;
 }
 
-
 Work work_of(const posix::Classified& state) {
     if (state.candidate.variant == Variant::nothing) return Work::window;
     if (state.candidate.variant >= Variant::data_of_one) return Work::tear;
@@ -55,7 +54,9 @@ Group group_of(const Scenario& scenario, const posix::Classified& state) {
     const bool overtaken = state.urgency != posix::Classified::ordinary;
     return {
         .lane = lane,
-        .key = mixed({state.group, site, static_cast<std::uint64_t>(lane.phase), row_of(scenario.origin_hazard)}),
+        .key = mixed(
+            {state.group, site, static_cast<std::uint64_t>(lane.phase),
+             row_of(scenario.origin_hazard)}),
         .site = site,
         .kind = overtaken ? state.group : mixed({site, state.damage}),
         .rank = std::uint64_t{state.rank} + state.urgency,
@@ -74,14 +75,19 @@ std::vector<Group> restarts_on(const std::vector<Group>& states) {
         const posix::Facts& facts = group.model->facts(group.op);
         const bool several = variant != Variant::nothing && variant < Variant::one;
         const auto number = static_cast<std::uint64_t>(variant);
-        const std::uint64_t kind = mixed({number, several ? 0 : facts.shape, static_cast<std::uint64_t>(group.lane.phase)});
-        const std::uint64_t order = (facts.durable_at == posix::never ? 3U : 0U) + (variant == Variant::first_page_of_append ? 0U : variant == Variant::data_of_one ? 1U : 2U);
+        const std::uint64_t kind = mixed(
+            {number, several ? 0 : facts.shape, static_cast<std::uint64_t>(group.lane.phase)});
+        const std::uint64_t order = (facts.durable_at == posix::never ? 3U : 0U) +
+                                    (variant == Variant::first_page_of_append ? 0U
+                                     : variant == Variant::data_of_one        ? 1U
+                                                                              : 2U);
         const std::uint64_t rank = ((order + 1) << 32U) - group.total;
         const auto [entry, fresh] = by_damage.try_emplace(kind, restarts.size());
         Group& restart = fresh ? restarts.emplace_back() : restarts[entry->second];
         if (!fresh && restart.rank <= rank) continue;
         const Work work = variant == Variant::nothing ? Work::restart : Work::damaged_restart;
-        restart = {{group.lane.phase, work}, kind, number, kind, rank, 1, group.model, group.op, {Restart{state}}};
+        restart = {{group.lane.phase, work}, kind, number, kind, rank, 1, group.model, group.op,
+                   {Restart{state}}};
     }
     return restarts;
 }
@@ -92,7 +98,8 @@ std::vector<Group> states_of(const Subject& subject, const Scenario& scenario) {
     constexpr std::uint64_t tasks_max = std::uint64_t{1} << 20; // then no sample grows further
     const std::uint64_t sample_max = std::max(subject.plan.states.value_or(0), states_default);
     const ChoiceStream draws(subject.plan.seed, Purpose::crash, 0);
-    const std::vector<bool> chosen = subject.focus ? operations_on(*subject.focus, scenario.model) : std::vector<bool>();
+    const std::vector<bool> chosen =
+        subject.focus ? operations_on(*subject.focus, scenario.model) : std::vector<bool>();
     const bool with_losses = is_wanted(subject.plan, Hazard::power_cut);
     std::vector<Group> groups;
     std::unordered_map<std::uint64_t, std::size_t> by_key;
@@ -100,7 +107,10 @@ std::vector<Group> states_of(const Subject& subject, const Scenario& scenario) {
     std::uint64_t kept = 0;
     posix::enumerate(scenario.model, scenario.first, [&](const posix::Classified& state) {
         const auto [point, op, variant] = state.candidate;
-        const bool in_focus = !subject.focus || (variant >= Variant::one && chosen[op] && !(subject.focus_on_content && scenario.model.op(op).changes_names()));
+        const bool in_focus =
+            !subject.focus ||
+            (variant >= Variant::one && chosen[op] &&
+             !(subject.focus_on_content && scenario.model.op(op).changes_names()));
         if (variant != Variant::nothing && !(with_losses && in_focus)) return;
         Group alike = group_of(scenario, state);
         const auto [entry, fresh] = by_key.try_emplace(alike.key, groups.size());
@@ -111,7 +121,8 @@ std::vector<Group> states_of(const Subject& subject, const Scenario& scenario) {
         if (size < 2 || (size < sample_max && kept < tasks_max)) {
             group.tasks.emplace_back(task);
             ++kept;
-        } else if (const std::uint64_t at = draws.below({++seen}, group.total); at > 0 && at < size) {
+        } else if (const std::uint64_t at = draws.below({++seen}, group.total);
+                   at > 0 && at < size) {
             group.tasks[at] = task;
         }
     });

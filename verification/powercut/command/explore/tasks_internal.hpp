@@ -12,7 +12,8 @@
 
 namespace promtact::durability {
 
-/// The crash states in the subject's focus. For the first recording, also a restart on each kind of damage.
+/// The crash states in the subject's focus. For the first recording, also a restart on each kind of
+/// damage.
 std::vector<Group> states_of(const Subject& subject, const Scenario& scenario);
 /// The kills and the errors that the plan allows, at each call site of the first two runs.
 std::vector<Group> faults_of(const Subject& subject, const FirstRun& first);
@@ -22,6 +23,7 @@ struct FaultRun {
     bool restart_failed = false;
 };
 /// Empty if this run did not get as far as the fault.
-Result<std::optional<FaultRun>> record_fault(Station& station, const Subject& subject, const FirstRun& first, Fault fault);
+Result<std::optional<FaultRun>>
+record_fault(Station& station, const Subject& subject, const FirstRun& first, Fault fault);
 
 } // namespace promtact::durability

@@ -19,8 +19,7 @@ TextUse use_of(std::string_view first, std::string_view second) {
     return {true, std::string(first.substr(0, end))};
 }
 
-Result<void> probe(
-    Station& station, CheckSample sample, std::map<std::string, TextUse>& uses) {
+Result<void> probe(Station& station, CheckSample sample, std::map<std::string, TextUse>& uses) {
     const auto check = [&](const sandbox::Layer& files) -> Result<sandbox::Layer> {
         ModelTrial trial(station, sample.disk, files);
         PROMTACT_TRY(trial.run_checker(sample.run, sample.lines));

@@ -37,7 +37,8 @@ class OutsideLedger {
     void note_unprotected(const std::set<std::string>& places);
     /// A check failed, but perhaps on files outside that never existed together with its disk.
     void note_undecided();
-    /// Adds its warnings; false after note_undecided(). Later checks add to logs and to nothing else.
+    /// Adds its warnings; false after note_undecided(). Later checks add to logs and to nothing
+    /// else.
     bool close(Report& report);
     /// Writes the checker's files to the host. Call it once, when no command runs any more.
     void deliver(const RunOptions& options, Report& report);

@@ -36,7 +36,8 @@ constexpr std::array<PhaseName, 4> harm_names{{
     {"leftover", "only a leftover; nothing is lost"},
     {"unusable", "the store is unusable before it ever held data"},
 }};
-constexpr std::array<PhaseName, 3> status_names{{{"not_tested", "not tested"}, {"survived", "survived"}, {"failed", "failed"}}};
+constexpr std::array<PhaseName, 3> status_names{
+    {{"not_tested", "not tested"}, {"survived", "survived"}, {"failed", "failed"}}};
 
 std::string hazard_text(const Finding& finding) {
     return std::string(finding.hazards.empty() ? "" : to_string(*finding.hazards.begin()));
@@ -49,11 +50,15 @@ std::string row_text(const HazardRow& row) {
     if (row.status == Status::failed) {
         notes.emplace_back(row.confirmed ? "confirmed" : "in the model");
     } else if (row.checks > 0) {
-        notes.push_back((row.status == Status::survived ? "" : "undecided after ") + strings::counted(row.checks, "check"));
+        notes.push_back(
+            (row.status == Status::survived ? "" : "undecided after ") +
+            strings::counted(row.checks, "check"));
     }
     if (row.accepted) notes.emplace_back("has accepted causes");
     if (row.chosen) notes.emplace_back("required");
-    return std::string(strings::trimmed(fmt::format("{:12}{}", status_names[static_cast<std::size_t>(row.status)].phrase, strings::joined(notes, "; "))));
+    return std::string(strings::trimmed(fmt::format(
+        "{:12}{}", status_names[static_cast<std::size_t>(row.status)].phrase,
+        strings::joined(notes, "; "))));
 }
 
 std::string harm_text(const Finding& finding) {
@@ -92,7 +97,7 @@ std::string finding_html(const Finding& finding, std::size_t number) {
     for (const auto& [name, value] :
          {std::pair{"Harm", harm_text(finding)},
           {"Hazard", hazard_text(finding)},
-{"Remedy", finding.remedy},
+          {"Remedy", finding.remedy},
           {"Process", finding.process},
           {"Source", strings::joined(source_text(finding), "\n")},
           {"Crash", crash_text(finding)},
@@ -174,15 +179,20 @@ std::string_view to_string(Hazard hazard) noexcept {
 std::string hazards_text(const Report& report) {
     std::string text;
     for (const Hazard hazard : all_hazards)
-        text += fmt::format("{:14}{}\n", to_string(hazard), row_text(report.hazards[row_of(hazard)]));
+        text +=
+            fmt::format("{:14}{}\n", to_string(hazard), row_text(report.hazards[row_of(hazard)]));
     return text + "\n";
 }
 
 std::string gaps_text(const Report& report) {
     std::string text;
     for (const Gap& gap : report.not_reached) {
-        text += fmt::format("{:14}{} {}: ", text.empty() ? "not reached" : "", to_string(gap.hazard), phrase_of(gap.phase));
-        text += gap.total == 0 ? "the writer was never restarted" : fmt::format("{} of {}", gap.missed, strings::counted(gap.total, "case"));
+        text += fmt::format(
+            "{:14}{} {}: ", text.empty() ? "not reached" : "", to_string(gap.hazard),
+            phrase_of(gap.phase));
+        text += gap.total == 0
+                    ? "the writer was never restarted"
+                    : fmt::format("{} of {}", gap.missed, strings::counted(gap.total, "case"));
         text += (gap.calls.empty() ? "" : ", such as " + gap.calls[0]) + "\n";
     }
     return text;
@@ -235,7 +245,8 @@ std::string confirmation_text(const Finding& finding) {
     if (finding.matches_cut) return "no; it is a guess from the files that the failing cut changed";
     if (sandbox::is_rootless()) return "not tried on a real file system, which needs root";
     if (not_on.empty()) return "not tried on a real file system";
-    if (finding.hazards != std::set{Hazard::posix}) return "no: not seen on " + not_on + ". The rules of Linux file systems allow it";
+    if (finding.hazards != std::set{Hazard::posix})
+        return "no: not seen on " + not_on + ". The rules of Linux file systems allow it";
     return "no: not seen on " + not_on + ". POSIX allows it, so it is a portability risk at least";
 }
 

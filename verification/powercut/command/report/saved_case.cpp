@@ -85,13 +85,16 @@ Result<void> check_output(const std::filesystem::path& out) {
         Errc::invalid_argument, 0, "--out: " + existing.string() + " is not a writable directory"};
 }
 
-std::filesystem::path save_case(Session& session, Trial& trial, std::string_view lines, const std::optional<OldOrNew>& files) {
+std::filesystem::path save_case(
+    Session& session, Trial& trial, std::string_view lines, const std::optional<OldOrNew>& files) {
     const auto saved = [&]() -> Result<std::filesystem::path> {
-        PROMTACT_TRY_ASSIGN(std::filesystem::path directory, new_case_directory(session.options.out));
+        PROMTACT_TRY_ASSIGN(
+            std::filesystem::path directory, new_case_directory(session.options.out));
         Plan plan = session.plan;
         PROMTACT_TRY(trial.save(plan, directory));
         PROMTACT_TRY(write_file_atomic(directory / "acks", lines));
-        PROMTACT_TRY(save_origin({directory / "plan.json", plan.directory, recheck_words(plan, true)}));
+        PROMTACT_TRY(
+            save_origin({directory / "plan.json", plan.directory, recheck_words(plan, true)}));
         PROMTACT_TRY(write_file_atomic(directory / "plan.json", to_json(plan)));
         if (files) PROMTACT_TRY(save_old_and_new(*files, directory));
         std::error_code ignored;
@@ -99,7 +102,8 @@ std::filesystem::path save_case(Session& session, Trial& trial, std::string_view
             std::filesystem::copy_file(log, directory / log.filename(), ignored);
         return directory;
     }();
-    if (!saved) session.report.warnings.push_back("the case was not saved: " + describe(saved.error()));
+    if (!saved)
+        session.report.warnings.push_back("the case was not saved: " + describe(saved.error()));
     return saved.value_or({});
 }
 
@@ -108,7 +112,8 @@ void save_report(Report& report) {
         if (directory.empty()) return;
         Result<void> saved = write_file_atomic(directory / "report.json", to_json(one));
         if (saved) saved = write_file_atomic(directory / "report.html", to_html(one));
-        if (!saved) report.warnings.push_back("the report was not saved: " + describe(saved.error()));
+        if (!saved)
+            report.warnings.push_back("the report was not saved: " + describe(saved.error()));
         give_case_to_invoker(directory);
     };
     if (report.failure) return save(report, report.failure->directory);
@@ -161,7 +166,8 @@ Result<SavedCase> read_case(const std::filesystem::path& directory) {
     saved.was_cut = !is_zero("cut");
     if (failure->find("command") != nullptr) // on a real file system
         saved.hazard = saved.was_cut ? Hazard::power_cut : Hazard::kill;
-    if (const JsonValue* causes = report.find("causes"); causes != nullptr && !causes->children.empty()) {
+    if (const JsonValue* causes = report.find("causes");
+        causes != nullptr && !causes->children.empty()) {
         const JsonValue* name = causes->children[0].find("hazard"); // older reports lack it
         for (const Hazard hazard : all_hazards)
             if (name != nullptr && name->text == to_string(hazard)) saved.hazard = hazard;

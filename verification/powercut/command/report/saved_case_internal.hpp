@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// The directory that a failure leaves: disk.img or crash.state, acks, plan.json, two reports and the
-// logs. A command without a checker also leaves old.state, new.state and sources, a list of paths that
-// each end in a NUL.
+// The directory that a failure leaves: disk.img or crash.state, acks, plan.json, two reports and
+// the logs. A command without a checker also leaves old.state, new.state and sources, a list of
+// paths that each end in a NUL.
 #pragma once
 
 #include <cstdint>
@@ -20,7 +20,8 @@ namespace promtact::durability {
 /// Whether a case could be saved there. Creates nothing.
 Result<void> check_output(const std::filesystem::path& out);
 /// Saves into a new subdirectory of `out`, and returns that. A failure to do so is a warning.
-std::filesystem::path save_case(Session& session, Trial& trial, std::string_view lines, const std::optional<OldOrNew>& files);
+std::filesystem::path save_case(
+    Session& session, Trial& trial, std::string_view lines, const std::optional<OldOrNew>& files);
 /// Writes report.json and report.html into each directory that the report names, and gives
 /// its files to the invoking user.
 void save_report(Report& report);
@@ -37,7 +38,7 @@ struct SavedCase {
     bool before_first_line = false; // the cut came before anything was acknowledged
     bool writer_came_first = false; // it ran on this disk before the checker did
     Hazard hazard = Hazard::posix;
-    sandbox::Layer outside{};       // see load_outside()
+    sandbox::Layer outside{}; // see load_outside()
     /// The last names of the files that the program wrote there, if the report lists them all.
     std::optional<std::set<std::string>> program_names{};
 };

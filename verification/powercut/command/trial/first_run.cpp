@@ -237,14 +237,18 @@ class FirstRunner {
         }
         // The program may rebuild them from its other files, as it does a cache.
         end_.tree.walk([&](const std::string&, posix::Inode, std::string_view, posix::Inode inode) {
-            if (S_ISREG(end_.tree[inode].attributes.mode)) damaged.tree.edit(inode).content.erase(0, UINT64_MAX);
+            if (S_ISREG(end_.tree[inode].attributes.mode))
+                damaged.tree.edit(inode).content.erase(0, UINT64_MAX);
         });
         PROMTACT_TRY_ASSIGN(const Outcome wiped, check(damaged, outside_, lines_, 0));
         report_.control_caught = reads_changes && wiped.failed();
         if (report_.control_caught) {
-            report_.warnings.emplace_back("the checker reads the command's files, but accepts zeros there while the others are intact. That is right only if the program rebuilds them");
+            report_.warnings.emplace_back(
+                "the checker reads the command's files, but accepts zeros there while the others "
+                "are intact. That is right only if the program rebuilds them");
         } else {
-            first_.doubts.push_back({Seen::blind_checker, "the checker accepted files that were filled with zeros"});
+            first_.doubts.push_back(
+                {Seen::blind_checker, "the checker accepted files that were filled with zeros"});
         }
         return {};
     }
@@ -254,17 +258,23 @@ class FirstRunner {
         std::string lines = lines_;
         if (plan_.cuts_per_disk > 1 && first_.sound) {
             ModelTrial trial(station_, end_, outside_);
-            PROMTACT_TRY_ASSIGN(const Outcome again, trial.run_writer(2, lines, {200, {}, few_lines(plan_).most}));
+            PROMTACT_TRY_ASSIGN(
+                const Outcome again, trial.run_writer(2, lines, {200, {}, few_lines(plan_).most}));
             subject_.restarts = !again.failed();
             if (again.failed()) {
-                first_.doubts.push_back(blame(Seen::broken, again, again.symptom + " when it was restarted with nothing lost. If it cannot continue on existing data, use --cuts-per-disk 1"));
+                first_.doubts.push_back(blame(
+                    Seen::broken, again,
+                    again.symptom + " when it was restarted with nothing lost. If it cannot "
+                                    "continue on existing data, use --cuts-per-disk 1"));
             } else {
                 outside_ = trial.first->outside.layers.at(trial.first->recording.ops.size());
-                first_.reopening.emplace(subject_.recovery({&*first_.scenario, {settled_}, Check::restart}, *std::move(trial.first)));
+                first_.reopening.emplace(subject_.recovery(
+                    {&*first_.scenario, {settled_}, Check::restart}, *std::move(trial.first)));
             }
         }
         const bool twice = lines != lines_;
-        PROMTACT_TRY_ASSIGN(const Outcome lost, check(twice ? end_ : start_, outside_, lines, twice ? 2 : 1));
+        PROMTACT_TRY_ASSIGN(
+            const Outcome lost, check(twice ? end_ : start_, outside_, lines, twice ? 2 : 1));
         report_.control_caught = lost.failed();
         if (!lost.failed()) first_.doubts.push_back({Seen::blind_checker, missed_a_lost_run});
         return {};

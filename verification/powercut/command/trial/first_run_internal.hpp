@@ -15,12 +15,12 @@ namespace promtact::durability {
 struct FirstRun {
     std::optional<Scenario> scenario{};
     std::optional<Scenario> reopening{}; // a second run of the writer, with nothing lost
-    Enough enough{};      // how long the writer was allowed to run
-    bool stopped = false; // it had not ended by then
-    std::vector<Observation> doubts{}; // controls that did not hold
-    bool sound = true; // the checker accepts the end, or else the last acknowledgement
-    std::optional<Lead> lead{};            // the program fails although nothing was lost
-    std::set<posix::Inode> read{};         // by the checker, at the end of the recording
+    Enough enough{};                     // how long the writer was allowed to run
+    bool stopped = false;                // it had not ended by then
+    std::vector<Observation> doubts{};   // controls that did not hold
+    bool sound = true;             // the checker accepts the end, or else the last acknowledgement
+    std::optional<Lead> lead{};    // the program fails although nothing was lost
+    std::set<posix::Inode> read{}; // by the checker, at the end of the recording
     std::chrono::microseconds check_cpu{}; // of that check
 };
 

@@ -19,7 +19,8 @@ Hazard Scenario::hazard_of(const posix::Crash& crash) const {
     Hazard hazard = origin_hazard;
     if (model.first_error() < crash.point) {
         const posix::Op& op = model.op(model.first_error());
-        hazard = std::max(hazard, op.failed || op.error == EIO ? Hazard::disk_errors : Hazard::full_disk);
+        hazard = std::max(
+            hazard, op.failed || op.error == EIO ? Hazard::disk_errors : Hazard::full_disk);
     }
     if (crash.losses.empty()) return hazard;
     const bool possible = posix::on_linux(model, crash) == model.closed(crash);
@@ -86,7 +87,8 @@ Scenario Subject::recovery(const Lead& lead, Checked checked) const {
 
 Result<Outcome> Subject::test(Station& station, const Lead& lead) const {
     const std::string lines = promised(*lead.scenario, lead.crash, lead.crash.point);
-    PROMTACT_TRY_ASSIGN(const Checked checked, test(station, *lead.scenario, lead.check, lead.crash, lines));
+    PROMTACT_TRY_ASSIGN(
+        const Checked checked, test(station, *lead.scenario, lead.check, lead.crash, lines));
     return checked.outcome;
 }
 
@@ -110,7 +112,8 @@ Result<Checked> Subject::test(
     if (files) return Checked{check_files(scenario, model.image(crash).tree, lines)};
     const auto run = [&](const std::string& input) -> Result<Checked> {
         ModelTrial trial(station, model.image(crash), scenario.outside.layers.at(crash.point));
-        PROMTACT_TRY_ASSIGN(trial.first->outcome, trial.test(check, scenario.run, input, few_lines(plan)));
+        PROMTACT_TRY_ASSIGN(
+            trial.first->outcome, trial.test(check, scenario.run, input, few_lines(plan)));
         return *std::move(trial.first);
     };
     PROMTACT_TRY_ASSIGN(Checked checked, run(lines));

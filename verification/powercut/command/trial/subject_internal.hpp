@@ -36,7 +36,8 @@ struct Scenario {
     [[nodiscard]] Phase phase_at(posix::Index point) const;
     /// The mildest hazard that can leave this state, with all that led up to it.
     [[nodiscard]] Hazard hazard_of(const posix::Crash& crash) const;
-    /// Whether an error, and no later change, came before the point. The program may have stopped there by itself.
+    /// Whether an error, and no later change, came before the point. The program may have stopped
+    /// there by itself.
     [[nodiscard]] bool is_stranded(posix::Index point) const;
     /// The point just after the first acknowledgement, or the end.
     [[nodiscard]] posix::Index first_line() const;
@@ -89,7 +90,7 @@ struct Subject {
     std::optional<std::set<std::string>> focus{};
     bool focus_on_content = false; // and no operation on a name
     sandbox::Layer after_setup{};  // the files outside
-    posix::Image start{}; // as the setup left it
+    posix::Image start{};          // as the setup left it
 
     [[nodiscard]] bool runs_once() const { return !plan.command.empty(); }
     /// Those of the lines before `point` that the crash must not undo.

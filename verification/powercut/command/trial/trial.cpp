@@ -15,17 +15,19 @@ Enough few_lines(const Plan& plan) {
     return {.lines = 4, .most = std::clamp<std::chrono::nanoseconds>(plan.load, 300ms, 5s)};
 }
 
-
 Enough longest_run(const Plan& plan) {
     return {.lines = UINT64_MAX, .most = 2 * plan.load + std::chrono::milliseconds(500)};
 }
 
 std::string symptom_of(Role role, std::optional<int> code, std::chrono::nanoseconds timeout) {
-    const char* late = role == Role::writer ? "acknowledged nothing within " : "did not end within ";
-    return "the " + name_of(role) + " " + (code ? chaos::describe_exit(*code) : late + format_duration(timeout));
+    const char* late =
+        role == Role::writer ? "acknowledged nothing within " : "did not end within ";
+    return "the " + name_of(role) + " " +
+           (code ? chaos::describe_exit(*code) : late + format_duration(timeout));
 }
 
-Result<Outcome> Trial::test(Check check, std::uint64_t run, std::string lines, const Enough& enough) {
+Result<Outcome>
+Trial::test(Check check, std::uint64_t run, std::string lines, const Enough& enough) {
     if (check == Check::restart) {
         Result<Outcome> written = run_writer(++run, lines, enough);
         // The checker may not accept a store that is still empty.
@@ -43,9 +45,11 @@ Result<Outcome> ModelTrial::run_checker(std::uint64_t run, const std::string& li
     return outcome;
 }
 
-Result<Outcome> ModelTrial::run_writer(std::uint64_t run, std::string& lines, const Enough& enough) {
+Result<Outcome>
+ModelTrial::run_writer(std::uint64_t run, std::string& lines, const Enough& enough) {
     PROMTACT_ASSERT(!first);
-    PROMTACT_TRY(station_.boot(disk_, outside_, {.enough_lines = recorded_lines_max, .races = true, .stacks = true}));
+    PROMTACT_TRY(station_.boot(
+        disk_, outside_, {.enough_lines = recorded_lines_max, .races = true, .stacks = true}));
     PROMTACT_TRY_ASSIGN(Outcome outcome, station_.write(run, lines, enough));
     PROMTACT_TRY_ASSIGN(posix::Recording recording, station_.shut_down());
     lines += lines_of(recording.ops);
@@ -83,7 +87,9 @@ Result<Outcome> RealTrial::run_writer(std::uint64_t run, std::string& lines, con
     std::string at_cut = std::exchange(rig_.acknowledged, std::string(lines));
     PROMTACT_TRY_ASSIGN(Writer writer, rig_.start_writer(run));
     rig_.acknowledged = std::move(at_cut);
-    const auto has = [&](std::uint64_t count) { return count_lines(writer.lines()) >= count || options_.interrupted(); };
+    const auto has = [&](std::uint64_t count) {
+        return count_lines(writer.lines()) >= count || options_.interrupted();
+    };
     writer.collect(plan_.timeout, [&] { return has(1); });
     if (has(1)) writer.collect(enough.most, [&] { return has(enough.lines); });
     writer.kill(rig_.volume());

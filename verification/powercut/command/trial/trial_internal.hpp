@@ -33,7 +33,6 @@ struct Checked {
     OutsideHistory outside{};
 };
 
-
 /// A disk as a crash has left it. `run` is the writer's {run}, and `lines` are acknowledged.
 class Trial {
   public:
@@ -44,7 +43,8 @@ class Trial {
 
     virtual Result<Outcome> run_checker(std::uint64_t run, const std::string& lines) = 0;
     /// Adds the writer's lines, and then reboots without losing anything.
-    virtual Result<Outcome> run_writer(std::uint64_t run, std::string& lines, const Enough& enough) = 0;
+    virtual Result<Outcome>
+    run_writer(std::uint64_t run, std::string& lines, const Enough& enough) = 0;
     virtual Result<posix::Image> files() = 0;
     /// Writes the disk and the files outside as of the crash, and names that disk in `plan`.
     virtual Result<void> save(Plan& plan, const std::filesystem::path& directory) = 0;
@@ -59,7 +59,8 @@ class ModelTrial final : public Trial {
         : station_(station), disk_(std::move(disk)), outside_(std::move(outside)) {}
 
     Result<Outcome> run_checker(std::uint64_t run, const std::string& lines) override;
-    Result<Outcome> run_writer(std::uint64_t run, std::string& lines, const Enough& enough) override;
+    Result<Outcome>
+    run_writer(std::uint64_t run, std::string& lines, const Enough& enough) override;
     Result<posix::Image> files() override { return disk_; }
     Result<void> save(Plan& plan, const std::filesystem::path& directory) override;
     [[nodiscard]] std::filesystem::path log(Role role) const override { return station_.log(role); }
@@ -75,13 +76,17 @@ class ModelTrial final : public Trial {
 /// On a real file system.
 class RealTrial final : public Trial {
   public:
-    RealTrial(Rig& rig, const Plan& plan, const RunOptions& options) : rig_(rig), plan_(plan), options_(options) {}
+    RealTrial(Rig& rig, const Plan& plan, const RunOptions& options)
+        : rig_(rig), plan_(plan), options_(options) {}
 
     Result<Outcome> run_checker(std::uint64_t run, const std::string& lines) override;
-    Result<Outcome> run_writer(std::uint64_t run, std::string& lines, const Enough& enough) override;
+    Result<Outcome>
+    run_writer(std::uint64_t run, std::string& lines, const Enough& enough) override;
     Result<posix::Image> files() override;
     Result<void> save(Plan& plan, const std::filesystem::path& directory) override;
-    [[nodiscard]] std::filesystem::path log(Role role) const override { return log_of(name_of(role)); }
+    [[nodiscard]] std::filesystem::path log(Role role) const override {
+        return log_of(name_of(role));
+    }
 
   private:
     Result<Outcome> outcome_of(Role role, std::optional<int> code);

@@ -42,7 +42,8 @@ std::string_view to_string(Harm harm) noexcept;
 /// What a program may have to survive, from the mildest. docs/CRASH_MODEL.md defines each.
 enum class Hazard : std::uint8_t { kill, full_disk, power_cut, disk_errors, posix };
 /// All of them, in that order.
-inline constexpr std::array all_hazards{Hazard::kill, Hazard::full_disk, Hazard::power_cut, Hazard::disk_errors, Hazard::posix};
+inline constexpr std::array all_hazards{
+    Hazard::kill, Hazard::full_disk, Hazard::power_cut, Hazard::disk_errors, Hazard::posix};
 /// The name that --survives takes, such as "full-disk".
 std::string_view to_string(Hazard hazard) noexcept;
 
@@ -52,18 +53,19 @@ struct HazardRow {
     enum class Status : std::uint8_t { not_tested, survived, failed };
     Status status{};
     std::optional<Harm> harm{}; // the worst, if a cause is known
-    std::uint64_t checks = 0; // crash states, cuts, or runs with an error
-    bool chosen = false; // by Plan::survives
-    bool confirmed = false; // a real file system showed the failure
-    bool accepted = false; // it would fail but for an accepted cause
+    std::uint64_t checks = 0;   // crash states, cuts, or runs with an error
+    bool chosen = false;        // by Plan::survives
+    bool confirmed = false;     // a real file system showed the failure
+    bool accepted = false;      // it would fail but for an accepted cause
 };
 
-/// The cases of one hazard and phase that a search left out. A case is a group of states, a restart or an error.
+/// The cases of one hazard and phase that a search left out. A case is a group of states, a restart
+/// or an error.
 struct Gap {
     Hazard hazard{};
     Phase phase{};
     std::uint64_t missed = 0;
-    std::uint64_t total = 0; // 0 if the phase was never recorded
+    std::uint64_t total = 0;          // 0 if the phase was never recorded
     std::vector<std::string> calls{}; // of the first few that were missed
 };
 
@@ -139,7 +141,7 @@ struct Finding {
     std::string error{};     // the first that came before: "short", "ENOSPC", "EIO" or none
     std::string signature{}; // the line that accepts this cause
     std::vector<std::uint64_t> tries{}; // on each of not_confirmed_on
-    std::set<Hazard> hazards{}; // that show it; it belongs to the first
+    std::set<Hazard> hazards{};         // that show it; it belongs to the first
 };
 
 } // namespace promtact::durability

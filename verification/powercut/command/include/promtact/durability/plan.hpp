@@ -66,7 +66,7 @@ struct Plan {
     std::optional<bool> io_errors{}; // unset: as `failed_syncs`
     Promise promise = Promise::durable;
     std::filesystem::path accept{}; // absolute; a file of known causes, which then fail no run
-    std::set<Hazard> survives{}; // if any, their rows alone decide the verdict
+    std::set<Hazard> survives{};    // if any, their rows alone decide the verdict
 
     friend bool operator==(const Plan&, const Plan&) = default;
 };

@@ -92,7 +92,7 @@ struct Report {
     std::vector<Finding> accepted{};          // by an entry of Plan::accept
     std::vector<std::string> stale_entries{}; // of that file; they matched no cause
     std::vector<std::pair<std::string, std::string>> commands{}; // role and shell command
-    std::array<HazardRow, all_hazards.size()> hazards{}; // by Hazard
+    std::array<HazardRow, all_hazards.size()> hazards{};         // by Hazard
     std::vector<Gap> not_reached{};
 };
 

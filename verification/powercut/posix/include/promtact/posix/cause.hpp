@@ -37,7 +37,7 @@ struct Cause {
     Index culprit = never; // the operation to blame; it may come after the crash
     Index witness = never; // the acknowledgement or operation that should have waited for it
     Index passes_at = 0;   // a point at which the program survives a crash that loses nothing
-    bool at_exit = false; // the program acknowledges by exiting with 0
+    bool at_exit = false;  // the program acknowledges by exiting with 0
 };
 
 /// Whether the program fails on the disk of a crash, given the lines acknowledged before `lines`.
