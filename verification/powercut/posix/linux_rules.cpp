@@ -58,18 +58,21 @@ Crash on_linux(const Model& model, const Crash& crash) {
         --ordered_from;
     Crash result{crash.point};
     bool name_lost = false;
+    bool metadata_lost = false; // which, unlike the size of an append, is logged by its call
     const Crash all = model.closed(crash);
     auto next = all.losses.begin();
     for (Index index = from; index < crash.point; ++index) {
         const Loss* loss = next != all.losses.end() && next->op == index ? &*next++ : nullptr;
         const Facts& facts = model.facts(index);
         const bool name = model.op(index).changes_names();
-        const bool metadata = name || (facts.resizes && facts.crossed_end == 0);
-        if (name_lost && metadata && index >= ordered_from && model.pending(index, crash.point)) {
+        const bool size = facts.resizes && facts.crossed_end == 0;
+        if ((name ? metadata_lost : size && name_lost) && index >= ordered_from &&
+            model.pending(index, crash.point)) {
             result.losses.push_back({index});
         } else if (loss != nullptr && !saved.contains(index)) {
             result.losses.push_back(in_whole_pages(model, *loss));
             name_lost = name_lost || name;
+            metadata_lost = metadata_lost || model.op(index).call != Call::write;
         }
     }
     return model.closed(result);

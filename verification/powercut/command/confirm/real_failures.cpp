@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include <promtact/base/error_text.hpp>
+#include <promtact/posix/candidates.hpp>
 
 #include "confirm/confirm_internal.hpp"
 #include "confirm/real_failures_internal.hpp"

@@ -137,7 +137,7 @@ Result<bool> Explorer::survives(Station& station, const Turn& turn, Lead lead) {
         ++turn.group->failures;
         ++spent.failures[{turn.group->lane.phase, turn.group->lane.hazard()}];
         lead.outcome = std::move(checked.outcome);
-        leads_.emplace(turn.number, std::move(lead));
+        leads_.insert_or_assign(turn.number, std::move(lead));
         return false;
     }
     const bool restart = std::holds_alternative<Restart>(turn.task);
@@ -195,12 +195,20 @@ Result<void> Explorer::perform(Station& station, const Turn& turn, const Restart
 // Giving up after an error is right, and after SIGKILL a stale lock may be all that is wrong. A
 // writer that did not restart is therefore blamed only if it also fails on those files after a
 // reboot.
-Result<void> Explorer::perform(Station& station, const Turn& turn, const Fault& fault) {
+Result<void> Explorer::perform(Station& station, const Turn& turn, Fault fault) {
+    const Lane lane = turn.group->lane;
+    std::unique_lock lock(mutex_);
+    const bool with_states = lane.work == Work::kill ||
+                             (lane.work == Work::failed_sync && turn.group->depth <= Depth::kind &&
+                              spent.syncs <= recordings_max);
+    lock.unlock();
+    // Stacks tell call sites apart, in states and in known causes. A failure is repeated for its
+    // own.
+    fault.stacks = fault.stacks || with_states || spent.causes > 0 || !subject_.plan.accept.empty();
     PROMTACT_TRY_ASSIGN(auto run, record_fault(station, subject_, first_, fault));
     if (!run) return {};
     std::list<Scenario> one;
     const Scenario& scenario = one.emplace_back(std::move(run->scenario));
-    const Lane lane = turn.group->lane;
     // Once the search has stopped early, another loss may have a cause that it has not met.
     const bool with_losses =
         is_wanted(subject_.plan, Hazard::power_cut) &&
@@ -215,14 +223,9 @@ Result<void> Explorer::perform(Station& station, const Turn& turn, const Fault& 
         if (!lead || !survived) continue;
         PROMTACT_TRY_ASSIGN(survived, survives(station, turn, *lead));
     }
-    std::unique_lock lock(mutex_);
-    if (turn.group->checked) ++tallies_[row_of(lane.hazard())].checks;
-    const bool with_states = lane.work == Work::kill ||
-                             (lane.work == Work::failed_sync && turn.group->depth <= Depth::kind &&
-                              spent.syncs <= recordings_max);
-    lock.unlock();
     if (with_states || !survived) keep(turn, one, with_states); // forgetting the rest bounds memory
-    return {};
+    return survived || std::exchange(fault.stacks, true) ? Result<void>()
+                                                         : perform(station, turn, fault);
 }
 
 Tallies Explorer::summarise(Report& report) const {
@@ -233,6 +236,8 @@ Tallies Explorer::summarise(Report& report) const {
     for (const auto& [key, group] : schedule_.groups()) {
         if (!is_wanted(subject_.plan, group.lane.hazard())) continue;
         count_group(group, counts);
+        if (group.checked && group.lane.injects_errors())
+            ++tallies[row_of(group.lane.hazard())].checks;
         ++gaps[{group.lane.hazard(), group.lane.phase}].total;
         if (!group.checked) missed.insert({{group.depth, group.op}, &group});
     }

@@ -33,7 +33,7 @@ class Explorer {
     void work(Station& station, const Schedule::Allows& allows);
     Result<void> perform(Station& station, const Turn& turn, const State& state);
     Result<void> perform(Station& station, const Turn& turn, const Restart& restart);
-    Result<void> perform(Station& station, const Turn& turn, const Fault& fault);
+    Result<void> perform(Station& station, const Turn& turn, Fault fault);
     [[nodiscard]] std::optional<Lead>
     prepare(const Scenario& scenario, const posix::Crash& crash, Check check) const;
     bool count_state(const Lead& lead);

@@ -140,7 +140,7 @@ record_fault(Station& station, const Subject& subject, const FirstRun& first, Fa
          .races = true,
          .fault = fault.sync,
          .error = fault.error.fault,
-         .stacks = call != posix::Call::read}));
+         .stacks = fault.stacks && call != posix::Call::read}));
     Result<Outcome> outcome = subject.runs_once()
                                   ? station.run(Role::command, 0)
                                   : station.write(

@@ -116,6 +116,23 @@ std::vector<posix::Crash> crashes_after_error(const posix::Model& model, bool wi
         });
         if (crash != crashes[0]) crashes.push_back(std::move(crash));
     }
+    // A file that is rewritten from the page cache is whole again before the next line.
+    posix::Crash dropped;
+    for (posix::Index index = 0; index < error; ++index)
+        if (model.facts(index).dropped_at == error) dropped.losses.push_back({index});
+    int syncs_left = 2;
+    for (dropped.point = error + 1; dropped.point <= stop; ++dropped.point) {
+        if (dropped.point < stop && !(model.op(dropped.point).syncs() && syncs_left-- > 0))
+            continue;
+        std::erase_if(dropped.losses, [&](const posix::Loss& loss) {
+            return !model.pending(loss.op, dropped.point);
+        });
+        // Until the program does more, this is a state that a power cut leaves too.
+        if (dropped.point > error + 1 && !dropped.losses.empty() &&
+            std::ranges::count(crashes, dropped) == 0) {
+            crashes.push_back(dropped);
+        }
+    }
     return crashes;
 }
 

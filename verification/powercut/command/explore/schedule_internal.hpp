@@ -34,6 +34,7 @@ struct Fault {
     const Scenario* base = nullptr;
     posix::SyncFault sync{};
     ErrorToInject error{};
+    bool stacks = false; // reading them takes longer than the run
 };
 using Task = std::variant<State, Restart, Fault>;
 

@@ -50,7 +50,11 @@ Group group_of(const Scenario& scenario, const posix::Classified& state) {
     while (op > 0 && !model.op(op).mutates() && candidate.point - op < 64)
         --op;
     const posix::Facts& facts = model.facts(op);
-    const std::uint64_t site = mixed({facts.site, facts.caller});
+    // A line has no stack, so the call that follows it tells where it was printed.
+    const bool at_line =
+        lane.work == Work::window && op + 1 < candidate.point && candidate.point < model.size();
+    const std::uint64_t site =
+        mixed({facts.site, facts.caller, at_line ? model.facts(candidate.point).caller : 0});
     const bool overtaken = state.urgency != posix::Classified::ordinary;
     return {
         .lane = lane,

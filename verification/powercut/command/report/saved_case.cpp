@@ -104,7 +104,7 @@ std::filesystem::path save_case(
     }();
     if (!saved)
         session.report.warnings.push_back("the case was not saved: " + describe(saved.error()));
-    return saved.value_or({});
+    return saved ? *saved : std::filesystem::path();
 }
 
 void save_report(Report& report) {

@@ -257,9 +257,10 @@ class FirstRunner {
     Step lose_a_run() {
         std::string lines = lines_;
         if (plan_.cuts_per_disk > 1 && first_.sound) {
+            Enough some{200, {}, few_lines(plan_).most};
+            some.grace = some.most * (first_.enough.grace / std::chrono::seconds(5));
             ModelTrial trial(station_, end_, outside_);
-            PROMTACT_TRY_ASSIGN(
-                const Outcome again, trial.run_writer(2, lines, {200, {}, few_lines(plan_).most}));
+            PROMTACT_TRY_ASSIGN(const Outcome again, trial.run_writer(2, lines, some));
             subject_.restarts = !again.failed();
             if (again.failed()) {
                 first_.doubts.push_back(blame(
