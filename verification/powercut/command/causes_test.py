@@ -197,8 +197,9 @@ class Causes(unittest.TestCase):
                 "--writer", f"{sys.executable} store.py {{data}} {order} {{run}}",
                 "--checker", "cd {data}; grep -qx old db && ! cat steps | grep -avxFf - {acks}",
                 "--states", "100", "--jobs", "1", "--failed-syncs", "false")
-            self.assertEqual([cause["kind"] for cause in report["causes"]],
-                             ["ordering"] * (verdict == "fail"))
+            self.assertEqual(
+                sorted((cause["kind"], cause["phase"]) for cause in report["causes"]),
+                [("ordering", "first_start"), ("ordering", "recovery")] * (verdict == "fail"))
 
     def test_a_synced_record_that_recovery_cannot_read_is_no_missing_sync(self):
         report = self.powercut(
@@ -212,7 +213,7 @@ class Causes(unittest.TestCase):
     def test_a_store_that_takes_the_data_of_a_failed_sync_for_lost_fails_on_real_ext4(self):
         cause = self.powercut("fail", *indexed_store("rm t{run}; sync .;"))["causes"][0]
         self.assertEqual((cause["call"], cause["confirmed_on"]), ("unlink", ["ext4"]))
-        self.assertIn('keep "t1" for as long as', cause["remedy"])
+        self.assertIn(f'keep "{cause["file"]}" for as long as', cause["remedy"])
         self.powercut("pass", *indexed_store(""))
 
     def test_an_ignored_sync_error_fails_on_ext4_although_its_first_zeros_are_valid(self):
@@ -349,8 +350,9 @@ class Causes(unittest.TestCase):
             "fail", *MODEL, "--writer", "set -e; cd {data}; :>busy; rm busy; sync .; "
             "echo x >{run}; sync {run} || :; sync .; echo {run}",
             "--checker", "cd {data}; test ! -e busy && xargs -rn1 grep -q x")
-        self.assertEqual([cause["kind"] for cause in report["causes"]],
-                         ["not_atomic", "failed_sync"])
+        self.assertEqual([(cause["kind"], cause["harm"]) for cause in report["causes"]],
+                         [("not_atomic", "destroyed"), ("failed_sync", "lost"),
+                          ("not_atomic", "unusable")])
 
     def test_an_interrupt_keeps_the_causes(self):
         flags = list(self.journal("two-places"))
