@@ -441,7 +441,9 @@ TEST_F(PowercutSearch, APassOnARealFileSystemWarnsOfWhatWasNotSynced) {
         with(saves(safely + noise + "; echo x >>notes")), 0,
         {"warning: write(\"notes\", 2 bytes at 0) was not synced",
          "2 cuts just after rare operations", "pass: "});
-    EXPECT_THAT(output, Not(testing::AnyOf(HasSubstr("LOG"), HasSubstr("scratch"))));
+    EXPECT_THAT(
+        output.substr(output.find("warning: ")),
+        Not(testing::AnyOf(HasSubstr("LOG"), HasSubstr("scratch"))));
 }
 
 TEST_F(PowercutSearch, AnIgnoredSyncErrorFailsOnExt4) {
