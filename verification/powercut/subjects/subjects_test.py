@@ -114,7 +114,9 @@ def problems_of(case: Case, code: int, report: dict[str, Any]) -> list[str]:
     if (report.get("verdict"), code) != expected:
         return [f"expected {expected[0]}, got {report.get('verdict')} with exit code {code}"]
     if case.cause:
-        causes = report.get("causes")
+        causes = report.get("causes", [])
+        if case.cause.phase == "first_start":  # what a restart makes of it is worse, and so first
+            causes = [cause for cause in causes if cause["harm"] == "unusable"]
         return mismatches(case.cause, causes[0]) if causes else ["no cause is named"]
     checked = report["states"]["checked"]
     return [f"checked {checked} states, not {case.states}"] if checked < case.states else []
