@@ -7,6 +7,7 @@ promtact_library(posix UNIT verification/powercut/posix
           store_barrier.cpp sync_calls.cpp tree.cpp
           difference.cpp direct_io.cpp ext4_rules.cpp signal_guard.cpp threads.cpp watched_calls.cpp
           address_space.cpp stack.cpp stack_reader.cpp unwind.cpp
+          accesses.cpp blocks.cpp held_calls.cpp real_error.cpp
   DEPENDS promtact::base
   PRIVATE PkgConfig::FUSE Threads::Threads fmt::fmt)
 if(TARGET promtact_posix)

@@ -69,7 +69,7 @@ std::string missed_sync(const Model& model, const Cause& cause) {
 
 // The call as the program made it.
 Op attempted(Op op) {
-    if (op.call == Call::error) op.call = op.attempt;
+    if (op.attempt != Call::error) op.call = op.attempt;
     return op;
 }
 
@@ -106,6 +106,11 @@ std::string error_explanation(const Model& model, const Cause& cause) {
 
 std::string error_remedy(const Model& model, const Cause& cause, const std::string& file) {
     const Op& op = model.op(cause.culprit);
+    if (model.first_error() != never && model.op(model.first_error()).attempt == Call::close) {
+        return "sync " + file +
+               " before closing it, or report a failed close and keep the old data; close() can "
+               "fail on NFS and FUSE";
+    }
     if (cause.kind == CauseKind::io_error) {
         if (op.attempt == Call::read)
             return "stop if " + file + " cannot be read; do not take it for empty or damaged";
@@ -159,6 +164,9 @@ std::string_view call_name(const Model& model, Index index) {
     const Op op = attempted(model.op(index));
     const bool directory = model.facts(index).directory;
     if (op.call == Call::read) return "read";
+    if (op.call == Call::close) return "close";
+    if (op.call == Call::reserve) return "fallocate";
+    if (op.call == Call::release) return "free blocks";
     if (op.call == Call::create && directory) return "mkdir";
     if (op.call == Call::create && S_ISLNK(op.mode)) return "symlink";
     if (op.call == Call::unlink && directory) return "rmdir";
@@ -175,7 +183,8 @@ std::string call_text(const Model& model, Index index) {
     std::string arguments = op.call == Call::sync_all ? "" : in_quotes(model.path(facts.path));
     if (op.to_directory != 0) arguments = in_quotes(model.path(facts.from_path)) + ", " + arguments;
     if (op.call == Call::exchange) arguments += ", RENAME_EXCHANGE";
-    if (op.call == Call::write || (op.call == Call::sync && op.length != UINT64_MAX)) {
+    if (op.call == Call::write || op.call == Call::reserve ||
+        (op.call == Call::sync && op.length != UINT64_MAX)) {
         const char* unit = op.call == Call::write && op.data.empty() ? "zeros" : "bytes";
         arguments += fmt::format(
             ", {} {} at {}{}", op.length, unit, op.offset, op.mapped ? ", by mmap" : "");

@@ -71,6 +71,12 @@ class Undo {
             if (!std::ranges::binary_search(overwritable_, one)) versions_[one].erase(from, to);
     }
 
+    // A lost truncation or hole has freed nothing.
+    void keep_reserved(const Node& cached) {
+        for (const Extent& blocks : cached.reserved.extents())
+            reserved_.put(blocks);
+    }
+
     void lose_attributes(const Attributes& cached) {
         if (!attributes_) attributes_ = cached;
     }
@@ -87,6 +93,8 @@ class Undo {
                 node.content.put(extent);
         }
         node.content.resize(size);
+        for (const Extent& blocks : reserved_.extents())
+            node.reserved.put(blocks);
         if (attributes_) node.attributes = *attributes_;
         if (times_) std::tie(node.time_ns, node.access_ns) = *times_;
     }
@@ -103,6 +111,7 @@ class Undo {
     std::vector<std::size_t> overwritable_{}; // except for these
     std::vector<std::size_t> dropped_{}; // of those, the ones that any write to their page repairs
     std::optional<std::uint64_t> size_{};
+    Content reserved_{};
     std::optional<Attributes> attributes_{};
     std::optional<std::pair<std::int64_t, std::int64_t>> times_{};
 };
@@ -157,6 +166,8 @@ Image Model::image(const Crash& crash) const {
             PROMTACT_ASSERT(loss == nullptr || pending(index, crash.point));
             const Node& cached = tree[one.inode];
             Undo& undo = files[one.inode];
+            if (loss != nullptr && one.changes_data() && one.data.empty())
+                undo.keep_reserved(cached);
             if (one.call == Call::write) {
                 undo.write(*this, index, loss, crash.point, cached.content);
             } else if (one.changes_data()) {

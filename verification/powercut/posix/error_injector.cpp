@@ -4,6 +4,7 @@
 #include <cerrno>
 
 #include <promtact/base/assert.hpp>
+#include <promtact/posix/blocks.hpp>
 #include <promtact/posix/candidates.hpp>
 
 #include "error_injector_internal.hpp"
@@ -32,27 +33,26 @@ ErrorInjector::on_full_disk(const Op& op, const Tree& tree, bool continues) cons
         if (!lacks_names || op.call == Call::unlink) return std::nullopt;
         return Refusal{ENOSPC};
     }
-    if (op.call != Call::write && op.call != Call::allocate) return std::nullopt;
-    const std::uint64_t end = op.offset + op.length;
-    std::uint64_t room = whole_pages(tree[op.inode].content.size());
-    if (end <= room) return std::nullopt;
-    if (op.call == Call::allocate || op.direct) return Refusal{continues ? 0 : ENOSPC};
-    const bool takes_last_block = state_ == State::waiting && !continues &&
-                                  fault_.kind != CallFault::Kind::stays_full &&
-                                  whole_pages(op.offset + 1) < end;
-    if (takes_last_block) room = std::max(room, whole_pages(op.offset + 1));
-    const std::uint64_t written = room - std::min(room, op.offset);
+    if (!needs_blocks(tree, op)) return std::nullopt;
+    if (op.call != Call::write || op.direct) return Refusal{continues ? 0 : ENOSPC};
+    const bool takes_last_block =
+        state_ == State::waiting && !continues && fault_.kind != CallFault::Kind::stays_full;
+    const Node& file = tree[op.inode];
+    const std::uint64_t written =
+        takes_last_block ? short_count(file, op)
+                         : first_unallocated(file, op.offset, op.offset + op.length) - op.offset;
     PROMTACT_ASSERT(written < op.length);
     return Refusal{written > 0 || continues ? 0 : ENOSPC, written};
 }
 
-// A single error would not reach the program: the kernel reads again after a failed readahead.
-bool ErrorInjector::refuses_read(Inode inode, const Tree& tree) {
-    constexpr std::uint64_t refusals_max = 64; // a program may try until it succeeds
+// A damaged sector stays so, and the kernel itself reads again after a failed readahead.
+bool ErrorInjector::refuses_read(const Op& read, const Tree& tree) {
     if (state_ != State::waiting) return false;
-    if (unreadable_ == 0 && is_due({.call = Call::read, .inode = inode}, tree, false))
-        unreadable_ = inode;
-    return inode == unreadable_ && ++refused_ <= refusals_max;
+    const bool by_call = read.length > 0;
+    const bool due = unreadable_ == 0 && by_call == fault_.by_call && is_due(read, tree, false);
+    if (by_call && !is_stored(tree[read.inode], read.offset)) return false;
+    if (due) unreadable_ = read.inode;
+    return read.inode == unreadable_ && ++refused_ <= failed_reads_max;
 }
 
 std::optional<ErrorInjector::Refusal>
@@ -62,8 +62,9 @@ ErrorInjector::refusal(const Op& op, const Tree& tree, bool continues, int threa
     constexpr std::uint64_t refusals_max = 16;
     constexpr std::chrono::seconds full_max(2);
     if (op.call == Call::kill && state_ != State::shut_down) state_ = State::over;
-    if (state_ == State::over || op.mapped || (!op.mutates() && op.call != Call::sync))
-        return std::nullopt;
+    const bool can_fail =
+        op.mutates() || op.call == Call::sync || op.call == Call::reserve || op.call == Call::close;
+    if (state_ == State::over || op.mapped || !can_fail) return std::nullopt;
     if (state_ == State::shut_down) return Refusal{EIO};
     if (state_ == State::waiting && !is_due(op, tree, continues)) return std::nullopt;
     if (const auto call = continues ? blocked_call(thread) : std::nullopt)

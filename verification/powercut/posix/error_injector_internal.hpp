@@ -12,6 +12,9 @@
 
 namespace promtact::posix {
 
+/// A program may try until it succeeds.
+inline constexpr std::uint64_t failed_reads_max = 64;
+
 class ErrorInjector {
   public:
     struct Refusal {
@@ -27,7 +30,7 @@ class ErrorInjector {
     /// Sees each operation once, before it is applied. A write that `continues` looks like the rest
     /// of a call that the kernel has split.
     std::optional<Refusal> refusal(const Op& op, const Tree& tree, bool continues, int thread);
-    bool refuses_read(Inode inode, const Tree& tree);
+    bool refuses_read(const Op& read, const Tree& tree);
 
   private:
     enum class State : std::uint8_t { waiting, full, shut_down, over };

@@ -22,6 +22,7 @@
 #include <fmt/format.h>
 
 #include <promtact/base/bytes.hpp>
+#include <promtact/posix/model.hpp>
 
 #include "ext4_rules_internal.hpp"
 #include "file_calls_internal.hpp"
@@ -145,8 +146,11 @@ class Request {
         if (has(FUSE_SET_ATTR_SIZE)) session_.direct.drain(inode);
         int error = has(FUSE_SET_ATTR_SIZE) && size > file_bytes_max ? EFBIG : 0;
         if (error == 0 && has(FUSE_SET_ATTR_SIZE)) recorder_.touch(inode);
-        if (error == 0 && has(FUSE_SET_ATTR_SIZE) && size != tree_[inode].content.size())
-            error = record({.call = Call::truncate, .inode = inode, .length = size});
+        if (error == 0 && has(FUSE_SET_ATTR_SIZE)) {
+            error = size == tree_[inode].content.size()
+                        ? release(inode, whole_pages(size), file_bytes_max)
+                        : record({.call = Call::truncate, .inode = inode, .length = size});
+        }
         const Attributes old = tree_[inode].attributes;
         const Op chmod{
             .call = Call::chmod,
@@ -297,19 +301,29 @@ class Request {
         const std::uint64_t size = tree_[inode].content.size();
         session_.direct.drain(inode);
         recorder_.touch(inode);
-        if ((mode & FALLOC_FL_PUNCH_HOLE) != 0) recorder_.differs(Difference::holes);
+        const bool punches = (mode & FALLOC_FL_PUNCH_HOLE) != 0;
+        if (punches) recorder_.differs(Difference::holes);
         int error = end > file_bytes_max ? EFBIG : 0;
-        if (error == 0 && from < size &&
-            (mode & (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE)) != 0) {
-            Op hole{
+        if (error == 0 && !punches) {
+            const bool grows = end > size && (mode & FALLOC_FL_KEEP_SIZE) == 0;
+            error = record(
+                {.call = grows ? Call::allocate : Call::reserve,
+                 .inode = inode,
+                 .offset = from,
+                 .length = grows ? end : end - from});
+        }
+        if (error == 0 && from < size && (punches || (mode & FALLOC_FL_ZERO_RANGE) != 0)) {
+            Op zeros{
                 .call = Call::write,
                 .inode = inode,
+                .mode = punches ? 0U : unsigned{FALLOC_FL_ZERO_RANGE},
                 .offset = from,
                 .length = std::min(end, size) - from};
-            error = recorder_.write(hole, 0, thread_);
+            error = recorder_.write(zeros, 0, thread_);
         }
-        if (error == 0 && end > size && (mode & FALLOC_FL_KEEP_SIZE) == 0)
-            error = record({.call = Call::allocate, .inode = inode, .length = end});
+        // A hole across the end of the file takes its last block, and none beyond.
+        if (error == 0 && punches && end > size && whole_pages(from) < size)
+            error = release(inode, size - size % page_bytes, whole_pages(size));
         done(error);
     }
 
@@ -456,6 +470,12 @@ class Request {
                          Range{op.inode, op.offset, op.length}});
                 }
             });
+    }
+
+    int release(Inode inode, std::uint64_t from, std::uint64_t to) {
+        const std::vector<Extent>& reserved = tree_[inode].reserved.extents();
+        if (from == to || reserved.empty() || reserved.back().end() <= from) return 0;
+        return record({.call = Call::release, .inode = inode, .offset = from, .length = to - from});
     }
 
     int set_acl(Inode inode, std::optional<std::uint32_t> permissions) {

@@ -52,7 +52,7 @@ bool is_applicable(const Tree& tree, const Op& op) {
     if (op.call == Call::set_time) return op.offset <= INT64_MAX && op.length <= INT64_MAX;
     const bool fits = type == S_IFREG && op.offset <= file_bytes_max && op.length <= file_bytes_max;
     if (op.call == Call::write) return fits && op.length == op.data.size();
-    return fits && op.call == Call::truncate;
+    return fits && (op.call == Call::truncate || op.call == Call::reserve);
 }
 
 void describe_content(const Node& node, Inode inode, std::vector<Op>& ops) {
@@ -67,6 +67,13 @@ void describe_content(const Node& node, Inode inode, std::vector<Op>& ops) {
                  .data = {extent.data, extent.length}});
         }
         ops.push_back({.call = Call::truncate, .inode = inode, .length = node.content.size()});
+        for (const Extent& blocks : node.reserved.extents()) {
+            ops.push_back(
+                {.call = Call::reserve,
+                 .inode = inode,
+                 .offset = blocks.offset,
+                 .length = blocks.length});
+        }
     }
     for (const auto& [name, value] : node.attributes.extended)
         ops.push_back({.call = Call::set_xattr, .inode = inode, .name = name, .data = value});
@@ -148,7 +155,7 @@ Result<Image> decode(std::string_view bytes) {
         for (std::uint64_t& number : numbers)
             number = load_le<std::uint64_t>(bytes_of(bytes), std::exchange(at, at + 8));
         if (numbers[8] > end - at || numbers[9] > end - at - numbers[8]) return damaged();
-        if (numbers[0] > static_cast<std::uint64_t>(Call::set_time) || numbers[7] > INT64_MAX)
+        if (numbers[0] > static_cast<std::uint64_t>(Call::reserve) || numbers[7] > INT64_MAX)
             return damaged();
         const Op op{
             .call = static_cast<Call>(numbers[0]),

@@ -95,8 +95,10 @@ class ImageReader {
     Result<void> add_content(const std::filesystem::path& real, Inode inode, off_t size) {
         const UniqueFd file(::open(real.c_str(), O_RDONLY | O_CLOEXEC));
         Content& content = image.tree.edit(inode).content;
-        for (off_t at = 0; (at = ::lseek(file.get(), at, SEEK_DATA)) >= 0;) {
-            const ssize_t got = ::pread(file.get(), chunk_.data(), chunk_.size(), at);
+        for (off_t at = 0, hole = 0; (at = ::lseek(file.get(), at, SEEK_DATA)) >= 0;) {
+            if (at >= hole) hole = ::lseek(file.get(), at, SEEK_HOLE);
+            const std::size_t count = std::min(chunk_.size(), static_cast<std::size_t>(hole - at));
+            const ssize_t got = ::pread(file.get(), chunk_.data(), count, at);
             if (got <= 0) return Error::from_errno(errno, "read " + real.string());
             PROMTACT_TRY_ASSIGN(
                 const auto kept, keep({chunk_.data(), static_cast<std::size_t>(got)}));

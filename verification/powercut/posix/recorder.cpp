@@ -66,6 +66,7 @@ void Recorder::begin(Image start, const RecordOptions& options) {
     fault_fired_ = ended_ = asynchronous_io = false;
     files_ = {};
     names_.clear();
+    accesses_.clear();
     last_caller_ = {};
     last_process_ = {};
     const std::lock_guard lock(mutex_);
@@ -78,10 +79,16 @@ Result<Recording> Recorder::end() {
     arena_ = nullptr;
     if (error_) return *error_;
     if (enough_at_) recording_.ops.resize(*enough_at_);
+    std::erase_if(recording_.accesses, [&](const Access& one) { return one.point > ops().size(); });
     // `recording_` keeps the arenas, since the next begin() reads the names in the root directory.
-    return Recording{recording_.start,           std::move(recording_.ops),
-                     std::move(recording_.read), recording_.stalled_line,
-                     recording_.declined,        std::move(recording_.stacks)};
+    return Recording{
+        recording_.start,
+        std::move(recording_.ops),
+        std::move(recording_.read),
+        recording_.stalled_line,
+        recording_.declined,
+        std::move(recording_.stacks),
+        std::move(recording_.accesses)};
 }
 
 Status Recorder::status() const noexcept {
@@ -220,7 +227,10 @@ int Recorder::record(Op op, int thread) {
     if (!active()) return ESTALE;
     read_lines();
     op.process = process_of(op, thread);
-    if (options_.stacks) op.caller = stacks.record(op, thread, asynchronous_io, recording_);
+    // A page fault holds the lock of the program's memory.
+    const bool in_call = op.attempt != Call::read || op.length > 0;
+    if (options_.stacks && in_call)
+        op.caller = stacks.record(op, thread, asynchronous_io, recording_);
     return append(op);
 }
 
@@ -237,14 +247,6 @@ int Recorder::attempt(const Op& op, int thread) {
     if (!active()) return ESTALE;
     const auto refusal = errors_.refusal(op, tree_, false, thread);
     return refusal ? record_error(op, refusal->error, thread) : record(op, thread);
-}
-
-int Recorder::read(Inode inode, int thread) {
-    if (!recording_.start.tree.contains(inode)) return 0;
-    recording_.read.insert(inode);
-    if (!errors_.refuses_read(inode, tree_)) return 0;
-    PROMTACT_ASSERT(!options_.stacks); // a page fault holds the lock of the program's memory
-    return fault_fired_ ? EIO : record_error({.call = Call::read, .inode = inode}, EIO, thread);
 }
 
 void Recorder::join_split_write() {
@@ -285,6 +287,7 @@ int Recorder::store(const Op& op, int flags, int thread) {
     if (std::exchange(last_writer_, thread) == thread) join_split_write();
     File& file = files_[op.inode];
     file.dirty = true;
+    if (!op.mapped) file.writer = thread;
     if (op.mapped) file.last_mapped = static_cast<std::uint32_t>(operations_);
     if (op.mapped || (flags & O_DSYNC) == 0) return 0;
     // The kernel follows the call, which it may have split, with a sync that is only for its range.

@@ -69,6 +69,12 @@ class Recorder {
     }
     /// Notes that the file is read. Returns 0 or an errno.
     int read(Inode inode, int thread);
+    /// The same for a system call, which the page cache may serve.
+    int read_call(const Range& range, int thread);
+    /// `last_writable`: the process can write through this descriptor, and has no other for the
+    /// file. `buffered`: only this call can report that its writes have failed. Returns 0 or an
+    /// errno.
+    int close_call(Inode inode, bool last_writable, bool buffered, int thread);
     /// Moves the times of a file, for a call that may have changed nothing else. No crash keeps
     /// that.
     void touch(Inode inode);
@@ -99,10 +105,15 @@ class Recorder {
         bool dirty = false;
         std::string_view process{};
         std::uint64_t unsynced_bytes = 0;
+        int writer = 0;          // the thread of the latest write
+        std::uint64_t reads = 0; // in a row, each behind the one before
+        std::uint64_t read_at = 0;
     };
 
     SyncNote take_note(int thread, Inode inode);
     int append(Op op);
+    Access count_access(Call call, Inode inode);
+    void sample_access(Access access, int thread);
     void count_unsynced(const Op& op);
     int store(const Op& op, int flags, int thread);
     int record_error(Op op, int error, int thread);
@@ -123,6 +134,7 @@ class Recorder {
     std::uint64_t syncs_in_line_ = 0;
     std::unordered_map<Inode, File> files_{};
     std::set<std::string_view> names_{};
+    std::map<std::pair<Call, std::uint64_t>, std::uint64_t> accesses_{}; // by name_key(), or 0
     std::pair<int, Call> last_caller_{};
     std::string_view last_process_{};
     int last_writer_ = 0;

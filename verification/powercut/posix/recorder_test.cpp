@@ -19,6 +19,7 @@
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/process.hpp>
 #include <promtact/base/read_file.hpp>
+#include <promtact/posix/image.hpp>
 #include <promtact/posix/mount.hpp>
 #include <promtact/powercut/volume.hpp>
 
@@ -49,11 +50,12 @@ class PosixRecorder : public testing::Test {
     }
 
     // Returns the output of a program, which must succeed.
-    std::string record(std::vector<std::string> argv, bool races = true) {
+    std::string record(std::vector<std::string> argv, bool races = true, const Image& start = {}) {
         const std::filesystem::path log = directory_ / "log";
         std::filesystem::remove(log);
         argv.insert(argv.begin(), {"setsid", "--fork", "--wait"}); // in place of a sandbox's init
-        mount_->begin({}, {.races = races, .orders_stores = true});
+        mount_->begin(
+            start, {.races = races, .error = fault_, .orders_stores = true, .accesses = accesses_});
         process::Process program = *process::Process::start(
             {.argv = std::move(argv), .directory = where_, .log = log, .before_exec = [this] {
                  return mount_->watch_syncs();
@@ -80,6 +82,8 @@ class PosixRecorder : public testing::Test {
     test_support::TemporaryDirectory directory_{};
     std::filesystem::path where_ = directory_ / "recorder";
     std::optional<Mount> mount_{};
+    CallFault fault_{};
+    bool accesses_ = false;
     Recording recording_{};
     std::optional<Error> error_{};
 };
@@ -117,6 +121,103 @@ TEST_F(PosixRecorder, AnswersSeededCallsAsExt4DoesUnderSignalsAndThreads) {
         EXPECT_TRUE(difference.empty()) << "seed " << seed << "\n" << difference;
     }
     EXPECT_THAT(mount_->differences(), ElementsAre(Difference::direct_buffer, Difference::holes));
+}
+
+// Arguments: a step and a seed. `shape` makes sparse and preallocated files. A file's name tries
+// each of its blocks, after a first call that fills the recorder's disk for 16 refusals.
+constexpr const char* block_script = R"(
+import ctypes, os, random, sys
+libc, draws, long = ctypes.CDLL(None), random.Random(sys.argv[2]), ctypes.c_long
+def place(): return draws.randrange(5) * 4096 + draws.choice([0, draws.randrange(4096)])
+if sys.argv[1] == 'shape':
+    os.open('first', os.O_CREAT)
+    for name in 'abcde':
+        fd = os.open(name, os.O_RDWR | os.O_CREAT)
+        for _ in range(draws.randrange(2, 9)):
+            at, length, size = place(), place() // 2 or 4096, os.fstat(fd).st_size
+            mode = draws.choice(['write', 'write', 'cut', 'cut', 0, 1, 3, 3, 16, 17])
+            if mode == 'write': os.pwrite(fd, b'x' * length, at)
+            elif mode == 'cut': os.ftruncate(fd, draws.choice([at, at + length, size]))
+            elif mode != 3 or size % 4096 or at + length <= size:  # kernels differ in the rest
+                assert libc.fallocate(fd, mode, long(at), long(length)) == 0
+    sys.exit()
+print('full', libc.write(os.open('first', os.O_WRONLY), b'x', 1))
+fd = os.open(sys.argv[1], os.O_RDWR)
+# A refused write beyond the end would make ext4 free the blocks there, and so end the full disk.
+at = os.fstat(fd).st_size + 4095
+if libc.fallocate(fd, 1, long(at), long(1)) == 0: print('append', os.pwrite(fd, b'y', at))
+os.ftruncate(fd, 10 * 4096)
+for at in range(0, 8 * 4096, 4096):
+    print('write', at, libc.pwrite(fd, b'y' * 9, 9, long(at + draws.randrange(4000))))
+for at in (place() for _ in range(4)):
+    print('fallocate', at, libc.fallocate(fd, 1, long(at), long(place() // 2 + 1)))
+)";
+
+// The files pass through a saved state, and those of a replay must own the same blocks.
+TEST_F(PosixRecorder, RefusesTheSameSeededWritesAsAFullExt4) {
+    const auto host = powercut::check_host(powercut::FileSystem::ext4);
+    if (!host) GTEST_SKIP() << host.error().context;
+    powercut::Volume ext4 = *powercut::Volume::create({.mount_point = directory_ / "ext4"});
+    ext4.set({.flush_time = {}});
+    const char* given = std::getenv("PROMTACT_SEED");
+    const int first = given != nullptr ? std::stoi(given) : 0;
+    std::string answers;
+    for (int seed = first; seed < first + 8; ++seed) {
+        const auto step = [&](const std::string& name) {
+            return std::vector<std::string>{
+                "/usr/bin/python3", "-SBc", block_script, name, std::to_string(seed)};
+        };
+        const std::filesystem::path real = ext4.data() / std::to_string(seed);
+        std::filesystem::create_directories(real / "replay");
+        ASSERT_EQ(process::run({.argv = step("shape"), .directory = real})->exit_code, 0);
+        fault_ = {};
+        record(step("shape"), false);
+        const Image saved = *decode(encode(recording_.end().tree));
+        Replayer replayer = *Replayer::open(real / "replay");
+        for (const Op& op : seed % 2 == 0 ? recording_.ops : operations_of(saved.tree))
+            ASSERT_TRUE(replayer.apply(op));
+        ASSERT_TRUE(replayer.apply({.call = Call::sync_all}));
+        ASSERT_TRUE(ext4.fill(true));
+        fault_ = {CallFault::Kind::stays_full};
+        for (const char* file : {"a", "b", "c", "d", "e"}) {
+            SCOPED_TRACE("seed " + std::to_string(seed) + ", file " + file);
+            const std::string wanted = process::run({.argv = step(file), .directory = real})->out;
+            EXPECT_EQ(record(step(file), false, saved), wanted);
+            EXPECT_EQ(
+                process::run({.argv = step(file), .directory = real / "replay"})->out, wanted);
+            answers += wanted;
+        }
+        ASSERT_TRUE(ext4.fill(false));
+    }
+    EXPECT_THAT(answers, testing::HasSubstr("write 4096 -1\nwrite 8192 9\n"));
+}
+
+TEST_F(PosixRecorder, AFailedCloseReleasesTheFileAndItsLock) {
+    fault_ = {CallFault::Kind::io_error, Call::close};
+    EXPECT_EQ(
+        python(R"(
+fd = os.open('f', os.O_RDWR | os.O_CREAT)
+os.write(fd, b'x')
+libc.flock(fd, 2)
+print(libc.close(os.dup(fd)), libc.close(fd), libc.close(fd), libc.write(fd, b'y', 1))
+print(libc.flock(os.open('f', os.O_RDWR), 6)))"),
+        "0 -1 -1 -1\n0\n");
+    EXPECT_TRUE(recording_.ops.back().failed);
+}
+
+TEST_F(PosixRecorder, SamplesReadsAndLetsASignalInterruptOnlyThatOfAPipe) {
+    accesses_ = true;
+    EXPECT_EQ(
+        python(R"(
+fd, byte = os.open('f', os.O_RDWR | os.O_CREAT), ctypes.create_string_buffer(1)
+os.pwrite(fd, bytes(1024), 0)
+signal.signal(signal.SIGALRM, lambda *_: None)
+signal.setitimer(signal.ITIMER_REAL, 0.0003, 0.0003)
+counts = sum(libc.read(fd, byte, 1) for _ in range(1024)), libc.read(os.pipe()[0], byte, 1)
+signal.setitimer(signal.ITIMER_REAL, 0)
+print(*counts))"),
+        "1024 -1\n");
+    EXPECT_THAT(recording_.accesses.size(), testing::AllOf(testing::Gt(10U), testing::Lt(512U)));
 }
 
 TEST_F(PosixRecorder, RecordsEverySyncOfAProcessAndItsForkUnderATimer) {

@@ -169,14 +169,18 @@ Result<void> Replayer::change_file(const Op& op) {
     const auto offset = static_cast<off_t>(op.offset);
     const auto length = static_cast<off_t>(op.length);
     if (op.call == Call::truncate) return replayed(::ftruncate(fd, length) == 0, "truncate");
-    if (op.call == Call::allocate) return replayed(::fallocate(fd, 0, 0, length) == 0, "fallocate");
+    if (op.call == Call::allocate)
+        return replayed(::fallocate(fd, 0, offset, length - offset) == 0, "fallocate");
+    if (op.call == Call::release && op.offset + op.length == file_bytes_max)
+        return replayed(::ftruncate(fd, ::lseek(fd, 0, SEEK_END)) == 0, "truncate");
     if (op.call == Call::sync) {
         if (op.length != UINT64_MAX) return replayed(sync_range(fd, op), "msync");
         return replayed((op.data_only ? ::fdatasync(fd) : ::fsync(fd)) == 0, "fsync");
     }
     if (op.data.empty()) {
-        constexpr int punch = FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE;
-        return replayed(::fallocate(fd, punch, offset, length) == 0, "fallocate");
+        const int clears = op.mode != 0 ? FALLOC_FL_ZERO_RANGE : FALLOC_FL_PUNCH_HOLE;
+        const int mode = FALLOC_FL_KEEP_SIZE | (op.call == Call::reserve ? 0 : clears);
+        return replayed(::fallocate(fd, mode, offset, length) == 0, "fallocate");
     }
     if (op.direct && write_direct(reopen(op.inode, O_WRONLY | O_DIRECT).get(), op)) return {};
     PROMTACT_TRY(replayed(write_fully(fd, op.data.data(), op), "write"));
@@ -185,6 +189,7 @@ Result<void> Replayer::change_file(const Op& op) {
 
 Result<void> Replayer::apply(const Op& op) {
     if (op.call == Call::write_back) return write_back(op.inode, op.offset, op.length);
+    if (op.call == Call::reserve || op.call == Call::release) return change_file(op);
     if (op.changes_data() || (op.call == Call::sync && !op.failed)) return change_file(op);
     open_.reset();
     open_inode_ = 0;

@@ -11,7 +11,9 @@
 #include <thread>
 #include <utility>
 
+#include <fcntl.h>
 #include <sys/ptrace.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
 #include <sys/user.h>
@@ -25,6 +27,7 @@
 #include <promtact/base/list_directory.hpp>
 #include <promtact/base/numbers.hpp>
 
+#include "held_calls_internal.hpp"
 #include "signal_guard_internal.hpp"
 #include "threads_internal.hpp"
 #include "watched_calls_internal.hpp"
@@ -71,7 +74,8 @@ class InterruptedCall {
     }
 
     void restart_if_watched() {
-        if (failed_with(erestartsys) && watched_as(call())) fail_with(erestartnointr);
+        const auto what = failed_with(erestartsys) ? watched_as(call()) : std::nullopt;
+        if (what && (what != Watched::read || !may_block())) fail_with(erestartnointr);
     }
 
   private:
@@ -85,6 +89,14 @@ class InterruptedCall {
             AUDIT_ARCH_X86_64,
             0,
             {now_.rdi, now_.rsi, now_.rdx, now_.r10, now_.r8, now_.r9}};
+    }
+    // Whether the call's descriptor can make it wait for more than a disk.
+    [[nodiscard]] bool may_block() const {
+        const seccomp_notif held{0, static_cast<std::uint32_t>(thread_), 0, call()};
+        struct statx status {};
+        ::statx(AT_FDCWD, descriptor_path(held).c_str(), AT_STATX_DONT_SYNC, STATX_TYPE, &status);
+        return !S_ISREG(status.stx_mode) &&
+               (descriptor_of(held).value_or(Descriptor{}).flags & O_NONBLOCK) == 0;
     }
     [[nodiscard]] bool failed_with(int error) const {
         return call().nr >= 0 && static_cast<std::int64_t>(now_.rax) == -error;

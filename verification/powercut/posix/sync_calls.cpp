@@ -5,7 +5,6 @@
 #include <cinttypes>
 #include <cstddef>
 #include <cstdio>
-#include <cstring>
 #include <sstream>
 #include <string>
 
@@ -22,35 +21,11 @@
 
 #include <promtact/base/read_file.hpp>
 
+#include "held_calls_internal.hpp"
 #include "sync_calls_internal.hpp"
 #include "watched_calls_internal.hpp"
 
 namespace promtact::posix {
-namespace {
-
-// A message with room for one descriptor.
-struct FdMessage {
-    FdMessage() {
-        header.msg_iov = &data;
-        header.msg_iovlen = 1;
-        header.msg_control = control.data();
-        header.msg_controllen = control.size();
-    }
-    FdMessage(const FdMessage&) = delete;
-    FdMessage& operator=(const FdMessage&) = delete;
-
-    char byte = 0;
-    iovec data{&byte, 1};
-    alignas(cmsghdr) std::array<char, CMSG_SPACE(sizeof(int))> control{};
-    msghdr header{};
-};
-
-void respond(const UniqueFd& listener, std::uint64_t id, bool run) {
-    seccomp_notif_resp response{id, 0, 0, run ? unsigned{SECCOMP_USER_NOTIF_FLAG_CONTINUE} : 0U};
-    ::ioctl(listener.get(), SECCOMP_IOCTL_NOTIF_SEND, &response); // fails if the caller was killed
-}
-
-} // namespace
 
 Result<void> check_host() {
     if (::geteuid() != 0) return Error{Errc::denied, 0, "recording file operations needs root"};
@@ -82,34 +57,17 @@ SyncCalls::create(UniqueFd root, Recorder& recorder, StoreBarrier& barrier, OnSe
 }
 
 int SyncCalls::watch_syncs() const noexcept {
-    const int listener = watch_calls(options_);
-    if (listener < 0) return errno;
-    FdMessage message;
-    cmsghdr* rights = CMSG_FIRSTHDR(&message.header);
-    rights->cmsg_len = CMSG_LEN(sizeof listener);
-    rights->cmsg_level = SOL_SOCKET;
-    rights->cmsg_type = SCM_RIGHTS;
-    std::memcpy(CMSG_DATA(rights), &listener, sizeof listener);
-    return ::sendmsg(theirs_.get(), &message.header, 0) == 1 ? 0 : errno;
-}
-
-// Invalid if none is waiting.
-UniqueFd SyncCalls::receive_listener() const {
-    FdMessage message;
-    if (::recvmsg(ours_.get(), &message.header, MSG_DONTWAIT | MSG_CMSG_CLOEXEC) != 1) return {};
-    const cmsghdr* rights = CMSG_FIRSTHDR(&message.header);
-    int listener = -1;
-    if (rights != nullptr) std::memcpy(&listener, CMSG_DATA(rights), sizeof listener);
-    return UniqueFd(listener);
+    return send_listener(theirs_, watch_calls(options_));
 }
 
 Result<void> SyncCalls::attach() {
     signals_.reset();
     delayed_.clear();
     calls_ = 0;
+    failed_close_.reset();
     listener_.reset();
     // A program whose exec failed has left its listener behind; the last one is the new one.
-    while (UniqueFd listener = receive_listener())
+    while (UniqueFd listener = receive_listener(ours_))
         listener_ = std::move(listener);
     if (!listener_) return Error{Errc::io, 0, "the program did not send its seccomp listener"};
     return {};
@@ -168,6 +126,38 @@ void SyncCalls::record_write_back(const seccomp_notif& call) {
     });
 }
 
+void SyncCalls::answer_read(const UniqueFd& listener, const seccomp_notif& call) {
+    const Inode inode = inode_of(call);
+    const std::optional<Transfer> read = inode != 0 ? transfer_of(call) : std::nullopt;
+    if (!read) return respond(listener, call.id);
+    int error = 0;
+    on_server_([&] {
+        error =
+            recorder_.read_call({inode, read->offset, read->length}, static_cast<int>(call.pid));
+    });
+    error == 0 ? respond(listener, call.id) : respond(listener, call.id, -error);
+}
+
+// FUSE could fail a close too, but only at the price of a request for each close of each checker.
+void SyncCalls::answer_close(const UniqueFd& listener, const seccomp_notif& call) {
+    const auto fd = static_cast<int>(call.data.args[0]);
+    if (fd == failed_close_ && is_disabled(call)) return respond(listener, call.id, -EBADF);
+    const Inode inode = inode_of(call);
+    if (inode == 0) return respond(listener, call.id);
+    const int flags = descriptor_of(call).value_or(Descriptor{}).flags;
+    // A program may count on getting the number of a standard stream again.
+    const bool last =
+        fd > STDERR_FILENO && (flags & O_ACCMODE) != O_RDONLY && is_only_descriptor(call);
+    const bool buffered = (flags & O_DIRECT) == 0 && !barrier_.is_mapped(inode);
+    int error = 0;
+    on_server_(
+        [&] { error = recorder_.close_call(inode, last, buffered, static_cast<int>(call.pid)); });
+    if (error == 0) return respond(listener, call.id);
+    failed_close_ = fd;
+    disable_descriptor(listener, call);
+    respond(listener, call.id, -error);
+}
+
 void SyncCalls::handle(const UniqueFd& listener, const seccomp_notif& call) {
     const std::optional<Watched> what = watched_as(call.data);
     PROMTACT_ASSERT(what.has_value());
@@ -177,10 +167,14 @@ void SyncCalls::handle(const UniqueFd& listener, const seccomp_notif& call) {
     case Watched::syncfs:
         if (what == Watched::syncfs && inode_of(call) == 0) break;
         sync_everything();
-        return respond(listener, call.id, false); // the host's file systems need no sync
+        return respond(listener, call.id, 0); // the host's file systems need no sync
     case Watched::msync:
     case Watched::fsync:
         return begin_sync(listener, call, what == Watched::msync);
+    case Watched::read:
+        return answer_read(listener, call);
+    case Watched::close:
+        return answer_close(listener, call);
     case Watched::sync_file_range:
         record_write_back(call);
         break;
@@ -222,7 +216,7 @@ void SyncCalls::handle(const UniqueFd& listener, const seccomp_notif& call) {
         recorder_.differs(Difference::direct_alignment);
         break;
     }
-    respond(listener, call.id, true);
+    respond(listener, call.id);
 }
 
 // The program would be blamed for a sync that we have dropped.
@@ -250,7 +244,7 @@ void SyncCalls::begin_sync(const UniqueFd& listener, const seccomp_notif& call, 
     if (options_.races && !mapped)
         note.began = static_cast<std::uint32_t>(recorder_.status().operations);
     recorder_.note(static_cast<int>(call.pid), std::move(note));
-    if (!options_.races) return respond(listener, call.id, true);
+    if (!options_.races) return respond(listener, call.id);
     // The delay is here because inside FUSE a sync would lock out the file's other writers.
     const bool slow = ++calls_ <= 32 || calls_ % 13 == 0;
     delayed_.emplace(Clock::now() + std::chrono::microseconds(slow ? 2000 : 100), call.id);
@@ -264,7 +258,7 @@ bool SyncCalls::serve(std::chrono::milliseconds wait) {
             next_write_back_ = Clock::now() + std::chrono::milliseconds(2);
         }
         while (!delayed_.empty() && delayed_.begin()->first <= now)
-            respond(listener_, delayed_.extract(delayed_.begin()).mapped(), true);
+            respond(listener_, delayed_.extract(delayed_.begin()).mapped());
         const auto until =
             delayed_.empty() ? deadline : std::min(deadline, delayed_.begin()->first);
         const std::int64_t ns = std::chrono::nanoseconds(until - now).count();
@@ -303,7 +297,7 @@ void SyncCalls::serve_all(std::chrono::milliseconds wait, std::mutex& root_lock)
         }
     }
     std::erase_if(listeners_, [](const UniqueFd& listener) { return !listener; });
-    while (UniqueFd listener = receive_listener())
+    while (UniqueFd listener = receive_listener(ours_))
         listeners_.push_back(std::move(listener));
 }
 

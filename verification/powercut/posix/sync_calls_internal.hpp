@@ -9,6 +9,7 @@
 #include <functional>
 #include <map>
 #include <mutex>
+#include <optional>
 #include <vector>
 
 #include <sys/types.h>
@@ -44,10 +45,11 @@ class SyncCalls {
 
     SyncCalls(Recorder& recorder, StoreBarrier& barrier, OnServer on_server)
         : recorder_(recorder), barrier_(barrier), on_server_(std::move(on_server)) {}
-    [[nodiscard]] UniqueFd receive_listener() const;
     void handle(const UniqueFd& listener, const seccomp_notif& call);
     void begin_sync(const UniqueFd& listener, const seccomp_notif& call, bool mapped);
     void refuse_if_interrupted(const UniqueFd& listener, const seccomp_notif& call);
+    void answer_read(const UniqueFd& listener, const seccomp_notif& call);
+    void answer_close(const UniqueFd& listener, const seccomp_notif& call);
     void refuse_shift(const seccomp_notif& call);
     void record_write_back(const seccomp_notif& call);
     void sync_everything();
@@ -66,6 +68,7 @@ class SyncCalls {
     SignalGuard signals_{recorder_};
     RecordOptions options_{};
     std::uint64_t calls_ = 0;
+    std::optional<int> failed_close_{}; // its descriptor
     std::multimap<Clock::time_point, std::uint64_t> delayed_{};
     Clock::time_point next_write_back_{};
 };

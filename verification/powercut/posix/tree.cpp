@@ -8,6 +8,7 @@
 #include <promtact/base/assert.hpp>
 #include <promtact/base/bytes.hpp>
 #include <promtact/base/trace_hash.hpp>
+#include <promtact/posix/blocks.hpp>
 #include <promtact/posix/tree.hpp>
 
 namespace promtact::posix {
@@ -120,9 +121,11 @@ void Tree::apply(const Op& op) {
         if (op.call == Call::exchange) attach(op.directory, op.name, op.other, op.time_ns);
     } else if (op.changes_data() || op.call == Call::set_time) {
         Node& node = edit(op.inode);
-        if (op.changes_data()) apply_data(node.content, op);
+        if (op.changes_data()) apply_to_file(node, op);
         if (op.call == Call::set_time) node.access_ns = static_cast<std::int64_t>(op.offset);
         node.time_ns = op.time_ns;
+    } else if (op.call == Call::reserve || op.call == Call::release) {
+        apply_to_file(edit(op.inode), op);
     } else if (op.call == Call::chmod) {
         Attributes& attributes = edit(op.inode).attributes;
         attributes = {op.mode, op.uid, op.gid, std::move(attributes.extended)};

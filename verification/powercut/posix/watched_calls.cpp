@@ -67,6 +67,12 @@ constexpr auto watched = std::to_array<SystemCall>({
     {native, SYS_preadv2, Watched::no_wait, argument_has(5, RWF_NOWAIT)},
     {native, SYS_pwritev2, Watched::no_wait, argument_has(5, RWF_NOWAIT)},
     {native, SYS_statx, Watched::direct_alignment, argument_has(3, statx_dioalign)},
+    {native, SYS_read, Watched::read},
+    {native, SYS_pread64, Watched::read},
+    {native, SYS_readv, Watched::read},
+    {native, SYS_preadv, Watched::read},
+    {native, SYS_preadv2, Watched::read},
+    {native, SYS_close, Watched::close},
     {compat, 36, Watched::sync},
     {compat, compat == AUDIT_ARCH_I386 ? 344 : 373, Watched::syncfs},
     {compat, 144, Watched::msync_32},
@@ -78,7 +84,15 @@ constexpr auto watched = std::to_array<SystemCall>({
 
 bool is_needed(Watched what, const RecordOptions& options) {
     if (what == Watched::fsync) return options.races;
+    if (what == Watched::read) return options.accesses || options.error.by_call;
+    if (what == Watched::close) return options.accesses || options.error.call == Call::close;
     return options.orders_stores || (what != Watched::mmap && what != Watched::truncate);
+}
+
+int install_listener(process::SeccompFilter& filter) {
+    const unsigned long flags = SECCOMP_FILTER_FLAG_NEW_LISTENER | SECCOMP_FILTER_FLAG_SPEC_ALLOW;
+    const int listener = filter.install_with(flags | SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV);
+    return listener < 0 && errno == EINVAL ? filter.install_with(flags) : listener; // before 5.19
 }
 
 } // namespace
@@ -99,9 +113,15 @@ int watch_calls(const RecordOptions& options) noexcept {
             always ? filter.trace(call.number) : filter.trace(call.number, {call.test});
         }
     }
-    const unsigned long flags = SECCOMP_FILTER_FLAG_NEW_LISTENER | SECCOMP_FILTER_FLAG_SPEC_ALLOW;
-    const int listener = filter.install_with(flags | SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV);
-    return listener < 0 && errno == EINVAL ? filter.install_with(flags) : listener; // before 5.19
+    return install_listener(filter);
+}
+
+int watch_numbers(std::span<const int> calls) noexcept {
+    process::SeccompFilter filter(SECCOMP_RET_USER_NOTIF);
+    filter.architecture = native;
+    for (const int number : calls)
+        filter.trace(static_cast<std::uint32_t>(number));
+    return install_listener(filter);
 }
 
 std::optional<Watched> watched_as(const seccomp_data& call) {

@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <span>
 
 #include <linux/seccomp.h>
 
@@ -32,6 +33,8 @@ enum class Watched : std::uint8_t {
     fiemap,
     no_wait,
     direct_alignment,
+    read, // of anything; a signal does interrupt that of a pipe or a socket
+    close,
 };
 
 /// Whether this architecture and this kernel can report calls.
@@ -39,6 +42,8 @@ bool can_watch_calls();
 /// Installs the filter in the calling thread. Returns its listener, or -1 with errno set.
 /// Async-signal-safe.
 int watch_calls(const RecordOptions& options) noexcept;
+/// The same for a filter that reports just these calls of the native architecture.
+int watch_numbers(std::span<const int> calls) noexcept;
 /// Empty if the filter never reports this call.
 std::optional<Watched> watched_as(const seccomp_data& call);
 

@@ -42,6 +42,9 @@ struct CallFault {
     Call call = Call::write;   // a sync is that of a directory
     std::uint64_t name = 0;    // name_key() of the file; 0 for any
     std::uint64_t skipped = 0; // such calls that come first
+    /// A read fails as a system call, and the calls count as in Recording::accesses. Otherwise the
+    /// file fails when the kernel first needs it, which also covers mappings and io_uring.
+    bool by_call = false;
 };
 /// Equal for paths whose last parts differ only in numbers or random letters.
 std::uint64_t name_key(std::string_view path);
@@ -65,6 +68,8 @@ struct RecordOptions {
     std::function<void(std::uint64_t)> before_operation{};
     /// Sets Op::caller, which makes each operation slower.
     bool stacks = false;
+    /// Fills Recording::accesses, which makes every read and close of the program slower.
+    bool accesses = false;
 };
 
 /// How far a recording has come.

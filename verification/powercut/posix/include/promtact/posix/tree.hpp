@@ -31,9 +31,9 @@ enum class Call : std::uint8_t {
     unlink,       // directory, name; also rmdir
     rename,       // directory, name, to_directory, to_name; other is the file that it replaces
     exchange,     // the same
-    write,        // offset, length, data; without data it punches a hole
+    write,        // offset, length, data; without data it punches a hole, or zeroes if mode is set
     truncate,     // length is the new size
-    allocate,     // the same, by fallocate
+    allocate,     // the same, by fallocate, which reserves the blocks from offset on
     chmod,        // mode, uid, gid; also chown
     set_xattr,    // name, data
     remove_xattr, // name
@@ -44,7 +44,10 @@ enum class Call : std::uint8_t {
     acknowledge,  // data is the line, without its end
     kill,         // SIGKILL, and a restart in the same boot
     error,        // attempt and its members, error; data is the part that was not written
-    read,         // only as the attempt of an error
+    read,         // only as an attempt: offset, length (0: no call), began is Access::skipped
+    close,        // only as the attempt of an error, or of a failed sync if it drops data
+    reserve,      // offset, length: blocks, by a fallocate that keeps the size
+    release,      // offset, length: reserved blocks at or beyond the end of the file
 };
 
 /// One event of a recording.
@@ -119,6 +122,7 @@ struct Node {
     std::string_view name{};
     Content content{};
     std::map<Name, Inode> entries{};
+    Content reserved{}; // its extents are blocks that the file owns even without data
 
     [[nodiscard]] bool is_directory() const noexcept;
 };
@@ -165,6 +169,20 @@ struct Image {
     Arena& add_arena();
 };
 
+/// A call that changes nothing, but can fail: a read of stored data, or the close of a written
+/// file.
+struct Access {
+    Call call = Call::read;
+    Inode inode = 0;
+    std::uint32_t point = 0;   // the number of operations before it
+    std::uint64_t name = 0;    // name_key() of the file
+    std::uint64_t skipped = 0; // earlier such calls on files with that key
+    std::uint64_t skipped_on_any_file = 0;
+    std::uint64_t caller = 0;
+    bool continues = false; // read: it follows one of an earlier part of the file
+    bool unsynced = false;  // close: an error would drop data
+};
+
 /// File operations and acknowledgements in one order. `start` is durable, and owns their memory.
 struct Recording {
     Image start{};
@@ -173,6 +191,7 @@ struct Recording {
     bool stalled_line = false; // half a line was waiting for its end during many syncs
     std::string declined{};    // the latest call that failed because the recorder lacks it
     std::map<std::uint64_t, Stack> stacks{}; // by Op::caller
+    std::vector<Access> accesses{};          // a sample; see RecordOptions
 
     /// The files after all operations.
     [[nodiscard]] Image end() const;

@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// The recorder's part in reads and closes. They become operations only if they fail.
+#include <bit>
+#include <cerrno>
+#include <utility>
+
+#include <promtact/posix/blocks.hpp>
+
+#include "recorder_internal.hpp"
+#include "threads_internal.hpp"
+
+namespace promtact::posix {
+
+Access Recorder::count_access(Call call, Inode inode) {
+    const std::uint64_t name = name_key(tree_[inode].name);
+    return {
+        .call = call,
+        .inode = inode,
+        .name = name,
+        .skipped = accesses_[{call, name}]++,
+        .skipped_on_any_file = accesses_[{call, 0}]++};
+}
+
+// However much a program reads, these stacks cost about as much as those of its operations.
+void Recorder::sample_access(Access access, int thread) {
+    constexpr std::size_t free_samples = 1000;
+    if (!options_.accesses || recording_.accesses.size() >= free_samples + 2 * ops().size()) return;
+    read_lines();
+    access.point = static_cast<std::uint32_t>(ops().size());
+    if (options_.stacks) access.caller = stacks.record({}, thread, false, recording_);
+    recording_.accesses.push_back(access);
+}
+
+int Recorder::read(Inode inode, int thread) {
+    if (!recording_.start.tree.contains(inode)) return 0;
+    recording_.read.insert(inode);
+    const Op op{.call = Call::read, .inode = inode};
+    if (!errors_.refuses_read(op, tree_)) return 0;
+    return fault_fired_ ? EIO : record_error(op, EIO, thread);
+}
+
+int Recorder::read_call(const Range& range, int thread) {
+    if (!active() || !tree_.contains(range.inode)) return 0;
+    if (range.length == 0 || range.offset >= tree_[range.inode].content.size()) return 0;
+    Access access = count_access(Call::read, range.inode);
+    File& file = files_[range.inode];
+    if (std::exchange(file.read_at, range.offset) >= range.offset) file.reads = 0;
+    access.continues = ++file.reads > 1;
+    // The first reads of a file are often those of a header, and the others those of one loop.
+    const bool sampled = file.reads < 4 || std::has_single_bit(file.reads);
+    if (sampled && is_stored(tree_[range.inode], range.offset)) sample_access(access, thread);
+    const Op op{
+        .call = Call::read,
+        .inode = range.inode,
+        .began = static_cast<std::uint32_t>(access.skipped),
+        .offset = range.offset,
+        .length = range.length};
+    if (!errors_.refuses_read(op, tree_)) return 0;
+    return fault_fired_ ? EIO : record_error(op, EIO, thread);
+}
+
+int Recorder::close_call(Inode inode, bool last_writable, bool buffered, int thread) {
+    if (!active() || !tree_.contains(inode)) return 0;
+    File& file = files_[inode];
+    file.reads = 0;
+    // A child closes what it has inherited, while its parent goes on to sync the file.
+    if (!last_writable || file.writer == 0 ||
+        thread_status(file.writer, "Tgid") != thread_status(thread, "Tgid")) {
+        return 0;
+    }
+    Access access = count_access(Call::close, inode);
+    access.unsynced = buffered && file.dirty;
+    sample_access(access, thread);
+    const Op op{.call = Call::close, .inode = inode};
+    if (!errors_.refusal(op, tree_, false, thread)) return 0;
+    if (!access.unsynced) return record_error(op, EIO, thread);
+    fault_fired_ = true;
+    file.dirty = false;
+    record(
+        {.call = Call::sync,
+         .failed = true,
+         .attempt = Call::close,
+         .inode = inode,
+         .began = static_cast<std::uint32_t>(ops().size()),
+         .length = UINT64_MAX},
+        thread);
+    return EIO;
+}
+
+} // namespace promtact::posix
