@@ -2,11 +2,11 @@
 # Copyright the Promtact authors
 promtact_library(durability UNIT verification/powercut/command
   SOURCES plan.cpp recheck.cpp rootless.cpp run.cpp search.cpp session.cpp verdict.cpp
-          confirm/attempts.cpp confirm/confirm.cpp confirm/real_failures.cpp
+          confirm/attempts.cpp confirm/confirm.cpp confirm/real_failures.cpp confirm/rerun.cpp
           cuts/controls.cpp cuts/cuts.cpp cuts/diagnosis.cpp cuts/sampler.cpp
           explain/accepted.cpp explain/explainer.cpp explain/findings.cpp explain/source.cpp explain/stray_line.cpp
           explore/budget.cpp explore/explorer.cpp explore/faults.cpp explore/io_errors.cpp explore/repairs.cpp
-          explore/schedule.cpp explore/states.cpp
+          explore/access_faults.cpp explore/schedule.cpp explore/states.cpp
           machine/checker_files.cpp machine/commands.cpp machine/image.cpp machine/outside.cpp
           machine/outside_ledger.cpp
           report/findings_report.cpp report/report.cpp report/saved_case.cpp
@@ -30,6 +30,8 @@ promtact_script_test(PowercutHostFiles.Command KERNEL TIMEOUT 900 LABELS kernel 
   COMMAND python3 -B verification/powercut/command/host_files_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(PowercutCauses.Command KERNEL TIMEOUT 900 LABELS kernel durability
   COMMAND python3 -B verification/powercut/command/causes_test.py "$<TARGET_FILE:promtact>")
+promtact_script_test(PowercutErrors.Command KERNEL TIMEOUT 900 LABELS kernel durability
+  COMMAND python3 -B verification/powercut/command/io_errors_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(PowercutHazards.Command KERNEL TIMEOUT 900 LABELS kernel durability
   COMMAND python3 -B verification/powercut/command/hazards_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(PowercutSource.Command KERNEL TIMEOUT 900 LABELS kernel durability

@@ -262,6 +262,10 @@ Result<std::optional<RealFailure>> Confirmer::confirm(
         control = run_control(lead, scenario.first);
     }
     if (!control) return control.error();
+    std::optional<RealFailure> shown;
+    tries_ = 1;
+    PROMTACT_TRY_ASSIGN(const bool decided, rerun(lead, cause, shown));
+    if (decided) return shown;
     bool other_seen = false;
     tries_ = 0;
     for (const Attempt& attempt :
@@ -291,6 +295,7 @@ bool Confirmer::can_try(const Lead& lead) const {
     if (model.first_error() >= lead.crash.point) return true;
     // Only ext4 keeps the pages of a failed sync readable, as the program saw them.
     const posix::Op& error = model.op(model.first_error());
+    if (error.attempt == posix::Call::close) return false; // no local file system fails it
     if (error.failed) return kind_ == powercut::FileSystem::ext4;
     return error.error != EIO || error.attempt == posix::Call::read;
 }

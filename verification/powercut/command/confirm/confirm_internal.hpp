@@ -21,6 +21,7 @@ struct RealFailure {
     Failure cut{};
     Outcome outcome{};
     posix::Crash observed{}; // what the disk had lost, before any program ran on it
+    bool by_program = false; // the program itself met an I/O error there, rather than a replay
 };
 
 /// One replay at a time, on the thread that called prepare_work_directory().
@@ -50,6 +51,10 @@ class Confirmer {
     Result<void> run_control(const Lead& lead, posix::Index point);
     Result<bool> reaches(const Scenario& scenario, const posix::Crash& crash);
     Result<Outcome> test(Rig& rig, const Lead& lead);
+    /// Runs the program itself into the lead's I/O error. False if that leaves the question to a
+    /// replay; otherwise `failure` is the answer.
+    Result<bool>
+    rerun(const Lead& lead, const posix::Cause& cause, std::optional<RealFailure>& failure);
 
     const Subject& subject_;
     const RunOptions& options_;

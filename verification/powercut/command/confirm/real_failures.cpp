@@ -86,6 +86,7 @@ Result<std::vector<Lead>> confirm_cause(
             if (confirmed_causes(report, finding.harm) == 0)
                 adopt(session, subject, lead, **real, *finding.hazards.begin());
             finding.confirmed_on.push_back(kind);
+            if ((*real)->by_program) finding.confirmed_by_program = true;
         } else {
             finding.not_confirmed_on.push_back(kind);
             finding.tries.push_back(confirmer.tries());

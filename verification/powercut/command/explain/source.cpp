@@ -73,7 +73,8 @@ std::span<const SourceFrame> own_frames(std::span<const SourceFrame> stack) {
 
 std::string note_for(const posix::Op& op, std::span<const SourceFrame> own) {
     if (op.mapped) return "a store to a mapping makes no call";
-    if (op.attempt == posix::Call::read) return "the stack of a read is not recorded";
+    if (op.attempt == posix::Call::read && op.length == 0)
+        return "the file was not read by a read call";
     if (own.empty()) return "the call was asynchronous, or its stack could not be read";
     if (in_standard_library(own[0])) return "the callers of the standard library could not be read";
     if (!own[0].file.empty()) return "";

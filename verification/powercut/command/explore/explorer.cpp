@@ -78,6 +78,12 @@ Explorer::run(std::span<Station> stations, const Schedule::Allows& allows) {
     return std::optional(std::move(leads_.extract(leads_.begin()).mapped()));
 }
 
+Result<void> Explorer::add_access_faults(Station& station) {
+    PROMTACT_TRY_ASSIGN(std::vector<Group> groups, access_faults_of(station, subject_, first_));
+    schedule_.add(std::move(groups));
+    return {};
+}
+
 void Explorer::work(Station& station, const Schedule::Allows& allows) {
     std::unique_lock lock(mutex_);
     while (leads_.empty() && !error_) {

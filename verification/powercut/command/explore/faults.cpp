@@ -30,9 +30,7 @@ bool holds_no_data(const Scenario& base, Index op) {
 
 Group group_at(Lane lane, const Fault& fault, Index op, std::uint64_t detail, std::uint64_t rank) {
     const posix::Model& model = fault.base->model;
-    const bool recorded = op != posix::never;
-    const std::uint64_t site =
-        recorded ? mixed({model.facts(op).site, model.facts(op).caller}) : detail;
+    const std::uint64_t site = mixed({model.facts(op).site, model.facts(op).caller});
     const std::uint64_t kind = mixed(
         {site, detail, static_cast<std::uint64_t>(lane.work), holds_no_data(*fault.base, op)});
     return {lane, mixed({kind, op, fault.base->run}), site, kind, rank, 1, &model, op, {fault}};
@@ -79,8 +77,7 @@ void add_errors(
         const Lane lane{
             Phase::after_io_error,
             fault.kind == posix::CallFault::Kind::io_error ? Work::failed_call : Work::full_disk};
-        const std::uint64_t place =
-            error.op == posix::never ? fault.name : hash_of_neighbours(base.model, error.op, 1);
+        const std::uint64_t place = hash_of_neighbours(base.model, error.op, 1);
         Group& group = groups.emplace_back(group_at(
             lane, {&base, {}, error}, error.op,
             mixed(
@@ -103,8 +100,6 @@ std::vector<Group> faults_of(const Subject& subject, const FirstRun& first) {
         add_sync_faults(subject, base, groups);
         if (subject.plan.io_errors.value_or(subject.plan.failed_syncs)) {
             add_errors(base, errors_to_inject(base.model, first.read), groups);
-            if (base.parent != nullptr)
-                add_errors(base, reads_to_fail(base.model.recording()), groups);
         }
         // After its first line, a reopened writer mostly repeats the first run.
         for (Group& group : groups) {
@@ -112,8 +107,7 @@ std::vector<Group> faults_of(const Subject& subject, const FirstRun& first) {
             const bool new_site =
                 kinds.insert(mixed({group.site, static_cast<std::uint64_t>(group.lane.work)}))
                     .second;
-            const bool starting =
-                group.op == posix::never || base.model.acknowledged(group.op) == 0;
+            const bool starting = base.model.acknowledged(group.op) == 0;
             if (base.parent == nullptr || new_site || (starting && new_kind))
                 all.push_back(std::move(group));
         }
@@ -127,6 +121,8 @@ record_fault(Station& station, const Subject& subject, const FirstRun& first, Fa
     const Plan& plan = subject.plan;
     const bool kill = fault.sync.kind == SyncFault::Kind::hold;
     const posix::Call call = fault.error.fault.call;
+    const bool survey = fault.sync.kind == SyncFault::Kind::none &&
+                        fault.error.fault.kind == posix::CallFault::Kind::none;
     // A slower run must still get as far as the last call of the recorded one.
     const Enough enough{
         base.model.acknowledged(base.model.size()) * 5 / 4 + 4, first.enough.least,
@@ -136,11 +132,13 @@ record_fault(Station& station, const Subject& subject, const FirstRun& first, Fa
     PROMTACT_TRY(station.boot(
         reopens ? base.model.image({}) : subject.start,
         reopens ? base.parent->outside.layers.at(base.origin.point) : subject.after_setup,
-        {.enough_lines = recorded_lines_max,
+        {.enough_lines =
+             survey ? base.model.acknowledged(base.model.size()) + 1 : recorded_lines_max,
          .races = true,
          .fault = fault.sync,
          .error = fault.error.fault,
-         .stacks = fault.stacks && call != posix::Call::read}));
+         .stacks = fault.stacks || survey,
+         .accesses = survey}));
     Result<Outcome> outcome = subject.runs_once()
                                   ? station.run(Role::command, 0)
                                   : station.write(
@@ -160,6 +158,8 @@ record_fault(Station& station, const Subject& subject, const FirstRun& first, Fa
     const auto at = std::ranges::find_if(recording.ops, [](const posix::Op& op) {
         return op.failed || op.call == posix::Call::kill || op.call == posix::Call::error;
     });
+    if (survey)
+        return std::optional(FaultRun{{.model = {std::move(recording), plan.sector_bytes}}});
     if (at == recording.ops.end()) {
         if (std::exchange(fault.error.fault.name, 0) == 0) return std::optional<FaultRun>();
         fault.error.fault.skipped = fault.error.skipped_on_any_file;

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
-#include <functional>
 #include <map>
 
 #include <promtact/base/assert.hpp>
+#include <promtact/posix/blocks.hpp>
 #include <promtact/posix/candidates.hpp>
 #include <promtact/posix/hash.hpp>
 
@@ -15,19 +15,18 @@ namespace {
 
 using ErrorKind = posix::CallFault::Kind;
 
-// With their ranks.
-std::map<ErrorKind, std::uint64_t> possible_errors(const posix::Op& op, const posix::Facts& facts) {
+// With their ranks. `tree` is as the call found it.
+std::map<ErrorKind, std::uint64_t> possible_errors(const posix::Op& op, const posix::Tree& tree) {
     if (op.call == posix::Call::sync) return {{ErrorKind::io_error, 1}};
-    if (op.call == posix::Call::unlink || op.call == posix::Call::truncate)
-        return {{ErrorKind::io_error, 3}};
-    if (op.call != posix::Call::write)
+    const bool writes = op.call == posix::Call::write;
+    const bool adds_name = op.changes_names() && op.call != posix::Call::unlink;
+    if (!adds_name && !posix::needs_blocks(tree, op))
+        return {{ErrorKind::io_error, writes ? 2 : 3}};
+    if (!writes)
         return {{ErrorKind::no_space, 2}, {ErrorKind::stays_full, 4}, {ErrorKind::io_error, 4}};
-    const std::uint64_t end = op.offset + op.length;
-    const std::uint64_t room = posix::whole_pages(std::max(op.offset, facts.crossed_end));
-    std::map<ErrorKind, std::uint64_t> errors{{ErrorKind::io_error, 2}};
-    if (!facts.resizes || end <= room) return errors;
-    errors.insert({{ErrorKind::no_space, 0}, {ErrorKind::stays_full, 1}});
-    if (!op.direct && posix::whole_pages(op.offset + 1) < end) errors[ErrorKind::short_write] = 0;
+    std::map<ErrorKind, std::uint64_t> errors{
+        {ErrorKind::no_space, 0}, {ErrorKind::stays_full, 1}, {ErrorKind::io_error, 2}};
+    if (posix::short_count(tree[op.inode], op) > 0) errors[ErrorKind::short_write] = 0;
     return errors;
 }
 
@@ -42,15 +41,18 @@ errors_to_inject(const posix::Model& model, const std::set<posix::Inode>& read) 
     std::map<std::pair<posix::Call, std::uint64_t>, std::uint64_t> calls;
     std::map<std::uint64_t, std::set<std::uint64_t>> contexts;
     std::multimap<std::uint64_t, ErrorToInject> by_rank;
-    for (posix::Index index = 0; index < model.size(); ++index) {
+    posix::Tree tree = model.recording().start.tree;
+    for (posix::Index index = 0; index < model.size(); tree.apply(model.op(index++))) {
         const posix::Op& op = model.op(index);
         const posix::Facts& facts = model.facts(index);
         const bool directory_sync = op.call == posix::Call::sync && facts.directory;
-        if (op.mapped || !(op.changes_names() || op.changes_data() || directory_sync)) continue;
+        const bool changes =
+            op.changes_names() || op.changes_data() || op.call == posix::Call::reserve;
+        if (op.mapped || !(changes || directory_sync)) continue;
         const std::uint64_t name = directory_sync ? 0 : posix::name_key(model.path(facts.path));
         const std::uint64_t on_any_file = calls[{op.call, 0}]++;
         const std::uint64_t skipped = name == 0 ? on_any_file : calls[{op.call, name}]++;
-        const auto errors = possible_errors(op, facts);
+        const auto errors = possible_errors(op, tree);
         // The last write to a file often comes from close(), whose result is easy to forget.
         const std::uint64_t neighbours = mixed(
             {facts.caller, model.facts(index - std::min(index, 1U)).site,
@@ -72,21 +74,6 @@ errors_to_inject(const posix::Model& model, const std::set<posix::Inode>& read) 
     for (const auto& [rank, error] : by_rank)
         order.push_back(error);
     return order;
-}
-
-std::vector<ErrorToInject> reads_to_fail(const posix::Recording& start) {
-    const posix::Tree& tree = start.start.tree;
-    std::vector<posix::Inode> files(start.read.begin(), start.read.end());
-    std::ranges::stable_sort(
-        files, std::greater(), [&](posix::Inode file) { return tree[file].content.size(); });
-    std::set<std::uint64_t> names;
-    std::vector<ErrorToInject> errors;
-    for (const posix::Inode file : files) {
-        const std::uint64_t name = posix::name_key(tree[file].name);
-        if (tree[file].content.size() > 0 && names.insert(name).second)
-            errors.push_back({{ErrorKind::io_error, posix::Call::read, name}});
-    }
-    return errors;
 }
 
 posix::Index end_of_failed_run(const posix::Model& model) {

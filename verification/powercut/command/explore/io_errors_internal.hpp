@@ -24,9 +24,6 @@ struct ErrorToInject {
 std::vector<ErrorToInject>
 errors_to_inject(const posix::Model& model, const std::set<posix::Inode>& read);
 
-/// A failed read for each pattern of the files that a start has read, the largest file first.
-std::vector<ErrorToInject> reads_to_fail(const posix::Recording& start);
-
 /// The point before the restart that followed the error, or the end.
 posix::Index end_of_failed_run(const posix::Model& model);
 /// The states that show how the recording's error was handled. Unless `with_losses`, they lose only

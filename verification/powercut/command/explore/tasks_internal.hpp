@@ -18,11 +18,15 @@ std::vector<Group> states_of(const Subject& subject, const Scenario& scenario);
 /// The kills and the errors that the plan allows, at each call site of the first two runs.
 std::vector<Group> faults_of(const Subject& subject, const FirstRun& first);
 
+/// The failed reads and closes. It repeats those two runs to find their call sites.
+Result<std::vector<Group>>
+access_faults_of(Station& station, const Subject& subject, const FirstRun& first);
+
 struct FaultRun {
     Scenario scenario;
     bool restart_failed = false;
 };
-/// Empty if this run did not get as far as the fault.
+/// Empty if this run did not get as far as the fault. Without one, it lists Recording::accesses.
 Result<std::optional<FaultRun>>
 record_fault(Station& station, const Subject& subject, const FirstRun& first, Fault fault);
 

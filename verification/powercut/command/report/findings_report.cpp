@@ -141,6 +141,7 @@ void write_findings(JsonWriter& json, std::string_view name, const std::vector<F
         json.field("remedy", finding.remedy);
         json.strings("lost", finding.lost);
         json.strings("confirmed_on", names_of(finding.confirmed_on));
+        json.field("confirmed_by_program", finding.confirmed_by_program);
         json.strings("not_confirmed_on", names_of(finding.not_confirmed_on));
         json.field("symptom", finding.symptom);
         json.field("output", finding.output);
@@ -238,8 +239,10 @@ std::string confirmation_text(const Finding& finding) {
     }
     const std::string not_on = strings::joined(missed);
     if (!on.empty()) {
-        const bool full = finding.phase == Phase::after_io_error;
+        const bool full =
+            finding.phase == Phase::after_io_error && finding.hazards.contains(Hazard::full_disk);
         return "on " + on + (full ? ", filled up" : "") +
+               (finding.confirmed_by_program ? ", with the program itself" : "") +
                (not_on.empty() ? "" : "; not seen on " + not_on);
     }
     if (finding.matches_cut) return "no; it is a guess from the files that the failing cut changed";

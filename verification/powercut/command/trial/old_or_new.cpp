@@ -101,6 +101,21 @@ bool lacks_failed_write(
     return false;
 }
 
+// Whether the file was finished after a failed read, and either is short or replaces the very file
+// that could not be read.
+bool lacks_failed_read(
+    const posix::Model& run, const Files::value_type& file, std::uint64_t usual_size) {
+    const posix::Index error = run.first_error();
+    if (error == posix::never || run.op(error).attempt != posix::Call::read) return false;
+    if (file.second->content.size() >= usual_size && run.path(run.facts(error).path) != file.first)
+        return false;
+    const std::vector<posix::Op>& ops = run.recording().ops;
+    return std::any_of(ops.begin() + error, ops.end(), [&](const posix::Op& op) {
+        return (op.mutates() || op.call == posix::Call::sync) &&
+               &run.end()[op.inode] == file.second;
+    });
+}
+
 // Another run may write other times and random names, so its complete files are the new ones.
 Files new_files_of(const posix::Model& run, const Files& before, Files after) {
     const bool succeeded = run.acknowledged(run.size()) > 0;
@@ -124,6 +139,7 @@ Files new_files_of(const posix::Model& run, const Files& before, Files after) {
         const bool complete = size == first->second->content.size() ||
                               (size > 0 && (succeeded || renamed.contains(file)));
         if (!complete || lacks_failed_write(run, file, first->second->content.size())) continue;
+        if (lacks_failed_read(run, entry, first->second->content.size())) continue;
         after.erase(first);
         after[path] = file;
     }

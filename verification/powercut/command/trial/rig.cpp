@@ -125,8 +125,9 @@ Result<chaos::Sandbox> Rig::start(Role role, std::uint64_t run, int out) {
         PreparedCommand prepared,
         prepare_command(plan_, {role, run, acknowledged}, work_directory, *machine_, base_));
     prepared.options.out = out;
-    auto started = chaos::Sandbox::start(fabric_.host(1), prepared.options, -1, [&prepared] {
-        const int error = prepared.enter();
+    auto started = chaos::Sandbox::start(fabric_.host(1), prepared.options, -1, [&] {
+        int error = prepared.enter();
+        if (error == 0 && before_exec) error = before_exec();
         return error != 0 ? error : prepared.exec();
     });
     if (!started) return prepared.explain(started.error());

@@ -86,6 +86,8 @@ class Rig {
     [[nodiscard]] bool nearly_full() const;
 
     std::string acknowledged{}; // whole lines, from every run on this disk
+    /// Runs in each command just before exec, like the `inside` function of a sandbox.
+    std::function<int()> before_exec{};
 
   private:
     Rig(const Plan& plan, netns::Fabric fabric, powercut::FileSystem kind, powercut::Volume volume,

@@ -142,6 +142,7 @@ struct Finding {
     std::string signature{}; // the line that accepts this cause
     std::vector<std::uint64_t> tries{}; // on each of not_confirmed_on
     std::set<Hazard> hazards{};         // that show it; it belongs to the first
+    bool confirmed_by_program = false;  // it ran into the error on a real file system
 };
 
 } // namespace promtact::durability

@@ -1,0 +1,99 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright the Promtact authors
+"""Full disks, failed reads and failed closes, with correct twins: io_errors_test.py PROMTACT."""
+
+import json
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+PROMTACT = str(Path(sys.argv.pop(1)).resolve())
+
+
+class Errors(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        work = tempfile.TemporaryDirectory()
+        cls.addClassCleanup(work.cleanup)
+        cls.work = Path(work.name)
+        subprocess.run(["cc", "-g", "-o", cls.work / "subject",
+                        Path(__file__).parent / "testdata/mishandled.c"], check=True)
+
+    def causes(self, *flags):
+        done = subprocess.run([PROMTACT, "powercut", "--json", *flags], cwd=self.work,
+                              capture_output=True, text=True, check=False)
+        self.report = json.loads(done.stdout)
+        causes = self.report["causes"]
+        self.assertEqual(done.returncode, int(bool(causes)), done.stdout + done.stderr)
+        return causes
+
+    def once(self, words, *flags, setup="true"):
+        return self.causes("--setup", "echo old >f; " + setup, "--confirm", "ext4", *flags,
+                           "--", self.work / "subject", words)
+
+    def log(self, words, *flags):
+        return self.causes(*flags, "--setup", ":>{data}/log; sync -f {data}", "--states", "150",
+                           "--writer", f"./subject {words} {{data}} {{run}}",
+                           "--checker", "! grep -avxFf {data}/log {acks}")
+
+    def assert_real(self, cause, call, error):
+        self.assertEqual(
+            [cause[key] for key in ("call", "error", "confirmed_on", "confirmed_by_program")],
+            [call, error, ["ext4"], True])
+
+    def test_a_write_is_short_only_where_the_file_lacks_a_block(self):
+        for words, setup, lacks in (("sizes", "true", True), ("reserves", "true", False),
+                                    ("sizes,reserves,punches", "true", True),
+                                    ("recycles", "truncate -s 16K spare", True),
+                                    ("recycles", ":>spare; fallocate -nl 16K spare", False),
+                                    ("recycles", "head -c 16K /dev/zero >spare", False)):
+            with self.subTest(words=words, setup=setup):
+                flags = ("--checker", "! read done || [ $(tr -cd n <f | wc -c) = 16384 ]",
+                         "--survives", "full-disk") if words == "recycles" else ()
+                causes = self.once(words + ",ignores-count", *flags, setup=setup)
+                self.assertEqual(bool(causes), lacks)
+                if lacks:
+                    self.assert_real(causes[0], "write", "short")
+                    self.assertEqual(self.once(words, *flags, setup=setup), [])
+
+    def test_a_reservation_can_fail(self):
+        self.assert_real(self.once("ignores-fallocate")[0], "fallocate", "ENOSPC")
+
+    def test_what_only_a_replay_would_show_is_not_confirmed(self):
+        for words in ("ext4-space", "ext4-care"):
+            with self.subTest(words):
+                causes = self.once(words + ",ignores-count")
+                self.assertEqual([cause["not_confirmed_on"] for cause in causes], [["ext4"]])
+
+    def test_a_command_must_not_replace_what_it_could_not_read(self):
+        self.assert_real(self.once("reads,ignores-read")[0], "read", "EIO")
+        self.assertEqual(self.once("reads"), [])
+
+    def test_a_failed_read_is_not_the_end_of_the_log(self):
+        for words, harm in (("careless-start", "truncate"), ("careless-compaction", "rename")):
+            with self.subTest(words):
+                cause = self.log(words, "--cuts", "1")[0]
+                self.assert_real(cause, "read", "EIO")
+                self.assertIn("was followed by " + harm, cause["explanation"])
+                again = subprocess.run(
+                    [PROMTACT, "powercut", "--recheck", self.report["failure"]["directory"]],
+                    cwd=self.work, capture_output=True, text=True, check=False)
+                self.assertIn("result: fail", again.stdout)
+        self.assertEqual(self.log("careful", "--fs", "posix", "--survives", "disk-errors"), [])
+
+    def test_a_close_must_be_checked_unless_a_sync_came_first(self):
+        for words in ("ignores-close", "syncs,cleans-up"):
+            with self.subTest(words):
+                cause = self.once(words)[0]
+                self.assertIn('close("t") = EIO', cause["explanation"])
+                self.assertEqual(cause["confirmed_on"] + cause["not_confirmed_on"], [])
+        self.assertEqual(self.once("syncs,ignores-close"), [])
+
+
+if __name__ == "__main__":
+    if subprocess.run([PROMTACT, "powercut", "--fs", "posix,ext4", "--", "true"],
+                      capture_output=True, check=False).returncode == 77:
+        sys.exit(77)
+    unittest.main()
