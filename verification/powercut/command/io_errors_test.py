@@ -58,6 +58,10 @@ class Errors(unittest.TestCase):
                     self.assert_real(causes[0], "write", "short")
                     self.assertEqual(self.once(words, *flags, setup=setup), [])
 
+    def test_the_blocks_of_a_deleted_file_do_not_keep_the_disk_from_filling(self):
+        causes = self.once("deletes,ignores-count", setup="seq 99999 >spare")
+        self.assert_real(causes[0], "write", "short")
+
     def test_a_reservation_can_fail(self):
         self.assert_real(self.once("ignores-fallocate")[0], "fallocate", "ENOSPC")
 

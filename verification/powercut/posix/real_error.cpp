@@ -37,6 +37,11 @@ UniqueFd borrow_descriptor(const seccomp_notif& call) {
         static_cast<int>(::syscall(SYS_pidfd_getfd, owner.get(), call.data.args[0], 0)));
 }
 
+blkcnt_t blocks_of(const UniqueFd& file) {
+    struct stat status {};
+    return ::fstat(file.get(), &status) == 0 ? status.st_blocks : 0;
+}
+
 bool is_fallocate(Call call) {
     return call == Call::allocate || call == Call::reserve;
 }
@@ -163,8 +168,16 @@ class RealError::Supervisor {
         if (const Result<void> set = fault_(on); !set) failure_ = set.error();
     }
 
+    void start_fault(const UniqueFd& file) {
+        if (faulty_) return;
+        set_fault(true);
+        blocks_ = blocks_of(file);
+    }
+
     // `error` is as in Op, and empty for a success.
-    void note(std::uint64_t offset, std::uint64_t length, std::optional<int> error) {
+    void note(
+        const UniqueFd& file, std::uint64_t offset, std::uint64_t length,
+        std::optional<int> error) {
         PROMTACT_ASSERT(refusals_left_ > 0);
         if (error) --refusals_left_;
         if (!reached) {
@@ -172,8 +185,10 @@ class RealError::Supervisor {
             if (error == int{error_.error}) {
                 answer = same ? Answer::same : Answer::similar;
             } else {
-                // A read succeeds if a mapping keeps the page in memory, which proves nothing.
-                if (same && !error && error_.attempt != Call::read) answer = Answer::succeeded;
+                // A success proves nothing if a mapping has kept a page in memory, or if the full
+                // disk had blocks left.
+                const bool proves = error_.attempt != Call::read && blocks_of(file) <= blocks_;
+                if (same && !error && proves) answer = Answer::succeeded;
                 refusals_left_ = 0;
             }
             reached = true;
@@ -188,11 +203,11 @@ class RealError::Supervisor {
             return {};
         const UniqueFd file = borrow_descriptor(call);
         if (!file) return {};
-        set_fault(true);
+        start_fault(file);
         const int made = ::fallocate(
             file.get(), mode, static_cast<off_t>(arguments[2]), static_cast<off_t>(arguments[3]));
         const std::optional<int> error = made == 0 ? std::nullopt : std::optional(errno);
-        note(arguments[2], arguments[3], error);
+        note(file, arguments[2], arguments[3], error);
         return -error.value_or(0);
     }
 
@@ -212,7 +227,7 @@ class RealError::Supervisor {
         char byte = 0;
         const ssize_t got = ::pread(file.get(), &byte, 1, static_cast<off_t>(transfer.offset));
         const std::optional<int> error = got >= 0 ? std::nullopt : std::optional(errno);
-        note(transfer.offset, transfer.length, error);
+        note(file, transfer.offset, transfer.length, error);
         return error ? Reply(-*error) : Reply();
     }
 
@@ -235,7 +250,7 @@ class RealError::Supervisor {
         std::uint64_t done = 0;
         int error = 0;
         while (done < length && error == 0) {
-            if (done >= error_.length - error_.data.size()) set_fault(true);
+            if (done >= error_.length - error_.data.size()) start_fault(file);
             const std::uint64_t at = transfer.offset + done;
             const bool direct = (transfer.flags & O_DIRECT) != 0;
             const std::size_t step =
@@ -248,7 +263,7 @@ class RealError::Supervisor {
             done += static_cast<std::uint64_t>(std::max<ssize_t>(count, 0));
         }
         note(
-            transfer.offset, length,
+            file, transfer.offset, length,
             error == 0 ? std::nullopt : std::optional(done > 0 ? 0 : error));
         return done > 0 ? static_cast<std::int64_t>(done) : -error;
     }
@@ -260,6 +275,7 @@ class RealError::Supervisor {
     std::uint64_t skipped_ = 0; // calls or bytes that still come before the error
     std::uint64_t refusals_left_ = 0;
     ino_t unreadable_ = 0;
+    blkcnt_t blocks_ = 0; // of the file, when the disk was filled
     bool faulty_ = false;
     bool printed_ = false;
     std::optional<Error> failure_{};

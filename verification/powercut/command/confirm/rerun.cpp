@@ -69,6 +69,8 @@ class Rerun {
         const bool read = model_.op(model_.first_error()).attempt == posix::Call::read;
         const auto fault = [&](bool on) -> Result<void> {
             volume.set({.flush_time = {}, .unreadable = on && read});
+            // Otherwise a commit or a write-back would free blocks again.
+            if (on && !read) PROMTACT_TRY(apply_durably(volume, {}));
             if (!read) PROMTACT_TRY(volume.fill(on));
             return {};
         };

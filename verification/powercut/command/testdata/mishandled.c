@@ -33,6 +33,7 @@ static void publish(const char* name) {
 static void replace(void) {
     memset(bytes, 'n', SIZE);
     if (has("reads")) must(read(open("f", O_RDONLY), bytes, 9) >= 0 || has("ignores-read"));
+    if (has("deletes")) must(unlink("spare") == 0);
     if (has("recycles")) must(rename("spare", "t") == 0);
     const int file = open("t", O_WRONLY | O_CREAT, 0600);
     struct statfs disk;
