@@ -78,7 +78,7 @@ int main(int count, char** arguments) {
     for (int n = 1; n <= 4; ++n) {
         if (n == 4) compact();
         const int file = open("log", O_WRONLY | O_APPEND);
-        sprintf(bytes, "\n%12s-%d\n", arguments[3], n);
+        must(snprintf(bytes, sizeof bytes, "\n%12s-%d\n", arguments[3], n) == RECORD);
         must(write(file, bytes, RECORD) == RECORD && fsync(file) == 0 && close(file) == 0);
         must(write(1, bytes + 1, RECORD - 1) > 0);
     }
