@@ -33,6 +33,7 @@ constexpr std::string_view footer = R"(examples:
   promtact powercut --setup 'echo old > f' -- sed -i s/old/new/ f
   promtact powercut -c examples/powercut/sqlite-wal.json --survives kill,power-cut
   promtact powercut --writer './db load {data}' --checker './db verify {data}' --fs all
+  promtact powercut --survives power-cut --test 'pytest test_power_cut.py'
   promtact powercut --recheck powercut-out/failure-1
 
 The writer prints one line for each write that it was told is durable. After each cut the checker
@@ -57,10 +58,12 @@ struct Setting {
     std::string_view help;
 };
 
-constexpr std::array<Setting, 24> settings{{
+constexpr std::array<Setting, 25> settings{{
     {"writer", "COMMAND", "writer", "shell command that writes below {data} until it is killed"},
     {"checker", "COMMAND", "checker",
      "shell command that checks the acknowledged lines against {data}"},
+    {"test", "COMMAND", "test",
+     "shell command that runs one test of a suite, and is the default checker; see docs/CI.md"},
     {"setup", "COMMAND", "setup", "shell command that prepares each new disk"},
     {"root", "PATH", "root", "directory or container image in which the commands run"},
     {"volumes", "LIST", "volumes",
@@ -124,6 +127,7 @@ bool names_no_file_system(const std::string& config) {
 
 // An image's entry point that runs once has the default of any such command.
 bool defaults_to_posix(const durability::Plan& plan) {
+    if (plan.test) return true;
     return !plan.root.empty() && plan.writer.empty() && plan.checker.empty() &&
            plan.command.empty();
 }
@@ -156,6 +160,8 @@ Result<durability::Plan> plan_from(
         const std::string flag = "--" + std::string(names.substr(0, names.find(',')));
         return Error{Errc::invalid_argument, 0, flag + " " + set.error().context};
     }
+    if (plan && plan->test && !command.empty())
+        return Error{Errc::invalid_argument, 0, "give --test or a command after --, not both"};
     return plan;
 }
 

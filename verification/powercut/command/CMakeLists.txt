@@ -5,6 +5,7 @@ promtact_library(durability UNIT verification/powercut/command
           confirm/attempts.cpp confirm/confirm.cpp confirm/real_failures.cpp confirm/rerun.cpp
           cuts/controls.cpp cuts/cuts.cpp cuts/diagnosis.cpp cuts/sampler.cpp
           explain/accepted.cpp explain/explainer.cpp explain/findings.cpp explain/source.cpp explain/stray_line.cpp
+          explain/node_calls.cpp
           explore/budget.cpp explore/explorer.cpp explore/faults.cpp explore/io_errors.cpp explore/repairs.cpp
           explore/access_faults.cpp explore/schedule.cpp explore/states.cpp
           machine/checker_files.cpp machine/commands.cpp machine/image.cpp machine/outside.cpp
@@ -36,6 +37,10 @@ promtact_script_test(PowercutHazards.Command KERNEL TIMEOUT 900 LABELS kernel du
   COMMAND python3 -B verification/powercut/command/hazards_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(PowercutSource.Command KERNEL TIMEOUT 900 LABELS kernel durability
   COMMAND python3 -B verification/powercut/command/source_test.py "$<TARGET_FILE:promtact>")
+promtact_script_test(PowercutScriptLines.Command KERNEL TIMEOUT 900 LABELS kernel durability
+  COMMAND python3 -B verification/powercut/command/script_lines_test.py "$<TARGET_FILE:promtact>")
+promtact_script_test(PowercutSuites.Command KERNEL TIMEOUT 900 LABELS kernel durability
+  COMMAND python3 -B verification/powercut/command/suites_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(PowercutRootless.Command KERNEL TIMEOUT 900 LABELS kernel durability
   COMMAND python3 -B verification/powercut/command/rootless_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(PowercutSql.Command KERNEL TIMEOUT 900 LABELS kernel durability

@@ -153,7 +153,8 @@ std::vector<std::string_view> kind_names(const std::vector<FileSystem>& kinds, c
 Command* command_named(Plan& plan, std::string_view name) {
     if (name == "setup") return &plan.setup;
     if (name == "writer") return &plan.writer;
-    if (name == "command") return &plan.command;
+    if (name == "test") plan.test = true;
+    if (name == "command" || name == "test") return &plan.command;
     return name == "checker" ? &plan.checker : nullptr;
 }
 
@@ -272,11 +273,11 @@ Result<void> set_field(Plan& plan, std::string_view name, std::string_view text)
 }
 
 Result<Plan> read_plan(std::string_view text, const std::filesystem::path& source) {
-    constexpr std::array<std::string_view, 27> names{
+    constexpr std::array<std::string_view, 28> names{
         "setup",    "writer",  "checker",   "fs",          "cuts",    "cutsPerDisk", "seed",
         "sector",   "load",    "timeout",   "size",        "memory",  "command",     "states",
         "duration", "jobs",    "keepGoing", "failedSyncs", "confirm", "root",        "fileSystem",
-        "share",    "volumes", "ioErrors",  "promise",     "accept",  "survives"};
+        "share",    "volumes", "ioErrors",  "promise",     "accept",  "survives",    "test"};
     constexpr std::string_view byte_order_mark = "\xEF\xBB\xBF";
     if (text.starts_with(byte_order_mark)) text.remove_prefix(byte_order_mark.size());
     JsonProblems problems;
@@ -297,6 +298,8 @@ Result<Plan> read_plan(std::string_view text, const std::filesystem::path& sourc
         if (!read) fields.complain(name, read.error().context);
     }
     plan.as_image = fields.optional_bool("asImage").value_or(false);
+    if (plan.test && root->find("command") != nullptr)
+        fields.complain("test", R"(takes the place of "command"; give only one)");
     const bool has_fs = root->find("fs") != nullptr;
     const bool has_long_name = root->find("fileSystem") != nullptr;
     if (has_fs && has_long_name)
@@ -319,7 +322,7 @@ std::string to_json(const Plan& plan) {
     if (!plan.setup.empty()) json.strings("setup", plan.setup);
     if (!plan.writer.empty()) json.strings("writer", plan.writer);
     if (!plan.checker.empty()) json.strings("checker", plan.checker);
-    if (!plan.command.empty()) json.strings("command", plan.command);
+    if (!plan.command.empty()) json.strings(plan.test ? "test" : "command", plan.command);
     json.field("directory", plan.directory.string());
     if (!plan.root.empty()) json.field("root", plan.root.string());
     if (!plan.share.empty()) json.strings("share", plan.share);
@@ -349,12 +352,15 @@ std::string to_json(const Plan& plan) {
 }
 
 Result<void> check_plan(const Plan& plan) {
+    if (plan.test && (!plan.writer.empty() || !plan.setup.empty() || !plan.volumes.empty()))
+        return invalid(
+            "--test takes no writer, setup or volumes: its fixture makes its files, in $TMPDIR");
     if (!plan.command.empty() && !plan.writer.empty())
         return invalid("give a writer or a command that runs once, not both");
     if (plan.command.empty() && (plan.writer.empty() || plan.checker.empty())) {
         return invalid(
             "give a writer and a checker, in a file (-c) or as --writer and --checker; or "
-            "a command after --");
+            "a command after --; or a --test");
     }
     if (!plan.posix && plan.file_systems.empty()) return invalid("give a file system");
     if (plan.states == 0U && (plan.posix || !plan.command.empty()))

@@ -118,6 +118,7 @@ recheck(const Plan& plan, const std::filesystem::path& directory, const RunOptio
     const bool writes = plan.file_systems.empty() ? saved.writer_came_first && same_checker
                                                   : plan.cuts_per_disk > 1;
     Plan here = plan;
+    if (here.test && here.checker.empty()) here.checker = here.command;
     if (original) here.volumes = original->volumes; // the saved disk has exactly these
     if (original && original->as_image && here.writer.empty() && here.command.empty()) {
         here.writer = original->writer;

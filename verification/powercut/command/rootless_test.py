@@ -33,7 +33,7 @@ def store(sync: str) -> tuple[str, ...]:
             "--checker", "while read k; do [ -s {data}/$k ] || exit 1; done")
 
 
-class Rootless(Case):
+class OrdinaryUser(Case):
     def setUp(self) -> None:
         super().setUp()
         os.chown(self.home, USER, USER)
@@ -58,6 +58,8 @@ class Rootless(Case):
             self.assertIn(phrase, output)
         return output
 
+
+class Rootless(OrdinaryUser):
     def test_a_command_fails_and_the_user_owns_the_case(self) -> None:
         for more in ("", "mkdir /run/promtact-powercut"):
             output = self.expect(self.as_user(*SED, more=more), 1, "process    sed", ALONE,

@@ -7,6 +7,7 @@ promtact_library(posix UNIT verification/powercut/posix
           store_barrier.cpp sync_calls.cpp tree.cpp
           difference.cpp direct_io.cpp ext4_rules.cpp signal_guard.cpp threads.cpp watched_calls.cpp
           address_space.cpp stack.cpp stack_reader.cpp unwind.cpp
+          python_lines.cpp python_stack.cpp test_window.cpp
           accesses.cpp blocks.cpp held_calls.cpp real_error.cpp
   DEPENDS promtact::base
   PRIVATE PkgConfig::FUSE Threads::Threads fmt::fmt)
@@ -27,4 +28,5 @@ if(PROMTACT_TESTS)
   add_dependencies(posix_kernel_tests posix_seeded_calls)
 endif()
 promtact_fuzz(posix state_fuzz.cpp DEPENDS promtact::posix)
+promtact_fuzz(posix python_lines_fuzz.cpp DEPENDS promtact::posix)
 promtact_bench(posix FILES model_bench.cpp DEPENDS promtact::posix)

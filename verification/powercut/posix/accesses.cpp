@@ -34,7 +34,7 @@ void Recorder::sample_access(Access access, int thread) {
 }
 
 int Recorder::read(Inode inode, int thread) {
-    if (!recording_.start.tree.contains(inode)) return 0;
+    if (!recording_.start.tree.contains(inode) || test_.hides(inode)) return 0;
     recording_.read.insert(inode);
     const Op op{.call = Call::read, .inode = inode};
     if (!errors_.refuses_read(op, tree_)) return 0;
@@ -42,7 +42,7 @@ int Recorder::read(Inode inode, int thread) {
 }
 
 int Recorder::read_call(const Range& range, int thread) {
-    if (!active() || !tree_.contains(range.inode)) return 0;
+    if (!active() || !tree_.contains(range.inode) || test_.hides(range.inode)) return 0;
     if (range.length == 0 || range.offset >= tree_[range.inode].content.size()) return 0;
     Access access = count_access(Call::read, range.inode);
     File& file = files_[range.inode];
@@ -62,7 +62,7 @@ int Recorder::read_call(const Range& range, int thread) {
 }
 
 int Recorder::close_call(Inode inode, bool last_writable, bool buffered, int thread) {
-    if (!active() || !tree_.contains(inode)) return 0;
+    if (!active() || !tree_.contains(inode) || test_.hides(inode)) return 0;
     File& file = files_[inode];
     file.reads = 0;
     // A child closes what it has inherited, while its parent goes on to sync the file.

@@ -53,8 +53,9 @@ void AddressSpace::read_mappings() {
             line.c_str(), "%" SCNx64 "-%" SCNx64 " %*c%*cx%*c %" SCNx64 " %x:%x", &mapping.begin,
             &mapping.end, &mapping.offset, &high, &low);
         if (fields != 5) continue;
-        if (makedev(high, low) != recorded_)
-            mapping.path = line.substr(std::min(line.find('/'), line.size()));
+        mapping.path = line.substr(std::min(line.find('/'), line.size()));
+        if (makedev(high, low) == recorded_)
+            mapping.path.replace(0, mapping.path.rfind('/'), copies_);
         layout.code.push_back(std::move(mapping));
     }
     layout.read_at = std::chrono::steady_clock::now();
@@ -105,7 +106,13 @@ std::optional<StackFrame> AddressSpace::frame_before(std::uint64_t address, bool
     if (!mapping->binary) return std::nullopt;
     const auto own = mapping->binary->address_of(address - 1 - mapping->begin + mapping->offset);
     if (!own) return std::nullopt;
+    load_offsets_[mapping->binary.get()] = address - 1 - *own;
     return StackFrame{mapping->binary, *own};
+}
+
+std::uint64_t AddressSpace::symbol(Binary& binary, const std::string& name) const {
+    const std::uint64_t own = binary.exported(name);
+    return own == 0 ? 0 : own + load_offsets_.at(&binary);
 }
 
 } // namespace promtact::posix

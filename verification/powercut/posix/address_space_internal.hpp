@@ -11,6 +11,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include <sys/types.h>
@@ -22,8 +23,10 @@ namespace promtact::posix {
 /// Used by one thread, which must not be the FUSE server's.
 class AddressSpace {
   public:
-    /// Binaries on the device `recorded` are left alone, since its server waits for us.
-    explicit AddressSpace(dev_t recorded) : recorded_(recorded) {}
+    /// Binaries on the device `recorded` are left alone, since its server waits for us. The
+    /// directory `copies` may have them under the same names.
+    AddressSpace(dev_t recorded, std::string copies)
+        : recorded_(recorded), copies_(std::move(copies)) {}
 
     /// The other calls refer to this thread from now on, as it is now.
     void select(int thread);
@@ -32,6 +35,9 @@ class AddressSpace {
     /// The call that returns to this address. Empty if that is in no binary. Unless the address is
     /// `guessed`, an unknown one makes it look for new mappings.
     std::optional<StackFrame> frame_before(std::uint64_t address, bool guessed = false);
+    /// Where the process has a symbol that the binary exports, or 0.
+    /// Requires: frame_before() has returned that binary since select()
+    std::uint64_t symbol(Binary& binary, const std::string& name) const;
     /// Whether a call that needs the process's mmap lock is in flight. Any thread may ask.
     [[nodiscard]] bool needs_lock() const noexcept { return needs_lock_; }
 
@@ -54,6 +60,8 @@ class AddressSpace {
     void open_binary(Mapping& mapping);
 
     dev_t recorded_;
+    std::string copies_;
+    std::map<const Binary*, std::uint64_t> load_offsets_{};
     int thread_ = 0;
     bool fresh_ = false;                         // the mappings were read since select()
     std::map<int, Layout> layouts_{};            // by thread
@@ -66,5 +74,7 @@ class AddressSpace {
 /// The stack of the selected thread, which waits in a system call with these registers. It ends
 /// early at code without call frame information.
 Stack unwind(AddressSpace& space, std::uint64_t rip, std::uint64_t rsp);
+/// If that stack passes through CPython, appends the script's frames, innermost first.
+void add_python_frames(AddressSpace& space, int thread, Stack& stack);
 
 } // namespace promtact::posix

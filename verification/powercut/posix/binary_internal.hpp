@@ -37,6 +37,10 @@ class Binary {
 
     /// Equal for all copies of the file.
     [[nodiscard]] virtual std::uint64_t identity() const = 0;
+    /// As the program sees it.
+    [[nodiscard]] virtual const std::string& path() const = 0;
+    /// The address of a dynamic symbol that the file defines, or 0.
+    virtual std::uint64_t exported(const std::string& name) = 0;
     [[nodiscard]] virtual std::optional<std::uint64_t> address_of(std::uint64_t offset) const = 0;
     /// Exactly `size` bytes, with zeros where the file has no code.
     virtual std::string code(std::uint64_t address, std::size_t size) = 0;

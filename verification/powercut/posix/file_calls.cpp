@@ -375,6 +375,7 @@ class Request {
              room && at != node.entries.end(); ++at) {
             room = add(at->first.text, at->second, at->first.hash);
         }
+        recorder_.test().see_listing(tree_, inode, offset == 0, used == 0, recorder_.ops().size());
         ::fuse_reply_buf(request_, bytes.data(), used);
     }
 

@@ -135,6 +135,7 @@ struct Mount::State {
     UniqueFd lines;
     UniqueFd output;
     UniqueFd wake{::eventfd(0, EFD_CLOEXEC)};
+    std::filesystem::path path{};
     Recorder recorder;
     StoreBarrier barrier{wake.get()};
     std::optional<SyncCalls> syncs{};
@@ -156,6 +157,7 @@ Result<Mount> Mount::create(const std::filesystem::path& where) {
     std::array<int, 2> pipe{};
     if (::pipe2(pipe.data(), O_CLOEXEC) != 0) return Error::from_errno(errno, "create a pipe");
     auto state = std::make_unique<State>(pipe);
+    state->path = where;
     if (!state->wake) return Error::from_errno(errno, "create an eventfd");
     ::fcntl(pipe[0], F_SETFL, O_NONBLOCK);
     ::fchmod(pipe[1], 0666); // a writer that has dropped its privileges may open /dev/stdout
@@ -179,13 +181,24 @@ Result<Mount> Mount::create(const std::filesystem::path& where) {
 void Mount::begin(Image start, const RecordOptions& options) {
     const std::lock_guard lock(state_->root_lock);
     state_->syncs->set(options);
-    if (options.stacks) state_->recorder.stacks.start(state_->syncs->device());
+    if (options.stacks)
+        state_->recorder.stacks.start(state_->syncs->device(), copies_beside(state_->path));
     state_->barrier.forget_mappings();
     state_->call([&](FileCalls& calls) {
         calls.direct_io().drain();
         calls.drop_caches();
         state_->recorder.begin(std::move(start), options);
     });
+}
+
+void Mount::await_test() {
+    state_->call([&](FileCalls&) { state_->recorder.await_test(state_->path); });
+}
+
+bool Mount::test_said_done() {
+    bool done = false;
+    state_->call([&](FileCalls&) { done = state_->recorder.test().said_done(); });
+    return done;
 }
 
 int Mount::output() const noexcept {

@@ -53,6 +53,7 @@ bool is_rest_of(const Op& start, const Op& rest) {
 void Recorder::begin(Image start, const RecordOptions& options) {
     read_lines();
     options_ = options;
+    test_ = {};
     errors_ = ErrorInjector(options.error);
     arena_ = &start.add_arena();
     tree_ = start.tree;
@@ -79,6 +80,7 @@ Result<Recording> Recorder::end() {
     arena_ = nullptr;
     if (error_) return *error_;
     if (enough_at_) recording_.ops.resize(*enough_at_);
+    PROMTACT_TRY(test_.close(recording_));
     std::erase_if(recording_.accesses, [&](const Access& one) { return one.point > ops().size(); });
     // `recording_` keeps the arenas, since the next begin() reads the names in the root directory.
     return Recording{
@@ -149,6 +151,7 @@ int Recorder::append(Op op) {
         op.time_ns = wall_time_ns();
     }
     tree_.apply(op);
+    if (test_.hides(op.inode)) return 0;
     if (options_.before_operation && op.call != Call::acknowledge)
         options_.before_operation(recording_.ops.size());
     recording_.ops.push_back(op);
@@ -225,6 +228,7 @@ std::string_view Recorder::process_of(const Op& op, int thread) {
 
 int Recorder::record(Op op, int thread) {
     if (!active()) return ESTALE;
+    if (test_.hides(op.inode)) return append(op);
     read_lines();
     op.process = process_of(op, thread);
     // A page fault holds the lock of the program's memory.
@@ -245,6 +249,8 @@ int Recorder::record_error(Op op, int error, int thread) {
 
 int Recorder::attempt(const Op& op, int thread) {
     if (!active()) return ESTALE;
+    if (const Result<void> allowed = test_.see(op); !allowed) return fail(allowed.error());
+    if (test_.hides(op.inode)) return append(op);
     const auto refusal = errors_.refusal(op, tree_, false, thread);
     return refusal ? record_error(op, refusal->error, thread) : record(op, thread);
 }
@@ -261,9 +267,18 @@ void Recorder::join_split_write() {
     --operations_;
 }
 
+int Recorder::receive(const Op& write, int thread) {
+    if (ended_) return 0;
+    const auto line = test_.receive(write, thread, tree_, recording_.start.tree);
+    if (!line) return fail(line.error());
+    return *line ? append({.call = Call::acknowledge, .data = **line}) : 0;
+}
+
 int Recorder::write(Op& op, int flags, int thread) {
     if (op.offset > file_bytes_max || op.length > file_bytes_max - op.offset) return EFBIG;
     if (!active()) return ESTALE;
+    if (test_.is_channel(op.inode)) return receive(op, thread);
+    if (test_.hides(op.inode)) return append(op);
     const bool continues = last_writer_ == thread && !ops().empty() && is_rest_of(ops().back(), op);
     const auto refusal = errors_.refusal(op, tree_, continues, thread);
     if (!refusal) return store(op, flags, thread);
@@ -320,6 +335,7 @@ Recorder::sync(Inode inode, bool data_only, int thread, std::optional<Range> wri
     Op op{.call = Call::sync, .data_only = data_only, .inode = inode, .length = UINT64_MAX};
     const auto [began, ranges, write_synced] =
         written ? SyncNote{.ranges = {*written}} : take_note(thread, inode);
+    if (test_.hides(inode)) return 0;
     if (!ranges.empty()) {
         op.offset = ranges[0].offset;
         op.length = ranges[0].length;

@@ -18,6 +18,7 @@
 
 #include "error_injector_internal.hpp"
 #include "stack_reader_internal.hpp"
+#include "test_window_internal.hpp"
 
 namespace promtact::posix {
 
@@ -45,6 +46,8 @@ class Recorder {
 
     void begin(Image start, const RecordOptions& options);
     Result<Recording> end();
+    void await_test(const std::filesystem::path& mount) { test_.open(mount, tree_); }
+    [[nodiscard]] TestWindow& test() noexcept { return test_; }
     [[nodiscard]] bool active() const noexcept { return arena_ != nullptr; }
     [[nodiscard]] std::uint32_t generation() const noexcept { return generation_; }
     [[nodiscard]] const std::vector<Op>& ops() const noexcept { return recording_.ops; }
@@ -118,11 +121,13 @@ class Recorder {
     int store(const Op& op, int flags, int thread);
     int record_error(Op op, int error, int thread);
     void join_split_write();
+    int receive(const Op& write, int thread);
     std::string_view process_of(const Op& op, int thread);
 
     int lines_;
     RecordOptions options_{};
     ErrorInjector errors_{};
+    TestWindow test_{};
     Recording recording_{};
     Tree tree_{};
     Arena* arena_ = nullptr;

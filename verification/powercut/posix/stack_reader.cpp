@@ -23,9 +23,9 @@ StackReader::~StackReader() {
     if (thread_.joinable()) thread_.join();
 }
 
-void StackReader::start(dev_t recorded) {
+void StackReader::start(dev_t recorded, const std::string& copies) {
     if (space_ || !why_no_stacks().empty()) return;
-    space_.emplace(recorded);
+    space_.emplace(recorded, copies);
     thread_ = std::thread(&StackReader::serve, this);
 }
 
@@ -45,6 +45,7 @@ void StackReader::serve() {
         if (const auto call = blocked_call(thread)) {
             space_->select(thread);
             stack = unwind(*space_, call->instruction, call->stack);
+            add_python_frames(*space_, thread, stack);
         }
         lock.lock();
         PROMTACT_ASSERT(wanted_ == thread);

@@ -27,8 +27,8 @@ class StackReader {
     StackReader& operator=(const StackReader&) = delete;
     ~StackReader();
 
-    /// Does nothing the second time. `recorded` is the mount's device.
-    void start(dev_t recorded);
+    /// Does nothing the second time. The arguments are those of AddressSpace.
+    void start(dev_t recorded, const std::string& copies);
     /// Adds the stack of the thread that made `op` to the recording. Returns its key, or 0.
     /// `asynchronous`: the program has set up Linux AIO or io_uring.
     std::uint64_t record(const Op& op, int thread, bool asynchronous, Recording& recording);

@@ -136,6 +136,7 @@ class Rerun {
 
 Result<bool>
 Confirmer::rerun(const Lead& lead, const posix::Cause& cause, std::optional<RealFailure>& failure) {
+    if (subject_.plan.test) return false; // its marks are files of the recorder
     using Answer = posix::RealError::Answer;
     const Scenario& scenario = *lead.scenario;
     const posix::Model& model = scenario.model;

@@ -158,8 +158,11 @@ std::optional<Limits> AcceptedCauses::match(const Signature& cause) {
     std::optional<Limits> widest;
     for (Entry& entry : entries_) {
         const Signature& wanted = entry.wanted;
-        const bool same_function = wanted.function.empty() || cause.function.empty() ||
-                                   wanted.function == as_one_word(cause.function);
+        const bool of_script = wanted.function.find(':') != std::string::npos;
+        const std::string function =
+            of_script ? cause.function : cause.native_function.value_or(cause.function);
+        const bool same_function =
+            wanted.function.empty() || function.empty() || wanted.function == as_one_word(function);
         if (wanted.harm == cause.harm && wanted.kind == cause.kind &&
             wanted.call == as_one_word(cause.call) && wanted.renamed == cause.renamed &&
             (wanted.phase == cause.phase || wanted.phase == Phase::run) && same_function &&

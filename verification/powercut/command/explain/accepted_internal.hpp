@@ -35,6 +35,8 @@ struct Signature {
     std::string function{}; // of the program, if known
     bool temporary = false; // the file is deleted later, so any name may be a random one
     Limits limits = 0;
+    /// If `function` is a script's, the interpreter's own, by which earlier entries know the cause.
+    std::optional<std::string> native_function{};
 
     [[nodiscard]] Limits circumstances() const {
         return limits | (phase >= Phase::after_kill ? only_recovery : 0);

@@ -21,8 +21,8 @@ bool drops_data(const posix::Cause& cause) {
 
 bool has_data(const posix::Tree& tree) {
     bool found = false;
-    tree.walk([&](const std::string&, posix::Inode, std::string_view, posix::Inode inode) {
-        found = found || tree[inode].content.size() > 0;
+    tree.walk([&](const std::string& path, posix::Inode, std::string_view, posix::Inode inode) {
+        found = found || (path.starts_with("data/") && tree[inode].content.size() > 0);
     });
     return found;
 }
@@ -217,13 +217,14 @@ Step Explainer::list_cause(const Lead& lead, const posix::Cause& cause, std::set
     described.hazards = std::move(hazards);
     // A recovery without stacks runs again for them, but its logs are still needed.
     const bool in_recovery = scenario.parent != nullptr && model.recording().stacks.empty();
-    if (!in_recovery) find_source(station_, plan_, scenario, cause, described);
+    if (!in_recovery) find_source(station_, subject_, scenario, cause, described);
     const Signature signature = signature_of(model, cause, described);
     described.signature = signature.line();
     const Limits limits =
         signature.limits & ~(outlasts_first_start(model, cause) ? only_first_start : 0);
     const bool wrote_on = lead.check == Check::restart && lead.outcome.role == Role::checker;
-    if (applies(only_first_start, limits) && !wrote_on && !has_data(subject_.start.tree))
+    if (applies(only_first_start, limits) && !wrote_on &&
+        !has_data(first_.model.recording().start.tree))
         described.harm = Harm::unusable;
     const std::optional<Limits> accepted = accepted_.match(signature);
     Reach reach{
@@ -251,7 +252,8 @@ Step Explainer::list_cause(const Lead& lead, const posix::Cause& cause, std::set
             session_, trial, subject_.promised(scenario, lead.crash, point), subject_.files);
     };
     save();
-    if (in_recovery) find_source(station_, plan_, scenario, cause, finding);
+    if (in_recovery) find_source(station_, subject_, scenario, cause, finding);
+    find_node_source(station_, subject_, scenario, cause, finding);
     PROMTACT_TRY(try_other_tears(lead, cause, finding));
     constexpr std::size_t confirmations_max = 3; // each takes seconds
     std::vector<Lead> others;

@@ -160,6 +160,8 @@ signature_of(const posix::Model& model, const posix::Cause& cause, const Finding
     if (finding.phase == Phase::recovery) signature.limits |= only_recovery;
     if (cause.culprit == posix::never) return signature;
     signature.function = source_function(finding);
+    if (const std::string script = script_function(finding); !script.empty())
+        signature.native_function = std::exchange(signature.function, script);
     const posix::Op& op = model.op(cause.culprit);
     if (cause.kind == CauseKind::io_error && op.error == 0) signature.kind = "short_write";
     if (cause.kind == CauseKind::torn_write || cause.kind == CauseKind::size_without_data) {

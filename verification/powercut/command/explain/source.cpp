@@ -6,6 +6,9 @@
 
 #include <fmt/format.h>
 
+#include <promtact/posix/candidates.hpp>
+
+#include "explain/node_calls_internal.hpp"
 #include "explain/source_internal.hpp"
 
 namespace promtact::durability {
@@ -18,29 +21,58 @@ posix::Stack stack_of(const posix::Model& model, posix::Index index) {
     return found != stacks.end() ? found->second : posix::Stack{};
 }
 
-Result<posix::Stack> stack_in_recovery(
-    Station& station, const Plan& plan, const Scenario& scenario, posix::Index culprit) {
-    const bool restart = scenario.run > scenario.parent->run;
+struct SameCall {
+    posix::Model model;
+    posix::Index index = 0;
+};
+
+// Runs the scenario's first command again, without a fault.
+Result<SameCall> repeat_call(
+    Station& station, const Subject& subject, const Scenario& scenario, posix::Index culprit) {
+    const Scenario* parent = scenario.parent;
+    const bool checks = parent != nullptr && scenario.run == parent->run;
+    const bool writes = !checks && !subject.runs_once();
+    const std::uint64_t run = !writes ? scenario.run : parent != nullptr ? parent->run + 1 : 1;
     PROMTACT_TRY(station.boot(
-        scenario.model.image({}), scenario.parent->outside.layers.at(scenario.origin.point),
-        {.enough_lines = recorded_lines_max, .races = restart, .stacks = true}));
-    const Enough enough{scenario.model.acknowledged(culprit) + 2, {}, plan.timeout};
+        parent != nullptr ? scenario.model.image({}) : subject.start,
+        parent != nullptr ? parent->outside.layers.at(scenario.origin.point) : subject.after_setup,
+        {.enough_lines = recorded_lines_max, .races = !checks, .stacks = true}));
+    const Enough enough{scenario.model.acknowledged(culprit) + 2, {}, subject.plan.timeout};
     const Result<Outcome> outcome =
-        restart ? station.write(scenario.run, scenario.earlier_lines, enough)
-                : station.run(Role::checker, scenario.run, scenario.earlier_lines);
+        writes ? station.write(run, scenario.earlier_lines, enough)
+               : station.run(checks ? Role::checker : Role::command, run, scenario.earlier_lines);
     PROMTACT_TRY_ASSIGN(posix::Recording recording, station.shut_down());
     if (!outcome) return outcome.error();
-    const posix::Model again(std::move(recording), plan.sector_bytes);
-    const auto alike = [&](const posix::Model& model, posix::Index index) {
-        return model.op(index).call == scenario.model.op(culprit).call &&
-               model.facts(index).site == scenario.model.facts(culprit).site;
+    posix::Model again(std::move(recording), subject.plan.sector_bytes);
+    const auto kind_of = [](const posix::Model& model, posix::Index index) {
+        const posix::Op& op = model.op(index);
+        return std::pair(
+            op.call == posix::Call::error ? op.attempt : op.call,
+            posix::path_pattern(model.path(model.facts(index).path)));
     };
+    const auto kind = kind_of(scenario.model, culprit);
     std::uint64_t earlier = 0;
     for (posix::Index index = 0; index < culprit; ++index)
-        if (alike(scenario.model, index)) ++earlier;
-    for (posix::Index index = 0; index < again.size(); ++index)
-        if (alike(again, index) && earlier-- == 0) return stack_of(again, index);
-    return posix::Stack{};
+        if (kind_of(scenario.model, index) == kind) ++earlier;
+    for (posix::Index index = 0; index < again.size(); ++index) {
+        if (kind_of(again, index) == kind && earlier-- == 0)
+            return SameCall{std::move(again), index};
+    }
+    return Error{Errc::not_found, 0, "the call was not made again"};
+}
+
+// These follow the native frames, and have their interpreter as the binary.
+std::span<const SourceFrame> script_frames(std::span<const SourceFrame> stack) {
+    const auto in_script = [](const SourceFrame& frame) {
+        return frame.address == 0 && frame.line != 0;
+    };
+    return {std::ranges::find_if(stack, in_script), stack.end()};
+}
+
+bool in_python_library(const SourceFrame& frame) {
+    const auto holds = [&](const char* name) { return frame.file.find(name) != std::string::npos; };
+    return ((holds("/lib/python3") || holds("/lib64/python3")) && !holds("-packages/")) ||
+           holds("<frozen ") || holds("/_pytest/") || holds("/pluggy/");
 }
 
 bool in_standard_library(const SourceFrame& frame) {
@@ -58,7 +90,8 @@ bool in_standard_library(const SourceFrame& frame) {
 
 // Without the standard library's frames at both ends. A static one shows as frames without lines
 // in a binary that has some.
-std::span<const SourceFrame> own_frames(std::span<const SourceFrame> stack) {
+std::span<const SourceFrame> native_frames(std::span<const SourceFrame> stack) {
+    stack = stack.first(stack.size() - script_frames(stack).size());
     const auto own = [&](const SourceFrame& frame) {
         const auto has_lines = [&](const SourceFrame& other) {
             return other.binary == frame.binary && other.line != 0 && !in_standard_library(other);
@@ -69,6 +102,21 @@ std::span<const SourceFrame> own_frames(std::span<const SourceFrame> stack) {
     const auto first = std::ranges::find_if(stack, own);
     if (first == stack.end()) return stack;
     return {first, std::find_if(stack.rbegin(), stack.rend(), own).base()};
+}
+
+// A script's frames replace those of its interpreter, and of a library that has no lines.
+std::vector<SourceFrame> own_frames(std::span<const SourceFrame> stack) {
+    const std::span<const SourceFrame> native = native_frames(stack);
+    const std::span<const SourceFrame> script = script_frames(stack);
+    if (script.empty()) return {native.begin(), native.end()};
+    std::vector<SourceFrame> own(
+        native.begin(), std::ranges::find_if(native, [&](const SourceFrame& frame) {
+            return frame.binary == script[0].binary || frame.line == 0;
+        }));
+    const bool only_library = std::ranges::all_of(script, in_python_library);
+    for (const SourceFrame& frame : script)
+        if (only_library || !in_python_library(frame)) own.push_back(frame);
+    return own;
 }
 
 std::string note_for(const posix::Op& op, std::span<const SourceFrame> own) {
@@ -100,23 +148,64 @@ void write_frame(JsonWriter& json, const SourceFrame& frame) {
 } // namespace call_source
 
 void find_source(
-    Station& station, const Plan& plan, const Scenario& scenario, const posix::Cause& cause,
+    Station& station, const Subject& subject, const Scenario& scenario, const posix::Cause& cause,
     Finding& finding) {
     if (cause.culprit == posix::never) return;
     finding.stack_note = posix::why_no_stacks();
     if (!finding.stack_note.empty()) return;
     const posix::Op& op = scenario.model.op(cause.culprit);
     posix::Stack stack = call_source::stack_of(scenario.model, cause.culprit);
-    if (stack.empty() && scenario.phase == Phase::recovery && !op.mapped)
-        stack = call_source::stack_in_recovery(station, plan, scenario, cause.culprit).value_or({});
+    if (stack.empty() && scenario.phase == Phase::recovery && !op.mapped) {
+        const auto same = call_source::repeat_call(station, subject, scenario, cause.culprit);
+        if (same) stack = call_source::stack_of(same->model, same->index);
+    }
     for (const posix::SourceLine& one : posix::source_lines(stack))
         finding.stack.push_back({one.function, one.file, one.line, one.binary, one.address});
     finding.stack_note = call_source::note_for(op, call_source::own_frames(finding.stack));
 }
 
+void find_node_source(
+    Station& station, const Subject& subject, const Scenario& scenario, const posix::Cause& cause,
+    Finding& finding) {
+    // A thread of Node's pool has only libuv's frames if that is a library of its own.
+    const bool named = finding.process == "node" || finding.process == "libuv-worker";
+    if (!named && std::ranges::none_of(finding.stack, is_in_node)) return;
+    const posix::Model& model = scenario.model;
+    posix::Index culprit = cause.culprit;
+    // A short write is recorded as the part that was written, and then the errors.
+    const auto is_short = [&](posix::Index index) {
+        return model.op(index).call == posix::Call::error && model.op(index).error == 0;
+    };
+    if (culprit > 0 && model.op(culprit).call == posix::Call::error && is_short(culprit - 1))
+        --culprit;
+    if (culprit > 0 && is_short(culprit)) --culprit;
+    if (scenario.phase >= Phase::after_kill && culprit > scenario.first) return;
+    const std::filesystem::path files = station.log(Role::writer).parent_path();
+    const Result<std::string> variable = log_node_calls(files);
+    if (!variable) return;
+    station.environment = {*variable};
+    const auto same = call_source::repeat_call(station, subject, scenario, culprit);
+    station.environment.clear();
+    if (!same) return;
+    const std::span<const SourceFrame> native = call_source::native_frames(finding.stack);
+    const std::string binary = native.empty() ? "" : native[0].binary;
+    for (const SourceFrame& frame : node_frames(files, same->model, same->index)) {
+        finding.stack.push_back({frame.function, frame.file, frame.line, binary});
+        finding.stack_note.clear();
+    }
+}
+
+std::string script_function(const Finding& finding) {
+    const std::span<const SourceFrame> script = call_source::script_frames(finding.stack);
+    const std::span<const SourceFrame> native = call_source::native_frames(finding.stack);
+    if (script.empty() || native.empty() || native[0].binary != script[0].binary) return "";
+    const SourceFrame own = call_source::own_frames(finding.stack)[0];
+    return own.file.substr(own.file.rfind('/') + 1) + ":" + own.function;
+}
+
 std::string source_function(const Finding& finding) {
-    const std::span<const SourceFrame> own = call_source::own_frames(finding.stack);
-    if (own.empty() || !finding.stack_note.empty()) return "";
+    const std::span<const SourceFrame> own = call_source::native_frames(finding.stack);
+    if (!finding.stack_note.empty() || !call_source::note_for({}, own).empty()) return "";
     // Scopes, and Rust's hash, are known only for a function that the compiler has not inlined.
     std::string name = own[0].function;
     replace_all(name, "(anonymous namespace)", "");
@@ -130,12 +219,12 @@ std::string source_function(const Finding& finding) {
 }
 
 std::vector<std::string> source_text(const Finding& finding) {
-    const std::span<const SourceFrame> own = call_source::own_frames(finding.stack);
+    const std::vector<SourceFrame> own = call_source::own_frames(finding.stack);
     const bool has_lines = std::ranges::any_of(own, [](auto& frame) { return frame.line != 0; });
     const bool has_name = !own.empty() && !own[0].function.empty();
     const std::size_t shown = std::min<std::size_t>(own.size(), has_lines ? 16 : has_name ? 4 : 1);
     std::vector<std::string> lines;
-    for (const SourceFrame& frame : own.first(shown))
+    for (const SourceFrame& frame : std::span(own).first(shown))
         lines.push_back((lines.empty() ? "" : "from ") + call_source::frame_text(frame));
     if (has_lines && shown < own.size())
         lines.push_back(fmt::format("and {} more in the JSON report", own.size() - shown));

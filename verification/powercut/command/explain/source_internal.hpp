@@ -17,12 +17,18 @@ namespace promtact::durability {
 /// Sets the finding's `stack` and `stack_note`. Checks record no stacks, so a recovery is run once
 /// more for them, which replaces the station's logs.
 void find_source(
-    Station& station, const Plan& plan, const Scenario& scenario, const posix::Cause& cause,
+    Station& station, const Subject& subject, const Scenario& scenario, const posix::Cause& cause,
+    Finding& finding);
+/// If that stack is in Node.js, runs the program once more and adds the script's frames.
+void find_node_source(
+    Station& station, const Subject& subject, const Scenario& scenario, const posix::Cause& cause,
     Finding& finding);
 
 /// The program's own function that made the call, without parameters. Empty without its source
 /// line.
 std::string source_function(const Finding& finding);
+/// "file:function" of the script, if its interpreter made the call itself. Empty otherwise.
+std::string script_function(const Finding& finding);
 /// The program's own call first, then its callers, then the note.
 std::vector<std::string> source_text(const Finding& finding);
 /// The members `source`, `stack` and `stack_note` of a cause.

@@ -140,11 +140,11 @@ record_fault(Station& station, const Subject& subject, const FirstRun& first, Fa
          .stacks = fault.stacks || survey,
          .accesses = survey}));
     Result<Outcome> outcome = subject.runs_once()
-                                  ? station.run(Role::command, 0)
+                                  ? station.run(Role::command, base.run)
                                   : station.write(
                                         base.run, base.earlier_lines, enough,
                                         kill ? fault.sync.kind : SyncFault::Kind::fail);
-    if (outcome && subject.runs_once() && !outcome->failed())
+    if (outcome && subject.runs_once() && !outcome->failed() && !plan.test)
         mount.add(posix::Call::acknowledge, success_line);
     // After a failed sync of a directory, the file system needs a new mount.
     const bool restarts =
@@ -155,6 +155,11 @@ record_fault(Station& station, const Subject& subject, const FirstRun& first, Fa
     }
     PROMTACT_TRY_ASSIGN(posix::Recording recording, station.shut_down());
     if (!outcome) return outcome.error();
+    // A test that the error has ended may have cleaned up without reaching its mark.
+    if (first.said_done && !mount.test_said_done()) {
+        while (!recording.ops.empty() && recording.ops.back().call == posix::Call::unlink)
+            recording.ops.pop_back();
+    }
     const auto at = std::ranges::find_if(recording.ops, [](const posix::Op& op) {
         return op.failed || op.call == posix::Call::kill || op.call == posix::Call::error;
     });

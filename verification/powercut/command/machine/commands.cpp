@@ -90,6 +90,19 @@ void skip_shell(process::Options& options) {
     options.environment.push_back("PWD=" + options.directory.string());
 }
 
+// Paths survive a runner that captures output and closes descriptors.
+std::vector<std::string> variables_of_test(Role role) {
+    const std::string disk = data_directory().parent_path();
+    if (role != Role::command) {
+        return {
+            "PROMTACT_DATA=" + data_directory().string(),
+            "PROMTACT_ACKED=" + std::string(work_directory) + "/acks"};
+    }
+    return {
+        "TMPDIR=" + disk + "/tmp", "PROMTACT_READY=" + disk + "/ready",
+        "PROMTACT_ACK=" + disk + "/ack", "PROMTACT_DONE=" + disk + "/done"};
+}
+
 } // namespace
 
 void replace_all(std::string& text, std::string_view name, const std::string& value) {
@@ -176,7 +189,7 @@ Result<PreparedCommand> prepare_command(
     ::unlink(log.c_str());
     const bool names_data = std::ranges::any_of(
         command, [](const std::string& word) { return word.find("{data}") != std::string::npos; });
-    const bool in_data = !plan.command.empty() && !names_data;
+    const bool in_data = !plan.command.empty() && !names_data && !plan.test;
     const std::filesystem::path data =
         plan.volumes.empty() ? data_directory() : data_directory() / "data";
     process::Options options{
@@ -184,6 +197,7 @@ Result<PreparedCommand> prepare_command(
         .directory = in_data ? data : plan.directory,
         .input = &command == &plan.checker ? acks : "/dev/null",
         .log = log};
+    if (plan.test) options.environment = variables_of_test(start.role);
     for (std::string& word : options.argv) {
         replace_all(word, "{data}", data.string());
         replace_all(word, "{acks}", std::string(work_directory) + "/acks");

@@ -22,6 +22,8 @@ Result<std::optional<sandbox::Root>> root_of(const Plan& plan) {
 } // namespace
 
 Result<Plan> with_image(Plan plan) {
+    if (plan.test && plan.checker.empty()) plan.checker = plan.command;
+    if (plan.test) return plan;
     PROMTACT_TRY_ASSIGN(const std::optional<sandbox::Root> root, root_of(plan));
     sandbox::Volumes volumes;
     PROMTACT_TRY(volumes.add(plan.volumes, root));

@@ -44,6 +44,7 @@ OutsideLedger::OutsideLedger(const Plan& plan)
 
 // A root vanishes with the run, and so does a new entry of /tmp unless the user asks for one.
 bool OutsideLedger::is_scratch(const std::filesystem::path& path) const {
+    if (plan_.test) return true; // a runner's caches would record the failures of crash states
     if (sandbox::is_within(path.native(), root_graft)) return true;
     if (!path.native().starts_with("/tmp/") || plan_.directory == "/tmp") return false;
     const std::string entry = path.native().substr(0, path.native().find('/', 5));
@@ -253,8 +254,10 @@ bool OutsideLedger::close(Report& report) {
             "the program wrote outside {data}, where a cut loses nothing and a missing sync cannot "
             "show: " +
             summary_of(report.outside_files) +
-            ". The host's files were not changed. To test them, list their directories in "
-            "--volumes; to keep a log, list it in --share");
+            ". The host's files were not changed. To test them, " +
+            (plan_.test ? "put them in the test's directory"
+                        : "list their directories in --volumes") +
+            "; to keep a log, list it in --share");
     }
     closed_ = true;
     if (!unprotected_.empty()) {

@@ -34,7 +34,10 @@ class FirstRunner {
     Step run() {
         PROMTACT_TRY(set_up());
         subject_.start = start_;
-        PROMTACT_TRY(subject_.runs_once() ? record_command() : record_writer());
+        PROMTACT_TRY(
+            plan_.test             ? record_test()
+            : subject_.runs_once() ? record_command()
+                                   : record_writer());
         const posix::Model& model = first_.scenario->model;
         first_.scenario->outside = station_.take_outside();
         outside_ = first_.scenario->outside.layers.at(model.size());
@@ -42,6 +45,7 @@ class FirstRunner {
         settled_ = model.size();
         end_ = model.image({settled_});
         lines_ = model.lines(model.size());
+        if (plan_.test) return controls_of_test();
         if (subject_.runs_once() && same_files(start_.tree, end_.tree))
             return Observation{Seen::nothing_to_test, "the command changed no file below {data}"};
         if (plan_.checker.empty()) {
@@ -118,6 +122,55 @@ class FirstRunner {
         first_.scenario.emplace(
             Scenario{.model = {std::move(recording), plan_.sector_bytes}, .run = 0});
         return {};
+    }
+
+    Step record_test() {
+        PROMTACT_TRY(station_.boot(start_, {}, {.races = true, .stacks = true}));
+        PROMTACT_TRY_ASSIGN(const Outcome outcome, station_.run(Role::command, 1));
+        PROMTACT_TRY_ASSIGN(posix::Recording recording, shut_down());
+        if (outcome.failed()) return broken(outcome);
+        if (station_.mount().status().lines == 0) {
+            return Observation{
+                Seen::nothing_to_test,
+                "the test wrote no line to $PROMTACT_ACK. It may have been skipped, not selected, "
+                "or cached (go test needs -count=1)",
+                last_lines(station_.log(Role::command))};
+        }
+        first_.said_done = station_.mount().test_said_done();
+        start_ = recording.start;
+        first_.scenario.emplace(Scenario{.model = {std::move(recording), plan_.sector_bytes}});
+        return {};
+    }
+
+    // The negative control comes last, when a runner has had its chance to cache a success.
+    Step controls_of_test() {
+        PROMTACT_TRY_ASSIGN(
+            const Outcome fixture, check(start_, first_.scenario->outside.layers.at(0), "", 1));
+        if (fixture.failed()) {
+            return blame(
+                Seen::broken, fixture,
+                fixture.symptom + " on the files of the fixture. It must accept them while "
+                                  "$PROMTACT_ACKED is empty");
+        }
+        const auto cpu_before = cpu_of_children();
+        PROMTACT_TRY_ASSIGN(const Outcome ended, check(end_, outside_, lines_, 1));
+        first_.check_cpu = cpu_of_children() - cpu_before;
+        first_.read = read_;
+        if (ended.failed()) {
+            return blame(
+                Seen::broken, ended,
+                ended.symptom + " on the files that the test left, before any crash. If its "
+                                "clean-up deletes them, write a line to $PROMTACT_DONE first");
+        }
+        PROMTACT_TRY_ASSIGN(const Outcome undone, check(start_, outside_, lines_, 1));
+        report_.control_caught = undone.failed();
+        if (undone.failed()) return {};
+        return Observation{
+            Seen::blind_checker,
+            "the checker accepted a disk that had lost all since the fixture. It may have been "
+            "skipped, not selected, or cached. It must look in $PROMTACT_DATA for every line of "
+            "$PROMTACT_ACKED",
+            last_lines(station_.log(Role::checker))};
     }
 
     Step record_writer() {

@@ -17,6 +17,7 @@ struct FirstRun {
     std::optional<Scenario> reopening{}; // a second run of the writer, with nothing lost
     Enough enough{};                     // how long the writer was allowed to run
     bool stopped = false;                // it had not ended by then
+    bool said_done = false;              // a test marked the start of its clean-up
     std::vector<Observation> doubts{};   // controls that did not hold
     bool sound = true;             // the checker accepts the end, or else the last acknowledgement
     std::optional<Lead> lead{};    // the program fails although nothing was lost

@@ -104,6 +104,8 @@ Result<Outcome> Station::execute(
         prepare_command(plan_, {role, run, lines}, files(), *machine_, base_));
     process::Options& options = prepared.options;
     if (role == Role::writer) options.out = mount_.output();
+    if (role == Role::command && plan_.test) mount_.await_test();
+    options.environment.insert(options.environment.end(), environment.begin(), environment.end());
     options.namespaces = {fabric_.host(1).fd()};
     // The host's HTTP proxy is unreachable from here.
     options.environment.insert(options.environment.end(), {"no_proxy=*", "NO_PROXY=*"});

@@ -69,6 +69,7 @@ class Station {
     [[nodiscard]] std::filesystem::path log(Role role) const;
 
     std::chrono::nanoseconds timeout;
+    std::vector<std::string> environment{}; // further variables for the commands
 
   private:
     Station(

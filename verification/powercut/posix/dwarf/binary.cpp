@@ -67,6 +67,14 @@ class DwarfBinary final : public Binary {
     }
 
     [[nodiscard]] std::uint64_t identity() const override { return size_; }
+    [[nodiscard]] const std::string& path() const override { return path_; }
+
+    std::uint64_t exported(const std::string& name) override {
+        const std::lock_guard lock(mutex_);
+        const auto [known, added] = exported_.try_emplace(name);
+        if (added) known->second = file_.exported(name);
+        return known->second;
+    }
 
     [[nodiscard]] std::optional<std::uint64_t> address_of(std::uint64_t offset) const override {
         for (const GElf_Phdr& part : text_) {
@@ -137,6 +145,7 @@ class DwarfBinary final : public Binary {
     std::unique_ptr<Dwarf_CFI, int (*)(Dwarf_CFI*)> eh_frame_;
     std::map<std::uint64_t, std::optional<FrameRule>> rules_{};
     std::map<std::pair<std::uint64_t, std::size_t>, std::string> code_{};
+    std::map<std::string, std::uint64_t> exported_{};
 };
 
 } // namespace

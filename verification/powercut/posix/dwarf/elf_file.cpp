@@ -82,6 +82,17 @@ std::string ElfFile::symbol(std::uint64_t address) const {
     return demangled(best.c_str());
 }
 
+std::uint64_t ElfFile::exported(std::string_view name) const {
+    Elf_Scn* table = section("dynsym");
+    Elf_Data* data = ::elf_getdata(table, nullptr);
+    GElf_Sym one{};
+    for (int index = 0; ::gelf_getsym(data, index, &one) != nullptr; ++index) {
+        const char* own = ::elf_strptr(elf(), ::elf64_getshdr(table)->sh_link, one.st_name);
+        if (one.st_shndx != SHN_UNDEF && own != nullptr && own == name) return one.st_value;
+    }
+    return 0;
+}
+
 std::string_view ElfFile::build_id() const {
     const void* bytes = nullptr;
     const ssize_t size = elf_ ? ::dwelf_elf_gnu_build_id(elf(), &bytes) : 0;

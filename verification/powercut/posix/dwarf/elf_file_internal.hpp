@@ -35,6 +35,8 @@ class ElfFile {
     [[nodiscard]] Elf_Scn* section(std::string_view name) const;
     /// The demangled function symbol that covers the address, or nothing.
     [[nodiscard]] std::string symbol(std::uint64_t address) const;
+    /// See Binary::exported().
+    [[nodiscard]] std::uint64_t exported(std::string_view name) const;
 
     /// The separate debug file, by build ID or debug link.
     [[nodiscard]] ElfFile debug_file(int root) const;

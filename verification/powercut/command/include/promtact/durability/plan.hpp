@@ -68,6 +68,9 @@ struct Plan {
     std::filesystem::path accept{}; // absolute; a file of known causes, which then fail no run
     std::set<Hazard> survives{};    // if any, their rows alone decide the verdict
 
+    /// `command` runs one test of a suite, as docs/CI.md describes. It is also the default checker.
+    bool test = false;
+
     friend bool operator==(const Plan&, const Plan&) = default;
 };
 

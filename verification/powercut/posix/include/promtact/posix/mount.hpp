@@ -113,6 +113,14 @@ class Mount {
     /// Shows `start`, with nothing cached, and starts a recording.
     /// Requires: no program uses the mount
     void begin(Image start, const RecordOptions& options);
+    /// Call this after begin() if the program is a test runner. The root gets a directory "tmp" and
+    /// the files "ready", "ack" and "done". The recording starts when a directory's path in "tmp"
+    /// is written to "ready", and has that directory as "data". Lines written to "ack" are the
+    /// acknowledgements. It ends at a write to "done", or before that directory is removed.
+    /// After a breach of these rules, end() returns invalid_argument.
+    void await_test();
+    /// Whether the latest recording has ended at a write to "done".
+    bool test_said_done();
     /// Each line written to this pipe is recorded as an acknowledgement.
     [[nodiscard]] int output() const noexcept;
     [[nodiscard]] Status status() const noexcept;

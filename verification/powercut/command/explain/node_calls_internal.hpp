@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// Which line of a Node.js script asked for an operation. Node makes most calls on threads that have
+// no JavaScript stack, so a preloaded module logs them, in an extra run that decides nothing.
+#pragma once
+
+#include <filesystem>
+#include <string>
+#include <vector>
+
+#include <promtact/base/result.hpp>
+#include <promtact/durability/finding.hpp>
+#include <promtact/posix/model.hpp>
+
+namespace promtact::durability {
+
+/// Whether the frame is in Node.js itself.
+bool is_in_node(const SourceFrame& frame);
+/// Puts the module and an empty log into the work directory, which the caller reaches as `files`.
+/// Returns the environment variable that loads it.
+Result<std::string> log_node_calls(const std::filesystem::path& files);
+/// The script's frames of the call that was in flight on the operation's file, without a binary.
+/// Empty if calls from several places were.
+std::vector<SourceFrame>
+node_frames(const std::filesystem::path& files, const posix::Model& model, posix::Index op);
+
+} // namespace promtact::durability
