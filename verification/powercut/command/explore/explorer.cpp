@@ -204,9 +204,9 @@ Result<void> Explorer::perform(Station& station, const Turn& turn, const Restart
 Result<void> Explorer::perform(Station& station, const Turn& turn, Fault fault) {
     const Lane lane = turn.group->lane;
     std::unique_lock lock(mutex_);
-    const bool with_states = lane.work == Work::kill ||
-                             (lane.work == Work::failed_sync && turn.group->depth <= Depth::kind &&
-                              spent.syncs <= recordings_max);
+    const bool with_states = lane.work == Work::kill || (lane.work == Work::failed_sync &&
+                                                         turn.group->depth == Depth::call_site &&
+                                                         spent.syncs <= recordings_max);
     lock.unlock();
     // Stacks tell call sites apart, in states and in known causes. A failure is repeated for its
     // own.

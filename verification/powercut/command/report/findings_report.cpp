@@ -189,7 +189,7 @@ std::string gaps_text(const Report& report) {
     std::string text;
     for (const Gap& gap : report.not_reached) {
         text += fmt::format(
-            "{:14}{} {}: ", text.empty() ? "not reached" : "", to_string(gap.hazard),
+            "{:14}{}, {}: ", text.empty() ? "not reached" : "", to_string(gap.hazard),
             phrase_of(gap.phase));
         text += gap.total == 0
                     ? "the writer was never restarted"
