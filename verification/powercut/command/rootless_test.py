@@ -60,6 +60,12 @@ class OrdinaryUser(Case):
 
 
 class Rootless(OrdinaryUser):
+    def test_reads_and_closes_fail_too(self) -> None:
+        for call, write in (("read", "cat f | cat - >t; echo new >>t"),
+                            ("close", "exec 3>t; echo new >&3; exec 3>&-")):
+            self.expect(self.as_user("--setup", "echo old >f", "--", "sh", "-ec",
+                                     write + "; sync t; mv t f; sync ."), 1, f' {call}("')
+
     def test_a_command_fails_and_the_user_owns_the_case(self) -> None:
         for more in ("", "mkdir /run/promtact-powercut"):
             output = self.expect(self.as_user(*SED, more=more), 1, "process    sed", ALONE,

@@ -74,7 +74,8 @@ class Search {
         PROMTACT_ASSERT(spent.stage <= stage);
         spent.stage = stage;
         spent.time = {};
-        if (stage == Stage::errors) PROMTACT_TRY(explorer_->add_access_faults(stations_[0]));
+        if (stage == Stage::errors)
+            PROMTACT_TRY(explorer_->add_access_faults(stations_[0], report_));
         const auto allows = [&](Lane lane, Depth depth) {
             options_.progress(
                 spent.states,

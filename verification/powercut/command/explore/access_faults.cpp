@@ -78,7 +78,7 @@ class AccessFaults {
 } // namespace
 
 Result<std::vector<Group>>
-access_faults_of(Station& station, const Subject& subject, const FirstRun& first) {
+access_faults_of(Station& station, const Subject& subject, const FirstRun& first, Report& report) {
     const Plan& plan = subject.plan;
     const bool wanted = first.sound && plan.io_errors.value_or(plan.failed_syncs) &&
                         is_wanted(plan, Hazard::disk_errors);
@@ -88,8 +88,15 @@ access_faults_of(Station& station, const Subject& subject, const FirstRun& first
         if (!wanted || !*base) continue;
         PROMTACT_TRY_ASSIGN(const auto survey, record_fault(station, subject, first, {&**base}));
         if (!survey) continue;
-        faults.add_calls(**base, survey->scenario.model);
-        faults.add_files(**base, survey->scenario.model.recording());
+        const posix::Model& traced = survey->scenario.model;
+        if (2 * traced.acknowledged(traced.size()) <
+            (*base)->model.acknowledged((*base)->model.size())) {
+            report.warnings.emplace_back(
+                "the program ended early or timed out while its reads and closes were traced, so "
+                "the later ones got no error; a longer --timeout may help");
+        }
+        faults.add_calls(**base, traced);
+        faults.add_files(**base, traced.recording());
     }
     return std::move(faults.groups);
 }

@@ -78,8 +78,9 @@ Explorer::run(std::span<Station> stations, const Schedule::Allows& allows) {
     return std::optional(std::move(leads_.extract(leads_.begin()).mapped()));
 }
 
-Result<void> Explorer::add_access_faults(Station& station) {
-    PROMTACT_TRY_ASSIGN(std::vector<Group> groups, access_faults_of(station, subject_, first_));
+Result<void> Explorer::add_access_faults(Station& station, Report& report) {
+    PROMTACT_TRY_ASSIGN(
+        std::vector<Group> groups, access_faults_of(station, subject_, first_, report));
     schedule_.add(std::move(groups));
     return {};
 }

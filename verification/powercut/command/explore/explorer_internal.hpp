@@ -20,7 +20,7 @@ class Explorer {
   public:
     Explorer(const Subject& subject, const FirstRun& first, const Repairs& repairs);
     /// Adds the reads and closes to fail, which takes further runs of the program.
-    Result<void> add_access_faults(Station& station);
+    Result<void> add_access_faults(Station& station, Report& report);
 
     /// Returns at the first failure, or when no task is left that `allows` admits. One worker at a
     /// time calls that, and it may read `spent`.

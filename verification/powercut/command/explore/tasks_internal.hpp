@@ -20,7 +20,7 @@ std::vector<Group> faults_of(const Subject& subject, const FirstRun& first);
 
 /// The failed reads and closes. It repeats those two runs to find their call sites.
 Result<std::vector<Group>>
-access_faults_of(Station& station, const Subject& subject, const FirstRun& first);
+access_faults_of(Station& station, const Subject& subject, const FirstRun& first, Report& report);
 
 struct FaultRun {
     Scenario scenario;
