@@ -110,9 +110,10 @@ Result<std::optional<std::string>> TestWindow::acknowledge(std::string_view text
         return misuse_by_test("acknowledged before it wrote its directory to $PROMTACT_READY");
     if (stage_ != Stage::recording)
         return misuse_by_test("acknowledged after $PROMTACT_DONE, or after removing its directory");
-    if (text.find('\n') < text.size() - 1)
+    if (text.find('\n') < text.size() - 1) {
         return misuse_by_test(
             "wrote several lines to $PROMTACT_ACK at once, as a buffer does; flush each line");
+    }
     if (line_.append(text).size() > bytes_max)
         return misuse_by_test("wrote a line of more than 8 MiB");
     if (!line_.ends_with('\n')) return std::optional<std::string>();
@@ -139,13 +140,15 @@ Result<void> TestWindow::see(const Op& op) {
     if (stage_ == Stage::recording && op.call == Call::unlink && op.inode == directory_)
         stage_ = Stage::removed;
     if (stage_ > Stage::recording) return {};
-    if (op.directory == root_inode || op.to_directory == root_inode)
+    if (op.directory == root_inode || op.to_directory == root_inode) {
         return misuse_by_test("changed the directory above $TMPDIR; append to the files there, and "
                               "do not replace them");
+    }
     if (stage_ == Stage::fixture) return {};
-    if (op.inode == directory_ || op.other == directory_)
+    if (op.inode == directory_ || op.other == directory_) {
         return misuse_by_test(
             "renamed or replaced its directory; write the parent to $PROMTACT_READY");
+    }
     if (!unnamed_.contains(op.inode)) return {};
     return misuse_by_test(
         "linked a file that had no name when it wrote to $PROMTACT_READY; do that earlier");
