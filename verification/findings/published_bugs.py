@@ -140,3 +140,23 @@ BUGS = {
         Release("trixie", "rust-coreutils", "0.0.30", "coreutils"), "durable",
         Cause("io_error", "write", "tmp", "ENOSPC|EIO"), replace("$PROGRAM head f > tmp")),
 }
+
+# What each pair is run with as --survives: the event that its report names or, if it names only
+# the faulty call, the event that shows that fault. Never change an entry after its first run.
+HAZARDS = {
+    "xz": "power-cut",  # a missing sync
+    "zoxide": "power-cut",  # the report names power loss
+    "kuzu": "power-cut",  # a log without its last bytes
+    "sonic-boom": "full-disk",  # a short write
+    "redis-nodes": "power-cut",  # continues the report of redis-rdb
+    "redis-rdb": "power-cut",  # the report names a power outage
+    "redis-aof": "disk-errors",  # the report names a failed sync
+    "duckdb": "power-cut",  # a log without its last bytes
+    "turso": "power-cut",  # a missing sync
+    "nedb": "power-cut",  # a missing sync
+    "write-file-atomic": "power-cut",  # a missing sync
+    "conf": "kill",  # the report names a crash of Node.js
+    "restic": "kill",  # the report names a crash or a disconnect while a file is written
+    "node": "full-disk",  # a short write
+    "uutils-head": "full-disk",  # an ignored ENOSPC
+}
