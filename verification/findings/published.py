@@ -3,12 +3,14 @@
 """Runs powercut on the broken and the fixed release of each bug in docs/PUBLISHED_BUGS.md.
 
 Each result replaces that bug's entry in published.json and its row on the page. Needs root.
+A bug that this binary has run is skipped, unless it is named.
 Exits 0 if all runs were recorded, misses included, and 77 if one could not be made.
 """
 
 import argparse
 import contextlib
 import ctypes
+import hashlib
 import json
 import math
 import os
@@ -22,7 +24,7 @@ from pathlib import Path
 from typing import Any, BinaryIO
 
 from findings_archive import Unavailable
-from published_bugs import BUGS, Bug, Cause
+from published_bugs import BUGS, HAZARDS, Bug, Cause
 from published_releases import provide
 
 HERE = Path(__file__).resolve().parent
@@ -54,7 +56,7 @@ def scenario(bug: Bug, program: str) -> dict[str, str]:
             for role, text in bug.commands.items()}
 
 
-def run(promtact: str, bug: Bug, program: str, out: Path) -> Json:
+def run(promtact: str, bug: Bug, hazard: str, program: str, out: Path) -> Json:
     """Leaves the scenario, the whole report and the failures in `out`."""
     with contextlib.suppress(FileNotFoundError):
         shutil.rmtree(out)
@@ -63,7 +65,8 @@ def run(promtact: str, bug: Bug, program: str, out: Path) -> Json:
     with cpu_clock() as clock:
         ran = subprocess.run(
             [promtact, "powercut", "-c", str(out / "scenario.json"), "--promise", bug.promise,
-             "--out", str(out / "out"), "--json"], capture_output=True, text=True)
+             "--survives", hazard, "--out", str(out / "out"), "--json"],
+            capture_output=True, text=True)
         nanoseconds, = struct.unpack("Q", clock.read(8))
     (out / "report.json").write_text(ran.stdout)
     (out / "stderr").write_text(ran.stderr)
@@ -74,7 +77,8 @@ def run(promtact: str, bug: Bug, program: str, out: Path) -> Json:
     except json.JSONDecodeError:  # recorded, so that a crash does not leave an older success
         print(f"no report, exit status {ran.returncode}: {ran.stderr}", file=sys.stderr)
         report = {"verdict": "error"}
-    result = {"verdict": report["verdict"], "cpu_seconds": math.ceil(nanoseconds / 1e9)}
+    result = {"verdict": report["verdict"], "exit": ran.returncode,
+              "cpu_seconds": math.ceil(nanoseconds / 1e9)}
     for group in ("causes", "risks"):
         result[group] = [{key: cause[key] for key in Cause._fields}
                          for cause in report.get(group, [])]
@@ -94,16 +98,22 @@ def named(bug: Bug, result: Json) -> str:
     return "too slow" if answer == "yes" and result["cpu_seconds"] > CPU_SECONDS_MAX else answer
 
 
+def separates(pair: Json) -> bool:
+    """`vacuous` and `error` exit with 1 too, but have found nothing."""
+    return [(pair[side]["verdict"], pair[side].get("exit")) for side in ("broken", "fixed")] == [
+        ("fail", 1), ("pass", 0)]
+
+
 def row(name: str, results: Json) -> str:
     bug = BUGS[name]
     cells = [f"[{name}](https://github.com/{bug.report}){' †' * bug.known}: {bug.summary}",
              f"{bug.broken.version} / {bug.fixed.version}", bug.promise]
     if name in results:
         broken, fixed = results[name]["broken"], results[name]["fixed"]
-        cells += [named(bug, broken), shows(bug, fixed),
+        cells += [results[name].get("survives", "none"), named(bug, broken), shows(bug, fixed),
                   *(f"{broken[key]} / {fixed[key]}" for key in ("verdict", "cpu_seconds"))]
     else:
-        cells += ["not run", "", "", ""]
+        cells += [HAZARDS[name], "not run", "", "", ""]
     return f"| {' | '.join(cells)} |"
 
 
@@ -111,7 +121,10 @@ def summary(results: Json) -> str:
     ran = [(bug, results[name]) for name, bug in BUGS.items() if name in results]
     hits = [bug for bug, pair in ran if named(bug, pair["broken"]) == "yes"]
     clean = sum(shows(bug, pair["fixed"]) == "no" for bug, pair in ran)
-    return (f"Pairs run: {len(ran)} of {len(BUGS)}. Causes named: {len(hits)}, including "
+    chosen = [pair for _, pair in ran if "survives" in pair]
+    return (f"Pairs run with their hazard: {len(chosen)} of {len(BUGS)}. "
+            f"The exit code separates {sum(map(separates, chosen))} of them.\n"
+            f"Causes named: {len(hits)}, including "
             f"{sum(not bug.known for bug in hits)} of the "
             f"{sum(not bug.known for bug in BUGS.values())} without †. "
             f"Fixed releases that do not show the cause: {clean}.")
@@ -122,8 +135,8 @@ def page(results: Json) -> str:
     return "\n".join([
         PAGE.read_text().partition(MARKER)[0] + MARKER, summary(results),
         *(f"Measured on {host}." for host in hosts), "",
-        "| Bug | Broken / fixed | Promise | Named | In the fixed release | Verdicts "
-        "| CPU seconds |", "|---" * 7 + "|", *(row(name, results) for name in BUGS), ""])
+        "| Bug | Broken / fixed | Promise | Hazard | Named | In the fixed release | Verdicts "
+        "| CPU seconds |", "|---" * 8 + "|", *(row(name, results) for name in BUGS), ""])
 
 
 def record(new: Json) -> Json:
@@ -149,14 +162,19 @@ def main() -> int:
         parser.error(f"{options.promtact} is not an executable")
     cache, status = options.cache.resolve(), 0
     host = f"{os.cpu_count()} CPUs with Linux {'.'.join(platform.release().split('.')[:2])}"
-    for name in [] if options.table else options.bugs or BUGS:
-        bug = BUGS[name]
+    binary = options.promtact and hashlib.sha256(
+        Path(shutil.which(options.promtact) or "").read_bytes()).hexdigest()
+    done = [name for name, pair in json.loads(RESULTS.read_text()).items()
+            if binary and pair.get("sha256") == binary]
+    for name in [] if options.table else options.bugs or [one for one in BUGS if one not in done]:
+        bug, hazard, runs = BUGS[name], HAZARDS[name], cache / "runs" / name
         try:
             programs = {"broken": provide(bug.broken, cache), "fixed": provide(bug.fixed, cache)}
             if options.promtact:
-                pair = {side: run(options.promtact, bug, program, cache / "runs" / name / side)
+                pair = {side: run(options.promtact, bug, hazard, program, runs / side)
                         for side, program in programs.items()}
-                print(row(name, record({name: {**pair, "host": host}})), flush=True)
+                origin = {"survives": hazard, "host": host, "sha256": binary}
+                print(row(name, record({name: {**pair, **origin}})), flush=True)
         except Unavailable as problem:
             print(f"{name} was not run: {problem}", file=sys.stderr)
             status = SKIPPED

@@ -100,7 +100,8 @@ BUGS = {
     "redis-aof": Bug(
         "redis/redis/pull/8347", "`appendfsync always` ignores a failed sync",
         Release("bullseye", "redis-server", "6.0.16"), conda("redis-server", "6.2.5"), "durable",
-        Cause("failed_sync", "write|fdatasync", r"appendonly\.aof", ".*"), redis("aof")),
+        Cause("failed_sync", "write|fdatasync", r"appendonly\.aof", ".*"), redis("aof"),
+        known=True),
     "duckdb": Bug(
         "duckdb/duckdb/pull/14785", "appends behind a torn record",
         *npm("@duckdb/node-api", "1.1.3-alpha.12", "1.4.4-r.1"), "durable",
@@ -133,7 +134,7 @@ BUGS = {
         "nodejs/node/pull/49211", "`fs.WriteStream` ignores a short write",
         conda("nodejs", "20.1.0", "node"), conda("nodejs", "20.12.2", "node"), "durable",
         Cause("io_error", "write", "tmp", "short"),
-        replace("$PROGRAM $SUBJECTS/rewrites.js stream fs new")),
+        replace("$PROGRAM $SUBJECTS/rewrites.js stream fs new"), known=True),
     "uutils-head": Bug(
         "uutils/coreutils/issues/7029", "exits with 0 on a full disk",
         Release("bookworm", "rust-coreutils", "0.0.17", "coreutils"),

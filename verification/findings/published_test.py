@@ -4,6 +4,7 @@
 import contextlib
 import io
 import json
+import re
 import shutil
 import struct
 import tempfile
@@ -14,7 +15,7 @@ from unittest import mock
 import published
 import published_releases
 from findings_archive import Unavailable
-from published_bugs import BUGS
+from published_bugs import BUGS, HAZARDS
 
 TORN = {"kind": "torn_write", "call": "write", "file": "db.wal", "error": "", "harm": "lost",
         "after_restart": True}
@@ -43,6 +44,13 @@ class Decisions(unittest.TestCase):
                 self.assertIn(f"named: {int(answer == 'yes')}, including 0 ", text)
                 self.assertIn(f"do not show the cause: {int(answer == 'no')}.", text)
 
+    def test_only_a_failure_and_a_pass_separate_a_pair(self):
+        exits = {"pass": 0, "fail": 1, "vacuous": 1, "error": 1, "budget_exhausted": 5}
+        runs = [result(verdict) | {"exit": code} for verdict, code in exits.items()]
+        self.assertEqual([(one["verdict"], other["verdict"]) for one in runs for other in runs
+                          if published.separates({"broken": one, "fixed": other})],
+                         [("fail", "pass")])
+
     def test_the_page_shows_every_recorded_result(self):
         results = json.loads(published.RESULTS.read_text())
         self.assertLessEqual(set(results), set(BUGS))
@@ -60,9 +68,11 @@ class Command(unittest.TestCase):
 
     def run_bug(self, name, report, status):
         script = self.here / "promtact"
-        script.write_text(f"#!/bin/sh\necho '{report and json.dumps(report)}'\nexit {status}\n")
+        script.write_text(f'#!/bin/sh\necho "$@" >> "$0.calls"\n'
+                          f"echo '{report and json.dumps(report)}'\nexit {status}\n")
         script.chmod(0o755)
-        with mock.patch("sys.argv", ["", f"--promtact={script}", f"--cache={self.here}", name]), \
+        words = ["", f"--promtact={script}", f"--cache={self.here}", *name.split()]
+        with mock.patch("sys.argv", words), \
                 contextlib.redirect_stdout(io.StringIO()), \
                 contextlib.redirect_stderr(io.StringIO()):
             return published.main()
@@ -74,6 +84,13 @@ class Command(unittest.TestCase):
         self.assertRegex(page, r"\[xz\].* no \| no \| pass / pass \| 2 / 2 ")
         self.assertRegex(page, r"\[kuzu\].* yes \| yes \| fail / fail ")
         self.assertRegex(page, r"\[nedb\].* not run ")
+
+    def test_each_release_runs_once_with_its_hazard_although_the_campaign_is_resumed(self):
+        for name in ("xz", "", ""):
+            self.run_bug(name, {"verdict": "pass"}, 0)
+        calls = (self.here / "promtact.calls").read_text()
+        self.assertEqual(re.findall(r"--survives (\S+)", calls),
+                         [HAZARDS[name] for name in BUGS for _ in range(2)])
 
     def test_a_crash_replaces_a_result_and_an_unsupported_host_does_not(self):
         self.run_bug("kuzu", result(causes=[TORN]), 1)
