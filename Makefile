@@ -136,6 +136,11 @@ findings: binary ## show the bugs of docs/FINDINGS.md, installing those from Deb
 published-bugs: binary ## run powercut on the releases of docs/PUBLISHED_BUGS.md and update its table (root; BUG=name, CACHE=dir)
 	@python3 -B verification/findings/published.py --promtact $(PROMTACT) $(if $(CACHE),--cache '$(CACHE)') $(BUG)
 
+.PHONY: powercut-scores
+powercut-scores: $(if $(BINARY),,binary) ## score powercut on generated stores and real mutants; writes docs/POWER_CUT_SCORES.md; resumable (STEPS=list, BINARY=path VERSION=name)
+	@python3 -B verification/powercut/subjects/score_powercut.py '$(or $(BINARY),$(PROMTACT))' \
+	  $(if $(VERSION),--version '$(VERSION)') $(if $(STEPS),--steps $(STEPS))
+
 .PHONY: published-cluster-bugs
 published-cluster-bugs: binary ## search the releases of docs/PUBLISHED_CLUSTER_BUGS.md and update its tables (root; BUG=name, STEPS=list, CACHE=dir)
 	@python3 -B verification/findings/published_clusters.py --promtact $(PROMTACT) $(if $(STEPS),--steps '$(STEPS)') $(if $(CACHE),--cache '$(CACHE)') $(BUG)

@@ -37,6 +37,10 @@ if(NOT PROMTACT_SANITIZE)
   promtact_script_test(PowercutSubjects.Generated KERNEL LABELS kernel durability TIMEOUT 900
     COMMAND python3 -B verification/powercut/subjects/generated_test.py "$<TARGET_FILE:promtact>" 0 1 4
             --twin-states 60)
+  promtact_script_test(PowercutSubjects.MutantOfLmdb KERNEL LABELS kernel durability TIMEOUT 900
+    COMMAND python3 -B verification/powercut/subjects/real_mutants_test.py "$<TARGET_FILE:promtact>")
 endif()
+promtact_script_test(PowercutScores.CountsAndResumes LABELS unit script durability
+  COMMAND python3 -B verification/powercut/subjects/score_sheet_test.py)
 promtact_script_test(PowercutSubjects.Campaign KERNEL LABELS campaign durability TIMEOUT 7200
   COMMAND ${driver} --campaign)

@@ -4,29 +4,12 @@
 store fails and every twin passes, and with 77 if the host cannot run them."""
 
 import argparse
-import json
-import subprocess
 import sys
-import tempfile
 from collections import Counter
 from pathlib import Path
 
 from generator import Store
-
-
-def verdict_of(promtact, source, flags):
-    with tempfile.TemporaryDirectory() as work:
-        Path(work, "store.c").write_text(source)
-        subprocess.run(["cc", "-g", "-o", "store", "store.c"], cwd=work, check=True)
-        done = subprocess.run(
-            [promtact, "powercut", "--json", "--fs", "posix", "--confirm", "none", *flags,
-             "--writer", "./store {data} {run}", "--checker", "./store {data}"],
-            cwd=work, capture_output=True, text=True, check=False)
-    if done.returncode in (2, 77):
-        print(done.stderr, file=sys.stderr)
-        sys.exit(done.returncode)
-    report = json.loads(done.stdout)
-    return report["verdict"], [cause["accept"] for cause in report.get("causes", [])]
+from score_run import search_store
 
 
 def main():
@@ -49,7 +32,8 @@ def main():
                 options.keep.mkdir(parents=True, exist_ok=True)
                 (options.keep / f"{seed}-{layout}-{variant}.c").write_text(source)
             flags = ["--states", options.twin_states] if options.twin_states and not broken else []
-            verdict, causes = verdict_of(options.promtact.resolve(), source, flags)
+            result = search_store(options.promtact.resolve(), source, flags)
+            verdict, causes = result["verdict"], result["causes"]
             good = verdict == ("fail" if broken else "pass")
             row = store.place if broken else "twins"
             tried[row] += 1
