@@ -47,10 +47,11 @@ TEST(PowercutOrder, CallSitesComeBeforeKindsGroupsAndRepeats) {
     for (std::uint64_t seed = 0; seed < 50; ++seed) {
         const ChoiceStream choice(seed, Purpose::crash, 0);
         Groups groups;
-        for (std::uint64_t i = 0; i < 600; i += 3)
+        for (std::uint64_t i = 0; i < 600; i += 3) {
             groups.add(
                 syncs, 100 / choice.between({i}, 1, 100), choice.below({i + 1}, 4),
                 choice.below({i + 2}, 9));
+        }
         for (const auto member : {&Group::site, &Group::kind, &Group::key}) {
             std::set<std::uint64_t> left;
             for (const Group& group : groups)

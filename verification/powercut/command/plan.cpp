@@ -352,9 +352,10 @@ std::string to_json(const Plan& plan) {
 }
 
 Result<void> check_plan(const Plan& plan) {
-    if (plan.test && (!plan.writer.empty() || !plan.setup.empty() || !plan.volumes.empty()))
+    if (plan.test && (!plan.writer.empty() || !plan.setup.empty() || !plan.volumes.empty())) {
         return invalid(
             "--test takes no writer, setup or volumes: its fixture makes its files, in $TMPDIR");
+    }
     if (!plan.command.empty() && !plan.writer.empty())
         return invalid("give a writer or a command that runs once, not both");
     if (plan.command.empty() && (plan.writer.empty() || plan.checker.empty())) {

@@ -53,9 +53,10 @@ class Recheck {
         } else if (!plan_.checker.empty()) {
             outcome.output = last_lines(trial_->log(outcome.role), output_lines);
         }
-        if (!same_checker && outcome.role == Role::checker && could_not_run(outcome.code))
+        if (!same_checker && outcome.role == Role::checker && could_not_run(outcome.code)) {
             return Observation{
                 Seen::broken, outcome.symptom + checker_could_not_run, outcome.output};
+        }
         return Observation{
             outcome.stuck() ? Seen::hung : Seen::rejected, outcome.symptom + where, outcome.output,
             saved_.hazard};

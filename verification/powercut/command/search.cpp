@@ -169,9 +169,10 @@ class Search {
             accepted_.report_stale(report_);
         }
         if (failed) return {}; // whatever went wrong while looking for more
-        if (cases_left && complete)
+        if (cases_left && complete) {
             report_.warnings.emplace_back(
                 "not every case was reached; raise --duration or --states");
+        }
         warn_of_risks();
         return ending;
     }

@@ -207,9 +207,10 @@ Confirmer::cut(const Scenario& scenario, const posix::Crash& crash, const Attemp
 
 Result<Outcome> Confirmer::test(Rig& rig, const Lead& lead) {
     RealTrial trial(rig, subject_.plan, options_);
-    if (!subject_.files)
+    if (!subject_.files) {
         return trial.test(
             lead.check, lead.scenario->run, rig.acknowledged, few_lines(subject_.plan));
+    }
     PROMTACT_TRY_ASSIGN(const posix::Image disk, trial.files());
     PROMTACT_TRY(rig.volume().healthy());
     return subject_.check_files(*lead.scenario, disk.tree, rig.acknowledged);

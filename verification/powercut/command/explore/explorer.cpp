@@ -263,9 +263,10 @@ Tallies Explorer::summarise(Report& report) const {
             tallies[row_of(hazard)].abandoned = true;
     }
     for (const auto& [where, gap] : gaps) {
-        if (gap.missed > 0)
+        if (gap.missed > 0) {
             report.not_reached.push_back(
                 {where.first, where.second, gap.missed, gap.total, gap.calls});
+        }
     }
     if (!subject_.restarts && !subject_.runs_once())
         report.not_reached.push_back({Hazard::kill, Phase::recovery});

@@ -179,9 +179,10 @@ std::string_view to_string(Hazard hazard) noexcept {
 
 std::string hazards_text(const Report& report) {
     std::string text;
-    for (const Hazard hazard : all_hazards)
+    for (const Hazard hazard : all_hazards) {
         text +=
             fmt::format("{:14}{}\n", to_string(hazard), row_text(report.hazards[row_of(hazard)]));
+    }
     return text + "\n";
 }
 
