@@ -62,6 +62,24 @@ class Errors(unittest.TestCase):
         causes = self.once("deletes,ignores-count", setup="seq 99999 >spare")
         self.assert_real(causes[0], "write", "short")
 
+    def script(self, text):
+        return self.causes("--setup", "seq 3000 >f", "--confirm", "none", "--survives", "full-disk",
+                           "--", "sh", "-ec", text)
+
+    def test_a_later_save_does_not_hide_an_ignored_error(self):
+        for saves in (1, 2, 5):
+            with self.subTest(saves):
+                loop = f"for i in $(seq {saves}); do echo new >t %s; mv t f; done"
+                self.assertEqual(self.script(loop % "|| :")[0]["call"], "write")
+                self.assertEqual(self.script(loop % ""), [])
+
+    def test_a_file_that_is_made_from_an_incomplete_one_is_not_whole(self):
+        for then in ("mv t f; sed 1inew f >u", "sed 1inew t >u; rm t"):
+            with self.subTest(then):
+                text = f"sed '' f >t %s; {then}; mv u f"
+                self.assertEqual(self.script(text % "|| :")[0]["harm"], "destroyed")
+                self.assertEqual(self.script(text % ""), [])
+
     def test_a_reservation_can_fail(self):
         self.assert_real(self.once("ignores-fallocate")[0], "fallocate", "ENOSPC")
 

@@ -123,6 +123,15 @@ class Protocol(Case):
             self.cut(fixture + READY + put, 0)
             self.cut(fixture + READY + put.replace("sync $TMPDIR/new;", ""), 1, "db/log renamed")
 
+    def test_a_checker_that_rejects_its_own_writes_does_not_accuse_the_store(self):
+        self.cut(FIXTURE + READY + PUT, 1, "result: error", "a second time",
+                 checker=CHECKER + " && mkdir probe")
+        self.cut(FIXTURE + READY + PUT, 0, checker=CHECKER + " && mkdir -p probe")
+
+    def test_a_sync_before_its_write_is_pointed_out(self):
+        put = PUT.replace("echo 1 >db/new; sync db/new", "{ sync db/new; echo 1; } >db/new")
+        self.cut(FIXTURE + READY + put, 1, "flush any buffer first")
+
     def test_what_tests_nothing_is_vacuous(self):
         for test in ("true", FIXTURE + READY + PUT.replace(ACK, "echo 1")):
             self.cut(test, 1, "result: vacuous", "skipped")

@@ -228,6 +228,17 @@ bool is_late(const Model& model, const Cause& cause) {
            !model.op(cause.culprit).mapped;
 }
 
+// Whether the write directly follows a sync of its file that had no write of this change to sync.
+bool follows_empty_sync(const Model& model, Index write) {
+    const auto is = [&](Index index, Call call) {
+        return model.op(index).call == call && model.op(index).inode == model.op(write).inode;
+    };
+    if (write == 0 || !is(write, Call::write) || !is(write - 1, Call::sync)) return false;
+    for (Index index = write; index-- > 0 && model.op(index).call != Call::acknowledge;)
+        if (is(index, Call::write)) return false;
+    return !model.op(write).mapped;
+}
+
 std::string explanation(const Model& model, const Cause& cause) {
     if (cause.kind == CauseKind::not_written) {
         if (cause.witness == never) return "the state is rejected before any operation";
@@ -317,8 +328,11 @@ std::string remedy(const Model& model, const Cause& cause) {
     const bool line = model.op(cause.witness).call == Call::acknowledge;
     const bool killed = killed_between(model, cause.culprit, cause.crash.point);
     return fmt::format(
-        "{}{} before {}", killed ? "on a restart, " : "", sync_text(model, cause.culprit),
-        line ? acknowledging : call_text(model, cause.witness));
+        "{}{} before {}{}", killed ? "on a restart, " : "", sync_text(model, cause.culprit),
+        line ? acknowledging : call_text(model, cause.witness),
+        follows_empty_sync(model, cause.culprit)
+            ? "; the sync came before this write, so flush any buffer first"
+            : "");
 }
 
 } // namespace promtact::posix

@@ -2,6 +2,7 @@
 // Copyright the Promtact authors
 #include <algorithm>
 #include <map>
+#include <optional>
 
 #include <promtact/base/assert.hpp>
 #include <promtact/posix/blocks.hpp>
@@ -39,8 +40,15 @@ errors_to_inject(const posix::Model& model, const std::set<posix::Inode>& read) 
     for (const posix::Op& op : model.recording().ops)
         if (op.syncs() || op.to_directory != 0) stored.insert(op.inode);
     std::map<std::pair<posix::Call, std::uint64_t>, std::uint64_t> calls;
-    std::map<std::uint64_t, std::set<std::uint64_t>> contexts;
+    std::map<std::uint64_t, std::map<std::uint64_t, std::size_t>> contexts; // places in `repeats`
     std::multimap<std::uint64_t, ErrorToInject> by_rank;
+    // A call that is repeated can repair the harm of its error before anything is acknowledged.
+    struct Repeats {
+        std::uint64_t acknowledged = 0;
+        std::uint64_t rank = 0;
+        std::optional<ErrorToInject> last{};
+    };
+    std::vector<Repeats> repeats;
     posix::Tree tree = model.recording().start.tree;
     for (posix::Index index = 0; index < model.size(); tree.apply(model.op(index++))) {
         const posix::Op& op = model.op(index);
@@ -63,12 +71,21 @@ errors_to_inject(const posix::Model& model, const std::set<posix::Inode>& read) 
                 kind == ErrorKind::no_space && errors.contains(ErrorKind::short_write);
             auto& known = contexts[mixed(
                 {facts.site, facts.caller, static_cast<std::uint64_t>(kind), early})];
-            if (!known.insert(mixed({neighbours, after_short})).second) continue;
-            by_rank.emplace(
-                rank + 2 * known.size() + (early ? 2 : 0) + (stored.contains(op.inode) ? 0 : 4),
-                ErrorToInject{{kind, op.call, name, skipped}, on_any_file, index});
+            const ErrorToInject error{{kind, op.call, name, skipped}, on_any_file, index};
+            const auto [at, is_new] =
+                known.emplace(mixed({neighbours, after_short}), repeats.size());
+            if (is_new) {
+                repeats.push_back(
+                    {facts.acknowledged, rank + 2 * known.size() + (early ? 2 : 0) +
+                                             (stored.contains(op.inode) ? 0 : 4)});
+                by_rank.emplace(repeats.back().rank, error);
+            } else if (repeats[at->second].acknowledged == facts.acknowledged) {
+                repeats[at->second].last = error;
+            }
         }
     }
+    for (const Repeats& one : repeats)
+        if (one.last) by_rank.emplace(one.rank + 2, *one.last);
     std::vector<ErrorToInject> order;
     order.reserve(by_rank.size());
     for (const auto& [rank, error] : by_rank)

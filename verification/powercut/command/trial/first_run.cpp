@@ -86,6 +86,7 @@ class FirstRunner {
         PROMTACT_TRY(trial.run_checker(run, lines));
         declined_ = trial.first->recording.declined;
         read_ = trial.first->recording.read;
+        if (plan_.test) left_ = trial.first->recording.end();
         return trial.first->outcome;
     }
 
@@ -161,6 +162,16 @@ class FirstRunner {
                 Seen::broken, ended,
                 ended.symptom + " on the files that the test left, before any crash. If its "
                                 "clean-up deletes them, write a line to $PROMTACT_DONE first");
+        }
+        if (const posix::Image checked = left_; !same_files(checked.tree, end_.tree)) {
+            PROMTACT_TRY_ASSIGN(const Outcome again, check(checked, outside_, lines_, 1));
+            if (again.failed()) {
+                return blame(
+                    Seen::broken, again,
+                    again.symptom + " when it ran a second time, before any crash. It must "
+                                    "accept what it wrote itself; if it does, opening the store "
+                                    "damages it");
+            }
         }
         PROMTACT_TRY_ASSIGN(const Outcome undone, check(start_, outside_, lines_, 1));
         report_.control_caught = undone.failed();
@@ -347,6 +358,7 @@ class FirstRunner {
     // Of the latest command:
     std::string declined_{};
     std::set<posix::Inode> read_{};
+    posix::Image left_{}; // only for a test
 };
 
 } // namespace

@@ -116,12 +116,25 @@ bool lacks_failed_read(
     });
 }
 
+// Whether the command renamed or read back a file of its own that lacks a failed write.
+bool used_incomplete_file(const posix::Model& run, const std::set<const posix::Node*>& renamed) {
+    const posix::Recording& recording = run.recording();
+    return std::ranges::any_of(recording.ops, [&](const posix::Op& op) {
+        if (op.attempt != posix::Call::write || op.inode < recording.start.tree.next_inode())
+            return false;
+        const posix::Node* file = &run.end()[op.inode];
+        return (renamed.contains(file) || recording.read.contains(op.inode)) &&
+               lacks_failed_write(run, file, 0);
+    });
+}
+
 // Another run may write other times and random names, so its complete files are the new ones.
 Files new_files_of(const posix::Model& run, const Files& before, Files after) {
     const bool succeeded = run.acknowledged(run.size()) > 0;
     std::set<const posix::Node*> renamed;
     for (const posix::Op& op : run.recording().ops)
         if (op.call == posix::Call::rename) renamed.insert(&run.end()[op.inode]);
+    const bool misled = succeeded && used_incomplete_file(run, renamed);
     const Files left = files_of(run.end());
     for (const auto& entry : left) {
         const auto& [path, file] = entry;
@@ -140,6 +153,7 @@ Files new_files_of(const posix::Model& run, const Files& before, Files after) {
                               (size > 0 && (succeeded || renamed.contains(file)));
         if (!complete || lacks_failed_write(run, file, first->second->content.size())) continue;
         if (lacks_failed_read(run, entry, first->second->content.size())) continue;
+        if (misled && size < first->second->content.size()) continue;
         after.erase(first);
         after[path] = file;
     }
