@@ -5,6 +5,7 @@
 #pragma once
 
 #include <algorithm>
+#include <map>
 #include <string>
 
 #include <promtact/base/json_reader.hpp>
@@ -46,5 +47,12 @@ inline bool names_clients(const Fault& fault) {
 /// time a fault by events. This accepts them. A Fault does not record those fields, so the caller
 /// takes them from `value`.
 Scenario read_kernel_scenario(const JsonValue& value, JsonProblems& problems);
+
+/// Further words for the node lists of faults, and the ids that each stands for.
+using NodeWords = std::map<std::string, std::vector<NodeId>>;
+
+/// The same with such words. In both, "port" is read as a `link`, and "dns" and "cpu" as a `pause`.
+Scenario
+read_kernel_scenario(const JsonValue& value, JsonProblems& problems, const NodeWords& words);
 
 } // namespace promtact::scenario

@@ -66,6 +66,8 @@ class Network {
     /// Requires: a network fault that read_plan() accepts, without roles; an unused id; at most
     /// active_max faults active after the commit
     void start(std::uint32_t id, const Fault& fault);
+    /// Like start(), for the traffic of one port of a `link`'s receivers, in both directions.
+    void close_port(std::uint32_t id, const Fault& link, std::uint16_t port, bool reject);
     /// Ends a fault at the next commit().
     void stop(std::uint32_t id);
     /// From the next commit(), nothing that the node sends arrives, not even at the clients' host.

@@ -9,6 +9,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <variant>
 #include <vector>
 
 #include <promtact/base/result.hpp>
@@ -48,6 +49,30 @@ struct Sidecar {
     std::vector<std::uint32_t> after{}; // the nodes whose servers must be ready first
 };
 
+/// A private copy of a file or directory of the host, or a file with the given text.
+struct ContainerMount {
+    std::string target{};
+    std::filesystem::path from{}; // empty: `text`
+    std::string text{};
+    bool read_only = false;
+    std::uint32_t mode = 0444; // of `text`, as are the owners
+    std::uint32_t user = 0;
+    std::uint32_t group = 0;
+};
+
+/// Runs a root as a container engine would. What is set replaces the image's own setting. No text
+/// here has placeholders.
+struct Container {
+    std::optional<Command> entry_point{};
+    std::optional<Command> arguments{};
+    std::optional<std::string> user{};
+    std::optional<std::string> working_directory{};
+    std::optional<std::string> stop_signal{};
+    Command health_check{};
+    std::vector<ContainerMount> mounts{};
+    bool retry_start = false; // an exit during the cluster's startup is no error
+};
+
 /// How nodes are set up and started. What is empty or unset leaves earlier settings as they are.
 struct NodeSettings {
     std::vector<std::uint32_t> nodes{}; // those that the settings apply to; empty: all
@@ -63,6 +88,42 @@ struct NodeSettings {
     std::optional<std::int64_t> clock_offset_ns{};
     std::optional<std::filesystem::path> root{}; // for Root::open(); empty: the host's files
     std::vector<std::string> volumes{};          // further directories on the node's disk
+    std::optional<Container> container{};
+    std::optional<std::string> host_name{}; // with placeholders, as are the aliases
+    std::vector<std::string> aliases{};
+};
+
+/// A volume of a node that a job sees at `target`.
+struct JobVolume {
+    std::string target{};
+    std::uint32_t node = 1;
+    std::string path{};
+};
+
+/// A container that runs to its end during startup, on the clients' network.
+struct StartupJob {
+    std::string name{};
+    NodeSettings settings{}; // `root`, `environment`, `container` and `after`
+    std::vector<std::string> after_jobs{};
+    std::vector<std::uint32_t> before{}; // the nodes that wait for it
+    std::vector<JobVolume> volumes{};
+};
+
+/// How a placeholder lists the nodes of a role.
+struct PeerList {
+    std::string each{};
+    std::string separator = ",";
+};
+
+/// Nodes that do the same job in a deployment. docs/CHAOS_ROLES.md describes the fields.
+struct NodeRole {
+    std::string name{};
+    std::vector<std::uint32_t> nodes{};      // ascending, and never empty
+    std::optional<std::uint32_t> quorum{};   // unset: a majority of its members
+    bool proxy = false;                      // it only forwards the clients' requests
+    bool status = false;                     // it has a leader, and its nodes are asked who that is
+    Command status_command{};                // empty: the client's
+    std::map<std::string, PeerList> lists{}; // that of {peers} has an empty name
 };
 
 /// The "type" of an action.
@@ -106,6 +167,7 @@ struct Procedure {
     bool takes_role = false;            // the target may be "leader" or "follower"
     bool repeats = false;               // a search may call it several times in a run
     bool disrupts = false;              // it stops, starts or damages a node
+    bool any_target = false;            // its target among `nodes` can be chosen during the run
 };
 
 /// Clients that are alike.
@@ -171,13 +233,25 @@ struct Cluster {
     std::optional<std::chrono::nanoseconds> outage_max{};
     Dialect speaks = Dialect::none; // any other: the runner hosts the command and is its client
     std::optional<std::uint32_t> quorum{}; // healthy members that must serve; unset: a majority
+    std::vector<StartupJob> jobs{};
+    std::vector<NodeRole> roles{}; // if there are any, each node has exactly one
+    std::size_t main_role = 0;     // the one that "leader" and "follower" refer to
 
     /// Whether the nodes run promtactd.
-    [[nodiscard]] bool built_in() const { return command.empty() && !has_roots; }
+    [[nodiscard]] bool built_in() const { return command.empty() && !has_roots && roles.empty(); }
     [[nodiscard]] bool has_client() const {
         return built_in() || speaks != Dialect::none || !client_command.empty();
     }
 };
+
+/// Null if the cluster has no roles.
+inline const NodeRole* role_of(const Cluster& cluster, std::uint32_t node) {
+    for (const NodeRole& role : cluster.roles) {
+        for (const std::uint32_t member : role.nodes)
+            if (member == node) return &role;
+    }
+    return nullptr;
+}
 
 /// What can be seen of a cluster without instrumenting it.
 enum class EventKind : std::uint8_t {
@@ -220,6 +294,29 @@ struct Timing {
     [[nodiscard]] bool fills_window() const { return !on && length_ns == 0 && times == 1; }
 };
 
+/// What a lookup gets: SERVFAIL, NXDOMAIN or no answer. The last of several applies.
+enum class DnsMode : std::uint8_t { fail, missing, hang };
+
+/// The lookups of the fault's nodes go wrong.
+struct DnsFault {
+    DnsMode mode = DnsMode::fail;
+    std::vector<std::string> names{}; // in lower case; empty: all
+};
+
+/// One TCP and UDP port of the fault's receivers is closed to its senders.
+struct PortFault {
+    std::uint16_t port = 0;
+    bool reject = false; // TCP gets a reset instead of silence
+};
+
+/// Each of the fault's nodes gets only this share of one CPU.
+struct CpuFault {
+    Ppm share{};
+};
+
+/// A fault that FaultKind lacks. Its Fault is a `link` for a port, and otherwise a `pause`.
+using FaultDetail = std::variant<DnsFault, PortFault, CpuFault>;
+
 struct Plan {
     Scenario scenario{};
     Cluster cluster{};
@@ -232,6 +329,7 @@ struct Plan {
     std::map<std::uint32_t, std::string> processes{};
     std::map<std::uint32_t, Timing> timings{}; // by id, of the scenario's faults
     Hosting hosting{};
+    std::map<std::uint32_t, FaultDetail> details{}; // by id
 };
 
 /// Everything that applies to one node, merged. Its `ready` is set.

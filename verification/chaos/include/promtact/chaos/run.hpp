@@ -44,6 +44,8 @@ struct FaultReport {
     std::vector<CutChange> last_operations{};
     bool held = false;        // the file call of its event waited until the fault was in force
     bool only_thread = false; // of a pause: it stopped only the thread in that call
+    std::optional<FaultDetail> detail{};
+    std::map<NodeId, std::string> selectors{}; // how the file spells those such as "db:leader"
 
     [[nodiscard]] std::string name() const;     // "split 1,2 | 3,4,5"
     [[nodiscard]] std::string evidence() const; // "412 packets dropped"
@@ -128,6 +130,7 @@ struct SeenEvent {
     std::uint64_t time_ns = 0;
     std::string shape{};     // a Trigger::match for it
     std::uint64_t count = 1; // of this kind and shape on the node, in the whole run
+    bool on_leader = false;  // its node led at the time
 };
 
 /// A file that a node wrote outside {data} and its volumes, where no fault reaches it.
@@ -188,6 +191,24 @@ struct Tracing {
     bool displaced = false;     // a traced node called ptrace itself
 };
 
+/// Where the wall time of a run went. The phases follow each other without gaps.
+struct PhaseTimes {
+    std::uint64_t network_ns = 0;   // namespaces, links, BPF and the checks of the host
+    std::uint64_t machines_ns = 0;  // disks, roots and files
+    std::uint64_t startup_ns = 0;   // until the nodes and the clients are ready
+    std::uint64_t workload_ns = 0;  // the scenario's steps
+    std::uint64_t recovery_ns = 0;  // until the actions have ended and every node is ready again
+    std::uint64_t read_back_ns = 0; // with the update that follows it
+    std::uint64_t check_ns = 0;
+    std::uint64_t teardown_ns = 0;
+};
+
+/// One of Cluster::roles, and who led it.
+struct RoleReport {
+    NodeRole role{};
+    std::vector<history::LeaderChange> leaders{};
+};
+
 struct Report {
     Verdict verdict = Verdict::pass;
     std::vector<std::string> reasons{}; // the one that decided the verdict comes first
@@ -228,6 +249,10 @@ struct Report {
     /// How much later the load ended because a node program's steps stood still.
     std::uint64_t load_postponed_ns = 0;
     Tracing tracing{};
+    PhaseTimes phases{};
+    std::vector<RoleReport> roles{};
+    /// With RunOptions::observe, by node: the TCP ports to which other hosts had connected.
+    std::map<std::uint32_t, std::vector<std::uint16_t>> ports{};
 
     /// Records a reason not to pass.
     void add(Verdict found, std::string reason);
