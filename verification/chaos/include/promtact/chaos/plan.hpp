@@ -158,6 +158,7 @@ struct OperatorAction {
     bool target_may_exit = false; // `may_exit` is the call's target
     /// Chooses the target when the call begins. Until then, another node stands in for it.
     std::optional<NodeId> role{};
+    std::string after_fault{}; // the name of a fault whose end the call waits for
 };
 
 /// Actions that the cluster must survive at any time, so that a search may draw them.
@@ -281,6 +282,7 @@ struct Trigger {
     std::uint64_t delay_ns = 0;
     bool before = false;      // the event is the start of a file call, and not its success
     bool only_thread = false; // a pause stops only the thread that makes the call
+    bool peers = false;       // "source" means the other nodes of that node's role
 };
 
 /// When a fault occurs within its window. By default it does so once, for all of the window.

@@ -253,6 +253,7 @@ struct Report {
     std::vector<RoleReport> roles{};
     /// With RunOptions::observe, by node: the TCP ports to which other hosts had connected.
     std::map<std::uint32_t, std::vector<std::uint16_t>> ports{};
+    std::vector<std::pair<Verdict, std::string>> grounds{}; // every call of add()
 
     /// Records a reason not to pass.
     void add(Verdict found, std::string reason);
@@ -270,6 +271,11 @@ struct RunOptions {
     bool observe = false;      // fill Report::events
     bool repeated = false;     // discard what the run writes to the host's files outside `out`
     bool observe_syncs = true; // with `observe`; it takes tracing every node
+    /// Asked about log lines and named violations of clients. If it returns true, the run goes on
+    /// and does not report the violation.
+    std::function<bool(const Violation&)> accepts_violation{};
+    /// Likewise, and the process is started again.
+    std::function<bool(const NodeExit&)> accepts_exit{};
 };
 
 /// Writes report.json, report.html and history.edn, whatever the verdict.
