@@ -5,7 +5,6 @@
 #include <chrono>
 #include <cstring>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include <fcntl.h>
@@ -51,7 +50,7 @@ void Disk::Unmap::operator()(Panel* panel) const noexcept {
 
 // Only the server keeps /dev/fuse open, so its death fails every waiting request. It lives outside
 // our mount namespace: as the last process in there, it would unmount the disk and wait for itself.
-Result<UniqueFd> Disk::start_server() {
+Result<UniqueFd> Disk::start_server(int panel_file) {
     const UniqueFd connection(::open("/dev/fuse", O_RDWR | O_CLOEXEC));
     if (!connection) return Error::from_errno(errno, "open /dev/fuse");
     const UniqueFd stat(::open("/proc/self/stat", O_RDONLY | O_CLOEXEC));
@@ -65,19 +64,7 @@ Result<UniqueFd> Disk::start_server() {
     kill_point();
     const ServerSetup setup{connection.get(), theirs.get(), stat.get(),
                             panel_.get(),     size_bytes_,  memory_max_bytes_};
-#if defined(__SANITIZE_THREAD__)
-    // The child of a single-threaded process gets a runtime thread, which stays in our namespace.
-    const std::jthread second([](const std::stop_token& stop) {
-        while (!stop.stop_requested())
-            ::usleep(1000);
-    });
-#endif
-    PROMTACT_TRY_ASSIGN(
-        server_, process::Process::start(
-                     {.argv = {"/proc/self/exe"},
-                      .namespaces = {outer_mounts()},
-                      .detached = true,
-                      .before_exec = [&]() -> int { serve_disk(setup); }}));
+    PROMTACT_TRY_ASSIGN(server_, start_server_process(setup, panel_file));
     kill_point();
     return root;
 }
@@ -86,11 +73,14 @@ Result<Disk> Disk::create(std::uint64_t size_bytes, std::uint64_t memory_max_byt
     Disk disk;
     disk.size_bytes_ = size_bytes;
     disk.memory_max_bytes_ = memory_max_bytes;
+    const UniqueFd panel(::memfd_create("promtact-panel", MFD_CLOEXEC));
+    if (!panel || ::ftruncate(panel.get(), sizeof(Panel)) != 0)
+        return Error::from_errno(errno, "create shared memory");
     void* shared =
-        ::mmap(nullptr, sizeof(Panel), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+        ::mmap(nullptr, sizeof(Panel), PROT_READ | PROT_WRITE, MAP_SHARED, panel.get(), 0);
     if (shared == MAP_FAILED) return Error::from_errno(errno, "map shared memory");
     disk.panel_.reset(std::construct_at(static_cast<Panel*>(shared)));
-    PROMTACT_TRY_ASSIGN(const UniqueFd root, disk.start_server());
+    PROMTACT_TRY_ASSIGN(const UniqueFd root, disk.start_server(panel.get()));
     // losetup shows this name, and mkfs.btrfs tells loop devices apart by it.
     const std::string name = fmt::format(
         "promtact-disk-{}-{:x}", ::getpid(),

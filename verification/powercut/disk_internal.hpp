@@ -19,6 +19,8 @@ namespace promtact::powercut {
 
 /// The mount namespace that isolate_mounts() left. No volume is mounted in it.
 int outer_mounts();
+/// Runs serve_disk() in that namespace. `panel_file` is what `setup.panel` maps.
+Result<process::Process> start_server_process(const ServerSetup& setup, int panel_file);
 
 class Disk {
   public:
@@ -40,7 +42,7 @@ class Disk {
         void operator()(Panel* panel) const noexcept;
     };
 
-    Result<UniqueFd> start_server();
+    Result<UniqueFd> start_server(int panel_file);
 
     std::unique_ptr<Panel, Unmap> panel_{};
     UniqueFd control_{};

@@ -20,6 +20,7 @@
 #include <promtact/base/unique_fd.hpp>
 #include <promtact/powercut/volume.hpp>
 
+#include "disk_internal.hpp"
 #include "eventually.hpp"
 #include "temporary_directory.hpp"
 
@@ -83,6 +84,24 @@ TEST(PowercutMounts, AThreadKeepsItsNamespaceWhileOthersMakeTheirs) {
     std::thread([] { EXPECT_TRUE(isolate_mounts()); }).join();
     second_done.set_value();
     first.join();
+}
+
+// It matters under a sanitizer, whose allocator does not survive such a fork.
+TEST(PowercutDisk, StartsWhileAnotherThreadAllocates) {
+    const auto host = check_host(FileSystem::ext4);
+    if (!host) GTEST_SKIP() << host.error().context;
+    ASSERT_TRUE(isolate_mounts());
+    for (int round = 0; round < 20; ++round) {
+        const std::jthread other([](const std::stop_token& stop) {
+            std::vector<std::vector<std::string>> kept;
+            while (!stop.stop_requested() && kept.size() < 100)
+                kept.emplace_back(300, std::string(16 * kept.size(), 'x'));
+        });
+        auto disk = Disk::create(1 << 20, 1 << 24);
+        ASSERT_TRUE(disk) << describe(disk.error());
+        EXPECT_TRUE(disk->healthy());
+        disk->remove();
+    }
 }
 
 TEST_P(PowercutVolume, KeepsSyncedFilesAndLosesTheRest) {
