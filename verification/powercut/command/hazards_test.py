@@ -67,6 +67,15 @@ class Hazards(unittest.TestCase):
                 self.assertEqual(rows(report)[::2], expected[::2])
                 self.assertEqual(report["hazards"]["posix"]["confirmed"], expected[2] == "F")
 
+    def test_ext4_leaves_zeros_where_a_write_extended_the_file(self):
+        for setup in (":", "yes | head -c 4096 >f"):
+            report = self.powercut(
+                "fail", "--survives", "power-cut", "--confirm", "ext4", "--setup", setup,
+                "--checker", "! read done || [ -s f ] && ! grep -aqP '\\0' f",
+                "--", "sh", "-ec", "echo new >>f; sync f .")
+            self.assertEqual([(cause["kind"], cause["confirmed_on"]) for cause in report["causes"]],
+                             [("size_without_data", ["ext4"])])
+
     def test_a_chosen_row_that_was_not_tested_is_no_pass(self):
         report = self.powercut("vacuous", "--survives", "kill,full-disk", *once("rm f; sync ."))
         self.assertEqual(rows(report), "SNNNN")

@@ -69,6 +69,15 @@ Result<void> change_attributes(const UniqueFd& file, const Op& op) {
         "chmod");
 }
 
+Result<void>
+write_range(const UniqueFd& file, std::uint64_t offset, std::uint64_t length, unsigned flags) {
+    if (!file) return replayed(errno == ESTALE || errno == ENOENT, "open");
+    return replayed(
+        ::sync_file_range(
+            file.get(), static_cast<off_t>(offset), static_cast<off_t>(length), flags) == 0,
+        "sync_file_range");
+}
+
 } // namespace
 
 Result<Replayer> Replayer::open(const std::filesystem::path& root) {
@@ -239,14 +248,13 @@ bool Replayer::fails_alike(const Op& op) {
 }
 
 Result<void> Replayer::write_back(Inode inode, std::uint64_t offset, std::uint64_t length) {
-    const UniqueFd file = reopen(inode, O_RDONLY);
-    if (!file) return replayed(errno == ESTALE || errno == ENOENT, "open");
-    constexpr unsigned flags =
-        SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
-    return replayed(
-        ::sync_file_range(
-            file.get(), static_cast<off_t>(offset), static_cast<off_t>(length), flags) == 0,
-        "sync_file_range");
+    return write_range(
+        reopen(inode, O_RDONLY), offset, length,
+        SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER);
+}
+
+Result<void> Replayer::start_write_back(Inode inode, std::uint64_t offset, std::uint64_t length) {
+    return write_range(reopen(inode, O_RDONLY), offset, length, SYNC_FILE_RANGE_WRITE);
 }
 
 } // namespace promtact::posix

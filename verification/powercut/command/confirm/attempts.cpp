@@ -78,6 +78,13 @@ std::vector<Attempt> confirmation_plan(
     const Index rename = rename_of_lost_data(model, crash);
     if (kind == powercut::FileSystem::ext4 && rename != posix::never)
         ways.push_back({.commit = true, .delayed = rename});
+    // ext4 logs a file's new size when write-back starts, so a commit can overtake that write too.
+    const auto zeros = std::ranges::find_if(crash.losses, &posix::Loss::size_kept);
+    if (kind == powercut::FileSystem::ext4 && zeros != crash.losses.end() &&
+        model.facts(zeros->op).resizes && model.first_error() >= crash.point) {
+        ways.push_back(
+            {.write_back = WriteBack::what_is_kept, .commit = true, .in_flight = zeros->op});
+    }
     std::vector<Attempt> all;
     const auto add = [&](const std::vector<Attempt>& some, Attempt::Provoke provoke, Index point) {
         for (Attempt attempt : some) {

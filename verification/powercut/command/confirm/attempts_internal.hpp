@@ -20,7 +20,8 @@ struct Attempt {
     bool commit = false;
     powercut::Keep keep = powercut::Keep::everything;
     std::uint64_t seed = 0;
-    posix::Index delayed = posix::never; // the disk delays the writes that this operation starts
+    posix::Index delayed = posix::never;   // the disk delays the writes that this operation starts
+    posix::Index in_flight = posix::never; // the commit overtakes the write-back of this write
     Provoke provoke = Provoke::nothing;
     posix::Index point = 0; // of the cut
 };

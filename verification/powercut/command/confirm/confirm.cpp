@@ -158,6 +158,11 @@ Result<posix::Originals> replay(
         if (index == attempt.delayed) slow_disk = delay_writes_briefly(volume);
         PROMTACT_TRY(replay_change(replayer, op, loss, attempt.write_back, damaged));
     }
+    if (attempt.in_flight != posix::never) {
+        const posix::Op& op = model.op(attempt.in_flight);
+        slow_disk = delay_writes_briefly(volume);
+        PROMTACT_TRY(replayer.start_write_back(op.inode, op.offset, op.length));
+    }
     if (attempt.commit && !shut_down) PROMTACT_TRY(volume.commit_journal());
     volume.power_off(); // before the replayer closes its files, which may start write-back
     volume.release();

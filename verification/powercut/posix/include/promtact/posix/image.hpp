@@ -46,6 +46,8 @@ class Replayer {
     /// Sends part of a file to the disk and waits, as the kernel may at any time. Nothing is
     /// flushed. A length of 0 is the rest of the file.
     Result<void> write_back(Inode inode, std::uint64_t offset, std::uint64_t length);
+    /// The same, without the wait.
+    Result<void> start_write_back(Inode inode, std::uint64_t offset, std::uint64_t length);
     /// Of every file that was created, with none wanted.
     [[nodiscard]] Originals originals() const;
 
