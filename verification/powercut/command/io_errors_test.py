@@ -80,6 +80,17 @@ class Errors(unittest.TestCase):
                 self.assertEqual(self.script(text % "|| :")[0]["harm"], "destroyed")
                 self.assertEqual(self.script(text % ""), [])
 
+    def test_content_that_only_the_error_changes_is_wrong_at_any_size(self):
+        for wrong in ("0", "000", "00000"):
+            with self.subTest(wrong):
+                text = f"v=new; mkdir d && rmdir d || v={wrong}; echo $v >t; mv t f"
+                self.assertEqual(self.script(text)[0]["error"], "ENOSPC")
+
+    def test_content_that_varies_by_itself_is_not_blamed_on_the_error(self):
+        for content in ("date +%s%N", "sleep .2; date +%s", "head -c 9 /dev/urandom"):
+            with self.subTest(content):
+                self.assertEqual(self.script(f"mkdir d && rmdir d || :; {content} >t; mv t f"), [])
+
     def test_a_reservation_can_fail(self):
         self.assert_real(self.once("ignores-fallocate")[0], "fallocate", "ENOSPC")
 

@@ -213,6 +213,7 @@ Result<void> Explorer::perform(Station& station, const Turn& turn, Fault fault) 
     // own.
     fault.stacks = fault.stacks || with_states || spent.causes > 0 || !subject_.plan.accept.empty();
     PROMTACT_TRY_ASSIGN(auto run, record_fault(station, subject_, first_, fault));
+    if (run) PROMTACT_TRY(find_altered_files(station, subject_, first_, fault, run->scenario));
     if (!run) return {};
     std::list<Scenario> one;
     const Scenario& scenario = one.emplace_back(std::move(run->scenario));

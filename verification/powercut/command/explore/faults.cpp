@@ -184,4 +184,26 @@ record_fault(Station& station, const Subject& subject, const FirstRun& first, Fa
         restarts && outcome->failed()});
 }
 
+// A time, a random name or a race also gives other bytes, but does not follow the error as it is
+// turned off and on.
+Result<void> find_altered_files(
+    Station& station, const Subject& subject, const FirstRun& first, const Fault& fault,
+    Scenario& run) {
+    if (!subject.files || run.model.acknowledged(run.model.size()) == 0) return {};
+    constexpr int repeats = 12;
+    std::set<std::string> paths = subject.files->unusual_files(run);
+    for (int repeat = 0; repeat < repeats && !paths.empty(); ++repeat) {
+        const bool fails = repeat % 2 == 1;
+        PROMTACT_TRY_ASSIGN(
+            const auto again,
+            record_fault(station, subject, first, fails ? fault : Fault{fault.base}));
+        if (!again) return {};
+        keep_equal_files(
+            paths, again->scenario.model.end(),
+            fails ? run.model.end() : subject.files->fresh.tree);
+    }
+    run.altered = std::move(paths);
+    return {};
+}
+
 } // namespace promtact::durability

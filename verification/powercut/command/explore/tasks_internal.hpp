@@ -29,5 +29,9 @@ struct FaultRun {
 /// Empty if this run did not get as far as the fault. Without one, it lists Recording::accesses.
 Result<std::optional<FaultRun>>
 record_fault(Station& station, const Subject& subject, const FirstRun& first, Fault fault);
+/// Sets Scenario::altered for the run with this fault, by repeating it with and without the fault.
+Result<void> find_altered_files(
+    Station& station, const Subject& subject, const FirstRun& first, const Fault& fault,
+    Scenario& run);
 
 } // namespace promtact::durability

@@ -271,12 +271,14 @@ std::string states_text(const StateCounts& states) {
             "I/O errors    {} of {} were injected\n", states.errors_injected,
             states.errors_to_inject);
     }
+    const std::string checked = fmt::format(
+        "states        {} of {} checked, covering {} of {} groups\n", states.checked, states.total,
+        states.groups_checked, states.groups);
     return fmt::format(
-        "recorded      {} and {}{}\nstates        {} of {} checked, covering {} of {} groups\n{}{}",
-        strings::counted(states.operations, "file operation"),
+        "recorded      {} and {}{}\n{}{}{}", strings::counted(states.operations, "file operation"),
         strings::counted(states.lines, "acknowledgement"),
         states.writer_stopped ? "; what the writer does later needs a longer --load" : "",
-        states.checked, states.total, states.groups_checked, states.groups,
+        states.total == 0 ? "" : checked,
         phases.empty() ? "" : "              " + strings::joined(phases) + "\n", syncs);
 }
 

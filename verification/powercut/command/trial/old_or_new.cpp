@@ -129,7 +129,8 @@ bool used_incomplete_file(const posix::Model& run, const std::set<const posix::N
 }
 
 // Another run may write other times and random names, so its complete files are the new ones.
-Files new_files_of(const posix::Model& run, const Files& before, Files after) {
+Files new_files_of(const Scenario& rerun, const Files& before, Files after) {
+    const posix::Model& run = rerun.model;
     const bool succeeded = run.acknowledged(run.size()) > 0;
     std::set<const posix::Node*> renamed;
     for (const posix::Op& op : run.recording().ops)
@@ -138,7 +139,7 @@ Files new_files_of(const posix::Model& run, const Files& before, Files after) {
     const Files left = files_of(run.end());
     for (const auto& entry : left) {
         const auto& [path, file] = entry;
-        if (same_content(file, file_at(before, path))) continue;
+        if (same_content(file, file_at(before, path)) || rerun.altered.contains(path)) continue;
         auto first = after.find(path);
         if (first == after.end() && (succeeded || renamed.contains(file))) {
             first = std::ranges::find_if(after, [&](const auto& one) {
@@ -211,7 +212,15 @@ std::set<std::string> OldOrNew::by_products() const {
     return paths;
 }
 
-Outcome OldOrNew::check(const posix::Tree& disk, bool finished, const posix::Model* rerun) const {
+std::set<std::string> OldOrNew::unusual_files(const Scenario& rerun) const {
+    const Files usual = files_of(fresh.tree);
+    std::set<std::string> paths;
+    for (const auto& [path, file] : new_files_of(rerun, files_of(old.tree), usual))
+        if (usual.contains(path) && !same_content(file, usual.at(path))) paths.insert(path);
+    return paths;
+}
+
+Outcome OldOrNew::check(const posix::Tree& disk, bool finished, const Scenario* rerun) const {
     const Files before = files_of(old.tree);
     Files after = files_of(fresh.tree);
     if (rerun != nullptr) after = new_files_of(*rerun, before, std::move(after));
@@ -223,7 +232,7 @@ Outcome OldOrNew::check(const posix::Tree& disk, bool finished, const posix::Mod
     all.insert(after.begin(), after.end());
     for (const std::string& path : by_products())
         all.erase(path);
-    const bool gave_up = rerun != nullptr && rerun->acknowledged(rerun->size()) == 0;
+    const bool gave_up = rerun != nullptr && rerun->model.acknowledged(rerun->model.size()) == 0;
     const bool can_repeat =
         gave_up || (!finished && !inputs.empty() && std::ranges::all_of(inputs, intact));
     std::vector<std::string> problems;
@@ -262,6 +271,15 @@ bool same_files(const posix::Tree& one, const posix::Tree& other) {
             return left.first == right.first && same_content(left.second, right.second) &&
                    left.second->attributes.mode == right.second->attributes.mode;
         });
+}
+
+void keep_equal_files(
+    std::set<std::string>& paths, const posix::Tree& one, const posix::Tree& other) {
+    const Files left = files_of(one);
+    const Files right = files_of(other);
+    std::erase_if(paths, [&](const std::string& path) {
+        return !same_content(file_at(left, path), file_at(right, path));
+    });
 }
 
 } // namespace promtact::durability

@@ -94,8 +94,7 @@ Result<Outcome> Subject::test(Station& station, const Lead& lead) const {
 
 Outcome Subject::check_files(
     const Scenario& scenario, const posix::Tree& disk, std::string_view lines) const {
-    return files->check(
-        disk, !lines.empty(), scenario.phase == Phase::run ? nullptr : &scenario.model);
+    return files->check(disk, !lines.empty(), scenario.phase == Phase::run ? nullptr : &scenario);
 }
 
 std::string

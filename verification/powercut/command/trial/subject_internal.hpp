@@ -29,6 +29,8 @@ struct Scenario {
     posix::Crash origin{}; // the parent's crash, from which this recording starts
     OutsideHistory outside{};
     Hazard origin_hazard = Hazard::kill;
+    /// Files whose content was shown to depend on the error, although the command succeeded.
+    std::set<std::string> altered{};
 
     [[nodiscard]] std::string lines(posix::Index point) const {
         return earlier_lines + std::string(model.lines(point));
@@ -68,7 +70,9 @@ struct OldOrNew {
 
     /// `rerun` is the run with an I/O error that the disk comes from.
     [[nodiscard]] Outcome
-    check(const posix::Tree& disk, bool finished, const posix::Model* rerun = nullptr) const;
+    check(const posix::Tree& disk, bool finished, const Scenario* rerun = nullptr) const;
+    /// The files that such a run leaves with unusual bytes, which check() takes for new content.
+    [[nodiscard]] std::set<std::string> unusual_files(const Scenario& rerun) const;
 };
 
 /// A crash state that the program did not survive.
@@ -111,6 +115,9 @@ struct Subject {
 
 /// Whether the data directories hold the same names, modes and bytes.
 bool same_files(const posix::Tree& one, const posix::Tree& other);
+/// Removes the paths whose content differs between the data directories.
+void keep_equal_files(
+    std::set<std::string>& paths, const posix::Tree& one, const posix::Tree& other);
 
 /// An empty data directory.
 posix::Image empty_disk();
