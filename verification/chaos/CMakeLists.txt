@@ -2,6 +2,7 @@
 # Copyright the Promtact authors
 promtact_library(chaos UNIT verification/chaos
   SOURCES mixes.cpp output.cpp output_directory.cpp run.cpp
+          run/conclusion.cpp run/hosted_workload.cpp run/live_run.cpp run/monitor.cpp run/phases.cpp run/workload.cpp
           plan/actions_plan.cpp plan/plan.cpp plan/settings.cpp plan/timing_plan.cpp plan/workload_plan.cpp
           plan/procedures_plan.cpp
           nodes/block_disk.cpp nodes/exits.cpp nodes/node.cpp nodes/node_checks.cpp nodes/node_disk.cpp
@@ -57,6 +58,8 @@ promtact_script_test(ChaosTracing.Command KERNEL TIMEOUT 900 LABELS kernel chaos
   COMMAND python3 -B verification/chaos/tests/tracing_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(ChaosVerdicts.Command KERNEL TIMEOUT 900 LABELS kernel chaos
   COMMAND python3 -B verification/chaos/tests/verdicts_test.py "$<TARGET_FILE:promtact>")
+promtact_script_test(ChaosPhases.Command KERNEL LABELS kernel chaos
+  COMMAND python3 -B verification/chaos/tests/phases_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(ChaosProperties.Command KERNEL TIMEOUT 900 LABELS kernel chaos
   COMMAND python3 -B verification/chaos/tests/properties_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(ChaosOverload.AStarvedServerIsNotStuck KERNEL TIMEOUT 900 LABELS slow chaos

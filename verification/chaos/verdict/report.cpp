@@ -21,6 +21,7 @@
 #include "hosted/session_internal.hpp"
 #include "outage_internal.hpp"
 #include "output_internal.hpp"
+#include "run/phases_internal.hpp"
 #include "violations_internal.hpp"
 
 namespace promtact::chaos {
@@ -314,6 +315,7 @@ std::string report_json(const Plan& plan, const RunOptions& options, const Repor
     json.field("command", options.command_line);
     if (report.command_exit) json.field_signed("command_exit", *report.command_exit);
     json.field("duration_ns", report.duration_ns);
+    write_phases(json, report.phases);
     write_faults(json, report);
     write_actions(json, report);
     write_network(json, report);

@@ -1,0 +1,120 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <algorithm>
+#include <utility>
+
+#include <fmt/core.h>
+
+#include "conclusion_internal.hpp"
+#include "faults/actions_internal.hpp"
+#include "mixes_internal.hpp"
+#include "verdict/coverage_internal.hpp"
+#include "verdict/workload_check_internal.hpp"
+
+namespace promtact::chaos {
+namespace {
+
+void audit_history(const RunContext& run, std::span<const std::uint64_t> stops_ns) {
+    const Plan& plan = run.plan;
+    Report& report = run.report;
+    report.history = history::recorded(run.driver.take_operations());
+    const std::uint64_t read_back_ns = run.driver.read_back_ns();
+    report.coverage = measure_coverage(report.history, plan.scenario.nodes, read_back_ns);
+    for (NodeCoverage& node : report.coverage.nodes)
+        node.has_clients = false;
+    for (const ClientSeat& seat : client_seats(plan)) {
+        for (const std::uint32_t id : seat.nodes)
+            report.coverage.nodes[id - 1].has_clients = true;
+    }
+    report.lost_writes = find_lost_writes(report.history, stops_ns, read_back_ns);
+}
+
+void check_registers(const lin::CheckOptions& limits, Report& report) {
+    report.analysis = history::check(report.history, limits);
+    const auto earlier = std::ssize(report.reasons);
+    if (report.analysis.verdict == lin::Verdict::violation)
+        report.reasons.push_back("not linearizable: " + report.analysis.summary);
+    for (std::string& reason : describe_lost_writes(report))
+        report.reasons.push_back(std::move(reason));
+    if (std::ssize(report.reasons) > earlier) {
+        // Whatever ended the run came after what its history shows.
+        std::rotate(report.reasons.begin(), report.reasons.begin() + earlier, report.reasons.end());
+        report.verdict = Verdict::fail;
+    }
+    if (report.analysis.verdict == lin::Verdict::budget_exhausted)
+        report.add(Verdict::budget_exhausted, report.analysis.summary);
+}
+
+// `complete`: the run reached its end, so that what it lacks is worth reporting.
+Availability
+check_history(const RunContext& run, const RunWorkload& load, Monitor& monitor, bool complete) {
+    const Plan& plan = run.plan;
+    Report& report = run.report;
+    // After an interrupt, what was recorded is still checked.
+    lin::CheckOptions limits;
+    if (!run.options.interrupted()) limits.give_up = run.options.interrupted;
+    std::vector<std::string> gaps;
+    std::vector<workload::Call> calls = run.driver.take_calls();
+    if (plan.workload) {
+        check_calls(*plan.workload, calls, run.driver.read_back_ns(), limits, report);
+        gaps = cover_calls(plan, calls, run.driver.read_back_ns(), report);
+    } else {
+        check_registers(limits, report);
+    }
+    for (const history::Operation& operation : report.history.operations)
+        if (operation.completed()) ++report.completed[operation.client];
+    Availability availability = monitor.measure_outages(calls);
+    if (!complete) return availability;
+    load.excuse_nodes(report.coverage);
+    for (std::string& gap : find_gaps(report, mixes_of(plan)))
+        report.add(Verdict::vacuous, std::move(gap));
+    for (std::string& gap : gaps)
+        report.add(Verdict::vacuous, std::move(gap));
+    if (report.analysis.verdict == lin::Verdict::vacuous)
+        report.add(Verdict::vacuous, report.analysis.summary);
+    return availability;
+}
+
+} // namespace
+
+void conclude_run(
+    const RunContext& run, RunWorkload& load, Monitor& monitor,
+    std::span<const std::uint64_t> stops_ns) {
+    const Plan& plan = run.plan;
+    Report& report = run.report;
+    const RunOptions& options = run.options;
+    const bool complete = report.verdict == Verdict::pass;
+    Availability availability;
+    if (load.has_history()) {
+        audit_history(run, stops_ns);
+        availability = check_history(run, load, monitor, complete);
+    }
+    load.conclude(complete);
+    conclude_actions(report, complete);
+    if (report.command_exit.value_or(0) != 0)
+        report.add(Verdict::fail, options.command[0] + " " + describe_exit(*report.command_exit));
+    if (const std::uint64_t lost = report.network.unaccounted; lost > 0) {
+        report.add(
+            Verdict::invalid, fmt::format("the injector could not keep up with {} packets", lost));
+    }
+    conclude_key_trial(report);
+    if (load.has_history()) {
+        limit_outage(plan, complete, report, availability);
+    } else if (plan.cluster.outage_max || !plan.cluster.checks.empty()) {
+        report.warnings.push_back(fmt::format(
+            "checks and maxOutage need {}, and were skipped",
+            options.command.empty() ? "a workload that is not eventually consistent"
+                                    : "the workload"));
+        if (complete && plan.cluster.outage_max)
+            report.add(Verdict::vacuous, "maxOutage could not be applied");
+    }
+    const std::vector<bool> fired = fired_faults(report);
+    for (std::size_t index = 0; complete && index < fired.size(); ++index) {
+        if (!fired[index] && !load.excuses(report.faults[index])) {
+            report.add(
+                Verdict::vacuous, "fault \"" + report.faults[index].name() + "\" never fired");
+        }
+    }
+}
+
+} // namespace promtact::chaos

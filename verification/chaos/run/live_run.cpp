@@ -1,0 +1,222 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <algorithm>
+#include <thread>
+#include <utility>
+
+#include <promtact/base/private_files.hpp>
+
+#include "conclusion_internal.hpp"
+#include "faults/actions_internal.hpp"
+#include "faults/connections_internal.hpp"
+#include "live_run_internal.hpp"
+#include "verdict/causes_internal.hpp"
+#include "verdict/checks_internal.hpp"
+#include "verdict/findings_internal.hpp"
+#include "verdict/outside_internal.hpp"
+
+namespace promtact::chaos {
+namespace {
+
+// Each phase returns false after it has added the reason to the report.
+class LiveRun {
+  public:
+    LiveRun(
+        const Plan& plan, const RunOptions& options, Network& network, PhaseClock& clock,
+        Report& report)
+        : plan_(plan), options_(options), network_(network), clock_(clock), report_(report) {}
+
+    Result<void> run() {
+        PROMTACT_TRY(nodes_.open_traps());
+        for (Node& node : nodes_)
+            if (plan_.cluster.disk) PROMTACT_TRY(node.create_disk());
+        if (start()) {
+            const bool survived = inject();
+            clock_.enter(&PhaseTimes::recovery_ns);
+            const bool healed = monitor_.succeeded(nemesis_.heal(driver_.now_ns()));
+            if (survived && healed && options_.command.empty()) recover();
+            report_.duration_ns = driver_.now_ns();
+        }
+        stop_clients();
+        PROMTACT_TRY(load_->fit());
+        const bool checks = !plan_.cluster.checks.empty() && load_->has_history() &&
+                            report_.load_end_ns && report_.verdict == Verdict::pass;
+        if (!checks) kill_nodes();
+        if (must_start_again(plan_, report_)) return {};
+        check(checks);
+        clock_.enter(&PhaseTimes::teardown_ns);
+        return report_.verdict == Verdict::pass ? Result<void>{} : save_disks();
+    }
+
+  private:
+    bool start() {
+        const auto clients_and_leader = [this]() -> std::string {
+            std::string client = driver_.waiting_for();
+            const bool leaderless = load_->needs_leader() && monitor_.leader() == 0;
+            return client.empty() && leaderless ? "a leader" : client;
+        };
+        const auto add_clients = [this] { return load_->add_clients(); };
+        if (!monitor_.succeeded(nodes_.prepare())) return false;
+        clock_.enter(&PhaseTimes::startup_ns);
+        return monitor_.succeeded(nodes_.start_missing()) &&
+               monitor_.await("at startup", [this] { return nodes_.waiting_for(); }) &&
+               monitor_.succeeded(
+                   netns::run_inside(fabric_.host(netns::Fabric::clients), add_clients)) &&
+               monitor_.await("at startup", clients_and_leader) &&
+               load_->try_fresh_keys([this] { return monitor_.healthy(); });
+    }
+
+    bool inject() {
+        options_.progress("the cluster is ready");
+        for (Node& node : nodes_)
+            node.outside().begin_load();
+        // Faults that start at step 0 are in force before the first request.
+        const bool started = monitor_.succeeded(nemesis_.advance(0, monitor_.leader()));
+        clock_.enter(&PhaseTimes::workload_ns);
+        load_->begin();
+        monitor_.begin();
+        if (!started) return false;
+        std::optional<Sandbox> command;
+        if (!options_.command.empty()) {
+            auto sandbox = nodes_.start_command();
+            if (!monitor_.succeeded(sandbox)) return false;
+            command.emplace(*std::move(sandbox));
+        }
+        const std::uint64_t tick = plan_.scenario.tick_ns;
+        while (monitor_.healthy()) {
+            monitor_.track_leader();
+            const std::uint64_t now = driver_.now_ns();
+            load_->pace(now);
+            const Step step = nemesis_.step_at(now);
+            if (!monitor_.succeeded(nemesis_.advance(now, monitor_.leader()))) return false;
+            actions_.advance(monitor_.leader());
+            load_->offer(now, step, monitor_.leader());
+            for (const Event& event : actions_.take_events())
+                nemesis_.announce(event, driver_.now_ns());
+            if (command) report_.command_exit = command->exit_code();
+            if (command ? report_.command_exit.has_value() : step.value() >= plan_.scenario.steps)
+                return true;
+            const std::uint64_t to_next_step = tick - driver_.now_ns() % tick;
+            nemesis_.wait(
+                std::clamp<std::uint64_t>(to_next_step, 500'000, 10'000'000), monitor_.leader());
+        }
+        return false;
+    }
+
+    // Each action has its own time limit.
+    bool finish_actions() {
+        if (actions_.done()) return monitor_.healthy();
+        const auto stalled = stalled_connections(fabric_);
+        if (!monitor_.succeeded(stalled)) return false;
+        actions_.end_faults(time_to_notice(*stalled));
+        for (; monitor_.healthy(); std::this_thread::sleep_for(std::chrono::milliseconds(10))) {
+            if (actions_.done()) return true;
+            monitor_.track_leader();
+            if (monitor_.succeeded(nodes_.start_missing())) actions_.advance(monitor_.leader());
+        }
+        return false;
+    }
+
+    // A peer of a node that lost power may learn of it only from a keepalive probe, and a
+    // connection resumes after a partition only at its next retransmission.
+    void recover() {
+        if (!finish_actions()) return;
+        options_.progress("all faults healed; reading back");
+        const auto stalled = stalled_connections(fabric_);
+        if (!monitor_.succeeded(stalled)) return;
+        monitor_.be_patient(time_to_notice(*stalled));
+        read_back();
+        if (report_.verdict != Verdict::stuck) return;
+        const auto still = stalled_connections(fabric_);
+        if (still) report_.causes = describe_half_open(*stalled, *still);
+    }
+
+    void read_back() {
+        constexpr std::string_view when = "after the faults healed";
+        const auto nodes = [this]() -> Result<std::string> {
+            PROMTACT_TRY(nodes_.start_missing());
+            return nodes_.waiting_for();
+        };
+        // A node may still lose data while it starts, so the read-back waits for all of them.
+        if (!monitor_.await(when, nodes)) return;
+        report_.load_end_ns = driver_.now_ns();
+        clock_.enter(&PhaseTimes::read_back_ns);
+        load_->read_back([&](const Pending& pending) { return monitor_.await(when, pending); });
+    }
+
+    void stop_clients() {
+        clock_.enter(&PhaseTimes::teardown_ns);
+        driver_.stop();
+        // A client may have broken in its last request, which can be the cause of being stuck.
+        if (report_.verdict == Verdict::pass || report_.verdict == Verdict::stuck)
+            monitor_.healthy();
+        if (!report_.exits.empty()) monitor_.await_more_exits();
+        monitor_.note_last_violations();
+        for (const Node& node : nodes_)
+            if (report_.verdict == Verdict::stuck) node.add_complaints(report_.causes);
+        report_.faults = nemesis_.reports();
+        report_.events = nemesis_.seen_events();
+        report_.allowed_exits = nodes_.allowed_exits();
+        report_.leader_overlaps = find_leader_overlaps(driver_.tenures());
+    }
+
+    // The scenario's own checks follow the history's verdict, and may ask the nodes.
+    void check(bool own_checks) {
+        clock_.enter(&PhaseTimes::check_ns);
+        report_.network = network_.statistics();
+        conclude_run(context_, *load_, monitor_, actions_.with_stops(nemesis_.kills_ns()));
+        if (own_checks) {
+            monitor_.succeeded(run_checks(
+                plan_, options_, nodes_, [this] { monitor_.note_exits(); }, report_));
+            monitor_.note_exits();
+            monitor_.note_last_violations();
+            kill_nodes();
+        }
+        conclude_outside_files(plan_, report_);
+        const std::vector<std::string> causes = find_causes(plan_, report_);
+        report_.causes.insert(report_.causes.end(), causes.begin(), causes.end());
+    }
+
+    // The disks stay, in case the verdict needs them saved.
+    void kill_nodes() {
+        nodes_.kill_all();
+        nodes_.report_unmodelled(report_);
+    }
+
+    Result<void> save_disks() {
+        return create_privately([this]() -> Result<void> {
+            if (plan_.cluster.disk) std::ranges::for_each(nodes_, &Node::save_disk);
+            return {};
+        });
+    }
+
+    const Plan& plan_;
+    const RunOptions& options_;
+    Network& network_;
+    PhaseClock& clock_;
+    Report& report_;
+    const netns::Fabric& fabric_ = network_.fabric();
+    Nodes nodes_{plan_, options_, fabric_};
+    workload::Driver driver_{plan_.scenario.seed};
+    Nemesis nemesis_{plan_, options_, network_, nodes_, driver_};
+    Actions actions_{
+        plan_, options_, fabric_, nodes_, driver_, report_, [this] { return nemesis_.reports(); }};
+    RunContext context_{plan_, options_, fabric_, nodes_, driver_, nemesis_, report_};
+    std::unique_ptr<RunWorkload> load_ = RunWorkload::create(context_);
+    Monitor monitor_{context_, *load_};
+};
+
+} // namespace
+
+bool must_start_again(const Plan& plan, const Report& report) {
+    return !plan.cluster.fresh_keys && !report.no_fresh_keys.empty() && report.violations.empty();
+}
+
+Result<void> run_live(
+    const Plan& plan, const RunOptions& options, Network& network, PhaseClock& clock,
+    Report& report) {
+    clock.enter(&PhaseTimes::machines_ns);
+    return LiveRun(plan, options, network, clock, report).run();
+}
+
+} // namespace promtact::chaos
