@@ -141,6 +141,12 @@ powercut-scores: $(if $(BINARY),,binary) ## score powercut on generated stores a
 	@python3 -B verification/powercut/subjects/score_powercut.py '$(or $(BINARY),$(PROMTACT))' \
 	  $(if $(VERSION),--version '$(VERSION)') $(if $(STEPS),--steps $(STEPS))
 
+.PHONY: chaos-scores
+chaos-scores: $(if $(BINARY),,binary) ## score the chaos search on generated bugs; writes docs/CHAOS_SCORES.md; resumable (root; STEPS=list, SEEDS=list, SEARCHES=n, BINARY=path VERSION=name)
+	@$(MAKE) --no-print-directory build PRESET=dev TARGET=chaos_subject
+	@python3 -B verification/chaos/subjects/score_chaos.py '$(or $(BINARY),$(PROMTACT))' \
+	  $(if $(VERSION),--version '$(VERSION)') $(if $(STEPS),--steps $(STEPS)) $(if $(SEEDS),--seeds $(SEEDS)) $(if $(SEARCHES),--searches $(SEARCHES))
+
 .PHONY: published-cluster-bugs
 published-cluster-bugs: binary ## search the releases of docs/PUBLISHED_CLUSTER_BUGS.md and update its tables (root; BUG=name, STEPS=list, CACHE=dir)
 	@python3 -B verification/findings/published_clusters.py --promtact $(PROMTACT) $(if $(STEPS),--steps '$(STEPS)') $(if $(CACHE),--cache '$(CACHE)') $(BUG)
