@@ -26,11 +26,12 @@ def share(answers: list[bool]) -> str:
 
 def totals(sheet: Json) -> dict[str, str]:
     broken, twins = results(sheet, "broken"), results(sheet, "twin")
-    runs = [one["runs"] for one in broken if one["found"]]
+    finds = [one for one in broken if one["found"]]
     loads = [one["load"] for one in broken + twins]
     return {
         "**Bugs found**": share([one["found"] for one in broken]),
-        "Median runs to a find": f"{statistics.median(runs):g}" if runs else "none",
+        **{f"Median {unit} to a find": f"{statistics.median(one[unit] for one in finds):g}"
+           if finds else "none" for unit in ("runs", "seconds")},
         "**Twins accused**": share([one["verdict"] in ACCUSING for one in twins]),
         "Twins that pass": share([one["verdict"] == "pass" for one in twins]),
         "Witnesses that show their bug": share([one["found"] for one in results(sheet, "witness")]),

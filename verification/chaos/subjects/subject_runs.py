@@ -82,7 +82,7 @@ class Subject(NamedTuple):
     def search(self, seed: int, flags: Sequence[str] = (), runs: int = RUNS_MAX) -> Json:
         """Each run takes the next seed, so those of two searches lie far apart."""
         report, result = self.chaos({}, [
-            "--faults", "3", "--runs", str(runs), "--seed", str(seed * 1000), "--jobs", "1",
+            "--search", "--runs", str(runs), "--seed", str(seed * 1000), "--jobs", "1",
             "--shrink-time", "0s", "--reruns", "0", *flags])
         ended, failure = report.get("runs", []), report.get("failure")
         result |= {"found": False, "runs": len(ended),
