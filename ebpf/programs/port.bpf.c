@@ -91,10 +91,33 @@ static __always_inline int can_reset(struct __sk_buff* skb) {
            (tcp_flags(skb) & (TCP_FIN | TCP_SYN | TCP_RST | TCP_ACK)) == TCP_ACK;
 }
 
+/* The source port above the destination port; 0 unless the packet is TCP or UDP. */
+__noinline __u32 ports_of(struct __sk_buff* skb) {
+    struct packet packet = {};
+    __u32 ports = 0;
+    pull_headers(skb);
+    parse((void*)(long)skb->data, (void*)(long)skb->data_end, &packet);
+    if (packet.protocol != IPPROTO_TCP && packet.protocol != IPPROTO_UDP) return 0;
+    if (packet.is_later_fragment || bpf_skb_load_bytes(skb, packet.transport, &ports, 4)) return 0;
+    return bpf_ntohl(ports);
+}
+
+/* Whether the packet goes to the rule's port, or comes back from it. */
+static __always_inline int
+uses_port(struct __sk_buff* skb, const struct promtact_rule* rule, __u64 link) {
+    const __u32 ports = ports_of(skb);
+    const __u64 from = link / PROMTACT_PORT_NODES % PROMTACT_PORT_NODES;
+    const __u64 to = link % PROMTACT_PORT_NODES;
+    return ((ports & 0xFFFF) == rule->port && rule->receivers[from] >> to & 1) ||
+           (ports >> 16 == rule->port && rule->receivers[to] >> from & 1);
+}
+
 __noinline int rule_hits(struct __sk_buff* skb, __u64 rules, __u64 slot, __u64 link, __u64 index) {
     const struct promtact_rule* rule = &table.rules[slot % PROMTACT_PORT_RULES];
     const __u64 receivers = rule->receivers[link / PROMTACT_PORT_NODES % PROMTACT_PORT_NODES];
-    if (!(rules >> slot & 1) || !(receivers >> link % PROMTACT_PORT_NODES & 1)) return 0;
+    if (!(rules >> slot & 1)) return 0;
+    if (rule->port) return uses_port(skb, rule, link);
+    if (!(receivers >> link % PROMTACT_PORT_NODES & 1)) return 0;
     switch (rule->kind) {
     case PROMTACT_RULE_FLAP:
         return (bpf_ktime_get_ns() - rule->origin_ns) % rule->cycle_ns >= rule->up_ns;
@@ -215,6 +238,15 @@ static __always_inline long swap_fields(struct __sk_buff* skb, __u32 offset, __u
            bpf_skb_store_bytes(skb, offset + size, both, size, 0);
 }
 
+/* A reset is accepted only if it acknowledges the SYN, which counts as one byte. */
+static __always_inline long count_syn(struct __sk_buff* skb, __u32 tcp) {
+    __u32 before = 0;
+    if (bpf_skb_load_bytes(skb, tcp + TCP_SEQUENCE_OFFSET, &before, 4)) return -1;
+    const __u32 after = bpf_htonl(bpf_ntohl(before) + 1);
+    return bpf_skb_store_bytes(skb, tcp + TCP_SEQUENCE_OFFSET, &after, 4, 0) ||
+           bpf_l4_csum_replace(skb, tcp + TCP_CHECK_OFFSET, before, after, 4);
+}
+
 /*
  * Sends the segment on as a reset, and turns it round into one for its sender. Each end finds the
  * sequence number that it expects next. Returns whether that worked.
@@ -226,6 +258,7 @@ __noinline int reset_both_ends(struct __sk_buff* skb, __u32 from, __u32 to) {
     const __u32 tcp = packet.transport;
     __u16 before = 0; /* the header length and the flags */
     if (bpf_skb_load_bytes(skb, tcp + TCP_FLAGS_OFFSET - 1, &before, 2)) return 0;
+    if (before & bpf_htons(TCP_SYN) && count_syn(skb, tcp)) return 0;
     const __u16 after = (before & bpf_htons(0xFF00)) | bpf_htons(TCP_RST | TCP_ACK);
     skb->mark = from;
     if (bpf_skb_store_bytes(skb, tcp + TCP_FLAGS_OFFSET - 1, &after, 2, 0) ||
@@ -240,6 +273,11 @@ __noinline int reset_both_ends(struct __sk_buff* skb, __u32 from, __u32 to) {
 
 static __always_inline int reset(struct __sk_buff* skb, __u64 rules, __u32 from, __u32 to) {
     const __u32 senders_port = skb->ingress_ifindex;
+    /* A closed port also gets packets that no reset answers. */
+    if (!can_reset(skb) && !(skb->protocol == bpf_htons(ETH_P_IP) && is_syn(skb))) {
+        count_fired(rules);
+        return TC_ACT_SHOT;
+    }
     if (!reset_both_ends(skb, from, to)) {
         __sync_fetch_and_add(&table.errors, 1);
         return TC_ACT_SHOT;

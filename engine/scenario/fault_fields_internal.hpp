@@ -12,6 +12,7 @@
 #include <promtact/base/fault.hpp>
 #include <promtact/base/json_reader.hpp>
 #include <promtact/base/scenario.hpp>
+#include <promtact/scenario/kernel.hpp>
 
 namespace promtact::scenario {
 
@@ -19,8 +20,9 @@ namespace promtact::scenario {
 struct FaultContext {
     std::uint64_t nodes = 0; // 0: not known, its own problem is noted already
     std::uint64_t steps = 0;
-    bool roles = false;  // whether "leader" and the like may stand for node ids
-    bool kernel = false; // whether the scenario is read for a real cluster
+    bool roles = false;               // whether "leader" and the like may stand for node ids
+    bool kernel = false;              // whether the scenario is read for a real cluster
+    const NodeWords* words = nullptr; // set if `kernel`
 };
 
 /// One entry of "faults".

@@ -34,11 +34,12 @@ class FaultReader {
         fault_.column = value_.at.column;
         const std::string type = object_.require_string("type");
         if (type == "quiet") return read_quiet();
+        if (type == "dns" || type == "port" || type == "cpu") return read_for_chaos(type);
         // A simulated crash is a power cut already. Only the kernel runner tells them apart.
         const std::optional<FaultKind> kind = fault_kind_from(type == "power" ? "crash" : type);
         if (!kind) {
             // Its fields cannot be judged without a type.
-            const std::string known = kinds() + (context_.kernel ? ", quiet" : "");
+            const std::string known = kinds() + (context_.kernel ? ", quiet, dns, port, cpu" : "");
             if (!type.empty()) object_.complain("type", "is an unknown type; one of " + known);
             return fault_;
         }
@@ -62,6 +63,55 @@ class FaultReader {
         skip_timing();
         object_.finish();
         return fault_;
+    }
+    // The chaos runner reads the parameters.
+    Fault read_for_chaos(const std::string& type) {
+        if (!context_.kernel) {
+            object_.complain("type", "is \"" + type + "\", which only promtact chaos supports");
+            return fault_;
+        }
+        fault_.kind = FaultKind::pause;
+        read_window();
+        read_nodes();
+        skip_timing();
+        object_.any(type == "cpu" ? "share" : "mode");
+        if (type == "dns") object_.any("names");
+        if (type == "port") read_port_links();
+        object_.finish();
+        return fault_;
+    }
+    void read_port_links() {
+        object_.any("port");
+        fault_.kind = FaultKind::link;
+        fault_.b = fault_.a;
+        fault_.a = node_list("from", false);
+        if (!fault_.a.empty()) return;
+        for (std::uint32_t id = 1; id <= context_.nodes; ++id)
+            fault_.a.emplace_back(id);
+        fault_.a.push_back(clients_host);
+    }
+    // Returns false unless the item is one of the context's words, or an unknown one.
+    bool add_word(const JsonValue& item, std::vector<NodeId>& nodes) {
+        if (!context_.kernel || context_.words->empty() || item.kind != JsonKind::text)
+            return false;
+        if (role_from(item.text) || item.text == "clients" || item.text == "source") return false;
+        const auto found = context_.words->find(item.text);
+        if (found == context_.words->end()) {
+            std::string known = "leader, follower, others";
+            for (const auto& entry : *context_.words)
+                known += ", " + entry.first;
+            problems_.add(item.at, "a node is a number, or one of " + known);
+            return true;
+        }
+        for (const NodeId node : found->second)
+            if (std::ranges::count(nodes, node) == 0) nodes.push_back(node);
+        return true;
+    }
+    [[nodiscard]] std::string word_for(NodeId node) const {
+        if (node <= event_source) return host_word(node);
+        const auto means = [node](const auto& entry) { return entry.second == std::vector{node}; };
+        const auto found = std::ranges::find_if(*context_.words, means);
+        return found != context_.words->end() ? found->first : host_word(node);
     }
     void skip_timing() {
         for (const std::string_view name : {"name", "on", "for", "every", "times"}) {
@@ -91,7 +141,7 @@ class FaultReader {
             for (const NodeId node : fault_.a) {
                 if (std::find(fault_.b.begin(), fault_.b.end(), node) != fault_.b.end()) {
                     object_.complain(
-                        "b", "has node " + host_word(node) + ", which is on both sides");
+                        "b", "has node " + word_for(node) + ", which is on both sides");
                 }
             }
         }
@@ -123,6 +173,7 @@ class FaultReader {
         return nodes;
     }
     void add_node(const JsonValue& item, std::vector<NodeId>& nodes) {
+        if (add_word(item, nodes)) return;
         if (item.text == "source" && context_.kernel) {
             if (std::ranges::count(nodes, event_source) == 0) return nodes.push_back(event_source);
             return problems_.add(item.at, R"("source" is named twice)");

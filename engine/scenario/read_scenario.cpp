@@ -20,8 +20,8 @@ constexpr std::size_t file_max = std::size_t{4} << 20;
 
 class ScenarioReader {
   public:
-    ScenarioReader(const JsonValue& value, JsonProblems& problems, bool kernel)
-        : problems_(problems), object_(value, problems), kernel_(kernel) {}
+    ScenarioReader(const JsonValue& value, JsonProblems& problems, const NodeWords* words)
+        : problems_(problems), object_(value, problems), words_(words) {}
 
     Scenario run() {
         scenario_.name = object_.optional_string("name").value_or("");
@@ -167,7 +167,11 @@ class ScenarioReader {
             return problems_.add(value->at, "more than " + std::to_string(faults_max) + " faults");
         }
         const FaultContext context{
-            .nodes = scenario_.nodes, .steps = scenario_.steps, .roles = true, .kernel = kernel_};
+            .nodes = scenario_.nodes,
+            .steps = scenario_.steps,
+            .roles = true,
+            .kernel = words_ != nullptr,
+            .words = words_};
         for (const JsonValue& item : value->children) {
             if (item.kind != JsonKind::object) {
                 problems_.add(
@@ -196,28 +200,33 @@ class ScenarioReader {
 
     JsonProblems& problems_;
     ObjectReader object_;
-    bool kernel_;
+    const NodeWords* words_; // null for the simulator
     Scenario scenario_{};
 };
 
-Scenario read_for_runner(const JsonValue& value, JsonProblems& problems, bool kernel) {
+Scenario read_for_runner(const JsonValue& value, JsonProblems& problems, const NodeWords* words) {
     if (value.kind != JsonKind::object) {
         problems.add(
             value.at, "a scenario is an object, not " + std::string(to_string(value.kind)));
         return {};
     }
     require_printable(value, problems);
-    return ScenarioReader(value, problems, kernel).run();
+    return ScenarioReader(value, problems, words).run();
 }
 
 } // namespace
 
 Scenario read_scenario(const JsonValue& value, JsonProblems& problems) {
-    return read_for_runner(value, problems, false);
+    return read_for_runner(value, problems, nullptr);
 }
 
 Scenario read_kernel_scenario(const JsonValue& value, JsonProblems& problems) {
-    return read_for_runner(value, problems, true);
+    return read_kernel_scenario(value, problems, {});
+}
+
+Scenario
+read_kernel_scenario(const JsonValue& value, JsonProblems& problems, const NodeWords& words) {
+    return read_for_runner(value, problems, &words);
 }
 
 Result<Scenario> read_scenario(std::string_view text, std::string_view source) {

@@ -16,6 +16,8 @@ promtact_library(chaos UNIT verification/chaos
           verdict/lost_writes.cpp verdict/read_back.cpp verdict/report.cpp verdict/workload_check.cpp
           verdict/outside.cpp verdict/workload_coverage.cpp
           nodes/cpu_delay.cpp nodes/exit_words.cpp nodes/log_record.cpp plan/properties_plan.cpp
+          deployment/cpu_limits.cpp deployment/leaders.cpp deployment/names.cpp deployment/roles.cpp
+          deployment/zone.cpp plan/details_plan.cpp plan/roles_plan.cpp verdict/deployment_report.cpp
           verdict/checks.cpp verdict/log_watch.cpp verdict/outage.cpp verdict/violations.cpp
           hosted/client.cpp hosted/convergence.cpp hosted/declaration.cpp hosted/hub.cpp hosted/ledger.cpp
           hosted/kafka.cpp hosted/own_workload.cpp hosted/traffic.cpp
@@ -32,6 +34,7 @@ promtact_test(chaos
   FILES plan/plan_test.cpp plan/settings_test.cpp
         nodes/cpu_delay_test.cpp nodes/exits_test.cpp
         faults/call_traps_test.cpp faults/cue_test.cpp
+        deployment/deployment_test.cpp
         tests/log_workload_test.cpp
         verdict/causes_test.cpp verdict/lost_writes_test.cpp verdict/outage_test.cpp verdict/violations_test.cpp
   DEPENDS promtact::chaos promtact::engine promtact::scenario promtact::workload)
@@ -52,6 +55,8 @@ promtact_script_test(ChaosOutsideFiles.Command KERNEL TIMEOUT 900 LABELS kernel 
   COMMAND python3 -B verification/chaos/tests/outside_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(ChaosActions.Command KERNEL TIMEOUT 900 LABELS kernel chaos
   COMMAND python3 -B verification/chaos/tests/actions_test.py "$<TARGET_FILE:promtact>")
+promtact_script_test(ChaosDeployments.Command KERNEL TIMEOUT 900 LABELS kernel chaos
+  COMMAND python3 -B verification/chaos/tests/deployments_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(ChaosHeldCalls.Command KERNEL TIMEOUT 900 LABELS kernel chaos
   COMMAND python3 -B verification/chaos/tests/held_calls_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(ChaosTracing.Command KERNEL TIMEOUT 900 LABELS kernel chaos

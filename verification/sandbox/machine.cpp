@@ -15,6 +15,7 @@
 #include <promtact/base/list_directory.hpp>
 #include <promtact/base/read_file.hpp>
 #include <promtact/chaos/machine.hpp>
+#include <promtact/sandbox/cover.hpp>
 
 #include "root_path_internal.hpp"
 
@@ -153,32 +154,6 @@ Result<void> make_tmp_private(const HostFiles& files, std::vector<fs::path> visi
     return make_private(tmp, visible, 0);
 }
 
-struct Cover {
-    fs::path file;
-    std::string text;
-};
-
-// Skips the files that the host lacks.
-Result<void> cover_files(const std::vector<Cover>& covers) {
-    std::vector<UniqueFd> targets;
-    for (const Cover& cover : covers) {
-        targets.emplace_back();
-        if (file_kind(cover.file) != FileKind::regular) continue;
-        PROMTACT_TRY_ASSIGN(targets.back(), open_path(cover.file, O_PATH));
-    }
-    const fs::path scratch = "/dev"; // any directory will do, for a moment
-    PROMTACT_TRY(mount_tmpfs(scratch, "mode=755"));
-    for (std::size_t i = 0; i < covers.size(); ++i) {
-        if (!targets[i]) continue;
-        const fs::path source = scratch / covers[i].file.filename();
-        const UniqueFd file(::open(source.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0));
-        PROMTACT_TRY(checked(file ? ::fchmod(file.get(), 0644) : -1, "create " + source.string()));
-        PROMTACT_TRY(write_all(file.get(), bytes_of(covers[i].text), source.native()));
-        PROMTACT_TRY(bind_mount(source, sandbox::descriptor_path(targets[i])));
-    }
-    return checked(::umount2(scratch.c_str(), MNT_DETACH), "unmount a tmpfs from /dev");
-}
-
 // The kernel makes a new UUID for each read, in the format of boot_id.
 Result<std::string> new_boot_id() {
     return read_text_file("/proc/sys/kernel/random/uuid", Bytes{64});
@@ -193,6 +168,30 @@ Result<void> keep_an_uncovered_proc() {
 }
 
 } // namespace
+
+Result<void> cover_files(const std::vector<Cover>& covers) {
+    std::vector<UniqueFd> targets;
+    for (const Cover& cover : covers) {
+        targets.emplace_back();
+        // A link into /run, as /etc/resolv.conf often is, leads nowhere here, and is covered
+        // itself.
+        const bool regular = file_kind(cover.file) == FileKind::regular;
+        if (std::error_code ignored; !regular && !fs::is_symlink(cover.file, ignored)) continue;
+        PROMTACT_TRY_ASSIGN(
+            targets.back(), open_path(cover.file, O_PATH | (regular ? 0 : O_NOFOLLOW)));
+    }
+    const fs::path scratch = "/dev"; // any directory will do, for a moment
+    PROMTACT_TRY(mount_tmpfs(scratch, "mode=755"));
+    for (std::size_t i = 0; i < covers.size(); ++i) {
+        if (!targets[i]) continue;
+        const fs::path source = scratch / covers[i].file.filename();
+        const UniqueFd file(::open(source.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0));
+        PROMTACT_TRY(checked(file ? ::fchmod(file.get(), 0644) : -1, "create " + source.string()));
+        PROMTACT_TRY(write_all(file.get(), bytes_of(covers[i].text), source.native()));
+        PROMTACT_TRY(bind_mount(source, sandbox::descriptor_path(targets[i])));
+    }
+    return checked(::umount2(scratch.c_str(), MNT_DETACH), "unmount a tmpfs from /dev");
+}
 
 bool belongs_to_a_server(const fs::path& path) {
     std::error_code ignored;

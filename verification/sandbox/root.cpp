@@ -200,7 +200,8 @@ Result<void> Root::mount(
         std::error_code ignored;
         std::filesystem::create_directories(image.working_directory, ignored);
         for (const Share& share : all) {
-            const bool file = share.to == "/etc/hosts" || share.to == "/etc/hostname";
+            const bool file = share.to == "/etc/hosts" || share.to == "/etc/hostname" ||
+                              share.to == "/etc/resolv.conf";
             PROMTACT_TRY(rooted::create_mount_point(share.to, !file));
         }
         return {};

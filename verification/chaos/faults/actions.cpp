@@ -51,8 +51,10 @@ bool Actions::choose_target(std::uint32_t leader) {
     const OperatorAction& first = report_.actions[next_].action;
     if (!first.role || first.call_size == 0) return true;
     const auto running = [this](std::uint32_t node) { return nodes_[node].running(); };
+    Fault target{.a = {*first.role}};
+    if (!nodes_.leaders().select(target, running)) return faults_ended_;
     const std::optional<Fault> chosen =
-        scenario::resolve_roles({.a = {*first.role}}, plan_.scenario.nodes, leader, running);
+        scenario::resolve_roles(target, plan_.scenario.nodes, leader, running);
     if (!chosen || !running(chosen->a.at(0).value())) return faults_ended_;
     for (ActionReport& one : std::span(report_.actions).subspan(next_, first.call_size))
         set_target(one.action, chosen->a[0].value());

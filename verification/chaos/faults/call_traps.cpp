@@ -5,8 +5,6 @@
 
 #include <sys/eventfd.h>
 
-#include <promtact/scenario/kernel.hpp>
-
 #include "call_traps_internal.hpp"
 
 namespace promtact::chaos {
@@ -45,7 +43,7 @@ CallTraps::Stops CallTraps::stops(std::uint32_t node) const {
     Stops most = observe_ ? Stops::syncs : Stops::none;
     for (const auto& entry : traps_) {
         const Trigger& on = entry.second.on;
-        const bool watched = on.nodes.empty() || scenario::names_role({.a = on.nodes}) ||
+        const bool watched = on.nodes.empty() || std::ranges::max(on.nodes).value() > nodes_max ||
                              std::ranges::count(on.nodes, NodeId(node)) > 0;
         if (watched) {
             most =

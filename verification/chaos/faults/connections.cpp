@@ -34,6 +34,7 @@ struct Socket {
     bool established = false;
     bool retransmitting = false;
     std::optional<milliseconds> timer{};
+    bool listens = false;
 };
 
 std::uint64_t hex(const std::string& digits) {
@@ -55,6 +56,7 @@ void add_sockets(std::uint32_t node, const std::string& table, std::vector<Socke
         const std::size_t at = local.size() - endpoint_digits;
         Socket& socket = sockets.emplace_back(Socket{
             node, local.substr(at), remote.substr(at), state == "01", hex(retransmissions) > 0});
+        socket.listens = state == "0A";
         if (!timer.starts_with("00"))
             socket.timer = milliseconds(hex(timer.substr(3)) * 1000 / ticks_per_second);
     }
@@ -93,6 +95,31 @@ Result<std::vector<StalledConnection>> stalled_connections(const netns::Fabric& 
             {socket.node, peer->second, socket.local + socket.remote, half_open, socket.timer});
     }
     return stalled;
+}
+
+std::map<std::uint32_t, std::vector<std::uint16_t>> ports_in_use(const netns::Fabric& fabric) {
+    using connections::address_digits;
+    std::vector<connections::Socket> sockets;
+    for (std::uint32_t host = 0; host <= fabric.nodes(); ++host) {
+        static_cast<void>(netns::run_inside(
+            fabric.host(host), [&] { return connections::read_sockets(host, sockets); }));
+    }
+    // Of a closed connection, only one end lingers.
+    std::set<std::string> ends;
+    for (const connections::Socket& socket : sockets) {
+        if (!socket.listens && !socket.local.starts_with(socket.remote.substr(0, address_digits)))
+            ends.insert({socket.local, socket.remote});
+    }
+    std::map<std::uint32_t, std::vector<std::uint16_t>> ports;
+    for (const connections::Socket& socket : sockets) {
+        if (!socket.listens || socket.node == netns::Fabric::clients) continue;
+        const std::string port = socket.local.substr(address_digits + 1);
+        const auto address = ::inet_addr(netns::Fabric::address(socket.node).text().c_str());
+        if (ends.erase(fmt::format("{:08X}:{}", address, port)) == 0) continue;
+        ports[socket.node].push_back(static_cast<std::uint16_t>(connections::hex(port)));
+        std::ranges::sort(ports[socket.node]);
+    }
+    return ports;
 }
 
 std::chrono::milliseconds time_to_notice(const std::vector<StalledConnection>& stalled) {

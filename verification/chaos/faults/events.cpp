@@ -105,9 +105,12 @@ std::string Events::take_last_operations(std::uint32_t node, std::uint64_t now_n
     return strings::joined(texts);
 }
 
-Result<void> Events::note_states(std::uint32_t leader, std::vector<Event>& events) {
-    if (leader != 0 && std::exchange(leader_, leader) != leader)
-        events.push_back({EventKind::leader, leader});
+Result<void> Events::note_states(std::vector<Event>& events) {
+    for (std::size_t role = 0; role < leaders_.size(); ++role) {
+        const std::uint32_t leader = nodes_.leaders().all()[role];
+        if (leader != 0 && std::exchange(leaders_[role], leader) != leader)
+            events.push_back({EventKind::leader, leader});
+    }
     for (const std::uint32_t id : holding_)
         events.push_back({EventKind::sync, id});
     if (!wanted(EventKind::ready)) return {};
@@ -145,9 +148,9 @@ std::vector<SeenEvent> Events::seen() const {
     return all;
 }
 
-Result<std::vector<Event>> Events::collect(std::uint64_t now_ns, std::uint32_t leader) {
+Result<std::vector<Event>> Events::collect(std::uint64_t now_ns) {
     if (!started_) {
-        leader_ = leader;
+        leaders_ = nodes_.leaders().all();
         PROMTACT_TRY(start());
     }
     read_files(now_ns);
@@ -160,7 +163,7 @@ Result<std::vector<Event>> Events::collect(std::uint64_t now_ns, std::uint32_t l
         for (const Event& event : events)
             remember(event, now_ns);
     }
-    PROMTACT_TRY(note_states(leader, events));
+    PROMTACT_TRY(note_states(events));
     return events;
 }
 

@@ -17,7 +17,7 @@ class Events {
     Events(const Plan& plan, const RunOptions& options, Nodes& nodes);
 
     /// What has happened since the last call. The first call only starts to look.
-    Result<std::vector<Event>> collect(std::uint64_t now_ns, std::uint32_t leader);
+    Result<std::vector<Event>> collect(std::uint64_t now_ns);
     /// Sleeps for at most this long. `alert` ends the sleep at a log line or a file operation, and
     /// a sync on one of `syncing` always does. That sync stays in flight until release_sync().
     void wait(std::uint64_t ns, bool alert, const std::vector<std::uint32_t>& syncing);
@@ -53,7 +53,7 @@ class Events {
     static void read_lines(Log& log, std::vector<Event>& events);
     void read_files(std::uint64_t now_ns);
     void note_disk_writes(std::uint64_t now_ns, std::vector<Event>& events);
-    Result<void> note_states(std::uint32_t leader, std::vector<Event>& events);
+    Result<void> note_states(std::vector<Event>& events);
     void remember(const Event& event, std::uint64_t now_ns);
 
     const Plan& plan_;
@@ -68,7 +68,7 @@ class Events {
     std::vector<Log> logs_{};
     std::set<std::uint32_t> unready_{};
     std::set<std::uint32_t> holding_{};
-    std::uint32_t leader_ = 0; // the last one
+    std::vector<std::uint32_t> leaders_{}; // the last one of each role
     std::vector<SeenEvent> seen_{};
     std::map<std::pair<EventKind, std::string>, Counts> seen_counts_{};
 };

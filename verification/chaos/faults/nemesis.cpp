@@ -7,6 +7,7 @@
 
 #include <promtact/scenario/kernel.hpp>
 
+#include "deployment/roles_internal.hpp"
 #include "nemesis_internal.hpp"
 
 namespace promtact::chaos {
@@ -18,6 +19,16 @@ constexpr std::uint32_t first_repeat_id = 1U << 20;
 std::uint64_t time_of(Step step, const Scenario& scenario) {
     return step.value() > UINT64_MAX / scenario.tick_ns ? UINT64_MAX
                                                         : step.value() * scenario.tick_ns;
+}
+
+template <class Detail>
+const Detail* detail_as(const FaultReport& report) {
+    return report.detail ? std::get_if<Detail>(&*report.detail) : nullptr;
+}
+
+bool sends_signals(const FaultReport& report) {
+    return is_process_fault(report.fault.kind) && !scenario::is_quiet(report.fault) &&
+           !report.detail;
 }
 
 } // namespace
@@ -33,6 +44,8 @@ Nemesis::Nemesis(
             action == plan.disk_actions.end() ? DiskAction::none : action->second;
         Entry entry{.id = id, .report = {.fault = fault, .disk = disk}, .planned = entries_.size()};
         if (plan.processes.contains(id)) entry.report.process = plan.processes.at(id);
+        if (plan.details.contains(id)) entry.report.detail = plan.details.at(id);
+        entry.report.selectors = selectors_in(plan.cluster, fault);
         const auto timing = plan.timings.find(id);
         if (timing != plan.timings.end() && !timing->second.fills_window()) {
             const Cue cue(
@@ -49,6 +62,7 @@ Nemesis::Nemesis(
 // Empty if a role has no node at the moment.
 std::optional<Fault> Nemesis::resolve(Fault fault, std::uint32_t leader) const {
     const auto running = [this](std::uint32_t node) { return nodes_[node].running(); };
+    if (!nodes_.leaders().select(fault, running)) return std::nullopt;
     return scenario::resolve_roles(std::move(fault), plan_.scenario.nodes, leader, running);
 }
 
@@ -72,7 +86,7 @@ std::optional<Fault> Nemesis::aim(const Cued& cued, std::uint32_t leader) const 
         std::ranges::replace(planned.b, scenario::event_source, source);
     }
     std::optional<Fault> fault = resolve(std::move(planned), leader);
-    if (!fault || !is_process_fault(fault->kind) || scenario::is_quiet(*fault)) return fault;
+    if (!fault || !sends_signals(cued.fresh.report)) return fault;
     const auto runs = [this](NodeId node) { return nodes_[node.value()].running(); };
     return std::ranges::any_of(fault->a, runs) ? fault : std::nullopt;
 }
@@ -85,7 +99,8 @@ void Nemesis::announce(const Event& event, std::uint64_t now_ns) {
 void Nemesis::announce(EventKind kind, const Entry& entry, std::uint64_t now_ns) {
     const auto timing = plan_.timings.find(entries_[entry.planned].id);
     if (timing == plan_.timings.end() || timing->second.name.empty()) return;
-    const std::vector<NodeId>& nodes = entry.report.fault.a;
+    const bool port = detail_as<PortFault>(entry.report) != nullptr;
+    const std::vector<NodeId>& nodes = port ? entry.report.fault.b : entry.report.fault.a;
     const bool on_node = !nodes.empty() && nodes[0] != scenario::clients_host;
     announce({kind, on_node ? nodes[0].value() : 0, timing->second.name}, now_ns);
 }
@@ -125,12 +140,24 @@ void Nemesis::begin(Entry& entry, const Fault& fault, std::uint64_t now_ns) {
         entry.withheld_before = driver_.withheld();
         return driver_.withhold_updates();
     }
+    if (entry.report.detail) return begin_detail(entry);
     if (is_network_fault(fault.kind)) network_.start(entry.id, fault);
     if (entry.report.disk == DiskAction::power) {
         for (const NodeId node : fault.a)
             network_.silence(node.value());
     }
     if (fault.kind == FaultKind::clock) move_clocks(entry);
+    driver_.expect_loss();
+}
+
+void Nemesis::begin_detail(const Entry& entry) {
+    const Fault& fault = entry.report.fault;
+    if (const auto* dns = detail_as<DnsFault>(entry.report))
+        nodes_.names()->start(entry.id, fault.a, *dns);
+    if (const auto* cpu = detail_as<CpuFault>(entry.report))
+        nodes_.cpu().start(entry.id, fault.a, cpu->share);
+    if (const auto* port = detail_as<PortFault>(entry.report))
+        network_.close_port(entry.id, fault, port->port, port->reject);
     driver_.expect_loss();
 }
 
@@ -174,7 +201,7 @@ void Nemesis::note_trigger(Cued& cued, const Fault& fault, Entry& entry, std::ui
     if (!report.held && is_file_event(event.kind) && cued.cue.timing().on->delay_ns == 0)
         report.trigger += " (the call could not be held)";
     // SIGSTOP would let the thread finish its call.
-    const bool pauses_caller = fault.kind == FaultKind::pause && !scenario::is_quiet(fault) &&
+    const bool pauses_caller = fault.kind == FaultKind::pause && sends_signals(report) &&
                                report.process.empty() &&
                                std::ranges::count(fault.a, NodeId(event.node)) > 0;
     if (pauses_caller) entry.hold = std::exchange(cued.hold, 0);
@@ -216,7 +243,7 @@ void Nemesis::arm_traps(std::uint64_t now_ns, std::uint32_t leader) {
 
 Result<void> Nemesis::see_events(std::uint64_t now_ns, std::uint32_t leader) {
     CallTraps& traps = nodes_.traps();
-    PROMTACT_TRY_ASSIGN(const std::vector<Event> events, events_.collect(now_ns, leader));
+    PROMTACT_TRY_ASSIGN(const std::vector<Event> events, events_.collect(now_ns));
     for (const Event& event : events) {
         traps.offer(event);
         for (auto& [planned, cued] : cued_) {
@@ -266,15 +293,14 @@ Result<void> Nemesis::advance(std::uint64_t now_ns, std::uint32_t leader) {
     PROMTACT_TRY(events_.follow_files());
     PROMTACT_TRY(nodes_.start_missing());
     for (Entry* entry : starting) {
-        const Fault& fault = entry->report.fault;
         const bool on_disk = entry->report.disk != DiskAction::none;
-        if (is_process_fault(fault.kind) && !on_disk && !scenario::is_quiet(fault))
-            hit_processes(*entry);
+        if (sends_signals(entry->report) && !on_disk) hit_processes(*entry);
         const double seconds = static_cast<double>(now_ns) / 1e9;
         options_.progress(fmt::format("{:6.2f} s  {}", seconds, entry->report.name()));
     }
     arm_traps(now_ns, leader);
     release_calls();
+    PROMTACT_TRY(nodes_.cpu().status());
     return nodes_.start_missing();
 }
 
@@ -305,6 +331,7 @@ Result<void> Nemesis::hit_disks(const std::vector<Entry*>& starting, std::uint64
             events_.release_sync(id);
             events_.remounted(id);
             if (fault) PROMTACT_TRY(network_.reboot(id));
+            if (fault && nodes_.names() != nullptr) PROMTACT_TRY(nodes_.names()->listen(id));
         }
     }
     for (std::uint32_t id = 1; id <= plan_.scenario.nodes; ++id)
@@ -378,6 +405,8 @@ void Nemesis::end(Entry& entry, std::uint64_t now_ns) {
     }
     driver_.expect_loss();
     if (is_network_fault(fault.kind)) return network_.stop(entry.id);
+    if (detail_as<DnsFault>(entry.report) != nullptr) return nodes_.names()->stop(entry.id);
+    if (detail_as<CpuFault>(entry.report) != nullptr) return nodes_.cpu().stop(entry.id);
     if (fault.kind == FaultKind::clock) return; // as in the simulator, a jump is not undone
     if (entry.report.only_thread) return;
     for (const NodeId node : fault.a) {
@@ -398,7 +427,8 @@ Result<void> Nemesis::heal(std::uint64_t now_ns) {
         if (entry.active) end(entry, now_ns);
     network_.commit();
     PROMTACT_TRY(hit_disks({}, now_ns));
-    return hit_disks({}, now_ns); // for a request that failed while its fault was ending
+    PROMTACT_TRY(hit_disks({}, now_ns)); // for a request that failed while its fault was ending
+    return nodes_.cpu().status();
 }
 
 std::vector<FaultReport> Nemesis::reports() const {
@@ -406,6 +436,8 @@ std::vector<FaultReport> Nemesis::reports() const {
     for (const Entry& entry : entries_) {
         FaultReport& report = all.emplace_back(entry.report);
         if (is_network_fault(report.fault.kind)) report.fired = network_.fired(entry.id);
+        if (detail_as<DnsFault>(report) != nullptr) report.fired = nodes_.names()->fired(entry.id);
+        if (detail_as<CpuFault>(report) != nullptr) report.fired = nodes_.cpu().fired(entry.id);
         count_clock_reads(entry, report);
         const auto cued = cued_.find(entry.planned);
         if (!report.started && cued != cued_.end() && !cued->second.cue.unmatched().empty()) {

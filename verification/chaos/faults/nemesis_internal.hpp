@@ -68,6 +68,7 @@ class Nemesis {
     void begin_scheduled(std::uint64_t now_ns, std::uint32_t leader, std::vector<Entry*>& starting);
     void begin_cued(std::uint64_t now_ns, std::uint32_t leader, std::vector<Entry*>& starting);
     void begin(Entry& entry, const Fault& fault, std::uint64_t now_ns);
+    void begin_detail(const Entry& entry);
     void hit_processes(Entry& entry);
     void note_last_operations(Entry& entry);
     void move_clocks(Entry& entry);

@@ -183,6 +183,12 @@ const netns::Fabric& Network::fabric() const noexcept {
 }
 
 void Network::start(std::uint32_t id, const Fault& fault) {
+    close_port(id, fault, 0, false);
+}
+
+// Port 0 stands for the fault as it is.
+void Network::close_port(std::uint32_t id, const Fault& fault, std::uint16_t port, bool reject) {
+    PROMTACT_ASSERT(port == 0 || fault.kind == FaultKind::link);
     State& state = *state_;
     const bool relayed = needs_relay(fault.kind);
     PROMTACT_ASSERT(!state.free_slots.empty() && !state.started.contains(id));
@@ -199,7 +205,10 @@ void Network::start(std::uint32_t id, const Fault& fault) {
     const std::uint64_t seed = state.options.seed;
     const std::uint64_t own_seed = promtact_choose(seed, PROMTACT_PURPOSE_FAULT, id, 0);
     if (relayed) state.relay->prepare(slot, id, timed, seed);
-    state.program.prepare(slot, rule_for(timed, id >= background_id ? seed : own_seed));
+    promtact_rule rule = rule_for(timed, id >= background_id ? seed : own_seed);
+    rule.port = port;
+    if (reject) rule.kind = PROMTACT_RULE_RESET;
+    state.program.prepare(slot, rule);
     state.active |= std::uint64_t{1} << slot;
 }
 

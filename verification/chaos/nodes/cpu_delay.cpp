@@ -9,6 +9,7 @@
 #include <promtact/base/read_file.hpp>
 
 #include "cpu_delay_internal.hpp"
+#include "deployment/cpu_limits_internal.hpp"
 
 namespace promtact::chaos {
 namespace {
@@ -31,13 +32,15 @@ CpuSample sample_threads(const netns::Fabric& fabric) {
         const std::string folder = "/proc/" + process + "/task/";
         const auto threads = list_directory(folder);
         if (!threads) continue;
+        const Throttling throttling = throttling_of(process);
         for (const std::string& thread : *threads) {
             const auto text = read_text_file(folder + thread + "/schedstat", Bytes{4096});
             std::int64_t ran = 0;
             std::int64_t queued = 0;
             if (!text || !(std::istringstream(*text) >> ran >> queued)) continue;
             sample[thread] = {
-                process, std::chrono::nanoseconds(ran), std::chrono::nanoseconds(queued)};
+                process, std::chrono::nanoseconds(ran), std::chrono::nanoseconds(queued),
+                throttling.group, throttling.periods};
         }
     }
     return sample;
@@ -51,11 +54,15 @@ delay_between(const CpuSample& before, const CpuSample& after, std::chrono::nano
     std::map<std::string, std::chrono::nanoseconds> queued; // by process
     std::chrono::nanoseconds longest{};
     std::chrono::nanoseconds ran{};
+    std::map<std::string, std::uint64_t> throttled; // by cgroup
+    for (const auto& [thread, then] : before)
+        throttled[then.cgroup] = then.throttled;
     for (const auto& [thread, now] : after) {
         const auto found = before.find(thread);
         const bool same = found != before.end() && found->second.ran <= now.ran;
         const ThreadTimes then = same ? found->second : ThreadTimes{};
         ran += now.ran - then.ran;
+        if (now.throttled > throttled[now.cgroup]) continue;
         queued[now.process] += now.queued - then.queued;
         longest = std::max(longest, queued[now.process]);
     }

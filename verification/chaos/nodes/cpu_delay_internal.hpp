@@ -17,11 +17,14 @@ struct ThreadTimes {
     std::string process{};
     std::chrono::nanoseconds ran{};
     std::chrono::nanoseconds queued{};
+    std::string cgroup{};        // if a `cpu` fault may limit it
+    std::uint64_t throttled = 0; // the periods in which that has happened
 };
 using CpuSample = std::map<std::string, ThreadTimes>; // by thread id
 
 /// The longest time that one process queued between two samples, `wall` apart. The CPU time of all
 /// processes is never excused, or spinning threads would hide a livelock by delaying each other.
+/// Nor is the wait of a node that a `cpu` fault has throttled meanwhile.
 std::chrono::nanoseconds
 delay_between(const CpuSample& before, const CpuSample& after, std::chrono::nanoseconds wall);
 

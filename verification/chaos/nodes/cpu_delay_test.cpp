@@ -20,4 +20,12 @@ TEST(ChaosCpuDelay, ExcusesOnlyTheWaitForOtherPrograms) {
     EXPECT_EQ(delay({{"1", {"1", 1ms, 30ms}}}), 30ms) << "a reused thread id";
 }
 
+TEST(ChaosCpuDelay, ExcusesNoWaitThatACpuFaultCaused) {
+    const auto delay = [](const CpuSample& after) {
+        return delay_between({{"1", {"1", 0ms, 0ms, "a", 7}}}, after, 500ms);
+    };
+    EXPECT_EQ(delay({{"1", {"1", 5ms, 490ms, "a", 12}}, {"2", {"2", 1ms, 30ms}}}), 30ms);
+    EXPECT_EQ(delay({{"3", {"3", 5ms, 490ms, "a", 7}}}), 490ms) << "starved after the fault";
+}
+
 } // namespace promtact::chaos::cpu_delay_test

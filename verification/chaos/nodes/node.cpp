@@ -95,6 +95,7 @@ Result<void> Node::start_missing() {
 }
 
 bool Node::kill(Service& service) {
+    const CpuLimits::Lifted unthrottled(site_.cpu, id_);
     if (disk_ && disk_->may_block()) {
         // A process cannot die while it waits for its disk, and the schedule must go on.
         service.enter(Stage::killed);
@@ -155,6 +156,7 @@ void Node::kill_all() {
 }
 
 Result<void> Node::power_on(std::optional<std::uint32_t> fault) {
+    const CpuLimits::Lifted unthrottled(site_.cpu, id_);
     init_interrupted_ |= services_[0].stage == Stage::held && (init_.current || init_.done > 0);
     init_.current.reset();
     if (command_ && command_needs_node_) {
@@ -184,6 +186,7 @@ Result<void> Node::power_on(std::optional<std::uint32_t> fault) {
 }
 
 bool Node::pause(std::string_view process) {
+    const CpuLimits::Lifted unthrottled(site_.cpu, id_);
     bool any = false;
     for (Service& service : services_) {
         if (service.is(process) && ++service.pauses == 1 && service.process)
@@ -273,7 +276,7 @@ Result<std::string> Node::probe(Service& service) {
     process::Options check = program(
         ready.command, plan_.cluster.client_environment, placeholders(View::node),
         "ready-" + service.label);
-    machine_->place(check);
+    place(check);
     std::optional<sandbox::RootProgram> rooted;
     std::function<int()> inside = show_directories();
     if (root_ && ready.in_root) {

@@ -85,6 +85,8 @@ Needs of(const Plan& plan) {
     for (const HistoryCheck& one : cluster.checks)
         all.add("checks: command", one.command);
     all.add("client.command", cluster.client_command);
+    for (const NodeRole& role : cluster.roles)
+        all.add("roles." + role.name + ".status.command", role.status_command);
     for (const ClientGroup& group : cluster.client_groups)
         all.add("client.command", cluster.client_command, group.arguments);
     return all;

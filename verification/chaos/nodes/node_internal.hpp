@@ -12,6 +12,8 @@
 #include <promtact/chaos/sandbox.hpp>
 #include <promtact/sandbox/volumes.hpp>
 
+#include "deployment/cpu_limits_internal.hpp"
+#include "deployment/names_internal.hpp"
 #include "exits_internal.hpp"
 #include "hosted/session_internal.hpp"
 #include "log_pipes_internal.hpp"
@@ -51,6 +53,8 @@ struct Site {
     CallTraps traps{plan, options.observe&& options.observe_syncs};
     std::optional<hosted::Session> hosted{}; // if the cluster speaks a Dialect
     LogPipes log_pipes{};
+    std::optional<NameServer> names{}; // if serves_names()
+    CpuLimits cpu{};
 
     [[nodiscard]] std::filesystem::path log(const std::string& name) const {
         return options.out / "logs" / (name + ".log");
@@ -220,6 +224,7 @@ class Node {
     Result<Sandbox> start_sandbox(process::Options options, const std::function<int()>& inside);
     /// Gives the node a new machine, with its root.
     Result<void> boot();
+    void place(process::Options& options) const;
     Result<void> mount_files();
     [[nodiscard]] std::vector<sandbox::Share> shares() const;
     /// Opens the root and finds the accounts that the node's settings name.

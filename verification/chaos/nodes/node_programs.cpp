@@ -11,8 +11,8 @@
 #include <unistd.h>
 
 #include <promtact/base/atomic_file.hpp>
-#include <promtact/base/text.hpp>
 
+#include "deployment/roles_internal.hpp"
 #include "node_internal.hpp"
 #include "output_internal.hpp"
 #include "plan/settings_internal.hpp"
@@ -63,21 +63,7 @@ std::filesystem::path Node::config() const {
 }
 
 Placeholders Node::placeholders(View view) const {
-    const auto identity = [](std::uint32_t node) {
-        return Placeholders{
-            {"id", std::to_string(node)},
-            {"address", netns::Fabric::address(node).text()},
-            {"hostname", host_name(node)}};
-    };
-    std::vector<std::string> peers;
-    std::vector<std::string> members;
-    for (std::uint32_t peer = 1; peer <= plan_.scenario.nodes; ++peer) {
-        peers.push_back(*expand(plan_.cluster.peer, identity(peer)));
-        if (site_.members.contains(peer)) members.push_back(peers.back());
-    }
-    Placeholders values = identity(id_);
-    values["peers"] = strings::joined(peers, ",");
-    values["members"] = strings::joined(members, ",");
+    Placeholders values = with_peer_lists(plan_, id_, site_.members);
     const bool shown = view == View::node && relocated_;
     values["data"] = shown ? shown_data : data().string();
     values["config"] = shown ? shown_config : config().string();
@@ -118,6 +104,7 @@ std::function<int()> Node::show_directories() const {
 
 Result<Sandbox> Node::start_sandbox(process::Options options, const std::function<int()>& inside) {
     const netns::Namespace& where = site_.fabric.host(id_);
+    const CpuLimits::Lifted unthrottled(site_.cpu, id_);
     CallTraps* traps = site_.traps.stops(id_) == CallTraps::Stops::none ? nullptr : &site_.traps;
     if (!clock_ && traps == nullptr) return Sandbox::start(where, std::move(options), -1, inside);
     Tracers& tracers = clock_ ? *clock_ : tracers_;
@@ -166,13 +153,14 @@ Node::launch(const Service& service, const Command& words, const std::string& lo
         options.environment.emplace_back("LSAN_OPTIONS=detect_leaks=0");
     PROMTACT_TRY_ASSIGN(const UniqueFd output, site_.log_pipes.open(options.log));
     options.out = options.err = output.get();
-    machine_->place(options);
+    place(options);
     if (disk_) disk_->watch(options);
     std::optional<sandbox::RootProgram> rooted;
     if (root_) rooted.emplace(*root_, options, shares(), directory);
     const std::function<int()> show = show_directories();
     const auto inside = [&] {
-        int error = rooted ? rooted->enter() : show();
+        int error = site_.cpu.join(id_);
+        if (error == 0) error = rooted ? rooted->enter() : show();
         if (error == 0) outside_.watch();
         if (error == 0 && service.account) error = service.account->become();
         return error == 0 && rooted ? rooted->exec() : error;
@@ -187,6 +175,7 @@ Node::launch(const Service& service, const Command& words, const std::string& lo
 
 std::vector<sandbox::Share> Node::shares() const {
     std::vector<sandbox::Share> all = volumes_.shares(volume_store());
+    if (site_.names) all.push_back({resolver_file, resolver_file});
     all.push_back({data(), shown_data});
     all.push_back({config(), shown_config});
     all.push_back({plan_.directory, sandbox::root_scenario_directory});
@@ -195,7 +184,15 @@ std::vector<sandbox::Share> Node::shares() const {
 
 Result<void> Node::boot() {
     PROMTACT_TRY_ASSIGN(machine_, site_.clients->for_node(site_.fabric, id_));
+    if (site_.names) PROMTACT_TRY(site_.names->configure(*machine_, id_));
     return mount_files();
+}
+
+void Node::place(process::Options& options) const {
+    machine_->place(options);
+    std::ranges::replace(
+        options.environment, "HOSTNAME=" + host_name(id_),
+        "HOSTNAME=" + host_names_of(plan_.cluster, id_)[0]);
 }
 
 Result<void> Node::mount_files() {

@@ -97,8 +97,15 @@ Result<void> Nodes::open_traps() {
     return can_run_untraced(site_.plan) ? Result<void>{} : able;
 }
 
+Result<void> Nodes::open_deployment() {
+    if (serves_names(site_.plan))
+        PROMTACT_TRY(site_.names.emplace(site_.plan, site_.fabric).open());
+    return site_.cpu.open(site_.plan);
+}
+
 Result<void> Nodes::prepare() {
     PROMTACT_TRY(create_clients_machine());
+    if (site_.names) PROMTACT_TRY(site_.names->configure(*site_.clients, Fabric::clients));
     // Elections take 250 to 500 ms, and snapshots are frequent so that short runs exercise them.
     wire::ClusterFile file{
         .name = "chaos",
@@ -176,30 +183,43 @@ Result<std::string> Nodes::run_setup() {
 }
 
 std::unique_ptr<workload::Client>
+Nodes::client_of(const Command& words, std::uint32_t id, const std::string& name) {
+    const Cluster& cluster = site_.plan.cluster;
+    Node& node = nodes_[id - 1];
+    process::Options options = node.client_program(words, name);
+    const auto names_data = [&](const std::string& word) {
+        return word.find(node.data().string()) != std::string::npos;
+    };
+    const bool uses_disk =
+        node.disk() != nullptr && (std::ranges::any_of(options.argv, names_data) ||
+                                   std::ranges::any_of(options.environment, names_data));
+    if (uses_disk) node.disk()->watch(options);
+    const auto report = [this, id](Violation violation) {
+        violation.node = id;
+        const std::lock_guard lock(reported_mutex_);
+        if (reported_.size() < violations_max && !has_violation(reported_, violation))
+            reported_.push_back(std::move(violation));
+    };
+    return program_client(
+        site_.fabric, std::move(options), cluster, uses_disk ? &node.disk_users() : nullptr,
+        report);
+}
+
+std::unique_ptr<workload::Client> Nodes::status_client(std::uint32_t id) {
+    const std::string name = "status-" + std::to_string(id);
+    const NodeRole* role = role_of(site_.plan.cluster, id);
+    if (role == nullptr || role->status_command.empty()) return client(id, name);
+    return client_of(role->status_command, id, name);
+}
+
+std::unique_ptr<workload::Client>
 Nodes::client(std::uint32_t id, const std::string& name, const Command& arguments) {
     const Cluster& cluster = site_.plan.cluster;
     if (site_.hosted) return site_.hosted->client(id);
     if (!cluster.client_command.empty()) {
         Command words = cluster.client_command;
         words.insert(words.end(), arguments.begin(), arguments.end());
-        Node& node = nodes_[id - 1];
-        process::Options options = node.client_program(words, name);
-        const auto names_data = [&](const std::string& word) {
-            return word.find(node.data().string()) != std::string::npos;
-        };
-        const bool uses_disk =
-            node.disk() != nullptr && (std::ranges::any_of(options.argv, names_data) ||
-                                       std::ranges::any_of(options.environment, names_data));
-        if (uses_disk) node.disk()->watch(options);
-        const auto report = [this, id](Violation violation) {
-            violation.node = id;
-            const std::lock_guard lock(reported_mutex_);
-            if (reported_.size() < violations_max && !has_violation(reported_, violation))
-                reported_.push_back(std::move(violation));
-        };
-        return program_client(
-            site_.fabric, std::move(options), cluster, uses_disk ? &node.disk_users() : nullptr,
-            report);
+        return client_of(words, id, name);
     }
     workload::ServiceOptions options{
         .node = id, .timeout = cluster.client_timeout, .stale_reads = cluster.stale_reads};

@@ -7,6 +7,7 @@
 #include <promtact/sandbox/overlay.hpp>
 #include <promtact/workload/client.hpp>
 
+#include "deployment/leaders_internal.hpp"
 #include "node_internal.hpp"
 
 namespace promtact::chaos {
@@ -47,6 +48,13 @@ class Nodes {
     /// Lets the nodes' file calls be traced, if the run has a use for that and the host allows it.
     /// Errors: those of Tracers::check_host(), if a fault cannot do without
     Result<void> open_traps();
+    /// Starts the name server and creates the cgroups, if the plan needs them.
+    /// Errors: unsupported, denied. Requires: no disk is mounted yet
+    Result<void> open_deployment();
+    /// Null unless serves_names().
+    NameServer* names() { return site_.names ? &*site_.names : nullptr; }
+    CpuLimits& cpu() { return site_.cpu; }
+    Leaders& leaders() { return leaders_; }
     /// Creates the machines, the data directories and, for promtactd, the cluster file.
     Result<void> prepare();
     Result<void> start_missing();
@@ -71,6 +79,8 @@ class Nodes {
     /// `name` names its log file. `arguments` follow the client's command.
     std::unique_ptr<workload::Client>
     client(std::uint32_t id, const std::string& name, const Command& arguments = {});
+    /// The client that asks the node whether it leads.
+    std::unique_ptr<workload::Client> status_client(std::uint32_t id);
     /// Starts the command that replaces the workload.
     Result<Sandbox> start_command() const;
     /// Starts a command on the clients' host, with the placeholders of node 1 and `files`.
@@ -82,12 +92,15 @@ class Nodes {
     [[nodiscard]] const std::set<std::uint32_t>& members() const { return site_.members; }
 
   private:
+    std::unique_ptr<workload::Client>
+    client_of(const Command& words, std::uint32_t id, const std::string& name);
     Result<void> create_clients_machine();
     Result<std::string> run_setup();
     void describe_run_to(process::Options& program) const;
 
     std::optional<sandbox::Overlay> overlay_{};
     Site site_;
+    Leaders leaders_{site_.plan.cluster};
     std::deque<Node> nodes_{};
     Steps setup_{};
     std::mutex reported_mutex_; // guards reported_

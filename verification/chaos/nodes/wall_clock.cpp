@@ -2,18 +2,15 @@
 // Copyright the Promtact authors
 #include <algorithm>
 
-#include <promtact/scenario/kernel.hpp>
-
+#include "deployment/roles_internal.hpp"
 #include "wall_clock_internal.hpp"
 
 namespace promtact::chaos {
 
 bool needs_own_clock(const Plan& plan, std::uint32_t node) {
-    return std::ranges::any_of(plan.faults, [node](const auto& entry) {
+    return std::ranges::any_of(plan.faults, [&](const auto& entry) {
         const Fault& fault = entry.second;
-        return fault.kind == FaultKind::clock &&
-               (scenario::names_role(fault) || scenario::names_source(fault) ||
-                std::ranges::count(fault.a, NodeId(node)) > 0);
+        return fault.kind == FaultKind::clock && may_select(plan.cluster, fault.a, node);
     });
 }
 

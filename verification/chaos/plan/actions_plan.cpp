@@ -8,6 +8,7 @@
 
 #include <promtact/base/durations.hpp>
 
+#include "deployment/roles_internal.hpp"
 #include "settings_internal.hpp"
 
 namespace promtact::chaos {
@@ -20,8 +21,9 @@ constexpr std::array<std::string_view, 6> kind_names{"run",     "start", "stop",
 // Follows each node through the actions.
 class Rehearsal {
   public:
-    Rehearsal(std::uint32_t nodes, std::vector<OperatorAction>& actions) : nodes_(nodes) {
-        std::vector<bool> seen(nodes);
+    Rehearsal(const Plan& plan, std::vector<OperatorAction>& actions)
+        : cluster_(plan.cluster), nodes_(plan.scenario.nodes) {
+        std::vector<bool> seen(nodes_.size());
         for (OperatorAction& action : actions) {
             if (action.kind == ActionKind::run || action.role || seen[action.node - 1]) continue;
             seen[action.node - 1] = true;
@@ -35,9 +37,8 @@ class Rehearsal {
     // These return what is wrong, or an empty string.
     std::string perform(OperatorAction& action) {
         if (action.role && action.call_size > 0) {
-            const auto first = std::ranges::find(nodes_, State::up, &Node::state);
-            if (first == nodes_.end()) return "no node is running";
-            stand_in_ = static_cast<std::uint32_t>(first - nodes_.begin()) + 1;
+            stand_in_ = first_running(*action.role);
+            if (stand_in_ == 0) return "no node is running";
         }
         if (action.role) set_target(action, stand_in_);
         if (action.kind == ActionKind::run) return allow_exits(action);
@@ -56,7 +57,7 @@ class Rehearsal {
         if (action.kind == ActionKind::stop) node.state = State::stopped;
         if (action.kind == ActionKind::retire) node.state = State::retired;
         if (wipe || action.kind == ActionKind::retire) node.has_data = false;
-        const bool last = !any_has_data();
+        const bool last = !any_has_data() || (wipe && role_lost_data(action.node));
         if (action.starts) node = {};
         if (!last) return {};
         return name + " has the only copy of the data, whose loss would not be the server's fault";
@@ -82,6 +83,20 @@ class Rehearsal {
         bool has_data = true;
     };
 
+    [[nodiscard]] std::uint32_t first_running(NodeId word) const {
+        for (std::uint32_t id = 1; id <= nodes_.size(); ++id)
+            if (nodes_[id - 1].state == State::up && may_select(cluster_, {word}, id)) return id;
+        return 0;
+    }
+
+    // Another role has other data. A proxy has none, nor has a role that the service does not need.
+    [[nodiscard]] bool role_lost_data(std::uint32_t node) const {
+        const NodeRole* role = role_of(cluster_, node);
+        const auto has_data = [this](std::uint32_t id) { return nodes_[id - 1].has_data; };
+        return role != nullptr && !role->proxy && role->quorum != 0U &&
+               std::ranges::none_of(role->nodes, has_data);
+    }
+
     std::string allow_exits(const OperatorAction& action) {
         for (const std::uint32_t id : action.may_exit) {
             State& state = nodes_[id - 1].state;
@@ -92,6 +107,7 @@ class Rehearsal {
         return {};
     }
 
+    const Cluster& cluster_;
     std::vector<Node> nodes_;
     std::uint32_t stand_in_ = 0;
 };
@@ -138,7 +154,7 @@ std::optional<ActionProblem> rehearse(const Plan& plan, std::vector<OperatorActi
             actions.begin(),
             OperatorAction{.kind = ActionKind::retire, .node = spare, .first_start = true});
     }
-    action_plan::Rehearsal rehearsal(plan.scenario.nodes, actions);
+    action_plan::Rehearsal rehearsal(plan, actions);
     if (!rehearsal.any_has_data())
         return ActionProblem{.text = "starts every node late; one must be there at startup"};
     for (std::size_t i = 0; i < actions.size(); ++i) {

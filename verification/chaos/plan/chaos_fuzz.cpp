@@ -1,13 +1,31 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// Any bytes as a chaos scenario, a client's reply and a log. What is accepted is safe to run.
+// Any bytes as a chaos scenario, a client's reply, a DNS query and a log. What is accepted is safe
+// to run.
 #include <promtact/chaos/plan.hpp>
 #include <promtact/scenario/kernel.hpp>
 #include <promtact/workload/json_lines.hpp>
 
+#include "deployment/roles_internal.hpp"
+#include "deployment/zone_internal.hpp"
 #include "nodes/exits_internal.hpp"
 #include "verdict/violations_internal.hpp"
+
+namespace promtact::chaos {
+namespace {
+
+void answer_as_query(std::string_view message) {
+    const std::optional<DnsQuery> query = parse_dns_query(message);
+    if (!query) return;
+    Plan plan;
+    plan.scenario.nodes = 3;
+    PROMTACT_ASSERT(message.starts_with(query->bytes));
+    PROMTACT_ASSERT(Zone(plan).answer(*query).size() <= dns_bytes_max);
+}
+
+} // namespace
+} // namespace promtact::chaos
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
     using namespace promtact;
@@ -17,6 +35,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
         if (reply && reply->outcome == history::Outcome::mismatch)
             PROMTACT_ASSERT(function == "cas");
     }
+    chaos::answer_as_query(text);
     PROMTACT_ASSERT(chaos::find_exit_line(text).text.size() <= 300);
     if (const auto violation = chaos::read_violation(text); violation && *violation)
         PROMTACT_ASSERT(!(*violation)->name.empty() || !(*violation)->message.empty());
@@ -44,9 +63,10 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     const auto plan = chaos::read_plan(text, "fuzz.json");
     if (!plan) return 0;
     PROMTACT_ASSERT(plan->scenario.tick_ns > 0);
-    const chaos::Placeholders known{{"id", ""},   {"address", ""}, {"hostname", ""}, {"peers", ""},
-                                    {"data", ""}, {"config", ""},  {"members", ""}};
+    chaos::Placeholders known = chaos::with_peer_lists(*plan, 1, {});
+    known.insert({{"data", ""}, {"config", ""}});
     for (std::uint32_t node = 1; node <= plan->scenario.nodes; ++node) {
+        PROMTACT_ASSERT(chaos::is_host_name(chaos::host_names_of(plan->cluster, node)[0]));
         const chaos::NodeSettings settings = chaos::settings_of(plan->cluster, node);
         for (const std::string& word : settings.command)
             PROMTACT_ASSERT(chaos::expand(word, known).has_value());

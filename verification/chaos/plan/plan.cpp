@@ -12,6 +12,7 @@
 #include <promtact/scenario/kernel.hpp>
 #include <promtact/scenario/read_scenario.hpp>
 
+#include "deployment/roles_internal.hpp"
 #include "hosted_plan_internal.hpp"
 #include "settings_internal.hpp"
 #include "timing_plan_internal.hpp"
@@ -45,9 +46,10 @@ class PlanReader {
             scenario_.workload->clients = scenario_.nodes;
         settings_.connect(root_);
         refuse_simulator_fields();
+        read_fault_details(root_, problems_, plan_);
         read_timings(root_, problems_, plan_);
         for (std::uint32_t id = 0; id < scenario_.faults.size(); ++id)
-            check_fault(scenario_.faults[id], plan_.timings.at(id).times);
+            check_fault(id, plan_.timings.at(id).times);
         read_disk_actions();
         if (scenario_.tick_ns == 0)
             return fields_.complain("tick", "is missing: the length of a step, such as \"10ms\"");
@@ -83,10 +85,10 @@ class PlanReader {
         }
         cluster_.command = settings_.command(fields);
         const auto has_root = [](const JsonValue& one) { return one.find("root") != nullptr; };
-        const JsonValue* overrides = value.find("overrides");
-        cluster_.has_roots =
-            has_root(value) ||
-            (overrides != nullptr && std::ranges::any_of(overrides->children, has_root));
+        cluster_.has_roots = has_root(value);
+        for (const JsonValue* parts : {value.find("roles"), value.find("overrides")})
+            cluster_.has_roots |=
+                parts != nullptr && std::ranges::any_of(parts->children, has_root);
         cluster_.cas = cluster_.status = cluster_.built_in();
         if (fields.any("speaks") != nullptr) {
             apply_hosting_defaults(plan_);
@@ -94,8 +96,7 @@ class PlanReader {
         }
         if (const auto peer = fields.optional_string("peer")) {
             cluster_.peer = *peer;
-            check_placeholders(
-                *value.find("peer"), {{"id", ""}, {"address", ""}, {"hostname", ""}});
+            check_placeholders(*value.find("peer"), identity_of(cluster_, 1));
         }
         settings_.read_nodes(fields);
         settings_.read_properties(fields);
@@ -104,6 +105,7 @@ class PlanReader {
         if (const JsonValue* lines = fields.optional_array("mayExit")) read_may_exit(*lines);
         if (const JsonValue* ready = fields.optional_object("ready")) read_ready(*ready);
         if (const JsonValue* client = fields.optional_object("client")) read_client(*client);
+        if (!cluster_.roles.empty()) cluster_.status = cluster_.roles[cluster_.main_role].status;
         if (const JsonValue* disk = fields.optional_object("disk")) read_disk(*disk);
         fields.finish();
     }
@@ -253,9 +255,12 @@ class PlanReader {
         const bool steps = duration.unit == FaultDuration::Unit::steps && scenario_.tick_ns > 0;
         return duration.count > (steps ? limit_ns / scenario_.tick_ns : limit_ns);
     }
-    void check_fault(const Fault& fault, std::uint64_t times) {
+    void check_fault(std::uint32_t id, std::uint64_t times) {
+        const Fault& fault = scenario_.faults[id];
         const auto refuse = [&](std::string_view why) {
-            const std::string name(to_string(fault.kind));
+            const std::string name(
+                plan_.details.contains(id) ? detail_type(plan_.details.at(id))
+                                           : to_string(fault.kind));
             problems_.add({fault.line, fault.column}, "fault \"" + name + "\" " + std::string(why));
         };
         if (const auto* clock = std::get_if<ClockParams>(&fault.params)) {
@@ -272,7 +277,10 @@ class PlanReader {
         }
         if (scenario::names_clients(fault) && scenario_.nodes == nodes_max)
             refuse("can name \"clients\" only with at most 63 nodes");
-        if (scenario::needs_leader(fault) && !cluster_.status)
+        for (const std::vector<NodeId>* side : {&fault.a, &fault.b})
+            if (const std::string why = selector_problem(cluster_, *side); !why.empty())
+                refuse(why);
+        if (scenario::needs_leader(fault) && !cluster_.status && cluster_.roles.empty())
             refuse("must find the leader, which takes a client with \"status\": true");
         const auto* corrupt = std::get_if<CorruptParams>(&fault.params);
         if (corrupt != nullptr && corrupt->bits != 1) refuse("supports only \"bits\": 1");
@@ -354,19 +362,22 @@ class PlanReader {
 };
 
 // The name in "{name}...", or nothing if the text does not start that way.
-std::string_view placeholder_at(std::string_view text) {
+std::string_view placeholder_at(std::string_view text, bool roles) {
     if (!text.starts_with('{')) return {};
-    const std::size_t end =
-        text.find_first_not_of("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ_", 1);
+    std::string_view allowed = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ_0123456789-.:";
+    if (!roles || !(text.starts_with("{peers:") || text.starts_with("{members:")))
+        allowed = allowed.substr(0, allowed.find('0'));
+    const std::size_t end = text.find_first_not_of(allowed, 1);
     return end != std::string_view::npos && text[end] == '}' ? text.substr(1, end - 1) : "";
 }
 
 } // namespace
 
 Result<std::string> expand(std::string_view text, const Placeholders& values) {
+    const bool roles = values.contains("role"); // without them, "{members:x}" is plain text
     std::string out;
     for (std::size_t at = 0; at < text.size();) {
-        const std::string_view name = placeholder_at(text.substr(at));
+        const std::string_view name = placeholder_at(text.substr(at), roles);
         const char before = at == 0 ? ' ' : text[at - 1];
         if (name.empty() || before == '$') {
             out += text[at++];
@@ -398,7 +409,9 @@ Result<Plan> plan_of(JsonValue root, const std::filesystem::path& file, JsonProb
     std::error_code ignored;
     Plan plan{.directory = std::filesystem::absolute(file, ignored).parent_path()};
     adapt_to_hosting(root, problems, plan);
-    plan.scenario = scenario::read_kernel_scenario(without_workload_type(root), problems);
+    SettingsReader(problems, plan).declare_roles(root);
+    plan.scenario = scenario::read_kernel_scenario(
+        without_workload_type(root), problems, role_words(plan.cluster));
     if (problems.empty()) PlanReader(root, problems, plan).read();
     if (!problems.empty()) return problems.to_error(file.string());
     PROMTACT_TRY(scenario::load_tables(plan.scenario, file));

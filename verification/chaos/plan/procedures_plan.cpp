@@ -9,6 +9,7 @@
 #include <promtact/base/text.hpp>
 #include <promtact/scenario/roles.hpp>
 
+#include "deployment/roles_internal.hpp"
 #include "settings_internal.hpp"
 
 namespace promtact::chaos {
@@ -23,6 +24,16 @@ bool works_on_any_target(const OperatorAction& action) {
     if (action.kind == ActionKind::run) return action.may_exit.empty();
     const bool moves = action.changes && (action.changes->root || action.changes->user);
     return action.on_target && action.kind != ActionKind::retire && !moves;
+}
+
+// Whether each node that the word may come to mean is a possible target.
+bool covers_role(const Plan& plan, const Procedure& procedure, NodeId word) {
+    const std::set<std::uint32_t> spares = spares_of(plan.cluster);
+    for (std::uint32_t node = 1; node <= plan.scenario.nodes; ++node) {
+        if (!may_select(plan.cluster, {word}, node) || spares.contains(node)) continue;
+        if (std::ranges::count(procedure.nodes, node) == 0) return false;
+    }
+    return procedure.any_target;
 }
 
 // Keeps the targets on which the procedure can be completed. Returns why, if there is none.
@@ -62,7 +73,7 @@ Procedure read_stop(ObjectReader& fields, std::uint64_t start, const Scenario& s
     stop.grace = action_duration(fields, "grace", {}).value_or(stop.grace);
     const OperatorAction again{
         .kind = ActionKind::start, .start = end - std::min(start, end), .on_target = true};
-    Procedure both{.actions = {stop, again}, .takes_role = true};
+    Procedure both{.actions = {stop, again}, .takes_role = true, .any_target = true};
     for (std::uint32_t node = 1; node <= scenario.nodes; ++node)
         both.nodes.push_back(node);
     return both;
@@ -95,8 +106,8 @@ void set_target(OperatorAction& action, std::uint32_t node) {
 }
 
 void SettingsReader::read_survives(ObjectReader& cluster) {
-    constexpr std::array<std::string_view, 7> known{"full", "bitrot", "clock", "corrupt",
-                                                    "slow", "stall",  "eio"};
+    constexpr std::array<std::string_view, 10> known{"full",  "bitrot", "clock", "corrupt", "slow",
+                                                     "stall", "eio",    "dns",   "port",    "cpu"};
     const JsonValue* list = cluster.optional_array("survives");
     if (list == nullptr) return;
     plan_.cluster.survives = string_items(*list, problems_);
@@ -128,8 +139,8 @@ void SettingsReader::read_procedure(const JsonValue& value) {
     const auto nodes = ids(fields, "nodes");
     for (std::uint32_t node = 1; node <= plan_.scenario.nodes; ++node)
         if (!nodes || std::ranges::count(*nodes, node) > 0) procedure.nodes.push_back(node);
-    procedure.takes_role = procedure.nodes.size() == plan_.scenario.nodes &&
-                           std::ranges::all_of(procedure.actions, works_on_any_target);
+    procedure.any_target = std::ranges::all_of(procedure.actions, works_on_any_target);
+    procedure.takes_role = procedure.nodes.size() == plan_.scenario.nodes && procedure.any_target;
     procedure.disrupts = fields.optional_bool("damages").value_or(false) ||
                          std::ranges::any_of(procedure.actions, changes_a_node);
     procedure.repeats = !fields.optional_bool("once").value_or(false) && !procedure.disrupts;
@@ -152,19 +163,21 @@ void SettingsReader::read_procedures(ObjectReader& cluster) {
         const std::string why = procedure.actions.empty() ? "it has no action on a member"
                                                           : keep_possible_targets(plan_, procedure);
         if (!why.empty()) problems_.add(one.at, "procedure \"" + one.name + "\": " + why);
+        if (!plan_.cluster.roles.empty())
+            procedure.takes_role = covers_role(plan_, procedure, scenario::role_leader);
     }
 }
 
 void SettingsReader::read_target(ObjectReader& fields, Procedure& called) {
     const JsonValue* given = fields.any("nodes");
-    if (given != nullptr && (given->text == "leader" || given->text == "follower")) {
-        if (!called.takes_role) {
+    if (const auto word = leader_or_follower(plan_.cluster, given != nullptr ? given->text : "")) {
+        if (scenario::is_role(*word) ? !called.takes_role : !covers_role(plan_, called, *word)) {
             return fields.complain(
                 "nodes", "must be an id, since the procedure names nodes, retires one, or changes "
                          "a root or user");
         }
         for (OperatorAction& action : called.actions)
-            action.role = scenario::role_from(given->text);
+            action.role = word;
         return;
     }
     const std::vector<std::uint32_t> nodes =
@@ -214,6 +227,10 @@ void SettingsReader::check_roles(const JsonValue& root) {
     for (const OperatorAction& action : plan_.cluster.actions) {
         if (!action.role || action.call_size == 0 || action.repetition) continue;
         const JsonPosition at = root.find("cluster")->find("actions")->children.at(*action.item).at;
+        if (const std::string why = selector_problem(plan_.cluster, {*action.role}); !why.empty()) {
+            problems_.add(at, "the action " + why);
+            continue;
+        }
         if (!plan_.cluster.status)
             problems_.add(at, R"(the action must find the leader, which takes "status": true)");
         if (action.role == scenario::role_follower && plan_.scenario.nodes < 2)

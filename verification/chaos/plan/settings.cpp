@@ -11,6 +11,7 @@
 #include <promtact/base/text.hpp>
 #include <promtact/sandbox/volumes.hpp>
 
+#include "deployment/roles_internal.hpp"
 #include "settings_internal.hpp"
 
 namespace promtact::chaos {
@@ -68,6 +69,8 @@ void override_settings(NodeSettings& all, const NodeSettings& one) {
     if (!one.command.empty()) all.command = one.command;
     all.arguments.insert(all.arguments.end(), one.arguments.begin(), one.arguments.end());
     all.volumes.insert(all.volumes.end(), one.volumes.begin(), one.volumes.end());
+    all.aliases.insert(all.aliases.end(), one.aliases.begin(), one.aliases.end());
+    if (one.host_name) all.host_name = one.host_name;
     if (one.user) all.user = one.user;
     if (one.root) all.root = one.root;
     if (one.init) all.init = one.init;
@@ -107,7 +110,7 @@ std::vector<ClientSeat> client_seats(const Plan& plan) {
     }
     if (groups.empty()) {
         const std::uint32_t count = scenario.workload ? scenario.workload->clients : 0;
-        seat_group({count + proposers, every_node(scenario.nodes)}, seats);
+        seat_group({count + proposers, client_nodes(plan)}, seats);
         return seats;
     }
     for (const ClientGroup& group : groups)
@@ -119,8 +122,7 @@ std::vector<ClientSeat> client_seats(const Plan& plan) {
 }
 
 void SettingsReader::check_text(const JsonValue& at, const std::string& text) {
-    Placeholders known{{"id", ""},   {"address", ""}, {"hostname", ""}, {"peers", ""},
-                       {"data", ""}, {"config", ""},  {"members", ""}};
+    Placeholders known = known_placeholders(plan_.cluster);
     known.insert(more_placeholders_.begin(), more_placeholders_.end());
     if (const auto expanded = expand(text, known); !expanded)
         problems_.add(at.at, expanded.error().context);
@@ -178,13 +180,20 @@ SettingsReader::ids(ObjectReader& fields, std::string_view name) {
     if (value == nullptr) return std::nullopt;
     const std::uint32_t count = plan_.scenario.nodes;
     if (value->text == "all") return every_node(count);
+    const std::vector<NodeRole>& roles = plan_.cluster.roles;
     std::set<std::uint32_t> found;
     for (const JsonValue& one :
          value->kind == JsonKind::array ? value->children : std::vector{*value}) {
+        if (const auto role = std::ranges::find(roles, one.text, &NodeRole::name);
+            role != roles.end()) {
+            found.insert(role->nodes.begin(), role->nodes.end());
+            continue;
+        }
         if (one.kind != JsonKind::integer || one.negative || one.integer - 1 >= count) {
             problems_.add(
                 one.at, "\"" + std::string(name) + "\" takes node ids from 1 to " +
-                            std::to_string(count) + ", or \"all\"");
+                            std::to_string(count) + (roles.empty() ? "" : ", names of roles") +
+                            ", or \"all\"");
             return every_node(count);
         }
         found.insert(static_cast<std::uint32_t>(one.integer));
@@ -330,16 +339,15 @@ NodeSettings SettingsReader::shared_fields(ObjectReader& fields) {
         .volumes = volumes(fields)};
 }
 
-void SettingsReader::read_override(const JsonValue& value) {
-    if (value.kind != JsonKind::object) return problems_.add(value.at, "an override is an object");
-    ObjectReader fields(value, problems_);
+void SettingsReader::read_override(ObjectReader& fields) {
     NodeSettings one = shared_fields(fields);
     one.nodes = ids(fields, "nodes").value_or(std::vector<std::uint32_t>{});
-    if (value.find("nodes") == nullptr) fields.complain("nodes", "is missing");
+    if (fields.any("nodes") == nullptr) fields.complain("nodes", "is missing");
     one.command = command(fields);
     if (!one.command.empty() && plan_.cluster.built_in())
         fields.complain("command", "has no \"command\" in \"cluster\" to override");
     one.ready = readiness(fields);
+    read_host_names(fields, one);
     fields.finish();
     plan_.cluster.settings.push_back(std::move(one));
 }
@@ -349,7 +357,7 @@ void SettingsReader::check_start_order(ObjectReader& cluster) {
     for (const std::uint32_t id : every_node(plan_.scenario.nodes)) {
         const NodeSettings settings = settings_of(plan_.cluster, id);
         waiting[id] = settings.after.value_or(std::vector<std::uint32_t>{});
-        if (plan_.cluster.has_roots && settings.command.empty() &&
+        if (!plan_.cluster.built_in() && settings.command.empty() &&
             settings.root.value_or("").empty()) {
             return cluster.complain(
                 "command", "is missing, and node " + std::to_string(id) + " has no image");
@@ -371,10 +379,19 @@ void SettingsReader::check_start_order(ObjectReader& cluster) {
 
 void SettingsReader::read_nodes(ObjectReader& cluster) {
     plan_.cluster.settings.push_back(shared_fields(cluster));
+    read_host_names(cluster, plan_.cluster.settings.back());
+    read_roles(cluster);
     if (const JsonValue* overrides = cluster.optional_array("overrides")) {
-        for (const JsonValue& one : overrides->children)
-            read_override(one);
+        for (const JsonValue& one : overrides->children) {
+            if (one.kind != JsonKind::object) {
+                problems_.add(one.at, "an override is an object");
+                continue;
+            }
+            ObjectReader fields(one, problems_);
+            read_override(fields);
+        }
     }
+    check_host_names(cluster);
     plan_.cluster.setup = commands(cluster, "setup").value_or(std::vector<Command>{});
     check_start_order(cluster);
     read_survives(cluster);
@@ -394,7 +411,7 @@ void SettingsReader::read_clients(ObjectReader& client) {
         if (one.kind != JsonKind::object) return problems_.add(one.at, "a group is an object");
         ObjectReader fields(one, problems_);
         ClientGroup group{
-            .nodes = ids(fields, "nodes").value_or(every_node(plan_.scenario.nodes)),
+            .nodes = ids(fields, "nodes").value_or(client_nodes(plan_)),
             .read_only = fields.optional_bool("readOnly").value_or(false),
             .arguments = words(fields, "args")};
         group.count = static_cast<std::uint32_t>(

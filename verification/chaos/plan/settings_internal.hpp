@@ -43,12 +43,17 @@ std::optional<ActionProblem> rehearse(const Plan& plan, std::vector<OperatorActi
 std::optional<std::chrono::nanoseconds>
 action_duration(ObjectReader& fields, std::string_view name, std::chrono::milliseconds least);
 
+/// Fills in Plan::details. Requires: the cluster has been read
+void read_fault_details(const JsonValue& root, JsonProblems& problems, Plan& plan);
+
 /// Notes every problem with its place, and leaves finish() to the owner of an ObjectReader.
 class SettingsReader {
   public:
     /// Requires: plan.scenario has been read
     SettingsReader(JsonProblems& problems, Plan& plan) : problems_(problems), plan_(plan) {}
 
+    /// The names, nodes and lists of the roles. This alone comes before the scenario is read.
+    void declare_roles(const JsonValue& root);
     /// The field "command"; empty if there is none.
     Command command(ObjectReader& fields);
     /// Requires: cluster.command has been read
@@ -76,12 +81,20 @@ class SettingsReader {
     std::string file_text(const JsonValue& value);
     std::map<std::string, Sidecar> sidecars(ObjectReader& fields);
     NodeSettings shared_fields(ObjectReader& fields);
-    void read_override(const JsonValue& value);
+    void read_override(ObjectReader& fields);
     void check_start_order(ObjectReader& cluster);
     void read_process(std::uint32_t id, const JsonValue& name);
 
     // properties_plan.cpp
     void read_check(const JsonValue& value);
+
+    // roles_plan.cpp
+    void declare_role(const JsonValue& value);
+    std::set<const NodeRole*> roles_with_clients(const JsonValue* client);
+    void read_role(const JsonValue& value, bool has_client, NodeRole& role);
+    void read_roles(ObjectReader& cluster);
+    void read_host_names(ObjectReader& fields, NodeSettings& settings);
+    void check_host_names(ObjectReader& cluster);
 
     // actions_plan.cpp
     void read_actions(ObjectReader& cluster);

@@ -8,6 +8,7 @@
 #include <promtact/base/text.hpp>
 #include <promtact/scenario/kernel.hpp>
 
+#include "deployment/roles_internal.hpp"
 #include "faults/call_traps_internal.hpp"
 #include "timing_plan_internal.hpp"
 
@@ -106,6 +107,8 @@ class TimingReader {
         const bool by_role = scenario::needs_leader({.a = on.nodes});
         if ((by_role || on.kind == EventKind::leader) && !plan_.cluster.status)
             problems_.add(value.at, R"("on" must find the leader, which takes "status": true)");
+        if (const std::string why = selector_problem(plan_.cluster, on.nodes); !why.empty())
+            problems_.add(value.at, "\"on\" " + why);
         if (on.kind == EventKind::sync && !plan_.cluster.disk) plan_.cluster.disk.emplace();
         return on;
     }
@@ -123,7 +126,7 @@ class TimingReader {
                                fields.any("nodes") == nullptr || on.nodes == fault_.a;
         if (*only != "thread") {
             fields.complain("only", R"(must be "thread")");
-        } else if (fault_.kind != FaultKind::pause || scenario::is_quiet(fault_)) {
+        } else if (value_.find("type")->text != "pause") {
             fields.complain("only", R"(is for a "pause")");
         } else if (on.delay_ns > 0 || value_.find("process") != nullptr) {
             fields.complain("only", R"(excludes "delay" and "process")");
@@ -152,10 +155,14 @@ class TimingReader {
     std::vector<NodeId> read_nodes(ObjectReader& fields) {
         const JsonValue* value = fields.any("nodes");
         if (value == nullptr) {
-            const auto is_vague = [](NodeId node) { return node >= scenario::role_others; };
-            const bool any =
-                scenario::names_source(fault_) || std::ranges::any_of(fault_.a, is_vague);
-            return any ? std::vector<NodeId>{} : fault_.a;
+            const auto is_vague = [this](NodeId node) {
+                const std::optional<RoleSelector> selector = selector_of(plan_.cluster, node);
+                return selector ? selector->part == RolePart::others
+                                : node >= scenario::role_others;
+            };
+            const std::vector<NodeId>& own = value_.find("port") != nullptr ? fault_.b : fault_.a;
+            const bool any = scenario::names_source(fault_) || std::ranges::any_of(own, is_vague);
+            return any ? std::vector<NodeId>{} : own;
         }
         std::vector<NodeId> nodes;
         if (value->text == "all") return nodes;
@@ -163,15 +170,20 @@ class TimingReader {
         for (const JsonValue& item : list ? value->children : std::vector{*value}) {
             const bool id = item.kind == JsonKind::integer && !item.negative && item.integer >= 1 &&
                             item.integer <= plan_.scenario.nodes;
+            const auto role = std::ranges::find(plan_.cluster.roles, item.text, &NodeRole::name);
             if (id) {
                 nodes.emplace_back(static_cast<std::uint32_t>(item.integer));
-            } else if (item.text == "leader" || item.text == "follower") {
-                nodes.push_back(*scenario::role_from(item.text));
+            } else if (const auto word = leader_or_follower(plan_.cluster, item.text)) {
+                nodes.push_back(*word);
+            } else if (role != plan_.cluster.roles.end()) {
+                for (const std::uint32_t node : role->nodes)
+                    nodes.emplace_back(node);
             } else {
                 problems_.add(
-                    item.at, "\"nodes\" takes ids from 1 to " +
-                                 std::to_string(plan_.scenario.nodes) +
-                                 R"(, "leader", "follower" or "all")");
+                    item.at,
+                    "\"nodes\" takes ids from 1 to " + std::to_string(plan_.scenario.nodes) +
+                        (plan_.cluster.roles.empty() ? "" : ", ROLE, ROLE:leader, ROLE:follower") +
+                        R"(, "leader", "follower" or "all")");
             }
         }
         return nodes;

@@ -28,6 +28,7 @@ class LiveRun {
 
     Result<void> run() {
         PROMTACT_TRY(nodes_.open_traps());
+        PROMTACT_TRY(nodes_.open_deployment());
         for (Node& node : nodes_)
             if (plan_.cluster.disk) PROMTACT_TRY(node.create_disk());
         if (start()) {
@@ -36,6 +37,7 @@ class LiveRun {
             const bool healed = monitor_.succeeded(nemesis_.heal(driver_.now_ns()));
             if (survived && healed && options_.command.empty()) recover();
             report_.duration_ns = driver_.now_ns();
+            if (options_.observe) report_.ports = ports_in_use(fabric_);
         }
         stop_clients();
         PROMTACT_TRY(load_->fit());
@@ -52,8 +54,7 @@ class LiveRun {
     bool start() {
         const auto clients_and_leader = [this]() -> std::string {
             std::string client = driver_.waiting_for();
-            const bool leaderless = load_->needs_leader() && monitor_.leader() == 0;
-            return client.empty() && leaderless ? "a leader" : client;
+            return client.empty() && load_->needs_leader() ? nodes_.leaders().missing() : client;
         };
         const auto add_clients = [this] { return load_->add_clients(); };
         if (!monitor_.succeeded(nodes_.prepare())) return false;
@@ -157,7 +158,7 @@ class LiveRun {
         report_.faults = nemesis_.reports();
         report_.events = nemesis_.seen_events();
         report_.allowed_exits = nodes_.allowed_exits();
-        report_.leader_overlaps = find_leader_overlaps(driver_.tenures());
+        report_.leader_overlaps = find_leader_overlaps(driver_.tenures(), plan_.cluster);
     }
 
     // The scenario's own checks follow the history's verdict, and may ask the nodes.

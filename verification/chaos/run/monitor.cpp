@@ -113,23 +113,12 @@ bool Monitor::await(std::string_view when, const Pending& pending) {
     return false;
 }
 
-// A deposed leader may keep claiming the role, so the highest term wins, then the newest claim.
 void Monitor::track_leader() {
-    workload::Claim best;
-    for (const workload::Claim& claim : run_.driver.claims()) {
-        if (run_.nodes[claim.node].running() && claim.term >= latest_.term)
-            best = std::max(best, claim);
-    }
-    const bool same = best.node == leader_ && (best.node == 0 || best.term == latest_.term);
-    if (same) return;
-    if (!begun_) run_.report.leaders.clear();
-    if (begun_) run_.driver.expect_loss();
-    leader_ = best.node;
-    const std::string name = leader_ == 0 ? "" : std::to_string(leader_);
-    run_.report.leaders.push_back({begun_ ? run_.driver.now_ns() : 0, name, best.term});
-    if (leader_ == 0) return;
-    if (begun_ && leader_ != latest_.node) ++run_.report.leader_changes;
-    latest_ = best;
+    const auto running = [this](std::uint32_t node) { return run_.nodes[node].running(); };
+    const bool changed = run_.nodes.leaders().track(
+        run_.driver.claims(), running, begun_ ? std::optional(elapsed_ns()) : std::nullopt,
+        run_.report);
+    if (changed && begun_) run_.driver.expect_loss();
 }
 
 Availability Monitor::measure_outages(std::span<const workload::Call> calls) {

@@ -38,7 +38,7 @@ class Monitor {
 
     void track_leader();
     /// At the last track_leader(); 0 if there was none.
-    [[nodiscard]] std::uint32_t leader() const { return leader_; }
+    [[nodiscard]] std::uint32_t leader() const { return run_.nodes.leaders().of_main_role(); }
 
     void note_exits();
     /// Nodes that restart together fail a moment apart.
@@ -60,8 +60,6 @@ class Monitor {
     StallWatch stalls_{run_.plan.cluster.outage_max ? &run_.fabric : nullptr};
     bool begun_ = false;
     std::chrono::steady_clock::time_point patient_until_{}; // no wait ends as `stuck` before it
-    std::uint32_t leader_ = 0;                              // now; 0 if there is none
-    workload::Claim latest_{};                              // of the last node that led
 };
 
 } // namespace promtact::chaos

@@ -2,6 +2,7 @@
 // Copyright the Promtact authors
 #include <utility>
 
+#include "deployment/roles_internal.hpp"
 #include "mixes_internal.hpp"
 #include "verdict/violations_internal.hpp"
 #include "workload_internal.hpp"
@@ -15,8 +16,10 @@ std::unique_ptr<RunWorkload> RunWorkload::create(const RunContext& run) {
 
 Result<void> RunWorkload::add_clients() {
     const std::uint32_t count = run_.plan.scenario.nodes;
-    for (std::uint32_t id = 1; run_.plan.cluster.status && id <= count; ++id)
-        run_.driver.add_observer(run_.nodes.client(id, "status-" + std::to_string(id)), id);
+    for (std::uint32_t id = 1; id <= count; ++id) {
+        if (has_status(run_.plan.cluster, id))
+            run_.driver.add_observer(run_.nodes.status_client(id), id);
+    }
     if (!run_.options.command.empty()) return {};
     if (run_.plan.workload) run_.driver.use(*run_.plan.workload);
     const std::vector<workload::Mix> mixes = mixes_of(run_.plan);

@@ -10,19 +10,26 @@
 
 #include "coverage_internal.hpp"
 #include "faults/actions_internal.hpp"
+#include "outage_internal.hpp"
 
 namespace promtact::chaos {
 namespace {
 
 // Whether the fault can keep the node from serving for as long as it lasts.
-bool keeps_away(const Fault& fault, NodeId id, std::size_t nodes) {
+bool keeps_away(const Fault& fault, NodeId id, const Report& report) {
     const bool in_a = std::ranges::count(fault.a, id) > 0;
     if (!in_a && std::ranges::count(fault.b, id) == 0) return false;
     if (fault.kind == FaultKind::split) {
         std::vector<NodeId> side = in_a ? fault.a : fault.b;
         const bool with_clients = std::erase(side, scenario::clients_host) > 0;
         if (!with_clients && scenario::names_clients(fault)) return true;
-        return 2 * side.size() <= nodes;
+        if (report.roles.empty()) return 2 * side.size() <= report.coverage.nodes.size();
+        NodeMask reachable = ~NodeMask{0};
+        for (const NodeId other : in_a ? fault.b : fault.a)
+            reachable &= ~node_bit(other.value());
+        return std::ranges::any_of(report.roles, [reachable](const RoleReport& one) {
+            return !has_quorum(one.role, reachable, ~NodeMask{0});
+        });
     }
     if (const auto* reset = std::get_if<ResetParams>(&fault.params))
         return reset->probability.value >= Ppm::one / 2;
@@ -46,7 +53,7 @@ bool was_kept_away(const Report& report, std::uint32_t id) {
     if (last == 0) return false;
     std::set<std::pair<std::uint64_t, std::uint64_t>> windows;
     for (const FaultReport& one : report.faults) {
-        if (one.fired > 0 && keeps_away(one.fault, NodeId(id), report.coverage.nodes.size()))
+        if (one.fired > 0 && keeps_away(one.fault, NodeId(id), report))
             windows.emplace(one.begin_ns, std::min(one.end_ns, last));
     }
     for (const auto& [begin, end] : absences(report, id))

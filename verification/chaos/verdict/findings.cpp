@@ -155,13 +155,15 @@ void add_leader_overlaps(history::Run& page, const Report& report) {
 } // namespace
 } // namespace findings
 
-std::vector<LeaderOverlap> find_leader_overlaps(std::vector<workload::Tenure> tenures) {
+std::vector<LeaderOverlap>
+find_leader_overlaps(std::vector<workload::Tenure> tenures, const Cluster& cluster) {
     std::ranges::stable_sort(tenures, {}, &workload::Tenure::begin_ns);
     std::vector<LeaderOverlap> overlaps;
     std::vector<workload::Tenure> open;
     for (const workload::Tenure& next : tenures) {
         std::erase_if(open, [&](const auto& one) { return one.end_ns <= next.begin_ns; });
         for (const workload::Tenure& one : open) {
+            if (role_of(cluster, one.node) != role_of(cluster, next.node)) continue;
             overlaps.push_back(
                 {one.node, next.node, next.begin_ns, std::min(one.end_ns, next.end_ns)});
         }

@@ -11,8 +11,9 @@
 
 namespace promtact::chaos {
 
-/// In order of time.
-std::vector<LeaderOverlap> find_leader_overlaps(std::vector<workload::Tenure> tenures);
+/// In order of time. Each role has a leader of its own.
+std::vector<LeaderOverlap>
+find_leader_overlaps(std::vector<workload::Tenure> tenures, const Cluster& cluster = {});
 
 /// "k1 = 7", "delete k1" or "element 7".
 std::string describe_write(const history::Operation& write);

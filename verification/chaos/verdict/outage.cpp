@@ -32,7 +32,7 @@ struct Attempt {
     bool served = false;
 };
 
-// During this time a healthy group lies within one of the sides, and has most of the members.
+// During this time a healthy group lies within one of the sides, and has every quorum.
 struct Constraint {
     std::uint64_t begin_ns = 0;
     std::uint64_t end_ns = 0;
@@ -45,6 +45,26 @@ NodeMask mask(const std::vector<NodeId>& nodes) {
     for (const NodeId node : nodes)
         all |= node_bit(node.value());
     return all;
+}
+
+NodeMask mask(const NodeRole& role) {
+    NodeMask all = 0;
+    for (const std::uint32_t node : role.nodes)
+        all |= node_bit(node);
+    return all;
+}
+
+// A cluster without roles has one.
+std::vector<NodeRole> roles_of(const Plan& plan) {
+    if (!plan.cluster.roles.empty()) return plan.cluster.roles;
+    NodeRole all{.quorum = plan.cluster.quorum};
+    for (std::uint32_t node = 1; node <= plan.scenario.nodes; ++node)
+        all.nodes.push_back(node);
+    return {all};
+}
+
+bool is_undeclared_pair(const NodeRole& role, NodeMask members) {
+    return !role.quorum && std::popcount(mask(role) & members) == 2;
 }
 
 // What an ordinary network does too must not excuse an outage.
@@ -76,6 +96,22 @@ std::array<NodeMask, 2> sides_of(const Fault& fault) {
     return {~mask(fault.a), ~mask(fault.b)};
 }
 
+// Nor has it a reason to replace one that only a proxy cannot reach. The proxy then counts as
+// unhealthy, unless the fault divides the whole cluster.
+std::array<NodeMask, 2> sides_of(const Plan& plan, const FaultReport& report) {
+    const Fault& fault = report.fault;
+    std::array<NodeMask, 2> sides = sides_of(fault);
+    if (!is_network_fault(fault.kind) || fault.kind == FaultKind::isolate) return sides;
+    const NodeMask named = mask(fault.a) | mask(fault.b);
+    if (std::popcount(named) >= static_cast<int>(plan.scenario.nodes) && !report.detail)
+        return sides;
+    for (const NodeRole& role : plan.cluster.roles) {
+        for (NodeMask& side : sides)
+            if (role.proxy) side &= ~(mask(role) & named);
+    }
+    return sides;
+}
+
 std::vector<Constraint> constraints_of(
     const Plan& plan, const Report& report, std::span<const workload::Call> calls,
     std::span<const Census> censuses) {
@@ -86,10 +122,10 @@ std::vector<Constraint> constraints_of(
             {census.time_ns, UINT64_MAX, {census.running & census.members}, census.members});
     }
     for (const FaultReport& one : report.faults) {
-        if (!one.started || is_mild(plan, one.fault)) continue;
+        if (!one.started || is_mild(plan, one.fault) || (one.detail && one.fired == 0)) continue;
         const bool damages = one.disk == DiskAction::bitrot || one.disk == DiskAction::lost;
         const std::uint64_t end_ns = damages ? UINT64_MAX : std::max(one.end_ns, one.begin_ns + 1);
-        all.push_back({one.begin_ns, end_ns, sides_of(one.fault)});
+        all.push_back({one.begin_ns, end_ns, sides_of(plan, one)});
     }
     for (const ActionReport& one : report.actions) {
         if (!one.started || one.action.kind == ActionKind::run) continue;
@@ -197,15 +233,18 @@ class Sweep {
     std::vector<Item> current_{};
 };
 
+// Whether a group has enough of the members to serve.
+using Quorum = std::function<bool(NodeMask group, NodeMask members)>;
+
 // The largest groups within `groups` that meet the constraint.
 std::vector<NodeMask> narrowed(
     const std::vector<NodeMask>& groups, const Constraint& constraint, NodeMask members,
-    int quorum) {
+    const Quorum& quorum) {
     constexpr std::size_t groups_max = 256; // 10 nodes cannot have more
     std::vector<NodeMask> parts;
     for (const NodeMask group : groups) {
         for (const NodeMask side : constraint.sides) {
-            if (std::popcount(group & side & members) >= quorum) parts.push_back(group & side);
+            if (quorum(group & side, members)) parts.push_back(group & side);
         }
     }
     std::ranges::stable_sort(
@@ -218,9 +257,6 @@ std::vector<NodeMask> narrowed(
     }
     return largest;
 }
-
-// How many of so many members must be healthy.
-using Quorum = std::function<int(int)>;
 
 class Meter {
   public:
@@ -253,8 +289,7 @@ class Meter {
         for (const Constraint& one : constraints_.current()) {
             if (one.end_ns <= begin_ns) continue;
             if (one.members != 0) members = one.members;
-            std::vector<NodeMask> left =
-                narrowed(groups, one, members, quorum_(std::popcount(members)));
+            std::vector<NodeMask> left = narrowed(groups, one, members, quorum_);
             for (const NodeMask group : groups)
                 if (std::ranges::count(left, group) == 0) measure(group, begin_ns, one.begin_ns);
             groups = std::move(left);
@@ -306,9 +341,14 @@ bool may_have_exceeded(
            report.duration_ns > outage.begin_ns + limit_ns;
 }
 
-Quorum quorum_of(const Plan& plan) {
-    return [stated = plan.cluster.quorum](int members) {
-        return stated ? static_cast<int>(*stated) : members / 2 + 1;
+Quorum quorum_of(const Plan& plan, bool pairs_fail_over = false) {
+    return [roles = roles_of(plan), pairs_fail_over](NodeMask group, NodeMask members) {
+        const auto is_met = [&](const NodeRole& role) {
+            if (pairs_fail_over && is_undeclared_pair(role, members))
+                return (mask(role) & group & members) != 0;
+            return has_quorum(role, group, members);
+        };
+        return (group & members) != 0 && std::ranges::all_of(roles, is_met);
     };
 }
 
@@ -342,6 +382,13 @@ std::string in_words(const Outage& outage, std::string_view lacking) {
 } // namespace
 } // namespace outages
 
+bool has_quorum(const NodeRole& role, NodeMask group, NodeMask members) {
+    members &= outages::mask(role);
+    const int needed =
+        role.quorum ? static_cast<int>(*role.quorum) : std::popcount(members) / 2 + 1;
+    return members == 0 || std::popcount(group & members) >= needed;
+}
+
 std::optional<Outage> find_longest_outage(
     const Plan& plan, const Report& report, std::span<const workload::Call> calls,
     std::span<const Census> censuses) {
@@ -358,10 +405,13 @@ Availability measure_availability(
     Availability found;
     if (censuses.empty() || !plan.cluster.outage_max) return found;
     const auto constraints = outages::constraints_of(plan, report, calls, censuses);
-    if (!plan.cluster.quorum && std::popcount(censuses.back().members) == 2) {
+    const auto is_pair = [&](const NodeRole& role) {
+        return outages::is_undeclared_pair(role, censuses.back().members);
+    };
+    if (std::ranges::any_of(outages::roles_of(plan), is_pair)) {
         found.of_pair = outages::longest_gap(
             plan, report, outages::attempts_of(plan, report, calls), constraints,
-            [](int members) { return members == 2 ? 1 : members / 2 + 1; });
+            outages::quorum_of(plan, true));
     }
     if (!plan.workload || plan.workload->type != workload::Type::log) return found;
     const auto longest = [&](const std::vector<outages::Attempt>& attempts) {
@@ -420,7 +470,8 @@ void limit_outage(const Plan& plan, bool complete, Report& report, const Availab
     } else if (more.of_pair && more.of_pair->length_ns() > limit_ns) {
         undecided(
             "the " + limit + " was not applied to " + describe_outage(more.of_pair) +
-            "; set cluster.quorum to 1 if one of two nodes must serve, and otherwise to 2");
+            (plan.cluster.roles.empty() ? "; set cluster.quorum" : "; set the role's quorum") +
+            " to 1 if one of two nodes must serve, and otherwise to 2");
     }
 }
 

@@ -19,6 +19,9 @@ constexpr NodeMask node_bit(std::uint64_t id) {
     return id >= 1 && id <= nodes_max ? NodeMask{1} << (id - 1) : 0;
 }
 
+/// Whether the group has the role's quorum of its `members`. A role without members asks for none.
+bool has_quorum(const NodeRole& role, NodeMask group, NodeMask members);
+
 /// The state of the nodes from `time_ns` until the next census.
 struct Census {
     std::uint64_t time_ns = 0;

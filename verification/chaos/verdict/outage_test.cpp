@@ -176,6 +176,37 @@ TEST_F(ChaosOutage, APairThatDoesNotFailOverNeedsItsQuorum) {
     }
 }
 
+TEST_F(ChaosOutage, NeedsTheQuorumOfEachRole) {
+    const auto outage = [this](const std::string& fault) {
+        record(fault, 7);
+        plan.cluster.roles = {
+            {"dcs", {1, 2, 3}}, {"db", {4, 5}, 1}, {"lb", {6}, 1, true}, {"metrics", {7}, 0}};
+        return steps();
+    };
+    for (unsigned down = 1; down < 128; ++down) {
+        std::string ids;
+        for (unsigned id = 1; id <= 7; ++id)
+            if ((down & node_bit(id)) != 0)
+                ids.append(ids.empty() ? "" : ",") += std::to_string(id);
+        const bool serves = std::popcount(down & 7) < 2 && (down & 24) != 24 && (down & 32) == 0;
+        EXPECT_EQ(
+            outage(R"({"type": "crash", "end": 70, "nodes": [)" + ids + "]}"), serves ? 80U : 20U)
+            << ids;
+    }
+    EXPECT_EQ(outage(R"({"type": "split", "a": 4, "b": [1, 2, 3], "end": 70})"), 80U);
+    EXPECT_EQ(outage(R"({"type": "split", "a": 4, "b": [1, 2, 3, 5, 6, 7], "end": 70})"), 80U);
+    EXPECT_EQ(outage(R"({"type": "split", "a": 4, "b": 6, "end": 70})"), 20U);
+    EXPECT_EQ(outage(R"({"type": "split", "a": [4, 5], "b": [1, 2], "end": 70})"), 20U);
+}
+
+TEST_F(ChaosOutage, OnlyALimitThatThrottledMakesItsNodesUnhealthy) {
+    record(R"({"type": "cpu", "nodes": [1, 2], "share": 10000, "end": 70})");
+    report.faults[0].detail = plan.details.at(0);
+    EXPECT_EQ(steps(), 80U);
+    report.faults[0].fired = 1;
+    EXPECT_EQ(steps(), 20U);
+}
+
 TEST_F(ChaosOutage, TimeThatTheHostWithheldAccusesNobody) {
     for (const std::uint64_t withheld : {29U, 30U}) {
         record("");

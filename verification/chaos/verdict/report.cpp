@@ -16,6 +16,8 @@
 
 #include "checks_internal.hpp"
 #include "coverage_internal.hpp"
+#include "deployment/roles_internal.hpp"
+#include "deployment_report_internal.hpp"
 #include "faults/actions_internal.hpp"
 #include "findings_internal.hpp"
 #include "hosted/session_internal.hpp"
@@ -27,10 +29,13 @@
 namespace promtact::chaos {
 namespace {
 
-std::string node_list(const std::vector<NodeId>& nodes) {
+std::string
+node_list(const std::vector<NodeId>& nodes, const std::map<NodeId, std::string>& selectors = {}) {
     std::string text;
-    for (const NodeId node : nodes)
-        text.append(text.empty() ? "" : ",").append(scenario::host_word(node));
+    for (const NodeId node : nodes) {
+        text += text.empty() ? "" : ",";
+        text += selectors.contains(node) ? selectors.at(node) : scenario::host_word(node);
+    }
     return text.empty() ? "all" : text;
 }
 
@@ -72,6 +77,7 @@ std::string_view effect(FaultKind kind) {
 
 std::string_view type_of(const FaultReport& fault) {
     if (scenario::is_quiet(fault.fault)) return "quiet";
+    if (fault.detail) return detail_type(*fault.detail);
     return fault.disk == DiskAction::power ? "power" : to_string(fault.fault.kind);
 }
 
@@ -117,6 +123,7 @@ std::string_view mechanism(const FaultReport& fault) {
     const FaultKind kind = fault.fault.kind;
     if (fault.disk != DiskAction::none) return "modelled_disk";
     if (scenario::is_quiet(fault.fault)) return "workload";
+    if (fault.detail) return detail_mechanism(*fault.detail);
     if (fault.only_thread) return "ptrace";
     if (is_process_fault(kind)) return kind == FaultKind::pause ? "SIGSTOP" : "SIGKILL";
     if (kind == FaultKind::clock) return "seccomp";
@@ -320,15 +327,8 @@ std::string report_json(const Plan& plan, const RunOptions& options, const Repor
     write_actions(json, report);
     write_network(json, report);
     json.field("leader_changes", report.leader_changes);
-    json.array("leaders");
-    for (const history::LeaderChange& change : report.leaders) {
-        json.object_item();
-        json.field("time_ns", change.time_ns);
-        json.field("node", parse_u64(change.node).value_or(0));
-        json.field("term", change.term);
-        json.end();
-    }
-    json.end();
+    write_leaders(json, report.leaders);
+    write_roles(json, report);
     json.array("leader_overlaps");
     for (const LeaderOverlap& overlap : report.leader_overlaps) {
         json.object_item();
@@ -370,6 +370,8 @@ std::string report_html(const Plan& plan, const RunOptions& options, const Repor
         .leaders = report.leaders};
     if (const Histogram& lateness = report.network.relay_lateness_ns; lateness.count() > 0)
         page.facts.push_back({"Delay error, p99", fmt::format("+{} us", lateness.p99() / 1000)});
+    for (const RoleReport& role : report.roles)
+        page.facts.push_back({"Role " + role.role.name, describe_role(role)});
     for (const std::string& exit : report.allowed_exits)
         page.facts.push_back({"Allowed", exit});
     if (!report.history.operations.empty())
@@ -415,16 +417,17 @@ void Report::add(Verdict found, std::string reason) {
 
 std::string FaultReport::name() const {
     std::string text = std::string(type_of(*this)) + strength(fault);
+    if (detail) text.append(" ").append(detail_parameters(*detail));
     if (const auto* params = std::get_if<DiskParams>(&fault.params)) {
         text.append(" ").append(disk == DiskAction::stall ? "stall" : to_string(params->fault));
-        return text + " " + node_list(fault.a);
+        return text + " " + node_list(fault.a, selectors);
     }
     if ((fault.a.empty() && fault.b.empty()) || scenario::is_quiet(fault)) return text;
     if (only_thread) text += " a thread of";
     if (!process.empty()) text += " " + process + " on";
-    text.append(" ").append(node_list(fault.a));
+    text.append(" ").append(node_list(fault.a, selectors));
     if (!is_network_fault(fault.kind) || fault.kind == FaultKind::isolate) return text;
-    return text + (fault.kind == FaultKind::split ? " | " : " -> ") + node_list(fault.b);
+    return text + (fault.kind == FaultKind::split ? " | " : " -> ") + node_list(fault.b, selectors);
 }
 
 std::string FaultReport::evidence() const {
@@ -435,6 +438,7 @@ std::string FaultReport::evidence() const {
         return trigger + ": " + plain.evidence();
     }
     if (scenario::is_quiet(fault)) return strings::counted(fired, "update") + " withheld";
+    if (detail) return detail_evidence(*detail, fired);
     if (only_thread) return strings::counted(fired, "thread") + " stopped";
     if (disk != DiskAction::none) return disk_evidence(*this);
     if (fault.kind == FaultKind::clock)
@@ -459,6 +463,8 @@ std::string to_text(const Report& report) {
     text += actions_text(report);
     for (const std::string& exit : report.allowed_exits)
         text += "allowed: " + exit + "\n";
+    for (const RoleReport& role : report.roles)
+        text += "role " + role.role.name + ": " + describe_role(role) + "\n";
     if (!report.leaders.empty()) text += fmt::format("leader changes: {}\n", report.leader_changes);
     text += findings_text(report);
     if (!report.history.operations.empty()) {

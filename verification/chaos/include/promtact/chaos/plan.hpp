@@ -109,7 +109,7 @@ struct StartupJob {
     std::vector<JobVolume> volumes{};
 };
 
-/// How a placeholder lists the nodes of a role.
+/// How {peers} lists the nodes of a role.
 struct PeerList {
     std::string each{};
     std::string separator = ",";
