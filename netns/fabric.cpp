@@ -6,12 +6,14 @@
 #include <fcntl.h>
 #include <net/if.h>
 #include <sys/ioctl.h>
+#include <unistd.h>
 
 #include <linux/if_link.h>
 #include <linux/if_tun.h>
 #include <linux/rtnetlink.h>
 
 #include <promtact/base/kill_point.hpp>
+#include <promtact/base/read_file.hpp>
 #include <promtact/netns/fabric.hpp>
 
 #include "message_internal.hpp"
@@ -92,6 +94,37 @@ finish_host(const Namespace& where, Link& link, std::uint32_t host, std::uint32_
     return inside.request(link_up(loopback_index).get(), "set up lo");
 }
 
+std::string tcp_setting_file(const char* name) {
+    return std::string("/proc/sys/net/ipv4/tcp_") + name;
+}
+
+// Requires: the thread is in a namespace of the fabric
+Result<void> set_tcp(const char* name, std::string_view value) {
+    const std::string path = tcp_setting_file(name);
+    const UniqueFd file(::open(path.c_str(), O_WRONLY | O_CLOEXEC));
+    if (file && ::write(file.get(), value.data(), value.size()) > 0) return {};
+    return Error::from_errno(errno, "write " + path);
+}
+
+// Listing a namespace's TCP sockets walks its whole hash table, which by default is the machine's.
+// A small one of its own needs Linux 6.1 and a writable /proc/sys.
+Result<Namespace> create_host(const Namespace& hub) {
+    return run_inside(hub, []() -> Result<Namespace> {
+        // The kernel would scale these limits down with the table.
+        const auto time_waits = read_text_file(tcp_setting_file("max_tw_buckets"), Bytes{64});
+        const auto backlog = read_text_file(tcp_setting_file("max_syn_backlog"), Bytes{64});
+        if (!time_waits || !backlog || !set_tcp("child_ehash_entries", "8192"))
+            return Namespace::create();
+        PROMTACT_TRY_ASSIGN(Namespace where, Namespace::create());
+        const auto restore = [&]() -> Result<void> {
+            PROMTACT_TRY(set_tcp("max_tw_buckets", *time_waits));
+            return set_tcp("max_syn_backlog", *backlog);
+        };
+        PROMTACT_TRY(run_inside(where, restore));
+        return where;
+    });
+}
+
 Result<UniqueFd> open_tun() {
     UniqueFd fd{::open("/dev/net/tun", O_RDWR | O_NONBLOCK | O_CLOEXEC)};
     if (fd) return fd;
@@ -121,7 +154,7 @@ Result<Fabric> Fabric::create(std::uint32_t nodes) {
 
 Result<void> Fabric::add_host(NetlinkSocket& hub, std::uint32_t nodes) {
     const auto id = static_cast<std::uint32_t>(hosts_.size());
-    PROMTACT_TRY_ASSIGN(Namespace where, Namespace::create());
+    PROMTACT_TRY_ASSIGN(Namespace where, create_host(hub_));
     PROMTACT_TRY_ASSIGN(VethPair pair, VethPair::create(port_end(hub_, id), host_end(where, id)));
     pair.leave();
     PROMTACT_TRY(finish_host(where, pair.right(), id, nodes));
@@ -134,7 +167,7 @@ Result<void> Fabric::add_host(NetlinkSocket& hub, std::uint32_t nodes) {
 }
 
 Result<void> Fabric::renew_host(std::uint32_t host) {
-    PROMTACT_TRY_ASSIGN(Namespace where, Namespace::create());
+    PROMTACT_TRY_ASSIGN(Namespace where, create_host(hub_));
     PROMTACT_TRY_ASSIGN(
         VethPair pair,
         VethPair::move_right(port_end(hub_, host), at(host).where, host_end(where, host)));

@@ -83,7 +83,12 @@ bool Monitor::await(std::string_view when, const Pending& pending) {
     std::uint64_t completed = run_.driver.completed();
     CpuDelay delay(run_.fabric);
     auto looked = std::chrono::steady_clock::now();
-    for (; healthy(); std::this_thread::sleep_for(std::chrono::milliseconds(20))) {
+    // Many waits take a few milliseconds, and a long one must not keep a CPU busy.
+    const auto pause = [&looked, began = looked] {
+        std::this_thread::sleep_for(std::clamp<std::chrono::nanoseconds>(
+            (looked - began) / 2, std::chrono::milliseconds(2), std::chrono::milliseconds(20)));
+    };
+    for (; healthy(); pause()) {
         track_leader();
         const Result<std::string> missing = pending();
         if (!succeeded(missing)) return false;

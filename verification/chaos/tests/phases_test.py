@@ -2,6 +2,8 @@
 # Copyright the Promtact authors
 """Where the time of a run goes. Usage: phases_test.py PROMTACT"""
 
+import os
+import subprocess
 import time
 
 from script_fixture import Case, main
@@ -29,6 +31,17 @@ class Phases(Case):
     def test_a_cluster_that_does_not_start_has_no_workload(self):
         self.finish(self.chaos({**SLOW_START, "command": ["false"], "ready": {"port": 1}}), 1)
         self.assertEqual(self.report()["phases"]["workload_ns"], 0)
+
+    def test_a_node_has_a_small_socket_table_with_the_usual_limits(self):
+        prefix = "/proc/sys/net/ipv4/tcp_"
+        if not os.access(prefix + "child_ehash_entries", os.W_OK):
+            self.skipTest("needs Linux 6.1 and a writable /proc/sys")
+        show = ["cat", *(prefix + name for name in ("ehash_entries", "max_tw_buckets",
+                                                    "max_syn_backlog"))]
+        usual = subprocess.check_output(["unshare", "-n", *show], text=True)
+        self.finish(self.chaos({**SLOW_START, "init": show}, ":"), 0)
+        self.assertEqual(self.log("node-1"), ["8192", *usual.split()[1:]])
+        self.assertEqual(subprocess.check_output(["unshare", "-n", *show], text=True), usual)
 
 
 main()
