@@ -29,7 +29,10 @@ class Database:
     # Queries whose rows are complaints, unless they end in "ok" or NULL. They may name a {table}.
     integrity_checks: Sequence[str] = ()
 
-    text_type = "TEXT"  # must hold 300,000 characters
+    text_type = "TEXT"  # must hold text_size_max characters
+    text_size_max = 300_000  # of a literal
+    begin = "BEGIN"
+    multi_row_values = True  # otherwise each row gets an INSERT, all in one transaction
     savepoints = True
     transactional_ddl = True
     alters_indexed_tables = True

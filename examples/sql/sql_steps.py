@@ -45,6 +45,11 @@ def literal(value: Value) -> str:
     return "NULL" if value is None else repr(value)
 
 
+def single_rows(statement: str) -> list[str]:
+    head, values, rows = statement.partition(" VALUES (")
+    return [f"{head}{values}{row})" for row in rows[:-1].split("), (")] if values else [statement]
+
+
 class Table(NamedTuple):
     columns: list[tuple[str, str]]  # name and type: id, body, and at least 1 number
     indexes: dict[str, str]  # the column of each
@@ -57,6 +62,16 @@ class Table(NamedTuple):
 class Step(NamedTuple):
     prelude: list[str]  # leaves the tables as they are, so it can be repeated
     statements: list[str]
+
+    def script(self, dialect: Database) -> list[str]:
+        """What is sent to the database."""
+        prelude, statements = self
+        if not dialect.multi_row_values:
+            prelude, statements = ([row for sql in part for row in single_rows(sql)]
+                                   for part in self)
+            if len(self.statements) == 1 < len(statements):
+                statements = ["BEGIN", *statements, "COMMIT"]
+        return [dialect.begin if sql == "BEGIN" else expand(sql) for sql in prelude + statements]
 
     def summary(self) -> str:
         if len(self.statements) > 1:
@@ -150,11 +165,12 @@ class Workload:
         """Rewrites more than a small cache holds. The caller must roll it back."""
         name = max(self.names(), key=lambda name: len(self.tables[name].rows))
         key = min(self.tables[name].rows, default=0)
+        sizes = [min(size, self.dialect.text_size_max) for size in LARGE_SIZES]
         return [f"UPDATE {name} SET body = '@{self.number}:{size}@' WHERE id = {key}"
-                for size in LARGE_SIZES[::-1]]
+                for size in sizes[::-1]]
 
     def text(self, sizes: Sequence[int]) -> str:
-        size = self.pick(sizes)
+        size = min(self.pick(sizes), self.dialect.text_size_max)
         return f"@{self.fresh()}:{size - self.below(size // 8)}@"
 
     def change_rows(self) -> str:

@@ -165,6 +165,22 @@ class Writer(Case):
                 self.assertGreater(exits, 1)
                 self.assertIn("unknown outcome", log.getvalue())
 
+    def test_a_narrow_dialect_gets_the_same_atomic_steps(self):
+        database, sent = self.database, []
+        database.begin, database.multi_row_values = "BEGIN IMMEDIATE", False
+        database.text_size_max = 5000
+        for number in range(1, 61):
+            script = self.workload.advance().script(database)
+            for statement in script:
+                database.execute(statement)
+                if statement.startswith("INSERT") and not database.connection.in_transaction:
+                    self.assertEqual(check(database, 1, number).number, number)
+            sent += script
+        self.assertEqual(check(database, 1, 60).number, 60)
+        self.assertEqual({sql for sql in sent if "BEGIN" in sql}, {"BEGIN IMMEDIATE"})
+        self.assertEqual([sql[:80] for sql in sent if "), (" in sql], [])
+        self.assertEqual(max(len(text) for sql in sent for text in sql.split("'")), 5000)
+
     def test_does_not_write_a_lost_step_again(self):
         self.assertEqual(len(list(itertools.islice(write(self.database, 1, 0), 9))), 9)
         with self.assertRaisesRegex(Violation, "lost 1 of 10"):

@@ -14,7 +14,7 @@ from typing import Iterator, NoReturn, Sequence
 
 from sql_checker import Refusal, Violation, check, query
 from sql_database import Database
-from sql_steps import FOCUSES, REOPEN, Step, Workload, expand
+from sql_steps import FOCUSES, REOPEN, Step, Workload
 
 SEED = "PROMTACT_POWERCUT_SEED"
 OPERANDS = {"setup": 1, "write": 2, "check": 2, "print": 1}
@@ -49,12 +49,12 @@ def last_acknowledged(path: str, seed: int) -> int:
 
 
 def perform(database: Database, step: Step) -> None:
-    for statement in step.prelude + step.statements:
+    for statement in step.script(database):
         if statement == REOPEN:
             database.close()
             database.open()
         else:
-            query(database, expand(statement))
+            query(database, statement)
 
 
 def roll_back(database: Database) -> None:
@@ -62,7 +62,7 @@ def roll_back(database: Database) -> None:
     try:
         query(database, "ROLLBACK")
     except Refusal:  # perhaps none was open
-        query(database, "BEGIN")
+        query(database, database.begin)
         query(database, "ROLLBACK")
 
 
@@ -110,8 +110,8 @@ def print_steps(database: Database, seed: int, count: int) -> None:
     while workload.number < count:
         step = workload.advance()
         print(f"-- step {workload.number}")
-        for statement in step.prelude + step.statements:
-            print(expand(statement) + ";", flush=True)
+        for statement in step.script(database):
+            print(statement + ";", flush=True)
 
 
 def natural(what: str, text: str) -> int:
