@@ -48,6 +48,11 @@ endif()
 if(PROMTACT_TOOLS AND PROMTACT_KERNEL AND NOT PROMTACT_SANITIZE)
   promtact_script_test(CiJobs.MatchTheProgram LABELS unit script
     COMMAND /usr/bin/python3 -B examples/ci/jobs_test.py "$<TARGET_FILE:promtact>")
+  promtact_script_test(Findings.ReproducersRunAlone LABELS unit script
+    COMMAND python3 -B verification/findings/findings_reproducers_test.py)
+  foreach(case IN ITEMS Checker OnRocksDB OnRedis OnNats)
+    promtact_script_test(KeyValue.${case} LABELS unit script COMMAND python3 -B examples/kv/kv_test.py ${case})
+  endforeach()
 endif()
 
 # The documented workflows, end to end.

@@ -5,6 +5,7 @@ import contextlib
 import io
 import json
 import os
+import re
 import sys
 import tempfile
 import unittest
@@ -159,6 +160,10 @@ class Gallery(unittest.TestCase):
                 settings = scenario.get("cluster", scenario)
                 self.assertEqual("root" in settings, finding.sid, file)
                 if finding.sid:
+                    for named in re.findall(r"[\w/]+\.(?:py|mjs)\b|(?<=PATH=)[./]+chaos",
+                                            file.read_text()):
+                        self.assertTrue((file.parent / settings["directory"] / named).exists(),
+                                        f"{file}: {named}")
                     root = os.path.normpath(file.parent / settings["directory"] / settings["root"])
                     self.assertEqual(Path(root),
                                      gallery.TREE / "build/findings" / finding.packages.split()[0])

@@ -28,7 +28,7 @@ from findings_pins import Versions, npm_version, sid_version
 
 TREE = Path(__file__).resolve().parents[2]
 EXAMPLES = TREE / "examples"
-FOLDERS = [EXAMPLES / name for name in ("chaos", "powercut", "findings", "findings/papers")]
+FOLDERS = [EXAMPLES / "chaos", EXAMPLES / "powercut", *EXAMPLES.glob("findings/*/")]
 ROOTS = TREE / "build/findings"  # where the scenarios look for them
 NOT_SEEN = 3
 SKIPPED = 77

@@ -45,5 +45,7 @@ promtact_script_test(PowercutRootless.Command KERNEL TIMEOUT 900 LABELS kernel d
   COMMAND python3 -B verification/powercut/command/rootless_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(PowercutSql.Command KERNEL TIMEOUT 900 LABELS kernel durability
   COMMAND python3 -B verification/powercut/command/sql_workload_test.py "$<TARGET_FILE:promtact>")
+promtact_script_test(PowercutKeyValue.Command KERNEL TIMEOUT 900 LABELS kernel durability
+  COMMAND python3 -B verification/powercut/command/kv_workload_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(PowercutSql.Checker TIMEOUT 900 LABELS unit script
   COMMAND python3 -B examples/sql/sql_test.py)
