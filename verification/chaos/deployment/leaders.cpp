@@ -61,7 +61,7 @@ std::string Leaders::missing() const {
 std::uint32_t Leaders::follower(std::size_t role, const Running& running) const {
     if (now_[role] == 0) return 0;
     std::vector<std::uint32_t> nodes = cluster_.roles[role].nodes;
-    std::ranges::rotate(nodes, std::ranges::find(nodes, now_[role]));
+    std::rotate(nodes.begin(), std::ranges::find(nodes, now_[role]), nodes.end());
     PROMTACT_ASSERT(nodes[0] == now_[role]);
     const auto found = std::find_if(nodes.begin() + 1, nodes.end(), running);
     return found != nodes.end() ? *found : 0;
