@@ -197,8 +197,9 @@ Result<int> run_search(const Job& job) {
 Result<void> claim_files(const Job& job) {
     namespace fs = std::filesystem;
     const std::string save = job.search ? job.search->save.string() : "";
+    const std::string accept = job.search ? job.search->accept.string() : "";
     PROMTACT_TRY(claim_reports(
-        job.reports, job.test, {.read = {job.config}, .created = job.run.out},
+        job.reports, job.test, {.read = {job.config, accept}, .created = job.run.out},
         {{.path = save, .is_ours = chaos::is_saved_scenario, .read_back = true}}));
     const auto kind = job.search ? chaos::OutputKind::search : chaos::OutputKind::run;
     for (const auto& [path, usual] :
@@ -326,10 +327,11 @@ int run(std::span<const std::string> arguments) {
     if (!added) return report_error(added.error());
 
     const auto link_flag = flags.given_besides(
-        {"c",       "config",      "out",         "seed",         "json",       "junit",
-         "html",    "yes-really",  "faults",      "runs",         "time",       "kinds",
-         "weights", "shard",       "shrink-time", "reruns",       "save",       "search",
-         "jobs",    "no-feedback", "maelstrom",   "node-program", "consistency"});
+        {"c",          "config",      "out",         "seed",         "json",        "junit",
+         "html",       "yes-really",  "faults",      "runs",         "time",        "kinds",
+         "weights",    "shard",       "shrink-time", "reruns",       "save",        "search",
+         "jobs",       "no-feedback", "maelstrom",   "node-program", "consistency", "accept",
+         "keep-going", "longest-run"});
     if (!job.config.empty() && link_flag)
         return misuse(*link_flag + " cannot be combined with a scenario; add a fault to the file");
     if (job.config.empty() && (job.json || flags.given("out")))

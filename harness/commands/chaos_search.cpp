@@ -8,8 +8,8 @@
 namespace promtact::harness {
 
 ChaosSearchFlags::ChaosSearchFlags(FlagSet& flags) : flags_(flags) {
-    flags.flag("search", search_, "search for a failure: --faults 3 --duration 10m, unless given");
-    flags.number("faults", faults_, 0, 32, "search: random faults to add to each run");
+    flags.flag("search", search_, "search for a failure: --faults 20 --duration 10m, unless given");
+    flags.number("faults", faults_, 0, 32, "search: random faults to add to each run, at most");
     flags.number("runs", runs_, 1, 1'000'000, "search: number of runs, over all shards");
     flags.text(
         "duration,time=DURATION", time_,
@@ -24,6 +24,12 @@ ChaosSearchFlags::ChaosSearchFlags(FlagSet& flags) : flags_(flags) {
         "shard=I/N", shard_, "search: run part I/N; auto or auto/N asks MPI, Slurm or Kubernetes");
     flags.text(
         "shrink-time=DURATION", shrink_time_, "search: time for shrinking a failure; 0: none");
+    flags.text(
+        "longest-run=DURATION", longest_run_,
+        "search: lengthen runs up to this; default: 4 times the file's, or 1m");
+    flags.flag("keep-going", keep_going_, "search: go on after a failure, and save each symptom");
+    flags.text(
+        "accept=FILE", accept_, "search: known symptoms, one on each line, that do not fail it");
     flags.number("reruns", reruns_, 0, 1000, "search: how often to rerun the saved failure");
     flags.text(
         "save=FILE", save_, "search: file for the failing scenario; default: OUT/failure.json");
@@ -33,12 +39,13 @@ Result<std::optional<chaos::SearchOptions>> ChaosSearchFlags::options() const {
     const auto bad = [](const std::string& cause) {
         return Error{Errc::invalid_argument, 0, cause};
     };
-    const std::uint64_t faults = search_ && !flags_.given("faults") ? 3 : faults_;
+    const std::uint64_t faults = search_ && !flags_.given("faults") ? 20 : faults_;
     if (!kinds_.empty() && faults == 0)
         return bad("--weights or --kinds needs --faults, the number of random faults per run");
     if (!search_ && !flags_.given("faults") && !flags_.given("runs") && time_.empty()) {
         for (const std::string name :
-             {"shard", "shrink-time", "reruns", "save", "jobs", "no-feedback"}) {
+             {"shard", "shrink-time", "reruns", "save", "jobs", "no-feedback", "accept",
+              "keep-going", "longest-run"}) {
             if (flags_.given(name)) {
                 return bad(
                     "--" + name + " needs a search: --search, --faults, --runs or --duration");
@@ -55,6 +62,9 @@ Result<std::optional<chaos::SearchOptions>> ChaosSearchFlags::options() const {
         return bad("--duration (or --time) is 0: nothing would be run");
     const auto shrink_time = parse_duration(shrink_time_);
     if (!shrink_time) return bad("--shrink-time: " + shrink_time.error().context);
+    auto longest_run = parse_duration(longest_run_.empty() ? "0" : longest_run_);
+    if (!longest_run) return bad("--longest-run: " + longest_run.error().context);
+    if (!longest_run_.empty() && longest_run->count() == 0) ++*longest_run; // not the default
     PROMTACT_TRY_ASSIGN(const sim::Shard shard, sim::parse_shard(shard_));
     chaos::SearchOptions options{
         .faults = static_cast<std::uint32_t>(faults),
@@ -66,7 +76,10 @@ Result<std::optional<chaos::SearchOptions>> ChaosSearchFlags::options() const {
         .shrink_time = *shrink_time,
         .reruns = reruns_,
         .feedback = !no_feedback_,
-        .jobs = static_cast<std::uint32_t>(jobs_)};
+        .jobs = static_cast<std::uint32_t>(jobs_),
+        .accept = accept_,
+        .keep_going = keep_going_,
+        .longest_run = *longest_run};
     options.save = path_for(save_, options);
     return std::optional(std::move(options));
 }

@@ -30,12 +30,15 @@ class ChaosSearchFlags {
     std::uint64_t jobs_ = 0;
     std::uint64_t faults_ = 0;
     std::uint64_t runs_ = chaos::SearchOptions{}.runs;
-    std::uint64_t reruns_ = chaos::SearchOptions{}.reruns;
+    std::uint64_t reruns_ = 10;
     std::string time_{};
     std::string kinds_{};
     std::string shard_ = "0/1";
     std::string shrink_time_ = "3m";
     std::string save_{};
+    std::string accept_{};
+    std::string longest_run_{};
+    bool keep_going_ = false;
 };
 
 } // namespace promtact::harness

@@ -7,7 +7,7 @@
 
 #include <promtact/base/durations.hpp>
 #include <promtact/base/error_text.hpp>
-#include <promtact/scenario/roles.hpp>
+#include <promtact/scenario/kernel.hpp>
 
 #include "actions_internal.hpp"
 #include "output_internal.hpp"
@@ -46,12 +46,34 @@ void Actions::end_faults(std::chrono::nanoseconds patience) {
     all.erase(std::remove_if(waiting, all.end(), repeats), all.end());
 }
 
+// The node of the fault that the next call follows, or else a possible target. Empty while that
+// fault has yet to end.
+std::optional<NodeId> Actions::await_fault() const {
+    const OperatorAction& first = report_.actions[next_].action;
+    const auto timing = std::ranges::find(
+        plan_.timings, first.after_fault, [](const auto& one) { return one.second.name; });
+    PROMTACT_ASSERT(timing != plan_.timings.end());
+    const FaultReport fault = faults_().at(timing->first);
+    const bool over = fault.started
+                          ? fault.end_ns > 0 || fault.fault.kind == FaultKind::restart
+                          : Step(driver_.now_ns() / plan_.scenario.tick_ns) >= fault.fault.end;
+    if (!over && !faults_ended_) return std::nullopt;
+    std::vector<std::uint32_t> targets(nodes_.members().begin(), nodes_.members().end());
+    if (!first.procedure.empty()) targets = plan_.cluster.procedures.at(first.procedure).nodes;
+    const std::vector<NodeId>& hit =
+        fault.detail && !fault.fault.b.empty() ? fault.fault.b : fault.fault.a;
+    const bool possible = !hit.empty() && std::ranges::count(targets, hit[0].value()) > 0;
+    return possible ? hit[0] : NodeId(targets.at(0));
+}
+
 // Returns false while the role has no node. After the last step, the stand-in will do.
 bool Actions::choose_target(std::uint32_t leader) {
     const OperatorAction& first = report_.actions[next_].action;
+    const auto source = first.after_fault.empty() ? NodeId() : await_fault();
+    if (!source) return false;
     if (!first.role || first.call_size == 0) return true;
     const auto running = [this](std::uint32_t node) { return nodes_[node].running(); };
-    Fault target{.a = {*first.role}};
+    Fault target{.a = {first.role == scenario::event_source ? *source : *first.role}};
     if (!nodes_.leaders().select(target, running)) return faults_ended_;
     const std::optional<Fault> chosen =
         scenario::resolve_roles(target, plan_.scenario.nodes, leader, running);
@@ -91,6 +113,11 @@ void Actions::begin(ActionReport& current) {
     current.started = true;
     current.begin_ns = current.end_ns = driver_.now_ns();
     last_failure_.clear();
+    if (!action.after_fault.empty() && !faults_ended_) { // a stop keeps its length
+        const std::uint64_t late = current.begin_ns / plan_.scenario.tick_ns - action.start;
+        for (ActionReport& one : std::span(report_.actions).subspan(next_, action.call_size))
+            one.action.start = std::min(one.action.start + late, plan_.scenario.steps);
+    }
     if (!action.item_name.empty())
         events_.push_back({EventKind::begin, action.node, action.item_name});
     for (const std::uint32_t id : action.may_exit)

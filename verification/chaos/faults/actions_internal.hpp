@@ -40,6 +40,7 @@ class Actions {
   private:
     enum class Phase : std::uint8_t { run, signal, stopping, erase, start, starting, finished };
 
+    [[nodiscard]] std::optional<NodeId> await_fault() const;
     bool choose_target(std::uint32_t leader);
     void tolerate(ActionReport& current, const std::string& failure);
     void begin(ActionReport& current);

@@ -127,7 +127,7 @@ Result<void> Events::note_states(std::vector<Event>& events) {
 
 void Events::remember(const Event& event, std::uint64_t now_ns) {
     constexpr std::size_t shapes_max = 2000;
-    constexpr std::uint32_t each_max = 16;
+    constexpr std::uint64_t each_max = 200; // on a node, spread over the run
     if (event.kind == EventKind::write) return;
     std::pair key(
         event.kind,
@@ -136,8 +136,9 @@ void Events::remember(const Event& event, std::uint64_t now_ns) {
         return;
     Counts& counts = seen_counts_[key];
     ++counts.by_node[event.node];
-    if (counts.listed == each_max) return;
-    ++counts.listed;
+    if (now_ns < counts.next_ns[event.node]) return;
+    counts.next_ns[event.node] =
+        now_ns + 1 + plan_.scenario.steps * plan_.scenario.tick_ns / each_max;
     seen_.push_back({event.kind, event.node, now_ns, std::move(key.second)});
 }
 

@@ -45,7 +45,7 @@ class Events {
         std::optional<std::uint64_t> disk_writes{};
     };
     struct Counts {
-        std::uint32_t listed = 0;
+        std::map<std::uint32_t, std::uint64_t> next_ns{}; // by node: when to list another
         std::map<std::uint32_t, std::uint64_t> by_node{};
     };
     [[nodiscard]] bool wanted(EventKind kind) const { return wanted_.contains(kind); }

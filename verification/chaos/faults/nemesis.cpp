@@ -82,8 +82,20 @@ std::optional<Fault> Nemesis::aim(const Cued& cued, std::uint32_t leader) const 
     if (scenario::names_source(planned)) {
         const NodeId source(cued.cue.event()->node);
         if (source.value() == 0) return std::nullopt;
-        std::ranges::replace(planned.a, scenario::event_source, source);
-        std::ranges::replace(planned.b, scenario::event_source, source);
+        std::vector meant{source};
+        if (cued.cue.timing().on->peers) {
+            meant.clear();
+            for (const std::uint32_t id : nodes_.members()) {
+                const bool alike =
+                    role_of(plan_.cluster, id) == role_of(plan_.cluster, source.value());
+                if (alike && id != source.value()) meant.emplace_back(id);
+            }
+            if (meant.empty()) return std::nullopt;
+        }
+        for (std::vector<NodeId>* side : {&planned.a, &planned.b}) {
+            if (std::erase(*side, scenario::event_source) > 0)
+                side->insert(side->end(), meant.begin(), meant.end());
+        }
     }
     std::optional<Fault> fault = resolve(std::move(planned), leader);
     if (!fault || !sends_signals(cued.fresh.report)) return fault;

@@ -231,13 +231,18 @@ std::optional<DescribedExit> Node::unexpected_exit() {
                    matches_pattern("*" + part + "*", note.source) ||
                    matches_pattern("*" + part + "*", by_words);
         };
-        if (std::ranges::any_of(plan_.cluster.may_exit, explains)) {
+        const bool disk_fault = service.impaired || (disk_ && disk_->damaged());
+        const auto accepted = [&] {
+            return !(disk_fault && plan_.cluster.disk->may_exit) && site_.options.accepts_exit &&
+                   site_.options.accepts_exit({id_, service.name, code, 0, note.line});
+        };
+        if (std::ranges::any_of(plan_.cluster.may_exit, explains) || accepted()) {
             service.enter(Stage::down); // and restart it, as a supervisor would
             service.next_start = std::chrono::steady_clock::now() + std::chrono::milliseconds(250);
             site_.allowed_exits.push_back(exit + note.message);
             continue;
         }
-        if (!service.impaired && !(disk_ && disk_->damaged())) return reported(exit);
+        if (!disk_fault) return reported(exit);
         exit += " under a disk fault";
         if (!plan_.cluster.disk->may_exit)
             return reported(exit + ", which cluster.disk.mayExit would allow");

@@ -10,6 +10,7 @@
 #include "deployment/roles_internal.hpp"
 #include "deployment/zone_internal.hpp"
 #include "nodes/exits_internal.hpp"
+#include "verdict/symptoms_internal.hpp"
 #include "verdict/violations_internal.hpp"
 
 namespace promtact::chaos {
@@ -36,6 +37,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
             PROMTACT_ASSERT(function == "cas");
     }
     chaos::answer_as_query(text);
+    static_cast<void>(chaos::read_accept_entries(text, "known"));
+    const auto symptom = chaos::symptom_of(chaos::NodeExit{.log_line = std::string(text)});
+    PROMTACT_ASSERT(chaos::read_accept_entries(symptom.entry, "")->at(0).matches(symptom.entry));
     PROMTACT_ASSERT(chaos::find_exit_line(text).text.size() <= 300);
     if (const auto violation = chaos::read_violation(text); violation && *violation)
         PROMTACT_ASSERT(!(*violation)->name.empty() || !(*violation)->message.empty());

@@ -7,7 +7,7 @@
 #include <cctype>
 
 #include <promtact/base/text.hpp>
-#include <promtact/scenario/roles.hpp>
+#include <promtact/scenario/kernel.hpp>
 
 #include "deployment/roles_internal.hpp"
 #include "settings_internal.hpp"
@@ -170,6 +170,15 @@ void SettingsReader::read_procedures(ObjectReader& cluster) {
 
 void SettingsReader::read_target(ObjectReader& fields, Procedure& called) {
     const JsonValue* given = fields.any("nodes");
+    called.actions[0].after_fault = fields.optional_string("after").value_or("");
+    if (given != nullptr && given->text == "source") {
+        if (called.actions[0].after_fault.empty() || !called.any_target)
+            return fields.complain(
+                "nodes", R"("source" needs "after", and a call that works on any target)");
+        for (OperatorAction& action : called.actions)
+            action.role = scenario::event_source;
+        return;
+    }
     if (const auto word = leader_or_follower(plan_.cluster, given != nullptr ? given->text : "")) {
         if (scenario::is_role(*word) ? !called.takes_role : !covers_role(plan_, called, *word)) {
             return fields.complain(
@@ -210,6 +219,8 @@ std::vector<OperatorAction> SettingsReader::read_calls(ObjectReader& fields, std
     const std::uint64_t times =
         fields.optional_u64("times", 1, actions_max).value_or(every > 0 ? UINT64_MAX : 1);
     if (times > 1 && every == 0) fields.complain("times", R"(needs "every")");
+    if (every > 0 && !called.actions[0].after_fault.empty())
+        fields.complain("after", R"(excludes "every")");
     fields.finish();
     std::vector<OperatorAction> all;
     for (std::uint64_t call = 0;
@@ -225,8 +236,16 @@ std::vector<OperatorAction> SettingsReader::read_calls(ObjectReader& fields, std
 
 void SettingsReader::check_roles(const JsonValue& root) {
     for (const OperatorAction& action : plan_.cluster.actions) {
-        if (!action.role || action.call_size == 0 || action.repetition) continue;
+        if (action.call_size == 0 || action.repetition) continue;
         const JsonPosition at = root.find("cluster")->find("actions")->children.at(*action.item).at;
+        const auto is_awaited = [&action](const JsonValue& fault) {
+            return fault.find("name") != nullptr && fault.find("name")->text == action.after_fault;
+        };
+        const JsonValue* faults = root.find("faults");
+        if (!action.after_fault.empty() &&
+            (faults == nullptr || std::ranges::none_of(faults->children, is_awaited)))
+            problems_.add(at, R"("after" is not the "name" of a fault)");
+        if (!action.role || action.role == scenario::event_source) continue;
         if (const std::string why = selector_problem(plan_.cluster, {*action.role}); !why.empty()) {
             problems_.add(at, "the action " + why);
             continue;

@@ -103,6 +103,12 @@ class TimingReader {
         on.skip = fields.optional_u64("skip", 0, 1'000'000).value_or(0);
         on.delay_ns = duration(fields, "delay").value_or(0);
         if (is_file_event(on.kind)) read_hold(fields, on);
+        const std::string source = fields.optional_string("source").value_or("node");
+        on.peers = source == "peers";
+        if (!on.peers && source != "node")
+            fields.complain("source", R"(must be "node" or "peers")");
+        if (on.peers && (on.only_thread || !scenario::names_source(fault_)))
+            fields.complain("source", R"(needs a fault on "source", without "only")");
         fields.finish();
         const bool by_role = scenario::needs_leader({.a = on.nodes});
         if ((by_role || on.kind == EventKind::leader) && !plan_.cluster.status)

@@ -55,7 +55,7 @@ class Monitor {
 
     const RunContext& run_;
     RunWorkload& load_;
-    LogWatch log_watch_{run_.plan, run_.options.out};
+    LogWatch log_watch_{run_.plan, run_.options.out, run_.options.accepts_violation};
     std::vector<Census> censuses_{};
     StallWatch stalls_{run_.plan.cluster.outage_max ? &run_.fabric : nullptr};
     bool begun_ = false;

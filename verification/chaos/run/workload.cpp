@@ -57,6 +57,9 @@ void RunWorkload::note_violations(std::uint64_t now_ns) {
         add_violation(run_.report, {ViolationKind::recovery, "", lost->text, lost->node, now_ns});
     }
     for (Violation& violation : run_.nodes.reported_violations()) {
+        // A client reports each name once, so one without a name would hide the next.
+        const auto& accepts = run_.options.accepts_violation;
+        if (!violation.name.empty() && accepts && accepts(violation)) continue;
         violation.time_ns = now_ns;
         add_violation(run_.report, std::move(violation));
     }

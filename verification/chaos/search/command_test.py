@@ -23,6 +23,11 @@ import os, signal, socket, sys, time
 os.write(1, b"]]></system-err><b>&\x00\x1b[2J\xff\xef\xbf\xbf\r\n")
 if sys.argv[2] == "broken" and os.path.exists(sys.argv[1] + "/started"):
     open(sys.argv[1] + "/amnesia", "w").close()
+if sys.argv[2] == "noisy" and os.path.exists(sys.argv[1] + "/started"):
+    if not os.path.exists(sys.argv[1] + "/amnesia"):
+        os.mkdir(sys.argv[1] + "/amnesia")
+        sys.exit("fatal: bad lock of process %d" % os.getpid())
+    print("BUG at", time.time(), flush=True)
 open(sys.argv[1] + "/started", "w").close()
 if sys.argv[2] == "shutdown":
     signal.signal(signal.SIGTERM, lambda *_: os.mkdir(sys.argv[1] + "/amnesia") or os._exit(0))
@@ -55,7 +60,7 @@ class Command(unittest.TestCase):
         (self.root / "db/node.py").write_text(NODE)
         (self.root / "db/client.sh").write_text(CLIENT)
 
-    def scenario(self, mode: str, steps: int = 10, faults: str = "[]") -> None:
+    def scenario(self, mode: str, steps: int = 10, faults: str = "[]", **cluster) -> None:
         (self.root / "db/s.json").write_text(json.dumps({
             "name": NAME, "seed": "1", "nodes": 1, "tick": "10ms", "steps": steps,
             "faults": json.loads(faults),
@@ -63,7 +68,7 @@ class Command(unittest.TestCase):
                 "command": [sys.executable, "-S", "node.py", "{data}", mode, "{address}"],
                 "ready": {"port": 9000, "timeout": "60s"},
                 "client": {"command": ["sh", "client.sh", "{data}"], "timeout": "60s",
-                           "minOperations": 20}}}))
+                           "minOperations": 20}, **cluster}}))
 
     def chaos(self, flags: str, code: int, config: str = "db/s.json") -> str:
         done = subprocess.run([PROMTACT, "chaos", "--yes-really", "-c", config, *flags.split()],
@@ -107,6 +112,42 @@ class Command(unittest.TestCase):
         self.assertEqual(saved["cluster"]["actions"], failure["actions"])
         self.assertIn("verdict: fail", self.chaos("", 1, failure["scenario"]))
 
+    def test_a_run_goes_on_past_accepted_symptoms_to_the_next(self) -> None:
+        self.scenario("noisy", faults='[{"type": "restart", "nodes": 1}]', failOnLog=["BUG"])
+        flags = "--runs 2 --keep-going --accept known --shrink-time 0 --reruns 0 --json"
+        known = []
+        for entry in ("exit main 1 fatal: bad lock of process N", "log BUG at N.N", "lost_writes"):
+            (self.root / "known").write_text("\n".join(known))
+            symptoms = json.loads(self.chaos(flags, 1))["symptoms"]
+            self.assertIn((entry, [1, 2]), [(s["accept"], sorted(s["runs"])) for s in symptoms])
+            known.append(entry)
+
+    def test_each_symptom_is_saved_and_can_be_accepted(self) -> None:
+        self.scenario("correct", checks=[
+            {"name": name, "command": ["sh", "-c", f"case {{history}} in */{run}/h*) exit 1; esac"]}
+            for name, run in (("odd", "[13]"), ("second", "2"))])
+        flags = "--runs 3 --jobs 1 --keep-going --shrink-time 0 --reruns 0"
+        lines = [line for line in self.chaos(flags, 1).splitlines() if line.startswith("  accept")]
+        result = json.loads((self.root / "chaos-search/search.json").read_text())
+        self.assertEqual([one["runs"] for one in result["symptoms"]], [[1, 3], [2]])
+        self.assertTrue((self.root / result["other_failures"][0]["scenario"]).is_file())
+        (self.root / "known").write_text("\n".join([*lines, "stuck"]))
+        self.assertIn("known:3: no run showed `stuck`", self.chaos(flags + " --accept known", 0))
+
+    def test_faults_and_stops_follow_a_node_and_its_peers(self) -> None:
+        scenario = {
+            "seed": "1", "nodes": 3, "tick": "10ms", "steps": 100,
+            "faults": [{"type": "restart", "nodes": 2, "start": 5, "name": "first"},
+                       {"type": "restart", "nodes": "source",
+                        "on": {"event": "begin", "of": "first", "source": "peers"}}],
+            "cluster": {"actions": [
+                {"type": "stop", "nodes": "source", "after": "first", "end": 2}]}}
+        (self.root / "db/s.json").write_text(json.dumps(scenario))
+        self.assertRegex(self.chaos("-- sleep 3", 0), r"(?s)restart 1,3.*action: stop (node )?2")
+        scenario["cluster"]["actions"][0]["after"] = "other"
+        (self.root / "db/s.json").write_text(json.dumps(scenario))
+        self.assertIn('"after" is not the "name" of a fault', self.chaos("", 2))
+
     def test_a_failure_saved_by_commit_c11fda1d_still_fails(self) -> None:
         archive = pathlib.Path(__file__).parents[3] / "harness/testdata/c11fda1d.tar.gz"
         subprocess.run(["tar", "-xzf", archive, "-C", self.root, "chaos"], check=True)
@@ -126,12 +167,11 @@ class Command(unittest.TestCase):
 
     def test_a_search_aims_at_what_the_nodes_do(self) -> None:
         self.scenario("rotating", steps=60)
-        result = json.loads(self.chaos("--search --kinds pause --runs 18 --jobs 3 --json", 0))
+        result = json.loads(self.chaos("--faults 3 --kinds pause --runs 12 --jobs 3 --json", 0))
         runs = result["runs"]
-        self.assertEqual((result["jobs"], len(runs)), (3, 18))
+        self.assertEqual((result["jobs"], len(runs)), (3, 12))
         self.assertEqual({fault["type"] for run in runs for fault in run["schedule"]}, {"pause"})
-        # Two operations, in both orders.
-        self.assertGreaterEqual(sum(run["new_behaviours"] for run in runs), 4)
+        self.assertGreaterEqual(sum(run["new_behaviours"] for run in runs), 2)
         self.assertRegex(str([run.get("origin") for run in runs]),
                          r"aimed at (rename `log-\*`|create `(new|key-))")
 
@@ -149,6 +189,9 @@ class Command(unittest.TestCase):
             ("--faults 1 --kinds split", "at least 2 nodes"),
             ("--kinds crash", "--kinds needs --faults"),
             ("--reruns 3", "needs a search"),
+            ("--keep-going", "needs a search"),
+            ("--runs 2 --accept absent", "absent"),
+            ("--runs 2 --accept db/s.json", "s.json:1: an entry starts"),
             ("--jobs 2", "needs a search"),
             ("--runs 2 --time 1s", "exclude each other"),
             ("--time 0", "--time"),

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// The random choices for one fault or one mutation.
+// The random choices for one run.
 #pragma once
 
 #include <algorithm>
@@ -24,6 +24,11 @@ class Dice {
         const double ratio = static_cast<double>(high) / static_cast<double>(low);
         const double factor = std::pow(ratio, static_cast<double>(below(1001)) / 1000);
         return static_cast<std::uint64_t>(static_cast<double>(low) * factor);
+    }
+    /// Requires: it is not empty
+    template <class Range>
+    const typename Range::value_type& one_of(const Range& all) {
+        return *std::next(all.begin(), static_cast<std::ptrdiff_t>(below(all.size())));
     }
     /// An index, in proportion to the weights. Requires: one is positive
     std::size_t pick(const std::vector<std::uint64_t>& weights) {

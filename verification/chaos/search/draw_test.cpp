@@ -4,10 +4,9 @@
 
 #include <gmock/gmock.h>
 
-#include <promtact/base/json_line.hpp>
 #include <promtact/scenario/kernel.hpp>
 
-#include "draw_internal.hpp"
+#include "guide_internal.hpp"
 
 namespace promtact::chaos {
 namespace draw_test {
@@ -22,99 +21,110 @@ ScenarioFile file_with(int nodes, int steps, const std::string& cluster) {
             std::to_string(steps) + R"(, "cluster": )" + cluster + "}",
         "/usr/share/s.json");
 }
-const std::string without_status = R"({"command": ["db"], "client": {"command": ["client"]}})";
+const std::string without_status =
+    R"({"command": ["db"], "ready": {"port": 1}, "client": {"command": ["client"]}})";
 
-Schedule schedule_of(const ScenarioFile& file, std::uint32_t count, std::uint64_t seed) {
-    Schedule schedule{.seed = seed};
-    for (const DrawnFault& one : draw_faults(file, *choose_kinds(file, ""), count, seed))
-        schedule.faults.push_back(one.fault);
-    return schedule;
+// Without feedback from any run.
+std::vector<Schedule>
+drawn(ScenarioFile file, std::uint64_t runs, const SearchOptions& options = {.faults = 20}) {
+    file.allow_length(options.longest_run);
+    const std::vector<Kind> kinds = *choose_kinds(file, options.kinds);
+    Guide guide(file, kinds, options);
+    std::vector<Schedule> all;
+    for (std::uint64_t seed = options.seed.value_or(0); all.size() < runs; ++seed)
+        all.push_back({seed, guide.propose(seed).items});
+    return all;
+}
+
+std::vector<Item> items_of(const std::vector<Schedule>& all) {
+    std::vector<Item> items;
+    for (const Schedule& one : all)
+        items.insert(items.end(), one.items.begin(), one.items.end());
+    return items;
 }
 
 std::set<std::string> kinds_of(const ScenarioFile& file) {
     const auto kinds = choose_kinds(file, "");
     std::set<std::string> names;
-    for (const KindWeight& one : *kinds)
-        names.insert(one.kind);
+    for (const Kind& one : *kinds)
+        names.insert(one.name);
     return names;
 }
 
-TEST(ChaosDraw, EveryScheduleIsAScenarioThatItsClusterAccepts) {
+TEST(ChaosDraw, EveryKindIsDrawnAndReadBackAsItWasDrawn) {
     for (const ScenarioFile& file :
-         {file_with(1, 1, "{}"), file_with(2, 7, without_status), file_with(3, 90, "{}"),
-          file_with(5, 1000, R"({"disk": {"mayExit": true}})")}) {
-        const auto kinds = *choose_kinds(file, "");
-        const std::uint64_t steps = file.plan().scenario.steps;
+         {file_with(1, 1, R"({"ready": {"port": 1}})"), file_with(2, 7, without_status),
+          file_with(5, 1000, R"({"ready": {"port": 1}, "disk": {"mayExit": true},
+                                 "survives": ["full", "bitrot", "clock", "corrupt"]})")}) {
         std::set<std::size_t> seen;
-        for (std::uint64_t seed = 0; seed < 20; ++seed) {
-            Schedule schedule{.seed = seed};
-            for (const DrawnFault& one : draw_faults(file, kinds, 25, seed)) {
-                schedule.faults.push_back(one.fault);
-                seen.insert(one.kind);
-            }
-            const std::string text = file.text(schedule, "/usr/share/t.json");
-            const auto plan = read_plan(text, "/usr/share/t.json");
-            ASSERT_TRUE(plan) << plan.error().context << text;
-            for (const auto& [id, fault] : plan->faults) {
-                const Timing& timing = plan->timings.at(id);
-                if (timing.on && timing.length_ns + (fault.kind == FaultKind::restart ? 1 : 0) > 0)
-                    continue;
-                EXPECT_LE(fault.end.value(), steps * 4 / 5 + 1) << text;
+        for (const Schedule& schedule : drawn(file, 30)) {
+            const auto plan = read_plan(file.text(schedule, "t"), "t");
+            ASSERT_TRUE(plan) << plan.error().context;
+            EXPECT_LE(schedule.end(), plan->scenario.steps);
+            std::uint32_t id = 0;
+            for (const Item& item : schedule.items) {
+                if (item.choice) seen.insert(item.choice->kind);
+                if (item.is_action()) continue;
+                const Fault& fault = plan->faults.at(id);
+                EXPECT_TRUE(item.detail || (fault.a == item.fault.a && fault.b == item.fault.b));
+                EXPECT_TRUE(item.disk != DiskAction::none || fault.params == item.fault.params);
+                EXPECT_EQ(plan->timings.at(id++).length_ns, item.timing.length_ns);
             }
         }
-        EXPECT_EQ(seen.size(), kinds.size());
+        EXPECT_EQ(seen.size(), kinds_of(file).size());
     }
 }
 
-TEST(ChaosDraw, ASeedDecidesTheScheduleAndMoreFaultsOnlyAppend) {
+TEST(ChaosDraw, ASeedDecidesTheFirstSchedule) {
+    const auto first = [](std::uint64_t seed) {
+        return drawn(file_with(3, 100, "{}"), 1, {.faults = 5, .seed = seed})[0].to_lines(false);
+    };
+    EXPECT_EQ(first(7), first(7));
+    EXPECT_NE(first(7), first(8));
+}
+
+TEST(ChaosDraw, ARunIsLengthenedOnlyAsFarAsAllowed) {
     const ScenarioFile file = file_with(3, 100, "{}");
-    const Schedule longer = schedule_of(file, 5, 7);
-    const Schedule shorter = schedule_of(file, 3, 7);
-    ASSERT_LT(shorter.faults.size(), longer.faults.size());
-    for (std::size_t index = 0; index < shorter.faults.size(); ++index)
-        EXPECT_TRUE(same_fault(shorter.faults[index], longer.faults[index]));
-    EXPECT_NE(
-        json_line(longer.faults[0], JsonStyle::compact),
-        json_line(schedule_of(file, 1, 8).faults[0], JsonStyle::compact));
+    EXPECT_GT(drawn(file, 1)[0].end(), 300U);
+    for (const Schedule& one :
+         drawn(file, 10, {.faults = 20, .longest_run = std::chrono::seconds(1)})) {
+        EXPECT_FALSE(one.items.empty());
+        EXPECT_EQ(file.extra_steps(one.end()), 0U);
+    }
 }
 
-TEST(ChaosDraw, SomeFaultsKeepTheLeaderAwayForLong) {
-    const ScenarioFile file = file_with(3, 100, "{}");
-    const auto plan = read_plan(file.text(schedule_of(file, 32, 1), "t"), "t");
-    int long_at_leader = 0;
-    int brief = 0;
-    for (const auto& [id, fault] : plan->faults) {
-        if (scenario::is_quiet(fault)) continue;
-        const Timing& timing = plan->timings.at(id);
-        const std::uint64_t length = timing.fills_window()
-                                         ? fault.end.value() - fault.start.value()
-                                         : timing.length_ns / plan->scenario.tick_ns;
-        long_at_leader += length > 30 && scenario::needs_leader(fault) ? 1 : 0;
-        brief += length <= 20 ? 1 : 0;
+TEST(ChaosDraw, ASecondFaultOfEachKindComesEverywhereDuringAndAfterTheFirst) {
+    std::set<std::tuple<std::size_t, Relation, bool>> seen;
+    for (const Item& one : items_of(drawn(
+             file_with(3, 20, "{}"), 20, {.faults = 20, .kinds = "crash,pause,isolate,link"}))) {
+        if (!one.awaited().empty() && one.choice->kind < 3)
+            seen.emplace(one.choice->kind, one.choice->relation, one.choice->during);
     }
-    EXPECT_GE(long_at_leader, 3);
-    EXPECT_GE(brief, 8);
+    EXPECT_EQ(seen.size(), 3U * 3 * 2);
 }
 
-TEST(ChaosDraw, CutsAreShortAndAimedAndSomeFaultsMeetARecovery) {
-    const ScenarioFile file = file_with(3, 100, R"({"disk": {}})");
-    std::map<std::string, int> counts;
-    for (std::uint64_t seed = 0; seed < 25; ++seed) {
-        const auto plan = read_plan(file.text(schedule_of(file, 12, seed), "t"), "t");
-        for (const auto& [id, fault] : plan->faults) {
-            const Timing& timing = plan->timings.at(id);
-            if (timing.on) {
-                ++counts
-                    [scenario::is_quiet(fault) ? "quiet" : std::string(to_string(timing.on->kind))];
-            }
-            if (!plan->disk_actions.contains(id) || fault.a.size() < 2) continue;
-            EXPECT_THAT(
-                timing.length_ns, testing::AllOf(testing::Gt(0U), testing::Le(500'000'000U)));
-            counts["repeated"] += timing.every_ns > 0 ? 1 : 0;
-        }
+TEST(ChaosDraw, NodesWithoutDataAreKilledOneAtATime) {
+    for (const Item& one :
+         items_of(drawn(file_with(3, 20, without_status), 10, {.faults = 20, .kinds = "crash"}))) {
+        EXPECT_EQ(one.fault.a.size(), 1U);
+        EXPECT_TRUE(one.awaited().empty() || one.choice->relation == Relation::same);
     }
-    for (const char* style : {"quiet", "sync", "write", "end", "ready", "repeated"})
-        EXPECT_GT(counts[style], 0) << style;
+}
+
+TEST(ChaosDraw, EveryRoleIsTakenOutInTheFirstTwoRuns) {
+    const ScenarioFile file = file_with(6, 20, R"({"client": {"command": ["c"], "status": true},
+        "roles": {"db": {"nodes": [1, 2], "command": ["db"], "status": true},
+                  "dcs": {"nodes": [3, 4, 5], "command": ["dcs"], "status": true},
+                  "lb": {"nodes": 6, "command": ["lb"], "proxy": true}}})");
+    const std::vector<Kind> kinds = *choose_kinds(file, "");
+    EXPECT_THAT(kinds_of(file), Contains("dns"));
+    for (std::uint64_t seed = 0; seed < 10; ++seed) {
+        std::set<std::string> roles;
+        for (const Item& one : items_of(drawn(file, 2, {.faults = 20, .seed = seed})))
+            if (one.choice && kinds[one.choice->kind].takes_node_out()) roles.insert(one.role);
+        EXPECT_THAT(roles, testing::ElementsAre("", "dcs", "lb")) << seed;
+    }
+    EXPECT_FALSE(is_survivable(file, {{.detail = DnsFault{}}, {.form = ItemForm::stop}}));
 }
 
 TEST(ChaosDraw, TheUsualKindsFollowTheCluster) {
@@ -132,10 +142,10 @@ TEST(ChaosDraw, TheUsualKindsFollowTheCluster) {
 TEST(ChaosDraw, AListOfKindsIsObeyedOrRefused) {
     const ScenarioFile file = file_with(1, 100, "{}");
     int pauses = 0;
-    for (const DrawnFault& one :
-         draw_faults(file, *choose_kinds(file, "restart=0,crash,pause=9"), 200, 1)) {
-        EXPECT_THAT(one.fault.find("type")->text, testing::AnyOf("crash", "pause"));
-        pauses += one.fault.find("type")->text == "pause" ? 1 : 0;
+    for (const Item& one :
+         items_of(drawn(file, 200, {.faults = 1, .kinds = "restart=0,crash,pause=9"}))) {
+        EXPECT_THAT(one.fault.kind, testing::AnyOf(FaultKind::crash, FaultKind::pause));
+        pauses += one.fault.kind == FaultKind::pause ? 1 : 0;
     }
     EXPECT_NEAR(pauses, 180, 15);
     for (const auto& [list, cause] :

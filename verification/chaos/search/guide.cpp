@@ -1,233 +1,335 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include <numeric>
+#include <promtact/base/text.hpp>
 
-#include <fmt/core.h>
-
-#include "chaos/faults/event_shapes_internal.hpp"
-#include "episodes_internal.hpp"
 #include "guide_internal.hpp"
 
 namespace promtact::chaos {
 namespace {
 
-constexpr std::uint64_t mutation_stream = 1'000'000; // apart from those of the drawn faults
-constexpr std::size_t behaviours_max = 100'000;
-constexpr std::uint64_t opening_runs_min = 4;
+constexpr int guide_samples = 96; // of which the one with the most new combinations is taken
+
+// The first two go before all others, which share the episodes as in `pool_shares`.
+enum Pool : std::uint8_t { new_group, new_call, general, steady_call, caused_call, log_line };
+constexpr std::array<std::uint64_t, 6> pool_shares{0, 0, 6, 8, 4, 1};
+
+template <class... Parts>
+Combination combined(Parts... parts) {
+    return {static_cast<std::uint64_t>(parts)...};
+}
+
+Prelude pick_prelude(const Occasion& occasion, const std::vector<Kind>& kinds, Dice& dice) {
+    std::vector<std::uint64_t> weights;
+    for (const Prelude& one : occasion.preludes)
+        weights.push_back(kinds[one.fault.kind].weight * (1 + last_level - one.fault.level));
+    return occasion.preludes[dice.pick(weights)];
+}
+
+bool can_share_run(const ScenarioFile& file, const Kind& first, const Kind& other) {
+    return first.is_sharp() || is_survivable(file, {first.sample, other.sample});
+}
 
 } // namespace
 
-Guide::Guide(
-    const ScenarioFile& file, const std::vector<KindWeight>& kinds, const SearchOptions& options)
-    : file_(file), kinds_(kinds), count_(options.faults), feedback_(options.feedback),
-      tally_(kinds), targets_(file.plan().scenario, options.faults) {
-    const auto differs = [&kinds](const KindWeight& one) { return one.weight != kinds[0].weight; };
-    if (options.kinds.empty() || std::ranges::none_of(kinds, differs))
-        opening_ = opening_turns(file, kinds);
+Guide::Guide(const ScenarioFile& file, const std::vector<Kind>& kinds, const SearchOptions& options)
+    : file_(file), kinds_(kinds), options_(options), seats_(seats_of(file.plan())),
+      seen_(file.plan(), kinds, seats_), meter_(file.load_steps() * file.plan().scenario.tick_ns),
+      persists_(file.plan().cluster.disk || file.has_own_data()) {}
+
+// Kinds that look alike to a server count as one.
+std::uint64_t Guide::family_of(const FaultChoice& choice) const {
+    const Effect effect = kinds_[choice.kind].effect;
+    if (effect <= Effect::partition || effect == Effect::packets) return std::uint64_t(effect);
+    return 16 + 2 * choice.kind + (effect == Effect::one_way && choice.variant ? 1 : 0);
 }
 
-std::vector<SeenEvent> Guide::without_random_names(std::uint64_t run, const Report& report) {
-    std::vector<SeenEvent> events = report.events;
-    for (const SeenEvent& event : events)
-        if (event.kind != EventKind::log) names_.observe(event.shape, run << 16 | event.node);
-    for (SeenEvent& event : events)
-        if (event.kind != EventKind::log) event.shape = names_.masked(event.shape);
-    for (const FaultReport& fault : report.faults) {
-        for (const CutChange& change : fault.changes)
-            names_.observe(path_shape(change.text), run << 16 | change.node);
-    }
-    return events;
-}
-
-std::set<std::string>
-Guide::behaviours_of(const std::vector<SeenEvent>& events, const Report& report) const {
-    std::set<std::string> all;
-    std::map<std::uint32_t, std::string> last_operation; // by node
-    for (const SeenEvent& event : events) {
-        const std::string& name = *all.insert(behaviour_of(event)).first;
-        if (event.kind == EventKind::log) continue;
-        const std::string before = std::exchange(last_operation[event.node], name);
-        if (!before.empty()) all.insert(fmt::format("{}, then {}", before, name));
-    }
-    for (const FaultReport& fault : report.faults) {
-        for (const CutChange& change : fault.changes)
-            all.insert(names_.masked(path_shape(change.text)));
+// A bug that needs some length shows with any longer fault, so that covers the shorter levels too.
+std::vector<Combination> Guide::combinations(const Episode& episode) const {
+    const FaultChoice& one = episode.first;
+    const std::uint64_t family = family_of(one);
+    const std::size_t moment = episode.moment->id;
+    std::vector all{
+        combined(0, moment, episode.side), combined(1, moment, family),
+        combined(2, moment, family, one.seat, episode.side),
+        combined(3, one.kind, one.seat, one.level)};
+    for (std::size_t level = 0; level <= one.level; ++level) {
+        all.push_back(combined(4, one.kind, one.seat, one.variant, level));
+        if (level < last_level) all.push_back(combined(5, moment, family, one.seat, level));
     }
     return all;
 }
 
-void Guide::time_steps(const Report& report) {
-    const auto worked = [](const ActionReport& one) { return one.finished && !one.failed; };
-    for (std::size_t at = 0; at < report.actions.size(); ++at) {
-        const OperatorAction& first = report.actions[at].action;
-        const auto call = std::span(report.actions).subspan(at, first.call_size);
-        if (call.empty() || !std::ranges::all_of(call, worked)) continue;
-        std::vector<std::uint64_t>& steps =
-            steps_ns_[first.procedure.empty() ? "stop" : first.procedure];
-        steps.resize(call.size(), UINT64_MAX);
-        for (std::size_t step = 0; step < call.size(); ++step)
-            steps[step] = std::min(steps[step], call[step].end_ns - call[step].begin_ns);
-    }
+std::vector<Combination>
+Guide::combinations(const Episode& episode, const FaultChoice& second) const {
+    const FaultChoice& one = episode.first;
+    const std::uint64_t first = family_of(one);
+    const std::uint64_t family = family_of(second);
+    const std::uint64_t place = 4 * second.seat + std::uint64_t(second.relation);
+    const bool lasts = one.level >= first_long_level;
+    return {
+        combined(6, first, family, second.during),
+        combined(7, first, one.seat, lasts, family, place, second.during),
+        combined(8, first, one.seat, lasts, place, second.during),
+        combined(9, episode.moment->id, family, place, second.during),
+        combined(10, second.kind, place, second.during, second.level)};
 }
 
-std::uint64_t Guide::learn(
-    std::uint64_t run, const Proposal& proposal, std::span<const ItemOutcome> outcomes,
-    const Report& report) {
-    PROMTACT_ASSERT(outcomes.size() == proposal.faults.size());
-    const bool was_calm = proposal.strategy == SearchStrategy::calm;
-    ++runs_;
-    calm_runs_ += was_calm ? 1 : 0;
-    (was_calm ? calm_operations_ : other_operations_) +=
-        std::reduce(report.completed.begin(), report.completed.end());
-    for (const std::size_t index : proposal.tallied) {
-        const DrawnFault& one = proposal.faults[index];
-        if (!outcomes[index].fired) tally_.missed({one.kind, one.role});
+// A longer fault leaves less time for others.
+double Guide::gain(const std::vector<Combination>& all, std::size_t level) const {
+    double sum = 0;
+    for (const Combination& one : all) {
+        const auto tried = halves_.find(one);
+        sum += tried == halves_.end() ? 1 : std::pow(1 + static_cast<double>(tried->second), -2);
     }
-    if (!proposal.target.empty() && !outcomes[proposal.aimed].fired)
-        targets_.missed(proposal.target);
-    const std::vector<SeenEvent> events = without_random_names(run, report);
-    if (feedback_) targets_.learn(run, proposal.faults, outcomes, events, report);
-    time_steps(report);
-    const std::size_t known = behaviours_.size();
-    if (known < behaviours_max) behaviours_.merge(behaviours_of(events, report));
-    return behaviours_.size() - known;
+    return sum / std::sqrt(static_cast<double>(16 + (std::size_t{1} << level)));
 }
 
-bool Guide::take(Proposal& proposal, const Turn& turn, std::uint64_t seed) {
-    const std::size_t index = proposal.faults.size();
-    if (!append_fault(
-            file_, kinds_, turn, seed, static_cast<std::uint32_t>(index), proposal.faults))
+bool Guide::can_hit(const FaultChoice& choice, bool on_event) const {
+    const Kind& kind = kinds_[choice.kind];
+    const Seat& seat = seats_[choice.seat];
+    if (on_event && kind.sample.is_action() &&
+        std::ranges::count(kinds_, Effect::pause, &Kind::effect) == 0)
         return false;
-    proposal.tallied.push_back(index);
-    tally_.add(turn);
+    if (const auto& detail = kind.sample.detail;
+        detail && std::holds_alternative<PortFault>(*detail)) {
+        if (!seen_.ports.contains(seat.group) || seen_.ports.at(seat.group).empty()) return false;
+    }
+    if (choice.relation != Relation::peers && seat.rank != Rank::all) return true;
+    return seat.nodes.size() > 1 && kind.takes_node_out() && !kind.hits_one_node() &&
+           kind.sample.fault.b.empty() && (persists_ || !kind.ends_process());
+}
+
+bool Guide::can_follow(const Episode& episode, const FaultChoice& second) const {
+    const Kind& first = kinds_[episode.first.kind];
+    const Kind& kind = kinds_[second.kind];
+    const bool on_all = seats_[episode.first.seat].rank == Rank::all;
+    const bool same = second.relation == Relation::same || on_all || seats_.size() == 1;
+    if (!can_hit(second, true) || kind.sample.once || !can_share_run(file_, first, kind))
+        return false;
+    if (second.relation != Relation::seat && (first.effect == Effect::quiet || on_all))
+        return false;
+    if (!persists_ && kind.ends_process() && !same) {
+        if (first.ends_process() || episode.prelude || !episode.seconds.empty()) return false;
+    }
+    if (!second.during) return true;
+    if (first.is_instant() || (first.sample.is_action() && kind.sample.is_action())) return false;
+    // A node that does not run notices nothing, unless only one of its threads is held.
+    const bool held =
+        first.effect == Effect::pause && episode.first.variant && !episode.moment->name.empty();
+    return !same || held || (first.effect > Effect::pause && second.kind != episode.first.kind);
+}
+
+// The moments and seats among which the next fault of a kind is chosen.
+std::vector<Episode>
+Guide::openings(std::size_t kind, std::size_t room, bool early, Dice& dice) const {
+    const Kind& one = kinds_[kind];
+    std::array<std::vector<Episode>, pool_shares.size()> pools;
+    for (const auto& [key, moment] : seen_.moments) {
+        const bool observed = !moment.name.empty();
+        const bool logged = observed && moment.on->kind == EventKind::log;
+        if (observed && (!options_.feedback || one.sample.form == ItemForm::call)) continue;
+        if ((observed && moment.sightings < 2) || (logged && moment.at_startup)) continue;
+        for (const auto& [seat, occasion] : moment.seats) {
+            Episode episode{
+                .moment = &moment,
+                .period_ns = occasion.period_ns.value_or(0),
+                .first = {kind, seat}};
+            if (!can_hit(episode.first, moment.on.has_value())) continue;
+            // An event that seldom comes by itself needs the whole run, or a fault.
+            const bool rare = episode.period_ns > meter_.pace().run_ns / 2;
+            if (!occasion.period_ns || (rare && !(early && dice.one_in(2)))) {
+                if (occasion.preludes.empty() || (room < 2 && !(observed && early))) continue;
+                episode.prelude = pick_prelude(occasion, kinds_, dice);
+                const Kind& before = kinds_[episode.prelude->fault.kind];
+                if (one.effect == Effect::packets || one.effect == Effect::quiet) continue;
+                if (!persists_ && one.ends_process() && before.ends_process()) continue;
+                if (!can_share_run(file_, one, before)) continue;
+            } else if (!observed && moment.on && one.effect != Effect::power) {
+                continue; // only a cut undoes a write
+            }
+            Pool pool = !observed         ? general
+                        : logged          ? log_line
+                        : episode.prelude ? caused_call
+                                          : steady_call;
+            if (observed && !logged && !tried_moments_.contains(moment.id)) pool = new_call;
+            if (!moment.on && one.takes_node_out() && !tried_groups_.contains(seats_[seat].group))
+                pool = new_group;
+            pools[pool].push_back(std::move(episode));
+        }
+    }
+    if (!pools[new_group].empty()) return pools[new_group];
+    if (!pools[new_call].empty())
+        return pools[one.is_sharp() && !dice.one_in(4) ? new_call : general];
+    std::vector<std::uint64_t> shares(pool_shares.begin(), pool_shares.end());
+    for (const Pool pool : {steady_call, caused_call, log_line})
+        if (pools[pool].empty() || (pool != steady_call && !one.is_sharp())) shares[pool] = 0;
+    return pools[dice.pick(shares)];
+}
+
+// Of any kind, on the same node, its peers or any seat.
+void Guide::add_second(Episode& episode, bool during, Dice& dice) const {
+    std::vector<std::uint64_t> weights(kinds_.size());
+    std::ranges::transform(kinds_, weights.begin(), &Kind::weight);
+    std::optional<FaultChoice> best;
+    double most = 0;
+    for (int sample = 0; sample < guide_samples / 4; ++sample) {
+        FaultChoice one{
+            dice.pick(weights),
+            episode.first.seat,
+            dice.below(first_long_level + 2),
+            dice.one_in(2),
+            static_cast<Relation>(dice.below(3)),
+            during};
+        if (one.relation == Relation::seat) one.seat = dice.below(seats_.size());
+        if (kinds_[one.kind].is_instant()) one.level = 0;
+        if (!can_follow(episode, one)) continue;
+        const double value = gain(combinations(episode, one), 0) *
+                             static_cast<double>(weights[one.kind] * seats_[one.seat].weight);
+        if (value > most) best = one;
+        most = std::max(most, value);
+    }
+    if (best) episode.seconds.push_back(*best);
+}
+
+// `room`: how many faults it may have. `early`: it is the first of its run.
+std::optional<Episode>
+Guide::choose(std::size_t kind, std::size_t room, bool early, Dice& dice) const {
+    const Kind& one = kinds_[kind];
+    const std::vector<Episode> all = openings(kind, room, early, dice);
+    const bool calls = one.sample.form == ItemForm::call;
+    // Nothing happens while the only node is down.
+    const bool brief = one.is_instant() || (one.ends_process() && seats_.size() == 1
+                                                ? !dice.one_in(8)
+                                                : one.takes_node_out() && dice.one_in(5));
+    const std::size_t least = dice.one_in(10) ? last_level : first_long_level;
+    std::optional<Episode> best;
+    double most = 0;
+    for (int sample = 0; sample < guide_samples && !all.empty(); ++sample) {
+        Episode episode = dice.one_of(all);
+        FaultChoice& first = episode.first;
+        first.level =
+            brief ? dice.below(first_long_level) : least + dice.below(1 + last_level - least);
+        if (one.effect == Effect::packets || seats_[first.seat].rank == Rank::all || calls)
+            first.level = std::min(first.level, first_long_level + (one.takes_node_out() ? 0 : 1));
+        if (one.is_instant()) first.level = 0;
+        first.variant = dice.one_in(2);
+        if (!episode.moment->name.empty())
+            episode.side =
+                static_cast<CallSide>(dice.below(one.effect == Effect::power || brief ? 3 : 2));
+        // Only a cut of all nodes at once leaves no replica to repair the others.
+        const bool total = one.effect == Effect::power && seats_[first.seat].rank == Rank::all;
+        const double value = gain(combinations(episode), first.level) *
+                             static_cast<double>(seats_[total ? 0 : first.seat].weight);
+        if (value > most) best = std::move(episode);
+        most = std::max(most, value);
+    }
+    if (!best) return best;
+    const std::size_t used = best->prelude ? 2 : 1;
+    const bool alone = dice.one_in(brief ? 2 : 6);
+    for (const bool during : {true, false})
+        if (!alone && used + best->seconds.size() < room && !dice.one_in(3))
+            add_second(*best, during, dice);
+    const auto quiet = std::ranges::find(kinds_, Effect::quiet, &Kind::effect);
+    if (quiet != kinds_.end() && one.takes_node_out() && dice.one_in(best->prelude ? 3 : 6))
+        best->quiet = static_cast<std::size_t>(quiet - kinds_.begin());
+    // A race needs several tries, and a brief fault leaves the time for them.
+    if (brief && used + best->seconds.size() == 1 && !one.hits_one_node()) best->times = 3;
+    return best;
+}
+
+// The first episode of a run is compressed until it fits.
+bool Guide::append(Proposal& proposal, const Episode& episode, std::uint64_t step, Dice& dice) {
+    std::vector<Item> items;
+    for (Pace pace = meter_.pace();;
+         pace = {pace.reaction_ns * 3 / 4, pace.recovery_ns * 3 / 4, pace.run_ns * 3 / 4}) {
+        items = proposal.items;
+        lay_out({file_, kinds_, seats_, seen_, pace, dice}, episode, step, items);
+        if (file_.fits(items.back().slot_end)) break;
+        if (!proposal.items.empty() || pace.run_ns == 0) return false;
+    }
+    if (!is_survivable(file_, items) || !file_.accepts(items)) return false;
+    for (std::size_t index = proposal.items.size(); index < items.size(); ++index) {
+        const std::optional<FaultChoice>& choice = items[index].choice;
+        std::vector<Combination>& tries = proposal.tries[index];
+        if (choice == episode.first) tries = combinations(episode);
+        for (const FaultChoice& second : episode.seconds)
+            if (choice == second) tries = combinations(episode, second);
+        for (const Combination& one : tries)
+            halves_[one] += 2;
+    }
+    const Kind& kind = kinds_[episode.first.kind];
+    turns_[episode.first.kind] += 1 / static_cast<double>(kind.weight);
+    tried_moments_.insert(episode.moment->id);
+    if (kind.takes_node_out()) tried_groups_.insert(seats_[episode.first.seat].group);
+    proposal.items = std::move(items);
     return true;
 }
 
-// Some bugs need maintenance beside a fault, and it hides others, so about half of the runs have
-// each. A full disk shows only when a node needs space, as maintenance does.
-void Guide::add_maintenance(Proposal& proposal, Dice& dice, std::uint64_t seed) const {
-    std::vector<std::size_t> all;
+// Some bugs need maintenance beside a fault, and it hides others, so half of the runs have each.
+void Guide::add_maintenance(Proposal& proposal, Dice& dice) const {
+    const std::uint64_t steps = file_.load_steps();
     for (std::size_t kind = 0; kind < kinds_.size(); ++kind) {
-        const Procedure* procedure = procedure_of(file_, kinds_[kind].kind);
-        if (procedure != nullptr && procedure->repeats) all.push_back(kind);
-    }
-    std::vector<DrawnFault>& faults = proposal.faults;
-    const bool fills = std::ranges::any_of(
-        faults, [](const DrawnFault& one) { return text_at(one.fault, "fault") == "full"; });
-    for (std::size_t turn = 0; turn < all.size(); ++turn) {
-        const std::size_t kind = all[turn];
-        const Procedure* procedure = procedure_of(file_, kinds_[kind].kind);
-        if (seed % (all.size() + 2) != turn && !dice.one_in(3) && !fills) continue;
-        for (const Role role : {Role::leader, Role::follower}) {
-            const auto covers = [&](const DrawnFault& one) {
-                return one.kind == kind && (one.role == role || procedure->nodes.size() == 1);
-            };
-            if (std::ranges::any_of(faults, covers)) continue;
-            append_fault(
-                file_, kinds_, {kind, role}, seed, static_cast<std::uint32_t>(faults.size()),
-                faults);
+        const Item& sample = kinds_[kind].sample;
+        if (sample.form != ItemForm::call || sample.once || dice.one_in(2)) continue;
+        for (std::size_t seat = 0; seat < std::min<std::size_t>(seats_[0].nodes.size(), 2);
+             ++seat) {
+            Item& call = proposal.items.emplace_back(draw_item(
+                {file_, kinds_, seats_, seen_, {}, dice}, {kind, seat}, seats_[seat].draw(dice)));
+            call.fault.start = Step(steps * dice.scale(8, 24) / 100);
+            call.every = 1 + steps * dice.scale(5, 24) / 100;
+            if (!file_.accepts(proposal.items)) proposal.items.pop_back();
         }
     }
 }
 
-// Consecutive seeds take consecutive turns, wherever they begin.
-Proposal Guide::open(std::uint64_t seed) {
-    if (opening_.empty()) return {.faults = draw_faults(file_, kinds_, count_, seed)};
-    Proposal proposal;
-    for (std::uint32_t index = 0; index < count_; ++index) {
-        const Turn& turn = opening_[(seed % opening_.size() * count_ + index) % opening_.size()];
-        if (!take(proposal, turn, seed)) postponed_.push_back(turn);
-    }
-    return proposal;
-}
-
-Proposal Guide::least_tried(Dice& dice, std::uint64_t seed) {
-    Proposal proposal{.origin = "the least tried kinds"};
-    if (!postponed_.empty()) {
-        take(proposal, postponed_.front(), seed);
-        postponed_.pop_front();
-    }
-    for (std::size_t taken = proposal.tallied.size(); taken < count_; ++taken) {
-        for (const Turn& turn : tally_.least_tried(dice))
-            if (take(proposal, turn, seed)) break;
-    }
-    return proposal;
-}
-
-// Repeats what led to an event, and starts a fault on it.
-std::optional<Proposal> Guide::aim(Dice& dice) {
-    const std::optional<Targets::Choice> choice = targets_.choose(dice);
-    if (!choice) return std::nullopt;
-    const Sighting& seen = choice->sighting;
-    Proposal child{
-        .faults = seen.faults,
-        .strategy = SearchStrategy::aimed,
-        .origin = fmt::format("run {}, aimed at {}", seen.run, choice->name),
-        .target = choice->name,
-        .aimed = seen.faults.size(),
-        .at_startup = choice->at_startup};
-    if (!Episodes(file_, kinds_, dice, child.faults).aim(*choice)) return std::nullopt;
-    return child;
-}
-
-std::optional<Proposal> Guide::aim_into_action(Dice& dice, std::uint64_t seed) {
-    std::vector<std::uint64_t> weights;
-    for (const KindWeight& one : kinds_)
-        weights.push_back(!steps_ns_.contains(one.kind) ? 0 : one.kind == "stop" ? 1 : one.weight);
-    if (std::ranges::max(weights) == 0) return std::nullopt;
-    const std::size_t kind = dice.pick(weights);
-    const std::string& name = kinds_[kind].kind;
-    Proposal child{
-        .strategy = SearchStrategy::aimed,
-        .origin = "a fault aimed into " + name,
-        .target = name,
-        .aimed = 1};
-    if (!append_fault(file_, kinds_, {kind}, seed, 0, child.faults)) return std::nullopt;
-    PROMTACT_ASSERT(child.faults.size() == child.aimed);
-    if (!Episodes(file_, kinds_, dice, child.faults).aim_into(0, steps_ns_.at(name)))
-        return std::nullopt;
-    return child;
-}
-
-// A log rotation or a compaction comes only after a long stretch of work, which faults prevent.
-std::optional<Proposal> Guide::calm(Dice& dice) {
-    tried_calm_ = true;
-    Proposal child{.strategy = SearchStrategy::calm, .origin = "a calm start, with one late fault"};
-    if (!Episodes(file_, kinds_, dice, child.faults).strike_late()) return std::nullopt;
-    return child;
-}
-
-// Whether the other runs complete, on average, less than half as many operations as a calm one.
-bool Guide::starved() const {
-    PROMTACT_ASSERT(calm_runs_ <= runs_);
-    return 2 * other_operations_ * calm_runs_ < calm_operations_ * (runs_ - calm_runs_);
-}
-
-// Empty if the run is to be drawn.
-std::optional<Proposal> Guide::with_feedback(Dice& dice, std::uint64_t seed) {
-    if (!feedback_ || behaviours_.empty() || !postponed_.empty()) return std::nullopt;
-    if (!tried_calm_) return calm(dice);
-    if (proposed_ % 2 == 0) return dice.one_in(starved() ? 2 : 16) ? calm(dice) : std::nullopt;
-    const bool into_action =
-        !steps_ns_.empty() && dice.one_in(file_.plan().cluster.procedures.empty() ? 16 : 4);
-    return into_action ? aim_into_action(dice, seed) : aim(dice);
-}
-
-bool Guide::may_aim_within(std::uint64_t runs) const {
-    // The opening is followed by a calm run.
-    return feedback_ && count_ > 0 && runs > std::max(proposed_, opening_runs_min + 1);
-}
-
 Proposal Guide::propose(std::uint64_t seed) {
-    if (count_ == 0) return {};
-    Dice dice(seed, mutation_stream);
-    const bool opens = proposed_ < opening_runs_min || proposed_ * count_ < opening_.size();
-    ++proposed_;
-    std::optional<Proposal> proposal = opens ? open(seed) : with_feedback(dice, seed);
-    if (!proposal || proposal->faults.empty() || !is_survivable(file_, proposal->faults))
-        proposal = least_tried(dice, seed);
-    if (proposal->strategy != SearchStrategy::aimed) add_maintenance(*proposal, dice, seed);
-    return *std::move(proposal);
+    if (options_.faults == 0) return {};
+    Dice dice(seed, 0);
+    while (turns_.size() < kinds_.size())
+        turns_.push_back(
+            static_cast<double>(1 + dice.below(100)) /
+            static_cast<double>(100 * kinds_[turns_.size()].weight));
+    // A log rotation or a compaction comes only after a long stretch of work.
+    const bool calm = options_.feedback && proposed_ % 8 == 1;
+    Proposal proposal{.strategy = calm ? SearchStrategy::calm : SearchStrategy::drawn};
+    const std::uint64_t steps = file_.load_steps();
+    const std::uint64_t begin = file_.plan().scenario.workload.value_or(Workload{}).start.value();
+    std::uint64_t step = begin + (steps - begin) * (calm ? 70 : dice.scale(10, 40)) / 100;
+    std::vector<double> due = turns_;
+    std::vector<std::string> targets;
+    for (std::size_t used = 0, refused = 0;
+         used < options_.faults && refused < 4 * kinds_.size();) {
+        const auto kind = static_cast<std::size_t>(std::ranges::min_element(due) - due.begin());
+        due[kind] += 1 / static_cast<double>(kinds_[kind].weight);
+        const std::optional<Episode> episode =
+            choose(kind, options_.faults - used, used == 0, dice);
+        if (!episode || !append(proposal, *episode, step, dice)) {
+            ++refused;
+            continue;
+        }
+        used += episode->seconds.size() + (episode->prelude ? 2 : 1);
+        step = proposal.items.back().slot_end + dice.below(1 + steps / options_.faults / 2);
+        if (!episode->moment->name.empty()) targets.push_back(episode->moment->name);
+        if (!file_.fits(step + meter_.pace().length_ns(4) / file_.plan().scenario.tick_ns)) break;
+    }
+    add_maintenance(proposal, dice);
+    if (proposed_++ > 0) proposal.origin = "the least tried combinations";
+    if (targets.empty()) return proposal;
+    if (!calm) proposal.strategy = SearchStrategy::aimed;
+    proposal.origin = "earlier runs, aimed at " + strings::joined(targets);
+    return proposal;
+}
+
+std::uint64_t Guide::learn(
+    const Proposal& proposal, std::span<const ItemOutcome> outcomes, const Report& report) {
+    for (const auto& [index, tries] : proposal.tries) {
+        for (const Combination& one : tries) {
+            PROMTACT_ASSERT(halves_.at(one) > 0);
+            if (!outcomes[index].fired) --halves_.at(one);
+        }
+    }
+    meter_.learn(report);
+    return seen_.learn(proposal.items, outcomes, report);
 }
 
 } // namespace promtact::chaos

@@ -1,83 +1,67 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// Chooses the faults of each run from what earlier runs have shown.
+// Chooses the episodes of each run, so that the least tried combinations come first.
 #pragma once
 
-#include <deque>
-#include <map>
-#include <set>
+#include <array>
 
 #include <promtact/chaos_search/search.hpp>
 
-#include "random_names_internal.hpp"
-#include "targets_internal.hpp"
+#include "episodes_internal.hpp"
 
 namespace promtact::chaos {
 
+/// Some of the choices about a fault, such as its kind, seat and moment. The first says which.
+using Combination = std::array<std::uint64_t, 7>;
+
 /// The drawn faults of a run.
 struct Proposal {
-    std::vector<DrawnFault> faults{};
+    std::vector<Item> items{};
     SearchStrategy strategy = SearchStrategy::drawn;
     std::string origin{}; // what it owes to earlier runs; empty if its seed alone decides it
-    std::vector<std::size_t> tallied{}; // the faults that had their turn
-    std::string target{};               // the behaviour or the action that it aims at
-    std::size_t aimed = 0;              // the fault that does so
-    bool at_startup = false;            // every start of a node shows the target
+    std::map<std::size_t, std::vector<Combination>> tries{}; // by item
 };
 
 class Guide {
   public:
-    /// Lifetime: `file` and `kinds` outlive it.
-    Guide(
-        const ScenarioFile& file, const std::vector<KindWeight>& kinds,
-        const SearchOptions& options);
+    /// Lifetime: the arguments outlive it.
+    Guide(const ScenarioFile& file, const std::vector<Kind>& kinds, const SearchOptions& options);
 
-    /// The opening runs, which try every kind, are a function of their seeds.
     Proposal propose(std::uint64_t seed);
-    /// Whether a search of so many runs may still get one that is aimed at an event.
-    [[nodiscard]] bool may_aim_within(std::uint64_t runs) const;
-    /// Returns how many behaviours were new. `run` is the number by which origins name it.
-    /// `outcomes` has one for each fault of the proposal.
-    std::uint64_t learn(
-        std::uint64_t run, const Proposal& proposal, std::span<const ItemOutcome> outcomes,
-        const Report& report);
+    /// Returns how many behaviours were new. `outcomes` has one for each item of the proposal.
+    std::uint64_t
+    learn(const Proposal& proposal, std::span<const ItemOutcome> outcomes, const Report& report);
+    [[nodiscard]] const Observations& seen() const { return seen_; }
+    [[nodiscard]] const PaceMeter& meter() const { return meter_; }
 
   private:
-    std::vector<SeenEvent> without_random_names(std::uint64_t run, const Report& report);
-    /// What a run has shown: shapes of log lines and file operations, pairs of file operations that
-    /// followed each other on a node, and the kinds of change that its power cuts made.
-    [[nodiscard]] std::set<std::string>
-    behaviours_of(const std::vector<SeenEvent>& events, const Report& report) const;
-    void time_steps(const Report& report);
-    bool take(Proposal& proposal, const Turn& turn, std::uint64_t seed);
-    void add_maintenance(Proposal& proposal, Dice& dice, std::uint64_t seed) const;
-    Proposal open(std::uint64_t seed);
-    Proposal least_tried(Dice& dice, std::uint64_t seed);
-    std::optional<Proposal> with_feedback(Dice& dice, std::uint64_t seed);
-    std::optional<Proposal> aim(Dice& dice);
-    std::optional<Proposal> aim_into_action(Dice& dice, std::uint64_t seed);
-    std::optional<Proposal> calm(Dice& dice);
-    [[nodiscard]] bool starved() const;
+    [[nodiscard]] std::uint64_t family_of(const FaultChoice& choice) const;
+    [[nodiscard]] std::vector<Combination> combinations(const Episode& episode) const;
+    [[nodiscard]] std::vector<Combination>
+    combinations(const Episode& episode, const FaultChoice& second) const;
+    [[nodiscard]] double gain(const std::vector<Combination>& all, std::size_t level) const;
+    [[nodiscard]] bool can_hit(const FaultChoice& choice, bool on_event) const;
+    [[nodiscard]] bool can_follow(const Episode& episode, const FaultChoice& second) const;
+    std::vector<Episode> openings(std::size_t kind, std::size_t room, bool early, Dice& dice) const;
+    void add_second(Episode& episode, bool during, Dice& dice) const;
+    std::optional<Episode> choose(std::size_t kind, std::size_t room, bool early, Dice& dice) const;
+    bool append(Proposal& proposal, const Episode& episode, std::uint64_t step, Dice& dice);
+    void add_maintenance(Proposal& proposal, Dice& dice) const;
 
     const ScenarioFile& file_;
-    const std::vector<KindWeight>& kinds_;
-    std::uint32_t count_;
-    bool feedback_;
-    std::vector<Turn> opening_{};  // empty if the user has given weights
-    std::deque<Turn> postponed_{}; // of those, the ones that did not fit into their run
-    Tally tally_;
-    Targets targets_;
+    const std::vector<Kind>& kinds_;
+    const SearchOptions& options_;
+    std::vector<Seat> seats_;
+    Observations seen_;
+    PaceMeter meter_;
+    bool persists_; // the nodes keep their data, so that several may be down at once
     std::uint64_t proposed_ = 0;
-    std::uint64_t runs_ = 0;
-    bool tried_calm_ = false;
-    std::uint64_t calm_runs_ = 0;
-    std::uint64_t calm_operations_ = 0;  // that they completed
-    std::uint64_t other_operations_ = 0; // that the other runs completed
-    std::set<std::string> behaviours_{};
-    /// By kind of action: the shortest time that each of its steps has taken.
-    std::map<std::string, std::vector<std::uint64_t>> steps_ns_{};
-    RandomNames names_{};
+    std::vector<double> turns_{}; // by kind: its episodes for its weight, from a random start
+    /// A try that never fired counts half, so one that cannot fire does not take every turn.
+    std::map<Combination, std::uint64_t> halves_{};
+    std::set<std::size_t> tried_moments_{};
+    std::set<std::size_t> tried_groups_{};
 };
 
 } // namespace promtact::chaos

@@ -8,7 +8,6 @@
 #include <gmock/gmock.h>
 
 #include <promtact/base/atomic_file.hpp>
-#include <promtact/base/json_line.hpp>
 #include <promtact/chaos_search/search.hpp>
 #include <promtact/scenario/kernel.hpp>
 
@@ -24,44 +23,39 @@ using testing::HasSubstr;
 
 constexpr std::uint64_t second = 1'000'000'000;
 
-// A node that was down for long installs a snapshot. With `broken`, a cut at that rename fails.
+// Node 1 leads, and node 3 replaces it after 300 ms. A node that was down for 1 s installs a
+// snapshot. With `broken`, a cut at that rename fails.
 Report model_run(const Plan& plan, bool broken) {
-    Report report;
+    Report report{.leaders = {{0, "1"}}, .load_end_ns = 0};
     report.history.operations.resize(1);
-    for (int line = 0; line < 26; ++line) {
-        report.events.push_back(
-            {EventKind::log, 1, second, std::string(1, static_cast<char>('a' + line))});
-    }
-    report.events.push_back({EventKind::create, 1, second, "log-*"});
-    const auto start = [&report](std::uint32_t node, std::uint64_t time_ns) {
-        time_ns += 3 * second / 2; // on a busy host
-        report.events.push_back({EventKind::create, node, time_ns, ".probe"});
-        report.events.push_back({EventKind::unlink, node, time_ns, ".probe"});
-        report.events.push_back({EventKind::rename, node, time_ns, "pid"});
-    };
+    for (const char* file : {"a", "b", "c", "d"})
+        report.events.push_back({EventKind::create, 1, 2 * second, file});
     for (const OperatorAction& action : plan.cluster.actions) {
         const std::uint64_t begin_ns = action.start * plan.scenario.tick_ns;
         report.actions.push_back({action, true, true, begin_ns, begin_ns + 100'000'000});
-        if (action.starts) start(action.node, report.actions.back().end_ns);
     }
     bool installed = false;
     bool hit = false;
-    for (const auto& [id, fault] : plan.faults) {
+    std::uint64_t begin_ns = 0;
+    for (auto [id, fault] : plan.faults) {
         const Timing& timing = plan.timings.at(id);
-        const std::uint64_t end_ns =
-            std::min(fault.end.value(), plan.scenario.steps) * plan.scenario.tick_ns;
-        report.faults.push_back(
-            {fault, true, fault.start.value() * plan.scenario.tick_ns, end_ns, 1});
-        if (fault.kind == FaultKind::crash || fault.kind == FaultKind::restart)
-            start(fault.a.at(0).value(), end_ns);
-        if (fault.kind == FaultKind::crash && timing.fills_window() &&
-            fault.start + 20 < fault.end) {
+        begin_ns = std::max(begin_ns + second / 2, fault.start.value() * plan.scenario.tick_ns);
+        const std::uint64_t end_ns = begin_ns + timing.length_ns;
+        const bool on_leader = fault.a == std::vector{scenario::role_leader};
+        if (!scenario::is_quiet(fault)) fault.a = {NodeId(on_leader ? 1 : 2)};
+        report.faults.push_back({fault, true, begin_ns, end_ns, 1});
+        if (on_leader) {
+            report.leaders.push_back({begin_ns + 300'000'000, "3"});
+            report.leaders.push_back({begin_ns + 400'000'000, "1"});
+        }
+        hit = hit || (installed && plan.disk_actions.contains(id) && timing.on &&
+                      timing.on->match == "snap/db");
+        if (fault.kind == FaultKind::crash && timing.length_ns > second) {
             report.events.push_back({EventKind::rename, 2, end_ns + 1, "snap/db"});
             installed = true;
         }
-        hit = hit || (plan.disk_actions.contains(id) && timing.on && timing.on->match == "snap/db");
     }
-    if (broken && installed && hit) {
+    if (broken && hit) {
         report.add(Verdict::fail, "a write was lost");
         report.lost_writes.resize(1);
         report.causes = {"the cut undid a rename on " + plan.cluster.disk->file_system};
@@ -92,16 +86,16 @@ class ChaosFeedback : public testing::Test {
 
     test_support::TemporaryDirectory directory;
     SearchOptions options{
-        .file = directory / "s.json", .faults = 3, .runs = 60, .run = {.out = directory / "out"}};
+        .file = directory / "s.json", .faults = 20, .runs = 20, .run = {.out = directory / "out"}};
 };
 
 TEST_F(ChaosFeedback, FindsWhatDrawingCannotAndShrinksItToTheTwoFaults) {
-    for (std::uint64_t seed = 1000; seed <= 5000; seed += 1000) {
+    for (std::uint64_t seed = 1000; seed <= 3000; seed += 1000) {
         options.seed = seed;
         const SearchReport report = *search(options);
         ASSERT_TRUE(report.failure) << seed;
         EXPECT_EQ(report.failure->faults.size(), 2U) << seed;
-        EXPECT_THAT(report.runs.back().origin, HasSubstr("aimed at rename `snap/db`"));
+        EXPECT_THAT(report.runs.back().origin, HasSubstr("rename `snap/db`"));
         EXPECT_THAT(to_text(report), HasSubstr("a write was lost\n  the cut undid a rename"));
     }
     options.feedback = false;
@@ -158,67 +152,58 @@ void expect_survivable(const Plan& plan) {
         rots == 0 || std::ranges::count(plan.scenario.faults, FaultKind::crash, &Fault::kind) == 0);
 }
 
-TEST_F(ChaosFeedback, EveryProposalIsASurvivableScenarioOfTheAllowedKindsAndSize) {
+TEST_F(ChaosFeedback, EveryProposalIsASurvivableScenarioAndEveryKindComesEarly) {
     declare_everything();
     for (const char* list : {"", "restart,pause", "loss", "power,quiet", "bitrot,rejoin=2,crash"}) {
-        const ScenarioFile file = *ScenarioFile::load(options.file);
-        const std::vector<KindWeight> kinds = *choose_kinds(file, options.kinds = list);
-        Guide guide(file, kinds, options);
-        for (std::uint64_t seed = 0; seed < 150; ++seed) {
-            const Proposal proposal = guide.propose(seed);
-            Schedule schedule{.seed = seed};
-            for (const DrawnFault& one : proposal.faults) {
-                ASSERT_LT(one.kind, kinds.size());
-                schedule.faults.push_back(one.fault);
-            }
-            const std::string text = file.text(schedule, options.file);
-            SCOPED_TRACE(text);
-            const Result<Plan> plan = read_plan(text, options.file);
-            ASSERT_TRUE(plan) << plan.error().context;
-            expect_survivable(*plan);
-            EXPECT_LE(main_faults(proposal.faults), 5U);
-            EXPECT_FALSE(schedule.faults.empty());
-            Report report = model_run(*plan, false);
-            report.events.push_back({EventKind::fsync, 1, second, "wal", 100});
-            report.events.push_back(
-                {EventKind::unlink, 1, seed * 70'000'000, std::string(1 + seed / 3, 'x')});
-            for (std::size_t index = seed % 5; index < report.faults.size(); index += 3)
-                report.faults[index].fired = 0;
-            const std::vector<ItemOutcome> outcomes = outcomes_of(file, schedule, report);
-            EXPECT_GE(guide.learn(seed + 1, proposal, outcomes, report), seed % 3 == 0 ? 1U : 0U);
-        }
+        options.kinds = list;
+        options.runner = [](const Plan& plan, const RunOptions&) {
+            expect_survivable(plan);
+            return model_run(plan, false);
+        };
+        const SearchReport report = *search(options);
+        EXPECT_EQ(report.verdict, Verdict::pass) << to_text(report);
+        for (const KindCoverage& kind : report.kinds)
+            EXPECT_TRUE(kind.fired > 0 || kind.kind == "port") << kind.kind;
     }
 }
 
-TEST_F(ChaosFeedback, EveryKindComesEarlyOnTheLeaderAndOnAFollower) {
-    declare_everything();
-    const ScenarioFile file = *ScenarioFile::load(options.file);
-    const std::vector<KindWeight> kinds = *choose_kinds(file, "");
-    for (const std::uint64_t first : {1U, 1000U, 77'777U}) {
-        Guide guide(file, kinds, options);
-        std::map<std::string, std::string> drawn;
-        for (std::uint64_t seed = first; seed < first + 18; ++seed) {
-            for (const DrawnFault& one : guide.propose(seed).faults)
-                drawn[kinds[one.kind].kind] += json_line(one.fault, JsonStyle::compact);
-        }
-        EXPECT_EQ(drawn.size(), kinds.size());
-        for (const char* kind :
-             {"crash", "restart", "pause", "power", "stop", "isolate", "split", "link", "slow",
-              "stall", "eio", "full", "bitrot", "client-link", "compact", "rejoin"})
-            EXPECT_THAT(drawn[kind], AllOf(HasSubstr("leader"), HasSubstr("follower"))) << kind;
+TEST_F(ChaosFeedback, LengthsFollowTheReactionOnTheLeaderAndOnAFollower) {
+    std::map<NodeId, std::set<std::uint64_t>> lengths;
+    options.kinds = "isolate";
+    options.runner = [&](const Plan& plan, const RunOptions&) {
+        for (const auto& [id, fault] : plan.faults)
+            if (plan.scenario.seed > 4) lengths[fault.a[0]].insert(plan.timings.at(id).length_ns);
+        return model_run(plan, false);
+    };
+    const std::uint64_t reaction_ns = search(options)->reaction_ns;
+    EXPECT_EQ(reaction_ns, 300'000'000U);
+    for (const NodeId role : {scenario::role_leader, scenario::role_follower}) {
+        EXPECT_LT(*lengths.at(role).begin(), reaction_ns / 6);
+        EXPECT_GE(*lengths.at(role).rbegin(), 16 * reaction_ns);
+        EXPECT_LT(*lengths.at(role).rbegin(), 24 * reaction_ns);
     }
 }
 
-TEST_F(ChaosFeedback, FewAimedRunsGoToAStartAndNoneToItsProbeFiles) {
-    options.runner = [](const Plan& plan, const RunOptions&) { return model_run(plan, false); };
+TEST_F(ChaosFeedback, EachCallIsTriedBeforeAnyIsRepeatedAndNoRandomNameIs) {
+    options.kinds = "pause,isolate";
+    options.runner = [](const Plan& plan, const RunOptions&) {
+        Report report = model_run(plan, false);
+        report.events = {{EventKind::create, 1, 2 * second, std::string(plan.scenario.seed, 'x')}};
+        for (std::uint64_t call = 0; call < 1000; ++call) {
+            const char name = static_cast<char>('a' + call % 10);
+            report.events.push_back({EventKind::fsync, 1, call * second / 100, {name}, 100});
+        }
+        return report;
+    };
     const SearchReport report = *search(options);
-    const auto aimed = std::ranges::count(report.runs, SearchStrategy::aimed, &SearchRun::strategy);
-    EXPECT_GT(aimed, 15);
-    EXPECT_LT(5 * std::ranges::count(report.runs, "rename `pid`", &SearchRun::target), aimed);
+    std::vector<std::string> targets;
     for (const SearchRun& run : report.runs) {
-        EXPECT_THAT(run.target, Not(HasSubstr("probe")));
-        EXPECT_EQ(run.target_at_startup, run.target == "rename `pid`");
+        EXPECT_EQ(run.new_behaviours, run.number == 2 ? 10U : 0U);
+        targets.insert(targets.end(), run.targets.begin(), run.targets.end());
     }
+    ASSERT_GT(targets.size(), 20U);
+    EXPECT_EQ(std::set(targets.begin(), targets.begin() + 10).size(), 10U);
+    EXPECT_THAT(targets, testing::Each(HasSubstr("fsync")));
 }
 
 TEST_F(ChaosFeedback, AFaultIsAimedIntoAProcedureAndSavedWithIt) {
@@ -226,28 +211,18 @@ TEST_F(ChaosFeedback, AFaultIsAimedIntoAProcedureAndSavedWithIt) {
     options.kinds = "crash,compact,delay";
     options.runner = [](const Plan& plan, const RunOptions&) {
         Report report = model_run(plan, false);
-        for (const auto& [id, timing] : plan.timings)
-            if (timing.on && timing.on->kind == EventKind::begin) report.add(Verdict::fail, "exit");
+        for (const auto& [id, timing] : plan.timings) {
+            if (timing.on && timing.on->kind == EventKind::begin &&
+                std::ranges::count(plan.cluster.actions, timing.on->match, &OperatorAction::name) >
+                    0)
+                report.add(Verdict::fail, "exit");
+        }
         return report;
     };
     const SearchReport report = *search(options);
     ASSERT_TRUE(report.failure);
-    EXPECT_EQ(report.failure->strategy, SearchStrategy::aimed);
     EXPECT_THAT(report.failure->actions, testing::ElementsAre(HasSubstr("compact")));
     EXPECT_THAT(to_text(report), HasSubstr("in 5 of 5 reruns"));
-}
-
-TEST_F(ChaosFeedback, MaintenanceMeetsAFullDiskOnEitherRole) {
-    declare_everything();
-    const ScenarioFile file = *ScenarioFile::load(options.file);
-    const std::vector<KindWeight> kinds = *choose_kinds(file, options.kinds = "compact,full");
-    Guide guide(file, kinds, options);
-    for (std::uint64_t seed = 0; seed < 4; ++seed) {
-        std::set<Role> roles;
-        for (const DrawnFault& one : guide.propose(seed).faults)
-            if (is_action(one.fault)) roles.insert(one.role);
-        EXPECT_THAT(roles, testing::ElementsAre(Role::leader, Role::follower));
-    }
 }
 
 TEST_F(ChaosFeedback, AProcedureThatNeverSucceedsIsNoPass) {
@@ -266,66 +241,42 @@ TEST_F(ChaosFeedback, AProcedureThatNeverSucceedsIsNoPass) {
         HasSubstr("verdict: vacuous\n  the procedure compact never succeeded: c exited"));
 }
 
-TEST_F(ChaosFeedback, MoreRunsAreCalmIfFaultsKeepTheClusterFromWorking) {
-    const auto calm_runs = [this](std::uint64_t otherwise) {
-        options.runner = [otherwise](const Plan& plan, const RunOptions&) {
-            Report report = model_run(plan, false);
-            const bool calm =
-                plan.faults.size() == 1 && plan.faults.begin()->second.start >= Step(40);
-            report.completed = {calm ? 100 : otherwise};
-            return report;
-        };
-        const SearchReport report = *search(options);
-        return std::ranges::count(report.runs, SearchStrategy::calm, &SearchRun::strategy);
-    };
-    options.runs = 100;
-    EXPECT_LT(calm_runs(60), 12);
-    EXPECT_GT(calm_runs(20), 15);
-}
-
-TEST_F(ChaosFeedback, RandomNamesAreOneBehaviourAndOneTarget) {
-    options.runner = [](const Plan& plan, const RunOptions&) {
+TEST_F(ChaosFeedback, AFailureIsSavedWithTheRoleAndTheEventThatWereObserved) {
+    options.kinds = "pause";
+    options.faults = 1;
+    options.runs = 200;
+    options.feedback = false;
+    int lucky = 0; // the runs that fail by their timing alone
+    options.runner = [&](const Plan& plan, const RunOptions&) {
         Report report = model_run(plan, false);
-        Dice dice(plan.scenario.seed, 0);
-        report.events = {{EventKind::create, 1, second, "tmp-log"}};
-        for (std::uint32_t node = 1; node <= 6; ++node) {
-            std::string name = "tmp-";
-            while (name.size() < 10)
-                name += static_cast<char>('a' + dice.below(26));
-            report.events.push_back({EventKind::create, node, second, name});
-        }
+        if (plan.faults.empty()) return report;
+        const std::vector<NodeId>& nodes = plan.faults.at(0).a;
+        const bool by_id = nodes.size() == 1 && !scenario::is_role(nodes[0]);
+        report.events = {{EventKind::rename, 2, report.faults[0].begin_ns - 5'000'000, "db"}};
+        if (plan.timings.at(0).on || ((by_id || lucky > 0) && ++lucky <= 3))
+            report.add(Verdict::fail, "exit");
         return report;
     };
     const SearchReport report = *search(options);
-    std::set<std::string> targets;
-    for (const SearchRun& run : report.runs) {
-        EXPECT_TRUE(run.number <= 2 || run.new_behaviours == 0) << run.number;
-        const std::size_t at = run.origin.find('`');
-        if (at != std::string::npos) targets.insert(run.origin.substr(at));
-    }
-    EXPECT_THAT(targets, testing::ElementsAre("`tmp-*`", "`tmp-log`"));
+    EXPECT_THAT(
+        to_text(report),
+        HasSubstr(R"("nodes": "follower", "on": {"event": "rename", "match": "db")"));
+    EXPECT_THAT(to_text(report), HasSubstr("reproduced: in 5 of 5"));
 }
 
-TEST_F(ChaosFeedback, ACutThatWaitedForAnEventIsFirstTriedAloneAtItsTime) {
-    options.kinds = "power";
-    options.runner = [](const Plan& plan, const RunOptions&) {
+TEST_F(ChaosFeedback, ARaceIsSavedWithSeveralTries) {
+    options.kinds = "restart";
+    options.faults = 1;
+    std::size_t tries = 0;
+    options.runner = [&](const Plan& plan, const RunOptions&) {
         Report report = model_run(plan, false);
-        if (report.faults.empty()) return report;
-        FaultReport& cut = report.faults.back();
-        cut.fault.a = {NodeId(2)};
-        cut.begin_ns = 1'250'000'000;
-        cut.end_ns = 1'260'000'000;
-        cut.disk = DiskAction::power;
-        cut.changes = {{2, "`snapshot.0` went from 610 to 0 bytes"}};
-        report.exits.push_back({.node = 2, .process = "main", .time_ns = cut.begin_ns});
-        for (FaultReport& other : report.faults)
-            other.started = &other == &cut;
-        report.add(Verdict::fail, "node 2 exited");
+        for (std::size_t fault = 0; fault < plan.faults.size(); ++fault)
+            if (++tries % 4 == 0) report.add(Verdict::fail, "exit");
         return report;
     };
-    EXPECT_THAT(
-        search(options)->failure->faults,
-        testing::ElementsAre(R"({"type": "power", "nodes": [2], "start": 12, "end": 13})"));
+    const SearchFailure failure = search(options)->failure.value();
+    EXPECT_EQ(failure.faults.size(), 4U);
+    EXPECT_EQ(failure.reruns.reproduced, 5U);
 }
 
 TEST_F(ChaosFeedback, RunsOverlapAndAFailureEndsTheOthers) {

@@ -1,215 +1,232 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include <algorithm>
-#include <array>
+#include <set>
+#include <utility>
 
 #include <fmt/core.h>
 
 #include <promtact/base/numbers.hpp>
 #include <promtact/base/text.hpp>
+#include <promtact/chaos/network.hpp>
 
-#include "draw_internal.hpp"
+#include "chaos/deployment/cpu_limits_internal.hpp"
+#include "chaos/deployment/names_internal.hpp"
+#include "chaos/plan/settings_internal.hpp"
+#include "kinds_internal.hpp"
 
 namespace promtact::chaos {
 namespace {
 
-// What the scenario must say before a correct server has to survive a kind.
-enum class Promise : std::uint8_t { none, disk, may_exit, declared };
-enum class Reach : std::uint8_t {
-    outage, // takes a node out of service
-    node,   // hinders one node
-    both    // one fault hinders the leader and the followers
-};
-struct StockKind {
-    std::string_view name;
-    std::uint64_t weight;
-    Reach reach;
-    Promise promise = Promise::none;
-};
-constexpr std::array<StockKind, 24> stock_kinds{
-    {{"crash", 5, Reach::outage},
-     {"split", 4, Reach::outage},
-     {"power", 8, Reach::outage, Promise::disk},
-     {"pause", 4, Reach::outage},
-     {"isolate", 5, Reach::outage},
-     {"stop", 4, Reach::outage},
-     {"bitrot", 5, Reach::outage, Promise::declared},
-     {"stall", 4, Reach::outage, Promise::may_exit},
-     {"restart", 3, Reach::outage},
-     {"link", 3, Reach::outage},
-     {"eio", 2, Reach::outage, Promise::may_exit},
-     {"full", 4, Reach::outage, Promise::declared},
-     {"delay", 2, Reach::both},
-     {"client-link", 2, Reach::node},
-     {"loss", 1, Reach::both},
-     {"quiet", 1, Reach::both},
-     {"slow", 2, Reach::node, Promise::may_exit},
-     {"reset", 2, Reach::both},
-     {"reorder", 1, Reach::both},
-     {"flap", 1, Reach::both},
-     {"duplicate", 1, Reach::both},
-     {"burst", 1, Reach::both},
-     {"clock", 4, Reach::node, Promise::declared},
-     {"corrupt", 1, Reach::both, Promise::declared}}};
+Item sample_on_node(FaultKind kind, DiskAction disk = DiskAction::none, FaultParams params = {}) {
+    return {
+        .fault = {.kind = kind, .params = std::move(params)},
+        .disk = disk,
+        .once = disk == DiskAction::bitrot};
+}
+Item sample_on_disk(DiskAction action, DiskFault fault) {
+    return sample_on_node(FaultKind::disk, action, DiskParams{fault, Ppm(Ppm::one)});
+}
+Item sample_on_links(FaultKind kind, NodeId far_end = scenario::role_others) {
+    Item item{.fault = {.kind = kind, .b = {far_end}, .params = default_params(kind)}};
+    if (kind == FaultKind::flap) item.fault.params = FlapParams{.down = {.count = 1}};
+    return item;
+}
+Item sample_with(FaultDetail detail) {
+    return {.fault = {.kind = FaultKind::pause}, .detail = std::move(detail)};
+}
+
+Error bad_kinds(const std::string& cause, const char* source = "--weights or --kinds: ") {
+    return {Errc::invalid_argument, 0, source + cause};
+}
 
 bool is_declared(const Cluster& cluster, const std::string& kind) {
     return cluster.procedures.contains(kind) || std::ranges::count(cluster.survives, kind) > 0;
 }
 
+template <class Detail>
+bool has_detail(const Item& item) {
+    return item.detail && std::holds_alternative<Detail>(*item.detail);
+}
+
 // Maelstrom neither restarts a node nor duplicates a message, and a sweep keeps ordered links as
 // they are.
-bool breaks_assumption(const Plan& plan, std::string_view kind) {
-    const bool kills = kind == "crash" || kind == "restart" || kind == "stop" || kind == "power";
-    if (plan.cluster.speaks == Dialect::maelstrom && (kills || kind == "duplicate")) return true;
-    return plan.hosting.ordered && (kind == "delay" || kind == "reorder" || kind == "duplicate");
+bool breaks_assumption(const Plan& plan, const Kind& one) {
+    const FaultKind kind = one.sample.fault.kind;
+    const bool twice = kind == FaultKind::duplicate;
+    if (plan.cluster.speaks == Dialect::maelstrom && (one.ends_process() || twice)) return true;
+    return plan.hosting.ordered &&
+           (kind == FaultKind::delay || kind == FaultKind::reorder || twice);
 }
 
 // The weight is 0 if a correct server need not survive the kind.
-std::vector<KindWeight> usual_kinds(const Plan& plan) {
+std::vector<Kind> usual_kinds(const Plan& plan) {
+    using F = FaultKind;
+    using D = DiskAction;
     const Cluster& cluster = plan.cluster;
-    std::vector<KindWeight> kinds;
-    for (const StockKind& one : stock_kinds) {
-        const std::string name(one.name);
-        const bool promised =
-            one.promise == Promise::none || is_declared(cluster, name) ||
-            (one.promise == Promise::disk && cluster.disk) ||
-            (one.promise == Promise::may_exit && cluster.disk && cluster.disk->may_exit);
-        kinds.push_back({name, promised && !breaks_assumption(plan, name) ? one.weight : 0});
+    const bool may_exit = cluster.disk && cluster.disk->may_exit;
+    std::vector<Kind> kinds;
+    const auto add = [&](const char* name, std::uint64_t weight, Effect effect, const Item& sample,
+                         bool promised = true) {
+        if (sample.detail && cluster.procedures.contains(name)) return; // its name came first
+        Kind& kind = kinds.emplace_back(Kind{name, weight, effect, sample});
+        if (!(promised || is_declared(cluster, name)) || breaks_assumption(plan, kind))
+            kind.weight = 0;
+    };
+    add("crash", 8, Effect::kill, sample_on_node(F::crash));
+    add("split", 3, Effect::partition, sample_on_links(F::split));
+    add("power", 8, Effect::power, sample_on_node(F::crash, D::power), cluster.disk.has_value());
+    add("pause", 8, Effect::pause, sample_on_node(F::pause));
+    add("isolate", 6, Effect::partition, sample_on_node(F::isolate));
+    add("stop", 6, Effect::stop, {.form = ItemForm::stop});
+    add("restart", 2, Effect::kill, sample_on_node(F::restart));
+    add("link", 6, Effect::one_way, sample_on_links(F::link));
+    add("stall", 3, Effect::disk_error, sample_on_disk(D::stall, DiskFault::slow), may_exit);
+    add("eio", 3, Effect::disk_error, sample_on_disk(D::eio, DiskFault::eio), may_exit);
+    add("full", 3, Effect::disk_error, sample_on_disk(D::full, DiskFault::full), false);
+    add("bitrot", 2, Effect::other, sample_on_disk(D::bitrot, DiskFault::bitrot), false);
+    add("slow", 2, Effect::other, sample_on_disk(D::slow, DiskFault::slow), may_exit);
+    add("clock", 3, Effect::other, sample_on_node(F::clock, D::none, ClockParams{0, 1}), false);
+    add("delay", 2, Effect::other, sample_on_links(F::delay));
+    add("reset", 2, Effect::other, sample_on_links(F::reset));
+    add("client-link", 2, Effect::other, sample_on_links(F::link, scenario::clients_host));
+    add("port", 2, Effect::other, sample_with(PortFault{1}));
+    add("cpu", 1, Effect::other, sample_with(CpuFault{Ppm(Ppm::one)}));
+    add("dns", 1, Effect::other, sample_with(DnsFault{}), serves_names(plan));
+    add("quiet", 1, Effect::quiet, {.fault = {.kind = F::pause, .a = {scenario::clients_host}}});
+    for (const F kind : {F::loss, F::reorder, F::flap, F::duplicate, F::burst, F::corrupt})
+        add(to_string(kind).data(), 1, Effect::packets, sample_on_links(kind), kind != F::corrupt);
+    for (const auto& [name, procedure] : cluster.procedures) {
+        const Item call{.form = ItemForm::call, .procedure = name, .once = !procedure.repeats};
+        kinds.push_back({name, 6, Effect::other, call});
     }
-    for (const auto& [name, procedure] : cluster.procedures)
-        kinds.push_back({name, procedure.repeats ? 3U : 6U});
     return kinds;
 }
 
-Result<std::vector<KindWeight>>
-possible_kinds(const ScenarioFile& file, const std::vector<KindWeight>& usual) {
-    std::vector<KindWeight> kinds;
-    for (const KindWeight& one : usual) {
+// The plan reader knows what a cluster can honour. One possible node is enough.
+Result<void> honours(const ScenarioFile& file, const Kind& kind) {
+    Item item = kind.sample;
+    const bool between_nodes = kind.effect == Effect::partition || scenario::names_role(item.fault);
+    if (between_nodes && file.plan().scenario.nodes < 2)
+        return Error{Errc::format, 0, "it needs at least 2 nodes"};
+    if (has_detail<CpuFault>(item)) PROMTACT_TRY(check_cpu_support());
+    if (!is_survivable(file, {item}))
+        return Error{
+            Errc::format, 0, "the file's own faults or actions already put a node at risk"};
+    if (item.form == ItemForm::stop) item.fault.end = Step(1);
+    Result<void> accepted;
+    for (const std::uint32_t node : members_of(file.plan())) {
+        if (kind.effect != Effect::quiet) item.fault.a = {NodeId(node)};
+        if (accepted = file.accepts({item}); accepted) break;
+    }
+    return accepted;
+}
+
+Result<std::vector<Kind>> possible_kinds(const ScenarioFile& file, const std::vector<Kind>& usual) {
+    std::vector<Kind> kinds;
+    for (const Kind& one : usual) {
         if (one.weight == 0) continue;
-        const Result<void> possible = honours(file, one.kind);
+        const Result<void> possible = honours(file, one);
         if (possible) kinds.push_back(one);
-        if (possible || !is_declared(file.plan().cluster, one.kind)) continue;
-        return Error{
-            Errc::invalid_argument, 0,
-            "the cluster declares " + one.kind +
-                ", which cannot be drawn: " + possible.error().context};
+        if (possible || !is_declared(file.plan().cluster, one.name)) continue;
+        const std::string cause = ", which cannot be drawn: " + possible.error().context;
+        return bad_kinds(one.name + cause, "the cluster declares ");
     }
-    if (is_declared(file.plan().cluster, "bitrot") && members_of(file).size() < 3) {
-        return Error{
-            Errc::invalid_argument, 0,
-            "cluster.survives: bitrot is for a minority, so it needs at least 3 nodes"};
-    }
-    if (kinds.empty())
-        return Error{Errc::invalid_argument, 0, "this cluster supports none of the usual kinds"};
+    if (is_declared(file.plan().cluster, "bitrot") && members_of(file.plan()).size() < 3)
+        return bad_kinds("bitrot is for a minority, so it needs 3 nodes", "cluster.survives: ");
+    if (kinds.empty()) return bad_kinds("this cluster supports none of the usual kinds", "");
     return kinds;
 }
 
-Error bad_kinds(const std::string& cause) {
-    return {Errc::invalid_argument, 0, "--weights or --kinds: " + cause};
-}
-
-Result<KindWeight> parse_kind(std::string_view item, const std::vector<KindWeight>& known) {
+Result<Kind> parse_kind(std::string_view item, const std::vector<Kind>& known) {
     const std::size_t equals = item.find('=');
     const std::string name(item.substr(0, equals));
-    if (std::ranges::count(known, name, &KindWeight::kind) == 0) {
+    if (std::ranges::count(known, name, &Kind::name) == 0) {
         std::vector<std::string> names;
         names.reserve(known.size());
-        for (const KindWeight& one : known)
-            names.push_back(one.kind);
+        for (const Kind& one : known)
+            names.push_back(one.name);
         return bad_kinds(fmt::format("\"{}\" is not one of {}", name, strings::joined(names)));
     }
     const auto weight = parse_u64(equals == std::string_view::npos ? "1" : item.substr(equals + 1));
     if (!weight || *weight > 1'000'000)
         return bad_kinds("the weight of " + name + " must be from 0 to 1000000");
-    return KindWeight{name, *weight};
+    Kind kind = *std::ranges::find(known, name, &Kind::name);
+    kind.weight = *weight;
+    return kind;
 }
 
 } // namespace
 
-Result<std::vector<KindWeight>> choose_kinds(const ScenarioFile& file, std::string_view list) {
-    for (const StockKind& one : stock_kinds) {
-        if (procedure_of(file, std::string(one.name)) == nullptr) continue;
-        return Error{
-            Errc::invalid_argument, 0,
-            fmt::format(
-                "cluster.procedures: \"{}\" is a kind of fault; choose another name", one.name)};
+Result<std::vector<Kind>> choose_kinds(const ScenarioFile& file, std::string_view list) {
+    const std::vector<Kind> usual = usual_kinds(file.plan());
+    for (const Kind& one : usual) {
+        if (std::ranges::count(usual, one.name, &Kind::name) == 1) continue;
+        return bad_kinds(one.name + " is a kind of fault; rename it", "cluster.procedures: ");
     }
-    const std::vector<KindWeight> usual = usual_kinds(file.plan());
     if (list.empty()) return possible_kinds(file, usual);
-    std::vector<KindWeight> kinds;
+    std::vector<Kind> kinds;
     for (std::size_t at = 0; at <= list.size();) {
         const std::string_view item = list.substr(at, list.find(',', at) - at);
         at += item.size() + 1;
-        PROMTACT_TRY_ASSIGN(const KindWeight one, parse_kind(item, usual));
-        if (std::ranges::count(kinds, one.kind, &KindWeight::kind) > 0)
-            return bad_kinds(one.kind + " is named twice");
+        PROMTACT_TRY_ASSIGN(const Kind one, parse_kind(item, usual));
+        if (std::ranges::count(kinds, one.name, &Kind::name) > 0)
+            return bad_kinds(one.name + " is named twice");
         if (one.weight == 0) continue;
-        if (const Result<void> possible = honours(file, one.kind); !possible)
-            return bad_kinds("cannot draw " + one.kind + ": " + possible.error().context);
+        if (const Result<void> possible = honours(file, one); !possible)
+            return bad_kinds("cannot draw " + one.name + ": " + possible.error().context);
         kinds.push_back(one);
     }
     if (kinds.empty()) return bad_kinds("every weight is 0");
     return kinds;
 }
 
-const Procedure* procedure_of(const ScenarioFile& file, const std::string& kind) {
-    const auto& all = file.plan().cluster.procedures;
-    return all.contains(kind) ? &all.at(kind) : nullptr;
+std::vector<std::uint32_t> members_of(const Plan& plan) {
+    std::vector<std::uint32_t> members;
+    for (std::uint32_t node = 1; node <= plan.scenario.nodes; ++node)
+        if (!starts_late(plan.cluster, node)) members.push_back(node);
+    return members;
 }
 
-std::vector<Turn> opening_turns(const ScenarioFile& file, const std::vector<KindWeight>& kinds) {
-    std::vector<std::size_t> outages;
-    std::vector<Turn> brief;
-    for (std::size_t kind = 0; kind < kinds.size(); ++kind) {
-        const std::string& name = kinds[kind].kind;
-        const Procedure* procedure = procedure_of(file, name);
-        if (procedure != nullptr && procedure->repeats) continue;
-        Reach reach = Reach::outage;
-        if (procedure == nullptr)
-            reach = std::ranges::find(stock_kinds, name, &StockKind::name)->reach;
-        if (reach == Reach::outage) outages.push_back(kind);
-        if (reach != Reach::outage) brief.push_back({kind, Role::leader, Lane::brief});
-        if (reach == Reach::node) brief.push_back({kind, Role::follower, Lane::brief});
-        if (name == "power") brief.push_back({kind, Role::any, Lane::brief});
+bool is_survivable(const ScenarioFile& file, const std::vector<Item>& drawn) {
+    const Cluster& cluster = file.plan().cluster;
+    const auto disrupts = [&cluster](const std::string& procedure) {
+        return !procedure.empty() && cluster.procedures.at(procedure).disrupts;
+    };
+    const auto risks_data = [&](const Item& one) {
+        return one.disk == DiskAction::bitrot || one.disk == DiskAction::lost ||
+               disrupts(one.procedure);
+    };
+    const auto drops_data = [&](const OperatorAction& one) {
+        return disrupts(one.procedure) ||
+               (one.item && (one.kind == ActionKind::wipe || one.kind == ActionKind::retire));
+    };
+    const auto kills = [](const Item& one) {
+        return one.fault.kind == FaultKind::crash || one.fault.kind == FaultKind::restart ||
+               one.disk == DiskAction::eio;
+    };
+    const auto restarts = [&](const Item& one) {
+        return kills(one) || one.form == ItemForm::stop || one.disk != DiskAction::none ||
+               risks_data(one);
+    };
+    const std::vector<Item>& own = file.schedule().items;
+    // One node at most may lose its data or its membership.
+    const bool at_risk =
+        std::ranges::any_of(own, risks_data) || std::ranges::any_of(cluster.actions, drops_data);
+    if (std::ranges::count_if(drawn, risks_data) > (at_risk ? 0 : 1)) return false;
+    const bool rots = std::ranges::count(drawn, DiskAction::bitrot, &Item::disk) > 0;
+    std::set<std::string> called;
+    for (const Item& one : drawn) {
+        if (one.once && !called.insert(one.procedure).second) return false;
+        // Damage to the last write before a kill looks like a torn write, which may be discarded.
+        if (rots && kills(one) && (one.choice || one.awaited().empty())) return false;
     }
-    std::vector<Turn> turns;
-    for (std::size_t at = 0; at < std::max(outages.size(), brief.size()); ++at) {
-        if (const std::size_t size = outages.size(); size > 0) {
-            turns.push_back({outages[at % size], Role::leader, Lane::leader});
-            turns.push_back({outages[(at + size / 2) % size], Role::follower, Lane::follower});
-        }
-        if (!brief.empty()) turns.push_back(brief[at % brief.size()]);
-    }
-    return turns;
-}
-
-void Tally::missed(const Turn& turn) {
-    std::uint64_t& halves = halves_[{turn.kind, turn.role}];
-    PROMTACT_ASSERT(halves > 0);
-    --halves;
-}
-
-std::vector<Turn> Tally::least_tried(Dice& dice) const {
-    std::multimap<std::uint64_t, Turn> by_share;
-    for (std::size_t kind = 0; kind < kinds_.size(); ++kind) {
-        std::multimap<std::uint64_t, Role> roles;
-        std::uint64_t total = 0;
-        for (const Role role : {Role::leader, Role::follower, Role::any}) {
-            const std::uint64_t halves =
-                halves_.contains({kind, role}) ? halves_.at({kind, role}) : 0;
-            roles.emplace(halves, role);
-            total += halves;
-        }
-        // Up to one try of noise, or the same kinds would always meet.
-        const std::uint64_t tries = total * 50 + 1 + dice.below(100);
-        by_share.emplace(
-            tries * 1'000'000 / kinds_[kind].weight, Turn{kind, roles.begin()->second});
-    }
-    std::vector<Turn> turns;
-    turns.reserve(by_share.size());
-    for (const auto& entry : by_share)
-        turns.push_back(entry.second);
-    return turns;
+    // A server may refuse to start while it cannot resolve its peers.
+    const bool starts = std::ranges::any_of(drawn, restarts) ||
+                        std::ranges::any_of(own, restarts) ||
+                        std::ranges::any_of(cluster.actions, &OperatorAction::starts) ||
+                        file.plan().scenario.restart_every.value > 0;
+    return !starts || is_declared(cluster, "dns") ||
+           std::ranges::none_of(drawn, has_detail<DnsFault>);
 }
 
 } // namespace promtact::chaos

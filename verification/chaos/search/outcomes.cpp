@@ -11,19 +11,21 @@
 namespace promtact::chaos {
 namespace {
 
-ItemOutcome outcome_of_fault(const Report& report, std::size_t index) {
+ItemOutcome outcome_of_fault(const Report& report, std::size_t index, const Item& item) {
     const std::vector<bool> fired = fired_faults(report);
     if (index >= fired.size()) return {};
     const FaultReport& first = report.faults[index];
     const auto again =
         std::ranges::count(report.faults, std::optional(index), &FaultReport::repeats);
+    const bool inbound = item.is_inbound() || (first.detail && !first.fault.b.empty());
     return {
         .title = first.name(),
         .fault = index,
         .occurrences = first.started ? static_cast<std::uint64_t>(again) + 1 : 0,
         .fired = fired[index],
         .begin_ns = first.begin_ns,
-        .end_ns = first.end_ns};
+        .end_ns = first.end_ns,
+        .nodes = inbound ? first.fault.b : first.fault.a};
 }
 
 ItemOutcome outcome_of_action(const Report& report, std::size_t item, std::string_view name) {
@@ -37,6 +39,7 @@ ItemOutcome outcome_of_action(const Report& report, std::size_t item, std::strin
         if (failed != call.end()) outcome.failure = failed->outcome;
         if (outcome.occurrences++ > 0) continue;
         if (first.action.on_target) outcome.title += fmt::format(" {}", first.action.node);
+        outcome.nodes = {NodeId(first.action.node)};
         outcome.begin_ns = first.begin_ns;
         // As with a crash, the recovery comes after the end.
         const ActionReport& last = call.back();
@@ -50,14 +53,14 @@ ItemOutcome outcome_of_action(const Report& report, std::size_t item, std::strin
 std::vector<ItemOutcome>
 outcomes_of(const ScenarioFile& file, const Schedule& schedule, const Report& report) {
     std::vector<ItemOutcome> all;
-    all.reserve(schedule.faults.size());
+    all.reserve(schedule.items.size());
     std::size_t fault = 0;
     std::size_t action = file.actions().size();
-    for (const JsonValue& item : schedule.faults) {
-        const std::string_view name = text_at(item, item.find("of") != nullptr ? "of" : "type");
+    for (const Item& item : schedule.items) {
+        const std::string name = item.procedure.empty() ? "stop" : item.procedure;
         all.push_back(
-            is_action(item) ? outcome_of_action(report, action++, name)
-                            : outcome_of_fault(report, fault++));
+            item.is_action() ? outcome_of_action(report, action++, name)
+                             : outcome_of_fault(report, fault++, item));
     }
     return all;
 }

@@ -19,7 +19,8 @@ struct ItemOutcome {
     bool fired = false;                 // of an action: one of its calls had no failed step
     std::uint64_t begin_ns = 0;         // of the first occurrence
     std::uint64_t end_ns = 0;
-    std::string failure{}; // of the last step that failed
+    std::string failure{};       // of the last step that failed
+    std::vector<NodeId> nodes{}; // that its first occurrence was about
 };
 
 /// One for each item of the schedule, even if the run ended before it began.

@@ -5,33 +5,24 @@
 
 #include <fmt/core.h>
 
-#include <promtact/base/json_line.hpp>
+#include <promtact/base/counted.hpp>
 #include <promtact/base/private_files.hpp>
 #include <promtact/harness/outputs.hpp>
 
 #include "chaos/verdict/causes_internal.hpp"
 #include "outcomes_internal.hpp"
-#include "reduce_internal.hpp"
+#include "seats_internal.hpp"
 #include "shrink_internal.hpp"
 
 namespace promtact::chaos {
 namespace {
 
-// The cut that the evidence names, as it happened: without the event and the faults that led to it.
-std::optional<JsonValue> suspect_of(const Report& report, const Scenario& scenario) {
-    const FaultReport* cut = first_cited_cut(report);
-    if (cut == nullptr) return std::nullopt;
-    JsonValue nodes{.kind = JsonKind::array};
-    for (const NodeId node : cut->fault.a)
-        nodes.children.push_back(json_number(node.value()));
-    const std::uint64_t start = std::min(cut->begin_ns / scenario.tick_ns, scenario.steps - 1);
-    JsonValue fault{.kind = JsonKind::object};
-    set_member(fault, "type", json_text("power"));
-    set_member(fault, "nodes", std::move(nodes));
-    set_member(fault, "start", json_number(start));
-    set_member(fault, "end", json_number(std::max(cut->end_ns / scenario.tick_ns, start + 1)));
-    return fault;
-}
+struct ItemEvidence {
+    std::vector<std::size_t> suspects{};    // as in ShrinkHooks
+    std::map<std::string, Item> observed{}; // likewise
+    /// By name, of a drawn fault that began at a time: the event that its node had just shown.
+    std::map<std::string, Trigger> events{};
+};
 
 // When the run first showed that something was wrong, if its report says so.
 std::uint64_t evidence_ns(const Report& report) {
@@ -52,60 +43,118 @@ std::uint64_t evidence_ns(const Report& report) {
     return first > 0 ? first : UINT64_MAX;
 }
 
-// The causes name only faults, so the last action before the evidence follows them.
-void weigh_evidence(
-    const std::vector<ItemOutcome>& items, const Report& report, ShrinkHooks& hooks) {
-    for (const FaultReport* fault : cited_faults(report)) {
-        const std::optional planned(
-            fault->repeats.value_or(static_cast<std::size_t>(fault - report.faults.data())));
-        const auto index = static_cast<std::size_t>(
-            std::ranges::find(items, planned, &ItemOutcome::fault) - items.begin());
-        if (index < items.size() && std::ranges::count(hooks.cited, index) == 0)
-            hooks.cited.push_back(index);
+// The rarest of the last 200 ms says most about the node's state.
+std::optional<Trigger> event_before(const ItemOutcome& item, const Report& report) {
+    const SeenEvent* best = nullptr;
+    for (const SeenEvent& event : report.events) {
+        const bool near =
+            event.time_ns <= item.begin_ns && item.begin_ns < event.time_ns + 200'000'000;
+        if (near && NodeId(event.node) == item.nodes[0] &&
+            (best == nullptr || event.count <= best->count))
+            best = &event;
     }
-    // Lost packets alone seldom break a server.
-    std::ranges::stable_sort(hooks.cited, {}, [&](std::size_t index) {
-        const Fault& fault = report.faults[*items[index].fault].fault;
-        return is_network_fault(fault.kind) && fault.params.index() != 0;
-    });
+    if (best == nullptr) return std::nullopt;
+    return Trigger{
+        .kind = best->kind,
+        .match = best->shape,
+        .delay_ns = (item.begin_ns - best->time_ns) / 1'000'000 * 1'000'000};
+}
+
+ItemEvidence
+weigh_evidence(const ScenarioFile& file, const Schedule& schedule, const Report& report) {
+    const std::vector<ItemOutcome> outcomes = outcomes_of(file, schedule, report);
+    const std::vector<Seat> seats = seats_of(file.plan());
     const std::uint64_t seen_ns = evidence_ns(report);
-    std::optional<std::size_t> action;
-    for (std::size_t index = 0; index < items.size(); ++index) {
-        const ItemOutcome& one = items[index];
-        if (one.occurrences == 0 || one.begin_ns > seen_ns) {
-            hooks.idle.push_back(index);
-        } else if (!one.fault && (!action || one.begin_ns > items[*action].begin_ns)) {
-            action = index;
+    ItemEvidence evidence;
+    Dice dice(0, 0);
+    for (std::size_t index = 0; index < outcomes.size(); ++index) {
+        const ItemOutcome& one = outcomes[index];
+        if (one.occurrences == 0 || one.begin_ns > seen_ns) continue;
+        evidence.suspects.push_back(index);
+        Item item = schedule.items[index];
+        if (item.slot_end == 0 || scenario::is_quiet(item.fault) || one.nodes.empty()) continue;
+        const Seat& seat = seats[seat_at(seats, report, one.nodes[0].value(), one.begin_ns)];
+        const bool by_role = seat.led && one.nodes.size() == 1;
+        if (!item.awaited().empty()) item.timing.on.reset();
+        if (item.timing.on) {
+            if (by_role && !item.timing.on->nodes.empty()) item.timing.on->nodes = seat.draw(dice);
+        } else {
+            item.fault.start = Step(item.slot_begin);
+            if (!scenario::needs_leader(item.fault))
+                (item.is_inbound() ? item.fault.b : item.fault.a) =
+                    by_role ? seat.draw(dice) : one.nodes;
+            if (const auto on = event_before(one, report)) evidence.events[item.timing.name] = *on;
+        }
+        item.role = seat.role;
+        evidence.observed[item.timing.name] = item;
+    }
+    std::optional<std::size_t> cited;
+    if (const auto all = cited_faults(report); !all.empty())
+        cited = all[0]->repeats.value_or(static_cast<std::size_t>(all[0] - report.faults.data()));
+    std::ranges::stable_sort(evidence.suspects, std::greater(), [&](std::size_t index) {
+        return std::pair(cited && outcomes[index].fault == cited, outcomes[index].begin_ns);
+    });
+    return evidence;
+}
+
+// Each fault that began at a time waits for the event that came before it.
+std::optional<Schedule> on_events(Schedule schedule, const std::map<std::string, Trigger>& events) {
+    bool changed = false;
+    for (Item& item : schedule.items) {
+        if (item.timing.on || item.is_action() || !events.contains(item.timing.name)) continue;
+        item.timing.on = events.at(item.timing.name);
+        item.timing.on->nodes = item.is_inbound() ? item.fault.b : item.fault.a;
+        changed = true;
+    }
+    return changed ? std::optional(schedule) : std::nullopt;
+}
+
+// A race that one try in two wins fails 15 of 16 runs with 4 tries.
+std::optional<Schedule> repeated(const Schedule& schedule, const ScenarioFile& file) {
+    const auto first = std::ranges::find_if(schedule.items, &Item::slot_end);
+    if (first == schedule.items.end() || std::ranges::any_of(schedule.items, &Item::once))
+        return std::nullopt;
+    const std::uint64_t period = schedule.end() - first->slot_begin;
+    Schedule longer = schedule;
+    for (std::uint64_t round = 1; round < 4 && file.fits(longer.end() + period); ++round) {
+        std::map<std::string, std::string> names;
+        for (Item item : schedule.items) {
+            if (item.slot_end == 0) continue;
+            item.move_to(item.slot_begin + round * period);
+            item.timing.name = names[item.timing.name] = file.unused_name(longer.items);
+            if (!item.awaited().empty()) item.timing.on->match = names.at(item.timing.on->match);
+            longer.items.push_back(std::move(item));
         }
     }
-    if (action) hooks.cited.insert(hooks.cited.begin() + (hooks.cited.empty() ? 0 : 1), *action);
+    return longer.end() > schedule.end() ? std::optional(longer) : std::nullopt;
 }
 
 class Reducer {
   public:
     Reducer(
-        const SearchOptions& options, const ScenarioFile& file, Trials& trials,
+        const SearchOptions& options, const ScenarioFile& file, Trials& trials, bool exact,
         SearchFailure& failure)
-        : options_(options), file_(file), trials_(trials), failure_(failure) {}
+        : options_(options), file_(file), trials_(trials), exact_(exact), failure_(failure) {}
 
     /// The directory of `found` stays.
     Result<void> reduce(const Schedule& schedule, const TrialRun& found) {
         original_ = found.directory;
         note(found);
         accept(schedule);
-        const Stopwatch watch;
-        ShrinkHooks hooks{
-            .fails = [this](const Schedule& candidate) { return try_candidate(candidate); },
-            .out_of_time = [&] { return stopped() || watch.elapsed() >= options_.shrink_time; },
-            .accepted = [this](const Schedule& smaller) { accept(smaller); },
-            .suspect = suspect_of(found.report, file_.plan().scenario)};
-        weigh_evidence(outcomes_of(file_, schedule, found.report), found.report, hooks);
-        failure_.shrink_complete = shrink_schedule(schedule, file_.plan().scenario.steps, hooks);
-        failure_.shrink_complete = failure_.shrink_complete && !stopped();
-        trials_.cancel();
-        rerun();
-        if (2 * failure_.reruns.reproduced < failure_.reruns.count && accepted_.size() > 1)
-            step_back();
+        const ItemEvidence evidence = weigh_evidence(file_, schedule, found.report);
+        failure_.shrink_complete = true;
+        shrink_schedule(
+            schedule, file_.plan().scenario.steps,
+            {.first_failing = [this](std::span<const Schedule> all) { return first_failing(all); },
+             .accepted = [this](const Schedule& smaller) { accept(smaller); },
+             .suspects = evidence.suspects,
+             .observed = evidence.observed});
+        const std::size_t last = accepted_.size() - 1;
+        failure_.reruns = rerun(file_, accepted_[last].schedule, "rerun", 0);
+        try_instead(on_events(accepted_[last].schedule, evidence.events), "the observed events");
+        // The last step of shrinking may have been luck.
+        if (last > 0) try_instead(accepted_[last - 1].schedule, "the previous schedule");
+        try_instead(repeated(accepted_.back().schedule, file_), "its faults several times");
         if (const auto& disk = file_.plan().cluster.disk; disk && disk->file_system == "posix")
             confirm();
         release(latest_.directory);
@@ -126,11 +175,9 @@ class Reducer {
     void note(const TrialRun& run) {
         latest_ = {
             .directory = run.directory, .reasons = run.report.reasons, .causes = run.report.causes};
+        if (!run.accepted.empty()) failure_.accept_file = options_.accept;
     }
 
-    [[nodiscard]] std::size_t saved_items() const {
-        return failure_.faults.size() + failure_.actions.size();
-    }
     [[nodiscard]] bool stopped() const { return !status_ || options_.run.interrupted(); }
 
     // Removes the files of a run, unless something still refers to them.
@@ -140,16 +187,19 @@ class Reducer {
             Trials::discard(directory);
     }
 
-    void save(const Failing& failing) {
-        failure_.report = failing.directory;
-        failure_.reasons = failing.reasons;
-        failure_.causes = failing.causes;
-        failure_.faults.clear();
-        failure_.actions.clear();
-        for (const JsonValue& fault : failing.schedule.faults) {
-            (is_action(fault) ? failure_.actions : failure_.faults)
-                .push_back(json_line(fault, JsonStyle::readable));
-        }
+    void show_latest() {
+        failure_.report = latest_.directory;
+        failure_.reasons = latest_.reasons;
+        failure_.causes = latest_.causes;
+    }
+
+    // Saves at once, so that an interrupt or a crash leaves the best schedule so far.
+    void accept(const Schedule& schedule) {
+        latest_.schedule = schedule;
+        const Failing& failing = accepted_.emplace_back(latest_);
+        show_latest();
+        failure_.faults = failing.schedule.to_lines(false);
+        failure_.actions = failing.schedule.to_lines(true);
         const auto write = [&] {
             return harness::write_output(
                 failure_.scenario, file_.text(failing.schedule, failure_.scenario));
@@ -160,24 +210,16 @@ class Reducer {
         if (status_) give_to_invoker(std::filesystem::canonical(failure_.scenario, ignored));
     }
 
-    // Saves at once, so that an interrupt or a crash leaves the best schedule so far.
-    void accept(const Schedule& schedule) {
-        latest_.schedule = schedule;
-        save(accepted_.emplace_back(latest_));
-    }
-
-    // The last step of shrinking may have been luck, so the schedule before it is measured too.
-    void step_back() {
-        if (stopped()) return;
-        options_.run.progress("that is unreliable; trying the previous schedule");
-        Reruns other = failure_.reruns;
-        save(accepted_[accepted_.size() - 2]);
-        rerun();
-        if (failure_.reruns.reproduced <= other.reproduced) {
-            std::swap(failure_.reruns, other);
-            if (status_) save(accepted_.back());
-        }
-        failure_.alternative = other;
+    // While fewer than 8 in 10 reruns fail, the more reliable of the two is saved.
+    void try_instead(const std::optional<Schedule>& other, const std::string& name) {
+        Reruns& saved = failure_.reruns;
+        if (!other || 5 * saved.reproduced >= 4 * saved.count || stopped()) return;
+        if (options_.shrink_time.count() == 0 || !file_.accepts(other->items)) return;
+        options_.run.progress("that is unreliable; trying " + name);
+        failure_.alternative = rerun(file_, *other, "rerun", saved.reproduced + 1);
+        if (failure_.alternative->reproduced <= saved.reproduced || !status_) return;
+        std::swap(saved, *failure_.alternative);
+        accept(*other);
     }
 
     bool shows_violation(const Result<TrialRun>& run, const std::string& label) {
@@ -185,10 +227,12 @@ class Reducer {
             status_ = run.error();
             return false;
         }
-        const std::vector<std::string> kinds = violations_of(run->report);
-        const bool same = std::ranges::count(kinds, failure_.violation) > 0;
+        const std::vector<Symptom>& kinds = run->symptoms;
+        const bool same = std::ranges::any_of(kinds, [this](const Symptom& one) {
+            return exact_ ? one.entry == failure_.accept : one.title == failure_.violation;
+        });
         std::string outcome(to_string(run->report.verdict));
-        if (!kinds.empty()) outcome = same ? failure_.violation : "only " + kinds.front();
+        if (!kinds.empty()) outcome = same ? failure_.violation : "only " + kinds.front().title;
         options_.run.progress(label + ": " + outcome);
         if (!same) {
             Trials::discard(run->directory);
@@ -199,60 +243,65 @@ class Reducer {
         return true;
     }
 
-    bool try_candidate(const Schedule& candidate) {
-        const std::size_t count = candidate.faults.size();
-        const std::string label = fmt::format(
-            "shrink run {}, {} fault{}{}", ++failure_.shrink_runs, count, count == 1 ? "" : "s",
-            count == saved_items() ? ", shorter" : "");
-        // Most candidates need 2 runs or more, so the next ones start at once.
-        std::string text = file_.text(candidate, failure_.scenario);
-        if (text != candidate_) trials_.cancel();
-        candidate_ = std::move(text);
-        while (trials_.in_flight() < std::min<std::size_t>(trials_.jobs(), 3))
-            trials_.start(file_, candidate);
-        return shows_violation(trials_.next(), label);
+    std::optional<std::size_t> first_failing(std::span<const Schedule> all) {
+        std::map<std::uint64_t, std::size_t> indices; // by the number of the run
+        for (std::size_t next = 0;;) {
+            for (; next < all.size() && trials_.in_flight() < trials_.jobs(); ++next) {
+                if (stopped() || watch_.elapsed() >= options_.shrink_time) {
+                    failure_.shrink_complete = false;
+                } else if (file_.accepts(all[next].items)) {
+                    indices[trials_.start(file_, all[next])] = next;
+                }
+            }
+            if (trials_.in_flight() == 0) return std::nullopt;
+            const Result<TrialRun> run = trials_.next();
+            const std::size_t index = run ? indices.at(run->number) : 0;
+            const std::string size = strings::counted(all[index].items.size(), "fault");
+            if (!shows_violation(
+                    run, fmt::format("shrink run {}, {}", ++failure_.shrink_runs, size)))
+                continue;
+            trials_.cancel();
+            return index;
+        }
+    }
+
+    // Gives up once fewer than `needed` can fail.
+    Reruns rerun(
+        const ScenarioFile& file, const Schedule& schedule, std::string_view label,
+        std::uint64_t needed) {
+        Reruns reruns{.faults = schedule.items.size()};
+        const std::uint64_t total = options_.reruns;
+        while (reruns.count < total && reruns.reproduced + total - reruns.count >= needed &&
+               !stopped()) {
+            while (trials_.in_flight() <
+                   std::min<std::uint64_t>(trials_.jobs(), total - reruns.count))
+                trials_.start(file, schedule);
+            const bool same = shows_violation(
+                trials_.next(), fmt::format("{} {}/{}", label, reruns.count + 1, total));
+            if (stopped()) break;
+            ++reruns.count;
+            reruns.reproduced += same ? 1 : 0;
+        }
+        trials_.cancel();
+        return reruns;
     }
 
     // The model allows more than real file systems do.
     void confirm() {
-        const Result<ScenarioFile> saved = ScenarioFile::load(failure_.scenario);
-        if (!saved) return;
-        const ScenarioFile real = saved->on_file_system("ext4");
-        Reruns& reruns = failure_.on_ext4.emplace(Reruns{.faults = saved_items()});
-        while (reruns.count < options_.reruns && !stopped()) {
-            trials_.start(real, real.schedule());
-            const std::string label =
-                fmt::format("on ext4 {}/{}", reruns.count + 1, options_.reruns);
-            const bool same = shows_violation(trials_.next(), label);
-            if (stopped()) return;
-            ++reruns.count;
-            std::erase(failure_.causes, confirm_on_ext4);
-            if (!same || reruns.reproduced++ > 0) continue;
-            failure_.report = latest_.directory;
-            failure_.reasons = latest_.reasons;
-            failure_.causes = latest_.causes;
-        }
-    }
-
-    void rerun() {
-        Reruns& reruns = failure_.reruns = {.faults = saved_items()};
-        while (reruns.count < options_.reruns && !stopped()) {
-            const std::string label = fmt::format("rerun {}/{}", reruns.count + 1, options_.reruns);
-            trials_.start_file(failure_.scenario);
-            const bool same = shows_violation(trials_.next(), label);
-            if (stopped()) return;
-            ++reruns.count;
-            reruns.reproduced += same ? 1 : 0;
-        }
+        failure_.on_ext4 =
+            rerun(file_.on_file_system("ext4"), accepted_.back().schedule, "on ext4", 0);
+        if (failure_.on_ext4->count > 0) std::erase(failure_.causes, confirm_on_ext4);
+        if (failure_.on_ext4->reproduced > 0) show_latest();
     }
 
     const SearchOptions& options_;
     const ScenarioFile& file_;
     Trials& trials_;
+    bool exact_;
     SearchFailure& failure_;
     std::filesystem::path original_{};
-    std::string candidate_{}; // whose runs are in flight
-    Failing latest_{};        // the last run that showed the violation
+    Stopwatch watch_{};
+    Failing latest_{}; // the last run that showed the violation
     std::vector<Failing> accepted_{};
     Result<void> status_{};
 };
@@ -261,8 +310,8 @@ class Reducer {
 
 Result<void> reduce_failure(
     const SearchOptions& options, const ScenarioFile& file, Trials& trials,
-    const Schedule& schedule, const TrialRun& found, SearchFailure& failure) {
-    return Reducer(options, file, trials, failure).reduce(schedule, found);
+    const Schedule& schedule, const TrialRun& found, bool exact, SearchFailure& failure) {
+    return Reducer(options, file, trials, exact, failure).reduce(schedule, found);
 }
 
 } // namespace promtact::chaos

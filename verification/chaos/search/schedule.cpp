@@ -1,11 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
-#include <numeric>
 
 #include <promtact/base/json_line.hpp>
 #include <promtact/base/numbers.hpp>
-#include <promtact/base/read_file.hpp>
 
 #include "schedule_internal.hpp"
 
@@ -61,49 +59,45 @@ void set_member(JsonValue& object, const std::string& name, JsonValue value) {
     (member == object.children.end() ? object.children.emplace_back() : *member) = std::move(value);
 }
 
-void remove_member(JsonValue& object, std::string_view name) {
-    std::erase_if(object.children, [name](const JsonValue& one) { return one.name == name; });
-}
-
 std::string_view text_at(const JsonValue& object, std::string_view name) {
     const JsonValue* member = object.find(name);
     return member != nullptr ? std::string_view(member->text) : std::string_view();
 }
 
-bool is_action(const JsonValue& item) {
-    return text_at(item, "type") == "stop" || text_at(item, "type") == "procedure";
+bool ScenarioFile::has_own_data() const {
+    return plan_.cluster.built_in() || plan_.cluster.speaks != Dialect::none ||
+           json_line(root_, JsonStyle::compact).find("{data}") != std::string::npos;
 }
 
-bool same_fault(JsonValue one, JsonValue other) {
-    remove_member(one, "name");
-    remove_member(other, "name");
-    return json_line(one, JsonStyle::compact) == json_line(other, JsonStyle::compact);
+std::uint64_t ScenarioFile::load_steps() const {
+    return std::min(plan_.scenario.workload.value_or(Workload{}).end.value(), plan_.scenario.steps);
 }
 
-std::vector<std::size_t> settle_references(
-    std::vector<JsonValue>& faults, const std::function<bool(std::string_view)>& elsewhere) {
-    const auto name_of = [](const JsonValue& fault) { return text_at(fault, "name"); };
-    const auto awaited = [](const JsonValue& fault) {
-        return fault.find("on") != nullptr ? text_at(*fault.find("on"), "of") : std::string_view();
-    };
-    const auto is_orphan = [&](const JsonValue& fault) {
-        const std::string_view name = awaited(fault);
-        return !name.empty() && std::ranges::count(faults, name, name_of) == 0 &&
-               !(elsewhere && elsewhere(name));
-    };
-    std::vector<std::size_t> indices(faults.size());
-    std::iota(indices.begin(), indices.end(), 0);
-    for (auto orphan = faults.begin();
-         (orphan = std::ranges::find_if(faults, is_orphan)) != faults.end();) {
-        indices.erase(indices.begin() + (orphan - faults.begin()));
-        faults.erase(orphan);
+std::uint64_t ScenarioFile::extra_steps(std::uint64_t end) const {
+    return std::max(end + load_steps() / 8, load_steps()) - load_steps();
+}
+
+void ScenarioFile::allow_length(std::chrono::nanoseconds longest) {
+    const Scenario& scenario = plan_.scenario;
+    std::uint64_t steps = static_cast<std::uint64_t>(longest.count()) / scenario.tick_ns;
+    if (longest.count() == 0)
+        steps = std::max<std::uint64_t>(4 * scenario.steps, 60'000'000'000 / scenario.tick_ns);
+    Item last{.fault = {.kind = FaultKind::pause, .a = {NodeId(1)}}};
+    for (extra_max_ = steps - std::min(steps, scenario.steps); extra_max_ > 0; extra_max_ /= 2) {
+        last.slot_end = load_steps() + extra_max_;
+        if (accepts({last})) break;
     }
-    for (JsonValue& fault : faults) {
-        const std::string_view name = name_of(fault);
-        if (name.starts_with(drawn_prefix) && std::ranges::count(faults, name, awaited) == 0)
-            remove_member(fault, "name");
+}
+
+std::string ScenarioFile::unused_name(const std::vector<Item>& items) const {
+    for (std::size_t number = items.size() + 1;; ++number) {
+        std::string name = "drawn-" + std::to_string(number);
+        const auto has_it = [&name](const Item& one) { return one.timing.name == name; };
+        if (std::ranges::none_of(items, has_it) && std::ranges::none_of(schedule_.items, has_it) &&
+            std::ranges::count(plan_.cluster.actions, name, &OperatorAction::name) == 0) {
+            return name;
+        }
     }
-    return indices;
 }
 
 ScenarioFile ScenarioFile::on_file_system(const std::string& name) const {
@@ -129,21 +123,19 @@ void ScenarioFile::pin_hosting(bool has_leader) {
     plan_.cluster.status = has_leader;
 }
 
-Result<ScenarioFile> ScenarioFile::load(const fs::path& file) {
-    PROMTACT_TRY_ASSIGN(const std::string text, read_text_file(file, Bytes{4U << 20}));
-    return read(text, file);
-}
-
 Result<ScenarioFile> ScenarioFile::read(std::string_view text, const fs::path& file) {
     ScenarioFile loaded;
     PROMTACT_TRY_ASSIGN(loaded.plan_, read_plan(text, file));
     PROMTACT_TRY_ASSIGN(loaded.root_, read_json(text, file.string()));
     loaded.schedule_.seed = loaded.plan_.scenario.seed;
-    if (const JsonValue* faults = loaded.root_.find("faults"))
-        loaded.schedule_.faults = faults->children;
     std::error_code ignored;
     const fs::path directory = fs::absolute(file, ignored).parent_path();
-    for (JsonValue& fault : loaded.schedule_.faults) {
+    const Plan& plan = loaded.plan_;
+    for (std::uint32_t id = 0; id < plan.scenario.faults.size(); ++id) {
+        Item& item = loaded.schedule_.items.emplace_back(
+            Item{plan.scenario.faults[id], plan.timings.at(id)});
+        if (plan.disk_actions.contains(id)) item.disk = plan.disk_actions.at(id);
+        JsonValue& fault = item.written.emplace(loaded.root_.find("faults")->children.at(id));
         if (const JsonValue* results = fault.find("results"))
             set_member(fault, "results", json_text((directory / results->text).string()));
     }
@@ -166,10 +158,15 @@ std::string ScenarioFile::text(const Schedule& schedule, const fs::path& path) c
         if (root.find(member.name) == nullptr && member.name != "faults")
             root.children.push_back(member);
     }
-    JsonValue faults{.kind = JsonKind::array};
+    if (const std::uint64_t extra = extra_steps(schedule.end()); extra > 0) {
+        set_member(root, "steps", json_number(plan_.scenario.steps + extra));
+        const auto load = std::ranges::find(root.children, "workload", &JsonValue::name);
+        if (load != root.children.end() && load->find("end") != nullptr)
+            set_member(*load, "end", json_number(load_steps() + extra));
+    }
+    JsonValue faults{.kind = JsonKind::array, .children = schedule.to_json(false)};
     JsonValue calls{.kind = JsonKind::array, .children = actions()};
-    for (const JsonValue& item : schedule.faults)
-        (is_action(item) ? calls : faults).children.push_back(item);
+    std::ranges::move(schedule.to_json(true), std::back_inserter(calls.children));
     if (const JsonValue* original = root_.find("cluster");
         original != nullptr || !calls.children.empty()) {
         JsonValue cluster = original != nullptr ? *original : JsonValue{.kind = JsonKind::object};
@@ -187,9 +184,9 @@ std::string ScenarioFile::text(const Schedule& schedule, const fs::path& path) c
     return json_document(root);
 }
 
-Result<void> ScenarioFile::accepts(std::vector<JsonValue> items) const {
+Result<void> ScenarioFile::accepts(std::vector<Item> items) const {
     const fs::path path = plan_.directory / "drawn";
-    const Result<Plan> plan = read_plan(text({.faults = std::move(items)}, path), path);
+    const Result<Plan> plan = read_plan(text({.items = std::move(items)}, path), path);
     if (plan) return {};
     std::string_view cause = plan.error().context;
     cause = cause.substr(0, cause.find('\n'));

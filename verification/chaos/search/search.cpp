@@ -10,9 +10,9 @@
 #include <promtact/base/atomic_file.hpp>
 #include <promtact/base/cores.hpp>
 #include <promtact/base/counted.hpp>
-#include <promtact/base/json_line.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/base/private_files.hpp>
+#include <promtact/base/read_file.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/chaos_search/saved_scenario.hpp>
 #include <promtact/chaos_search/search.hpp>
@@ -21,18 +21,19 @@
 #include "chaos/hosted/control_internal.hpp"
 #include "chaos/verdict/coverage_internal.hpp"
 #include "guide_internal.hpp"
-#include "reduce_internal.hpp"
+#include "shrink_internal.hpp"
 
 namespace promtact::chaos {
 namespace {
 
+constexpr std::size_t failures_max = 16;
+
 // Without overlayfs, servers that keep their data elsewhere would disturb each other.
 std::uint32_t jobs_for(const SearchOptions& options, const ScenarioFile& file) {
     if (options.jobs > 0) return options.jobs;
-    const bool own_data =
-        file.plan().cluster.built_in() || file.plan().cluster.speaks != Dialect::none ||
-        json_line(file.root(), JsonStyle::compact).find("{data}") != std::string::npos;
-    return own_data ? static_cast<std::uint32_t>(std::min<std::uint64_t>(usable_cores(), 8)) : 1;
+    return file.has_own_data()
+               ? static_cast<std::uint32_t>(std::min<std::uint64_t>(usable_cores(), 8))
+               : 1;
 }
 
 bool has_wrong_history(const Report& report) {
@@ -41,33 +42,42 @@ bool has_wrong_history(const Report& report) {
 
 class Searcher {
   public:
-    Searcher(const SearchOptions& options, const ScenarioFile& file, std::vector<KindWeight> kinds)
+    Searcher(
+        const SearchOptions& options, const ScenarioFile& file, std::vector<Kind> kinds,
+        std::vector<AcceptEntry> entries)
         : options_(options), file_(file), kinds_(std::move(kinds)), guide_(file, kinds_, options),
-          trials_(options, jobs_for(options, file)) {
+          trials_(options, jobs_for(options, file), std::move(entries)) {
         report_.name = file.plan().scenario.name;
         report_.jobs = trials_.jobs();
         if (const auto& disk = file.plan().cluster.disk; disk && disk->file_system == "posix")
             on_ext4_ = file.on_file_system("ext4");
-        for (const KindWeight& one : kinds_)
-            report_.kinds.push_back({.kind = one.kind});
+        for (const Kind& one : kinds_)
+            report_.kinds.push_back({.kind = one.name});
     }
 
     Result<SearchReport> run() {
         options_.run.progress(fmt::format(
-            "{}: searching with {} random faults in each run, {} at once", report_.name,
+            "{}: searching with up to {} random faults in each run, {} at once", report_.name,
             options_.faults, strings::counted(trials_.jobs(), "run")));
-        while (!report_.failure && !gave_up()) {
+        while (found_.size() < (options_.keep_going ? failures_max : 1) && !gave_up()) {
             while (trials_.in_flight() < trials_.jobs() && may_start())
                 unconfirmed_.empty() ? start_run() : start_confirmation();
             if (trials_.in_flight() == 0) break;
             PROMTACT_TRY_ASSIGN(TrialRun trial, trials_.next());
             const Started started = std::move(running_.extract(trial.number).mapped());
-            PROMTACT_TRY(
-                started.confirms == 0 ? finish_run(started, trial)
-                                      : finish_confirmation(started, trial));
+            started.confirms == 0 ? finish_run(started, trial)
+                                  : finish_confirmation(started, trial);
         }
         trials_.cancel();
-        if (!report_.failure && in_model_) PROMTACT_TRY(reduce(file_, *in_model_));
+        note_stale_entries();
+        for (const Found& one : found_)
+            PROMTACT_TRY(reduce(on_ext4_ ? *on_ext4_ : file_, one));
+        for (const Found& one : in_model_) {
+            if (!report_.failure || (options_.keep_going && new_symptom(found_, one.trial)))
+                PROMTACT_TRY(reduce(file_, one));
+        }
+        report_.workload_ns = trials_.workload_ns();
+        if (guide_.meter().measured()) report_.reaction_ns = guide_.meter().pace().reaction_ns;
         if (!report_.failure) conclude();
         report_.duration_ns = watch_.ns();
         return report_;
@@ -84,7 +94,47 @@ class Searcher {
         TrialRun trial{};
         std::uint64_t time_ns = 0;
         std::uint64_t run = trial.number; // that drew the schedule
+        Symptom symptom{};
     };
+
+    static std::optional<Symptom>
+    new_symptom(const std::vector<Found>& known, const TrialRun& run) {
+        for (const Symptom& symptom : run.symptoms) {
+            const auto has_it = [&](const Found& one) {
+                return std::ranges::count(one.trial.symptoms, symptom) > 0;
+            };
+            if (std::ranges::none_of(known, has_it)) return symptom;
+        }
+        return std::nullopt;
+    }
+
+    // Groups the run by its symptoms. Returns whether it is kept as the first to show one.
+    bool note_symptoms(
+        std::vector<Found>& known, const Schedule& schedule, const TrialRun& trial,
+        std::uint64_t run) {
+        std::vector<SymptomGroup>& groups = report_.symptoms;
+        for (const bool accepted : {false, true}) {
+            for (const Symptom& one : accepted ? trial.accepted : trial.symptoms) {
+                auto group = std::ranges::find(groups, one.entry, &SymptomGroup::accept);
+                if (group == groups.end())
+                    group = groups.insert(group, SymptomGroup{one.entry, one.title, accepted});
+                if (std::ranges::count(group->runs, run) == 0) group->runs.push_back(run);
+            }
+        }
+        const std::optional<Symptom> symptom = new_symptom(known, trial);
+        if (!symptom || known.size() == (options_.keep_going ? failures_max : 1)) return false;
+        known.push_back({schedule, trial, watch_.ns(), run, *symptom});
+        return true;
+    }
+
+    void note_stale_entries() {
+        for (const AcceptEntry& entry : trials_.entries()) {
+            const auto matches = [&](const SymptomGroup& one) { return entry.matches(one.accept); };
+            if (std::ranges::any_of(report_.symptoms, matches)) continue;
+            report_.stale_entries.push_back(entry.pattern);
+            report_.warnings.push_back(entry.place + ": no run showed `" + entry.pattern + "`");
+        }
+    }
 
     [[nodiscard]] std::uint64_t share() const {
         return sim::Shard{options_.shard, options_.shards}.share_of(options_.runs);
@@ -106,12 +156,12 @@ class Searcher {
 
     void start_run() {
         const std::uint64_t first = options_.seed.value_or(file_.schedule().seed) + options_.shard;
-        Started run{.schedule = {first + started_++ * options_.shards, file_.schedule().faults}};
+        Started run{.schedule = {first + started_++ * options_.shards, file_.schedule().items}};
         run.proposal = guide_.propose(run.schedule.seed);
-        for (const DrawnFault& one : run.proposal.faults)
-            run.schedule.faults.push_back(one.fault);
+        std::ranges::copy(run.proposal.items, std::back_inserter(run.schedule.items));
         // Syncs are observed only so that a later run can be aimed at them.
-        if (!guide_.may_aim_within(timed() ? UINT64_MAX : share())) trials_.stop_observing_syncs();
+        if (!options_.feedback || options_.faults == 0 || (!timed() && started_ == share()))
+            trials_.stop_observing_syncs();
         const std::uint64_t number = trials_.start(file_, run.schedule, true);
         running_.emplace(number, std::move(run));
     }
@@ -125,39 +175,35 @@ class Searcher {
 
     // What only the model shows must not hide what a real file system shows, so the search goes on.
     // One missing sync can fail most runs, so later failures count only if they show something new.
-    void confirm_later(Found found, bool is_new) {
+    void confirm_later(const Schedule& schedule, const TrialRun& trial, bool is_new, bool kept) {
         constexpr std::uint64_t always_confirmed = 3;
         constexpr std::uint64_t other_seed = std::uint64_t{1} << 32;
-        const std::string violation = violations_of(found.trial.report).front();
-        if (++model_failures_[violation] <= always_confirmed || is_new) {
-            Started again{.schedule = found.schedule, .confirms = found.trial.number};
+        const std::string& violation = trial.symptoms.front().title;
+        if (++model_failures_[violation] <= always_confirmed || is_new || kept) {
+            Started again{.schedule = schedule, .confirms = trial.number};
             unconfirmed_.push_back(again);
             again.schedule.seed ^= other_seed;
             unconfirmed_.push_back(std::move(again));
         }
-        if (in_model_) return;
+        if (!kept) return;
         options_.run.progress(fmt::format(
             "found on the POSIX model: {}, in {}; searching on for a failure that ext4 shows too",
-            violation, found.trial.directory.string()));
-        in_model_ = std::move(found);
+            violation, trial.directory.string()));
     }
 
-    Result<void> finish_confirmation(const Started& run, const TrialRun& trial) {
+    void finish_confirmation(const Started& run, const TrialRun& trial) {
         options_.run.progress(
             fmt::format("run {} on ext4: {}", run.confirms, to_string(trial.report.verdict)));
-        if (violations_of(trial.report).empty()) {
+        if (!note_symptoms(found_, run.schedule, trial, run.confirms))
             Trials::discard(trial.directory);
-            return {};
-        }
-        return reduce(*on_ext4_, {run.schedule, trial, watch_.ns(), run.confirms});
     }
 
     void count_faults(
         const Proposal& proposal, std::span<const ItemOutcome> outcomes, const Report& result,
         bool counts) {
-        for (std::size_t index = 0; index < proposal.faults.size(); ++index) {
-            if (proposal.faults[index].helper) continue;
-            KindCoverage& kind = report_.kinds[proposal.faults[index].kind];
+        for (std::size_t index = 0; index < proposal.items.size(); ++index) {
+            if (!proposal.items[index].choice) continue;
+            KindCoverage& kind = report_.kinds[proposal.items[index].choice->kind];
             ++kind.drawn;
             if (counts && outcomes[index].fired) ++kind.fired;
             if (!outcomes[index].failure.empty())
@@ -190,36 +236,30 @@ class Searcher {
         return true;
     }
 
-    Result<void> finish_run(const Started& run, TrialRun& trial) {
-        if (repeat_untraced(run, trial)) return {};
+    void finish_run(const Started& run, TrialRun& trial) {
+        if (repeat_untraced(run, trial)) return;
         Report& result = trial.report;
-        const std::vector<std::string> violations = violations_of(result);
-        if (options_.run.interrupted() && violations.empty()) {
-            Trials::discard(trial.directory);
-            return {};
-        }
+        const bool failed = !trial.symptoms.empty();
+        if (options_.run.interrupted() && !failed) return Trials::discard(trial.directory);
         const std::vector<ItemOutcome> outcomes = outcomes_of(file_, run.schedule, result);
-        const auto drawn = std::span(outcomes).last(run.proposal.faults.size());
+        const auto drawn = std::span(outcomes).last(run.proposal.items.size());
         excuse_drawn_faults(result, drawn);
-        const bool counts = result.verdict == Verdict::pass || !violations.empty();
+        const bool counts = result.verdict == Verdict::pass || failed;
         count_faults(run.proposal, drawn, result, counts);
         broken_in_a_row_ = !counts && result.verdict >= Verdict::stuck ? broken_in_a_row_ + 1 : 0;
         const bool instructive = counts || result.verdict == Verdict::vacuous;
-        const std::uint64_t found =
-            instructive ? guide_.learn(trial.number, run.proposal, drawn, result) : 0;
-        record(run, trial, found, !violations.empty() && !in_model_);
-        if (violations.empty()) return {};
-        if (!on_ext4_) return reduce(file_, {run.schedule, trial, watch_.ns()});
-        confirm_later({run.schedule, trial, watch_.ns()}, found > 0);
-        return {};
+        const std::uint64_t found = instructive ? guide_.learn(run.proposal, drawn, result) : 0;
+        const bool kept =
+            note_symptoms(on_ext4_ ? in_model_ : found_, run.schedule, trial, trial.number);
+        record(run, trial, found, kept);
+        if (failed && on_ext4_) confirm_later(run.schedule, trial, found > 0, kept);
     }
 
-    static void
-    describe_items(const Started& started, std::span<const ItemOutcome> outcomes, SearchRun& run) {
-        for (const JsonValue& item : started.schedule.faults) {
-            (is_action(item) ? run.actions : run.schedule)
-                .push_back(json_line(item, JsonStyle::readable));
-        }
+    void describe_items(
+        const Started& started, std::span<const ItemOutcome> outcomes, SearchRun& run) const {
+        run.schedule = started.schedule.to_lines(false);
+        run.actions = started.schedule.to_lines(true);
+        run.steps = file_.plan().scenario.steps + file_.extra_steps(started.schedule.end());
         std::vector<ItemOutcome> faults_first(outcomes.begin(), outcomes.end());
         std::ranges::stable_sort(faults_first, {}, [](const auto& one) { return !one.fault; });
         for (const ItemOutcome& one : faults_first) {
@@ -228,12 +268,15 @@ class Searcher {
             if (one.occurrences > 1) text += fmt::format(" ({} times)", one.occurrences);
             if (!one.fired) text += one.failure.empty() ? " (never fired)" : " (failed)";
         }
-        const Proposal& proposal = started.proposal;
-        run.strategy = proposal.strategy;
-        run.target = proposal.target;
-        run.target_fired =
-            !run.target.empty() && outcomes.last(proposal.faults.size())[proposal.aimed].fired;
-        run.target_at_startup = proposal.at_startup;
+        run.strategy = started.proposal.strategy;
+        for (std::size_t index = 0; index < outcomes.size(); ++index) {
+            const std::string& target = started.schedule.items[index].target;
+            if (!target.empty()) run.targets.push_back(target);
+            if (target.empty() || run.targets.size() > 1) continue;
+            run.target = target;
+            run.target_fired = outcomes[index].fired;
+            run.target_at_startup = guide_.seen().moments.at(target).at_startup;
+        }
     }
 
     // The files of the first run with each verdict but `pass` are kept.
@@ -248,6 +291,9 @@ class Searcher {
             .origin = started.proposal.origin};
         describe_items(started, outcomes_of(file_, started.schedule, result), run);
         run.outage = result.outage;
+        run.phases = result.phases;
+        for (const SymptomGroup& group : report_.symptoms)
+            if (group.runs.back() == run.number) run.symptoms.push_back(group.accept);
         if (result.key_trial > key_trial_) {
             key_trial_ = result.key_trial;
             report_.warnings.push_back(key_trial_warning(result)); // however many there are
@@ -278,30 +324,38 @@ class Searcher {
     }
 
     Result<void> reduce(const ScenarioFile& file, const Found& found) {
-        const auto& [schedule, trial, time_ns, number] = found;
-        const std::string violation = violations_of(trial.report).front();
-        report_.failure = SearchFailure{
+        const auto& [schedule, trial, time_ns, number, symptom] = found;
+        const std::string& violation = symptom.title;
+        SearchFailure failure{
             .seed = schedule.seed,
             .violation = violation,
             .found_ns = time_ns,
-            .original_faults = schedule.faults.size(),
+            .original_faults = schedule.items.size(),
             .original = Trials::scenario_of(trial.directory),
             .scenario = options_.save.empty() ? options_.run.out / "failure.json" : options_.save,
             .file_system = file.plan().cluster.disk ? file.plan().cluster.disk->file_system : "",
             .run = number,
-            .strategy = std::ranges::find(report_.runs, number, &SearchRun::number)->strategy};
+            .strategy = std::ranges::find(report_.runs, number, &SearchRun::number)->strategy,
+            .accept = symptom.entry};
+        if (report_.failure) failure.scenario = trial.directory / "failure.json";
         options_.run.progress("found: " + violation);
-        trials_.cancel();
-        PROMTACT_TRY(reduce_failure(options_, file, trials_, schedule, trial, *report_.failure));
+        const bool exact =
+            options_.keep_going &&
+            std::ranges::count(report_.symptoms, violation, &SymptomGroup::violation) > 1;
+        PROMTACT_TRY(reduce_failure(options_, file, trials_, schedule, trial, exact, failure));
         const Tracing& tracing = trial.report.tracing;
         const bool doubtful =
-            tracing.only_observed ? report_.failure->reruns.reproduced == 0 : tracing.changed_call;
+            tracing.only_observed ? failure.reruns.reproduced == 0 : tracing.changed_call;
         if (doubtful && !has_wrong_history(trial.report)) {
             report_.warnings.emplace_back(
                 "the failure was found under tracing, and was not confirmed without it");
         }
-        report_.verdict = trial.report.verdict;
-        report_.reasons = report_.failure->reasons;
+        report_.verdict = std::max(report_.verdict, trial.report.verdict);
+        if (report_.failure) {
+            report_.other_failures.push_back(std::move(failure));
+        } else {
+            report_.reasons = report_.failure.emplace(std::move(failure)).reasons;
+        }
         return {};
     }
 
@@ -346,14 +400,15 @@ class Searcher {
 
     const SearchOptions& options_;
     const ScenarioFile& file_;
-    std::vector<KindWeight> kinds_;
+    std::vector<Kind> kinds_;
     Guide guide_;
     Trials trials_;
     std::uint64_t started_ = 0;
     std::map<std::uint64_t, Started> running_{};            // by number
     std::optional<ScenarioFile> on_ext4_{};                 // set for a search on `posix`
     std::deque<Started> unconfirmed_{};                     // runs on it that have yet to start
-    std::optional<Found> in_model_{};                       // the first failure on `posix`
+    std::vector<Found> found_{};                            // the first run with each symptom
+    std::vector<Found> in_model_{};                         // the same on `posix`
     std::map<std::string, std::uint64_t> model_failures_{}; // by violation
     std::map<std::string, std::string> failed_calls_{};     // the last failure of each procedure
     std::map<std::string, std::uint64_t> goals_{};          // of a node program
@@ -372,7 +427,7 @@ Result<bool> has_leader(const ScenarioFile& file, const SearchOptions& options) 
         return file.plan().cluster.status;
     ScenarioFile leaderless = file;
     leaderless.pin_hosting(false);
-    if (!leaderless.accepts(file.schedule().faults)) return true;
+    if (!leaderless.accepts(file.schedule().items)) return true;
     PROMTACT_TRY_ASSIGN(Plan plan, read_plan(file.text({}, options.file), options.file));
     if (plan.scenario.workload) plan.scenario.steps = std::min(plan.scenario.steps, steps_max);
     RunOptions run = options.run;
@@ -404,16 +459,23 @@ Result<SearchReport> search(const SearchOptions& options) {
             Errc::invalid_argument, 0,
             fmt::format("--runs {} leaves no run for shard {}", options.runs, options.shard)};
     }
-    std::vector<KindWeight> kinds;
+    std::vector<Kind> kinds;
     if (options.faults > 0) {
         PROMTACT_TRY_ASSIGN(kinds, choose_kinds(file, options.kinds));
     }
+    std::string known;
+    if (!options.accept.empty()) {
+        PROMTACT_TRY_ASSIGN(known, read_text_file(options.accept, Bytes{1U << 20}));
+    }
+    PROMTACT_TRY_ASSIGN(const auto entries, read_accept_entries(known, options.accept.string()));
+    file.allow_length(options.longest_run);
     PROMTACT_TRY_ASSIGN(OutputDirectory directory, claim_search_output(options));
     if (file.plan().cluster.speaks != Dialect::none) {
         PROMTACT_TRY_ASSIGN(const bool leads, has_leader(file, options));
         file.pin_hosting(leads);
     }
-    PROMTACT_TRY_ASSIGN(SearchReport report, Searcher(options, file, std::move(kinds)).run());
+    PROMTACT_TRY_ASSIGN(
+        SearchReport report, Searcher(options, file, std::move(kinds), entries).run());
     if (report.verdict == Verdict::pass) directory.keep_modes();
     if (report.failure && options.save.empty())
         PROMTACT_TRY(file.save_origin_of(report.failure->scenario));

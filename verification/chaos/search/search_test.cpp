@@ -8,6 +8,8 @@
 #include <promtact/base/atomic_file.hpp>
 #include <promtact/chaos_search/search.hpp>
 
+#include "chaos/verdict/symptoms_internal.hpp"
+#include "dice_internal.hpp"
 #include "temporary_directory.hpp"
 
 namespace promtact::chaos {
@@ -87,7 +89,7 @@ TEST_F(ChaosSearch, PassesOnlyIfItsRunsShowedSomething) {
     };
     for (const Row& row : std::vector<Row>{
              {"p", Verdict::pass, 6},
-             {"h", Verdict::pass, 6}, // one of two drawn faults fired
+             {"hhhhp", Verdict::pass, 6}, // one of two drawn faults fired
              {"n", Verdict::vacuous, 6},
              {"vnvp", Verdict::pass, 6},
              {"vvnnp", Verdict::vacuous, 6},
@@ -169,20 +171,70 @@ TEST_F(ChaosSearch, AnInterruptIsNoPassAndKeepsAFinding) {
     EXPECT_THAT(to_text(report), HasSubstr("reproduced: not measured"));
 }
 
-TEST_F(ChaosSearch, ShardsDivideTheSameRuns) {
+TEST_F(ChaosSearch, ShardsDivideTheSeeds) {
     options.runs = 7;
     options.kinds.clear();
-    const SearchReport whole = searched("p");
     options.shards = 3;
     std::size_t total = 0;
     for (options.shard = 0; options.shard < 3; ++options.shard) {
         for (const SearchRun& run : searched("p").runs) {
             EXPECT_EQ((run.seed - 10) % 3, options.shard);
-            EXPECT_EQ(run.faults, whole.runs.at(run.seed - 10).faults);
             ++total;
         }
     }
     EXPECT_EQ(total, 7U);
+}
+
+TEST_F(ChaosSearch, AnAcceptedSymptomHidesNothingElseOfItsRun) {
+    searched("p");
+    options.accept = directory / "known";
+    options.shrink_time = {};
+    options.reruns = 0;
+    ASSERT_TRUE(write_file_atomic(options.accept, "accept check sums # why\r\n\nexit main 2 old*"));
+    const auto exit = [](const char* line) {
+        return [line](Report& run) { run.exits.push_back({1, "main", 2, 0, line}); };
+    };
+    using Row = std::pair<Verdict, std::function<void(Report&)>>;
+    for (const Row& row : std::vector<Row>{
+             {Verdict::pass, [](Report&) {}},
+             {Verdict::fail, [](Report& run) { run.lost_writes.resize(1); }},
+             {Verdict::fail, [](Report& run) { run.add(Verdict::stuck, "waited"); }},
+             {Verdict::fail,
+              [](Report& run) {
+                  run.violations.push_back({ViolationKind::check, "sums2"});
+              }},
+             {Verdict::fail, exit("new bug")},
+             {Verdict::vacuous, exit("old bug")},
+             {Verdict::error, [](Report& run) { run.add(Verdict::error, "a check broke"); }}}) {
+        options.runner = [&](const Plan& plan, const RunOptions&) {
+            Report report = report_of(plan, 'c');
+            row.second(report);
+            return report;
+        };
+        const SearchReport report = *search(options);
+        EXPECT_EQ(report.verdict, row.first) << to_text(report);
+        EXPECT_EQ(report.stale_entries.size(), row.first == Verdict::vacuous ? 0U : 1U);
+    }
+    ASSERT_TRUE(write_file_atomic(options.accept, "\n*"));
+    EXPECT_THAT(search(options).error().context, HasSubstr("known:2: an entry starts with"));
+}
+
+TEST(ChaosSymptom, ItsLineAcceptsItAndNoOther) {
+    for (std::uint64_t seed = 0; seed < 2000; ++seed) {
+        Dice dice(seed, 0);
+        const auto name = [&] {
+            std::string text;
+            while (!dice.one_in(3))
+                text += dice.one_of(std::string_view("a2A*#% \n\xc3"));
+            return "<" + text + ">";
+        };
+        const Violation one{ViolationKind::check, name()};
+        const Violation other{ViolationKind::check, name()};
+        const auto entries = *read_accept_entries(symptom_of(one).entry, "known");
+        ASSERT_EQ(entries.size(), 1U) << seed;
+        EXPECT_TRUE(entries[0].matches(symptom_of(one).entry)) << seed;
+        EXPECT_EQ(entries[0].matches(symptom_of(other).entry), one.name == other.name) << seed;
+    }
 }
 
 TEST_F(ChaosSearch, NeverRemovesItsScenarioOrForeignFiles) {

@@ -1,183 +1,179 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include <algorithm>
 #include <set>
 
-#include <promtact/base/json_line.hpp>
+#include <promtact/base/text.hpp>
 
 #include "shrink_internal.hpp"
 
 namespace promtact::chaos {
 namespace {
 
-// How much evidence a candidate needs, and how much patience it gets.
-struct Trial {
-    int failures = 0;     // accept after this many
-    int first_misses = 0; // reject after this many without any failure
-    int misses = 0;       // reject after this many in all
-};
-constexpr Trial guess{.failures = 2, .first_misses = 1, .misses = 3};
-constexpr Trial removal{.failures = 2, .first_misses = 2, .misses = 3};
-// A shorter window is not worth a less reliable failure.
-constexpr Trial narrowing{.failures = 3, .first_misses = 1, .misses = 1};
-
 class ScheduleShrinker {
   public:
     ScheduleShrinker(Schedule failing, std::uint64_t steps, const ShrinkHooks& hooks)
-        : best_(std::move(failing)), steps_(steps), hooks_(hooks) {
-        for (const JsonValue& fault : best_.faults)
-            names_.emplace(text_at(fault, "name"));
-    }
+        : best_(std::move(failing)), steps_(steps), hooks_(hooks) {}
 
-    bool shrink() {
-        if (!try_suspect() && !try_cited()) try_single_faults();
-        remove_faults();
-        for (std::size_t index = 0; index < best_.faults.size(); ++index)
-            if (halve_window(index)) halve_window(index);
-        return !out_of_time_;
+    void shrink() {
+        try_episodes();
+        for (std::size_t size = best_.items.size() / 2; size > 1; size /= 2)
+            remove_items(size, 1);
+        remove_items(1, 1);
+        for (std::size_t index = best_.items.size(); index-- > 0;)
+            name_role(index);
+        remove_items(1, 2);
+        attempt({packed(best_)}, 1);
+        for (std::size_t index = 0; index < best_.items.size(); ++index)
+            if (halve(index)) halve(index);
     }
 
   private:
-    static std::uint64_t start_of(const JsonValue& fault) {
-        const JsonValue* start = fault.find("start");
-        return start != nullptr ? start->integer : 0;
-    }
-    // A fault goes with the one whose end it waits for. The end of an action stays.
-    [[nodiscard]] Schedule with(std::vector<JsonValue> faults) const {
-        settle_references(faults, [this](std::string_view name) { return !names_.contains(name); });
-        return {best_.seed, std::move(faults)};
-    }
-    // A restart is an instant, and a fault with "for" is short, whatever its window.
-    [[nodiscard]] std::uint64_t length_of(const JsonValue& fault) const {
-        if (fault.find("type")->text == "restart" || fault.find("for") != nullptr) return 0;
-        if (text_at(fault, "type") == "procedure") return 0;
-        const JsonValue* end = fault.find("end");
-        return std::min(end != nullptr ? end->integer : steps_, steps_) - start_of(fault);
+    static std::string key_of(const Schedule& one) {
+        return strings::joined(one.to_lines(false)) + strings::joined(one.to_lines(true));
     }
 
-    bool attempt(const Schedule& candidate, const Trial& trial) {
-        for (int failures = 0, misses = 0; failures < trial.failures;) {
-            out_of_time_ = out_of_time_ || hooks_.out_of_time();
-            if (out_of_time_) return false;
-            ++(hooks_.fails(candidate) ? failures : misses);
-            if (misses >= (failures == 0 ? trial.first_misses : trial.misses)) return false;
+    // An item goes with the one that it waits for.
+    [[nodiscard]] Schedule only(const std::function<bool(std::size_t)>& keeps) const {
+        Schedule rest{best_.seed};
+        std::vector<std::string> gone;
+        for (std::size_t index = 0; index < best_.items.size(); ++index) {
+            const Item& item = best_.items[index];
+            keeps(index) ? rest.items.push_back(item) : gone.push_back(item.timing.name);
         }
-        best_ = candidate;
-        hooks_.accepted(best_);
-        return true;
+        for (std::size_t next = 0; next < gone.size(); ++next) {
+            std::erase_if(rest.items, [&](const Item& one) {
+                if (gone[next].empty() || one.awaited() != gone[next]) return false;
+                gone.push_back(one.timing.name);
+                return true;
+            });
+        }
+        return rest;
     }
 
-    bool try_suspect() {
-        const bool plain = best_.faults.size() == 1 && best_.faults[0].find("on") == nullptr &&
-                           best_.faults[0].find("every") == nullptr;
-        return hooks_.suspect && !plain && attempt(with({*hooks_.suspect}), guess);
+    // Without the time of the episodes that are gone.
+    [[nodiscard]] Schedule packed(Schedule schedule) const {
+        std::map<std::uint64_t, std::uint64_t> begins;
+        std::uint64_t next = steps_ / 3;
+        for (Item& item : schedule.items) {
+            if (item.slot_end == 0) continue;
+            item.move_to(
+                begins.emplace(item.slot_begin, std::min(next, item.slot_begin)).first->second);
+            next = item.slot_end;
+        }
+        return schedule;
     }
 
-    // Tries these items with those that they wait for, unless that has been tried.
-    bool try_only(std::set<std::size_t> kept) {
-        const std::vector<JsonValue>& all = best_.faults;
-        for (std::vector<std::size_t> open(kept.begin(), kept.end()); !open.empty();) {
-            const JsonValue* on = all.at(open.back()).find("on");
-            open.pop_back();
-            if (on == nullptr || on->find("of") == nullptr) continue;
-            for (std::size_t index = 0; index < all.size(); ++index) {
-                if (text_at(all[index], "name") == text_at(*on, "of") && kept.insert(index).second)
-                    open.push_back(index);
+    // Each candidate gets that many runs in all to fail, and then 2 to fail again.
+    bool attempt(const std::vector<Schedule>& candidates, int runs) {
+        std::vector<Schedule> queue;
+        std::map<std::string, int> planned = misses_;
+        planned[key_of(best_)] = runs;
+        for (int round = 0; round < runs; ++round) {
+            for (const Schedule& one : candidates)
+                if (planned[key_of(one)]++ < runs) queue.push_back(one);
+        }
+        for (std::span<const Schedule> rest = queue; !rest.empty();) {
+            const std::size_t failed = hooks_.first_failing(rest).value_or(rest.size());
+            for (const Schedule& one : rest.first(failed))
+                ++misses_[key_of(one)];
+            if (failed == rest.size()) break;
+            if (hooks_.first_failing(std::vector(2, rest[failed]))) {
+                hooks_.accepted(best_ = rest[failed]);
+                return true;
             }
+            misses_[key_of(rest[failed])] += 2;
+            rest = rest.subspan(failed + 1);
         }
-        if (kept.size() == all.size() || !guessed_.insert(kept).second) return false;
-        std::vector<JsonValue> items;
-        items.reserve(kept.size());
-        for (const std::size_t index : kept)
-            items.push_back(all[index]);
-        return attempt(with(std::move(items)), guess);
+        return false;
     }
 
-    // Builds up from what the evidence names: alone, then with one item that may have prepared the
-    // failure and the quiet periods that keep it visible, then with all that came before.
-    bool try_cited() {
-        std::set<std::size_t> active;
-        std::set<std::size_t> core;
-        for (std::size_t index = 0; index < best_.faults.size(); ++index) {
-            if (std::ranges::count(hooks_.idle, index) > 0) continue;
-            active.insert(index);
-            if (text_at(best_.faults[index], "type") == "quiet") core.insert(index);
-        }
-        if (hooks_.cited.empty()) return try_only(active);
-        for (std::size_t rank = 0; rank < std::min<std::size_t>(hooks_.cited.size(), 2); ++rank)
-            if (try_only({hooks_.cited[rank]})) return true;
-        core.insert(hooks_.cited[0]);
-        std::vector<std::size_t> partners;
-        std::ranges::set_difference(active, core, std::back_inserter(partners));
-        std::ranges::stable_sort(partners, std::greater(), [this](std::size_t index) {
-            return std::pair(is_action(best_.faults[index]), length_of(best_.faults[index]));
-        });
-        partners.resize(std::min<std::size_t>(partners.size(), 4));
-        for (const std::size_t partner : partners) {
-            std::set<std::size_t> kept = core;
-            kept.insert(partner);
-            if (try_only(std::move(kept))) return true;
-        }
-        return try_only(active);
+    // Each suspect's episode alone and early. The likeliest may also need the state of its time, or
+    // the episode before it.
+    void try_episodes() {
+        const std::vector<Item>& all = best_.items;
+        const auto episodes = [&](std::size_t one, std::size_t other) {
+            return only([&](std::size_t index) {
+                const std::uint64_t slot = all[index].slot_end;
+                if (all[one].slot_end == 0) return index == one || index == other;
+                return slot == 0 || slot == all[one].slot_end || slot == all[other].slot_end;
+            });
+        };
+        if (hooks_.suspects.empty()) return;
+        std::vector<Schedule> candidates;
+        for (const std::size_t index : hooks_.suspects)
+            if (all[index].every == 0) candidates.push_back(packed(episodes(index, index)));
+        const std::size_t top = hooks_.suspects[0];
+        const auto first = std::ranges::find(all, all[top].slot_end, &Item::slot_end) - all.begin();
+        if (first > 0)
+            candidates.push_back(packed(episodes(top, static_cast<std::size_t>(first - 1))));
+        candidates.push_back(episodes(top, top));
+        candidates.push_back(only(
+            [&](std::size_t index) { return std::ranges::count(hooks_.suspects, index) > 0; }));
+        attempt(candidates, 1);
     }
 
-    // Without evidence: most failures need one long fault, and this finds it in a few runs.
-    void try_single_faults() {
-        constexpr std::size_t guesses_max = 3;
-        if (best_.faults.size() < 2 || !hooks_.cited.empty()) return;
-        std::vector<JsonValue> faults = best_.faults;
-        std::ranges::stable_sort(faults, [this](const JsonValue& a, const JsonValue& b) {
-            return length_of(a) > length_of(b);
-        });
-        faults.resize(std::min(faults.size(), guesses_max));
-        for (const JsonValue& fault : faults) {
-            const Schedule alone = with({fault});
-            if (!alone.faults.empty() && text_at(fault, "type") != "quiet" && attempt(alone, guess))
-                return;
+    // Delta debugging, from the end, since later faults depend on earlier ones.
+    void remove_items(std::size_t size, int runs) {
+        for (bool smaller = true; smaller;) {
+            std::vector<Schedule> candidates;
+            for (std::size_t end = best_.items.size(); end >= size; end -= size)
+                candidates.push_back(
+                    only([&](std::size_t index) { return index + size < end || index >= end; }));
+            smaller = attempt(candidates, runs);
         }
     }
 
-    // Delta debugging: halves, then quarters, and so on. A rejected candidate is not run again.
-    void remove_faults() {
-        std::set<std::string> tried;
-        for (std::size_t size = std::max<std::size_t>(best_.faults.size() / 2, 1); size > 0;) {
-            bool smaller = false;
-            for (std::size_t at = 0; at < best_.faults.size();) {
-                std::vector<JsonValue> others;
-                for (std::size_t index = 0; index < best_.faults.size(); ++index)
-                    if (index < at || index >= at + size) others.push_back(best_.faults[index]);
-                const Schedule rest = with(std::move(others));
-                const std::string text = json_line(
-                    {.kind = JsonKind::array, .children = rest.faults}, JsonStyle::compact);
-                const bool removed = tried.insert(text).second && attempt(rest, removal);
-                smaller = smaller || removed;
-                at += removed ? 0 : size;
-            }
-            if (size > 1 || !smaller) size /= 2;
-        }
+    // An item that followed another stands alone only if that one can go.
+    void name_role(std::size_t index) {
+        if (index >= best_.items.size() ||
+            !hooks_.observed.contains(best_.items[index].timing.name))
+            return;
+        const Item& item = best_.items[index];
+        ScheduleShrinker other(best_, steps_, hooks_);
+        (other.best_.items[index] = hooks_.observed.at(item.timing.name)).move_to(item.slot_begin);
+        attempt(
+            {other.only([&](std::size_t at) {
+                return item.awaited().empty() || best_.items[at].timing.name != item.awaited();
+            })},
+            1);
     }
 
-    bool halve_window(std::size_t index) {
-        const std::uint64_t length = length_of(best_.faults[index]);
-        if (length < std::max<std::uint64_t>(steps_ / 10, 2)) return false;
+    // A shorter fault is not worth a less reliable failure, so it must fail 3 times in a row.
+    bool halve(std::size_t index) {
+        constexpr std::uint64_t ms = 1'000'000;
         Schedule shorter = best_;
-        JsonValue& fault = shorter.faults[index];
-        set_member(fault, "end", json_number(start_of(fault) + length / 2));
-        return attempt(shorter, narrowing);
+        Item& item = shorter.items[index];
+        const std::uint64_t start = item.fault.start.value();
+        const std::uint64_t window =
+            std::max(
+                item.written ? std::min(item.fault.end.value(), steps_) : item.fault.end.value(),
+                start) -
+            start;
+        if (item.form == ItemForm::stop || (item.written && item.timing.length_ns == 0)) {
+            if (item.fault.kind == FaultKind::restart ||
+                window < std::max<std::uint64_t>(steps_ / 10, 2))
+                return false;
+            item.fault.end = Step(start + window / 2);
+        } else {
+            if (item.written || item.timing.length_ns < 1000 * ms) return false;
+            item.timing.length_ns = item.timing.length_ns / (2 * ms) * ms;
+        }
+        for (int run = 0; run < 3; ++run)
+            if (!hooks_.first_failing({&shorter, 1})) return false;
+        hooks_.accepted(best_ = shorter);
+        return true;
     }
 
     Schedule best_;
     std::uint64_t steps_;
     const ShrinkHooks& hooks_;
-    std::set<std::string, std::less<>> names_{}; // of the faults at the start
-    std::set<std::set<std::size_t>> guessed_{};
-    bool out_of_time_ = false;
+    std::map<std::string, int> misses_{}; // by candidate
 };
 
 } // namespace
 
-bool shrink_schedule(Schedule failing, std::uint64_t steps, const ShrinkHooks& hooks) {
-    return ScheduleShrinker(std::move(failing), steps, hooks).shrink();
+void shrink_schedule(Schedule failing, std::uint64_t steps, const ShrinkHooks& hooks) {
+    ScheduleShrinker(std::move(failing), steps, hooks).shrink();
 }
 
 } // namespace promtact::chaos

@@ -9,41 +9,37 @@
 namespace promtact::chaos {
 namespace shrink_test {
 
-// Fault n acts on node n, from step 10 to 90.
-Schedule faults_up_to(int count) {
+constexpr std::uint64_t second_ns = 1'000'000'000;
+
+// Fault n is an episode of its own, and crashes node n for 8 s.
+Schedule faults_up_to(std::uint32_t count) {
     Schedule schedule;
-    for (int node = 1; node <= count; ++node) {
-        schedule.faults.push_back(*read_json(
-            R"({"type": "crash", "start": 10, "end": 90, "nodes": )" + std::to_string(node) + "}",
-            "test"));
+    for (std::uint32_t node = 1; node <= count; ++node) {
+        schedule.items.push_back(
+            {.fault = {.kind = FaultKind::crash, .start = Step(100 * node), .a = {NodeId(node)}},
+             .timing = {.name = std::to_string(node), .length_ns = 8 * second_ns},
+             .slot_begin = 100 * node,
+             .slot_end = 100 * node + 100});
     }
     return schedule;
 }
 
-bool has(const Schedule& schedule, std::uint64_t node, std::uint64_t end = 90) {
-    return std::ranges::any_of(schedule.faults, [&](const JsonValue& fault) {
-        return fault.find("nodes")->integer == node && fault.find("end")->integer >= end;
+bool has(const Schedule& schedule, std::uint64_t node, std::uint64_t seconds = 8) {
+    return std::ranges::any_of(schedule.items, [&](const Item& one) {
+        return one.fault.a[0].value() == node && one.timing.length_ns >= seconds * second_ns;
     });
 }
 
-struct Shrunk {
-    Schedule best{};
-    int runs = 0;
-    bool complete = false;
-};
-
-Shrunk shrunk(int count, const std::function<bool(const Schedule&)>& fails, int runs_max = 1000) {
-    Shrunk result{.best = faults_up_to(count)};
-    result.complete = shrink_schedule(
-        result.best, 100,
-        {.fails =
-             [&](const Schedule& schedule) {
-                 ++result.runs;
-                 return fails(schedule);
-             },
-         .out_of_time = [&] { return result.runs >= runs_max; },
-         .accepted = [&](const Schedule& schedule) { result.best = schedule; }});
-    return result;
+Schedule
+shrunk(Schedule best, const std::function<bool(const Schedule&)>& fails, ShrinkHooks hooks = {}) {
+    hooks.first_failing = [&](std::span<const Schedule> all) -> std::optional<std::size_t> {
+        for (std::size_t index = 0; index < all.size(); ++index)
+            if (fails(all[index])) return index;
+        return std::nullopt;
+    };
+    hooks.accepted = [&](const Schedule& one) { best = one; };
+    shrink_schedule(best, 90, hooks);
+    return best;
 }
 
 TEST(ChaosShrink, KeepsExactlyTheFaultsThatAreNeeded) {
@@ -52,85 +48,57 @@ TEST(ChaosShrink, KeepsExactlyTheFaultsThatAreNeeded) {
             const auto fails = [&](const Schedule& one) {
                 return has(one, first) && has(one, second);
             };
-            const Shrunk result = shrunk(7, fails);
-            EXPECT_TRUE(result.complete);
-            EXPECT_TRUE(fails(result.best));
-            EXPECT_EQ(result.best.faults.size(), first == second ? 1U : 2U);
+            const Schedule best = shrunk(faults_up_to(7), fails);
+            EXPECT_TRUE(fails(best));
+            EXPECT_EQ(best.items.size(), first == second ? 1U : 2U);
+            EXPECT_EQ(best.end(), 30 + 100 * best.items.size());
         }
     }
 }
 
 TEST(ChaosShrink, RemovesAFaultWithTheOneThatItWaitsFor) {
-    Schedule best = faults_up_to(4);
-    const auto wait = [&best](std::size_t index, const std::string& name) {
-        set_member(best.faults[index], "on", *read_json(R"({"of": ")" + name + "\"}", "test"));
-    };
-    set_member(best.faults[0], "name", json_text("drawn-1"));
-    set_member(best.faults[1], "name", json_text("drawn-2"));
-    wait(1, "drawn-1");
-    wait(2, "drawn-2");
-    wait(3, "an action");
-    shrink_schedule(
-        best, 100,
-        {.fails = [](const Schedule& one) { return has(one, 2) && has(one, 4); },
-         .out_of_time = [] { return false; },
-         .accepted = [&](const Schedule& one) { best = one; }});
-    ASSERT_EQ(best.faults.size(), 3U);
-    EXPECT_EQ(text_at(best.faults[0], "name"), "drawn-1");
-    EXPECT_EQ(text_at(best.faults[1], "name"), "");
+    Schedule all = faults_up_to(4);
+    all.items[1].timing.on = Trigger{EventKind::end, "1"};
+    all.items[2].timing.on = Trigger{EventKind::end, "2"};
+    all.items[3].timing.on = Trigger{EventKind::end, "an action"};
+    const auto fails = [](const Schedule& one) { return has(one, 2) && has(one, 4); };
+    const std::vector<JsonValue> saved = shrunk(all, fails).to_json(false);
+    ASSERT_EQ(saved.size(), 3U);
+    EXPECT_NE(saved[0].find("name"), nullptr);
+    EXPECT_EQ(saved[1].find("name"), nullptr);
+    EXPECT_EQ(shrunk(all, fails, {.observed = {{"2", faults_up_to(2).items[1]}}}).items.size(), 2U);
 }
 
-TEST(ChaosShrink, StartsFromTheFaultThatTheEvidenceNames) {
-    // Fault 5 alone, and then with fault 3. The others would each cost a run.
-    for (const std::uint64_t partner : {5U, 3U}) {
-        Schedule best = faults_up_to(6);
-        int runs = 0;
-        shrink_schedule(
-            best, 100,
-            {.fails =
-                 [&](const Schedule& one) {
-                     ++runs;
-                     return has(one, 5) && has(one, partner);
-                 },
-             .out_of_time = [&] { return runs == (partner == 5 ? 2 : 3); },
-             .accepted = [&](const Schedule& one) { best = one; },
-             .cited = {4},
-             .idle = {0, 1}});
-        EXPECT_EQ(best.faults.size(), partner == 5 ? 1U : 2U);
-    }
+TEST(ChaosShrink, StartsFromTheEpisodeThatTheEvidenceNames) {
+    int runs = 0;
+    const auto fails = [&](const Schedule& one) { return ++runs <= 2 && has(one, 5); };
+    EXPECT_EQ(shrunk(faults_up_to(6), fails, {.suspects = {4, 3}}).items.size(), 1U);
 }
 
 TEST(ChaosShrink, FindsThatNoFaultIsNeeded) {
-    EXPECT_TRUE(shrunk(4, [](const Schedule&) { return true; }).best.faults.empty());
+    EXPECT_TRUE(shrunk(faults_up_to(4), [](const Schedule&) { return true; }).items.empty());
 }
 
-TEST(ChaosShrink, ShortensAWindowOnlyWhileItAlwaysFails) {
+TEST(ChaosShrink, ShortensAFaultOnlyWhileItAlwaysFails) {
     int toss = 0;
-    const Shrunk result = shrunk(1, [&](const Schedule& one) {
-        return has(one, 1, 50) || (has(one, 1, 30) && ++toss % 3 != 0);
-    });
-    EXPECT_EQ(result.best.faults.at(0).find("end")->integer, 50U);
+    const auto fails = [&](const Schedule& one) {
+        return has(one, 1, 4) || (has(one, 1, 2) && ++toss % 3 != 0);
+    };
+    EXPECT_EQ(shrunk(faults_up_to(1), fails).items.at(0).timing.length_ns, 4 * second_ns);
 }
 
 TEST(ChaosShrink, CopesWithAFailureInEveryOtherRun) {
     int toss = 0;
-    const Shrunk result =
-        shrunk(6, [&](const Schedule& one) { return has(one, 5) && ++toss % 2 == 0; });
-    EXPECT_EQ(result.best.faults.size(), 1U);
-    EXPECT_TRUE(has(result.best, 5));
+    const Schedule best = shrunk(
+        faults_up_to(6), [&](const Schedule& one) { return has(one, 5) && ++toss % 2 == 0; });
+    EXPECT_EQ(best.items.size(), 1U);
+    EXPECT_TRUE(has(best, 5));
 }
 
 TEST(ChaosShrink, OneLuckyRunIsNotEnough) {
     int runs = 0;
-    EXPECT_EQ(shrunk(3, [&](const Schedule&) { return ++runs == 1; }).best.faults.size(), 3U);
-}
-
-TEST(ChaosShrink, StopsInTimeAndSaysSo) {
-    const Shrunk result = shrunk(
-        8, [](const Schedule& one) { return has(one, 8); }, 5);
-    EXPECT_FALSE(result.complete);
-    EXPECT_EQ(result.runs, 5);
-    EXPECT_TRUE(has(result.best, 8));
+    EXPECT_EQ(
+        shrunk(faults_up_to(3), [&](const Schedule&) { return ++runs == 1; }).items.size(), 3U);
 }
 
 } // namespace shrink_test

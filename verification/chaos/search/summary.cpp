@@ -12,6 +12,7 @@
 #include <promtact/base/text.hpp>
 #include <promtact/chaos_search/search.hpp>
 
+#include "chaos/run/phases_internal.hpp"
 #include "chaos/verdict/outage_internal.hpp"
 
 namespace promtact::chaos {
@@ -39,25 +40,17 @@ struct AimedRuns {
     }
 };
 
-// How many behaviours had been seen at each quarter of the search.
 std::string behaviours_text(const SearchReport& report) {
-    constexpr std::uint64_t second = 1'000'000'000;
-    std::vector<std::string> points;
     std::uint64_t total = 0;
     std::uint64_t last_ns = 0;
-    for (std::size_t index = 0; index < report.runs.size(); ++index) {
-        const SearchRun& run = report.runs[index];
+    for (const SearchRun& run : report.runs) {
         total += run.new_behaviours;
         if (run.new_behaviours > 0) last_ns = run.end_ns;
-        if (4 * (index + 1) / report.runs.size() > 4 * index / report.runs.size())
-            points.push_back(fmt::format("{} after {} s", total, run.end_ns / second));
     }
     if (total == 0) return {};
-    const AimedRuns aimed(report);
     return fmt::format(
-        "  behaviours: {}; the last new one after {} s\n"
-        "  aimed runs: {}, of which {} never fired and {} hit a node's startup\n",
-        strings::joined(points), last_ns / second, aimed.runs, aimed.never_fired, aimed.at_startup);
+        "  behaviours: {}, the last new one after {} s; aimed runs: {}\n", total,
+        last_ns / 1'000'000'000, AimedRuns(report).runs);
 }
 
 std::string covered_text(const SearchReport& report) {
@@ -90,6 +83,9 @@ std::string covered_text(const SearchReport& report) {
             "  power cuts: {}, of which {} met unsynced writes\n", report.cuts,
             report.harmful_cuts);
     }
+    if (report.reaction_ns > 0)
+        text +=
+            fmt::format("  the cluster replaces a node in {} ms\n", report.reaction_ns / 1'000'000);
     return text + behaviours_text(report);
 }
 
@@ -135,14 +131,19 @@ std::string failure_text(const SearchFailure& failure) {
         text += "on ext4: " + share(*real);
         text += real->reproduced > 0 ? "\n" : "; so far only the POSIX model shows it\n";
     }
+    const std::string flags =
+        failure.accept_file.empty()
+            ? ""
+            : " --runs 1 --shrink-time 0 --reruns 0 --out chaos-rerun --accept " +
+                  shell_word(failure.accept_file.string());
     return text + fmt::format(
-                      "rerun: promtact chaos -c {} --yes-really\nas drawn: {}\nreport: {}\n",
-                      shell_word(failure.scenario.string()), failure.original.string(),
+                      "rerun: promtact chaos -c {} --yes-really{}\nas drawn: {}\nreport: {}\n",
+                      shell_word(failure.scenario.string()), flags, failure.original.string(),
                       (failure.report / "report.html").string());
 }
 
 void write_failure(JsonWriter& json, const SearchFailure& failure) {
-    json.object("failure");
+    json.field("accept", failure.accept);
     json.field("seed", format_seed(failure.seed));
     json.field("violation", failure.violation);
     if (!failure.file_system.empty()) json.field("file_system", failure.file_system);
@@ -160,14 +161,10 @@ void write_failure(JsonWriter& json, const SearchFailure& failure) {
     json.field("reruns", failure.reruns.count);
     json.field("reproduced", failure.reruns.reproduced);
     json.strings("causes", failure.causes);
-    if (const auto& real = failure.on_ext4) {
-        json.object("on_ext4");
-        json.field("reruns", real->count);
-        json.field("reproduced", real->reproduced);
-        json.end();
-    }
-    if (const auto& other = failure.alternative) {
-        json.object("alternative");
+    for (const auto& [name, other] :
+         {std::pair("on_ext4", failure.on_ext4), {"alternative", failure.alternative}}) {
+        if (!other) continue;
+        json.object(name);
         json.field("faults", other->faults);
         json.field("reruns", other->count);
         json.field("reproduced", other->reproduced);
@@ -176,11 +173,45 @@ void write_failure(JsonWriter& json, const SearchFailure& failure) {
     json.end();
 }
 
+void write_findings(JsonWriter& json, const SearchReport& report) {
+    for (const bool accepted : {false, true}) {
+        json.array(accepted ? "accepted" : "symptoms");
+        for (const SymptomGroup& group : report.symptoms) {
+            if (group.accepted != accepted) continue;
+            json.object_item();
+            json.field("accept", group.accept);
+            json.field("violation", group.violation);
+            json.numbers("runs", group.runs);
+            json.end();
+        }
+        json.end();
+    }
+    json.strings("stale_entries", report.stale_entries);
+    json.array("other_failures");
+    for (const SearchFailure& failure : report.other_failures) {
+        json.object_item();
+        write_failure(json, failure);
+    }
+    json.end();
+    if (!report.failure) return json.field_null("failure");
+    json.object("failure");
+    write_failure(json, *report.failure);
+}
+
 } // namespace
 
 std::string to_text(const SearchReport& report) {
     std::string text = covered_text(report) + outage_text(report);
     if (report.failure) text += failure_text(*report.failure);
+    for (const SearchFailure& failure : report.other_failures)
+        text += failure_text(failure);
+    if (!report.symptoms.empty()) text += "symptoms:\n";
+    for (const SymptomGroup& group : report.symptoms) {
+        text += fmt::format(
+            "  accept {}  # {}in {}, first in run {}\n", group.accept,
+            group.accepted ? "accepted; " : "", counted(group.runs.size(), "run"),
+            group.runs.at(0));
+    }
     for (const std::string& warning : report.warnings)
         text += "warning: " + warning + "\n";
     text += fmt::format("verdict: {}\n", to_string(report.verdict));
@@ -205,6 +236,11 @@ std::string to_json(const SearchReport& report, const SearchOptions& options) {
     json.field("shard", options.shard);
     json.field("shards", options.shards);
     json.field("duration_ns", report.duration_ns);
+    json.field("workload_ns", report.workload_ns);
+    json.field(
+        "workload_share_ppm",
+        report.workload_ns / (1 + report.jobs * report.duration_ns / 1'000'000));
+    json.field("reaction_ns", report.reaction_ns);
     json.field("operations", report.operations);
     json.field("jobs", report.jobs);
     json.field_bool("feedback", options.feedback);
@@ -241,7 +277,11 @@ std::string to_json(const SearchReport& report, const SearchOptions& options) {
         if (!run.origin.empty()) json.field("origin", run.origin);
         json.literals("actions", run.actions);
         json.field("strategy", strategy_name(run.strategy));
+        json.field("steps", run.steps);
+        json.strings("symptoms", run.symptoms);
+        write_phases(json, run.phases);
         if (!run.target.empty()) {
+            json.strings("targets", run.targets);
             json.field("target", run.target);
             json.field_bool("target_fired", run.target_fired);
             json.field_bool("target_at_startup", run.target_at_startup);
@@ -249,7 +289,7 @@ std::string to_json(const SearchReport& report, const SearchOptions& options) {
         json.end();
     }
     json.end();
-    report.failure ? write_failure(json, *report.failure) : json.field_null("failure");
+    write_findings(json, report);
     return json.finish();
 }
 

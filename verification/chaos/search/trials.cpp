@@ -8,35 +8,16 @@
 #include <promtact/base/private_files.hpp>
 #include <promtact/base/shell_word.hpp>
 
-#include "chaos/verdict/violations_internal.hpp"
 #include "trials_internal.hpp"
 
 namespace promtact::chaos {
 
-std::vector<std::string> violations_of(const Report& report) {
-    if (report.history.operations.empty() && report.violations.empty() && !report.program)
-        return {};
-    if (report.verdict == Verdict::stuck) return {"stuck"};
-    if (report.verdict != Verdict::fail) return {};
-    std::vector<std::string> kinds;
-    if (std::ranges::count(report.lost_writes, false, &LostWrite::on_some_nodes) > 0)
-        kinds.emplace_back("lost writes");
-    if (report.workload && report.workload->checked) {
-        for (const auto& anomaly : report.workload->checked->report.anomalies)
-            kinds.push_back("the anomaly " + anomaly.type);
-        if (kinds.empty() && report.analysis.verdict == lin::Verdict::violation)
-            kinds.emplace_back("a wrong read-back");
-    } else if (report.analysis.verdict == lin::Verdict::violation || !report.lost_writes.empty()) {
-        kinds.emplace_back(report.workload ? "two holders of a lock" : "not linearizable");
-    }
-    const bool exited = kinds.empty() && (!report.exits.empty() || report.violations.empty());
-    for (const Violation& one : report.violations)
-        if (one.kind != ViolationKind::outage) kinds.push_back(violation_title(one));
-    if (exited) kinds.emplace_back("node exit");
-    // Any other failure can cause an outage.
-    for (const Violation& one : report.violations)
-        if (one.kind == ViolationKind::outage) kinds.push_back(violation_title(one));
-    return kinds;
+bool Trials::accept(const Symptom& symptom, std::vector<Symptom>& accepted) const {
+    const auto matches = [&](const AcceptEntry& one) { return one.matches(symptom.entry); };
+    if (std::ranges::none_of(entries_, matches)) return false;
+    if (accepted.size() < 100 && std::ranges::count(accepted, symptom) == 0)
+        accepted.push_back(symptom);
+    return true;
 }
 
 Result<OutputDirectory> claim_search_output(const SearchOptions& options) {
@@ -60,10 +41,6 @@ std::uint64_t Trials::start(const ScenarioFile& file, const Schedule& schedule, 
     const std::filesystem::path scenario = scenario_of(directory_of(count_ + 1));
     const auto write = [&] { return write_file_atomic(scenario, file.text(schedule, scenario)); };
     if (written_) written_ = create_privately(write);
-    return start_file(scenario, observe);
-}
-
-std::uint64_t Trials::start_file(const std::filesystem::path& scenario, bool observe) {
     PROMTACT_ASSERT(in_flight() < jobs_);
     const std::uint64_t number = ++count_;
     RunOptions options = options_.run;
@@ -74,9 +51,18 @@ std::uint64_t Trials::start_file(const std::filesystem::path& scenario, bool obs
     options.observe = observe;
     options.observe_syncs = observe_syncs_;
     options.repeated = true;
-    const auto run = [this, number, scenario, options] {
+    auto run = [this, number, scenario, options]() mutable {
+        std::vector<Symptom> accepted;
+        int restarts = 8; // a node that cannot start must not count as stuck
+        options.accepts_violation = [&](const Violation& one) {
+            return accept(symptom_of(one), accepted);
+        };
+        options.accepts_exit = [&](const NodeExit& one) {
+            return accept(symptom_of(one), accepted) && restarts-- > 0;
+        };
         const Result<Plan> plan = load_plan(scenario);
         Ended ended{number, plan ? options_.runner(*plan, options) : Result<Report>(plan.error())};
+        ended.accepted = std::move(accepted);
         const std::lock_guard lock(mutex_);
         ended_.push_back(std::move(ended));
         run_ended_.notify_one();
@@ -95,6 +81,7 @@ Trials::Ended Trials::take() {
     lock.unlock();
     if (std::thread& thread = threads_.at(ended.number); thread.joinable()) thread.join();
     threads_.erase(ended.number);
+    if (ended.report) workload_ns_ += ended.report->phases.workload_ns;
     return ended;
 }
 
@@ -108,6 +95,11 @@ Result<TrialRun> Trials::next() {
     } else {
         run.report.add(Verdict::error, describe(ended.report.error()));
     }
+    run.accepted = std::move(ended.accepted);
+    run.symptoms = symptoms_of(run.report);
+    const auto accepted = [&](const Symptom& one) { return accept(one, run.accepted); };
+    if (std::erase_if(run.symptoms, accepted) > 0 && run.symptoms.empty())
+        excuse_symptoms(run.report);
     return run;
 }
 

@@ -14,6 +14,7 @@
 #include <promtact/chaos/output_directory.hpp>
 #include <promtact/chaos_search/search.hpp>
 
+#include "chaos/verdict/symptoms_internal.hpp"
 #include "schedule_internal.hpp"
 
 namespace promtact::chaos {
@@ -29,10 +30,6 @@ class Stopwatch {
     std::chrono::steady_clock::time_point start_ = std::chrono::steady_clock::now();
 };
 
-/// The kinds of violation that a run showed, the most specific first. Empty if it neither failed
-/// nor got stuck, or did so before the workload began and violated none of its own properties.
-std::vector<std::string> violations_of(const Report& report);
-
 /// Creates and locks the directory, and removes what an earlier search wrote there.
 /// Errors: refused if it has other content, or if the scenario would be removed; busy
 Result<OutputDirectory> claim_search_output(const SearchOptions& options);
@@ -42,6 +39,8 @@ struct TrialRun {
     Report report{};
     std::filesystem::path directory{};
     std::uint64_t number = 0;
+    std::vector<Symptom> symptoms{}; // without the accepted ones
+    std::vector<Symptom> accepted{};
 };
 
 /// Runs scenarios, up to jobs() at once and each on a thread of its own. With one job, start() runs
@@ -49,18 +48,20 @@ struct TrialRun {
 class Trials {
   public:
     /// Lifetime: `options` outlives this object
-    Trials(const SearchOptions& options, std::uint32_t jobs) : options_(options), jobs_(jobs) {}
+    Trials(const SearchOptions& options, std::uint32_t jobs, std::vector<AcceptEntry> entries)
+        : options_(options), jobs_(jobs), entries_(std::move(entries)) {}
     ~Trials() { cancel(); }
     Trials(const Trials&) = delete;
     Trials& operator=(const Trials&) = delete;
 
     [[nodiscard]] std::uint32_t jobs() const { return jobs_; }
+    [[nodiscard]] const std::vector<AcceptEntry>& entries() const { return entries_; }
+    /// Of all runs that have ended.
+    [[nodiscard]] std::uint64_t workload_ns() const { return workload_ns_; }
     /// The runs that next() has not yet returned.
     [[nodiscard]] std::size_t in_flight() const { return threads_.size(); }
     /// Returns the number of the run, from 1. Requires: in_flight() < jobs()
     std::uint64_t start(const ScenarioFile& file, const Schedule& schedule, bool observe = false);
-    /// The same for a scenario that has been saved.
-    std::uint64_t start_file(const std::filesystem::path& scenario, bool observe = false);
     /// Runs that start from now on are traced only if their faults need it.
     void stop_observing_syncs() { observe_syncs_ = false; }
     /// Waits for a run to end. Requires: in_flight() > 0
@@ -78,12 +79,16 @@ class Trials {
     struct Ended {
         std::uint64_t number = 0;
         Result<Report> report;
+        std::vector<Symptom> accepted{};
     };
+    bool accept(const Symptom& symptom, std::vector<Symptom>& accepted) const;
     [[nodiscard]] std::filesystem::path directory_of(std::uint64_t number) const;
     Ended take();
 
     const SearchOptions& options_;
     std::uint32_t jobs_;
+    const std::vector<AcceptEntry> entries_;
+    std::uint64_t workload_ns_ = 0;
     std::uint64_t count_ = 0;
     bool observe_syncs_ = true;
     bool any_ended_ = false;

@@ -74,7 +74,6 @@ class Finder {
         return std::move(sentences_);
     }
     /// After find().
-    [[nodiscard]] const FaultReport* first_cut() const { return first_cut_; }
     [[nodiscard]] const std::vector<const FaultReport*>& cited() const { return cited_; }
 
   private:
@@ -111,7 +110,6 @@ class Finder {
                 "just before {} at {}, node {} {}", fault.name(), when, last.node, last.text));
         }
         for (const auto& [node, changes] : changes_by_node(fault, changes_max)) {
-            if (first_cut_ == nullptr && (only == any_node || node == only)) first_cut_ = &fault;
             by_node[node].push_back(
                 fmt::format("the power cut at {}, on node {}: {}", when, node, changes));
         }
@@ -318,18 +316,11 @@ class Finder {
     const std::vector<Operation>& all_;
     std::vector<std::string> sentences_{};
     std::set<std::pair<const FaultReport*, std::uint32_t>> listed_{};
-    const FaultReport* first_cut_ = nullptr;
     std::vector<const FaultReport*> cited_{};
 };
 
 } // namespace
 } // namespace causes
-
-const FaultReport* first_cited_cut(const Report& report) {
-    causes::Finder finder(report);
-    finder.find();
-    return finder.first_cut();
-}
 
 std::vector<const FaultReport*> cited_faults(const Report& report) {
     causes::Finder finder(report);

@@ -19,8 +19,6 @@ inline constexpr std::string_view confirm_on_ext4 =
 /// The value of Report::causes. Requires: all else in the report is final
 std::vector<std::string> find_causes(const Plan& plan, const Report& report);
 
-/// The first power cut whose changes to files those sentences list. Null if there is none.
-const FaultReport* first_cited_cut(const Report& report);
 /// The faults that the causes name, in their order and with repeats.
 std::vector<const FaultReport*> cited_faults(const Report& report);
 

@@ -17,7 +17,10 @@
 
 namespace promtact::chaos {
 
-LogWatch::LogWatch(const Plan& plan, const std::filesystem::path& out) {
+LogWatch::LogWatch(
+    const Plan& plan, const std::filesystem::path& out,
+    std::function<bool(const Violation&)> accepts)
+    : accepts_(std::move(accepts)) {
     for (const std::string& part : plan.cluster.fail_on_log)
         patterns_.push_back("*" + part + "*");
     for (std::uint32_t id = 1; !patterns_.empty() && id <= plan.scenario.nodes; ++id) {
@@ -34,12 +37,13 @@ void LogWatch::match(
     const std::string plain = without_colours(line);
     for (const std::string& pattern : patterns_) {
         if (!matches_pattern(pattern, plain)) continue;
-        add_violation(
-            report, {.kind = ViolationKind::log,
-                     .name = pattern.substr(1, pattern.size() - 2),
-                     .message = std::string(strings::trimmed(plain).substr(0, violation_bytes_max)),
-                     .node = log.node,
-                     .time_ns = now_ns});
+        const Violation found{
+            .kind = ViolationKind::log,
+            .name = pattern.substr(1, pattern.size() - 2),
+            .message = std::string(strings::trimmed(plain).substr(0, violation_bytes_max)),
+            .node = log.node,
+            .time_ns = now_ns};
+        if (!accepts_ || !accepts_(found)) add_violation(report, found);
     }
 }
 

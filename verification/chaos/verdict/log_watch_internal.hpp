@@ -12,7 +12,10 @@ namespace promtact::chaos {
 /// Used by the run's thread.
 class LogWatch {
   public:
-    LogWatch(const Plan& plan, const std::filesystem::path& out);
+    /// `accepts` is RunOptions::accepts_violation.
+    LogWatch(
+        const Plan& plan, const std::filesystem::path& out,
+        std::function<bool(const Violation&)> accepts = {});
 
     /// Reads a bounded amount of new output, so that a busy node does not hold up the faults.
     /// Errors: those of reading a log that exists
@@ -33,6 +36,7 @@ class LogWatch {
 
     std::vector<std::string> patterns_{}; // between two `*`
     std::vector<Log> logs_{};
+    std::function<bool(const Violation&)> accepts_;
 };
 
 } // namespace promtact::chaos

@@ -411,6 +411,7 @@ std::string report_html(const Plan& plan, const RunOptions& options, const Repor
 } // namespace
 
 void Report::add(Verdict found, std::string reason) {
+    grounds.emplace_back(found, reason);
     reasons.insert(found > verdict ? reasons.begin() : reasons.end(), std::move(reason));
     verdict = std::max(verdict, found);
 }

@@ -227,8 +227,9 @@ Result<void> run_checker(
     if (spec.type != Type::log) report.lost_writes = lost_elements(calls, checked.report);
     if (spec.type == Type::set) narrow_lost_elements(calls, report.lost_writes);
     history::WorkloadReport& kept = result.checked.emplace(checked);
-    if (report.analysis.verdict == lin::Verdict::violation) return {};
     ReadBack read_back = check_read_back(spec, calls, read_back_ns);
+    result.wrong_read_back = !read_back.violation.empty();
+    if (report.analysis.verdict == lin::Verdict::violation) return {};
     for (std::string& warning : read_back.warnings) {
         if (std::ranges::count(kept.report.warnings, warning) > 0) continue;
         kept.text += "warning     " + warning + "\n";

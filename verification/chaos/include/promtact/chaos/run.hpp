@@ -120,7 +120,8 @@ struct WorkloadResult {
     /// Unset for a lock, whose history and analysis are those of the Report. Otherwise these have
     /// only the times and outcomes, and the verdict.
     std::optional<history::WorkloadReport> checked{};
-    std::string edn{}; // set with `checked`
+    std::string edn{};            // set with `checked`
+    bool wrong_read_back = false; // whatever `checked` says
 };
 
 /// A log line or a file operation, without the parts that differ from one time to the next.
@@ -130,7 +131,6 @@ struct SeenEvent {
     std::uint64_t time_ns = 0;
     std::string shape{};     // a Trigger::match for it
     std::uint64_t count = 1; // of this kind and shape on the node, in the whole run
-    bool on_leader = false;  // its node led at the time
 };
 
 /// A file that a node wrote outside {data} and its volumes, where no fault reaches it.
@@ -235,7 +235,7 @@ struct Report {
     std::vector<std::string> causes{};
     std::vector<NodeExit> exits{};
     std::vector<ActionReport> actions{};
-    /// With RunOptions::observe: the first few events of each shape, until the faults healed.
+    /// With RunOptions::observe: a sample of the events of each shape, until the faults healed.
     std::vector<SeenEvent> events{};
     std::vector<OutsideFile> outside_files{};
     std::string outside_unknown{}; // why that list may be incomplete

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// Runs a chaos scenario under random fault schedules, and shrinks the first failure.
+// Runs a chaos scenario under random fault schedules, and shrinks its failures.
 // docs/CHAOS_SEARCH.md is the guide.
 #pragma once
 
@@ -37,14 +37,18 @@ struct SearchOptions {
     /// Runs at once; 0: one for each core, up to 8. Above 1, `runner` and `run.interrupted` are
     /// called from several threads.
     std::uint32_t jobs = 1;
-    std::string text{}; // if not empty, stands for the content of `file`
+    std::string text{};             // if not empty, stands for the content of `file`
+    std::filesystem::path accept{}; // a file of symptoms that do not fail the search
+    bool keep_going = false;        // after a failure too
+    /// How far a run may be lengthened. 0: to 4 times the file's, or to 1 minute if that is more.
+    std::chrono::nanoseconds longest_run{};
 };
 
 /// How the schedule of a run was chosen.
 enum class SearchStrategy : std::uint8_t {
-    drawn, // every kind in turn, then the least tried
-    aimed, // at an event of an earlier run, or into an action
-    calm   // one fault, late
+    drawn, // the least tried combinations
+    aimed, // some of them at events of earlier runs
+    calm   // after a long stretch without faults
 };
 
 /// One run with a drawn schedule.
@@ -61,10 +65,14 @@ struct SearchRun {
     std::vector<std::string> schedule{}; // its faults, as JSON
     std::vector<std::string> actions{};  // those that were drawn, as JSON
     SearchStrategy strategy = SearchStrategy::drawn;
-    std::string target{};           // of an aimed run
+    std::string target{};           // the first of `targets`
     bool target_fired = false;      // the fault that was aimed at it
-    bool target_at_startup = false; // every start of a node shows it
+    bool target_at_startup = false; // only the start of a node has shown it
     std::optional<Outage> outage{}; // its longest
+    std::vector<std::string> targets{};
+    std::vector<std::string> symptoms{}; // as lines for SearchOptions::accept
+    std::uint64_t steps = 0;
+    PhaseTimes phases{};
 };
 
 /// What became of the drawn faults of one kind.
@@ -81,7 +89,7 @@ struct Reruns {
     std::uint64_t reproduced = 0; // showed the same violation
 };
 
-/// The failure at which a search stopped.
+/// A failure that a search has saved.
 struct SearchFailure {
     std::uint64_t seed = 0;
     std::string violation{}; // "lost writes", "the anomaly G2-item", "stuck", ...
@@ -95,16 +103,26 @@ struct SearchFailure {
     std::uint64_t shrink_runs = 0;
     bool shrink_complete = false; // every candidate was tried
     Reruns reruns{};
-    /// If the smallest schedule was unreliable, the one before it is rerun too. This is the one of
-    /// the two that was not saved.
+    /// If the smallest schedule was unreliable, others are rerun too. This is the last one that
+    /// lost.
     std::optional<Reruns> alternative{};
     std::vector<std::string> causes{}; // of the run in `report`
-    /// Of a failure on `posix`. If one of these failed, `report` is the first that did.
+    /// Of a failure on `posix`. If one of these failed, `report` is such a run.
     std::optional<Reruns> on_ext4{};
     std::string file_system{};                       // of `scenario`; empty without a modelled disk
     std::vector<std::string> actions{};              // the drawn ones of `scenario`, as JSON
     std::uint64_t run = 0;                           // the number of the run that found it
     SearchStrategy strategy = SearchStrategy::drawn; // of that run
+    std::string accept{};                            // its symptom
+    std::filesystem::path accept_file{};             // set if its runs showed accepted symptoms too
+};
+
+/// The runs that showed one symptom.
+struct SymptomGroup {
+    std::string accept{}; // its line for SearchOptions::accept
+    std::string violation{};
+    bool accepted = false;
+    std::vector<std::uint64_t> runs{};
 };
 
 /// The result of a search.
@@ -121,6 +139,11 @@ struct SearchReport {
     std::uint64_t cuts = 0;              // power cuts, in runs that passed or failed
     std::uint64_t harmful_cuts = 0;      // those that met unflushed writes or changed a file
     std::vector<std::string> warnings{}; // the first few different ones of the runs
+    std::vector<SearchFailure> other_failures{}; // with `keep_going`; each showed a new symptom
+    std::vector<SymptomGroup> symptoms{};
+    std::vector<std::string> stale_entries{}; // of SearchOptions::accept, which matched nothing
+    std::uint64_t reaction_ns = 0; // the cluster's time to replace a node; 0 if it never did
+    std::uint64_t workload_ns = 0; // of all runs, including those that shrink and rerun
 };
 
 /// Writes search.json to the output directory, whatever the verdict.

@@ -1,0 +1,155 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <algorithm>
+#include <array>
+#include <cctype>
+#include <utility>
+
+#include <fmt/core.h>
+
+#include <promtact/base/text.hpp>
+
+#include "faults/event_shapes_internal.hpp"
+#include "symptoms_internal.hpp"
+#include "violations_internal.hpp"
+
+namespace promtact::chaos {
+namespace {
+
+// The first are in the order of ViolationKind.
+constexpr std::array<std::string_view, 13> symptom_words{"client",
+                                                         "check",
+                                                         "log",
+                                                         "outage",
+                                                         "property",
+                                                         "recovery",
+                                                         "exit",
+                                                         "anomaly",
+                                                         "stuck",
+                                                         "lost_writes",
+                                                         "not_linearizable",
+                                                         "wrong_read_back",
+                                                         "two_lock_holders"};
+
+// Times, ids and addresses differ from run to run.
+std::string without_numbers(std::string_view text) {
+    std::string plain;
+    for (const char* at = text.begin(); at != text.end();) {
+        const char* end =
+            std::find_if(at, text.end(), [](unsigned char one) { return std::isalnum(one) == 0; });
+        const std::string_view word(at, std::max(end, at + 1));
+        plain += word.find_first_of("0123456789") == word.npos ? word : "N";
+        at = word.end();
+    }
+    return plain;
+}
+
+// A server's text must not become a wildcard, a comment or another line.
+std::string entry_of(std::string_view word, std::string_view detail) {
+    std::string entry = std::string(word) + " ";
+    for (const char one : strings::trimmed(detail)) {
+        const bool plain = one >= ' ' && one <= '~' && one != '*' && one != '#' && one != '%';
+        entry +=
+            plain ? std::string(1, one) : fmt::format("%{:02X}", static_cast<unsigned char>(one));
+    }
+    return std::string(strings::trimmed(entry));
+}
+
+bool has_ground(const Report& report, Verdict verdict) {
+    return std::ranges::any_of(
+        report.grounds, [&](const auto& one) { return one.first == verdict; });
+}
+
+} // namespace
+
+Symptom symptom_of(const Violation& one) {
+    const bool by_text =
+        one.kind == ViolationKind::log || (one.kind == ViolationKind::client && one.name.empty());
+    const std::string name = one.kind == ViolationKind::outage ? "" : one.name;
+    const std::string_view word = symptom_words.at(static_cast<std::size_t>(one.kind));
+    return {violation_title(one), entry_of(word, by_text ? without_numbers(one.message) : name)};
+}
+
+Symptom symptom_of(const NodeExit& exit) {
+    return {
+        "node exit",
+        entry_of(
+            "exit",
+            fmt::format("{} {} {}", exit.process, exit.code, without_numbers(exit.log_line)))};
+}
+
+std::vector<Symptom> symptoms_of(const Report& report) {
+    if (report.history.operations.empty() && report.violations.empty() && !report.program)
+        return {};
+    if (report.verdict == Verdict::stuck) return {{"stuck", "stuck"}};
+    if (report.verdict != Verdict::fail) return {};
+    std::vector<Symptom> all;
+    const auto add = [&all](const Symptom& one) {
+        if (std::ranges::count(all, one) == 0) all.push_back(one);
+    };
+    const bool wrong = report.analysis.verdict == lin::Verdict::violation;
+    if (std::ranges::count(report.lost_writes, false, &LostWrite::on_some_nodes) > 0)
+        add({"lost writes", "lost_writes"});
+    if (report.workload && report.workload->checked) {
+        for (const auto& anomaly : report.workload->checked->report.anomalies)
+            add({"the anomaly " + anomaly.type, entry_of("anomaly", anomaly.type)});
+        if (report.workload->wrong_read_back || (all.empty() && wrong))
+            add({"a wrong read-back", "wrong_read_back"});
+    } else if (wrong || !report.lost_writes.empty()) {
+        add(report.workload ? Symptom{"two holders of a lock", "two_lock_holders"}
+                            : Symptom{"not linearizable", "not_linearizable"});
+    }
+    for (const Violation& one : report.violations)
+        if (one.kind != ViolationKind::outage) add(symptom_of(one));
+    for (const NodeExit& one : report.exits)
+        add(symptom_of(one));
+    // Any other failure can cause an outage, and a broken client can make a cluster look stuck.
+    for (const Violation& one : report.violations)
+        add(symptom_of(one));
+    if (all.empty()) add({"node exit", "exit"});
+    if (has_ground(report, Verdict::stuck) && !has_ground(report, Verdict::error))
+        add({"stuck", "stuck"});
+    return all;
+}
+
+void excuse_symptoms(Report& report) {
+    const auto ends_run = [](const Violation& one) {
+        return one.kind != ViolationKind::check && one.kind != ViolationKind::outage;
+    };
+    const bool cut_short = report.verdict == Verdict::stuck || has_ground(report, Verdict::stuck) ||
+                           !report.exits.empty() ||
+                           std::ranges::any_of(report.violations, ends_run);
+    report.verdict = Verdict::pass;
+    report.reasons.clear();
+    for (const auto& [verdict, reason] : std::exchange(report.grounds, {}))
+        if (verdict != Verdict::fail && verdict != Verdict::stuck) report.add(verdict, reason);
+    if (cut_short)
+        report.add(Verdict::vacuous, "an accepted symptom ended the run before its last check");
+}
+
+bool AcceptEntry::matches(std::string_view entry) const {
+    return matches_pattern(pattern, entry);
+}
+
+Result<std::vector<AcceptEntry>>
+read_accept_entries(std::string_view text, const std::string& file) {
+    if (text.starts_with("\xEF\xBB\xBF")) text.remove_prefix(3);
+    std::vector<AcceptEntry> entries;
+    for (std::size_t number = 1; !text.empty(); ++number) {
+        std::string_view line = text.substr(0, text.find('\n'));
+        text.remove_prefix(std::min(line.size() + 1, text.size()));
+        line = strings::trimmed(line.substr(0, line.find('#')));
+        if (line.starts_with("accept "))
+            line = strings::trimmed(line.substr(7)); // pasted with its label
+        if (line.empty()) continue;
+        entries.push_back({std::string(line), fmt::format("{}:{}", file, number)});
+        if (std::ranges::count(symptom_words, line.substr(0, line.find(' '))) > 0) continue;
+        return Error{
+            Errc::format, 0,
+            entries.back().place + ": an entry starts with one of " +
+                strings::joined(symptom_words) + "; copy a report's accept line"};
+    }
+    return entries;
+}
+
+} // namespace promtact::chaos
