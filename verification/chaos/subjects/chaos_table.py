@@ -34,6 +34,7 @@ def totals(sheet: Json) -> dict[str, str]:
            if finds else "none" for unit in ("runs", "seconds")},
         "**Twins accused**": share([one["verdict"] in ACCUSING for one in twins]),
         "Twins that pass": share([one["verdict"] == "pass" for one in twins]),
+        "Runs of twins": str(sum(one["runs"] for one in twins)),
         "Witnesses that show their bug": share([one["found"] for one in results(sheet, "witness")]),
         "Broken servers that pass without faults": share(
             [one["verdict"] == "pass" for one in results(sheet, "calm")]),
@@ -50,7 +51,7 @@ def cell(search: Json | None) -> str:
         return f"set off by the host at {search['runs']}"
     if search["verdict"] in ACCUSING:
         return f"another failure at {search['runs']}"
-    return "miss" if search["runs"] >= RUNS_MAX else f"gave up at {search['runs']}"
+    return "miss" if search["runs"] >= RUNS_MAX else f"stopped at {search['runs']}"
 
 
 def bug_cells(seed: int) -> list[str]:

@@ -17,7 +17,7 @@ from pathlib import Path
 
 from chaos_table import FOLDER, PAGE, page, tables
 from planted_bug import draw
-from subject_runs import NotRun, Subject
+from subject_runs import ACCUSING, RUNS_MAX, NotRun, Subject
 from subject_scenario import ROOT, SERVER, Json, scenario, twin, witness
 
 STEPS = ("broken", "twin", "witness", "calm")
@@ -32,7 +32,7 @@ def measure(step: str, seed: int, options: argparse.Namespace) -> Json:
         subject = Subject(options.promtact.resolve(), options.server.resolve(),
                           twin(bug) if step == "twin" else bug, out)
         if step in ("broken", "twin"):
-            return subject.search(seed, options.flags)
+            return subject.search(seed, options.flags, options.runs) | {"budget": options.runs}
         return subject.run(witness(bug) if step == "witness" else {})
 
 
@@ -51,10 +51,12 @@ def save(sheet: Json, path: Path) -> None:
     path.with_suffix(".new").replace(path)
 
 
-def due(sheet: Json, step: str, seed: int) -> bool:
-    """A search that the host's load has ended is neither a find nor a miss."""
+def due(sheet: Json, step: str, seed: int, runs: int) -> bool:
+    """A search that the host's load or a smaller budget has ended is no find and no miss."""
     result = sheet.get(f"{step} {seed}")
-    return not result or (step == "broken" and result.get("by_host", False))
+    if not result or (step == "broken" and result.get("by_host")):
+        return True
+    return result["verdict"] not in ACCUSING and result.get("budget", RUNS_MAX) < runs
 
 
 def score(options: argparse.Namespace) -> None:
@@ -66,11 +68,13 @@ def score(options: argparse.Namespace) -> None:
     try:
         keys = {pool.submit(measure, step, seed, options): f"{step} {seed}"
                 for step in options.steps for seed in options.seeds
-                if due(sheet, step, seed)}
+                if due(sheet, step, seed, options.runs)}
         for done in as_completed(keys):
             result = sheet[keys[done]] = done.result() | {"searches": options.searches}
             save(sheet, path)
-            print(f"{keys[done]}: {'found' if result['found'] else result['verdict']} at run "
+            outcome = ("found" if result["found"] else
+                       "set off by the host" if result.get("by_host") else result["verdict"])
+            print(f"{keys[done]}: {outcome} at run "
                   f"{result.get('runs', 1)}, {result['seconds']} s  {result['reason']}", flush=True)
     finally:
         pool.shutdown(cancel_futures=True)
@@ -92,6 +96,8 @@ def parse() -> argparse.Namespace:
                         help="such as 3 10-19 (1000-1019)")
     parser.add_argument("--searches", type=int, default=5 * (os.cpu_count() or 1),
                         help="at once (5 for each CPU)")
+    parser.add_argument("--runs", type=int, default=RUNS_MAX, choices=range(1, RUNS_MAX + 1),
+                        metavar="N", help=f"of each search, for a shorter pass ({RUNS_MAX})")
     parser.add_argument("--flags", type=shlex.split, default=[],
                         help="for each search, as in --flags=--no-feedback")
     parser.add_argument("--version", default="current", help="names the column and its file")

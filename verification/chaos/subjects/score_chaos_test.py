@@ -67,7 +67,13 @@ class Scores(unittest.TestCase):
         self.assertIn("| **Twins accused** | 2 of 2 |", resumed)
         crashed = self.score("exit 139", "--seeds", "1").stdout
         self.assertIn("| Twins that pass | 0 of 1 |", crashed)
-        self.assertIn("gave up at 0", crashed)
+        self.assertIn("stopped at 0", crashed)
+
+    def test_a_larger_budget_repeats_a_shortened_search(self):
+        passes = """echo '{"verdict": "pass", "reasons": []}'"""
+        repeated = ["twin 1:" in self.score(passes, "--seeds", "1", "--runs", runs).stdout
+                    for runs in ("5", "5", "40")]
+        self.assertEqual(repeated, [True, False, True])
 
     def test_an_unsupported_host_records_nothing(self):
         self.assertEqual(self.score("exit 77").returncode, 77)
