@@ -142,14 +142,14 @@ powercut-scores: $(if $(BINARY),,binary) ## score powercut on generated stores a
 	  $(if $(VERSION),--version '$(VERSION)') $(if $(STEPS),--steps $(STEPS))
 
 .PHONY: chaos-scores
-chaos-scores: $(if $(BINARY),,binary) ## score the chaos search on generated bugs; writes docs/CHAOS_SCORES.md; resumable (root; STEPS=list, SEEDS=list, SEARCHES=n, BINARY=path VERSION=name)
+chaos-scores: $(if $(BINARY),,binary) ## score the chaos search on generated bugs; writes docs/CHAOS_SCORES.md; resumable (root; STEPS=list, SEEDS=list, SEARCHES=n, RUNS=n, BINARY=path VERSION=name)
 	@$(MAKE) --no-print-directory build PRESET=dev TARGET=chaos_subject
 	@python3 -B verification/chaos/subjects/score_chaos.py '$(or $(BINARY),$(PROMTACT))' \
-	  $(if $(VERSION),--version '$(VERSION)') $(if $(STEPS),--steps $(STEPS)) $(if $(SEEDS),--seeds $(SEEDS)) $(if $(SEARCHES),--searches $(SEARCHES))
+	  $(if $(VERSION),--version '$(VERSION)') $(if $(STEPS),--steps $(STEPS)) $(if $(SEEDS),--seeds $(SEEDS)) $(if $(SEARCHES),--searches $(SEARCHES)) $(if $(RUNS),--runs $(RUNS))
 
 .PHONY: published-cluster-bugs
-published-cluster-bugs: binary ## search the releases of docs/PUBLISHED_CLUSTER_BUGS.md and update its tables (root; BUG=name, STEPS=list, CACHE=dir)
-	@python3 -B verification/findings/published_clusters.py --promtact $(PROMTACT) $(if $(STEPS),--steps '$(STEPS)') $(if $(CACHE),--cache '$(CACHE)') $(BUG)
+published-cluster-bugs: binary ## search the releases of docs/PUBLISHED_CLUSTER_BUGS.md and update its tables (root; BUG=name, STEPS=list, CACHE=dir, FLAGS=options)
+	@python3 -B verification/findings/published_clusters.py --promtact $(PROMTACT) $(if $(STEPS),--steps '$(STEPS)') $(if $(CACHE),--cache '$(CACHE)') $(FLAGS) $(BUG)
 
 verify: build ## checks of the checks: registered tests, lint's own tests
 	@tools/run_verify.sh

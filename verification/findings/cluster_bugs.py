@@ -15,8 +15,21 @@ from published_releases import Release
 
 FOLDER = Path(__file__).resolve().parent / "clusters"
 SEEDS = (1000, 2000, 3000)
-RUNS_MAX = 40
+RUNS_MAX, RERUNS = 40, 10
+SEARCHER = "results/promtact.sha256"
 Json = dict[str, Any]
+
+
+def searcher() -> str:
+    """The digest of the binary whose searches are recorded."""
+    return (FOLDER / SEARCHER).read_text().strip() if (FOLDER / SEARCHER).exists() else ""
+
+
+def set_searcher(digest: str) -> None:
+    if searcher() != digest:
+        (FOLDER / SEARCHER).parent.mkdir(exist_ok=True)
+        (FOLDER / SEARCHER).with_suffix(".partial").write_text(digest + "\n")
+        (FOLDER / SEARCHER).with_suffix(".partial").rename(FOLDER / SEARCHER)
 
 
 class Bug(NamedTuple):
@@ -45,11 +58,12 @@ class Bug(NamedTuple):
 
     def digest(self, step: str) -> str:
         inputs = [self.broken, self.fixed, self.symptom, self.logged, self.scenario,
-                  self.schedule if step.startswith("schedule") else None]
+                  self.schedule if step.startswith("schedule") else searcher()]
         return hashlib.sha256(json.dumps(inputs, sort_keys=True).encode()).hexdigest()[:12]
 
     def results(self) -> Json:
-        """By step, without those that were recorded for another version of this bug's file."""
+        """By step, without those that were recorded for another version of this bug's file, or
+        that depend on the search of another binary."""
         path = FOLDER / "results" / f"{self.name}.json"
         steps = json.loads(path.read_text()) if path.exists() else {}
         return {step: one for step, one in steps.items() if one["inputs"] == self.digest(step)}

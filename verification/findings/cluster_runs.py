@@ -2,16 +2,21 @@
 # Copyright the Promtact authors
 """Runs `promtact chaos` on one release of a bug in clusters/."""
 
+import contextlib
 import json
+import math
 import os
 import shlex
 import shutil
+import signal
 import subprocess
+import time
 from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import NamedTuple
 
-from cluster_bugs import Bug, Json, merged
+from cluster_bugs import RERUNS, Bug, Json, merged
 from findings_archive import Unavailable
 from published import HERE, INTERRUPTED, SKIPPED
 from published_releases import Release
@@ -35,7 +40,8 @@ def prepare(folder: Path, release: Release, program: str) -> str:
 
 
 def schedule_of(scenario: Json) -> Json:
-    schedule = {key: scenario[key] for key in ("seed", "faults")}
+    schedule = {key: scenario[key] for key in ("seed", "steps", "workload", "faults")
+                if key in scenario}
     if actions := scenario["cluster"].get("actions"):
         schedule["cluster"] = {"actions": actions}
     return schedule
@@ -47,21 +53,43 @@ class Runner(NamedTuple):
     folder: Path
     path: str
     jobs: int
+    deadline: float = math.inf  # monotonic; a search without a failure is interrupted then
 
     def chaos(self, name: str, schedule: Json, *flags: str) -> Json:
         """Leaves the scenario, the progress lines and the output directory under `name`."""
-        out = self.folder / name
-        scenario, log = out.with_suffix(".json"), out.with_suffix(".log")
+        scenario = self.folder / f"{name}.json"
         scenario.write_text(json.dumps(merged(self.bug.scenario, schedule), indent=2))
-        with log.open("w") as progress:
-            ran = subprocess.run(
+        return self.run_file(scenario, self.folder / name, *flags)
+
+    def has_hit(self, out: Path) -> bool:
+        for run in out.glob("runs/*"):
+            with contextlib.suppress(OSError, ValueError):  # in flight, or just discarded
+                if self.bug.shown_by(run):
+                    return True
+        return False
+
+    def stop_search(self, search: "subprocess.Popen[bytes]", out: Path) -> bool:
+        """Interrupts it at the deadline, or if it shrinks another bug. Returns whether it did."""
+        while not (out / "failure.json").exists() and time.monotonic() < self.deadline:
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                search.wait(0.5)
+                return False
+        if self.has_hit(out):
+            return False
+        search.send_signal(signal.SIGINT)
+        return True
+
+    def run_file(self, scenario: Path, out: Path, *flags: str) -> Json:
+        log, printed = out.with_suffix(".log"), out.with_suffix(".stdout")
+        with log.open("w") as progress, printed.open("w") as output, subprocess.Popen(
                 [self.promtact, "chaos", "-c", str(scenario), "--yes-really", "--json",
-                 "--out", str(out), *flags], stdout=subprocess.PIPE, stderr=progress, text=True,
-                env=os.environ | {"PATH": self.path})
-        if ran.returncode in (SKIPPED, INTERRUPTED):
+                 "--out", str(out), *flags], stdout=output, stderr=progress,
+                env=os.environ | {"PATH": self.path}) as ran:
+            stopped = "--search" in flags and self.stop_search(ran, out)
+        if ran.returncode == SKIPPED or (ran.returncode == INTERRUPTED and not stopped):
             raise Unavailable(f"promtact exited with {ran.returncode}: see {log}")
         try:
-            return dict(json.loads(ran.stdout))
+            return dict(json.loads(printed.read_text()))
         except json.JSONDecodeError:  # recorded, so that a crash does not leave an older success
             return {"verdict": "error", "reasons": [f"no report, exit status {ran.returncode}"]}
 
@@ -75,31 +103,49 @@ class Runner(NamedTuple):
             self.outcome(self.chaos(f"run-{number}", schedule), self.folder / f"run-{number}")
             for number, schedule in enumerate(schedules, 1)]}
 
-    def search(self, seed: int, runs: int, *flags: str) -> Json:
-        """After a failure with another symptom, a new search gets the remaining runs and seeds."""
+    def repeat(self, saved: Path) -> list[Json]:
+        """These runs are new: the search has chosen the file by its own reruns."""
+        if not saved.exists():
+            raise Unavailable(f"{saved} is gone: run its search again")
+        outs = [self.folder / f"run-{number}" for number in range(1, RERUNS + 1)]
+        with ThreadPoolExecutor(self.jobs) as pool:
+            return list(pool.map(lambda out: self.outcome(self.run_file(saved, out), out), outs))
+
+    def search(self, seed: int, runs: int, *flags: str, shrink_seconds: int = 0) -> Json:
+        """After a failure with another symptom, a new search gets the remaining runs and seeds.
+        With `shrink_seconds`, a hit is shrunk, rerun and saved."""
+        flags += ("--shrink-time", f"{shrink_seconds}s")
+        flags += () if shrink_seconds else ("--reruns", "0")
         verdicts: Counter[str] = Counter()
         aimed: Counter[str] = Counter()
         targets: Counter[str] = Counter()
         used, hit, others = 0, None, []
-        while used < runs and not hit:
+        while used < runs and not hit and time.monotonic() < self.deadline:
             report = self.chaos(
-                f"search-{seed + used}", {}, "--faults", "3", "--runs", str(runs - used),
-                "--seed", str(seed + used), "--jobs", str(self.jobs), "--shrink-time", "0s",
-                "--reruns", "0", *flags)
+                f"search-{seed + used}", {}, "--search", "--runs", str(runs - used),
+                "--seed", str(seed + used), "--jobs", str(self.jobs), *flags)
             ended = report.get("runs", [])
             used += max((run["number"] for run in ended), default=0)
             verdicts.update(run["verdict"] for run in ended or [report])
             aimed.update(report.get("aimed", {}))
-            targets.update(run["target"] for run in ended if run.get("target"))
+            targets.update(target for run in ended for target in run.get("targets", []))
             if not report.get("failure"):
                 break
             scenario = Path(report["failure"]["original"])
             failure = self.outcome(report, scenario.with_suffix("")) | {
                 "strategy": report["failure"].get("strategy"), "origin": ended[-1].get("origin"),
                 "schedule": schedule_of(json.loads(scenario.read_text()))}
+            if failure["shown"] and shrink_seconds:
+                saved = Path(report["failure"]["scenario"])
+                failure["saved"] = {
+                    "file": str(saved.relative_to(self.folder.parent)),
+                    "schedule": schedule_of(json.loads(saved.read_text())),
+                    "shrink_seconds": shrink_seconds,
+                    **{key: report["failure"][key] for key in ("reruns", "reproduced")}}
             if failure["shown"]:
                 hit = failure
             else:
                 others.append(failure)
         return {"runs": used, "jobs": self.jobs, "verdicts": verdicts, "aimed": aimed, "hit": hit,
-                "other_failures": others, "targets": targets}
+                "other_failures": others, "targets": targets,
+                "out_of_time": not hit and time.monotonic() >= self.deadline}

@@ -2,58 +2,100 @@
 # Copyright the Promtact authors
 """Runs chaos on the broken and the fixed release of each bug in docs/PUBLISHED_CLUSTER_BUGS.md.
 
-Each step replaces its entry in clusters/results, so bugs and steps can run separately. Needs root.
+Each step replaces its entry in clusters/results, so bugs and steps can run separately. A search
+with another binary discards all earlier searches. Needs root.
 Exits 0 if all steps were recorded, misses included, and 77 if one could not be made.
 """
 
 import argparse
 import fcntl
+import hashlib
 import math
 import os
 import platform
 import shutil
 import struct
 import sys
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import cluster_table
-from cluster_bugs import RUNS_MAX, SEEDS, Bug, Json, load_all
+from cluster_bugs import RUNS_MAX, SEEDS, Bug, Json, load_all, searcher, set_searcher
 from cluster_runs import Runner, prepare
 from findings_archive import Unavailable
-from published import HERE, SKIPPED, cpu_clock
+from published import HERE, INTERRUPTED, SKIPPED, cpu_clock
 from published_releases import provide
 
-STEPS = ["schedule-broken", "schedule-fixed", *(f"search-{seed}" for seed in SEEDS), "replay",
-         "fixed", *(f"no-feedback-{seed}" for seed in SEEDS)]
+STEPS = ["schedule-broken", "schedule-fixed", *(f"search-{seed}" for seed in SEEDS), "repeat",
+         "replay", "fixed", *(f"no-feedback-{seed}" for seed in SEEDS)]
 ON_FIXED = ("schedule-fixed", "replay", "fixed")
+INSTALLING, RECORDING = threading.Lock(), threading.Lock()
 
 
-def perform(step: str, runner: Runner, fixed_runs: int) -> Json:
+def recorded(bug: Bug, options: argparse.Namespace) -> Json:
+    return bug.results() if searcher() == options.digest else {}
+
+
+def perform(step: str, runner: Runner, options: argparse.Namespace) -> Json:
+    results = recorded(runner.bug, options)
     if step.startswith("schedule"):
         return runner.replay([{"seed": str(seed)} | runner.bug.schedule for seed in SEEDS])
     if step == "replay":
-        return runner.replay([hit["schedule"] for hit in cluster_table.hits(runner.bug.results())])
+        return runner.replay([hit["schedule"] for hit in cluster_table.hits(results)])
+    if step == "repeat":
+        saved = cluster_table.saved_failure(results)
+        return {"saved": saved,
+                "outcomes": runner.repeat(runner.folder.parent / saved["file"]) if saved else []}
     if step == "fixed":
-        return runner.search(SEEDS[0], fixed_runs)
+        return runner.search(SEEDS[0], options.fixed_runs)
     kind, _, seed = step.rpartition("-")
-    return runner.search(int(seed), RUNS_MAX, *([] if kind == "search" else ["--no-feedback"]))
+    if kind == "no-feedback":
+        return runner.search(int(seed), RUNS_MAX, "--no-feedback")
+    first = not cluster_table.saved_failure(results | {step: {}})
+    return runner.search(int(seed), RUNS_MAX, shrink_seconds=options.shrink_seconds if first else 0)
 
 
 def measure(bug: Bug, step: str, options: argparse.Namespace) -> Json:
     cache = options.cache.resolve()
     release = bug.fixed if step in ON_FIXED else bug.broken
     folder = cache / "runs" / bug.name / step
-    program = provide(release, cache)
+    with INSTALLING:
+        program = provide(release, cache)
     folder.parent.mkdir(parents=True, exist_ok=True)
     with folder.with_suffix(".lock").open("w") as lock, cpu_clock() as clock:
         fcntl.flock(lock, fcntl.LOCK_EX)  # prepare() would delete the data of a running cluster
         path = prepare(folder, release, program)
-        result = perform(step, Runner(options.promtact, bug, folder, path, options.jobs),
-                         options.fixed_runs)
+        start = time.monotonic()
+        runner = Runner(options.promtact, bug, folder, path, options.jobs,
+                        start + (options.search_seconds or math.inf))
+        result = perform(step, runner, options)
         nanoseconds, = struct.unpack("Q", clock.read(8))
     return result | {
+        "seconds": round(time.monotonic() - start), "search_seconds": options.search_seconds,
         "cpu_seconds": math.ceil(nanoseconds / 1e9), "load": round(os.getloadavg()[0]),
         "host": f"{os.cpu_count()} CPUs with Linux {'.'.join(platform.release().split('.')[:2])}"}
+
+
+def run_steps(bug: Bug, options: argparse.Namespace, stop: threading.Event) -> int:
+    for step in (step for step in STEPS if step.startswith(options.steps)):
+        if stop.is_set() or (options.resume and step in recorded(bug, options)):
+            continue
+        try:
+            result = measure(bug, step, options)
+        except Unavailable as problem:
+            print(f"{bug.name} was not run: {problem}", file=sys.stderr)
+            return SKIPPED
+        if stop.is_set() or result.get("outcomes") == []:
+            continue
+        with RECORDING:
+            if not step.startswith("schedule"):
+                set_searcher(options.digest)
+            bug.record(step, result)
+            row = cluster_table.fixed_row if step in ON_FIXED else cluster_table.broken_row
+            print(f"{bug.name}, {step}: {' | '.join(row(bug)[1:])}", flush=True)
+    return 0
 
 
 def parse(bugs: dict[str, Bug]) -> argparse.Namespace:
@@ -66,6 +108,12 @@ def parse(bugs: dict[str, Bug]) -> argparse.Namespace:
     parser.add_argument("--steps", type=lambda text: tuple(text.split(",")), default=tuple(STEPS),
                         help=f"comma-separated prefixes of {', '.join(STEPS)} (all)")
     parser.add_argument("--jobs", type=int, default=2, help="clusters at once in a search (2)")
+    parser.add_argument("--parallel", type=int, default=1, help="bugs at once (1)")
+    parser.add_argument("--search-seconds", type=int, default=0,
+                        help="after which a search without a hit is a miss (0: no limit)")
+    parser.add_argument("--shrink-seconds", type=int, default=180,
+                        help="for the first hit of each bug (180, as in a search)")
+    parser.add_argument("--resume", action="store_true", help="skip the steps that are recorded")
     parser.add_argument("--fixed-runs", type=int, default=RUNS_MAX,
                         help=f"of the search of a fixed release ({RUNS_MAX})")
     parser.add_argument("bugs", nargs="*", help=f"default: all of {', '.join(bugs)}")
@@ -75,10 +123,14 @@ def parse(bugs: dict[str, Bug]) -> argparse.Namespace:
     for prefix in options.steps:
         if not any(step.startswith(prefix) for step in STEPS):
             parser.error(f"unknown step {prefix}: choose from {', '.join(STEPS)}")
-    if min(options.jobs, options.fixed_runs) < 1:
-        parser.error("--jobs and --fixed-runs must be at least 1")
-    if options.promtact is not None and not shutil.which(options.promtact):
-        parser.error(f"{options.promtact} is not an executable")
+    if min(options.jobs, options.fixed_runs, options.parallel, options.shrink_seconds) < 1:
+        parser.error("--jobs, --fixed-runs, --parallel and --shrink-seconds must be at least 1")
+    if options.search_seconds < 0:
+        parser.error("--search-seconds must not be negative")
+    if options.promtact is not None:
+        if not (binary := shutil.which(options.promtact)):
+            parser.error(f"{options.promtact} is not an executable")
+        options.digest = hashlib.sha256(Path(binary).read_bytes()).hexdigest()
     return options
 
 
@@ -88,17 +140,15 @@ def main() -> int:
     except ValueError as problem:
         print(problem, file=sys.stderr)
         return 2
-    options, status = parse(bugs), 0
-    for name in [] if options.table else options.bugs or bugs:
-        bug = bugs[name]
+    options, stop = parse(bugs), threading.Event()
+    names = [] if options.table else options.bugs or bugs
+    with ThreadPoolExecutor(options.parallel) as pool:
         try:
-            for step in (step for step in STEPS if step.startswith(options.steps)):
-                bug.record(step, measure(bug, step, options))
-                row = cluster_table.fixed_row if step in ON_FIXED else cluster_table.broken_row
-                print(f"{name}, {step}: {' | '.join(row(bug)[1:])}", flush=True)
-        except Unavailable as problem:
-            print(f"{name} was not run: {problem}", file=sys.stderr)
-            status = SKIPPED
+            status = max(pool.map(lambda one: run_steps(bugs[one], options, stop), names),
+                         default=0)
+        except KeyboardInterrupt:
+            stop.set()
+            status = INTERRUPTED
     cluster_table.PAGE.write_text(cluster_table.page(list(bugs.values())))
     print(cluster_table.summary(list(bugs.values())))
     return status

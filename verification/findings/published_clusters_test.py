@@ -22,6 +22,16 @@ ROW = {"report": "a/b/issues/1", "summary": "loses writes", "broken": ["sid", "d
        "schedule": {"cluster": {"actions": [{"type": "restart"}]}}}
 HIT = {"strategy": "aimed", "schedule": {"seed": "1", "faults": []}}
 
+# A search that hits at once, and whose saved file fails in the reruns 1 to 7.
+FINDS = """
+case $7 in */run-[1-7]|*/search-*) cp -r "$HERE/a/hit" $7;;
+  *) echo '{"verdict": "pass"}'; exit;; esac
+echo '{"seed": "5", "steps": 90, "cluster": {}}' > $7/saved.json
+echo "$@" >> "$HERE/calls"
+printf '{"verdict": "fail", "runs": [{"number": 1, "verdict": "fail"}], "failure": {"original":
+  "%s", "scenario": "%s", "reruns": 10, "reproduced": 10}}' "$HERE/a/hit.json" $7/saved.json
+"""
+
 
 def write_run(run, verdict="fail", reason="2 lost", cause="crash 1", log="a snapshot"):
     (run / "logs").mkdir(parents=True, exist_ok=True)
@@ -68,7 +78,7 @@ class Decisions(unittest.TestCase):
 
     def command(self, script, *arguments):
         promtact = self.here / "promtact"
-        promtact.write_text(f"#!/bin/sh\n{script}\n")
+        promtact.write_text(f"#!/bin/sh\nHERE={self.here}\n{script}\n")
         promtact.chmod(0o755)
         argv = ["", "--promtact", str(promtact), "--cache", str(self.here), *arguments]
         page = Path(shutil.copy(cluster_table.PAGE, self.here / "page"))
@@ -103,7 +113,7 @@ class Decisions(unittest.TestCase):
     def test_two_seeds_must_hit_and_misses_stay(self):
         self.bug.record("search-1000", {"runs": 9, "hit": HIT})
         self.bug.record("search-2000", self.search((40, None))[0])
-        self.assertEqual(cluster_table.broken_row(self.bug)[3:5], ["no", "9, miss, not run"])
+        self.assertEqual(cluster_table.broken_row(self.bug)[3:5], ["undecided", "9, miss, not run"])
         self.bug.record("search-3000", {"runs": 40, "hit": HIT})
         self.assertEqual(cluster_table.broken_row(self.bug)[3:5], ["yes", "9, miss, 40"])
 
@@ -132,6 +142,29 @@ class Decisions(unittest.TestCase):
             {"schedule-broken": "1", "schedule-fixed": "2"})
         ran = json.loads((self.here / "runs/db-1/schedule-fixed/run-1.json").read_text())
         self.assertEqual(ran["cluster"], {"command": ["db"], "actions": [{"type": "restart"}]})
+
+    def test_the_first_hit_is_saved_and_that_file_is_rerun(self):
+        write_run(self.here / "a/hit")
+        _, page = self.command(FINDS, "--steps=search,repeat", "--parallel=2")
+        self.assertIn("| 7 of 10 |", page)
+        self.assertIn("median is 7 hits", page)
+        calls = (self.here / "calls").read_text()
+        self.assertEqual(calls.count("--shrink-time 180s\n"), 1)
+        self.assertEqual(calls.count("search-1000/saved.json"), 7)
+        self.command(FINDS, "--steps=search,repeat", "--resume")
+        self.assertEqual((self.here / "calls").read_text(), calls)
+
+    def test_the_searches_of_two_binaries_never_mix(self):
+        write_run(self.here / "a/hit")
+        self.command(FINDS, "--steps=schedule-broken,search,repeat")
+        self.command(FINDS + "# another", "--steps=search-2000", "--resume")
+        self.assertEqual(list(self.bug.results()), ["schedule-broken", "search-2000"])
+
+    def test_a_search_that_runs_out_of_time_is_a_miss(self):
+        ended = "import signal; signal.signal(2, signal.SIG_DFL); signal.alarm(60); signal.pause()"
+        _, page = self.command(f"exec python3 -c '{ended}'", "--steps=search-1,search-2",
+                               "--search-seconds=1")
+        self.assertIn("| no | out of time at 0, out of time at 0, not run |", page)
 
     def test_a_crash_replaces_a_hit_but_an_unsupported_host_does_not(self):
         hit, _ = self.search((9, "2 lost"))
