@@ -39,7 +39,8 @@ UNSANITIZED = re.compile(r"""
 COMMANDS = "harness"
 SEARCHES = {"chaos", "chaos_search", "durability"}
 # By label, the units whose programs the slow tests start without linking them.
-STARTED = {"chaos": {"chaos_search", "examples", "node_host"}, "durability": {"powercut_subjects"}}
+STARTED = {"chaos": {"chaos_search", "compose", "examples", "node_host"},
+           "durability": {"powercut_subjects"}}
 
 
 @dataclass(frozen=True)

@@ -43,6 +43,7 @@ if(PROMTACT_KERNEL)
        commands/chaos_link.cpp
        commands/chaos_search.cpp
        commands/client/bench_service.cpp
+       commands/compose.cpp
        commands/evidence.cpp
        commands/evidence_run.cpp
        commands/gates.cpp
@@ -79,7 +80,7 @@ if(PROMTACT_KERNEL)
   add_subdirectory(bench)
   list(APPEND units promtact::ebpf promtact::netns promtact::uring)
   set(catalog promtact::gate_catalog promtact::gate_fleet promtact::gate_peer promtact::gate_stalls promtact::chaos
-              promtact::chaos_search promtact::node_host promtact::durability)
+              promtact::chaos_search promtact::compose promtact::node_host promtact::durability)
   set(bench promtact::harness_bench)
   set(tests probe/report_test.cpp probe/sources_test.cpp)
   set(kernel_tests git_history_test.cpp probe/probe_kernel_test.cpp)

@@ -20,6 +20,7 @@
 #include "commands/chaos.hpp"
 #include "commands/check.hpp"
 #include "commands/client/commands.hpp"
+#include "commands/compose.hpp"
 #include "commands/mutants.hpp"
 #include "commands/powercut.hpp"
 #include "commands/serve.hpp"
@@ -39,7 +40,7 @@ std::vector<CommandGroup> command_groups() {
         {"host qualification commands", {"gates", "probe", "bench"}},
         {"simulation and model checking commands",
          {"new", "simulate", "sweep", "shrink", "replay", "diff", "regress", "verify"}},
-        {"chaos and power cut commands", {"chaos", "powercut", "check"}},
+        {"chaos and power cut commands", {"chaos", "compose", "powercut", "check"}},
         {"service and log commands", {"serve", "cluster", "ctl", "backup", "wal"}},
         {"general commands", {"version", "licenses"}},
         maintainers,
@@ -67,6 +68,7 @@ std::span<const Command> commands() {
             {"bench", "run benchmarks on this host", "", run_bench},
             {"chaos", "run a real cluster under kernel faults and check its history",
              "promtact-chaos", run_chaos},
+            {"compose", "turn a Docker Compose project into a chaos scenario", "", run_compose},
             {"evidence", "accept results, generate their pages, or check them", "", run_evidence},
             {"gates", "run the qualification gates and record the results", "", run_gates},
             {"powercut", "cut the power under a program and check what it acknowledged", "",

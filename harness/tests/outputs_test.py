@@ -27,6 +27,7 @@ FILES = {
     "shrink": ("case.json", "out"),
     "sweep": ("-c s.json --runs 2 --jobs 1", "out junit html"),
     "chaos": ("-c absent --yes-really --search", "junit html save"),
+    "compose": ("compose.json", "out"),
     "powercut": ("-c absent", "junit html"),
     "bench storage": ("--dir .", "html"),
     "evidence run": ("-id a -title t -qualifies base -- echo text", "log"),
@@ -39,7 +40,7 @@ UNWRITTEN = {("shrink", "out"), ("chaos", "save"), ("bench storage", "html"),
 # Flags that are only read, and those whose protection their command's own tests cover.
 INPUTS = {"c", "ca", "cert", "tls-key", "value-file", "restore", "expect", "jar", "spec", "root",
           "recheck", "bpf-object", "scenarios", "again", "wal append file", "wal import file",
-          "accept"}
+          "accept", "compose images"}
 ELSEWHERE = {"directory", "data-dir", "backup file", "backup backup-dir", "uring-bench file",
              "sweep corpus", "mutants out", "chaos out", "powercut out", "verify out",
              "checkpoint"}
@@ -60,6 +61,7 @@ class Outputs(unittest.TestCase):
             for call in ("write", "read") for kind in ("invoke", "ok")))
         (self.root / "s.json").write_text(json.dumps(
             {"name": "mine", "protocol": "paxos", "seed": 1, "nodes": 3, "steps": 20}))
+        (self.root / "compose.json").write_text('{"services": {"a": {"image": "a"}}}')
         (self.root / "fleet").mkdir()
         (self.root / "fleet/hosts.txt").write_text("one\n")
         self.call("simulate -c s.json --out case.json")
@@ -134,7 +136,8 @@ class Outputs(unittest.TestCase):
             self.file.write_text("")
             first = self.call(line)
             self.assertNotEqual(self.file.read_text(), "", line)
-            if "--log" in line and "user.promtact.digest" not in os.listxattr(self.file):
+            tagged = "--log" in line or line.startswith("compose")
+            if tagged and "user.promtact.digest" not in os.listxattr(self.file):
                 self.assertRaises(OSError, os.setxattr, self.file, "user.test", b"")
                 continue
             with self.file.open() as old:

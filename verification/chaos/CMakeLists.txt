@@ -6,6 +6,7 @@ promtact_library(chaos UNIT verification/chaos
           plan/actions_plan.cpp plan/plan.cpp plan/settings.cpp plan/timing_plan.cpp plan/workload_plan.cpp
           plan/procedures_plan.cpp
           nodes/block_disk.cpp nodes/exits.cpp nodes/node.cpp nodes/node_checks.cpp nodes/node_disk.cpp
+          nodes/container.cpp nodes/jobs.cpp nodes/node_container.cpp plan/container_plan.cpp
           nodes/log_pipes.cpp nodes/stall_watch.cpp
           nodes/node_orders.cpp nodes/node_programs.cpp nodes/outside_files.cpp
           nodes/nodes.cpp nodes/posix_disk.cpp nodes/program_client.cpp nodes/readiness.cpp nodes/wall_clock.cpp

@@ -232,8 +232,14 @@ Result<Image> select_image(const std::filesystem::path& layout, const std::strin
     }
     std::map<std::string, const Image*> matching;
     std::vector<std::string> names;
+    // "redis:7" is not ambiguous beside "bitnami/redis:7".
+    const auto has_name = [&tag](const Image& image) {
+        return std::ranges::count(image.names, tag) > 0 ||
+               std::ranges::count(image.names, "docker.io/library/" + tag) > 0;
+    };
+    const bool exact = std::ranges::any_of(finder.images, has_name);
     for (const Image& image : finder.images) {
-        if (oci::has_tag(image, tag)) matching.emplace(image.id, &image);
+        if (exact ? has_name(image) : oci::has_tag(image, tag)) matching.emplace(image.id, &image);
         names.push_back(image.names.empty() ? "one without a tag" : image.names.front());
     }
     if (matching.size() == 1) return *matching.begin()->second;

@@ -5,7 +5,6 @@
 #pragma once
 
 #include <filesystem>
-#include <optional>
 #include <string>
 
 #include <fcntl.h>
@@ -15,6 +14,7 @@
 #include <linux/openat2.h>
 
 #include <promtact/base/unique_fd.hpp>
+#include <promtact/sandbox/file_tree.hpp>
 
 namespace promtact::sandbox {
 
@@ -35,11 +35,6 @@ open_confined(int directory, const std::filesystem::path& path, int flags, std::
 
 /// Without ".", ".." and outer slashes, by spelling alone: "/a/../../b/" gives "b".
 std::filesystem::path cleaned(const std::filesystem::path& name);
-
-/// Where `path` leads if `top` is the root: relative to that, and free of symbolic links. Unlike
-/// RESOLVE_IN_ROOT, this passes through names that do not exist. Unset, with errno, for a loop.
-std::optional<std::filesystem::path>
-resolve_inside(const std::filesystem::path& top, const std::filesystem::path& path);
 
 /// Reaches the open file, even after a mount has covered it.
 inline std::filesystem::path descriptor_path(const UniqueFd& fd) {

@@ -32,7 +32,10 @@ Error refusal(const std::string& path, const std::string& why) {
 using Copies = std::map<std::pair<dev_t, ino_t>, fs::path>;
 
 // Sockets, pipes and devices hold no data, and are left out.
-Result<void> copy_tree(const fs::path& from, const fs::path& to, Copies& copies) {
+Result<void>
+copy_tree(const fs::path& from, const fs::path& to, Copies& copies, const CopyFilter& wanted) {
+    PROMTACT_TRY_ASSIGN(const bool included, wanted ? wanted(from) : Result<bool>(true));
+    if (!included) return {};
     const auto failure = [&from](int code) {
         return Error::from_errno(code, "copy " + from.string() + " into its volume");
     };
@@ -44,7 +47,7 @@ Result<void> copy_tree(const fs::path& from, const fs::path& to, Copies& copies)
         PROMTACT_TRY_ASSIGN(const auto names, list_directory(from));
         if (::mkdir(to.c_str(), 0700) != 0 && errno != EEXIST) return failure(errno);
         for (const std::string& name : names)
-            PROMTACT_TRY(copy_tree(from / name, to / name, copies));
+            PROMTACT_TRY(copy_tree(from / name, to / name, copies, wanted));
     } else if (S_ISLNK(status.st_mode)) {
         fs::copy_symlink(from, to, error);
     } else if (!S_ISREG(status.st_mode)) {
@@ -66,6 +69,12 @@ Result<void> copy_tree(const fs::path& from, const fs::path& to, Copies& copies)
 
 } // namespace
 } // namespace seeding
+
+Result<void> copy_files(
+    const std::filesystem::path& from, const std::filesystem::path& to, const CopyFilter& wanted) {
+    seeding::Copies copies;
+    return seeding::copy_tree(from, to, copies, wanted);
+}
 
 Result<void> check_volume(const std::string& path) {
     if (!path.starts_with('/') || path.find_first_of(std::string_view("{\0", 2)) != path.npos)
@@ -128,11 +137,10 @@ Result<void> Volumes::seed(
         }
         const auto source = resolve_inside(top, path);
         std::error_code ignored;
-        seeding::Copies copies;
         if (source && fs::is_directory(top / *source, ignored) && fs::is_empty(to, ignored)) {
             if (store.native().starts_with((top / *source / "").native()))
                 return seeding::refusal("/" / path, "contains the output directory");
-            PROMTACT_TRY(seeding::copy_tree(top / *source, to, copies));
+            PROMTACT_TRY(copy_files(top / *source, to));
         } else if (created && ::chown(to.c_str(), owner.user, owner.group) != 0) {
             return Error::from_errno(errno, "give " + to.string() + " to " + owner.name);
         }

@@ -80,6 +80,8 @@ Result<void> Node::start_missing() {
         if (service.stage == Stage::held || service.process || service.crashes > 0) continue;
         if (given_up() || (service.stage == Stage::excused && impaired)) continue;
         if (std::chrono::steady_clock::now() < service.next_start) continue;
+        // Its program or its working directory may be on the disk, and the schedule must go on.
+        if (mounts_ && disk_ && disk_->may_block()) continue;
         service.impaired = impaired;
         outside_.before_start();
         site_.log_pipes.flush();
@@ -236,7 +238,8 @@ std::optional<DescribedExit> Node::unexpected_exit() {
             return !(disk_fault && plan_.cluster.disk->may_exit) && site_.options.accepts_exit &&
                    site_.options.accepts_exit({id_, service.name, code, 0, note.line});
         };
-        if (std::ranges::any_of(plan_.cluster.may_exit, explains) || accepted()) {
+        const bool retries = !site_.started && is_container() && settings_.container->retry_start;
+        if (retries || std::ranges::any_of(plan_.cluster.may_exit, explains) || accepted()) {
             service.enter(Stage::down); // and restart it, as a supervisor would
             service.next_start = std::chrono::steady_clock::now() + std::chrono::milliseconds(250);
             site_.allowed_exits.push_back(exit + note.message);
@@ -277,7 +280,7 @@ Result<std::string> Node::probe(Service& service) {
             const bool open, service.probe.port.poll(site_.fabric, id_, ready.port));
         if (!open) return "port " + std::to_string(ready.port) + " accepts no connection";
     }
-    if (ready.command.empty()) return std::string();
+    if (ready.command.empty()) return check_health(service);
     process::Options check = program(
         ready.command, plan_.cluster.client_environment, placeholders(View::node),
         "ready-" + service.label);
@@ -285,7 +288,7 @@ Result<std::string> Node::probe(Service& service) {
     std::optional<sandbox::RootProgram> rooted;
     std::function<int()> inside = show_directories();
     if (root_ && ready.in_root) {
-        rooted.emplace(*root_, check, shares());
+        rooted.emplace(*root_, check, shares(), mounts_ ? "/" : sandbox::root_scenario_directory);
         inside = [&rooted] {
             const int error = rooted->enter();
             return error != 0 ? error : rooted->exec();

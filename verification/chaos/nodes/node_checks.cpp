@@ -80,6 +80,10 @@ Needs of(const Plan& plan) {
         if (!first.root.value_or("").empty()) all.roots.insert(*first.root);
         if (first.user) all.users.emplace(first.root.value_or(""), *first.user);
     }
+    for (const StartupJob& job : cluster.jobs) {
+        all.roots.insert(*job.settings.root);
+        all.commandless.push_back(job.settings);
+    }
     for (const Command& words : cluster.setup)
         all.add("setup", words);
     for (const HistoryCheck& one : cluster.checks)
@@ -117,7 +121,16 @@ Result<void> add_entry_point(const NodeSettings& node, Needs& all) {
                 " has no entry point"};
     }
     PROMTACT_TRY(stop_signal_named(root->image.stop_signal));
-    all.add("root: entry point", words, {}, *node.root, node.environment);
+    const std::vector<ContainerMount> mounts = node.container.value_or(Container{}).mounts;
+    for (const ContainerMount& mount : mounts) {
+        const FileKind kind = mount.from.empty() ? FileKind::regular : file_kind(mount.from);
+        if (kind != FileKind::regular && kind != FileKind::directory)
+            return Error{
+                Errc::not_found, 0, "a file or directory to mount: " + mount.from.string()};
+    }
+    // A mount or a job may bring the program.
+    if (!node.container || (mounts.empty() && node.volumes.empty()))
+        all.add("root: entry point", words, {}, *node.root, node.environment);
     if (!node.user && !root->image.user.empty()) all.users.emplace(*node.root, root->image.user);
     return {};
 }
@@ -129,6 +142,7 @@ Result<std::optional<sandbox::Root>> root_of(const NodeSettings& settings) {
     std::optional<sandbox::Root> root;
     if (settings.root.value_or("").empty()) return root;
     PROMTACT_TRY_ASSIGN(root, sandbox::Root::open(*settings.root));
+    if (settings.container) apply_container(*settings.container, root->image);
     return root;
 }
 

@@ -12,6 +12,7 @@
 #include <promtact/chaos/sandbox.hpp>
 #include <promtact/sandbox/volumes.hpp>
 
+#include "container_internal.hpp"
 #include "deployment/cpu_limits_internal.hpp"
 #include "deployment/names_internal.hpp"
 #include "exits_internal.hpp"
@@ -50,6 +51,7 @@ struct Site {
     std::set<std::uint32_t> awaited{}; // at startup: the servers that are not yet ready
     bool started = false;              // every process has been ready, and `setup` has run
     std::vector<std::string> allowed_exits{};
+    std::multiset<std::uint32_t> behind_jobs{}; // a node, once for each job that it waits for
     CallTraps traps{plan, options.observe&& options.observe_syncs};
     std::optional<hosted::Session> hosted{}; // if the cluster speaks a Dialect
     LogPipes log_pipes{};
@@ -98,6 +100,8 @@ class Node {
     /// A program on the clients' machine, with this node's placeholders and `more`.
     [[nodiscard]] process::Options
     client_program(const Command& words, const std::string& log_name, Placeholders more = {}) const;
+    /// The variables and the log of a job, with this node's placeholders.
+    [[nodiscard]] process::Options job_program(const StartupJob& job) const;
 
     /// Starts every process that is down, unless a fault holds it down or it is not yet its turn.
     Result<void> start_missing();
@@ -234,6 +238,14 @@ class Node {
     Result<void> seed_volumes();
     Result<void> release(Service& service);
 
+    // node_container.cpp
+    [[nodiscard]] bool is_container() const { return settings_.container && root_; }
+    Result<void> open_mounts();
+    /// Seeds the volumes and copies the writable mounts. Requires: the directories are empty
+    Result<void> fill_directories();
+    /// Returns what is missing, like probe().
+    Result<std::string> check_health(Service& service);
+
     // node_orders.cpp
     void enter(State next);
     [[nodiscard]] bool ordered_down() const { return state_ >= State::stopped; }
@@ -269,6 +281,7 @@ class Node {
     std::optional<sandbox::Root> root_{};
     sandbox::KeptLayer written_to_root_{};
     sandbox::Volumes volumes_{};
+    std::optional<ContainerMounts> mounts_{};
     OutsideFiles outside_{id_, site_.options.out};
     bool on_trial_ = false;            // an exit while `starting` may be an error in the scenario
     bool removed_ = false;             // an action allowed it to exit before its stop

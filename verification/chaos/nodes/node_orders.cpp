@@ -133,7 +133,7 @@ Result<void> Node::empty_directories() {
         }
     }
     init_.done = 0;
-    PROMTACT_TRY(seed_volumes());
+    PROMTACT_TRY(fill_directories());
     PROMTACT_TRY(write_files(settings_.files, false));
     return sync_data();
 }

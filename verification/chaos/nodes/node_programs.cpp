@@ -119,6 +119,7 @@ Node::launch(const Service& service, const Command& words, const std::string& lo
         words, environment, placeholders(View::node),
         log_name.empty() ? "node-" + service.label : log_name);
     std::filesystem::path directory = sandbox::root_scenario_directory;
+    if (is_container()) directory = root_->image.working_directory;
     if (by_default && root_) {
         options.argv = root_->image.command(options.argv);
         directory = root_->image.working_directory;
@@ -162,6 +163,7 @@ Node::launch(const Service& service, const Command& words, const std::string& lo
         int error = site_.cpu.join(id_);
         if (error == 0) error = rooted ? rooted->enter() : show();
         if (error == 0) outside_.watch();
+        if (error == 0 && is_container()) error = confine_container();
         if (error == 0 && service.account) error = service.account->become();
         return error == 0 && rooted ? rooted->exec() : error;
     };
@@ -174,11 +176,11 @@ Node::launch(const Service& service, const Command& words, const std::string& lo
 }
 
 std::vector<sandbox::Share> Node::shares() const {
-    std::vector<sandbox::Share> all = volumes_.shares(volume_store());
+    auto all = mounts_ ? mounts_->shares() : volumes_.shares(volume_store());
     if (site_.names) all.push_back({resolver_file, resolver_file});
     all.push_back({data(), shown_data});
     all.push_back({config(), shown_config});
-    all.push_back({plan_.directory, sandbox::root_scenario_directory});
+    if (!mounts_) all.push_back({plan_.directory, sandbox::root_scenario_directory});
     return all;
 }
 
@@ -202,8 +204,12 @@ Result<void> Node::mount_files() {
     outside_.poll();
     if (relocated_) others.push_back({config(), shown_config});
     if (root_) {
-        others.push_back({plan_.directory, sandbox::root_scenario_directory});
-        PROMTACT_TRY(root_->mount(*machine_, where, shares(), &written_to_root_));
+        if (!mounts_) others.push_back({plan_.directory, sandbox::root_scenario_directory});
+        // A container's mounts come first, and attach() creates their mount points.
+        const std::vector<sandbox::Share> all = shares();
+        const auto usual = std::span(all).subspan(mounts_ ? mounts_->shares().size() : 0);
+        PROMTACT_TRY(root_->mount(*machine_, where, usual, &written_to_root_));
+        if (mounts_) PROMTACT_TRY(machine_->run(where, [this] { return mounts_->attach(); }));
     } else if (!volumes.empty()) {
         PROMTACT_TRY(machine_->run(where, [this] { return volumes_.create_mount_points(); }));
     }
@@ -236,6 +242,7 @@ Result<void> Node::seed_volumes() {
 Result<void> Node::prepare() {
     PROMTACT_TRY_ASSIGN(volumes_, volumes_of(plan_.cluster, id_));
     PROMTACT_TRY(resolve_settings());
+    PROMTACT_TRY(open_mounts());
     PROMTACT_TRY(boot());
     for (const std::filesystem::path& directory : {data(), config()}) {
         std::error_code error;
@@ -249,8 +256,8 @@ Result<void> Node::prepare() {
     if (unresolved) return Error::from_errno(unresolved.value(), "resolve " + data().string());
     for (const sandbox::Share& volume : volumes_.shares({}))
         places_.volumes.push_back(volume.to.string());
-    PROMTACT_TRY(seed_volumes());
-    if (disk_ && !volumes_.empty()) PROMTACT_TRY(disk_->mark_unused());
+    PROMTACT_TRY(fill_directories());
+    if (disk_ && (mounts_ || !volumes_.empty())) PROMTACT_TRY(disk_->mark_unused());
     return write_files(settings_.files, false);
 }
 
@@ -298,6 +305,7 @@ Result<bool> Steps::advance(
 Result<void> Node::release(Service& service) {
     const auto awaited = [this](std::uint32_t other) { return site_.awaited.contains(other); };
     if (std::ranges::any_of(service.settings.after, awaited)) return {};
+    if (site_.behind_jobs.contains(id_)) return {};
     if (!service.is(main_process)) {
         if (services_[0].stage != Stage::held) service.enter(Stage::down);
         return {};

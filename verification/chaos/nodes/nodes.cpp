@@ -158,6 +158,7 @@ Result<void> Nodes::cut_power(
 
 void Nodes::kill_all() {
     setup_.current.reset();
+    jobs_.kill_all();
     std::ranges::for_each(nodes_, &Node::kill_all);
     flush_logs();
 }
@@ -167,6 +168,8 @@ Result<std::string> Nodes::waiting_for() {
     Node::Obstacle best;
     for (Node& node : nodes_)
         PROMTACT_TRY(node.find_obstacle(best));
+    PROMTACT_TRY_ASSIGN(std::string job, jobs_.advance());
+    if (!job.empty() && best.kind <= Node::Obstacle::Kind::its_turn) return job;
     if (best.text.empty() && !site_.started) return run_setup();
     return best.text;
 }

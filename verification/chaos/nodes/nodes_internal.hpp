@@ -8,6 +8,7 @@
 #include <promtact/workload/client.hpp>
 
 #include "deployment/leaders_internal.hpp"
+#include "jobs_internal.hpp"
 #include "node_internal.hpp"
 
 namespace promtact::chaos {
@@ -103,6 +104,7 @@ class Nodes {
     Leaders leaders_{site_.plan.cluster};
     std::deque<Node> nodes_{};
     Steps setup_{};
+    StartupJobs jobs_{site_, nodes_};
     std::mutex reported_mutex_; // guards reported_
     std::vector<Violation> reported_{};
 };

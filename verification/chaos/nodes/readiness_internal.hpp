@@ -30,6 +30,11 @@ class ReadyCommand {
     Result<bool> poll(
         const netns::Namespace& where, const process::Options& program,
         std::chrono::nanoseconds timeout, const std::function<int()>& inside = {});
+    /// Whether an attempt has started within the given time.
+    [[nodiscard]] bool started_within(std::chrono::nanoseconds time) const {
+        return !attempts_.empty() &&
+               std::chrono::steady_clock::now() - attempts_.back().began < time;
+    }
     /// "exited with code 3", or that no attempt has ended.
     [[nodiscard]] std::string outcome() const;
     /// Kills the attempts, without waiting for one that a stalled disk holds.

@@ -73,6 +73,7 @@ void override_settings(NodeSettings& all, const NodeSettings& one) {
     if (one.host_name) all.host_name = one.host_name;
     if (one.user) all.user = one.user;
     if (one.root) all.root = one.root;
+    if (one.container) all.container = one.container;
     if (one.init) all.init = one.init;
     if (one.after) all.after = one.after;
     if (one.ready) all.ready = one.ready;
@@ -336,7 +337,8 @@ NodeSettings SettingsReader::shared_fields(ObjectReader& fields) {
         .sidecars = sidecars(fields),
         .clock_offset_ns = clock_offset(fields),
         .root = root(fields),
-        .volumes = volumes(fields)};
+        .volumes = volumes(fields),
+        .container = container(fields)};
 }
 
 void SettingsReader::read_override(ObjectReader& fields) {
@@ -362,6 +364,10 @@ void SettingsReader::check_start_order(ObjectReader& cluster) {
             return cluster.complain(
                 "command", "is missing, and node " + std::to_string(id) + " has no image");
         }
+        if (settings.container && settings.root.value_or("").empty())
+            return cluster.complain("root", "is missing for a node with a \"container\"");
+        if (settings.container && !settings.command.empty())
+            return cluster.complain("command", R"(cannot stand beside "container"; use its "cmd")");
         if (settings.sidecars.size() > sidecars_max)
             return cluster.complain("sidecars", "gives a node more than 8 sidecars");
     }
@@ -394,6 +400,7 @@ void SettingsReader::read_nodes(ObjectReader& cluster) {
     check_host_names(cluster);
     plan_.cluster.setup = commands(cluster, "setup").value_or(std::vector<Command>{});
     check_start_order(cluster);
+    read_jobs(cluster);
     read_survives(cluster);
     read_procedures(cluster);
     read_actions(cluster);

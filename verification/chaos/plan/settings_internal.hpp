@@ -96,6 +96,11 @@ class SettingsReader {
     void read_host_names(ObjectReader& fields, NodeSettings& settings);
     void check_host_names(ObjectReader& cluster);
 
+    // container_plan.cpp
+    std::optional<Container> container(ObjectReader& owner);
+    void read_jobs(ObjectReader& cluster);
+    StartupJob read_job(const JsonValue& value, const JsonValue& all);
+
     // actions_plan.cpp
     void read_actions(ObjectReader& cluster);
     std::vector<OperatorAction> read_item(const JsonValue& value);

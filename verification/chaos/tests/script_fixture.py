@@ -31,10 +31,10 @@ done
 """
 
 
-def make_root(root: pathlib.Path, version: str) -> None:
+def make_root(root: pathlib.Path, version: str, *programs: str) -> None:
     """A few of the host's programs with their libraries, and an account that the host lacks."""
     (root / "usr/bin").mkdir(parents=True)
-    for name in ("sh", "cat", "date", "id", "sleep", "sync"):
+    for name in ("sh", "cat", "date", "id", "sleep", "sync", *programs):
         program = shutil.which(name)
         assert program is not None
         shutil.copy(program, root / "usr/bin" / name)

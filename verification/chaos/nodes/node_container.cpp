@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// The parts of Node that only a node with a `container` uses.
+#include "node_internal.hpp"
+#include "output_internal.hpp"
+#include "plan/settings_internal.hpp"
+
+namespace promtact::chaos {
+
+Result<void> Node::open_mounts() {
+    if (!is_container()) return {};
+    const ContainerMounts::Stores stores{config().concat("-mounts"), data(), volume_store()};
+    PROMTACT_TRY_ASSIGN(
+        mounts_, ContainerMounts::open(*settings_.container, *root_, volumes_, stores));
+    return {};
+}
+
+Result<void> Node::fill_directories() {
+    return mounts_ ? mounts_->fill([this] { return seed_volumes(); }) : seed_volumes();
+}
+
+process::Options Node::job_program(const StartupJob& job) const {
+    return program({}, job.settings.environment, placeholders(View::clients), "job-" + job.name);
+}
+
+Result<std::string> Node::check_health(Service& service) {
+    if (!is_container() || !service.is(main_process) || settings_.container->health_check.empty())
+        return std::string();
+    ReadyCommand& attempts = service.probe.command;
+    const std::string log_name = "ready-" + service.label;
+    // Health checks are written to run every few seconds, and some start a JVM.
+    const bool due = !attempts.started_within(std::chrono::milliseconds(250));
+    if (due && !(disk_ && disk_->may_block())) {
+        process::Options check =
+            program({}, service.settings.environment, placeholders(View::node), log_name);
+        check.argv = settings_.container->health_check;
+        place(check);
+        const auto inside = in_container(*root_, service.account, shares(), check);
+        const Result<bool> passed =
+            attempts.poll(site_.fabric.host(id_), check, plan_.cluster.ready_timeout, inside);
+        if (passed && *passed) return std::string();
+        // A disk fault can keep it from starting.
+        if (!passed && !site_.started) {
+            const std::string what = "health check of " + service.title + ": run " + check.argv[0];
+            return Error{passed.error().code, passed.error().sys_errno, what};
+        }
+    }
+    return "its health check " + attempts.outcome() + point_to_log(site_.log(log_name));
+}
+
+} // namespace promtact::chaos
