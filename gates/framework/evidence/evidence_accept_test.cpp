@@ -111,7 +111,7 @@ TEST_F(EvidenceAccept, AnInconclusiveRunEndsTheClaimOfAnEarlierPass) {
     record("full", Verdict::denied);
     record("quick", Verdict::pass);
     EXPECT_THAT(accept(), ElementsAre(passed, inconclusive));
-    EXPECT_THAT(tree.read("README.md"), HasSubstr("0 of 1 recorded results pass"));
+    EXPECT_THAT(tree.read("README.md"), HasSubstr("all pass but `good` (inconclusive)."));
     for (const char* page : {"README.md", "results/EVIDENCE.md", "results/STATUS.md"}) {
         EXPECT_THAT(
             tree.read(page), AllOf(
@@ -204,7 +204,21 @@ TEST_F(EvidenceAccept, OnlyANeutralHeadlineStandsBesideAFailure) {
     tree.write("results/headlines.json", R"({"schema": "promtact.headlines/1", "headlines": [
         {"result": "good", "label": "Good", "text": "so fast", "neutral": true}]})");
     accept();
-    EXPECT_THAT(tree.read("README.md"), HasSubstr("| **fail**: so fast |"));
+    EXPECT_THAT(tree.read("README.md"), HasSubstr("| **below target**: so fast |"));
+}
+
+TEST_F(EvidenceAccept, ABenchmarksRatiosAreRounded) {
+    const auto add_ratios = [](GateRecord& result) {
+        result.measurements.push_back({"a", "ppm", "measured", Scalar{949'700}});
+        result.measurements.push_back({"b", "times", "measured", Ratio{6471, 1000}});
+        result.measurements.push_back({"c", "times", "measured", Ratio{117, 1000}});
+    };
+    tree.add(1000, add_ratios, false);
+    tree.write("results/accepted.json", to_json(std::vector<CampaignName>{}));
+    tree.write("results/headlines.json", R"({"schema": "promtact.headlines/1", "headlines": [
+        {"result": "good", "label": "Good", "text": "{a}; {b}; {c}.", "neutral": true}]})");
+    accept();
+    EXPECT_THAT(tree.read("README.md"), HasSubstr("| 95 %; 6.5; 0.12."));
 }
 
 TEST_F(EvidenceAccept, AHeadlineCanGiveTheWorstRowAndCountTheMissedTargets) {

@@ -4,6 +4,8 @@
 // The README's headline results. results/headlines.json chooses and words them; every number comes
 // from a result file.
 #include <algorithm>
+#include <array>
+#include <charconv>
 #include <optional>
 
 #include <promtact/base/json_reader.hpp>
@@ -49,26 +51,47 @@ std::vector<Row> rows_of(const GateRecord& record, std::string_view start) {
     return rows;
 }
 
+std::string share_text(std::uint64_t ppm, bool rounded) {
+    return rounded ? std::to_string((ppm + 5000) / 10'000) + " %" : value_text(ppm, "ppm");
+}
+
+// Whole per cents, and ratios with 1 decimal, or 2 below 1.
+std::string rounded_text(const Measurement& measurement) {
+    const auto* scalar = std::get_if<Scalar>(&measurement.value);
+    if (scalar != nullptr && measurement.unit == "ppm") return share_text(scalar->value, true);
+    const auto* ratio = std::get_if<Ratio>(&measurement.value);
+    if (ratio == nullptr || ratio->denominator == 0) return measurement_text(measurement);
+    const double value =
+        static_cast<double>(ratio->numerator) / static_cast<double>(ratio->denominator);
+    std::array<char, 32> text{};
+    const auto end =
+        std::to_chars(text.begin(), text.end(), value, std::chars_format::fixed, value < 1 ? 2 : 1);
+    return {text.data(), end.ptr};
+}
+
 /// "worst:PREFIX", "lowest:PREFIX" and "missed:PREFIX", over the rows whose names begin with it.
-std::optional<std::string> rows_value(const GateRecord& record, std::string_view name) {
+std::optional<std::string>
+rows_value(const GateRecord& record, std::string_view name, bool rounded) {
     const std::size_t colon = name.find(':');
     if (colon == std::string_view::npos) return std::nullopt;
     const std::vector<Row> rows = rows_of(record, name.substr(colon + 1));
     if (rows.empty()) return std::nullopt;
     const Row& worst = *std::ranges::min_element(rows, {}, &Row::ratio);
-    if (name.starts_with("lowest:")) return value_text(worst.ratio, "ppm");
-    if (name.starts_with("worst:")) return value_text(worst.ratio, "ppm") + " (" + worst.name + ")";
+    if (name.starts_with("lowest:")) return share_text(worst.ratio, rounded);
+    if (name.starts_with("worst:"))
+        return share_text(worst.ratio, rounded) + " (" + worst.name + ")";
     if (!name.starts_with("missed:")) return std::nullopt;
     const auto missed =
         std::ranges::count_if(rows, [](const Row& one) { return one.high < one.target; });
     return std::to_string(missed) + " of " + std::to_string(rows.size());
 }
 
-std::optional<std::string> named_value(const StandingResult& result, const std::string& name) {
+std::optional<std::string>
+named_value(const StandingResult& result, const std::string& name, bool rounded) {
     const GateRecord& record = result.record();
-    if (auto value = rows_value(record, name)) return value;
+    if (auto value = rows_value(record, name, rounded)) return value;
     if (const Measurement* found = find_measurement(record.measurements, name); found != nullptr)
-        return measurement_text(*found);
+        return rounded ? rounded_text(*found) : measurement_text(*found);
     for (const Parameter& parameter : record.parameters)
         if (parameter.name == name) return parameter_text(parameter);
     for (const PeerRecord& peer : record.peers)
@@ -77,33 +100,38 @@ std::optional<std::string> named_value(const StandingResult& result, const std::
     return std::nullopt;
 }
 
+// A benchmark fails by missing a speed target. The README keeps "fail" for wrong behaviour.
+bool missed_its_target(const Evidence& evidence, const StandingResult& result) {
+    return result.later == nullptr && result.record().verdict == Verdict::fail &&
+           std::ranges::any_of(evidence.headlines, [&](const Headline& one) {
+               return one.result == result.record().id && one.neutral;
+           });
+}
+
 // The text of most headlines describes a pass, so any other verdict shows its reason instead.
 Result<std::string> headline_cell(const Evidence& evidence, const StandingResult& result) {
     if (result.latest().record().verdict == Verdict::pass) return headline_text(evidence, result);
-    const bool neutral = std::ranges::any_of(evidence.headlines, [&](const Headline& one) {
-        return one.result == result.record().id && one.neutral;
-    });
-    if (neutral && result.later == nullptr && result.record().verdict == Verdict::fail) {
-        if (const auto text = headline_text(evidence, result))
-            return standing_cell(result) + ": " + *text;
+    if (missed_its_target(evidence, result)) {
+        if (const auto text = headline_text(evidence, result)) return "**below target**: " + *text;
     }
     return standing_cell(result) + ": " + standing_reason(result);
 }
 
 // Names every result that did not pass, so that the choice of headlines cannot hide one.
-std::string host_tally(const HostEvidence& host) {
+std::string host_link(const Evidence& evidence, const HostEvidence& host) {
     std::vector<std::string> others;
     for (const StandingResult& result : host.results) {
         const GateRecord& record = result.latest().record();
-        if (record.verdict != Verdict::pass)
-            others.push_back("`" + record.id + "` (" + standing_cell(result) + ")");
+        if (record.verdict == Verdict::pass) continue;
+        const bool slow = missed_its_target(evidence, result);
+        others.push_back(
+            "`" + record.id + "` (" + (slow ? "below target" : verdict_cell(record)) + ")");
     }
     const std::string& name = host.newest().host;
-    return "\nHost [" + name + "](results/hosts/" + name + "/README.md). " +
-           verdict_sentence(accepted_verdict(host.campaigns)) + " " +
-           std::to_string(host.results.size() - others.size()) + " of " +
-           std::to_string(host.results.size()) + " recorded results pass." +
-           (others.empty() ? "" : " The others: " + strings::joined(others) + ".") + "\n";
+    const HostVerdict verdict = accepted_verdict(host.campaigns);
+    return "\nOn [" + name + "](results/hosts/" + name + "/README.md), all pass" +
+           (others.empty() ? "" : " but " + strings::joined(others)) + "." +
+           (verdict.overall().answer == Fitness::yes ? "" : " " + verdict_sentence(verdict));
 }
 
 const StandingResult*
@@ -158,7 +186,7 @@ Result<std::string> headline_text(const Evidence& evidence, const StandingResult
         const std::string name(rest.substr(open + 1, close - open - 1));
         if (close == std::string_view::npos)
             return Error{Errc::format, 0, std::string(headlines_file) + ": unclosed {" + name};
-        const std::optional<std::string> value = named_value(result, name);
+        const std::optional<std::string> value = named_value(result, name, headline->neutral);
         if (!value.has_value()) {
             return Error{
                 Errc::format, 0,
@@ -206,8 +234,8 @@ Result<std::string> headline_block(const Evidence& evidence) {
     }
     std::string text = table.markdown();
     for (const HostEvidence& host : hosts)
-        text += host_tally(host);
-    return text;
+        text += host_link(evidence, host);
+    return text + "\n";
 }
 
 } // namespace promtact::gates
