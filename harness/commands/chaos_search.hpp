@@ -34,7 +34,7 @@ class ChaosSearchFlags {
     std::string time_{};
     std::string kinds_{};
     std::string shard_ = "0/1";
-    std::string shrink_time_ = "3m";
+    std::string shrink_time_ = "10m";
     std::string save_{};
     std::string accept_{};
     std::string longest_run_{};

@@ -16,6 +16,12 @@
 namespace promtact::chaos {
 namespace {
 
+void read_as_symptoms(std::string_view text) {
+    static_cast<void>(read_accept_entries(text, "known"));
+    const auto symptom = symptom_of(NodeExit{.log_line = std::string(text)});
+    PROMTACT_ASSERT(read_accept_entries(symptom.entry, "")->at(0).matches(symptom.entry));
+}
+
 void answer_as_query(std::string_view message) {
     const std::optional<DnsQuery> query = parse_dns_query(message);
     if (!query) return;
@@ -37,9 +43,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
             PROMTACT_ASSERT(function == "cas");
     }
     chaos::answer_as_query(text);
-    static_cast<void>(chaos::read_accept_entries(text, "known"));
-    const auto symptom = chaos::symptom_of(chaos::NodeExit{.log_line = std::string(text)});
-    PROMTACT_ASSERT(chaos::read_accept_entries(symptom.entry, "")->at(0).matches(symptom.entry));
+    chaos::read_as_symptoms(text);
     PROMTACT_ASSERT(chaos::find_exit_line(text).text.size() <= 300);
     if (const auto violation = chaos::read_violation(text); violation && *violation)
         PROMTACT_ASSERT(!(*violation)->name.empty() || !(*violation)->message.empty());

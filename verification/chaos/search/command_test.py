@@ -140,10 +140,10 @@ class Command(unittest.TestCase):
             "faults": [{"type": "restart", "nodes": 2, "start": 5, "name": "first"},
                        {"type": "restart", "nodes": "source",
                         "on": {"event": "begin", "of": "first", "source": "peers"}}],
-            "cluster": {"actions": [
+            "cluster": {"client": {"minOperations": 20}, "actions": [
                 {"type": "stop", "nodes": "source", "after": "first", "end": 2}]}}
         (self.root / "db/s.json").write_text(json.dumps(scenario))
-        self.assertRegex(self.chaos("-- sleep 3", 0), r"(?s)restart 1,3.*action: stop (node )?2")
+        self.assertRegex(self.chaos("", 0), r"(?s)restart 1,3.*action: stop (node )?2")
         scenario["cluster"]["actions"][0]["after"] = "other"
         (self.root / "db/s.json").write_text(json.dumps(scenario))
         self.assertIn('"after" is not the "name" of a fault', self.chaos("", 2))

@@ -183,8 +183,9 @@ void Guide::add_second(Episode& episode, bool during, Dice& dice) const {
         if (one.relation == Relation::seat) one.seat = dice.below(seats_.size());
         if (kinds_[one.kind].is_instant()) one.level = 0;
         if (!can_follow(episode, one)) continue;
-        const double value = gain(combinations(episode, one), 0) *
-                             static_cast<double>(weights[one.kind] * seats_[one.seat].weight);
+        const double value =
+            gain(combinations(episode, one), 0) *
+            std::sqrt(static_cast<double>(weights[one.kind] * seats_[one.seat].weight));
         if (value > most) best = one;
         most = std::max(most, value);
     }

@@ -170,9 +170,12 @@ TEST_F(ChaosFeedback, EveryProposalIsASurvivableScenarioAndEveryKindComesEarly) 
 TEST_F(ChaosFeedback, LengthsFollowTheReactionOnTheLeaderAndOnAFollower) {
     std::map<NodeId, std::set<std::uint64_t>> lengths;
     options.kinds = "isolate";
+    options.faults = 1; // so that each names its role, and none "source"
+    options.feedback = false;
+    options.runs = 150;
     options.runner = [&](const Plan& plan, const RunOptions&) {
         for (const auto& [id, fault] : plan.faults)
-            if (plan.scenario.seed > 4) lengths[fault.a[0]].insert(plan.timings.at(id).length_ns);
+            if (plan.scenario.seed > 10) lengths[fault.a[0]].insert(plan.timings.at(id).length_ns);
         return model_run(plan, false);
     };
     const std::uint64_t reaction_ns = search(options)->reaction_ns;

@@ -100,6 +100,8 @@ class ScheduleShrinker {
         };
         if (hooks_.suspects.empty()) return;
         std::vector<Schedule> candidates;
+        if (all[hooks_.suspects[0]].written) // the file's own faults may be enough
+            candidates.push_back(only([&](std::size_t at) { return all[at].slot_end == 0; }));
         for (const std::size_t index : hooks_.suspects)
             if (all[index].every == 0) candidates.push_back(packed(episodes(index, index)));
         const std::size_t top = hooks_.suspects[0];
@@ -157,6 +159,11 @@ class ScheduleShrinker {
         } else {
             if (item.written || item.timing.length_ns < 1000 * ms) return false;
             item.timing.length_ns = item.timing.length_ns / (2 * ms) * ms;
+        }
+        for (Item& other : shorter.items) {
+            if (!other.awaited().empty() && other.awaited() == item.timing.name &&
+                other.timing.on->kind == EventKind::begin)
+                other.timing.on->delay_ns /= 2; // so that it still comes during this one
         }
         for (int run = 0; run < 3; ++run)
             if (!hooks_.first_failing({&shorter, 1})) return false;
