@@ -123,6 +123,12 @@ TEST(ChaosDraw, EveryRoleIsTakenOutInTheFirstTwoRuns) {
         for (const Item& one : items_of(drawn(file, 2, {.faults = 20, .seed = seed})))
             if (one.choice && kinds[one.choice->kind].takes_node_out()) roles.insert(one.role);
         EXPECT_THAT(roles, testing::ElementsAre("", "dcs", "lb")) << seed;
+        std::set<std::pair<std::string, Effect>> ways; // ended, paused and cut off
+        for (const Item& one : items_of(drawn(file, 4, {.faults = 20, .seed = seed}))) {
+            if (one.choice && !one.role.empty() && kinds[one.choice->kind].takes_node_out())
+                ways.emplace(one.role, std::max(kinds[one.choice->kind].effect, Effect::stop));
+        }
+        EXPECT_EQ(ways.size(), 6U) << seed;
     }
     EXPECT_FALSE(is_survivable(file, {{.detail = DnsFault{}}, {.form = ItemForm::stop}}));
 }

@@ -29,6 +29,11 @@ bool can_share_run(const ScenarioFile& file, const Kind& first, const Kind& othe
     return first.is_sharp() || is_survivable(file, {first.sample, other.sample});
 }
 
+// The 3 ways to take a node out: its process ends, it is paused, or it is cut off.
+Effect outage_of(const Kind& kind) {
+    return std::max(kind.effect, Effect::stop);
+}
+
 } // namespace
 
 Guide::Guide(const ScenarioFile& file, const std::vector<Kind>& kinds, const SearchOptions& options)
@@ -119,6 +124,22 @@ bool Guide::can_follow(const Episode& episode, const FaultChoice& second) const 
     return !same || held || (first.effect > Effect::pause && second.kind != episode.first.kind);
 }
 
+// A role without files or a leader has few moments. It still gets half of an equal share of each
+// way to take a node out.
+bool Guide::is_neglected(std::size_t group, const Kind& kind) const {
+    if (!kind.takes_node_out()) return false;
+    if (group == 0) {
+        return std::ranges::none_of(
+            outages_, [](const auto& way) { return way.second.contains(0); });
+    }
+    const auto way = outages_.find(outage_of(kind));
+    if (way == outages_.end() || !way->second.contains(group)) return true;
+    std::size_t total = 0;
+    for (const auto& [other, count] : way->second)
+        total += count;
+    return 2 * (seats_.back().group + 1) * way->second.at(group) < total;
+}
+
 // The moments and seats among which the next fault of a kind is chosen.
 std::vector<Episode>
 Guide::openings(std::size_t kind, std::size_t room, bool early, Dice& dice) const {
@@ -152,8 +173,7 @@ Guide::openings(std::size_t kind, std::size_t room, bool early, Dice& dice) cons
                         : episode.prelude ? caused_call
                                           : steady_call;
             if (observed && !logged && !tried_moments_.contains(moment.id)) pool = new_call;
-            if (!moment.on && one.takes_node_out() && !tried_groups_.contains(seats_[seat].group))
-                pool = new_group;
+            if (!moment.on && is_neglected(seats_[seat].group, one)) pool = new_group;
             pools[pool].push_back(std::move(episode));
         }
     }
@@ -261,7 +281,7 @@ bool Guide::append(Proposal& proposal, const Episode& episode, std::uint64_t ste
     const Kind& kind = kinds_[episode.first.kind];
     turns_[episode.first.kind] += 1 / static_cast<double>(kind.weight);
     tried_moments_.insert(episode.moment->id);
-    if (kind.takes_node_out()) tried_groups_.insert(seats_[episode.first.seat].group);
+    if (kind.takes_node_out()) ++outages_[outage_of(kind)][seats_[episode.first.seat].group];
     proposal.items = std::move(items);
     return true;
 }

@@ -36,6 +36,7 @@ class Guide {
     [[nodiscard]] const PaceMeter& meter() const { return meter_; }
 
   private:
+    [[nodiscard]] bool is_neglected(std::size_t group, const Kind& kind) const;
     [[nodiscard]] std::uint64_t family_of(const FaultChoice& choice) const;
     [[nodiscard]] std::vector<Combination> combinations(const Episode& episode) const;
     [[nodiscard]] std::vector<Combination>
@@ -61,7 +62,7 @@ class Guide {
     /// A try that never fired counts half, so one that cannot fire does not take every turn.
     std::map<Combination, std::uint64_t> halves_{};
     std::set<std::size_t> tried_moments_{};
-    std::set<std::size_t> tried_groups_{};
+    std::map<Effect, std::map<std::size_t, std::size_t>> outages_{}; // episodes, by group
 };
 
 } // namespace promtact::chaos

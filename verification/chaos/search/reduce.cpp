@@ -152,9 +152,9 @@ class Reducer {
         const std::size_t last = accepted_.size() - 1;
         failure_.reruns = rerun(file_, accepted_[last].schedule, "rerun", 0);
         try_instead(on_events(accepted_[last].schedule, evidence.events), "the observed events");
+        try_instead(repeated(accepted_.back().schedule, file_), "its faults several times");
         // The last step of shrinking may have been luck.
         if (last > 0) try_instead(accepted_[last - 1].schedule, "the previous schedule");
-        try_instead(repeated(accepted_.back().schedule, file_), "its faults several times");
         if (const auto& disk = file_.plan().cluster.disk; disk && disk->file_system == "posix")
             confirm();
         release(latest_.directory);

@@ -320,6 +320,8 @@ class Searcher {
             found == 0 ? "" : "; " + strings::counted(found, "new behaviour")));
         if (run.verdict == Verdict::vacuous || run.verdict == Verdict::invalid)
             options_.run.progress("  " + run.reason);
+        for (const Symptom& one : trial.accepted)
+            options_.run.progress("  accepted: " + one.entry);
         report_.runs.push_back(std::move(run));
     }
 
