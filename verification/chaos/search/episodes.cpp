@@ -95,10 +95,11 @@ class EpisodeLayout {
         if (item.is_inbound())
             placed.nodes = nodes == source_ ? context_.seats[choice.seat].draw(dice_) : nodes;
         // A server reads most files only when it starts.
-        if (item.disk == DiskAction::bitrot)
+        if (item.disk == DiskAction::bitrot) {
             push(
                 {.fault = {.kind = FaultKind::restart, .a = source_}},
                 event_of(EventKind::end, placed));
+        }
         end_ns_ = std::max(end_ns_, begin_ns + length_ns);
         return placed;
     }
@@ -119,9 +120,10 @@ class EpisodeLayout {
         Trigger on = *episode.moment->on;
         std::uint64_t begin_ns = std::min(episode.period_ns, pace_.run_ns);
         bool at_source = seat.rank != Rank::all;
-        if (prelude)
+        if (prelude) {
             begin_ns = episode.prelude->ended ? prelude->length_ns + pace_.recovery_ns / 2
                                               : pace_.reaction_ns;
+        }
         if (is_named_event(on.kind)) {
             on = event_of(on.kind, *prelude);
             at_source = on.kind == EventKind::end && seat.rank != Rank::leader;

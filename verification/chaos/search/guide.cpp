@@ -234,9 +234,10 @@ Guide::choose(std::size_t kind, std::size_t room, bool early, Dice& dice) const 
             first.level = std::min(first.level, first_long_level + (one.takes_node_out() ? 0 : 1));
         if (one.is_instant()) first.level = 0;
         first.variant = dice.one_in(2);
-        if (!episode.moment->name.empty())
+        if (!episode.moment->name.empty()) {
             episode.side =
                 static_cast<CallSide>(dice.below(one.effect == Effect::power || brief ? 3 : 2));
+        }
         // Only a cut of all nodes at once leaves no replica to repair the others.
         const bool total = one.effect == Effect::power && seats_[first.seat].rank == Rank::all;
         const double value = gain(combinations(episode), first.level) *
@@ -247,9 +248,10 @@ Guide::choose(std::size_t kind, std::size_t room, bool early, Dice& dice) const 
     if (!best) return best;
     const std::size_t used = best->prelude ? 2 : 1;
     const bool alone = dice.one_in(brief ? 2 : 6);
-    for (const bool during : {true, false})
+    for (const bool during : {true, false}) {
         if (!alone && used + best->seconds.size() < room && !dice.one_in(3))
             add_second(*best, during, dice);
+    }
     const auto quiet = std::ranges::find(kinds_, Effect::quiet, &Kind::effect);
     if (quiet != kinds_.end() && one.takes_node_out() && dice.one_in(best->prelude ? 3 : 6))
         best->quiet = static_cast<std::size_t>(quiet - kinds_.begin());
@@ -306,10 +308,11 @@ void Guide::add_maintenance(Proposal& proposal, Dice& dice) const {
 Proposal Guide::propose(std::uint64_t seed) {
     if (options_.faults == 0) return {};
     Dice dice(seed, 0);
-    while (turns_.size() < kinds_.size())
+    while (turns_.size() < kinds_.size()) {
         turns_.push_back(
             static_cast<double>(1 + dice.below(100)) /
             static_cast<double>(100 * kinds_[turns_.size()].weight));
+    }
     // A log rotation or a compaction comes only after a long stretch of work.
     const bool calm = options_.feedback && proposed_ % 8 == 1;
     Proposal proposal{.strategy = calm ? SearchStrategy::calm : SearchStrategy::drawn};

@@ -7,7 +7,6 @@
 
 #include <promtact/base/numbers.hpp>
 #include <promtact/base/text.hpp>
-#include <promtact/chaos/network.hpp>
 
 #include "chaos/deployment/cpu_limits_internal.hpp"
 #include "chaos/deployment/names_internal.hpp"
@@ -110,8 +109,7 @@ Result<void> honours(const ScenarioFile& file, const Kind& kind) {
         return Error{Errc::format, 0, "it needs at least 2 nodes"};
     if (has_detail<CpuFault>(item)) PROMTACT_TRY(check_cpu_support());
     if (!is_survivable(file, {item}))
-        return Error{
-            Errc::format, 0, "the file's own faults or actions already put a node at risk"};
+        return Error{Errc::format, 0, "the file's faults or actions already put a node at risk"};
     if (item.form == ItemForm::stop) item.fault.end = Step(1);
     Result<void> accepted;
     for (const std::uint32_t node : members_of(file.plan())) {

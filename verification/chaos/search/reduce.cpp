@@ -80,9 +80,10 @@ weigh_evidence(const ScenarioFile& file, const Schedule& schedule, const Report&
             if (by_role && !item.timing.on->nodes.empty()) item.timing.on->nodes = seat.draw(dice);
         } else {
             item.fault.start = Step(item.slot_begin);
-            if (!scenario::needs_leader(item.fault))
+            if (!scenario::needs_leader(item.fault)) {
                 (item.is_inbound() ? item.fault.b : item.fault.a) =
                     by_role ? seat.draw(dice) : one.nodes;
+            }
             if (const auto on = event_before(one, report)) evidence.events[item.timing.name] = *on;
         }
         item.role = seat.role;

@@ -327,10 +327,9 @@ class Searcher {
 
     Result<void> reduce(const ScenarioFile& file, const Found& found) {
         const auto& [schedule, trial, time_ns, number, symptom] = found;
-        const std::string& violation = symptom.title;
         SearchFailure failure{
             .seed = schedule.seed,
-            .violation = violation,
+            .violation = symptom.title,
             .found_ns = time_ns,
             .original_faults = schedule.items.size(),
             .original = Trials::scenario_of(trial.directory),
@@ -340,10 +339,10 @@ class Searcher {
             .strategy = std::ranges::find(report_.runs, number, &SearchRun::number)->strategy,
             .accept = symptom.entry};
         if (report_.failure) failure.scenario = trial.directory / "failure.json";
-        options_.run.progress("found: " + violation);
+        options_.run.progress("found: " + symptom.title);
         const bool exact =
             options_.keep_going &&
-            std::ranges::count(report_.symptoms, violation, &SymptomGroup::violation) > 1;
+            std::ranges::count(report_.symptoms, symptom.title, &SymptomGroup::violation) > 1;
         PROMTACT_TRY(reduce_failure(options_, file, trials_, schedule, trial, exact, failure));
         const Tracing& tracing = trial.report.tracing;
         const bool doubtful =

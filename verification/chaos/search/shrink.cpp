@@ -118,9 +118,10 @@ class ScheduleShrinker {
     void remove_items(std::size_t size, int runs) {
         for (bool smaller = true; smaller;) {
             std::vector<Schedule> candidates;
-            for (std::size_t end = best_.items.size(); end >= size; end -= size)
+            for (std::size_t end = best_.items.size(); end >= size; end -= size) {
                 candidates.push_back(
                     only([&](std::size_t index) { return index + size < end || index >= end; }));
+            }
             smaller = attempt(candidates, runs);
         }
     }

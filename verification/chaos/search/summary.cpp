@@ -83,9 +83,8 @@ std::string covered_text(const SearchReport& report) {
             "  power cuts: {}, of which {} met unsynced writes\n", report.cuts,
             report.harmful_cuts);
     }
-    if (report.reaction_ns > 0)
-        text +=
-            fmt::format("  the cluster replaces a node in {} ms\n", report.reaction_ns / 1'000'000);
+    if (const std::uint64_t ms = report.reaction_ns / 1'000'000; ms > 0)
+        text += fmt::format("  the cluster replaces a node in {} ms\n", ms);
     return text + behaviours_text(report);
 }
 
