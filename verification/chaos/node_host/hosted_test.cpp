@@ -38,8 +38,8 @@ Plan plan_with(const std::string& fields) {
 std::set<std::string> drawn_kinds(const std::string& text) {
     std::set<std::string> names;
     const auto kinds = choose_kinds(*ScenarioFile::read(text, "s.json"), "");
-    for (const KindWeight& one : *kinds)
-        names.insert(one.kind);
+    for (const Kind& one : *kinds)
+        names.insert(one.name);
     return names;
 }
 
