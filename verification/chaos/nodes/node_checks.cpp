@@ -124,9 +124,10 @@ Result<void> add_entry_point(const NodeSettings& node, Needs& all) {
     const std::vector<ContainerMount> mounts = node.container.value_or(Container{}).mounts;
     for (const ContainerMount& mount : mounts) {
         const FileKind kind = mount.from.empty() ? FileKind::regular : file_kind(mount.from);
-        if (kind != FileKind::regular && kind != FileKind::directory)
+        if (kind != FileKind::regular && kind != FileKind::directory) {
             return Error{
                 Errc::not_found, 0, "a file or directory to mount: " + mount.from.string()};
+        }
     }
     // A mount or a job may bring the program.
     if (!node.container || (mounts.empty() && node.volumes.empty()))

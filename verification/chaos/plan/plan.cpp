@@ -86,9 +86,10 @@ class PlanReader {
         cluster_.command = settings_.command(fields);
         const auto has_root = [](const JsonValue& one) { return one.find("root") != nullptr; };
         cluster_.has_roots = has_root(value);
-        for (const JsonValue* parts : {value.find("roles"), value.find("overrides")})
+        for (const JsonValue* parts : {value.find("roles"), value.find("overrides")}) {
             cluster_.has_roots |=
                 parts != nullptr && std::ranges::any_of(parts->children, has_root);
+        }
         cluster_.cas = cluster_.status = cluster_.built_in();
         if (fields.any("speaks") != nullptr) {
             apply_hosting_defaults(plan_);
@@ -277,9 +278,10 @@ class PlanReader {
         }
         if (scenario::names_clients(fault) && scenario_.nodes == nodes_max)
             refuse("can name \"clients\" only with at most 63 nodes");
-        for (const std::vector<NodeId>* side : {&fault.a, &fault.b})
+        for (const std::vector<NodeId>* side : {&fault.a, &fault.b}) {
             if (const std::string why = selector_problem(cluster_, *side); !why.empty())
                 refuse(why);
+        }
         if (scenario::needs_leader(fault) && !cluster_.status && cluster_.roles.empty())
             refuse("must find the leader, which takes a client with \"status\": true");
         const auto* corrupt = std::get_if<CorruptParams>(&fault.params);

@@ -172,9 +172,10 @@ void SettingsReader::read_target(ObjectReader& fields, Procedure& called) {
     const JsonValue* given = fields.any("nodes");
     called.actions[0].after_fault = fields.optional_string("after").value_or("");
     if (given != nullptr && given->text == "source") {
-        if (called.actions[0].after_fault.empty() || !called.any_target)
+        if (called.actions[0].after_fault.empty() || !called.any_target) {
             return fields.complain(
                 "nodes", R"("source" needs "after", and a call that works on any target)");
+        }
         for (OperatorAction& action : called.actions)
             action.role = scenario::event_source;
         return;

@@ -185,9 +185,10 @@ TEST_F(ChaosOutage, NeedsTheQuorumOfEachRole) {
     };
     for (unsigned down = 1; down < 128; ++down) {
         std::string ids;
-        for (unsigned id = 1; id <= 7; ++id)
+        for (unsigned id = 1; id <= 7; ++id) {
             if ((down & node_bit(id)) != 0)
                 ids.append(ids.empty() ? "" : ",") += std::to_string(id);
+        }
         const bool serves = std::popcount(down & 7) < 2 && (down & 24) != 24 && (down & 32) == 0;
         EXPECT_EQ(
             outage(R"({"type": "crash", "end": 70, "nodes": [)" + ids + "]}"), serves ? 80U : 20U)
