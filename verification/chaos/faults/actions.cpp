@@ -265,7 +265,7 @@ Result<void> Actions::await_start(ActionReport& current) {
             nodes_[action.node].retry_start();
         }
     }
-    const auto queued_ns = static_cast<std::uint64_t>(delay_.take().count());
+    const auto queued_ns = static_cast<std::uint64_t>(delay_.take_lost().count());
     since_ns_ = std::min(since_ns_ + queued_ns, driver_.now_ns());
     patient_until_ns_ += queued_ns;
     if (delay_.overloaded()) {

@@ -81,4 +81,10 @@ std::chrono::nanoseconds CpuDelay::take() {
     return delay;
 }
 
+std::chrono::nanoseconds CpuDelay::take_lost() {
+    const auto before = sampled_;
+    const std::chrono::nanoseconds delay = take();
+    return 2 * delay > sampled_ - before ? sampled_ - before : delay;
+}
+
 } // namespace promtact::chaos

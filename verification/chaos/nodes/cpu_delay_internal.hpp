@@ -38,6 +38,9 @@ class CpuDelay {
 
     /// The delay since the last call. It reads /proc at most every 500 ms.
     std::chrono::nanoseconds take();
+    /// The same for a time limit. A server's own timeouts run on while it queues, so a period that
+    /// it mostly spent queueing may allow no progress at all, and is lost as a whole.
+    std::chrono::nanoseconds take_lost();
     [[nodiscard]] bool overloaded() const { return total_ >= std::chrono::minutes(2); }
     [[nodiscard]] std::chrono::steady_clock::time_point sampled() const { return sampled_; }
     /// Begins another wait.

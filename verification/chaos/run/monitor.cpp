@@ -100,7 +100,8 @@ bool Monitor::await(std::string_view when, const Pending& pending) {
             delay.reset();
         }
         const auto now = std::chrono::steady_clock::now();
-        const auto queued = std::max(delay.take(), stalls_.frozen(std::exchange(looked, now), now));
+        const auto queued =
+            std::max(delay.take_lost(), stalls_.frozen(std::exchange(looked, now), now));
         deadline += queued;
         patient_until_ += queued;
         if (delay.overloaded()) {

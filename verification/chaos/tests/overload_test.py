@@ -26,6 +26,19 @@ class Overload(Case):
                               "timeout": "60s", "minOperations": 10, "freshKeys": True}}
         self.finish(self.chaos(cluster), 0)
 
+    def test_nor_do_the_scraps_of_cpu_time_between_such_waits(self) -> None:
+        for _ in range(3):
+            rival = subprocess.Popen([*PINNED, "ulimit -t 6; while :; do :; done"])
+            self.addCleanup(rival.wait)
+            self.addCleanup(rival.kill)
+        server = "(ulimit -t 4; while :; do :; done); : >{data}/up; exec sleep 600"
+        cluster = {"command": [*PINNED, server],
+                   "ready": {"command": ["sh", "-c", "test -e {data}/up || ! sleep 0.5"],
+                             "timeout": "4s"},
+                   "client": {"command": ["sh", "client.sh", "{config}/..", "/"],
+                              "timeout": "60s", "minOperations": 10, "freshKeys": True}}
+        self.finish(self.chaos(cluster), 0)
+
     def test_nor_does_that_of_a_starting_client(self) -> None:
         for _ in range(6):
             rival = subprocess.Popen([*PINNED, "ulimit -t 2; while :; do :; done"],
