@@ -91,6 +91,16 @@ class Errors(unittest.TestCase):
             with self.subTest(content):
                 self.assertEqual(self.script(f"mkdir d && rmdir d || :; {content} >t; mv t f"), [])
 
+    def test_a_failed_sync_of_an_undo_log_matters_halfway_through_the_update(self):
+        update = ("cp a t; sync t || %s; mv t undo; sync .; "
+                  "echo new 1<>a; echo new 1<>b; sync a b; rm undo; sync .")
+        flags = ("--setup", "echo old >a; cp a b", "--survives", "disk-errors", "--states", "12",
+                 "--io-errors", "false", "--confirm", "none", "--checker",
+                 "{ ! read done || grep -q new a; } && { cmp a b || grep -q old undo; }",
+                 "--", "sh", "-ec")
+        self.assertEqual(self.causes(*flags, update % ":")[0]["kind"], "failed_sync")
+        self.assertEqual(self.causes(*flags, update % "exit"), [])
+
     def test_a_reservation_can_fail(self):
         self.assert_real(self.once("ignores-fallocate")[0], "fallocate", "ENOSPC")
 

@@ -120,14 +120,18 @@ std::vector<posix::Crash> crashes_after_error(const posix::Model& model, bool wi
         });
         if (crash != crashes[0]) crashes.push_back(std::move(crash));
     }
-    // A file that is rewritten from the page cache is whole again before the next line.
+    // A file that is rewritten from the page cache is whole again before the next line, and an
+    // undo log matters only while the changes that it guards are half done.
     posix::Crash dropped;
     for (posix::Index index = 0; index < error; ++index)
         if (model.facts(index).dropped_at == error) dropped.losses.push_back({index});
     int syncs_left = 2;
+    int changes_left = 12;
     for (dropped.point = error + 1; dropped.point <= stop; ++dropped.point) {
-        if (dropped.point < stop && !(model.op(dropped.point).syncs() && syncs_left-- > 0))
-            continue;
+        if (dropped.point < stop) {
+            const posix::Op& next = model.op(dropped.point);
+            if (next.syncs() ? syncs_left-- <= 0 : !next.mutates() || changes_left-- <= 0) continue;
+        }
         std::erase_if(dropped.losses, [&](const posix::Loss& loss) {
             return !model.pending(loss.op, dropped.point);
         });
