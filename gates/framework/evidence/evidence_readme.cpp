@@ -129,9 +129,10 @@ std::string host_link(const Evidence& evidence, const HostEvidence& host) {
     }
     const std::string& name = host.newest().host;
     const HostVerdict verdict = accepted_verdict(host.campaigns);
-    return "\nOn [" + name + "](results/hosts/" + name + "/README.md), all pass" +
-           (others.empty() ? "" : " but " + strings::joined(others)) + "." +
-           (verdict.overall().answer == Fitness::yes ? "" : " " + verdict_sentence(verdict));
+    const bool fit = verdict.overall().answer == Fitness::yes;
+    return "\n[" + name + "](results/hosts/" + name + "/README.md)" + (fit ? " is qualified" : "") +
+           ": all pass" + (others.empty() ? "" : " but " + strings::joined(others)) + "." +
+           (fit ? "" : " " + verdict_sentence(verdict));
 }
 
 const StandingResult*
