@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
+#include <array>
 #include <cerrno>
+#include <memory>
 
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -27,6 +29,9 @@ Result<Buffer> read_into(const std::filesystem::path& path, Bytes limit) {
     if (S_ISFIFO(facts.stx_mode) || S_ISSOCK(facts.stx_mode)) {
         return Error{Errc::invalid_argument, 0, "read " + path.string() + ", which is no file"};
     }
+    // Not zeroed: for a file of /proc, that would cost more than the read.
+    const auto piece =
+        std::make_unique_for_overwrite<std::array<typename Buffer::value_type, piece_bytes>>();
     Buffer content;
     std::size_t size = 0;
     for (;;) {
@@ -34,8 +39,7 @@ Result<Buffer> read_into(const std::filesystem::path& path, Bytes limit) {
         const std::uint64_t room = limit.value - std::min<std::uint64_t>(size, limit.value);
         const std::size_t ask =
             room >= piece_bytes ? piece_bytes : static_cast<std::size_t>(room) + 1;
-        content.resize(size + ask);
-        const ssize_t got = sys().read(file.get(), content.data() + size, ask);
+        const ssize_t got = sys().read(file.get(), piece->data(), ask);
         if (got < 0 && errno == EINTR) continue;
         if (got < 0 && errno == EISDIR) {
             return Error{
@@ -50,8 +54,8 @@ Result<Buffer> read_into(const std::filesystem::path& path, Bytes limit) {
                 path.string() + " is larger than the " + format_size(limit) + " allowed here"};
         }
         if (got == 0) break;
+        content.insert(content.end(), piece->data(), piece->data() + got);
     }
-    content.resize(size);
     return content;
 }
 
