@@ -40,6 +40,8 @@ class Enumerator {
         if (facts.durable_at != never) ++expiring_[facts.durable_at][kind];
         if (op.call == Call::write && !facts.resizes && facts.changed_from == facts.changed_to)
             return;
+        Index& until = sites_pending_until_[mixed({facts.shape, facts.caller})];
+        until = std::max(until, facts.durable_at);
         by_shape_[facts.shape].push_back(index);
         std::erase(recent_, facts.shape);
         if (recent_.size() == shapes_max) recent_.pop_front();
@@ -66,7 +68,7 @@ class Enumerator {
                 Variant::nothing, 0, mixed({before_last_, then, model_.facts(last_).caller}),
                 last_shape_, 1);
         }
-        visit_sets(visit_singles());
+        visit_sets(visit_singles(), synced);
     }
 
   private:
@@ -152,7 +154,15 @@ class Enumerator {
         tear(facts.resizes && sectors > 1 && pages, Variant::first_page_of_append);
     }
 
-    void visit_sets(std::uint64_t shapes) {
+    std::uint64_t hash_of_pending_sites() {
+        std::erase_if(sites_pending_until_, [&](const auto& one) { return one.second < point_; });
+        std::uint64_t hash = 0;
+        for (const auto& [site, until] : sites_pending_until_)
+            hash += site;
+        return hash;
+    }
+
+    void visit_sets(std::uint64_t shapes, bool sync_follows) {
         const std::uint32_t count = pending_[0] + pending_[1];
         if (count < 2) return;
         // Only at an acknowledgement is each combination of shapes worth a group of its own.
@@ -161,7 +171,10 @@ class Enumerator {
         if (count < 3) return;
         if (pending_[0] > 1 && pending_[1] > 0) emit(Variant::all_data, 0, 0, 0, 2);
         if (pending_[1] > 1 && pending_[0] > 0) emit(Variant::all_names, 0, 0, 0, 3);
-        if (!at_line_) emit(Variant::all_but_one, last_, 0, 0, 2);
+        // The last operation before a sync can overtake the most. If those include a rare one, such
+        // as the header of a reused log, an ordinary commit must not stand for this one.
+        if (!at_line_)
+            emit(Variant::all_but_one, last_, sync_follows ? hash_of_pending_sites() : 0, 0, 2);
         const Index subsets = count <= exhaustive_max ? (1U << count) - 2 : 2;
         for (Index number = 1; number <= subsets; ++number)
             emit(Variant::subset, number, 0, 0, 3);
@@ -173,6 +186,7 @@ class Enumerator {
     std::vector<std::array<std::uint32_t, 2>> expiring_;
     std::unordered_map<std::uint64_t, std::deque<Index>> by_shape_{};
     std::deque<std::uint64_t> recent_{};
+    std::unordered_map<std::uint64_t, Index> sites_pending_until_{};
     std::unordered_map<Inode, Index> last_sync_{};
     std::string_view line_{};
     Index last_ = 0;

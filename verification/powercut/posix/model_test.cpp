@@ -189,6 +189,33 @@ TEST(PosixModel, ARareOperationGetsAGroupOfItsOwn) {
     EXPECT_THAT(urgent, UnorderedElementsAre(unsynced));
 }
 
+TEST(PosixModel, ACommitWithARareWriteIsReorderedInAGroupOfItsOwn) {
+    for (std::uint64_t seed = 1; seed <= 20; ++seed) {
+        const std::uint64_t writes = 5 + mixed({seed, 1}) % 6;
+        const std::uint64_t rare = (5 + mixed({seed, 2}) % 90) * writes + mixed({seed, 3}) % 3;
+        Script script = with_file(std::string(100 * writes * 512, '.'));
+        Index end_of_rare = 0;
+        for (std::uint64_t at = 0; at < 100 * writes; ++at) {
+            Op write{.call = Call::write, .inode = script.inode("f"), .length = 1, .data = "x"};
+            write.offset = at * 512;
+            write.caller = at == rare ? 2 : 1;
+            script.add(write);
+            if ((at + 1) % writes != 0) continue;
+            if (at / writes == rare / writes) end_of_rare = script.now();
+            script.sync("f");
+            script.acknowledge("1");
+        }
+        std::set<std::uint64_t> groups;
+        std::vector<Index> tried_first;
+        enumerate(script.model(), 0, [&](const Classified& one) {
+            if (one.candidate.variant == Variant::all_but_one && groups.insert(one.group).second)
+                tried_first.push_back(one.candidate.point);
+        });
+        EXPECT_THAT(tried_first, Contains(end_of_rare)) << seed;
+        EXPECT_LT(groups.size(), 8U) << seed;
+    }
+}
+
 TEST(PosixModel, TheRenameThatWasOvertakenLongestIsTheMostUrgentLoss) {
     Script script = with_file("");
     std::vector<Index> renames;
