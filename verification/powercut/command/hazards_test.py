@@ -104,6 +104,19 @@ class Hazards(unittest.TestCase):
         again = self.powercut("fail", "--recheck", report["failure"]["directory"])
         self.assertEqual((rows(report), rows(again)), ("NNNFN", "NNNFN"))
 
+    def test_a_recovery_that_only_a_kill_brings_about_gets_errors(self):
+        for hazard, copy in (("disk-errors", "cp log copy; sync copy || %s"),
+                             ("full-disk", "cat log >copy || %s; sync copy")):
+            for handling, verdict in (("exit", "pass"), (":", "fail")):
+                writer = ("set -e; cd {data}; "
+                          f"[ ! -e dirty ] || {{ {copy % handling}; mv copy log; sync .; }}; "
+                          f"{LOGS}; : >dirty; rm dirty")
+                with self.subTest(writer):
+                    report = self.powercut(verdict, "--survives", hazard, "--states", "100",
+                                           "--writer", writer, "--checker", LOGGED)
+                    self.assertEqual({cause["file"] for cause in report["causes"]},
+                                     {"copy"} if verdict == "fail" else set())
+
     def test_an_error_that_strands_a_writer_in_a_known_window_fails_its_row(self):
         report = self.powercut("fail", *MODEL, "--setup", "echo 1 >{data}/v", *store(
             "echo 1 >v; sync v", "[ -s {data}/v ] || exit; " + LOGGED))

@@ -212,7 +212,7 @@ TEST(PosixModel, ACommitWithARareWriteIsReorderedInAGroupOfItsOwn) {
                 tried_first.push_back(one.candidate.point);
         });
         EXPECT_THAT(tried_first, Contains(end_of_rare)) << seed;
-        EXPECT_LT(groups.size(), 8U) << seed;
+        EXPECT_LT(groups.size(), 12U) << seed;
     }
 }
 

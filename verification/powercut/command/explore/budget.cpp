@@ -64,7 +64,11 @@ std::uint64_t Budget::errors() const {
 bool Budget::allows(const Spent& spent, Lane lane, Depth depth) const {
     constexpr std::size_t causes_max = 100;
     const bool error = lane.injects_errors();
-    if (error != (spent.stage == Stage::errors) || !is_wanted(plan, lane.hazard())) return false;
+    // A restart also shows which calls of a recovery can fail.
+    const bool wanted = is_wanted(plan, lane.hazard()) ||
+                        (lane.work == Work::restart && (is_wanted(plan, Hazard::disk_errors) ||
+                                                        is_wanted(plan, Hazard::full_disk)));
+    if (error != (spent.stage == Stage::errors) || !wanted) return false;
     if (!has_time(plan, spent) || (spent.failed && spent.causes >= causes_max)) return false;
     const std::uint64_t used = error ? spent.errors : spent.states;
     if (spent.failed && !plan.keep_going && used >= limit_after_failure(*this, spent, lane, depth))

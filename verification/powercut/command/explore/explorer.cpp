@@ -141,6 +141,7 @@ Result<bool> Explorer::survives(Station& station, const Turn& turn, Lead lead) {
     std::unique_lock lock(mutex_);
     turn.group->checked = true;
     if (checked.outcome.failed()) {
+        if (!is_wanted(subject_.plan, turn.group->lane.hazard())) return false;
         ++turn.group->failures;
         ++spent.failures[{turn.group->lane.phase, turn.group->lane.hazard()}];
         lead.outcome = std::move(checked.outcome);
@@ -168,12 +169,15 @@ Result<bool> Explorer::survives(Station& station, const Turn& turn, Lead lead) {
 void Explorer::keep(const Turn& turn, std::list<Scenario>& one, bool with_states) {
     std::vector<Group> groups =
         with_states ? states_of(subject_, one.front()) : std::vector<Group>();
+    const Scenario& kept = one.front();
     std::unique_lock lock(mutex_);
     scenarios_.splice(scenarios_.end(), one);
     // A group's first member is checked first, so the workers' speed must not choose it.
     PROMTACT_ASSERT(in_flight_.contains(turn.number));
     changed_.wait(lock, [&] { return *in_flight_.begin() == turn.number; });
     schedule_.add(std::move(groups));
+    if (turn.group->lane.work == Work::restart)
+        schedule_.add(recovery_errors_of(subject_, first_, kept, schedule_));
 }
 
 Result<void> Explorer::perform(Station& station, const Turn& turn, const State& state) {

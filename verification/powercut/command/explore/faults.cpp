@@ -4,6 +4,7 @@
 #include <map>
 #include <set>
 
+#include <promtact/base/assert.hpp>
 #include <promtact/posix/hash.hpp>
 
 #include "explore/tasks_internal.hpp"
@@ -88,21 +89,48 @@ void add_errors(
     }
 }
 
+std::vector<Group> all_faults(const Subject& subject, const FirstRun& first, const Scenario& base) {
+    std::vector<Group> groups;
+    if (!first.sound) return groups;
+    add_sync_faults(subject, base, groups);
+    if (subject.plan.io_errors.value_or(subject.plan.failed_syncs))
+        add_errors(base, errors_to_inject(base.model, first.read), groups);
+    return groups;
+}
+
+// With nothing to lose, a call site does not stand for itself in a store that has data.
+std::uint64_t place_of_fault(const Group& group) {
+    return mixed(
+        {group.site, static_cast<std::uint64_t>(group.lane.work),
+         holds_no_data(*std::get<Fault>(group.tasks[0]).base, group.op)});
+}
+
 } // namespace
+
+std::vector<Group> recovery_errors_of(
+    const Subject& subject, const FirstRun& first, const Scenario& recovery,
+    const Schedule& known) {
+    PROMTACT_ASSERT(recovery.parent != nullptr && recovery.origin.losses.empty());
+    std::set<std::uint64_t> places;
+    for (const auto& [key, group] : known.groups())
+        if (group.lane.injects_errors()) places.insert(place_of_fault(group));
+    std::vector<Group> fresh;
+    for (Group& group : all_faults(subject, first, recovery)) {
+        if (!group.lane.injects_errors() || recovery.model.acknowledged(group.op) > 0) continue;
+        group.depth = Depth::kind; // two faults in a row are rarer than one
+        if (places.insert(place_of_fault(group)).second) fresh.push_back(std::move(group));
+    }
+    return fresh;
+}
 
 std::vector<Group> faults_of(const Subject& subject, const FirstRun& first) {
     std::vector<Group> all;
     std::set<std::uint64_t> kinds;
     for (const std::optional<Scenario>* run : {&first.scenario, &first.reopening}) {
-        if (!*run || !first.sound) continue;
+        if (!*run) continue;
         const Scenario& base = **run;
-        std::vector<Group> groups;
-        add_sync_faults(subject, base, groups);
-        if (subject.plan.io_errors.value_or(subject.plan.failed_syncs)) {
-            add_errors(base, errors_to_inject(base.model, first.read), groups);
-        }
         // After its first line, a reopened writer mostly repeats the first run.
-        for (Group& group : groups) {
+        for (Group& group : all_faults(subject, first, base)) {
             const bool new_kind = kinds.insert(group.kind).second;
             const bool new_site =
                 kinds.insert(mixed({group.site, static_cast<std::uint64_t>(group.lane.work)}))

@@ -75,7 +75,8 @@ void Schedule::add(std::vector<Group> groups) {
         const std::uint64_t of_kind = queue.groups_of_kind[group.kind]++;
         // What only this phase does goes ahead of the work that an earlier phase has too.
         const bool familiar =
-            first_phase_.try_emplace({work, group.kind}, phase).first->second != phase;
+            first_phase_.try_emplace({work, group.kind}, phase).first->second != phase ||
+            group.depth == Depth::kind;
         const std::uint64_t of_site =
             of_kind > 0 || familiar ? 0 : queue.kinds_of_site[group.site]++;
         group.depth = of_kind > 0               ? Depth::group

@@ -79,7 +79,7 @@ struct Group {
     posix::Index op = posix::never;
     std::vector<Task> tasks{};
 
-    Depth depth{}; // of its first task
+    Depth depth{}; // of its first task; `kind` in a new group puts it behind the call sites
     std::uint32_t taken = 0;
     std::uint32_t failures = 0; // a second one shows that assuming a repair has not helped
     bool checked = false;       // a task was, rather than taken and skipped

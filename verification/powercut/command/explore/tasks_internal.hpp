@@ -17,6 +17,9 @@ namespace promtact::durability {
 std::vector<Group> states_of(const Subject& subject, const Scenario& scenario);
 /// The kills and the errors that the plan allows, at each call site of the first two runs.
 std::vector<Group> faults_of(const Subject& subject, const FirstRun& first);
+/// The errors at the call sites that only this restart after a kill has, such as a rollback's.
+std::vector<Group> recovery_errors_of(
+    const Subject& subject, const FirstRun& first, const Scenario& recovery, const Schedule& known);
 
 /// The failed reads and closes. It repeats those two runs to find their call sites.
 Result<std::vector<Group>>
