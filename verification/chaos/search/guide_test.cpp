@@ -265,6 +265,11 @@ TEST_F(ChaosFeedback, AFailureIsSavedWithTheRoleAndTheEventThatWereObserved) {
         to_text(report),
         HasSubstr(R"("nodes": "follower", "on": {"event": "rename", "match": "db")"));
     EXPECT_THAT(to_text(report), HasSubstr("reproduced: in 5 of 5"));
+    for (const std::uint64_t hits : {0U, 2U, 3U, 5U}) {
+        SearchReport other = report;
+        other.failure->reruns.reproduced = hits;
+        EXPECT_EQ(to_text(other).find("does not show a fix") != std::string::npos, hits < 3);
+    }
 }
 
 TEST_F(ChaosFeedback, ARaceIsSavedWithSeveralTries) {

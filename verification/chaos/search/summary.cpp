@@ -122,6 +122,8 @@ std::string failure_text(const SearchFailure& failure) {
         return fmt::format("in {} of {}", reruns.reproduced, counted(reruns.count, "rerun"));
     };
     text += "reproduced: " + share(failure.reruns) + "\n";
+    if (2 * failure.reruns.reproduced < failure.reruns.count)
+        text += "  so a pass does not show a fix; another --seed may find a more reliable one\n";
     if (const auto& other = failure.alternative) {
         text += fmt::format(
             "  another schedule, with {}: {}\n", counted(other->faults, "fault"), share(*other));
