@@ -111,8 +111,8 @@ def parse(bugs: dict[str, Bug]) -> argparse.Namespace:
     parser.add_argument("--parallel", type=int, default=1, help="bugs at once (1)")
     parser.add_argument("--search-seconds", type=int, default=0,
                         help="after which a search without a hit is a miss (0: no limit)")
-    parser.add_argument("--shrink-seconds", type=int, default=180,
-                        help="for the first hit of each bug (180; a search takes 600)")
+    parser.add_argument("--shrink-seconds", type=int, default=600,
+                        help="for the first hit of each bug (600, as in any search)")
     parser.add_argument("--resume", action="store_true", help="skip the steps that are recorded")
     parser.add_argument("--fixed-runs", type=int, default=RUNS_MAX,
                         help=f"of the search of a fixed release ({RUNS_MAX})")
