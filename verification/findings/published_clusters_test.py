@@ -149,7 +149,7 @@ class Decisions(unittest.TestCase):
         self.assertIn("| 7 of 10 |", page)
         self.assertIn("median is 7 hits", page)
         calls = (self.here / "calls").read_text()
-        self.assertEqual(calls.count("--shrink-time 180s\n"), 1)
+        self.assertEqual(calls.count("--shrink-time 600s\n"), 1)
         self.assertEqual(calls.count("search-1000/saved.json"), 7)
         self.command(FINDS, "--steps=search,repeat", "--resume")
         self.assertEqual((self.here / "calls").read_text(), calls)

@@ -122,12 +122,12 @@ std::string failure_text(const SearchFailure& failure) {
         return fmt::format("in {} of {}", reruns.reproduced, counted(reruns.count, "rerun"));
     };
     text += "reproduced: " + share(failure.reruns) + "\n";
-    if (2 * failure.reruns.reproduced < failure.reruns.count)
-        text += "  so a pass does not show a fix; another --seed may find a more reliable one\n";
     if (const auto& other = failure.alternative) {
         text += fmt::format(
             "  another schedule, with {}: {}\n", counted(other->faults, "fault"), share(*other));
     }
+    if (2 * failure.reruns.reproduced < failure.reruns.count)
+        text += "  a pass does not show a fix; another --seed may find a more reliable failure\n";
     if (const auto& real = failure.on_ext4) {
         text += "on ext4: " + share(*real);
         text += real->reproduced > 0 ? "\n" : "; so far only the POSIX model shows it\n";
