@@ -50,6 +50,9 @@ if(PROMTACT_TOOLS AND PROMTACT_KERNEL AND NOT PROMTACT_SANITIZE)
     COMMAND /usr/bin/python3 -B examples/ci/jobs_test.py "$<TARGET_FILE:promtact>")
   promtact_script_test(Findings.ReproducersRunAlone LABELS unit script
     COMMAND python3 -B verification/findings/findings_reproducers_test.py)
+  promtact_script_test(Findings.RocksDBReproducersBuildAndTheirControlsPass LABELS unit script
+    COMMAND python3 -B verification/findings/findings_rocksdb_test.py
+            findings/rocksdb/ingest.cpp findings/rocksdb/reused_manifest.cpp findings/rocksdb/set_options.cpp)
   foreach(case IN ITEMS Checker OnRocksDB OnRedis OnNats)
     promtact_script_test(KeyValue.${case} LABELS unit script COMMAND python3 -B examples/kv/kv_test.py ${case})
   endforeach()

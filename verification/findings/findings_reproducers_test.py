@@ -42,6 +42,7 @@ class Reproducers(unittest.TestCase):
         self.assertEqual(len(pairs), 6)
         for report, attachment in pairs:
             text = (FINDINGS / report).read_text()
+            self.assertIn(Path(attachment).suffix, (".cpp", ".py", ".sh"))  # GitHub refuses .cc
             self.assertIn(f"attached `{attachment}`", text)
             self.assertNotRegex(text, r"\]\((?!https://)|/blob/(?![0-9a-f]{40}/)")
 

@@ -14,9 +14,9 @@ import sys
 import tempfile
 from pathlib import Path
 
-SOURCES = {"rocksdb_reproducer.py": "reused_manifest.cc",
-           "rocksdb_options_reproducer.py": "set_options.cc",
-           "rocksdb_ingest_reproducer.py": "ingest.cc"}
+SOURCES = {"rocksdb_reproducer.py": "reused_manifest.cpp",
+           "rocksdb_options_reproducer.py": "set_options.cpp",
+           "rocksdb_ingest_reproducer.py": "ingest.cpp"}
 ARGUMENTS: dict[str, list[str]] = {
     "": [], "ingest": [], "control": ["control"], "flush": ["control"]}
 

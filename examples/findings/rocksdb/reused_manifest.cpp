@@ -5,7 +5,7 @@
 // is killed before one of its writes to a MANIFEST; each write gets a try on a new database.
 // The control leaves reuse_manifest_on_open off.
 //
-//   c++ -std=c++20 reused_manifest.cc -lrocksdb -o reproducer && ./reproducer [control]
+//   c++ -std=c++20 reused_manifest.cpp -lrocksdb -o reproducer && ./reproducer [control]
 //
 // Needs Linux, and no root. Exits with 1 if it shows the bug, 0 if not, and 2 on an error.
 #include <atomic>
@@ -17,6 +17,7 @@
 #include <string>
 #include <vector>
 
+#include <rocksdb/convenience.h>
 #include <rocksdb/db.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
@@ -48,11 +49,20 @@ Outcome open_and_read(const std::string& path, bool reuse) {
     const bool fresh = !std::filesystem::exists(path);
     rocksdb::Options options;
     options.create_if_missing = options.create_missing_column_families = true;
-    options.reuse_manifest_on_open = reuse;
+    // By name, so that a release without this option gives a clear error.
+    if (reuse)
+        must(rocksdb::GetOptionsFromString(options, "reuse_manifest_on_open=true", &options));
     std::unique_ptr<rocksdb::DB> db;
     std::vector<rocksdb::ColumnFamilyHandle*> families;
-    must(rocksdb::DB::Open(
-        options, path, {{"default", options}, {"other", options}}, &families, &db));
+    const std::vector<rocksdb::ColumnFamilyDescriptor> names{
+        {"default", options}, {"other", options}};
+#if ROCKSDB_MAJOR >= 10
+    must(rocksdb::DB::Open(options, path, names, &families, &db));
+#else
+    rocksdb::DB* opened = nullptr;
+    must(rocksdb::DB::Open(options, path, names, &families, &opened));
+    db.reset(opened);
+#endif
     rocksdb::WriteOptions synced;
     synced.sync = true;
     Outcome outcome = intact;

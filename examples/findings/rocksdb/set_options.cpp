@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// Lets the sync of the MANIFEST fail in an ingestion, closes the database and opens it again.
-// The control gets the same error in a flush.
+// Lets the sync of the MANIFEST fail in a flush, calls SetOptions, closes the database and opens it
+// again. The control does not call SetOptions.
 //
-//   c++ -std=c++20 ingest.cc -lrocksdb -o reproducer && ./reproducer [control]
+//   c++ -std=c++20 set_options.cpp -lrocksdb -o reproducer && ./reproducer [control]
 //
 // Needs Linux, and no root. Exits with 1 if it shows the bug, 0 if not, and 2 on an error.
 #include <atomic>
@@ -16,7 +16,6 @@
 #include <string>
 
 #include <rocksdb/db.h>
-#include <rocksdb/sst_file_writer.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -45,7 +44,7 @@ rocksdb::Status open_database(const std::string& path, std::unique_ptr<rocksdb::
     return rocksdb::DB::Open(options, path, &db);
 #else
     rocksdb::DB* opened = nullptr;
-    const auto status = rocksdb::DB::Open(options, path, &opened);
+    auto status = rocksdb::DB::Open(options, path, &opened);
     db.reset(opened);
     return status;
 #endif
@@ -76,16 +75,14 @@ int main(int argc, char** argv) {
     synced.sync = true;
     must(db->Put(synced, "old", "value"));
 
-    const rocksdb::Options options;
-    rocksdb::SstFileWriter writer(rocksdb::EnvOptions(), options);
-    must(writer.Open(work + "/new.sst"));
-    must(writer.Put("new", "value"));
-    must(writer.Finish());
-
-    syncs_until_error = control ? 1 : 2; // an ingestion first reserves a file number
-    const auto failed = control ? db->Flush({}) : db->IngestExternalFile({work + "/new.sst"}, {});
+    syncs_until_error = 1;
+    const auto failed = db->Flush({});
     must(failed.IsIOError(), "the sync did not fail");
-    std::cout << (control ? "flush: " : "ingest: ") << failed.ToString() << '\n';
+    std::cout << "flush: " << failed.ToString() << '\n';
+    if (!control) {
+        const auto set = db->SetOptions({{"disable_auto_compactions", "false"}});
+        std::cout << "SetOptions: " << set.ToString() << '\n';
+    }
 
     db.reset();
     const auto reopened = open_database(work + "/db", db);
