@@ -57,6 +57,9 @@ class Recheck {
             return Observation{
                 Seen::broken, outcome.symptom + checker_could_not_run, outcome.output};
         }
+        report.warnings.emplace_back(
+            "these files are as the crash left them; to test a fix of the code that wrote them, "
+            "repeat the whole run");
         return Observation{
             outcome.stuck() ? Seen::hung : Seen::rejected, outcome.symptom + where, outcome.output,
             saved_.hazard};

@@ -57,7 +57,7 @@ TEST_F(PowercutSearch, ShowsWhatSedLosesAndConfirmsItOnExt4) {
          "f: 0 bytes, which is neither the old content"});
     EXPECT_THAT(
         file_text(directory_ / "junit.xml"), HasSubstr("<failure type=\"fail\" message=\""));
-    expect({"--recheck", "powercut-out/failure-1"}, 1, {"fail: ", "| f: "});
+    expect({"--recheck", "powercut-out/failure-1"}, 1, {"fail: ", "| f: ", "to test a fix"});
 }
 
 TEST_F(PowercutSearch, WarnsOfADifferenceOfTheRecorderOnlyIfItWasMet) {
