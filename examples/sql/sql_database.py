@@ -31,7 +31,7 @@ class Database:
 
     text_type = "TEXT"  # must hold text_size_max characters
     text_size_max = 300_000  # of a literal
-    begin = "BEGIN"
+    begin_statement = "BEGIN"
     multi_row_values = True  # otherwise each row gets an INSERT, all in one transaction
     savepoints = True
     transactional_ddl = True
@@ -48,10 +48,11 @@ class Database:
     create_index = "CREATE INDEX {index} ON {table} ({column})"
     drop_index = "DROP INDEX {index}"
 
+    workload_options: Mapping[str, str] = {}  # from the command line; the seed decides the others
+
     def __init__(self, data: str, settings: Mapping[str, Any]) -> None:
         self.data = data
         self.settings = settings
-        self.options: Mapping[str, str] = {}  # of the workload; the seed decides the others
 
     def check_setting(self, name: str, value: str) -> None:
         """Raises ValueError for a setting that the database would silently ignore."""

@@ -71,7 +71,8 @@ class Step(NamedTuple):
                                    for part in self)
             if len(self.statements) == 1 < len(statements):
                 statements = ["BEGIN", *statements, "COMMIT"]
-        return [dialect.begin if sql == "BEGIN" else expand(sql) for sql in prelude + statements]
+        return [dialect.begin_statement if sql == "BEGIN" else expand(sql)
+                for sql in prelude + statements]
 
     def summary(self) -> str:
         if len(self.statements) > 1:
@@ -87,7 +88,7 @@ class Workload:
         self.dialect = dialect
         self.random = Random(seed).random  # the one method that Python keeps stable
         self.tables: dict[str, Table] = {}
-        self.focus = dialect.options.get("focus", FOCUSES[seed // 100 % len(FOCUSES)])
+        self.focus = dialect.workload_options.get("focus", FOCUSES[seed // 100 % len(FOCUSES)])
         self.number = 0
         self.serial = 0
         self.bare_steps = 0

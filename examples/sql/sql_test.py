@@ -167,7 +167,7 @@ class Writer(Case):
 
     def test_a_narrow_dialect_gets_the_same_atomic_steps(self):
         database, sent = self.database, []
-        database.begin, database.multi_row_values = "BEGIN IMMEDIATE", False
+        database.begin_statement, database.multi_row_values = "BEGIN IMMEDIATE", False
         database.text_size_max = 5000
         for number in range(1, 61):
             script = self.workload.advance().script(database)
@@ -219,6 +219,18 @@ class Writer(Case):
                 check_recovery(database, seed, 0)
                 self.assertEqual(database.connection is not first, answer == "yes")
                 database.close()
+
+    def test_an_adapter_keeps_its_own_options_and_begin(self):
+        class Own(SQLite):
+            options = ["--quiet"]
+
+            def begin(self):
+                raise AssertionError("only the adapter calls this")
+        database = configure(Own, str(self.file.parent), 1, ["focus=mixed", "synchronous=OFF"])
+        database.open()
+        self.addCleanup(database.close)
+        self.assertEqual(len(list(itertools.islice(write(database, 1, 0), 20))), 20)
+        self.assertEqual(database.options, ["--quiet"])
 
     def test_a_savepoint_rolls_back_several_large_writes(self):
         while "SAVEPOINT s" not in (step := self.workload.advance()).statements:

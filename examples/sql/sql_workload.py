@@ -62,7 +62,7 @@ def roll_back(database: Database) -> None:
     try:
         query(database, "ROLLBACK")
     except Refusal:  # perhaps none was open
-        query(database, database.begin)
+        query(database, database.begin_statement)
         query(database, "ROLLBACK")
 
 
@@ -91,7 +91,7 @@ def write(database: Database, seed: int, acknowledged: int) -> Iterator[str]:
 def check_recovery(database: Database, seed: int, acknowledged: int) -> None:
     """A recovery can be right in memory and wrong on disk, so half of the seeds check twice."""
     check(database, seed, acknowledged)
-    if database.options.get("check_twice", "yes" if seed % 10 >= 5 else "no") == "yes":
+    if database.workload_options.get("check_twice", "yes" if seed % 10 >= 5 else "no") == "yes":
         print("the recovered tables are right; checking after a clean restart", file=sys.stderr)
         database.close()
         database.open()
@@ -99,7 +99,7 @@ def check_recovery(database: Database, seed: int, acknowledged: int) -> None:
 
 
 def describe(database: Database, seed: int) -> str:
-    chosen = {**database.options, **database.settings}
+    chosen = {**database.workload_options, **database.settings}
     settings = " ".join(f"{name}={value}" for name, value in chosen.items())
     return f"seed {seed}, {settings or 'default settings'}"
 
@@ -131,7 +131,7 @@ def configure(adapter: type[Database], data: str, seed: int, words: Sequence[str
         given[name] = value
     options = {name: given.pop(name) for name in OPTIONS if name in given}
     database = adapter(data, {**draw_settings(adapter, seed, options.get("vary", "")), **given})
-    database.options = options
+    database.workload_options = options
     for name, value in given.items():
         try:
             for option in get_close_matches(name, OPTIONS, 1, 0.75):
