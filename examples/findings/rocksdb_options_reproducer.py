@@ -1,1 +1,1 @@
-rocksdb/rocksdb_launcher.py
+rocksdb/rocksdb_c_api.py

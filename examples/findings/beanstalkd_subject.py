@@ -1,0 +1,1 @@
+beanstalkd/beanstalkd_subject.py

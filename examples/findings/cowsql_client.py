@@ -1,0 +1,1 @@
+cowsql/cowsql_client.py

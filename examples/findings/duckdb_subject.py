@@ -1,0 +1,1 @@
+duckdb/duckdb_subject.py

@@ -1,0 +1,1 @@
+mariadb/mariadb_subject.py

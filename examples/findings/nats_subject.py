@@ -1,0 +1,1 @@
+nats/nats_subject.py

@@ -1,0 +1,1 @@
+npm/short_write_subject.mjs

@@ -1,0 +1,1 @@
+tkrzw/tkrzw_subject.py

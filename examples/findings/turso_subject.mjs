@@ -1,0 +1,1 @@
+turso/turso_subject.mjs

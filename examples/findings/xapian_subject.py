@@ -1,0 +1,1 @@
+xapian/xapian_subject.py

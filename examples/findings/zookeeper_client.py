@@ -1,0 +1,1 @@
+zookeeper/zookeeper_client.py
