@@ -96,7 +96,8 @@ def installed_page(name: str, text: str, doc: Path, libexec: Path) -> str:
         return text
     text = re.sub(r"`(make (?:gates|chaos) [^`\n]+)`", inline, FENCE.sub(block, text))
     # The sentences that open a paragraph by saying how to build and find the program.
-    text = re.sub(r"(?<=\n\n)(?:.|\n(?!\n))*?`export PATH=[^`]*build/[^`]*`[^.]*\. +", "", text)
+    text = re.sub(r"(?<=\n\n)(?:.|\n(?!\n))*?`export PATH=[^`]*build/[^`]*`[^.]*\.(?: +|\n(?!\n))",
+                  "", text)
     if name != "README.md" and not any("examples/" in m[3] for m in FENCE.finditer(text)):
         return text
     note = ("This is the installed guide: skip the steps that build Promtact or set `PATH`. Run "

@@ -96,6 +96,7 @@ class Installed(unittest.TestCase):
                                    for name in inputs):
                         needing.append(f"{page.name}: {line}")
         self.assertEqual(needing, [])
+        self.assertNotIn("export PATH", (self.doc / "README.md").read_text("utf-8"))
 
     def test_the_examples_are_complete(self):
         for path in (SOURCE / "examples").rglob("*"):
