@@ -229,6 +229,23 @@ class Causes(unittest.TestCase):
                 self.powercut("fail", "--recheck", report["failure"]["directory"])
         self.powercut("pass", *flags, "--writer", "sh -e store {data} 1 false 99")
 
+    def test_an_ignored_sync_error_fails_if_recovery_accepts_only_a_missing_end(self):
+        # The hints are optional, so the checker minds only zeros in them.
+        checker = ("cd {data}; while read n; do [ -e $n ] || exit 1; done; "
+                   "[ ! -e hints ] || tr -d '\\0' <hints | cmp - hints")
+        for step, lines, ignores in itertools.product((1, 3), (5, 2000), (True, False)):
+            hints = f"seq {lines} >t; sync t || {'true' if ignores else 'exit 1'}; mv t hints"
+            writer = (f"set -e; cd {{data}}; for n in 1 2 3; do if [ $n = {step} ]; then {hints}; "
+                      "fi; :>{run}-$n; sync .; echo {run}-$n; done")
+            with self.subTest(writer):
+                report = self.powercut(
+                    "fail" if ignores else "pass", "--fs", "posix", "--confirm", "ext4",
+                    "--survives", "disk-errors", "--io-errors", "false",
+                    "--writer", writer, "--checker", checker)
+                self.assertEqual(
+                    {(one["kind"], one["file"], *one["confirmed_on"]) for one in report["causes"]},
+                    {("failed_sync", "t", "ext4")} if ignores else set())
+
     def test_a_recheck_with_a_checker_that_cannot_run_blames_no_program(self):
         (self.work / "plain").touch()
         for kind in ("posix", "ext4"):

@@ -31,6 +31,24 @@ std::map<ErrorKind, std::uint64_t> possible_errors(const posix::Op& op, const po
     return errors;
 }
 
+// A dropped append may leave zeros, as on ext4, and recovery may accept only a missing end. The
+// crash is at the first line after the error, which shows that the program went on.
+std::optional<posix::Crash>
+with_dropped_zeros(const posix::Model& model, posix::Crash crash, posix::Index stop) {
+    const std::uint64_t lines = model.acknowledged(crash.point = model.first_error());
+    if (model.acknowledged(stop) == lines) return std::nullopt;
+    while (model.acknowledged(crash.point) == lines)
+        ++crash.point;
+    PROMTACT_ASSERT(crash.point <= stop);
+    std::erase_if(crash.losses, [&](const posix::Loss& loss) {
+        return !model.pending(loss.op, crash.point);
+    });
+    for (posix::Loss& loss : crash.losses)
+        loss.size_kept = model.facts(loss.op).resizes;
+    if (std::ranges::none_of(crash.losses, &posix::Loss::size_kept)) return std::nullopt;
+    return crash;
+}
+
 } // namespace
 
 std::vector<ErrorToInject>
@@ -125,6 +143,7 @@ std::vector<posix::Crash> crashes_after_error(const posix::Model& model, bool wi
     posix::Crash dropped;
     for (posix::Index index = 0; index < error; ++index)
         if (model.facts(index).dropped_at == error) dropped.losses.push_back({index});
+    if (auto zeros = with_dropped_zeros(model, dropped, stop)) crashes.push_back(std::move(*zeros));
     int syncs_left = 2;
     int changes_left = 12;
     for (dropped.point = error + 1; dropped.point <= stop; ++dropped.point) {
