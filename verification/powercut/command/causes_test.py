@@ -246,6 +246,23 @@ class Causes(unittest.TestCase):
                     {(one["kind"], one["file"], *one["confirmed_on"]) for one in report["causes"]},
                     {("failed_sync", "t", "ext4")} if ignores else set())
 
+    def test_an_ignored_sync_error_fails_although_its_page_is_written_again(self):
+        # No record of the reused log may be newer than its header.
+        put = "put() { printf $n | dd of=log bs=1 seek=$1 conv=notrunc status=none; }"
+        checker = ("cd {data}; head=$(head -c1 log); [ $head -ge $(tail -c1 log) ] && "
+                   "[ $head -ge 0$(tail -n1) ]")
+        for records, ignores in itertools.product(("1", "9 5000 9000"), (True, False)):
+            writer = (f"set -e; cd {{data}}; {put}; for step in 1 2; do n=$(($(head -c1 log) + 1));"
+                      f" put 0; sync log || {'true' if ignores else 'exit 1'}; "
+                      f"for at in {records} 19999; do put $at; done; sync log; echo $n; done")
+            with self.subTest(writer):
+                report = self.powercut(
+                    "fail" if ignores else "pass", *MODEL, "--states", "19", "--io-errors", "false",
+                    "--setup", "printf %020000d 0 >{data}/log", "--writer", writer,
+                    "--checker", checker)
+                self.assertEqual([one["kind"] for one in report["causes"]],
+                                 ["failed_sync"] * ignores)
+
     def test_a_recheck_with_a_checker_that_cannot_run_blames_no_program(self):
         (self.work / "plain").touch()
         for kind in ("posix", "ext4"):

@@ -49,6 +49,29 @@ with_dropped_zeros(const posix::Model& model, posix::Crash crash, posix::Index s
     return crash;
 }
 
+// Writing a dropped page again does not restore the order that the sync was to give. Just before
+// the file's next sync, only its newest write is on the disk.
+std::optional<posix::Crash> overtaking_failed_sync(const posix::Model& model, posix::Index stop) {
+    const posix::Index error = model.first_error();
+    if (!model.op(error).failed) return std::nullopt;
+    posix::Crash crash;
+    for (posix::Index index = 0; index < stop; ++index) {
+        const posix::Op& op = model.op(index);
+        if (op.inode != model.op(error).inode) continue;
+        if (index > error && op.syncs()) break;
+        if (op.call == posix::Call::write) crash.losses.push_back({index});
+    }
+    if (crash.losses.empty()) return std::nullopt;
+    crash.point = crash.losses.back().op + 1;
+    crash.losses.pop_back();
+    std::erase_if(crash.losses, [&](const posix::Loss& loss) {
+        return !model.pending(loss.op, crash.point);
+    });
+    if (crash.losses.empty() || crash.losses.front().op > error || crash.losses.back().op < error)
+        return std::nullopt;
+    return crash;
+}
+
 } // namespace
 
 std::vector<ErrorToInject>
@@ -160,6 +183,8 @@ std::vector<posix::Crash> crashes_after_error(const posix::Model& model, bool wi
             crashes.push_back(dropped);
         }
     }
+    if (auto crash = overtaking_failed_sync(model, stop); crash && with_losses)
+        crashes.push_back(std::move(*crash));
     return crashes;
 }
 
