@@ -105,7 +105,8 @@ class Command(unittest.TestCase):
 
     def test_a_bug_of_an_orderly_stop_is_saved_as_an_action(self) -> None:
         self.scenario("shutdown")
-        flags = "--faults 1 --kinds stop --shrink-time 0s --reruns 0 --json"
+        # Of parallel runs, which differ in their strategy, the first to end is reported.
+        flags = "--runs 1 --faults 1 --kinds stop --shrink-time 0s --reruns 0 --json"
         failure = json.loads(self.chaos(flags, 1))["failure"]
         self.assertEqual((failure["faults"], failure["strategy"]), ([], "drawn"))
         saved = json.loads((self.root / failure["scenario"]).read_text())
