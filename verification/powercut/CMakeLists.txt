@@ -7,3 +7,10 @@ promtact_library(powercut UNIT verification/powercut
   PRIVATE PkgConfig::FUSE fmt::fmt)
 promtact_test(powercut FILES file_changes_test.cpp media_test.cpp DEPENDS promtact::powercut)
 promtact_test(powercut KIND kernel FILES volume_test.cpp DEPENDS promtact::powercut)
+if(PROMTACT_TESTS AND NOT PROMTACT_SANITIZE) # Python cannot open a sanitized library
+  add_library(powercut_plugin MODULE testing/plugin.cpp)
+  promtact_test_settings(powercut_plugin)
+  promtact_use(PRIVATE powercut_plugin promtact::powercut)
+  promtact_script_test(PowercutDisk.ServerProcess KERNEL LABELS kernel powercut
+    COMMAND python3 -B verification/powercut/server_process_test.py $<TARGET_FILE:powercut_plugin>)
+endif()

@@ -86,7 +86,7 @@ TEST(PowercutMounts, AThreadKeepsItsNamespaceWhileOthersMakeTheirs) {
     first.join();
 }
 
-// It matters under a sanitizer, whose allocator does not survive such a fork.
+// A sanitizer's allocator stays locked in the child of such a fork, until the exec.
 TEST(PowercutDisk, StartsWhileAnotherThreadAllocates) {
     const auto host = check_host(FileSystem::ext4);
     if (!host) GTEST_SKIP() << host.error().context;
