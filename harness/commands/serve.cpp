@@ -7,6 +7,7 @@
 #include <cstdio>
 
 #include <malloc.h>
+#include <pthread.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -175,7 +176,25 @@ Result<void> require_qualified_disk(const std::string& data_dir, const std::stri
     return {};
 }
 
+// RLIMIT_AS counts reserved addresses, and the default quota leaves little room for those. By
+// default each thread reserves 64 MiB for a malloc arena, and a stack of the size of RLIMIT_STACK.
+void keep_threads_within_memory_limits() {
+    const auto limited = [](auto resource) {
+        rlimit limit{};
+        return ::getrlimit(resource, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY;
+    };
+    if (!limited(RLIMIT_AS) && !limited(RLIMIT_DATA)) return;
+    ::mallopt(M_ARENA_MAX, 1);
+    pthread_attr_t attributes;
+    ::pthread_attr_init(&attributes);
+    ::pthread_attr_setstacksize(&attributes, std::size_t{1} << 20);
+    ::pthread_setattr_default_np(&attributes);
+    ::pthread_attr_destroy(&attributes);
+}
+
+// Requires: no other thread has started
 void prepare_server_process() {
+    keep_threads_within_memory_limits();
     static_cast<void>(std::signal(SIGPIPE, SIG_IGN)); // the reader of our log may go away
     if (rlimit files{}; ::getrlimit(RLIMIT_NOFILE, &files) == 0) {
         files.rlim_cur = files.rlim_max;
@@ -205,6 +224,7 @@ int run_serve(std::span<const std::string> arguments) {
     const auto cluster = given.cluster(flags);
     if (!cluster) return fail_serve(cluster.error(), 1);
     static_cast<void>(std::signal(SIGHUP, SIG_IGN)); // until the server handles it
+    prepare_server_process();
     auto log = LogQueue::open(STDERR_FILENO);
     if (!log) return fail_serve(log.error(), 1);
     if (given.log_level == "warn") set_log_level(LogLevel::warn);
@@ -220,7 +240,6 @@ int run_serve(std::span<const std::string> arguments) {
         .handle_signals = true};
     if (given.io == "uring") options.io = service::IoMode::uring;
     if (given.io == "pwrite") options.io = service::IoMode::pwrite;
-    prepare_server_process();
     const Result<void> served = service::serve(options);
     if (served) return 0;
     const Errc code = served.error().code;
