@@ -33,7 +33,9 @@ constexpr Release releases[] = {
     {"13a2e7e4", "13a2e7e4000000000000000000000001", "16c472fa6e4d6c3e831f57449768a224",
      "5c70cee6a7bfa3a495d09b5af86e3fa5", false, true},
     {"be205ec9", "be205ec9000000000000000000000001", "b44e3bc2edcd2556fe552adbb79b24a6",
-     "ffe1a8f81c5bfe9410061e0731430137", false, true}};
+     "ffe1a8f81c5bfe9410061e0731430137", false, true},
+    {"bc3a1aec", "bc3a1aec000000000000000000000001", "ddb5dadb298b4ef6669c655ae630c136",
+     "5600a92bf58c2c8dd24e44424a097598", false, true}};
 
 struct ServiceReleased : Service, ::testing::WithParamInterface<std::size_t> {
     const Release& release = releases[GetParam()];
