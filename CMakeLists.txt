@@ -112,7 +112,7 @@ promtact_merge(promtact_sim_main COLD reports audit.cpp case_edits.cpp crash_han
 promtact_merge(promtact_wal core format legacy storage)
 promtact_merge(promtact_wal_uring runtime legacy)
 include(test_groups)
-promtact_long_tests_target()
+promtact_test_targets()
 promtact_finish_targets()
 promtact_check_registered_tests()
 promtact_install_package()

@@ -20,6 +20,7 @@ HOST_ONLY ?=
 FOR ?=
 PEER ?=
 TOKEN ?=
+LEVEL = quick
 LABEL ?=
 FILTER ?=
 SEEDS ?=
@@ -32,13 +33,27 @@ export WERROR ?= OFF
 export EDIT ?=
 
 export CMAKE_BUILD_PARALLEL_LEVEL ?= $(JOBS)
-export CTEST_PARALLEL_LEVEL ?= $(JOBS)
 ifneq ($(SEEDS),)
 export PROMTACT_RAFT_SEEDS := $(SEEDS)
 endif
 
-CTEST = tools/run_tests.sh $(if $(LABEL),-L '$(LABEL)',-LE '^(bench-smoke|campaign|slow|mutants)$$') \
-  $(if $(FILTER),-R '$(FILTER)')
+# LABEL, FILTER and the other presets choose among the tests of every level.
+ifneq ($(LABEL)$(FILTER)$(filter-out dev,$(PRESET)),)
+TESTS = $(if $(LABEL),-L '$(LABEL)',-LE '^(bench-smoke|campaign|slow|mutants)$$') $(if $(FILTER),-R '$(FILTER)')
+else ifeq ($(LEVEL),ci)
+TESTS = -LE '^level-release$$'
+LEFT = release
+else ifeq ($(LEVEL),quick)
+TESTS = -L '^level-quick$$'
+LEFT = ci release
+test: TARGET = promtact_quick_tests
+test: PACKAGES = test
+else
+$(error LEVEL is '$(LEVEL)', but must be quick or ci; `make test-release` runs the release level)
+endif
+PACKAGES = $(if $(filter release,$(PRESET)),build,suite)
+left_ci = Left to `make ci`: the kernel tests, the script tests, the fuzz replays and lint.
+left_release = Left to `make test-release`: the longest tests, the campaigns, the mutants and the sanitizers.
 PROMTACT = build/release/bin/promtact
 PORTABLE = build/release/portable/promtact
 # promtact-host has only the host gates and builds quickly. GATE may name any gate, so it needs the full program.
@@ -59,7 +74,7 @@ setup: ## install every package for building, testing and linting (root or sudo)
 	@.ci/setup
 
 build: ## build with the dev preset (PRESET=release|debug|asan|..., TARGET=name, EDIT=regex, WERROR=ON)
-	@.ci/setup --for $(if $(filter release,$(PRESET)),build,test)
+	@.ci/setup --for $(PACKAGES)
 	@cmake --preset $(PRESET) --log-level=WARNING >/dev/null
 	@cmake --build --preset $(PRESET) $(if $(TARGET),--target $(TARGET))
 
@@ -79,8 +94,13 @@ benchmarks: ## build the micro-benchmarks too, into build/release
 mutants: ## build the Raft, WAL and service mutants and run their tests
 	@$(MAKE) --no-print-directory test TARGET='all raft_mutants service_mutants' LABEL='^mutants$$'
 
-test: build ## run the tests of the build, without campaigns (LABEL=unit|kernel|campaign|slow, FILTER=regex, SEEDS=n for random Raft tests)
-	@$(CTEST) --test-dir build/$(PRESET)
+test: build ## run the unit tests and each command once (LEVEL=ci adds the other ordinary tests; or choose with LABEL=unit|kernel|campaign|slow and FILTER=regex; SEEDS=n for random Raft tests)
+	@JOBS=$(JOBS) tools/run_tests.sh $(TESTS) --test-dir build/$(PRESET)
+	@$(foreach level,$(LEFT),echo '$(left_$(level))';)
+
+.PHONY: test-release
+test-release: binary ## run CI, the sanitizers, the slow tests and the campaigns, which `make dist` requires; takes hours, and resumes (root; LIST=1 only lists)
+	@tools/nightly --set tests $(if $(LIST),--list)
 
 gates: $(if $(GATE),binary,host-binary) ## qualify this host and record it (DIRECTORY=/data, HOST_ONLY=1, FOR=consul, DURATION=10m, BULK_IO=skip, PEER=host:port TOKEN=t, MAX_P99=10ms, CLASS=quick|full, GATE=id, HOST=name, OUT=folder)
 	@$(if $(TOKEN),PROMTACT_TOKEN="$$TOKEN") \
@@ -202,7 +222,7 @@ test-kernels: portable-binary ## run the portable file's host gates on Debian's 
 test-arm64: binary ## cross-build for arm64 and compare the example scenarios under qemu-aarch64
 	@verification/kernels/arm64.sh $(PROMTACT)
 
-dist: ## source archive of the last commit with its checksum, in dist/
+dist: ## source archive of the last commit with its checksum, in dist/; needs a pass of `make test-release`
 	@tools/run_dist.sh
 
 clean: ## remove build trees and archives; results/ is never touched

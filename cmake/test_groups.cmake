@@ -4,7 +4,7 @@
 # The units whose tests are compiled together. Each translation unit instantiates GoogleTest and the standard library
 # again, which takes longer than a small test file does. A unit that is not named here keeps its own program.
 #
-# Group units that change together, since CI's sanitizers build a whole group when one member is affected. Stay below
+# Group units that change together, since a change to one member compiles the whole group again. Stay below
 # about 4,000 lines, for the compiler's memory. Units that replace operator new or C library functions join only their
 # own sort: the sanitizers check less in such a program. Files are compiled in the order given, so a unit that writes
 # testing:: for GoogleTest's namespace comes before those that declare a namespace of that name.

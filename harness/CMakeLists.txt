@@ -136,6 +136,15 @@ if(NOT PROMTACT_SANITIZE) # those runs build only the programs of the units that
       COMMAND python3 -B harness/tests/outputs_test.py $<TARGET_FILE:promtact>)
     promtact_script_test(Commands.SavedFailuresTravel KERNEL LABELS kernel harness
       COMMAND python3 -B harness/tests/saved_failures_test.py $<TARGET_FILE:promtact>)
+    promtact_script_test(Service.StaysWithinMemoryLimits LABELS unit script harness
+      COMMAND python3 -B raft/service/tests/memory_limits_test.py $<TARGET_FILE:promtact>)
+    set(each python3 -B harness/tests/each_command_test.py $<TARGET_FILE:promtact>)
+    foreach(case IN ITEMS listed simulator node_program files model service)
+      promtact_script_test(EachCommand.${case} QUICK LABELS unit script harness COMMAND ${each} ${case})
+    endforeach()
+    foreach(case IN ITEMS host raw_device powercut chaos)
+      promtact_script_test(EachCommand.${case} QUICK KERNEL LABELS kernel harness COMMAND ${each} ${case})
+    endforeach()
   endif()
 endif()
 set(PROMTACT_OLDER_BINARY "" CACHE FILEPATH "promtact of an earlier release, for the test Service.RollingUpgrade")

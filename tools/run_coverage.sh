@@ -11,7 +11,7 @@ if ! command -v gcovr >/dev/null; then
 fi
 cmake --preset coverage --log-level=WARNING >/dev/null
 cmake --build --preset coverage --target all promtact_long_tests
-ctest --test-dir build/coverage --output-on-failure -LE 'consumer|lint'
+tools/run_tests.sh --test-dir build/coverage -LE 'consumer|lint'
 mkdir -p build/coverage/report
 gcovr --root . --object-directory build/coverage --exclude '.*_(test|bench|fuzz|campaign)\.cpp' \
   --exclude '.*/testing/.*' --exclude 'build/.*' --exclude-throw-branches \

@@ -26,7 +26,7 @@ expect() {
 expect 0 '^$' --for build
 expect 1 'apt-get install --no-install-recommends promtact-needed$' --for test
 expect 1 'missing: dpkg 9999 or later' --for lint
-expect 2 'takes build, test or lint' --for gates
+expect 2 'takes build, test, suite or lint' --for gates
 
 # A server that already has a systemd unit is left alone.
 printf '%s 9999 build required a server\n' etcd-server nats-server postgresql-15 >>"$list"
@@ -42,5 +42,9 @@ PATH=$tools list=.ci/packages.txt expect 1 "dnf install 'gcc-c.*'cmake'.*'liburi
 
 if awk '$3 == "build" { print $1 }' .ci/packages.txt | grep -E 'tidy|format|chromium|fio|etcd'; then
   echo "make gates must install no linter, browser or benchmark peer"
+  exit 1
+fi
+if awk '$3 == "test" { print $1 }' .ci/packages.txt | grep -E 'golang|rust|cargo|mpi|postgres'; then
+  echo "make test must install no toolchain or server that only the other levels use"
   exit 1
 fi

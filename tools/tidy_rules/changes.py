@@ -9,8 +9,8 @@ from pathlib import Path
 
 # Files added after this commit are checked whole. In older files only changed lines are.
 BASELINE = "6b73aed914133e9bc8d0244579d4f09e8de0a630"
-# The last release. It passed lint and the sanitizers, so both look only at what differs from it.
-RELEASE = "be205ec9ba76f384f4159fcbd53223f3c08f427b"
+# The last release. It passed lint, which therefore reads only what differs from it.
+RELEASE = "bc3a1aec93815cd19df0c5402477b63b61b63fa4"
 DIFF = ("diff", "--find-renames", "-l0", "--no-ext-diff", "--no-color", "--no-prefix")
 
 
