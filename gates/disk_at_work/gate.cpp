@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include <promtact/base/clock.hpp>
@@ -13,6 +14,7 @@
 #include <promtact/gates/format.hpp>
 #include <promtact/gates/storage_stack.hpp>
 
+#include "disk_at_work/ramp_internal.hpp"
 #include "disk_at_work/rules_internal.hpp"
 #include "stalls/gate_trace_internal.hpp"
 #include "storage_support/checklist_internal.hpp"
@@ -25,7 +27,8 @@ namespace {
 
 constexpr std::string_view qualified[] = {"wal"};
 constexpr std::uint64_t room_min = 128 * mebibyte;
-constexpr std::chrono::seconds repeat_time{6}; // a snapshot is not repeated after this
+constexpr std::chrono::seconds repeat_time{6};  // a snapshot is not repeated after this
+constexpr std::chrono::seconds growth_time{20}; // no file is begun after this
 
 std::uint64_t room_bytes(const GateContext& context) {
     return volume_room(target_directory(context)).bytes.value_or(UINT64_MAX);
@@ -65,9 +68,7 @@ GateReport skipped(
 // Nobody chose to do without the check, so the host is undecided.
 GateReport skipped_for(const Profile& profile, const std::string& user) {
     GateReport report = skipped(
-        profile, user + ", and a snapshot could stall a live database",
-        "run it again when the disk is idle; or pass --bulk-io force to accept stalls of seconds, "
-        "or --bulk-io skip to do without this check",
+        profile, user + ", and a snapshot could stall a live database", how_to_decide,
         CheckResult::unknown);
     add_check(
         report, {.id = "disk_in_use",
@@ -84,29 +85,81 @@ bool loads_disk(const GateOptions& options) {
     return options.bulk_io != BulkIo::skip && !is_trial(options);
 }
 
-Result<std::vector<Round>> run_rounds(const GateContext& context, const Profile& profile) {
-    // The sabotage: the log's first sync stalls. A small snapshot is enough to show it.
-    const std::chrono::nanoseconds injected{context.sabotaged() ? stall_ns_max(profile) : 0};
-    const auto sizes =
-        context.sabotaged() ? std::vector{mebibyte} : snapshot_sizes(context.options());
+struct Series {
+    std::vector<Round> rounds{};
+    bool stopped = false; // short of the whole load, to spare another program
+};
+
+Result<Series> run_rounds(const GateContext& context, const Profile& profile) {
+    Series series;
+    std::vector<Round>& rounds = series.rounds;
+    if (context.sabotaged()) { // the log's first sync stalls; a small snapshot is enough to show it
+        const Load load{
+            .bytes = mebibyte, .injected = std::chrono::nanoseconds(stall_ns_max(profile))};
+        PROMTACT_TRY_ASSIGN(rounds.emplace_back(), run_round(context, load));
+        return series;
+    }
+    const bool gradual = !context.options().disk_user.empty() && !is_trial(context.options());
+    const auto sizes = gradual ? ramp_sizes(profile) : snapshot_sizes(context.options());
     const MonotonicClock clock;
     const auto began = clock.now();
-    std::vector<Round> rounds;
+    std::uint64_t previous = 0;
     for (const std::uint64_t wanted : sizes) {
+        const bool repeats = std::exchange(previous, wanted) == wanted;
+        if (clock.now() - began > (repeats && !gradual ? repeat_time : growth_time)) break;
         const std::uint64_t room = room_bytes(context);
         const std::uint64_t bytes = room < room_min ? 0 : round_bytes(wanted, room, rounds);
         if (bytes == 0) break;
-        PROMTACT_TRY_ASSIGN(rounds.emplace_back(), run_round(context, bytes, injected));
+        const std::optional<Load> load = gradual ? next_load(bytes, rounds, profile) : Load{bytes};
+        if (!load) {
+            series.stopped = bytes > rounds.back().bytes;
+            break;
+        }
+        PROMTACT_TRY_ASSIGN(rounds.emplace_back(), run_round(context, *load));
         if (rounds.back().slowest.took_ns >= stall_ns_max(profile)) break;
-        if (rounds.size() > 1 && clock.now() - began > repeat_time) break;
     }
     if (rounds.empty()) return Error{Errc::unsupported, 0, "the volume has no room for a snapshot"};
-    return rounds;
+    series.stopped = series.stopped || rounds.back().abandoned;
+    return series;
 }
 
-GateReport report_of(const std::vector<Round>& rounds, const Profile& profile) {
+// A stall that was measured fails the disk. Nothing else follows from a part of the load.
+GateReport stopped_report(std::span<const Round> rounds, const GateOptions& options) {
+    Check stall = check_rounds(rounds, options.profile).front();
+    if (stall.result == CheckResult::fail) return checklist_report({&stall, 1});
+    stall.result = CheckResult::unknown;
+    stall.value = duration_text(rounds.back().slowest.took_ns);
+    stall.detail = "stopped at a file of " + size_text(rounds.back().bytes) +
+                   ", because more could stall a live database, and " + options.disk_user;
+    stall.remedy = how_to_decide;
+    GateReport report{
+        .verdict = Verdict::unsupported, .reason = stall.detail, .remedy = stall.remedy};
+    add_check(report, stall);
+    return report;
+}
+
+GateReport whole_report(std::span<const Round> rounds, const Profile& profile) {
     const std::vector<Check> checks = check_rounds(rounds, profile);
     GateReport report = checklist_report(checks);
+    const Bandwidth speed = bandwidth(rounds);
+    const std::string syncs =
+        rounds.back().paced ? "an fsync every " + size_text(piece_bytes) : "one fsync";
+    report.measurements = {
+        {"write_bandwidth", "bytes_per_second", "buffered writes of 1 MiB and " + syncs,
+         Scalar{speed.write}},
+        {"read_bandwidth", "bytes_per_second", "buffered reads of 1 MiB from an emptied cache",
+         Scalar{speed.read}}};
+    report.summary = " at " + checks[1].value + ", read at " + checks[2].value +
+                     ", slowest log sync " + checks[0].value;
+    return report;
+}
+
+GateReport report_of(const Series& series, const GateOptions& options, const Profile& profile) {
+    const std::vector<Round>& rounds = series.rounds;
+    GateReport report =
+        series.stopped ? stopped_report(rounds, options) : whole_report(rounds, profile);
+    if (!options.disk_user.empty())
+        report.parameters.push_back({"gradual_load", options.disk_user});
     for (const Phase phase : phases) {
         Histogram latency;
         for (const Round& round : rounds)
@@ -123,16 +176,8 @@ GateReport report_of(const std::vector<Round>& rounds, const Profile& profile) {
         report.samples[0].values.push_back(round.bytes);
         report.samples[1].values.push_back(round.slowest.took_ns);
     }
-    const Bandwidth speed = bandwidth(rounds);
-    report.measurements.push_back(
-        {"write_bandwidth", "bytes_per_second", "buffered writes of 1 MiB and one fsync",
-         Scalar{speed.write}});
-    report.measurements.push_back(
-        {"read_bandwidth", "bytes_per_second", "buffered reads of 1 MiB from an emptied cache",
-         Scalar{speed.read}});
     report.measurements.push_back(bytes_written(total));
-    report.summary = "wrote " + size_text(total) + " at " + checks[1].value + ", read at " +
-                     checks[2].value + ", slowest log sync " + checks[0].value;
+    report.summary.insert(0, "wrote " + size_text(total));
     return report;
 }
 
@@ -184,21 +229,21 @@ Result<GateReport> run_disk_at_work(const GateContext& context) {
             CheckResult::not_run);
     }
     PROMTACT_TRY(disk_at_work::preflight(options));
-    if (!options.disk_user.empty())
+    if (!options.disk_user.empty() && !options.disk_rests)
         return disk_at_work::skipped_for(options.profile, options.disk_user);
     // The control need not wait out a long election timeout.
     const Profile profile = context.sabotaged() ? Profile{} : options.profile;
     stalls::GateTrace trace(
         context, target_directory(context), stalls::GateTrace::Timed::other_threads);
-    const auto rounds = disk_at_work::run_rounds(context, profile);
-    if (rounds) {
-        GateReport report = disk_at_work::report_of(*rounds, profile);
-        trace.record(report, disk_at_work::traced_rows(*rounds));
+    const auto series = disk_at_work::run_rounds(context, profile);
+    if (series) {
+        GateReport report = disk_at_work::report_of(*series, options, profile);
+        trace.record(report, disk_at_work::traced_rows(series->rounds));
         return report;
     }
-    const Errc code = rounds.error().code;
-    if (code == Errc::no_space || code == Errc::io) return disk_at_work::refused(rounds.error());
-    return rounds.error();
+    const Errc code = series.error().code;
+    if (code == Errc::no_space || code == Errc::io) return disk_at_work::refused(series.error());
+    return series.error();
 }
 
 } // namespace promtact::gates

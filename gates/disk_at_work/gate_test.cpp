@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
+#include <numeric>
+
 #include <gmock/gmock.h>
 
 #include <promtact/gates/bulk_io.hpp>
 
 #include "disk_at_work/gate.hpp"
+#include "disk_at_work/ramp_internal.hpp"
 #include "disk_at_work/rules_internal.hpp"
 #include "storage_support/checklist_internal.hpp"
 #include "storage_support/storage_gate_test_internal.hpp"
@@ -79,6 +82,74 @@ TEST(DiskAtWorkRules, FollowsTheProfile) {
     EXPECT_EQ(result(ms, snapshot_bytes), CheckResult::unknown);
 }
 
+TEST(DiskAtWorkRules, APacedFileCountsWithAllItsTime) {
+    Round round = round_with({399 * ms});
+    round.paced = true;
+    EXPECT_EQ(stall_of({round}).result, CheckResult::pass);
+    EXPECT_EQ(stall_of({round}).value, "at most 899 ms");
+    round.slowest.took_ns += ms;
+    EXPECT_EQ(stall_of({round}).result, CheckResult::unknown);
+    round.slowest.took_ns = ms;
+    round.bytes /= 2;
+    EXPECT_EQ(stall_of({round}).result, CheckResult::unknown);
+}
+
+TEST(DiskAtWorkRamp, AtMostDoublesAndWritesNoMoreThanIsAnnounced) {
+    for (const std::uint64_t count : {16U, 17U, 256U, 257U, 1000U, 32'769U}) {
+        const Profile profile{.snapshot_bytes = count * mebibyte};
+        const auto sizes = ramp_sizes(profile);
+        const auto told = snapshot_sizes({.duration = std::chrono::seconds{1}, .profile = profile});
+        EXPECT_EQ(sizes.front(), mebibyte);
+        EXPECT_EQ(sizes.back(), profile.snapshot_bytes);
+        for (std::size_t i = 1; i < sizes.size(); ++i)
+            EXPECT_LE(sizes[i], 2 * sizes[i - 1]);
+        EXPECT_LE(std::reduce(sizes.begin(), sizes.end()), std::reduce(told.begin(), told.end()));
+    }
+}
+
+// A sync waits for what is queued, up to `queue_mib`, or for the discard of the whole file.
+struct QueueingDisk {
+    std::uint64_t ns_per_mib = 0;
+    std::uint64_t discard_ns_per_mib = 0;
+    std::uint64_t queue_mib = UINT64_MAX;
+
+    [[nodiscard]] Round last_round(const Profile& profile = {}) const {
+        std::vector<Round> rounds;
+        for (const std::uint64_t bytes : ramp_sizes(profile)) {
+            const auto load = next_load(bytes, rounds, profile);
+            if (!load) break;
+            const std::uint64_t count = bytes / mebibyte;
+            const std::uint64_t queued =
+                std::min(count, load->paced ? piece_bytes / mebibyte : queue_mib);
+            Round round{.bytes = bytes, .took_ns = {0, count * ns_per_mib}, .paced = load->paced};
+            round.log_ns[deleting].record(count * discard_ns_per_mib);
+            round.slowest.took_ns = std::max(queued * ns_per_mib, count * discard_ns_per_mib);
+            rounds.push_back(round);
+        }
+        return rounds.back();
+    }
+};
+
+TEST(DiskAtWorkRamp, NoSyncTakesAQuarterOfTheTimeout) {
+    for (const std::uint64_t timeout : {400 * ms, 1000 * ms, 60'000 * ms}) {
+        for (std::uint64_t ns = ms / 10; ns < 100 * ms; ns += ns / 2) {
+            for (const QueueingDisk disk : {QueueingDisk{ns}, QueueingDisk{ms, ns}}) {
+                const Round last = disk.last_round({.election_timeout_ns = timeout});
+                EXPECT_LT(last.slowest.took_ns, std::min(timeout / 4, 250 * ms)) << ns;
+            }
+        }
+    }
+}
+
+TEST(DiskAtWorkRamp, AFastDiskAndOneWithAShortQueueTakeTheWholeLoad) {
+    const Round fast = QueueingDisk{3 * ms}.last_round();
+    EXPECT_TRUE(fast.paced);
+    EXPECT_EQ(stall_of({fast}).result, CheckResult::pass);
+    const Round fair = QueueingDisk{.ns_per_mib = 8 * ms, .queue_mib = 8}.last_round();
+    EXPECT_FALSE(fair.paced);
+    EXPECT_EQ(fair.bytes, snapshot_bytes);
+}
+
 class DiskAtWorkGate : public testing::StorageGate {};
 
 TEST_F(DiskAtWorkGate, ATrialRunsEveryPhaseAndCannotQualify) {
@@ -87,7 +158,7 @@ TEST_F(DiskAtWorkGate, ATrialRunsEveryPhaseAndCannotQualify) {
     PROMTACT_NEEDS_REPORT(report);
     EXPECT_EQ(steps_.size(), phases.size());
     EXPECT_GE(recorded_checks(report->parameters).front().result, CheckResult::unknown);
-    EXPECT_THAT(report->summary, HasSubstr("wrote 4 MiB"));
+    EXPECT_THAT(report->summary, HasSubstr("wrote 1 MiB"));
     EXPECT_TRUE(nothing_is_left());
 }
 

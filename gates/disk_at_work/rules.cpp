@@ -38,6 +38,21 @@ void explain_stall(const Round& round, Check& check) {
                        : "give the log its own disk (etcd: --wal-dir), or use a faster volume";
 }
 
+// Had a paced file been synced at once, the log could also have waited for all of it.
+void bound_paced_stall(std::span<const Round> rounds, const Profile& profile, Check& check) {
+    std::uint64_t bound = 0;
+    for (const Round& round : rounds)
+        bound = std::max(
+            bound, round.slowest.took_ns + round.took_ns[writing] + round.took_ns[syncing]);
+    bound = bound * (profile.snapshot_bytes / mebibyte) / (largest_bytes(rounds) / mebibyte);
+    check.value = "at most " + duration_text(bound);
+    check.detail =
+        "the snapshot was synced in pieces, so all its time is added to the slowest sync";
+    if (bound < stall_ns_max(profile)) return;
+    check.result = CheckResult::unknown;
+    check.remedy = how_to_decide;
+}
+
 Check stall_check(std::span<const Round> rounds, const Profile& profile) {
     const std::uint64_t stall_ns_advised = profile.election_timeout_ns / 2;
     Check check{
@@ -64,6 +79,8 @@ Check stall_check(std::span<const Round> rounds, const Profile& profile) {
     } else if (check.result == CheckResult::warning) {
         check.limit = "under " + duration_text(stall_ns_advised) + " advised";
     }
+    if (rounds.back().paced && check.result != CheckResult::unknown)
+        bound_paced_stall(rounds, profile, check);
     return check;
 }
 

@@ -30,11 +30,11 @@ constexpr std::chrono::milliseconds append_rest{10};
 // Discards start after the journal commit that frees the blocks.
 constexpr std::chrono::milliseconds discard_wait{500};
 
-// Goes through the page cache and is synced once, as etcd's snapshots are.
+// Goes through the page cache and (unless it is paced) is synced once, as etcd's snapshots are.
 class Snapshot {
   public:
-    Snapshot(const GateContext& context, ScratchFile file, std::uint64_t bytes)
-        : context_(context), file_(std::move(file)), bytes_(bytes) {
+    Snapshot(const GateContext& context, ScratchFile file, const Load& load)
+        : context_(context), file_(std::move(file)), load_(load) {
         fill_pattern(chunk_, context.options().seed, MonotonicClock{}.now_ns());
     }
 
@@ -43,8 +43,7 @@ class Snapshot {
         case writing:
             return write();
         case syncing:
-            if (::fsync(file_->fd()) != 0) return Error::from_errno(errno, "sync the snapshot");
-            return {};
+            return sync();
         case reading:
             return read();
         case deleting:
@@ -53,25 +52,41 @@ class Snapshot {
         PROMTACT_UNREACHABLE();
     }
 
+    [[nodiscard]] std::uint64_t bytes() const { return bytes_; }
+    [[nodiscard]] bool abandoned() const { return abandoned_; }
+
   private:
     Result<void> write() {
-        for (std::uint64_t at = 0; at < bytes_; at += chunk_.size()) {
+        const std::uint64_t began = clock_.now_ns();
+        while (bytes_ < load_.bytes && !abandoned_) {
+            const std::uint64_t before = clock_.now_ns();
             // No two blocks are alike, so that storage cannot deduplicate them.
             for (std::size_t block = 0; block < chunk_.size(); block += 4096)
-                store_le<std::uint64_t>(chunk_, block, at);
+                store_le<std::uint64_t>(chunk_, block, bytes_);
             PROMTACT_TRY(write_all(file_->fd(), chunk_, "the snapshot"));
+            bytes_ += chunk_.size();
+            if (load_.paced && bytes_ % piece_bytes == 0) PROMTACT_TRY(sync());
+            const std::uint64_t now = clock_.now_ns();
+            abandoned_ = now - before >= load_.piece_ns_max || now - began >= load_.write_ns_max;
         }
+        return {};
+    }
+
+    Result<void> sync() {
+        if (::fsync(file_->fd()) != 0) return Error::from_errno(errno, "sync the snapshot");
         return {};
     }
 
     Result<void> read() {
         static_cast<void>(::posix_fadvise(file_->fd(), 0, 0, POSIX_FADV_DONTNEED));
         static_cast<void>(::posix_fadvise(file_->fd(), 0, 0, POSIX_FADV_SEQUENTIAL));
-        for (std::uint64_t at = 0; at < bytes_; at += chunk_.size()) {
+        for (std::uint64_t at = 0; at < bytes_ && !abandoned_; at += chunk_.size()) {
+            const std::uint64_t before = clock_.now_ns();
             const std::int64_t got = transfer_at(file_->fd(), IoKind::read, chunk_, at);
             if (got < 0) return Error::from_errno(static_cast<int>(-got), "read the snapshot");
             if (got != std::ssize(chunk_) || load_le<std::uint64_t>(chunk_, 0) != at)
                 return Error{Errc::io, 0, "the snapshot differs at byte " + std::to_string(at)};
+            abandoned_ = clock_.now_ns() - before >= load_.piece_ns_max;
         }
         return {};
     }
@@ -86,7 +101,10 @@ class Snapshot {
 
     const GateContext& context_;
     std::optional<ScratchFile> file_;
-    std::uint64_t bytes_;
+    Load load_;
+    std::uint64_t bytes_ = 0; // written so far
+    bool abandoned_ = false;
+    MonotonicClock clock_{};
     std::vector<std::byte> chunk_ = std::vector<std::byte>(mebibyte);
 };
 
@@ -104,21 +122,20 @@ void add_syncs(
 
 } // namespace
 
-Result<Round>
-run_round(const GateContext& context, std::uint64_t bytes, std::chrono::nanoseconds injected) {
-    PROMTACT_ASSERT(bytes > 0);
-    PROMTACT_ASSERT(bytes % mebibyte == 0);
+Result<Round> run_round(const GateContext& context, const Load& load) {
+    PROMTACT_ASSERT(load.bytes > 0);
+    PROMTACT_ASSERT(load.bytes % mebibyte == 0);
     PROMTACT_TRY_ASSIGN(ScratchFile log_file, ScratchFile::create(target_directory(context)));
     PROMTACT_TRY_ASSIGN(ScratchFile file, ScratchFile::create(target_directory(context)));
-    Snapshot snapshot(context, std::move(file), bytes);
+    Snapshot snapshot(context, std::move(file), load);
     const MonotonicClock clock;
     const PauseWatch watch;
-    BackgroundLog log(std::move(log_file), {.rest = append_rest, .injected = injected});
-    Round round{.bytes = bytes};
+    BackgroundLog log(std::move(log_file), {.rest = append_rest, .injected = load.injected});
+    Round round{.paced = load.paced};
     PhaseSpans spans{};
     for (const Phase phase : phases) {
         spans[phase].from_ns = clock.now_ns();
-        context.step(phase_names[phase] + (" a snapshot of " + size_text(bytes)));
+        context.step(phase_names[phase] + (" a snapshot of " + size_text(load.bytes)));
         PROMTACT_TRY(snapshot.run(phase));
         spans[phase].to_ns = clock.now_ns();
         round.took_ns[phase] = spans[phase].length();
@@ -126,6 +143,8 @@ run_round(const GateContext& context, std::uint64_t bytes, std::chrono::nanoseco
     PROMTACT_TRY_ASSIGN(const std::vector<TimeSpan> syncs, log.finish());
     spans[deleting].to_ns = clock.now_ns();
     add_syncs(syncs, spans, watch, round);
+    round.bytes = snapshot.bytes();
+    round.abandoned = snapshot.abandoned();
     return round;
 }
 

@@ -27,17 +27,31 @@ struct LogSync {
     Phase phase = writing;       // that it overlapped most
 };
 
+/// A paced snapshot is synced after each piece. A disk that drops to 20 MB/s writes one in 210 ms.
+inline constexpr std::uint64_t piece_bytes = 4U << 20;
+
+/// How to write one snapshot.
+struct Load {
+    std::uint64_t bytes = 0;
+    bool paced = false;
+    /// The snapshot is abandoned once a piece, written or read, takes this long...
+    std::uint64_t piece_ns_max = UINT64_MAX;
+    std::uint64_t write_ns_max = UINT64_MAX; // ...or writing has taken this long in all
+    std::chrono::nanoseconds injected{};     // delays the log's first sync
+};
+
 /// One snapshot.
 struct Round {
     std::uint64_t bytes = 0;
     std::array<std::uint64_t, phases.size()> took_ns{};
     std::array<Histogram, phases.size()> log_ns{};
     LogSync slowest{};
+    bool paced = false;
+    bool abandoned = false;
 };
 
-/// The files have no names, so they vanish with the process. `injected` delays the log's first
-/// sync. Requires: bytes is a positive number of MiB. Errors: those of the filesystem.
-Result<Round>
-run_round(const GateContext& context, std::uint64_t bytes, std::chrono::nanoseconds injected);
+/// The files have no names, so they vanish with the process.
+/// Requires: load.bytes is a positive number of MiB. Errors: those of the filesystem.
+Result<Round> run_round(const GateContext& context, const Load& load);
 
 } // namespace promtact::gates::disk_at_work

@@ -2,10 +2,15 @@
 // Copyright the Promtact authors
 #include "durable_write_file/gate.hpp"
 
+#include <cerrno>
+#include <vector>
+
 #include <fcntl.h>
+#include <unistd.h>
 
 #include <promtact/gates/storage_stack.hpp>
 
+#include "storage_support/append_log_internal.hpp"
 #include "storage_support/direct_target_internal.hpp"
 #include "storage_support/durable_write_internal.hpp"
 
@@ -22,6 +27,16 @@ Result<ScratchFile> durable_scratch(const GateContext& context) {
     if (!stack.device && !stack.not_durable.empty())
         return Error{Errc::unsupported, 0, stack.not_durable};
     return ScratchFile::create(target_directory(context));
+}
+
+// With one sync, the page cache would hand the disk the whole file and stall its other users.
+Result<void> fill_in_pieces(int fd, std::uint64_t bytes) {
+    std::vector<std::byte> zeros(512U << 10);
+    for (std::uint64_t at = 0; at < bytes; at += zeros.size()) {
+        PROMTACT_TRY(write_whole(fd, zeros, at));
+        if (::fsync(fd) != 0) return Error::from_errno(errno, "sync the zeros");
+    }
+    return {};
 }
 
 Result<void> durable_write_file_preflight(const GateOptions& options) {
@@ -64,7 +79,7 @@ Result<GateReport> run_durable_write_file(const GateContext& context) {
     context.step("find the disk below it");
     const StorageStack stack = inspect_storage(target_directory(context));
     context.step("write zeros over all its blocks");
-    PROMTACT_TRY(file.fill_with_zeros(bytes));
+    PROMTACT_TRY(direct != 0 ? file.fill_with_zeros(bytes) : fill_in_pieces(file.fd(), bytes));
     DurableTarget target;
     context.step("open a writer and a reader");
     PROMTACT_TRY_ASSIGN(target.writer, file.reopen(O_RDWR | direct));

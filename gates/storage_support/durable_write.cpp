@@ -258,7 +258,9 @@ std::string speed_summary(const DiskMeasurement& disk) {
 } // namespace
 
 DurablePlan durable_plan(const GateContext& context) noexcept {
-    return {.segments = 10, .operations_per_segment = context.quick() ? 40U : 1000U};
+    // The control's unsynced writes may reach the disk all at once and stall its other users.
+    const bool few = context.quick() || context.sabotaged();
+    return {.segments = 10, .operations_per_segment = few ? 40U : 1000U};
 }
 
 Result<void> require_durable_space(const GateContext& context) {

@@ -46,7 +46,9 @@ make_node_storage(const std::filesystem::path& parent, const std::string& disk_u
         std::error_code error;
         if (std::filesystem::space(place, error).available < node_storage_bytes || error) {
             return Error{
-                Errc::unsupported, 0, why + ", so the 5 nodes need 256 MiB in /dev/shm instead"};
+                Errc::unsupported, 0,
+                why + ", so the 5 nodes need 256 MiB in /dev/shm instead" +
+                    (disk_user.empty() ? "" : ", or --bulk-io force")};
         }
         remark = " (data in /dev/shm, because " + why + ")";
     }

@@ -257,7 +257,7 @@ Result<GateReport> run_wal_throughput(const GateContext& context) {
         return GateReport{
             .verdict = Verdict::unsupported,
             .reason = "skipped: " + user,
-            .remedy = "run it when the disk is idle, or pass --bulk-io force"};
+            .remedy = "run it as root on the host with the disk unused, or pass --bulk-io force"};
     }
     context.step("guard the log's directory");
     PROMTACT_TRY_ASSIGN(

@@ -178,7 +178,7 @@ void add_run_flags(FlagSet& flags, RunOptions& options) {
         "fail if durable writes stall, or their p99 latency exceeds this, e.g. 10ms");
     flags.choice(
         "bulk-io", options.bulk_io, {"auto", "skip", "force"},
-        "write snapshots, which can stall a live database; auto: unless the disk is in use");
+        "write snapshots, which can stall a live database; auto: stop before they do");
     flags.text("device=DEVICE", options.device, "block device for durable_write_block; ERASES IT");
     flags.text(
         "confirm-destroy=ERASE:DEVICE", options.confirm_destroy,
@@ -390,7 +390,7 @@ void announce_bulk_io(
                              " MiB, " + std::to_string(sizes.back() >> 20) + " MiB at a time" +
                              (options.bulk_io == gates::BulkIo::force || gates::is_trial(options)
                                   ? ".\n"
-                                  : ", unless the disk is in use.\n");
+                                  : ", or less if that could stall another program.\n");
     std::fputs(text.c_str(), stderr);
 }
 

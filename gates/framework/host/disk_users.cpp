@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
-#include <map>
 #include <span>
 #include <thread>
 #include <utility>
 #include <vector>
 
-#include <promtact/base/clock.hpp>
+#include <sys/stat.h>
+
 #include <promtact/gates/storage_stack.hpp>
 
 #include "disk_users_internal.hpp"
@@ -73,34 +73,26 @@ std::string device_user(const BlockDeviceFacts& top, const std::function<void()>
             device.add_to(load);
         return load;
     });
-    if (use == Use::idle) return {};
+    if (use == Use::rests) return {};
     return use == Use::heavy ? top.name + " is in heavy use"
                              : "another program keeps syncing to " + top.name;
 }
 
-// NFS, ZFS and the like show no device, and a container does not see the writer.
-std::string file_user(const std::filesystem::path& directory, const std::function<void()>& wait) {
-    const auto stamp = [](const struct stat& status) {
-        return std::pair(status.st_mtim.tv_sec, status.st_mtim.tv_nsec);
-    };
-    std::map<std::string, std::pair<time_t, long>> recent;
-    const std::int64_t since = unix_seconds_now() - 60;
-    walk_files(directory, [&](const std::string& path, const struct stat& status) {
-        if (status.st_mtim.tv_sec >= since) recent[path] = stamp(status);
-        return recent.size() >= 256;
-    });
-    if (recent.empty()) return {};
+// NFS, ZFS and the like have no counters.
+std::string file_user(const Writers& writers, const std::function<void()>& wait) {
+    if (writers.files.empty()) return {};
+    std::pair<time_t, long> newest{};
     const Use use = watch_use([&] {
         wait();
-        Load load;
-        for (auto& [path, before] : recent) {
+        const auto before = newest;
+        for (const std::string& file : writers.files) {
             struct stat status {};
-            static_cast<void>(::lstat(path.c_str(), &status));
-            if (std::exchange(before, stamp(status)) != stamp(status)) load.synced = true;
+            if (::stat(file.c_str(), &status) == 0)
+                newest = std::max(newest, std::pair(status.st_mtim.tv_sec, status.st_mtim.tv_nsec));
         }
-        return load;
+        return Load{.synced = newest != before};
     });
-    return use == Use::idle ? "" : "another program keeps changing files in the directory";
+    return use == Use::rests ? "" : "another program keeps changing files on this filesystem";
 }
 
 } // namespace
@@ -111,18 +103,22 @@ Use watch_use(const std::function<Load()>& next) {
         slots.push_back(next());
         if (slots.size() < quiet_slots) continue;
         const auto last = std::span(slots).last(quiet_slots);
-        if (std::ranges::none_of(last, &Load::synced) && !is_heavy(last)) return Use::idle;
+        if (std::ranges::none_of(last, &Load::synced) && !is_heavy(last)) return Use::rests;
     }
     return is_heavy(slots) || std::ranges::none_of(slots, &Load::synced) ? Use::heavy : Use::syncs;
 }
 
-std::string find_user(const std::filesystem::path& directory, const std::function<bool()>& stop) {
-    if (std::string writer = find_writer(directory); !writer.empty()) return writer;
+User find_user(const std::filesystem::path& directory, const std::function<bool()>& stop) {
     const auto wait = [&] {
         if (!stop()) std::this_thread::sleep_for(slot);
     };
-    const auto device = inspect_storage(directory).device;
-    return device ? device_user(*device, wait) : file_user(directory, wait);
+    const StorageStack stack = inspect_storage(directory);
+    if (stack.mount.filesystem == "tmpfs") return {};
+    const auto& device = stack.device;
+    std::string busy =
+        device ? device_user(*device, wait) : file_user(find_writers(directory, device), wait);
+    if (!busy.empty()) return {.reason = std::move(busy)};
+    return {.reason = find_writers(directory, device).reason, .rests = true};
 }
 
 } // namespace promtact::gates::disk_users

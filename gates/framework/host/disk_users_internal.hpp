@@ -8,9 +8,11 @@
 #include <cstdint>
 #include <filesystem>
 #include <functional>
+#include <optional>
 #include <string>
+#include <vector>
 
-#include <sys/stat.h>
+#include <promtact/base/block_device.hpp>
 
 namespace promtact::gates::disk_users {
 
@@ -27,22 +29,31 @@ inline constexpr std::chrono::milliseconds slot{100};
 inline constexpr std::size_t quiet_slots = 22;
 inline constexpr std::size_t slots_max = 80;
 
-enum class Use : std::uint8_t { idle, syncs, heavy };
+/// A disk that rests may still hold a live database, so this can only forbid a load.
+enum class Use : std::uint8_t { rests, syncs, heavy };
 
 /// Takes slots until the last quiet_slots had no sync and little load, or slots_max have passed.
 Use watch_use(const std::function<Load()>& next);
 
-/// Names a process that has a file below `directory` open for writing; empty if none is visible.
-/// The output of this command and /var/log do not count.
-std::string find_writer(const std::filesystem::path& directory);
+/// Whether writes to two block devices, given by their kernel names, can wait for each other.
+bool share_a_disk(const std::string& one, const std::string& other, const SystemRoots& roots = {});
+/// The same for a file whose filesystem has no device number. `mount` is empty if it is unknown.
+bool may_write_to(const Mount& mount, const std::string& file, const std::string& device);
 
-/// Why the disk is in use; empty if it is idle. `stop` is polled, and ends the wait.
-std::string find_user(const std::filesystem::path& directory, const std::function<bool()>& stop);
+struct Writers {
+    std::string reason{};             // empty only if every process was seen, and none writes
+    std::vector<std::string> files{}; // links in /proc
+};
+/// The data files that other programs have locked, or open or mapped for writing, on the disk of
+/// `device`. Without a device, those on the filesystem of `directory`.
+Writers
+find_writers(const std::filesystem::path& directory, const std::optional<BlockDeviceFacts>& device);
 
-/// Calls `visit` with the regular files on the directory's filesystem, the shallowest first, until
-/// it returns true. Gives up in a large tree.
-void walk_files(
-    const std::filesystem::path& directory,
-    const std::function<bool(const std::string& path, const struct stat& status)>& visit);
+struct User {
+    std::string reason{}; // why bulk I/O could do harm; empty if it cannot
+    bool rests = false;
+};
+/// `stop` is polled, and ends the wait.
+User find_user(const std::filesystem::path& directory, const std::function<bool()>& stop);
 
 } // namespace promtact::gates::disk_users

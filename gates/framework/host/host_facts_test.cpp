@@ -10,6 +10,7 @@
 #include <gtest/gtest.h>
 
 #include <promtact/gates/host_facts.hpp>
+#include <promtact/gates/temp_directory.hpp>
 
 #include "disk_users_internal.hpp"
 #include "host_text_internal.hpp"
@@ -35,12 +36,36 @@ TEST(DiskUsers, SteadySyncsOrLoadCountButSystemLogsAndAPassingBurstDoNot) {
     for (std::size_t phase = 0; phase < 50; ++phase) {
         for (std::size_t period = 1; period <= 20; ++period)
             EXPECT_EQ(use({.synced = true}, period, phase), Use::syncs);
-        EXPECT_EQ(use({.synced = true}, 25, phase), Use::idle);
+        EXPECT_EQ(use({.synced = true}, 25, phase), Use::rests);
     }
-    EXPECT_EQ(use({.bytes = 50'000'000, .synced = true}, 1, 0, 50), Use::idle);
-    EXPECT_EQ(use({.requests = 49, .bytes = 999'999, .busy_ms = 29}, 1), Use::idle);
+    EXPECT_EQ(use({.bytes = 50'000'000, .synced = true}, 1, 0, 50), Use::rests);
+    EXPECT_EQ(use({.requests = 49, .bytes = 999'999, .busy_ms = 29}, 1), Use::rests);
     for (const Load load : {Load{.requests = 50}, Load{.bytes = 1'000'000}, Load{.busy_ms = 30}})
         EXPECT_EQ(use(load, 1), Use::heavy);
+}
+
+// Not every kernel that runs the tests has device-mapper or NVMe.
+TEST(DiskUsers, VolumesAndNamespacesShareTheDiskBelowThem) {
+    namespace fs = std::filesystem;
+    const auto sys = TempDirectory::create(fs::temp_directory_path());
+    ASSERT_TRUE(sys);
+    const fs::path block = sys->path() / "class/block";
+    for (const char* name : {"sda", "sdb", "sdc", "dm-0", "dm-1", "md0", "nvme0n1", "nvme0n2"}) {
+        fs::create_directories(block / name);
+        std::ofstream(block / name / "dev") << "1:1";
+        std::ofstream(block / name / "size") << "8";
+    }
+    for (const char* path :
+         {"dm-0/slaves/sda", "dm-1/slaves/md0", "md0/slaves/sda", "md0/slaves/sdb",
+          "nvme0n1/device", "../../fs/btrfs/id/devices/sdc", "../../fs/btrfs/id/devices/nvme0n1"})
+        fs::create_directories((block / path).lexically_normal());
+    fs::create_symlink(block / "nvme0n1/device", block / "nvme0n2/device");
+    const SystemRoots roots{.sys = sys->path()};
+
+    EXPECT_TRUE(disk_users::share_a_disk("dm-0", "dm-1", roots));
+    EXPECT_TRUE(disk_users::share_a_disk("nvme0n2", "sdc", roots));
+    EXPECT_FALSE(disk_users::share_a_disk("dm-0", "sdb", roots));
+    EXPECT_FALSE(disk_users::share_a_disk("dm-1", "sdc", roots));
 }
 
 TEST(HostFacts, SurviveTheirOwnText) {

@@ -1,19 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// Files are matched by inode, because a server in a container knows them by other paths.
-// Source: proc_pid_fd(5), proc_locks(5)
+// Files are matched by device, because a server in a container knows them by other paths.
+// Source: proc_pid_fd(5), proc_pid_fdinfo(5), proc_pid_map_files(5)
 #include <algorithm>
-#include <cstdio>
-#include <deque>
+#include <array>
+#include <cerrno>
+#include <charconv>
 #include <map>
 #include <set>
-#include <sstream>
 #include <utility>
 #include <vector>
 
 #include <fcntl.h>
-#include <sys/sysmacros.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <promtact/base/list_directory.hpp>
@@ -24,55 +24,93 @@
 namespace promtact::gates::disk_users {
 namespace {
 
-using FileId = std::pair<dev_t, std::uint64_t>;
+using FileId = std::pair<DeviceNumber, std::uint64_t>;
 
-constexpr std::size_t walked_max = 20'000;
+constexpr ino_t first_pid_namespace = 0xEFFF'FFFC; // PROC_PID_INIT_INO
+// The services of a new host keep files open here. No client waits for their syncs.
+constexpr std::array system_folders{
+    "/var/log/journal/", "/var/lib/systemd/",  "/var/lib/dhcp/",         "/var/lib/dhclient/",
+    "/var/lib/snapd/",   "/var/lib/fwupd/",    "/var/lib/PackageKit/",   "/var/lib/sss/",
+    "/var/lib/postfix/", "/var/lib/fail2ban/", "/var/spool/postfix/pid/"};
 
 struct OpenFile {
     std::string pid{};
-    std::string fd{}; // empty if only its lock is visible
-    FileId id{};
+    std::string fd{}; // or the addresses of a mapping
+    std::string link{};
+    std::string path{};
+    FileId id{}; // a block device has its own number here
+    std::uint64_t mount = 0;
     bool pipe = false;
+    bool raw = false;
     bool reads = false;
     bool writes = false;
+    bool appends = false;
+    bool locked = false;
 };
 
-void add_descriptors(const std::string& pid, std::vector<OpenFile>& files) {
-    const std::string folder = "/proc/" + pid + "/fd/";
-    for (const std::string& fd : list_directory(folder).value_or({})) {
-        const std::string path = folder + fd;
-        struct stat link {};
-        struct statx file {};
-        // Cached attributes, so that a dead file server does not hold this up.
-        if (::lstat(path.c_str(), &link) != 0 ||
-            ::statx(AT_FDCWD, path.c_str(), AT_STATX_DONT_SYNC, STATX_TYPE | STATX_INO, &file) != 0)
-            continue;
-        if (!S_ISREG(file.stx_mode) && !S_ISFIFO(file.stx_mode)) continue;
-        files.push_back(
-            {pid,
-             fd,
-             {makedev(file.stx_dev_major, file.stx_dev_minor), file.stx_ino},
-             S_ISFIFO(file.stx_mode),
-             (link.st_mode & S_IRUSR) != 0,
-             (link.st_mode & S_IWUSR) != 0});
-    }
+// False if the file is hidden from this process.
+bool add_file(OpenFile file, bool mapped, std::vector<OpenFile>& files) {
+    struct stat link {};
+    if (::lstat(file.link.c_str(), &link) != 0) return errno == ENOENT || errno == ESRCH;
+    file.reads = (link.st_mode & S_IRUSR) != 0;
+    file.writes = (link.st_mode & S_IWUSR) != 0;
+    if (mapped && !file.writes) return true;
+    struct statx status {};
+    constexpr unsigned wanted = STATX_TYPE | STATX_INO | STATX_NLINK | STATX_MNT_ID;
+    // Cached attributes, so that a dead file server does not hold this up.
+    if (::statx(AT_FDCWD, file.link.c_str(), AT_STATX_DONT_SYNC, wanted, &status) != 0)
+        return errno == ENOENT;
+    file.pipe = S_ISFIFO(status.stx_mode);
+    file.raw = S_ISBLK(status.stx_mode);
+    // A file without a name does not survive a restart, so it holds no durable data.
+    const bool stored =
+        (S_ISREG(status.stx_mode) || S_ISDIR(status.stx_mode)) && status.stx_nlink > 0;
+    if (!stored && !file.pipe && !file.raw) return true;
+    file.id = {{status.stx_dev_major, status.stx_dev_minor}, status.stx_ino};
+    if (file.raw) file.id = {{status.stx_rdev_major, status.stx_rdev_minor}, 0};
+    file.mount = status.stx_mnt_id;
+    std::error_code closed;
+    file.path = std::filesystem::read_symlink(file.link, closed);
+    const std::string info = read_fact("/proc/" + file.pid + "/fdinfo/" + file.fd).value_or("");
+    const std::string flags = line_value(info, "flags", ':').value_or("");
+    int bits = 0;
+    std::from_chars(flags.data(), flags.data() + flags.size(), bits, 8);
+    file.appends = (bits & O_APPEND) != 0;
+    file.locked = line_value(info, "lock", ':').has_value();
+    if (file.pipe || file.path.starts_with('/')) files.push_back(std::move(file));
+    return true;
 }
 
-// Another user's descriptors are hidden, but databases lock their files.
-void add_hidden_locks(std::vector<OpenFile>& files) {
-    std::istringstream lines(read_fact("/proc/locks").value_or(""));
-    for (std::string line; std::getline(lines, line);) {
-        int pid = 0;
-        unsigned high = 0;
-        unsigned low = 0;
-        unsigned long long inode = 0;
-        if (std::sscanf(
-                line.c_str(), "%*s %*s %*s WRITE %d %x:%x:%llu", &pid, &high, &low, &inode) != 4)
-            continue;
-        const FileId id{makedev(high, low), inode};
-        if (std::ranges::count(files, id, &OpenFile::id) == 0)
-            files.push_back({.pid = std::to_string(pid), .id = id, .reads = true, .writes = true});
+// False if the process hides any of its files.
+bool add_process(std::string pid, std::vector<OpenFile>& files) {
+    // A main thread that has ended shows no files, but the other threads do.
+    if (list_directory("/proc/" + pid + "/fd").value_or({}).empty()) {
+        std::vector<std::string> threads = list_directory("/proc/" + pid + "/task").value_or({});
+        std::erase(threads, pid);
+        if (!threads.empty()) pid = threads.front();
     }
+    const std::filesystem::path process = "/proc/" + pid;
+    bool seen = true;
+    for (const bool mapped : {false, true}) {
+        const std::filesystem::path folder = process / (mapped ? "map_files" : "fd");
+        auto names = list_directory(folder);
+        seen = seen && names.has_value();
+        for (const std::string& name : std::move(names).value_or({}))
+            seen = add_file({pid, name, folder / name}, mapped, files) && seen;
+    }
+    return seen || file_kind(process) == FileKind::absent;
+}
+
+// Returns why the list may be incomplete, or nothing.
+std::string add_processes(std::vector<OpenFile>& files) {
+    bool seen = file_kind("/proc/1") == FileKind::directory; // hidepid hides whole processes
+    // The host's init is a system service, and some hosts hide its files even from root.
+    for (const std::string& pid : list_directory("/proc").value_or({}))
+        if (parse_number(pid) > 1U) seen = add_process(pid, files) && seen;
+    struct stat own {};
+    if (::stat("/proc/self/ns/pid", &own) != 0 || own.st_ino != first_pid_namespace)
+        return "programs outside this container cannot be seen";
+    return seen ? "" : "this user cannot see the files of all programs";
 }
 
 // What this process inherited, and the logs of those that started it or read its output, like tee.
@@ -98,11 +136,52 @@ std::set<FileId> own_output(const std::vector<OpenFile>& files) {
     return output;
 }
 
+// Appending alone makes no log: Redis writes its data that way. Nor does the folder alone, where
+// many installations of ZooKeeper keep their transactions.
+bool is_log(const OpenFile& file) {
+    if (file.raw || file.locked) return false;
+    if (!file.reads && (file.fd == "1" || file.fd == "2")) return true;
+    return file.path.find("/var/log/") != std::string::npos &&
+           (file.appends || file.path.ends_with(".log"));
+}
+
+bool is_system_file(const OpenFile& file) {
+    return std::ranges::any_of(system_folders, [&](const char* folder) {
+        return file.path.find(folder) != std::string::npos;
+    });
+}
+
+void keep_data_files(std::vector<OpenFile>& files) {
+    std::set<FileId> harmless = own_output(files);
+    const std::string self = std::to_string(::getpid());
+    for (const OpenFile& file : files) {
+        // The lock is that of a wrapper, such as flock(1).
+        if (is_log(file) || is_system_file(file) || (file.locked && file.pid == self))
+            harmless.insert(file.id);
+    }
+    std::erase_if(files, [&](const OpenFile& file) {
+        return file.pipe || !(file.writes || file.locked) || harmless.contains(file.id);
+    });
+}
+
+bool may_lie_on(const OpenFile& file, const std::string& device) {
+    if (const auto own = read_block_device(file.id.first)) return share_a_disk(own->name, device);
+    // A process in a chroot does not list the mount of its root.
+    for (const std::string& pid : {file.pid, std::string("self")}) {
+        const std::string table = read_fact("/proc/" + pid + "/mountinfo").value_or("");
+        for (const Mount& mount : parse_mounts(table).value_or({})) {
+            if (mount.id == file.mount || mount.device == file.id.first)
+                return may_write_to(mount, file.link, device);
+        }
+    }
+    return may_write_to({}, file.link, device);
+}
+
 // The names come from other users, and go into results and onto a terminal.
-std::string writer_text(const OpenFile& file, const std::string& path) {
-    const auto name = read_fact("/proc/" + file.pid + "/comm");
-    std::string text = (name ? *name + " (pid " + file.pid + ")" : "another program") + " has " +
-                       path + " open for writing";
+std::string writer_text(const OpenFile& file) {
+    std::string text = read_fact("/proc/" + file.pid + "/comm").value_or("a program") + " (pid " +
+                       file.pid + ") has " + file.path.substr(file.path.rfind('/') + 1) +
+                       (file.writes ? " open for writing" : " locked");
     std::ranges::replace_if(
         text, [](unsigned char c) { return c < 0x20 || c >= 0x7f; }, '?');
     return text;
@@ -110,58 +189,23 @@ std::string writer_text(const OpenFile& file, const std::string& path) {
 
 } // namespace
 
-void walk_files(
-    const std::filesystem::path& directory,
-    const std::function<bool(const std::string& path, const struct stat& status)>& visit) {
-    struct stat top {};
-    if (::stat(directory.c_str(), &top) != 0) return;
-    std::size_t walked = 0;
-    for (std::deque<std::filesystem::path> folders{directory}; !folders.empty();
-         folders.pop_front()) {
-        if (folders.front() == "/var/log") continue;
-        for (const std::string& name : list_directory(folders.front()).value_or({})) {
-            if (++walked > walked_max) return;
-            const std::string path = folders.front() / name;
-            struct stat status {};
-            if (::lstat(path.c_str(), &status) != 0) continue;
-            if (S_ISDIR(status.st_mode) && status.st_dev == top.st_dev) folders.emplace_back(path);
-            if (S_ISREG(status.st_mode) && visit(path, status)) return;
-        }
-    }
-}
-
-std::string find_writer(const std::filesystem::path& directory) {
-    struct stat top {};
-    if (::stat(directory.c_str(), &top) != 0) return {};
+Writers find_writers(
+    const std::filesystem::path& directory, const std::optional<BlockDeviceFacts>& device) {
     std::vector<OpenFile> files;
-    for (const std::string& pid : list_directory("/proc").value_or({}))
-        if (parse_number(pid)) add_descriptors(pid, files);
-    add_hidden_locks(files);
-    const std::set<FileId> output = own_output(files);
-    const std::string inside = directory / "";
-    std::map<FileId, const OpenFile*> written;
-    std::string found;
-    const auto visit = [&](const std::string& path, const struct stat& status) {
-        const auto writer = written.find({status.st_dev, status.st_ino});
-        if (writer != written.end())
-            found = writer_text(*writer->second, path.substr(inside.size()));
-        return !found.empty();
-    };
+    Writers writers{.reason = add_processes(files)};
+    if (!device) writers.reason = "the disk and its other users cannot be seen";
+    keep_data_files(files);
+    std::map<DeviceNumber, bool> shared;
+    if (struct stat own{}; ::stat(directory.c_str(), &own) == 0)
+        shared[device_number(own.st_dev)] = true;
     for (const OpenFile& file : files) {
-        if (!file.writes || file.pipe || output.contains(file.id)) continue;
-        written[file.id] = &file;
-        // The path finds a file that the walk would not reach.
-        std::error_code gone;
-        const std::string path =
-            std::filesystem::read_symlink("/proc/" + file.pid + "/fd/" + file.fd, gone);
-        struct stat status {};
-        if (file.id.first == top.st_dev && path.starts_with(inside) &&
-            !path.starts_with("/var/log/") && ::lstat(path.c_str(), &status) == 0 &&
-            visit(path, status))
-            return found;
+        const auto [known, added] = shared.try_emplace(file.id.first);
+        if (added) known->second = device && may_lie_on(file, device->name);
+        if (!known->second) continue;
+        if (writers.files.empty()) writers.reason = writer_text(file);
+        writers.files.push_back(file.link);
     }
-    if (!written.empty()) walk_files(directory, visit);
-    return found;
+    return writers;
 }
 
 } // namespace promtact::gates::disk_users

@@ -253,16 +253,18 @@ class Run {
         return false;
     }
 
-    // A user that was seen once may only be resting later.
+    // A user that was seen once may only be restarting later.
     void look_for_disk_user(const GateInfo& info) {
         if (info.loads_disk == nullptr || !info.loads_disk(options_)) return;
         if (options_.bulk_io == BulkIo::force || !options_.disk_user.empty()) return;
         observer_.step(info, "control", "see whether the disk is in use", done_, total_);
         const fs::path& named = config_.options.directory;
-        options_.disk_user =
+        disk_users::User user =
             disk_users::find_user(nearest_existing(named.empty() ? config_.hosts : named), [] {
                 return caught_signal != 0;
             });
+        options_.disk_user = std::move(user.reason);
+        options_.disk_rests = user.rests;
     }
 
     Result<void> answer(const GateEntry& entry, GateRecord& record) {

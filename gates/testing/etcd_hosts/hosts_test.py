@@ -12,6 +12,7 @@ import sys
 import unittest
 from pathlib import Path
 
+import etcd
 from compare import MISS, agreement
 from machine import PEER_ADDRESS, Disk, Host, Machine, Outage, Unsupported, eventually, isolate, run
 
@@ -75,13 +76,27 @@ class Disks(Modelled):
         self.assertTrue(eventually(lambda: shutil.disk_usage(data).used <= before))
 
 
-class Neighbours(Modelled):
+class Shared(Modelled):
+    # The first file is too much for this timeout, so a gradual load ends at once.
+    SLOW, STRICT = Disk(size_mib=200, mb_per_s=50), ("--election-timeout", "100ms")
+
     def neighbour(self, code, *prefix):
         process = self.machine.start(*prefix, sys.executable, "-uc",
                                      "import fcntl, mmap, os, time\n" + code,
                                      cwd=self.machine.data, stdout=subprocess.PIPE)
         self.assertEqual(process.stdout.readline(), "\n")
 
+    def rest_after(self, code, *prefix):
+        self.neighbour(code + "\nprint(); time.sleep(600)", *prefix)
+
+    def expect_stopped(self, why, flags=STRICT):
+        self.gate("disk_at_work", *flags)
+        self.assertRegex(self.rows["gradual_load"], why)
+        self.assertNotIn("write_bandwidth", self.values)
+        self.assertIn(self.rows["check_snapshot_stall_result"], ("unknown", "fail"))
+
+
+class Neighbours(Shared):
     def expect_undecided(self, why):
         self.gate("disk_at_work")
         self.expect("unknown", "snapshot_stall")
@@ -103,33 +118,144 @@ class Neighbours(Modelled):
         self.machine.data /= "lost+found"
         self.expect_undecided("keeps syncing|heavy use")
 
-    def test_a_resting_database_in_a_container(self):
-        self.build()
-        self.neighbour("f = open('/mnt/db', 'w+'); print(); time.sleep(600)",
-                       "unshare", "-m", "sh", "-c", 'mount --bind . /mnt && exec "$@"', "sh")
-        self.expect_undecided(r"pid \d+. has db open for writing")
+    def test_a_resting_database_in_a_container_and_another_directory(self):
+        self.build(self.SLOW)
+        self.rest_after("f = open('/mnt/db', 'w+')",
+                        "unshare", "-m", "sh", "-c", 'mount --bind . /mnt && exec "$@"', "sh")
+        self.machine.data /= "lost+found"
+        self.expect_stopped(r"pid \d+. has db open for writing")
+        self.assertEqual(self.values["bytes_written"], 1 << 20)
 
     def test_a_resting_database_of_another_user(self):
-        self.build(root=False)
-        self.neighbour("f = open('db', 'w+'); fcntl.lockf(f, fcntl.LOCK_EX); print()\n"
-                       "time.sleep(600)")
-        self.expect_undecided("has db open for writing")
+        self.build(self.SLOW, root=False)
+        self.rest_after("f = open('db', 'w+')")
+        self.expect_stopped("cannot (see|be seen)")
 
     def test_logs_and_its_own_output_are_no_neighbours(self):
+        if Path("/proc/self/ns/pid").stat().st_ino != 0xEFFFFFFC:
+            self.skipTest("needs the host's PID namespace")
         self.build()
-        self.neighbour("f = open('syslog', 'ab', 0); print()\n"
+        self.rest_after("os.makedirs('var/log/journal'); f = open('var/log/journal/system', 'w+')")
+        self.rest_after("os.dup2(os.open('nohup.out', os.O_CREAT | os.O_WRONLY), 2)")
+        self.rest_after(f"f = open('{self.machine.scratch}/elsewhere', 'w+')")
+        self.neighbour("f = open('var/log/syslog', 'ab', 0); print()\n"
                        "while True: f.write(b'x'); time.sleep(0.1)")
         tested = self.machine.data / "lost+found"
         script = '"$0" gates run disk_at_work --out . 2>errors | cat | tee log'
         done = subprocess.run(["sh", "-c", script, self.machine.promtact], cwd=tested, text=True,
                               stdout=subprocess.PIPE)
         self.assertRegex(done.stdout, r"disk_at_work +wrote \d+ MiB")
+        [file] = tested.glob("*/*/disk_at_work.json")
+        self.assertIsNone(json.loads(file.read_text())["parameters"].get("gradual_load"))
 
     def test_what_a_killed_run_of_root_left_stops_no_user(self):
         self.build(root=False)
         (self.machine.data / ".promtact-tmp-1-0/cluster").mkdir(parents=True)
         self.gate("direct_io")
         self.assertEqual(self.answer["exit_code"], 0)
+
+
+class HiddenUsers(Shared):
+    def expect_found(self, code, why, disk=Shared.SLOW):
+        self.build(disk)
+        self.rest_after(code)
+        self.expect_stopped(why)
+
+    def mount(self, *words):
+        run("mount", *words)
+        self.addCleanup(run, "umount", "--lazy", words[-1])
+
+    def test_an_append_only_file(self):
+        self.expect_found("f = open('wal.log', 'a')", "has wal.log open")
+
+    def test_data_among_the_logs(self):
+        self.expect_found("os.makedirs('var/log'); f = open('var/log/log.1', 'w')", "has log.1")
+
+    def test_a_locked_directory(self):
+        self.expect_found("fcntl.flock(os.open('lost+found', 0), fcntl.LOCK_EX)", "found locked")
+
+    def test_a_mapping_without_a_descriptor(self):
+        self.expect_found("f = open('db', 'w+'); f.truncate(9); m = mmap.mmap(f.fileno(), 9)\n"
+                          "os.closerange(3, 99)", "has db open")
+
+    def test_a_main_thread_that_has_ended(self):
+        self.expect_found("import ctypes, threading; f = open('db', 'w')\n"
+                          "threading.Timer(600, print).start(); print()\n"
+                          "ctypes.CDLL(None).pthread_exit(0)", "has db open")
+
+    def test_another_subvolume(self):
+        if not shutil.which("btrfs") or "btrfs" not in Path("/proc/filesystems").read_text():
+            self.skipTest("needs btrfs")
+        self.expect_found("os.system('btrfs -q subvolume create v'); f = open('v/db', 'w')",
+                          "has db open", Disk("btrfs", size_mib=400, mb_per_s=50))
+
+    def test_an_overlay(self):
+        self.build(self.SLOW)
+        script = ("mkdir l u w && mount -t overlay -o lowerdir=l,upperdir=u,workdir=w none /mnt &&"
+                  ' exec "$@"')
+        self.rest_after("f = open('/mnt/db', 'w')", "unshare", "-m", "sh", "-c", script, "sh")
+        self.expect_stopped("has db open")
+
+    def test_a_loop_device_on_the_disk(self):
+        self.build(self.SLOW)
+        data = self.machine.data
+        run("mkfs.ext4", "-q", data / "image", "4M")
+        self.mount("-o", "loop", data / "image", data / "lost+found")
+        self.rest_after("f = open('lost+found/db', 'w')")
+        self.expect_stopped("has db open")
+
+    def test_another_partition_without_a_file_system(self):
+        self.build(self.SLOW)
+        disk = run("losetup", "-Pf", "--show", self.machine.scratch / "fuse/disk").strip()
+        self.addCleanup(run, "losetup", "-d", disk)
+        run("addpart", disk, 1, 2048, 2048)
+        self.rest_after(f"f = os.open('{disk}p1', os.O_RDWR)")
+        self.expect_stopped(r"has loop\d+p1 open")
+
+    def test_outside_the_pid_namespace(self):
+        self.build(self.SLOW)
+        self.machine.wrapper = ["unshare", "-p", "--kill-child", "--mount-proc"]
+        self.expect_stopped("outside this container")
+
+    def test_a_disk_that_takes_the_whole_load_gets_its_verdict(self):
+        self.build(root=False)
+        self.gate("disk_at_work", "--snapshot-size", "16MiB", "--election-timeout", "10s")
+        self.expect("pass", "snapshot_stall")
+        self.assertIn("gradual_load", self.rows)
+
+
+class QuietEtcd(Shared):
+    """These do assert the absence of harm, so they need a machine on which etcd is stable."""
+
+    def beside_etcd(self, disk):
+        if not shutil.which("etcd"):
+            self.skipTest("needs etcd-server")
+        self.build(disk)
+        machine, follower = self.machine, etcd.OTHERS[0]
+        for member in etcd.OTHERS:
+            machine.start(*member.command(machine.scratch, etcd.CLUSTER), stderr=subprocess.DEVNULL)
+        etcd.start_tested(machine, etcd.CLUSTER)
+        self.assertTrue(eventually(etcd.take_leadership))
+        term = follower.status()["raftTerm"]
+        machine.repeat(3, lambda: follower.put(1))
+        machine.data /= "lost+found"
+        self.expect_stopped("etcd", flags=())
+        self.assertTrue(follower.put(1))
+        self.assertEqual(follower.status()["raftTerm"], term)
+        self.expect("unknown", "snapshot_stall")
+        self.assertIn("--bulk-io force", self.rows["check_snapshot_stall_remedy"])
+        return term
+
+    def test_a_slow_disk_costs_the_leader_only_by_force(self):
+        term = self.beside_etcd(Disk(mb_per_s=30))
+        self.gate("disk_at_work", "--bulk-io", "force")
+        self.assertNotEqual(etcd.OTHERS[0].status()["raftTerm"], term)
+
+    def test_slow_discards(self):
+        self.beside_etcd(Disk(discard_us_per_mib=30_000))
+
+    def test_burst_credit_that_ends_in_the_largest_file(self):
+        self.beside_etcd(Disk(credit_mb=580, mb_per_s=30))
 
 
 class Limits(Modelled):

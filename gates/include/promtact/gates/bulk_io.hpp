@@ -22,7 +22,7 @@ inline bool is_trial(const GateOptions& options) {
 
 /// The largest size of each file in turn. The small first one finds a disk too slow for the others.
 inline std::vector<std::uint64_t> snapshot_sizes(const GateOptions& options) {
-    if (is_trial(options)) return {snapshot_bytes / 64};
+    if (is_trial(options)) return {snapshot_bytes / 256};
     const std::uint64_t bytes = options.profile.snapshot_bytes;
     return {snapshot_bytes / 16, bytes, bytes, bytes};
 }

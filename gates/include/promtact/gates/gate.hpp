@@ -85,7 +85,7 @@ struct Peer {
     std::string token{};   // as the listener printed it; never stored in a result
 };
 
-/// Whether disk_at_work may load the disk. automatic: unless another program uses it.
+/// Whether disk_at_work may load the disk. automatic: as far as other programs can bear it.
 enum class BulkIo : std::uint8_t { automatic, skip, force };
 
 /// What the operator asked for; the same for every gate of a run.
@@ -107,6 +107,7 @@ struct GateOptions {
     BulkIo bulk_io = BulkIo::automatic;
     Profile profile{};
     std::string disk_user{}; // set by the runner: why bulk I/O could do harm; else empty
+    bool disk_rests = false; // despite a disk_user, a load that rises gradually is allowed
 };
 
 /// Given to a body by the runner.
