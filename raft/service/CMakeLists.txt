@@ -22,6 +22,7 @@ promtact_library(raft_service UNIT raft/service SOURCES
   disk/empty_directory.cpp disk/host.cpp disk/loss_record.cpp
   replica/admission.cpp replica/log_watch.cpp replica/lost_log.cpp
   disk/plain_files.cpp disk/store_files.cpp disk/witness_file.cpp replica/rollback.cpp replica/witness.cpp
+  disk/lineage.cpp replica/fork_watch.cpp
   DEPENDS promtact::raft_wire
   PRIVATE promtact::raft_kv promtact::raft_store promtact::wal_tools ${ring} PkgConfig::PROMETHEUS Threads::Threads)
 if(NOT TARGET promtact_raft_service)
@@ -46,6 +47,7 @@ if(PROJECT_IS_TOP_LEVEL AND TARGET promtact_service_sim)
   target_link_options(service_coverage PRIVATE --coverage)
   set_target_properties(service_coverage PROPERTIES EXCLUDE_FROM_ALL TRUE)
 endif()
+promtact_fuzz(raft disk/lineage_fuzz.cpp DEPENDS promtact::raft_service)
 promtact_test(service_sim FILES sim/service_sim_test.cpp DEPENDS promtact::service_sim TIMEOUT 300)
 promtact_test(raft_service TIMEOUT 180 FILES
   tests/divergence_test.cpp tests/founding_test.cpp tests/quota_test.cpp tests/released_test.cpp tests/retries_test.cpp

@@ -137,8 +137,11 @@ TEST(WireCodec, PeerMessagesKeepEveryField) {
 
 TEST(WireCodec, AReportOnlyAppendsToThatOfEarlierReleases) {
     const Report earlier{1, 2, 3, {{4, 5}}};
-    const Report report{
+    Report report{
         1, 2, 3, {{4, 5}}, true, 6, 7, 8, 9, "text", {{1, 2, 3, 4, {5, 6}}}, {{{7, 8}, 9}}};
+    EXPECT_EQ(*decode_report(payload(framed(report))), report);
+    report.terms[0].sequel = 10;
+    report.standing = {11, 12, true, false};
     const std::size_t common = framed(earlier).size() - frame_header_bytes;
     Bytes bytes = framed(report);
     bytes.push_back(std::byte{1}); // from a later release

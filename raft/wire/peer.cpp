@@ -14,6 +14,7 @@ namespace {
 constexpr std::uint8_t unfit_to_lead_flag = 1;
 constexpr std::uint8_t process_flag = 2;
 constexpr std::uint8_t sightings_flag = 4;
+constexpr std::uint8_t standing_flag = 8;
 
 void hello_fields(auto& io, auto& h) {
     io(h.cluster, h.from, h.origin, h.settings, h.client_address);
@@ -33,6 +34,12 @@ void sighting_fields(auto& io, auto& report) {
     });
 }
 
+void standing_fields(auto& io, auto& standing, auto& terms) {
+    io(standing.membership, standing.voters, standing.ready, standing.diverged);
+    for (auto& start : terms)
+        io(start.sequel);
+}
+
 /// Where the string or list that begins at `at` ends, which may be beyond the bytes.
 std::size_t end_of_list(std::span<const std::byte> bytes, std::size_t at, std::size_t item_bytes) {
     const std::size_t items = at + sizeof(std::uint32_t);
@@ -40,7 +47,8 @@ std::size_t end_of_list(std::span<const std::byte> bytes, std::size_t at, std::s
 }
 
 /// Ignores what follows the known fields.
-Result<void> decode_process(std::span<const std::byte> bytes, bool sightings, Report& report) {
+Result<void> decode_process(std::span<const std::byte> bytes, std::uint8_t flags, Report& report) {
+    const bool sightings = (flags & sightings_flag) != 0;
     constexpr std::size_t number = sizeof(std::uint64_t);
     std::size_t known = end_of_list(bytes, 4 * number, 1);
     if (sightings) known = end_of_list(bytes, end_of_list(bytes, known, 6 * number), 3 * number);
@@ -48,7 +56,12 @@ Result<void> decode_process(std::span<const std::byte> bytes, bool sightings, Re
     process_fields(io, report);
     if (sightings) sighting_fields(io, report);
     io.require(report.process != 0 && sightings != report.sightings.empty());
-    return io.finish("the report");
+    PROMTACT_TRY(io.finish("the report"));
+    if (!sightings || (flags & standing_flag) == 0) return {};
+    const std::size_t size = 2 + number * (2 + report.terms.size());
+    Reader rest(bytes.subspan(known, std::min(bytes.size() - known, size)));
+    standing_fields(rest, report.standing.emplace(), report.terms);
+    return rest.finish("the report");
 }
 
 /// The binding stops compiling when raft::Message gains a field, so none is dropped silently.
@@ -93,10 +106,11 @@ void encode(const Report& report, Bytes& out) {
     const bool sightings = report.process != 0 && !report.sightings.empty();
     const auto flags = static_cast<std::uint8_t>(
         (report.unfit_to_lead ? unfit_to_lead_flag : 0) | (report.process != 0 ? process_flag : 0) |
-        (sightings ? sightings_flag : 0));
+        (sightings ? sightings_flag : 0) | (sightings && report.standing ? standing_flag : 0));
     if (flags != 0) io(flags);
     if (report.process != 0) process_fields(io, report);
     if (sightings) sighting_fields(io, report);
+    if (sightings && report.standing) standing_fields(io, *report.standing, report.terms);
     end_frame(out, start, FrameKind::ping);
 }
 
@@ -115,9 +129,8 @@ Result<Report> decode_report(std::span<const std::byte> payload) {
     if (!listed || payload.size() == known) return report;
     const auto flags = std::to_integer<std::uint8_t>(payload[known]);
     report.unfit_to_lead = (flags & unfit_to_lead_flag) != 0;
-    const bool sightings = (flags & sightings_flag) != 0;
     if ((flags & process_flag) != 0)
-        PROMTACT_TRY(decode_process(payload.subspan(known + 1), sightings, report));
+        PROMTACT_TRY(decode_process(payload.subspan(known + 1), flags, report));
     return report;
 }
 

@@ -21,9 +21,47 @@ struct Row {
     std::optional<Error> error{};
 };
 
+bool claims_leadership(const wire::NodeStatus& node) {
+    return node.id != 0 && node.leader == node.id && node.role != "diverged";
+}
+
+/// An election may have passed between the two answers, so the earlier leader is asked again. One
+/// that was merely replaced cannot confirm a read any more.
+Result<void> compare_leaders(const Row& earlier, const Row& later, client::Options options) {
+    const std::string both = "member " + std::to_string(earlier.node.id) + " and member " +
+                             std::to_string(later.node.id) + " both lead";
+    const Error split{
+        Errc::corrupt, 0,
+        both + ", so their histories differ; stop the side that was restored, and run `backup "
+               "create -data-dir` on it before you replace its members"};
+    if (earlier.node.term == later.node.term) return split;
+    options.addresses = {earlier.address};
+    options.follow_leader = false;
+    options.timeout = options.attempt_timeout;
+    const client::Reply read = client::Client(options).get("status");
+    if (read.ok() && read.term < later.node.term) return split;
+    const auto again = client::status_of(earlier.address, options);
+    if (!again || !claims_leadership(*again) || again->term >= later.node.term) return {};
+    return Error{Errc::busy, 0, both + ", but the first confirms no read"};
+}
+
+Result<void> check_leaders(const std::vector<Row>& rows, const client::Options& options) {
+    for (const Row& earlier : rows) {
+        for (const Row& later : rows) {
+            const wire::NodeStatus& one = earlier.node;
+            const wire::NodeStatus& other = later.node;
+            if (!claims_leadership(one) || !claims_leadership(other)) continue;
+            if (one.cluster == other.cluster && one.id != other.id && one.term <= other.term)
+                PROMTACT_TRY(compare_leaders(earlier, later, options));
+        }
+    }
+    return {};
+}
+
 struct Survey {
     std::vector<Row> rows{};
     wire::NodeStatus best{}; // the most authoritative answer; id 0 if there was none
+    Result<void> one_leader{};
 
     static bool leads(const wire::NodeStatus& node) { return node.role == "leader" && node.ready; }
 
@@ -63,6 +101,7 @@ struct Survey {
 
     Result<void> health() const {
         PROMTACT_TRY(consistency());
+        if (!one_leader) return one_leader;
         if (best.id == 0) return *rows.front().error;
         if (!best.ready) return Error{Errc::busy, 0, "the cluster has no leader with a quorum"};
         return {};
@@ -87,6 +126,18 @@ void warn_of_missing_links(Survey& all) {
     }
 }
 
+// A member may follow a leader that the most authoritative answer does not list.
+void ask_other_leaders(Survey& all, const client::Options& options) {
+    for (const Row& row : std::vector(all.rows)) {
+        const auto leader = std::ranges::find(row.node.members, row.node.leader, &wire::Member::id);
+        if (leader == row.node.members.end() || leader->client.empty()) continue;
+        const auto same = [&](const Row& one) { return one.node.id == leader->id; };
+        if (row.node.ready && std::ranges::none_of(all.rows, same) &&
+            std::ranges::count(all.rows, leader->client, &Row::address) == 0)
+            all.ask(leader->client, options);
+    }
+}
+
 // Asks the given addresses, then the other members that they know of.
 Survey survey(const client::Options& options) {
     Survey all;
@@ -100,6 +151,8 @@ Survey survey(const client::Options& options) {
         if (std::ranges::none_of(all.rows, same)) all.ask(member.client, options);
         if (Row& row = *std::ranges::find_if(all.rows, same); row.error) row.node.id = member.id;
     }
+    ask_other_leaders(all, options);
+    all.one_leader = check_leaders(all.rows, options);
     // Removed founders stay in the cluster file, and should not look like an outage.
     for (Row& row : all.rows) {
         if (Survey::leads(all.best) && row.node.role != "joining" &&

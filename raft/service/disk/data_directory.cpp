@@ -36,6 +36,7 @@ Result<void> seed(Disk& disk, Backup& backup, const raft::Configuration& founder
     State& state = backup.state;
     raft::SnapshotMeta meta{backup.info.index + restore_index_gap, backup.info.term, founders};
     state.addresses.clear();
+    state.lineage.clear();
     state.machine.skip_to(meta.index);
     wire::Bytes image;
     image.reserve(backup.info.bytes);

@@ -10,8 +10,9 @@ namespace promtact::service {
 namespace {
 
 constexpr std::uint8_t version1_tag = 0x80; // kv commands start with a small version number
-/// The filter is stored as the address of this member, which earlier releases carry along.
+/// These are stored as the addresses of impossible members, which earlier releases carry along.
 constexpr std::uint64_t forgotten_writes_id = 0;
+constexpr std::uint64_t lineage_id = ~std::uint64_t{0};
 constexpr std::uint32_t state_version = 1;
 constexpr std::size_t head_fixed_bytes = 8; // version, size of the head
 constexpr std::size_t head_bytes_max = std::size_t{16} << 20;
@@ -46,6 +47,7 @@ wire::Bytes version1_command(const wire::v1::Request& request) {
 }
 
 Result<kv::Answer> State::apply(const raft::Entry& entry) {
+    extend_lineage(lineage, entry);
     if (entry.kind != raft::EntryKind::command) {
         PROMTACT_TRY(note_address(entry, addresses));
         machine.skip_to(entry.index);
@@ -115,10 +117,11 @@ void State::begin_snapshot() {
     piece_.assign(head_fixed_bytes, std::byte{});
     wire::Writer out(piece_);
     const bool forgot = !forgotten_.bits().empty();
-    out(static_cast<std::uint32_t>(addresses.size() + (forgot ? 1 : 0)));
+    out(static_cast<std::uint32_t>(addresses.size() + (forgot ? 2 : 1)));
     if (forgot) out(forgotten_writes_id, forgotten_.bits(), std::string_view());
     for (const auto& [id, member] : addresses)
         out(id, member.peer, member.client);
+    out(lineage_id, encode_lineage(lineage), std::string_view());
     out(static_cast<std::uint32_t>(last_writes_.size()));
     for (const auto& [client, last] : last_writes_)
         out(client, last.request, last.value, last.index, last.content);
@@ -170,6 +173,9 @@ Result<State> StateLoader::finish() && {
         if (filter.mapped().peer.size() != ForgottenWrites::filter_bytes)
             return Error{Errc::corrupt, 0, "the snapshot's version 1 filter has the wrong size"};
         state.forgotten_ = ForgottenWrites(std::move(filter.mapped().peer));
+    }
+    if (const auto terms = state.addresses.extract(lineage_id)) {
+        PROMTACT_TRY_ASSIGN(state.lineage, decode_lineage(terms.mapped().peer));
     }
     for (const State::LastWrite& write : writes)
         state.remember(write);

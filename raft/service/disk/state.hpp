@@ -17,6 +17,7 @@
 #include <promtact/wire/version1.hpp>
 
 #include "disk/forgotten_writes.hpp"
+#include "disk/lineage.hpp"
 
 namespace promtact::service {
 
@@ -39,6 +40,7 @@ class State {
   public:
     kv::StateMachine machine{};
     AddressBook addresses{};
+    Lineage lineage{};
 
     /// Errors: format, corrupt (an entry that this version cannot read; the member must stop)
     Result<kv::Answer> apply(const raft::Entry& entry);

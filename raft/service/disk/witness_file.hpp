@@ -16,7 +16,7 @@ namespace promtact::service {
 
 inline constexpr const char* witness_name = "WITNESS";
 
-/// Used by the replica's thread. Of a report it keeps `sightings` and `terms`.
+/// Used by the replica's thread. Of a report it keeps `sightings`.
 /// Lifetime: the directory outlives it.
 class WitnessFile {
   public:

@@ -17,6 +17,13 @@ std::int64_t whole_milliseconds(Health::Time time) {
     return time / std::chrono::milliseconds(1);
 }
 
+constexpr const char* lost_member_advice =
+    "; if that data is lost for good, stop the survivors, run `backup create -data-dir` on each, "
+    "and `backup restore` the latest";
+constexpr const char* quorum_loss_advice =
+    "; if that lasts, stop the members, run `backup create -data-dir` on each, and "
+    "`backup restore` the latest";
+
 std::string name_members(const std::vector<raft::NodeId>& ids) {
     std::vector<std::string> names;
     names.reserve(ids.size());
@@ -25,7 +32,7 @@ std::string name_members(const std::vector<raft::NodeId>& ids) {
     return strings::joined(names);
 }
 
-std::string describe_wait(const raft::Core& core, const Network& network) {
+std::string describe_wait(const raft::Core& core, const Network& network, raft::NodeId ahead) {
     const raft::Configuration& members = core.configuration();
     const auto reachable = [&](raft::NodeId id) {
         return id == core.id() || network.connected(id);
@@ -34,19 +41,25 @@ std::string describe_wait(const raft::Core& core, const Network& network) {
     for (const raft::NodeId id : members_of(members))
         if (members.is_voter(id) && !reachable(id)) absent.push_back(id);
     const auto& awaited = core.awaited_voters();
-    if (absent.empty() && awaited && !awaited->empty()) {
-        return "no leader: logs are damaged; every voter is connected, but there is no vote from " +
-               name_members(*awaited);
+    const bool damaged = awaited || core.possible_loss() || ahead != raft::no_node;
+    if (!absent.empty()) {
+        const bool quorum = has_quorum(members, reachable);
+        return "no leader: waiting for " + name_members(absent) +
+               (damaged && quorum
+                    ? ", which may hold entries that a damaged or rolled-back log lacks"
+                    : "") +
+               (damaged || !quorum ? lost_member_advice : "");
     }
-    const bool damaged = awaited || core.possible_loss();
-    if (absent.empty()) {
-        return damaged ? "no leader: logs are damaged, and no member is known to hold every entry"
-                       : "no leader";
+    if (!damaged || !members.contains(core.id())) return "no leader";
+    std::string why = "logs are damaged, and no member is known to hold every entry";
+    if (ahead != raft::no_node) {
+        why = name_members({ahead}) + (reachable(ahead) ? "" : ", which is not connected,") +
+              " had committed entries that this log lacks";
+    } else if (awaited && !awaited->empty()) {
+        why = "logs are damaged; every voter is connected, but there is no vote from " +
+              name_members(*awaited);
     }
-    const bool quorum = has_quorum(members, reachable);
-    return "no leader: waiting for " + name_members(absent) +
-           (damaged && quorum ? ", which may hold entries that a damaged or rolled-back log lacks"
-                              : "");
+    return "no leader: " + why + quorum_loss_advice;
 }
 
 } // namespace
@@ -134,10 +147,11 @@ bool Health::should_transfer(std::string_view fault, Time now) {
 }
 
 void Health::on_tick(
-    const raft::Core& core, const Network& network, std::optional<Time> write_began, Time now) {
+    const raft::Core& core, const Network& network, std::optional<Time> write_began,
+    raft::NodeId ahead, Time now) {
     watch_disk(write_began, now);
     watch_commits(core, now);
-    watch_election(core, network, now);
+    watch_election(core, network, ahead, now);
 }
 
 void Health::watch_disk(std::optional<Time> write_began, Time now) {
@@ -190,7 +204,8 @@ void Health::watch_commits(const raft::Core& core, Time now) {
     commit_stall_ = std::move(reason);
 }
 
-void Health::watch_election(const raft::Core& core, const Network& network, Time now) {
+void Health::watch_election(
+    const raft::Core& core, const Network& network, raft::NodeId ahead, Time now) {
     if (core.leader() != raft::no_node || core.dismissed()) {
         leaderless_since_.reset();
         no_leader_ = "no leader";
@@ -198,7 +213,7 @@ void Health::watch_election(const raft::Core& core, const Network& network, Time
     }
     if (!leaderless_since_) leaderless_since_ = now;
     if (now - *leaderless_since_ < 3 * election_timeout_) return; // an ordinary election
-    std::string reason = describe_wait(core, network);
+    std::string reason = describe_wait(core, network, ahead);
     if (reason == no_leader_) return;
     no_leader_ = std::move(reason);
     log_event(

@@ -32,9 +32,11 @@ class Health {
 
     /// Call it whenever the commit index or the durable index may have moved.
     void on_progress(const raft::Core& core, Time now);
-    /// `write_began` is when the oldest batch that is not durable yet was begun.
+    /// `write_began` is when the oldest batch that is not durable yet was begun. `ahead`, unless
+    /// it is 0, is a member that has committed entries beyond our log.
     void on_tick(
-        const raft::Core& core, const Network& network, std::optional<Time> write_began, Time now);
+        const raft::Core& core, const Network& network, std::optional<Time> write_began,
+        raft::NodeId ahead, Time now);
     /// Checks member.json every 4 election timeouts.
     void watch_identity(DataDirectory& directory, Time now);
     /// True, at most once in 10 election timeouts, if this leader has a `fault`, or if its disk is
@@ -63,7 +65,8 @@ class Health {
     void note_slow_write(Time began, Time now);
     void watch_disk(std::optional<Time> write_began, Time now);
     void watch_commits(const raft::Core& core, Time now);
-    void watch_election(const raft::Core& core, const Network& network, Time now);
+    void
+    watch_election(const raft::Core& core, const Network& network, raft::NodeId ahead, Time now);
 
     Time election_timeout_;
     std::optional<Probe> probe_{};

@@ -190,11 +190,29 @@ Result<void> Replica::note_addresses(const std::vector<raft::Entries>& runs) {
     return {};
 }
 
+/// After a rollback, members outside our configuration may run another history: nodes of the file
+/// that our log has never heard of, and removed ones. A fork shows that it is time to ask those.
+std::vector<raft::NodeId> Replica::outsiders_to_dial() const {
+    std::vector<raft::NodeId> ids;
+    if (!core_.configuration().is_voter(options_.id)) return ids;
+    for (const wire::NodeConfig& node : cluster_.nodes)
+        if (node.join && !addresses_.contains(node.id)) ids.push_back(node.id);
+    const auto shows_fork = [this](const auto& peer) {
+        return peer.second.forked && network_.connected(peer.first);
+    };
+    if (std::ranges::none_of(forks_.peers(), shows_fork)) return ids;
+    for (const auto& [id, address] : addresses_)
+        ids.push_back(id);
+    return ids;
+}
+
 std::map<std::uint64_t, std::string> Replica::peers() const {
     if (role() == "removed") return {};
     std::map<std::uint64_t, std::string> found = founding_.unanswered();
     for (const raft::NodeId id : members_of(core_.configuration()))
         if (id != options_.id) found[id] = address_of(id).peer;
+    for (const raft::NodeId id : outsiders_to_dial())
+        if (address_of(id).peer != address_of(options_.id).peer) found[id] = address_of(id).peer;
     // A refused copy keeps showing itself, but not to an earlier release, which would admit it.
     if (!admission_.why_refused().empty()) {
         std::erase_if(

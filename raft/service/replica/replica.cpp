@@ -71,7 +71,7 @@ Result<void> Replica::start(const raft::Recovered& recovered) {
          {"term", core_.term()},
          {"last_index", core_.log().last()}});
     PROMTACT_TRY(Health::check_start(core_, recovered.hard, cluster_.strict_recovery));
-    restore_witness();
+    restore_witness(recovered);
     if (!founding_.waiting() && core_.configuration().voters == std::vector{self.id})
         core_.campaign();
     return {};
@@ -79,7 +79,7 @@ Result<void> Replica::start(const raft::Recovered& recovered) {
 
 Result<void> Replica::on_message(std::uint64_t member, const wire::Frame& frame) {
     if (frame.kind == wire::FrameKind::ping) return on_report(member, frame);
-    if (diverged() || witness_.forked().contains(member)) return {};
+    if (diverged() || forks_.forked(member)) return {};
     PROMTACT_TRY_ASSIGN(raft::Message message, wire::decode_message(frame.payload));
     if (message.from != member) {
         return Error{
@@ -89,6 +89,8 @@ Result<void> Replica::on_message(std::uint64_t member, const wire::Frame& frame)
         message.type == raft::MessageType::pre_vote || message.type == raft::MessageType::vote;
     if (asks_for_vote && founding_.waiting()) return {};
     if (abstains_from(message)) return {};
+    const bool backs_us = message.type == raft::MessageType::pre_vote_reply && !message.reject;
+    if (backs_us && member_ahead() != raft::no_node) return {};
     if (message.chunk) {
         snapshots_.receive_chunk(std::move(message));
     } else {
@@ -101,7 +103,7 @@ Result<void> Replica::on_message(std::uint64_t member, const wire::Frame& frame)
 /// bytes count as an empty append at index 0, which a leader may send at any time in its term. That
 /// resets our election timer, and the reply shows the leader that it still has this follower.
 void Replica::on_partial_message(std::uint64_t member) {
-    if (member != core_.leader()) return;
+    if (member != core_.leader() || forks_.forked(member)) return;
     core_.step(
         {.type = raft::MessageType::append,
          .from = member,
@@ -126,7 +128,7 @@ void Replica::on_tick() {
     const bool writing = !batches_begun_.empty() && !store().log().disk_full();
     health_.on_tick(
         core_, network_, writing ? std::optional(batches_begun_.front().second) : std::nullopt,
-        now());
+        member_ahead(), now());
     if (const raft::NodeId successor = best_successor(); successor != raft::no_node) {
         if (!unfit_.contains(successor) && health_.should_transfer(why_unfit_to_lead(), now())) {
             if (why_unfit_to_lead().empty()) host_.note(Event::slow_leader);
@@ -163,7 +165,10 @@ bool Replica::turn() {
 
 Result<bool> Replica::step_snapshots() {
     PROMTACT_TRY_ASSIGN(const Snapshotter::Step step, snapshots_.step());
-    if (step.installed) addresses_ = state_.addresses;
+    if (step.installed) {
+        addresses_ = state_.addresses;
+        forks_.on_snapshot_installed();
+    }
     if (step.chunk) send(*step.chunk);
     return step.again;
 }
@@ -242,8 +247,8 @@ Result<void> Replica::apply_committed() {
             PROMTACT_TRY_ASSIGN(kv::Answer answer, state_.apply(entry));
             digests_.record(entry.index, state_.machine.digest().low);
             if (entry.kind == raft::EntryKind::command) ++counters_.committed;
-            if (entry.kind == raft::EntryKind::noop)
-                witness_.on_term_start({entry.term, entry.index});
+            if (entry.kind == raft::EntryKind::configuration)
+                PROMTACT_TRY(forks_.on_configuration(entry));
             if (answer.duplicate) ++counters_.duplicates;
             if (entry.index == core_.configuration_index()) {
                 log_event(
@@ -257,7 +262,7 @@ Result<void> Replica::apply_committed() {
 }
 
 void Replica::send(const raft::Message& message) {
-    if (diverged() || abstains_from(message)) return;
+    if (diverged() || overtaken() || abstains_from(message)) return;
     // A heartbeat that only announces the commit index would wake each follower a second time per
     // write. It can wait for the next message, unless a read on that follower needs it.
     raft::Index& awaited = commit_awaited_[message.to];

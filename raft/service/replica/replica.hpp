@@ -22,6 +22,7 @@
 #include "replica/admission.hpp"
 #include "replica/counters.hpp"
 #include "replica/digest_watch.hpp"
+#include "replica/fork_watch.hpp"
 #include "replica/founding.hpp"
 #include "replica/health.hpp"
 #include "replica/log_watch.hpp"
@@ -42,6 +43,9 @@ class Replica final : public Node {
         "another member; "
         "it may have the only copy of acknowledged writes, so stop it and run `backup create "
         "-data-dir` before you replace it";
+    static constexpr std::string_view overtaken_advice =
+        "another member has committed entries that this leader lacks; if that lasts, this one was "
+        "rolled back, so stop it and run `backup create -data-dir` before you replace it";
 
     Replica(
         const ServerOptions& options, Network& network, DataDirectory directory,
@@ -106,10 +110,15 @@ class Replica final : public Node {
     [[nodiscard]] bool abstains_from(const raft::Message& message) const;
 
     // rollback.cpp
-    void restore_witness();
+    void restore_witness(const raft::Recovered& recovered);
     void hear_witness(raft::NodeId peer, const wire::Report& report);
     void notice_rollback(raft::NodeId witness, const wire::Report& report);
     void update_witness(bool closing);
+    /// One that has committed entries beyond our log, or 0. Then we must not be elected, even by
+    /// the voters of an outdated configuration. Without a rollback we could not win anyway.
+    [[nodiscard]] raft::NodeId member_ahead() const;
+    /// Such a leader neither serves nor replicates, and so loses its quorum.
+    [[nodiscard]] bool overtaken() const { return leads() && member_ahead() != raft::no_node; }
 
     // requests.cpp
     void on_version1(Caller caller, const wire::Frame& frame);
@@ -141,6 +150,7 @@ class Replica final : public Node {
     Error stop_as_wiped(const std::string& witness);
     Result<void> check_instances(const wire::Hello& hello);
     [[nodiscard]] wire::Member address_of(raft::NodeId id) const;
+    [[nodiscard]] std::vector<raft::NodeId> outsiders_to_dial() const;
     Result<void> note_addresses(const std::vector<raft::Entries>& runs);
     Result<void> check_addition(const wire::Request& request) const;
     void change_members(const Caller& caller, const wire::Request& request);
@@ -189,6 +199,7 @@ class Replica final : public Node {
 
     raft::LogPosition synced_{};     // how far a damaged log had reached; from recovery
     raft::LogPosition known_loss_{}; // the same, or the floor if that is later
+    ForkWatch forks_{core_, state_};
     Witness witness_{core_, process_};
     WitnessFile witness_file_{directory_};
     Time witness_due_{};

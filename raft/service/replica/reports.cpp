@@ -57,6 +57,10 @@ wire::Report Replica::own_report() const {
     for (const auto& [member, number] : directory_.identity().instances)
         report.instances.push_back({member, number});
     witness_.add_to(report);
+    report.terms = forks_.lineage();
+    report.standing = forks_.standing();
+    report.standing->ready = why_not_ready().empty();
+    report.standing->diverged = diverged();
     return report;
 }
 
@@ -67,6 +71,8 @@ void Replica::send_reports() {
     quota_.update(core_.configuration());
     for (const raft::NodeId id : members_of(core_.configuration()))
         if (id != options_.id) send_report(id, report);
+    for (const auto& [id, peer] : forks_.peers()) // after a rollback, they may count us as a member
+        if (!core_.configuration().contains(id)) send_report(id, report);
 }
 
 void Replica::send_report(raft::NodeId to, const wire::Report& report) {
@@ -91,9 +97,10 @@ void Replica::compare_digests() {
     if (diverged()) return;
     digests_.record(state_.machine.applied(), state_.machine.digest().low);
     digests_.compare(core_.configuration(), options_.id);
-    if (digests_.verdict() != DigestWatch::Verdict::diverged && !witness_.outvoted()) return;
-    const raft::Index index =
-        witness_.outvoted() ? witness_.committed().index : digests_.differs_at();
+    const bool lost = forks_.verdict() == ForkWatch::Verdict::outvoted ||
+                      forks_.verdict() == ForkWatch::Verdict::superseded;
+    if (digests_.verdict() != DigestWatch::Verdict::diverged && !lost) return;
+    const raft::Index index = lost ? witness_.committed().index : digests_.differs_at();
     log_event(LogLevel::error, why_state_is_suspect(), {{"node", options_.id}, {"index", index}});
     Identity identity = directory_.identity();
     identity.diverged_at = index;
@@ -101,14 +108,21 @@ void Replica::compare_digests() {
 }
 
 std::string_view Replica::why_state_is_suspect() const {
-    if (witness_.outvoted()) return last_copy_advice;
+    if (forks_.verdict() == ForkWatch::Verdict::outvoted) return last_copy_advice;
+    if (forks_.verdict() != ForkWatch::Verdict::clear) {
+        return "a member with a later membership has committed other entries, so this one was "
+               "rolled back; it may have the only copy of acknowledged writes, so stop it and run "
+               "`backup create -data-dir` before you replace it";
+    }
     if (diverged() || digests_.verdict() == DigestWatch::Verdict::diverged) {
         return "this member's state has diverged from the others; if the cluster has lost "
                "committed entries, it may have the only copy of acknowledged writes, so stop it "
                "and run `backup create -data-dir` before you replace it";
     }
-    if (digests_.verdict() == DigestWatch::Verdict::disputed)
-        return "state digests differ, and no quorum has confirmed this member's";
+    if (digests_.verdict() == DigestWatch::Verdict::disputed) {
+        return "state digests differ, and no quorum has confirmed this member's; if that lasts, "
+               "stop it and run `backup create -data-dir`";
+    }
     return {};
 }
 

@@ -160,6 +160,10 @@ bool Replica::admit(const Caller& caller) {
         reject(caller, Status::no_leader, why);
         return false;
     }
+    if (overtaken()) {
+        reject(caller, Status::no_leader, overtaken_advice);
+        return false;
+    }
     if (shutdown_deadline_) {
         reject(caller, Status::unavailable, "this member is stopping");
         return false;
@@ -182,7 +186,8 @@ void Replica::dispatch(const Caller& caller, wire::Request& request) {
                      .items = std::move(items),
                      .node = std::move(node)});
     }
-    if (diverged()) return reject(caller, Status::no_leader, why_state_is_suspect());
+    if (diverged() || forks_.verdict() != ForkWatch::Verdict::clear)
+        return reject(caller, Status::no_leader, why_state_is_suspect());
     if (op == Op::transfer) return transfer(caller, request.member);
     if (op == Op::member_add || op == Op::member_promote || op == Op::member_remove)
         return change_members(caller, request);

@@ -128,6 +128,7 @@ std::string_view Replica::why_not_ready() const {
     if (!admission_.why_refused().empty()) return admission_.why_refused();
     if (const std::string_view why = why_state_is_suspect(); !why.empty()) return why;
     if (!network_.fault().empty()) return network_.fault();
+    if (overtaken()) return overtaken_advice;
     if (founding_.waiting()) return founding_.reason();
     if (!core_.configuration().contains(options_.id)) return "not a member";
     if (store().log().disk_full()) return "the disk is full";
@@ -165,8 +166,9 @@ wire::NodeStatus Replica::status() const {
         .warnings = admission_.warnings()};
     if (!snapshots_.warning().empty()) node.warnings.emplace_back(snapshots_.warning());
     if (!witness_file_.warning().empty()) node.warnings.push_back(witness_file_.warning());
-    for (const raft::NodeId id : witness_.forked()) {
-        if (!core_.configuration().contains(id)) continue;
+    for (const auto& [id, peer] : forks_.peers()) {
+        const bool contested = forks_.verdict() == ForkWatch::Verdict::contested;
+        if (!peer.forked || !(contested || core_.configuration().contains(id))) continue;
         node.warnings.push_back(
             "member " + std::to_string(id) +
             " has committed other entries; take a backup of both before you replace either");

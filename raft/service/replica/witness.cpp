@@ -5,7 +5,6 @@
 #include <algorithm>
 
 #include <promtact/base/assert.hpp>
-#include <promtact/raft/quorum.hpp>
 
 namespace promtact::service {
 namespace {
@@ -13,28 +12,17 @@ namespace {
 constexpr std::size_t earlier_starts_max = 32;
 constexpr std::size_t witnessed_peers_max = wire::sightings_max - earlier_starts_max - 1;
 
-/// Whether no log can hold both the entry and these beginnings of terms.
-bool excludes(const std::vector<wire::TermStart>& terms, raft::LogPosition entry) {
-    return std::ranges::any_of(terms, [entry](const wire::TermStart& start) {
-        return (entry.term < start.entry.term) != (entry.index < start.entry.index);
-    });
-}
-
-bool contradicts(
-    const std::vector<wire::TermStart>& ours, const std::vector<wire::TermStart>& theirs,
-    raft::LogPosition their_end) {
-    for (const wire::TermStart& start : theirs) {
-        const auto same = std::ranges::find(ours, start.entry, &wire::TermStart::entry);
-        const bool two_leaders = same != ours.end() && same->leader != raft::no_node &&
-                                 start.leader != raft::no_node && same->leader != start.leader;
-        if (two_leaders || excludes(ours, start.entry)) return true;
-    }
-    return excludes(ours, their_end);
-}
-
 } // namespace
 
+void Witness::note_reached(const wire::Report& report) {
+    for (const wire::Sighting& seen : report.sightings) {
+        if (reached_.size() < wire::instances_max || reached_.contains(seen.member))
+            reached_[seen.member] = std::max(reached_[seen.member], seen.committed);
+    }
+}
+
 void Witness::restore(const wire::Report& stored) {
+    note_reached(stored);
     for (const wire::Sighting& seen : stored.sightings) {
         if (seen.member != own_.member) {
             if (peers_.size() < witnessed_peers_max) peers_[seen.member] = seen;
@@ -47,8 +35,6 @@ void Witness::restore(const wire::Report& stored) {
             own_.committed = std::max(own_.committed, seen.committed);
     }
     advance(0);
-    for (const wire::TermStart& start : stored.terms)
-        if (start.entry.index <= own_.committed.index) terms_.push_back(start);
 }
 
 void Witness::advance(raft::Term durable_term) {
@@ -59,21 +45,10 @@ void Witness::advance(raft::Term durable_term) {
     PROMTACT_ASSERT(own_.term <= core_.term());
 }
 
-void Witness::on_term_start(raft::LogPosition entry) {
-    if (!terms_.empty() && entry.term <= terms_.back().entry.term) return; // a replay
-    if (terms_.size() == wire::term_starts_max) terms_.erase(terms_.begin());
-    terms_.push_back({entry, entry.term == core_.term() ? core_.leader() : raft::no_node});
-}
-
 void Witness::hear(raft::NodeId peer, const wire::Report& report) {
     const auto now = std::ranges::find(report.sightings, peer, &wire::Sighting::member);
     if (now == report.sightings.end()) return; // an earlier release
-    if (contradicts(terms_, report.terms, now->committed) ||
-        contradicts(report.terms, terms_, own_.committed)) {
-        forked_.insert(peer);
-        return;
-    }
-    forked_.erase(peer);
+    note_reached(report);
     if (peers_.size() == witnessed_peers_max) {
         std::erase_if(
             peers_, [this](const auto& one) { return !core_.configuration().contains(one.first); });
@@ -108,17 +83,10 @@ Witness::proof_of_rollback(const wire::Report& report, raft::LogPosition lost) c
     return !dealt_with && forgot_start(*seen) ? std::optional(*seen) : std::nullopt;
 }
 
-bool Witness::outvoted() const {
-    return !forked_.empty() && !raft::has_quorum(core_.configuration(), [this](raft::NodeId voter) {
-        return !forked_.contains(voter);
-    });
-}
-
 void Witness::add_to(wire::Report& report) const {
     report.sightings.push_back(own_);
     for (const auto& peer : peers_)
         report.sightings.push_back(peer.second);
-    report.terms = terms_;
 }
 
 wire::Report Witness::to_store() const {

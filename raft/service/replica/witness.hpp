@@ -3,15 +3,12 @@
 //
 // Remembers how far each member has come. A member that was restored from an older copy cannot know
 // that itself, but the first frame after a hello tells it what that peer has seen, before any vote.
-//
-// If no running peer had seen anything, the others go on without entries that were committed. Each
-// term begins at one committed index, so comparing those finds the fork even after a compaction.
+// A sighting can make a member wait for another. It never marks one as diverged.
 #pragma once
 
 #include <cstdint>
 #include <map>
 #include <optional>
-#include <set>
 #include <utility>
 #include <vector>
 
@@ -30,18 +27,17 @@ class Witness {
     void restore(const wire::Report& stored);
     /// Call it only while the log is known to be in its place.
     void advance(raft::Term durable_term);
-    /// For each no-op that is applied.
-    void on_term_start(raft::LogPosition entry);
+    /// Requires: the peer has the same history
     void hear(raft::NodeId peer, const wire::Report& report);
 
     /// What the report has seen of this member, if that proves a rollback that the core does not
     /// know of. `lost` is how far a damaged log is known to have reached.
     [[nodiscard]] std::optional<wire::Sighting>
     proof_of_rollback(const wire::Report& report, raft::LogPosition lost) const;
-    /// The peers whose committed entries contradict ours.
-    [[nodiscard]] const std::set<raft::NodeId>& forked() const noexcept { return forked_; }
-    /// Whether the other voters are too few for a quorum.
-    [[nodiscard]] bool outvoted() const;
+    /// For each member, the latest committed entry that we or any peer have seen it hold.
+    [[nodiscard]] const std::map<raft::NodeId, raft::LogPosition>& reached() const noexcept {
+        return reached_;
+    }
     [[nodiscard]] raft::LogPosition committed() const noexcept { return own_.committed; }
 
     void add_to(wire::Report& report) const;
@@ -50,14 +46,14 @@ class Witness {
     bool take_news() noexcept { return std::exchange(news_, false); }
 
   private:
+    void note_reached(const wire::Report& report);
     [[nodiscard]] bool forgot_start(const wire::Sighting& seen) const;
 
     const raft::Core& core_;
     wire::Sighting own_;
     std::vector<wire::Sighting> earlier_starts_{}; // ours, newest first
     std::map<raft::NodeId, wire::Sighting> peers_{};
-    std::vector<wire::TermStart> terms_{};
-    std::set<raft::NodeId> forked_{};
+    std::map<raft::NodeId, raft::LogPosition> reached_{};
     bool news_ = true;
 };
 

@@ -2,6 +2,7 @@
 // Copyright the Promtact authors
 //
 // A stopped member whose directory is put back to an older copy.
+#include <algorithm>
 #include <filesystem>
 #include <fstream>
 
@@ -31,6 +32,88 @@ struct ServiceRollback : Service {
         fs::remove_all(node(2).data_dir + part);
         fs::rename((directory / "old").concat(part), node(2).data_dir + part);
         skip_log();
+    }
+    using Ids = std::vector<std::uint64_t>;
+    /// Stops every member, and copies all directories under this name.
+    void save(const std::string& name) {
+        for (auto& [id, server] : running)
+            server.stop = true;
+        while (!running.empty())
+            stop(running.begin()->first);
+        for (const wire::NodeConfig& one : file.nodes)
+            fs::copy(one.data_dir, one.data_dir + name, fs::copy_options::recursive);
+    }
+    void put_back(const std::string& name, const Ids& ids, const std::string& part = "") {
+        for (const std::uint64_t id : ids) {
+            const std::string& path = node(id).data_dir;
+            fs::remove_all(path + part);
+            fs::copy((path + name).append(part), path + part, fs::copy_options::recursive);
+        }
+        skip_log();
+    }
+    void start_all(const Ids& ids) {
+        for (const std::uint64_t id : ids)
+            start(id);
+    }
+    bool become_ready(const Ids& ids) {
+        return eventually([&] {
+            return std::ranges::all_of(ids, [&](std::uint64_t id) { return status(id).ready; });
+        });
+    }
+    bool reports(std::uint64_t id, const std::string& text) {
+        return eventually([&] { return status(id).problem.find(text) != std::string::npos; });
+    }
+    void change(const wire::Request& request) {
+        ASSERT_TRUE(eventually([&] { return user().call(request).ok(); }));
+    }
+    /// Saves 3 voters as "early". Then the cluster grows, writes "late", and is saved as "late".
+    void grow_to(std::uint64_t count, const Ids& removed = {}) {
+        launch(3);
+        ASSERT_TRUE(user().put("k", "early").ok());
+        save("early");
+        launch(3);
+        for (std::uint64_t id = 4; id <= count; ++id) {
+            declare(id);
+            node(id).join = true;
+            change(
+                {.op = Op::member_add,
+                 .member = id,
+                 .peer_address = node(id).peer,
+                 .client_address = node(id).client});
+            start(id);
+            change({.op = Op::member_promote, .member = id});
+        }
+        lead(1);
+        lead(count);
+        for (const std::uint64_t id : removed)
+            change({.op = Op::member_remove, .member = id});
+        ASSERT_TRUE(user().put("k", "late").ok());
+        // Each member has heard from each other since: a connection begins with a report.
+        for (std::uint64_t id = removed.size() + 1; id <= count; ++id) {
+            stop(id);
+            start(id);
+            ASSERT_TRUE(eventually([&] {
+                const wire::NodeStatus now = status(id);
+                return now.ready && std::ranges::all_of(now.members, &wire::Member::connected);
+            }));
+        }
+        save("late");
+    }
+    /// These members go back, and acknowledge a write before any other runs.
+    void fork_off(const Ids& ids) {
+        put_back("early", ids);
+        start_all(ids);
+        ASSERT_TRUE(user().put("k", "forked").ok());
+        for (const std::uint64_t id : ids)
+            ASSERT_TRUE(eventually([&] {
+                return status(id).ready && ask({.op = Op::get, .key = "k"}, id).value == "forked";
+            }));
+    }
+    void expect_diverged(const Ids& ids) {
+        for (const std::uint64_t id : ids) {
+            ASSERT_TRUE(eventually([&] { return status(id).role == "diverged"; })) << id;
+            EXPECT_THAT(ask({.op = Op::put, .key = "k"}, id).message, HasSubstr("backup create"));
+        }
     }
     void expect_wait_and_repair() {
         start(2);
@@ -101,6 +184,79 @@ TEST_F(ServiceRollback, AMissingDamagedOrForeignWitnessFileAccusesNobody) {
     EXPECT_TRUE(eventually([&] { return fs::exists(node(1).data_dir + "/WITNESS"); }));
     const std::scoped_lock lock(mutex);
     EXPECT_THAT(log, ::testing::Not(HasSubstr("rolled back")));
+}
+
+TEST_F(ServiceRollback, ARestoredMinorityStopsAtTheFirstSignOfALaterMembership) {
+    grow_to(5);
+    fork_off({1, 2});
+    start(3);
+    for (const std::uint64_t id : {1U, 2U}) {
+        ASSERT_TRUE(reports(id, "later membership"));
+        EXPECT_EQ(ask({.op = Op::put, .key = "k"}, id).status, Status::no_leader);
+    }
+    start_all({4, 5});
+    expect_diverged({1, 2});
+    EXPECT_EQ(user().get("k").value, "late");
+    save("settled");
+    start_all({1, 2});
+    expect_diverged({1, 2});
+}
+
+TEST_F(ServiceRollback, RestoredMembersStopAlthoughTheyWereRemovedSince) {
+    grow_to(5, {1, 2});
+    const wire::ClusterFile current = file;
+    file.nodes.resize(3); // their cluster files went back too
+    fork_off({1, 2, 3});
+    file = current;
+    start_all({4, 5});
+    expect_diverged({1, 2, 3});
+    EXPECT_EQ(user().get("k").value, "late");
+}
+
+TEST_F(ServiceRollback, OneForgottenHostDoesNotCondemnARestoredCluster) {
+    grow_to(4);
+    fork_off({1, 2, 3});
+    start(4);
+    expect_diverged({4});
+    EXPECT_TRUE(become_ready({1, 2, 3}));
+    EXPECT_EQ(user().get("k").value, "forked");
+}
+
+TEST_F(ServiceRollback, AStaleWitnessFileDoesNotOverruleLogsThatAgree) {
+    file.snapshot_entries = 8;
+    grow_to(4);
+    fork_off({1, 2, 3});
+    auto client = user();
+    for (int n = 0; n < 40; ++n)
+        ASSERT_TRUE(client.put("k", std::to_string(n)).ok());
+    save("agreed");
+    put_back("late", {1, 2, 3}, "/WITNESS");
+    start_all({1, 2, 3});
+    EXPECT_TRUE(become_ready({1, 2, 3}));
+    EXPECT_EQ(user().get("k").value, "39");
+}
+
+TEST_F(ServiceRollback, VotersWhoseLogsAllWentBackServeUnlessRecoveryIsStrict) {
+    grow_to(3);
+    put_back("early", {1, 2, 3}, "/wal");
+    file.strict_recovery = true;
+    start_all({1, 2, 3});
+    for (const std::uint64_t id : {1U, 2U, 3U})
+        ASSERT_TRUE(reports(id, "had committed entries that this log lacks; if that lasts"));
+    save("waiting");
+    file.strict_recovery = false;
+    launch(3);
+    EXPECT_EQ(user().get("k").value, "early");
+}
+
+TEST_F(ServiceRollback, VotersWhoseLogsAllWentBackWaitForAMemberThatJoinedSince) {
+    grow_to(4);
+    put_back("early", {1, 2, 3}, "/wal");
+    start_all({1, 2, 3});
+    ASSERT_TRUE(logs("member 4, which is not connected, had committed entries"));
+    start(4);
+    EXPECT_EQ(user().get("k").value, "late");
+    EXPECT_TRUE(become_ready({1, 2, 3, 4}));
 }
 
 } // namespace rollback_test

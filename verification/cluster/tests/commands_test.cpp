@@ -2,6 +2,8 @@
 // Copyright the Promtact authors
 //
 // The cluster, ctl, backup and bench service commands, typed into a shell as a user would.
+#include <fstream>
+
 #include <promtact/base/read_file.hpp>
 
 #include "fixture_internal.hpp"
@@ -93,6 +95,32 @@ TEST_F(ServiceCommands, ThePeerAddressDoesNotMoveTheOtherPorts) {
              "-client-address", at[1], "-http-address", at[2]}});
     ASSERT_TRUE(server);
     EXPECT_TRUE(eventually([&] { return http_get(at[2], "/readyz").value_or({}).status == 200; }));
+}
+
+TEST_F(ServiceCommands, StatusFailsIfTwoMembersLead) {
+    const auto at = *free_addresses(4);
+    const auto serve = [&](std::size_t member) { // each is the only voter that it knows of
+        const std::string id = std::to_string(member);
+        std::ofstream(scratch.path() / (id + ".json"))
+            << R"({"clusterId": ")" << std::string(32, '1') << R"(", "segmentBytes": 1048576, )"
+            << R"("nodes": [{"id": )" << id << R"(, "dataDir": ")" << id << R"(", "peer": ")"
+            << at[member + 1] << R"(", "client": ")" << at[member - 1] << R"("}]})";
+        auto server = process::Process::start(
+            {.argv = {
+                 test_build_path("bin/promtactd"), "-config", scratch.path() / (id + ".json"),
+                 "-id", id}});
+        EXPECT_TRUE(eventually(
+            [&] { return shell("promtactctl -c " + id + ".json status").exit_code == 0; }));
+        return server;
+    };
+    const auto first = serve(1);
+    for (const char* terms : {"equal terms", "different terms"}) {
+        const auto second = serve(2);
+        EXPECT_THAT(
+            sh("promtactctl -timeout 20s -address " + at[0] + "," + at[1] + " status", 7),
+            HasSubstr("member 1 and member 2 both lead"))
+            << terms;
+    }
 }
 
 TEST_F(ServiceCommands, CtlReadsAndWrites) {

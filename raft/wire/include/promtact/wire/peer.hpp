@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 #include <vector>
@@ -50,8 +51,18 @@ struct Sighting {
 /// The first entry of a term, once that is committed.
 struct TermStart {
     raft::LogPosition entry{};
-    std::uint64_t leader = 0; // 0: unknown
+    std::uint64_t leader = 0; // only release 0.5.0 sets it
+    std::uint64_t sequel = 0; // a hash of the term's second entry; 0: unknown
     friend bool operator==(const TermStart&, const TermStart&) = default;
+};
+
+/// Decides which of two members stops if they have committed different entries.
+struct Standing {
+    std::uint64_t membership = 0; // rises by at least 1 with each applied membership change
+    std::uint64_t voters = 0;     // a hash of the voters' ids
+    bool ready = false;
+    bool diverged = false;
+    friend bool operator==(const Standing&, const Standing&) = default;
 };
 
 inline constexpr std::size_t sightings_max = 128;
@@ -75,6 +86,8 @@ struct Report {
     /// up to release 0.4.0, `terms` is not sent.
     std::vector<Sighting> sightings{};
     std::vector<TermStart> terms{}; // the latest that the sender has applied, oldest first
+    /// Sent only with `sightings`. If it is missing, as up to release 0.5.0, so is each `sequel`.
+    std::optional<Standing> standing{};
     friend bool operator==(const Report&, const Report&) = default;
 };
 
