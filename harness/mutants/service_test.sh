@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
 #
-# service_test.sh SERVICE_MUTANTS ROOT [ID...]: one general sweep must kill each service mutant.
+# service_test.sh SERVICE_MUTANTS ROOT [ID...]: a general sweep must kill each service mutant.
 set -u
 program=$1
 root=$2
@@ -13,7 +13,8 @@ trap 'rm -rf "$work"' EXIT
 cd "$work" || exit 2
 status=0
 for id in $ids; do
-    "$program" sweep -c "$root/examples/scenarios/service-swarm.json" --protocol "$id" \
+    case $id in R*) scenario=rewind ;; *) scenario=swarm ;; esac
+    "$program" sweep -c "$root/examples/scenarios/service-$scenario.json" --protocol "$id" \
         --strategy swarm --faults 3 --seeds 3000 --shrink-runs 0 >report 2>&1
     if grep -E '^verdict +(fail|stuck)' report >verdict; then
         echo "$id killed: $(cat verdict)"

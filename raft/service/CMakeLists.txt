@@ -36,6 +36,7 @@ promtact_library(service_sim UNIT raft/service/sim SOURCES
   sim/accidents.cpp sim/admin.cpp sim/audit.cpp sim/ballast.cpp sim/caller.cpp sim/conduct.cpp sim/drive.cpp
   sim/machine.cpp sim/nemesis.cpp sim/probes.cpp sim/process.cpp sim/protocol.cpp sim/sim_host.cpp sim/users.cpp
   sim/copies.cpp sim/durability.cpp sim/rollback.cpp sim/tampering.cpp sim/version1.cpp
+  sim/archive.cpp sim/rewind.cpp
   DEPENDS promtact::sim_main PRIVATE promtact::raft_service promtact::client promtact::raft_kv promtact::raft_store)
 # The simulator with a copy of disk/ and replica/ that counts its lines, for tools/run_service_coverage.sh.
 if(PROJECT_IS_TOP_LEVEL AND TARGET promtact_service_sim)

@@ -34,6 +34,9 @@ class Admin {
 
     /// Empty if nothing is left to do and every voter is ready.
     [[nodiscard]] std::string unfinished() const;
+    [[nodiscard]] bool founding() const { return founding_; }
+    /// No membership change is planned or in flight.
+    [[nodiscard]] bool steady() const;
     /// Counts restores and rebuilds.
     [[nodiscard]] std::uint64_t generation() const { return generation_; }
     [[nodiscard]] const std::map<std::uint64_t, NodeId>& members() const { return members_; }
@@ -60,7 +63,6 @@ class Admin {
     Caller* idle_caller(const Users::Runs& runs);
     [[nodiscard]] std::uint64_t member_on(const Machine& machine) const;
     [[nodiscard]] bool all_ready() const;
-    [[nodiscard]] bool steady() const;
     [[nodiscard]] wire::NodeConfig configure(std::uint64_t member, NodeId machine, bool join);
     void install_unit(Machine& machine, std::uint64_t member);
     void restore_on(Machine& machine);

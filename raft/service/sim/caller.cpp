@@ -125,7 +125,7 @@ void Caller::check(const wire::Response& response) {
     if (response.status == wire::Status::timeout) world_.reach(goal::timed_out);
     if (response.status == wire::Status::session_expired) world_.reach(goal::expired);
     const bool seen_before = response.duplicate || response.status == wire::Status::stale_request;
-    if (!seen_before || sent_.in_doubt) return;
+    if (!seen_before || sent_.in_doubt || world_.rewound) return;
     world_.violate(
         sent_.attempts == 1 ? "a session belongs to one client"
                             : "an attempt that was refused has no effect",

@@ -153,11 +153,11 @@ void Conduct::on_status(
         violate("members with different cluster files refuse each other", "has a peer");
     if (condition_.leftover) return;
     check_addresses(node, peers);
-    world_.note_state(node.applied, node.digest, node.id);
+    if (!world_.rewound) world_.note_state(node.applied, node.digest, node.id);
     if (node.snapshots_installed > 0) world_.reach(goal::installed);
     if (node.leader == node.id && node.problem.starts_with("no write has committed"))
         world_.reach(goal::no_commit);
-    if (node.role == "diverged" && node.id != world_.skewed)
+    if (node.role == "diverged" && node.id != world_.skewed && !world_.rewound)
         violate("only a member that differs reports it", "says that it has diverged");
     if (world_.quota != 0 && node.quota_used_bytes > world_.quota_max()) {
         violate(

@@ -263,15 +263,42 @@ std::unique_ptr<Storage> Drive::durable(const std::string& directory) {
         pool_, part, disk::ModelStorageOptions{.limits = disk_.limits()});
 }
 
+Drive::Image Drive::image() const {
+    const disk::Image& whole = disk_.model().completed();
+    Image found;
+    for (const auto& [path, prefix] : prefixes_) {
+        auto& files = found[path];
+        for (const disk::Image::Link& link : whole.links) {
+            const std::string_view name = pool_.name(link.name);
+            if (name.starts_with(prefix))
+                files.emplace(name.substr(prefix.size()), whole.files[link.inode]);
+        }
+    }
+    return found;
+}
+
+void Drive::restore(const Image& image, const std::string& directory) {
+    PROMTACT_ASSERT(!prefixes_.contains(directory));
+    make_directory(directory);
+    for (const auto& [name, file] : image.at(directory)) {
+        const bool written = put_file(pool_, file, (directory + "/").append(name));
+        PROMTACT_ASSERT(written);
+    }
+}
+
 bool Drive::copy_file(Drive& source, const std::string& from, const std::string& to) {
+    const disk::Image& image = source.disk_.model().completed();
+    return put_file(
+        source.pool_, image.files[image.find(source.pool_.name(source.disk_name(from)))->inode],
+        to);
+}
+
+bool Drive::put_file(const disk::Pool& pool, const disk::FileImage& file, const std::string& to) {
     constexpr std::uint32_t number = 16 * files_per_view; // beyond those of the views
     constexpr std::string_view partial = "copy";
-    const disk::Image& image = source.disk_.model().completed();
-    const disk::FileImage& file =
-        image.files[image.find(source.pool_.name(source.disk_name(from)))->inode];
     wire::Bytes bytes;
     for (std::size_t atom = 0; bytes.size() < file.size; ++atom) {
-        const auto piece = source.pool_.bytes(file.atom(atom));
+        const auto piece = pool.bytes(file.atom(atom));
         bytes.insert(bytes.end(), piece.begin(), piece.end());
     }
     bytes.resize(file.size);

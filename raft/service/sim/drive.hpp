@@ -49,6 +49,9 @@ class Drive {
         std::optional<Fuse::Effect> dead{}; // every further request fails
     };
 
+    /// The files of each directory, by path and name. It shares their bytes with the drive.
+    using Image = std::map<std::string, std::map<std::string, disk::FileImage>>;
+
     Drive(const World& world, NodeId machine);
 
     std::optional<Fuse> fuse{};
@@ -79,8 +82,12 @@ class Drive {
     [[nodiscard]] std::optional<service::FileFacts> examine(const std::string& path) const;
     /// A copy of what a power cut is certain to leave of the directory.
     [[nodiscard]] std::unique_ptr<Storage> durable(const std::string& directory);
+    /// What a snapshot of the volumes would hold now.
+    [[nodiscard]] Image image() const;
 
     // These are durable at once.
+    /// Creates a directory from an earlier image() of this drive. Requires: the disk is not full
+    void restore(const Image& image, const std::string& directory);
     /// Replaces the files of `to`. False if `from` is missing or the disk is full.
     bool copy_directory(Drive& source, const std::string& from, const std::string& to);
     /// Atomic. False if the disk is full. Requires: `from` exists
@@ -109,6 +116,7 @@ class Drive {
     bool submit(View& view, const IoOp& op);
     void hand_out(const IoDone& done);
     void await(View& view);
+    bool put_file(const disk::Pool& pool, const disk::FileImage& file, const std::string& to);
     void change(IoOp op);
     bool perform(const IoOp& op);
     void forget_links(const IoOp& op);

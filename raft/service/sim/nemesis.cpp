@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "sim/audit.hpp"
+#include "sim/rewind.hpp"
 #include "sim/world.hpp"
 
 namespace promtact::service_sim {
@@ -152,6 +153,7 @@ void add_incidents(sim::Case& run, std::uint64_t most) {
     const bool audit = sim::setting_of(scenario, "audit", 0) != 0;
     Incidents(scenario, scenario.steps * (audit ? 4 : 3) / 5).add(most);
     if (audit) scenario.steps += Audit::steps_max;
+    scenario.steps += Rewind::steps_max(sim::setting_of(scenario, "rewinds", 0));
 }
 
 } // namespace promtact::service_sim

@@ -283,7 +283,7 @@ void Process::admit_peer(ConnectionId connection) {
 
 /// A client has one request in flight on a connection.
 void Process::note_responses(const Stream& stream) const {
-    if (!stream.write || stream.output.empty()) return;
+    if (!stream.write || stream.output.empty() || world_.rewound) return;
     const wire::Frame frame = **wire::parse_frame(stream.output);
     if (frame.version == 1) {
         const wire::v1::Response response = *wire::v1::decode_response(frame.payload);

@@ -19,6 +19,7 @@
 #include "sim/audit.hpp"
 #include "sim/durability.hpp"
 #include "sim/nemesis.hpp"
+#include "sim/rewind.hpp"
 
 namespace promtact::service_sim {
 namespace {
@@ -45,7 +46,10 @@ World world_of(const Scenario& scenario) {
     Draws draws(scenario.seed, Draws::Stream::settings);
     World world{.seed = scenario.seed, .step = Time(scenario.tick_ns), .machines = scenario.nodes};
     world.voters = sim::setting_of(scenario, "voters", std::min(scenario.nodes, 3U));
-    world.founders = sim::setting_of(scenario, "founders", draws.one_in(3) ? 1 : world.voters);
+    world.rewinds = sim::setting_of(scenario, "rewinds", 0);
+    std::uint64_t founders = draws.one_in(3) ? 1 : world.voters;
+    if (world.rewinds > 0) founders = draws.between(1, world.voters);
+    world.founders = sim::setting_of(scenario, "founders", founders);
     world.clients = sim::setting_of(scenario, "clients", 6);
     world.version1_clients = sim::setting_of(scenario, "version1Clients", 0);
     world.readers = sim::setting_of(scenario, "readers", 0) != 0;
@@ -76,7 +80,7 @@ class Site {
     explicit Site(const Scenario& scenario)
         : scenario_(scenario), world_(world_of(scenario)), machines_(machines_of(world_)),
           users_(world_, machines_), admin_(world_, machines_, users_),
-          audit_(world_, admin_, users_) {
+          audit_(world_, admin_, users_), rewind_(world_, machines_, admin_, users_) {
         for (Machine& machine : machines_) {
             ids_.push_back(machine.id());
             by_id_.push_back(&machine);
@@ -86,14 +90,14 @@ class Site {
 
     [[nodiscard]] std::span<const NodeId> nodes() const { return ids_; }
     void tick(NodeId id) {
-        if (!audit_.complete()) at(id).step();
+        if (!complete()) at(id).step();
     }
     void resume(NodeId id, std::uint64_t ticks) { at(id).host().advance(ticks); }
     void deliver(NodeId id, const Message& message) {
         if (world_.now() >= at(id).dark_until) at(id).sockets().deliver(message);
     }
     void drain(NodeId id, engine::Outbox<Message>& outbox) {
-        if (audit_.complete()) return;
+        if (complete()) return;
         at(id).run();
         for (Message& message : at(id).sockets().take_segments())
             outbox.send(std::move(message));
@@ -117,7 +121,7 @@ class Site {
     Users& users() { return users_; }
     void attach(SiteEngine& run);
     void command(std::uint64_t number) {
-        if (!audit_.begun()) users_.command(number, runs_);
+        if (!closing()) users_.command(number, runs_);
     }
     sim::Tried operate(const Operation& operation) { return admin_.operate(operation, runs_); }
     void administer();
@@ -127,6 +131,9 @@ class Site {
     [[nodiscard]] bool recovered() const {
         return users_.last_write() >= world_.calm && admin_.unfinished().empty();
     }
+    /// The clients have stopped for the last part of the run.
+    [[nodiscard]] bool closing() const { return audit_.begun() || rewind_.begun(); }
+    [[nodiscard]] bool complete() const { return audit_.complete() || rewind_.complete(); }
     void expect_recovery(SiteEngine& run);
     void note_state(std::uint64_t index, const std::string& digest, std::uint64_t member);
 
@@ -136,6 +143,7 @@ class Site {
     Users users_;
     Admin admin_;
     Audit audit_;
+    Rewind rewind_;
     bool timely_ = false;
     std::optional<engine::Broken> disagreement_{};
     std::vector<Machine*> by_id_{};
@@ -162,6 +170,7 @@ void Site::attach(SiteEngine& run) {
     world_.violate = [&run](std::string_view property, const std::string& text) {
         if (!run.stop()) run.violate(std::string(property), {.text = text});
     };
+    world_.violated = [&run] { return static_cast<bool>(run.stop()); };
     world_.on_chunk = [this](NodeId receiver, bool last) { admin_.ambush(receiver, last); };
     world_.on_acknowledged =
         std::bind_front(check_acknowledgement, std::cref(world_), std::ref(machines_));
@@ -169,14 +178,15 @@ void Site::attach(SiteEngine& run) {
     world_.note_state = std::bind_front(&Site::note_state, this);
     run.goals().declare(std::string(goal::written));
     for (const std::string_view name :
-         {goal::duplicate,   goal::no_effect,   goal::expired,      goal::backup,
-          goal::installed,   goal::promoted,    goal::removed,      goal::turned_away,
-          goal::restored,    goal::timed_out,   goal::version1,     goal::no_commit,
-          goal::slow_leader, goal::start_cut,   goal::snapshot_cut, goal::rewritten,
-          goal::rejected,    goal::abandoned,   goal::rebuilt,      goal::leftover,
-          goal::over_quota,  goal::diverged,    goal::salvaged,     goal::audited,
-          goal::clone,       goal::lost_log,    goal::older_copy,   goal::failed_call,
-          goal::several,     goal::rolled_back, goal::tidied}) {
+         {goal::duplicate,     goal::no_effect,     goal::expired,      goal::backup,
+          goal::installed,     goal::promoted,      goal::removed,      goal::turned_away,
+          goal::restored,      goal::timed_out,     goal::version1,     goal::no_commit,
+          goal::slow_leader,   goal::start_cut,     goal::snapshot_cut, goal::rewritten,
+          goal::rejected,      goal::abandoned,     goal::rebuilt,      goal::leftover,
+          goal::over_quota,    goal::diverged,      goal::salvaged,     goal::audited,
+          goal::clone,         goal::lost_log,      goal::older_copy,   goal::failed_call,
+          goal::several,       goal::rolled_back,   goal::tidied,       goal::rewound_serves,
+          goal::rewound_forks, goal::rewound_waits, goal::rewound}) {
         run.goals().declare(std::string(name), true);
     }
     run.watch("replicas agree at every index", [this] { return disagreement_; });
@@ -207,10 +217,12 @@ void Site::note_state(std::uint64_t index, const std::string& digest, std::uint6
 }
 
 void Site::administer() {
-    if (audit_.complete()) return;
-    admin_.step(runs_);
-    const bool due = world_.audit && timely_ && world_.now() >= world_.calm;
-    if (audit_.begun() || (due && recovered())) audit_.step();
+    if (complete()) return;
+    if (!rewind_.begun()) admin_.step(runs_);
+    if (world_.rewinds > 0) rewind_.record();
+    if (!world_.audit && world_.rewinds == 0) return;
+    if (!closing() && !(timely_ && world_.now() >= world_.calm && recovered())) return;
+    world_.audit ? audit_.step() : rewind_.step();
 }
 
 void Site::expect_recovery(SiteEngine& run) {
@@ -228,7 +240,7 @@ void Site::expect_recovery(SiteEngine& run) {
     run.expect(
         {.name = "writes succeed and every voter is ready again",
          .within = recovery_steps,
-         .holds = [this] { return audit_.begun() || recovered(); },
+         .holds = [this] { return closing() || recovered(); },
          .expected = [this] { return timely_ && scenario_.propose_every.value > 0; },
          .explain =
              [this] {
@@ -248,6 +260,8 @@ std::optional<sim::Objection> objection_to(const Scenario& scenario) {
         return sim::Objection{"settings.voters", "there are more voters than nodes"};
     if (world.founders > world.voters)
         return sim::Objection{"settings.founders", "there are more founders than voters"};
+    if (world.audit && world.rewinds > 0)
+        return sim::Objection{"settings.rewinds", "a run ends with rewinds or with an audit"};
     for (std::size_t n = 0; n < scenario.operations.size(); ++n) {
         const std::vector<NodeId>& nodes = scenario.operations[n].nodes;
         if (nodes.size() > 1 || (!nodes.empty() && nodes[0].value() - 1 >= scenario.nodes)) {
@@ -276,7 +290,7 @@ sim::Protocol protocol() {
         {"keys", 1, 1000},          {"diskSteps", 0, 10}, {"snapshotEntries", 1, 1'000'000},
         {"founded", 0, 1},          {"nemesis", 0, 100},  {"log", 0, 1},
         {"version1Clients", 0, 64}, {"readers", 0, 1},    {"replyLostEvery", 0, 1'000'000},
-        {"varied", 0, 1},           {"audit", 0, 1}};
+        {"varied", 0, 1},           {"audit", 0, 1},      {"rewinds", 0, 16}};
     parts.refuse = objection_to;
     parts.words = Admin::words();
     parts.operate = [](SiteEngine&, Site& site, const Operation& operation, std::uint64_t) {

@@ -19,9 +19,9 @@ Scenario example(const std::string& name) {
     return *scenario::load_scenario(test_source_path("examples/scenarios/" + name));
 }
 
-sim::Case drawn(std::uint64_t seed) {
+sim::Case drawn(std::uint64_t seed, const std::string& name = "service-swarm.json") {
     const sim::StrategyOptions swarm{.kind = sim::StrategyKind::swarm, .faults = 3};
-    return sim::plan(swarm, example("service-swarm.json"), protocol(), seed);
+    return sim::plan(swarm, example(name), protocol(), seed);
 }
 
 TEST(ServiceSim, SurvivesAWipeAPowerCutAndARestore) {
@@ -148,6 +148,13 @@ TEST(ServiceSim, SurvivesTidiedDirectoriesAndARollback) {
         "a member learns that it was rolled back"};
     const sim::RunReport report = sim::run_case(protocol(), run);
     EXPECT_EQ(report.verdict, engine::Verdict::pass) << report.text;
+}
+
+TEST(ServiceSim, KeepsOneHistoryUnderDrawnRewinds) {
+    for (std::uint64_t seed = 1; seed <= 8; ++seed) {
+        const sim::RunReport report = sim::run_case(protocol(), drawn(seed, "service-rewind.json"));
+        EXPECT_EQ(report.verdict, engine::Verdict::pass) << "seed " << seed << ": " << report.text;
+    }
 }
 
 TEST(ServiceSim, RefusesWhatItCannotSimulate) {

@@ -70,7 +70,8 @@ class Draws {
         caller,
         ballast,
         probe,
-        variety
+        variety,
+        rewind
     };
 
     Draws(std::uint64_t seed, Stream stream, std::uint64_t index = 0)
@@ -101,6 +102,7 @@ struct World {
     std::uint64_t disk_steps = 0;
     bool close_founding = true;
     bool audit = false;
+    std::uint64_t rewinds = 0;
 
     bool varied = false; // the following are drawn, and there are probes and large values
     std::uint32_t sector_bytes = 512;
@@ -119,6 +121,7 @@ struct World {
     std::map<std::uint64_t, wire::Member> addresses{}; // of all members that this cluster has had
     std::uint64_t skewed = 0;       // a member whose digests seem to differ from the others'
     std::uint64_t ambush_until = 0; // step; until then on_chunk() is called
+    bool rewound = false; // acknowledged writes may be lost, and Rewind checks the histories
 
     std::function<void(NodeId receiver, bool last)> on_chunk{};
     /// A server is about to send the answer to a write. The request is empty for version 1.
@@ -129,6 +132,7 @@ struct World {
         note_state{};                     // member 0: a backup
     std::function<std::uint64_t()> now{}; // the engine's step
     std::function<void(std::string_view property, const std::string& text)> violate{};
+    std::function<bool()> violated{};
     std::function<void(std::string_view goal)> reach{};
 
     [[nodiscard]] Time steps(std::uint64_t count) const {
@@ -171,6 +175,10 @@ inline constexpr std::string_view several = "several members are damaged at once
 inline constexpr std::string_view rolled_back = "a member learns that it was rolled back";
 inline constexpr std::string_view tidied = "a segment without data is deleted, linked or replaced";
 inline constexpr std::string_view audited = "the audit is complete";
+inline constexpr std::string_view rewound_serves = "a rewound cluster serves";
+inline constexpr std::string_view rewound_forks = "a rewound cluster stops one of two histories";
+inline constexpr std::string_view rewound_waits = "a rewound cluster asks for a backup";
+inline constexpr std::string_view rewound = "the rewinds are complete";
 } // namespace goal
 
 /// Sends the bytes in pieces of about a packet, so that frames arrive in parts, and clears them.
