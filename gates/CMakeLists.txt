@@ -65,6 +65,9 @@ if(PROMTACT_KERNEL)
                 SOURCES disk_at_work/ramp.cpp disk_at_work/rules.cpp disk_at_work/workload.cpp)
   if(PROJECT_IS_TOP_LEVEL)
     promtact_executable(promtact_model_disk SOURCES testing/etcd_hosts/model_disk.cpp DEPENDS PkgConfig::FUSE)
+    promtact_script_test(WatchedHosts.Sample KERNEL LABELS kernel COMMAND python3 -B
+      gates/testing/etcd_hosts/watch_test.py $<TARGET_FILE:promtact_host> $<TARGET_FILE:promtact_model_disk>
+      Causes.test_a_slow_disk_and_a_file_name_that_is_markup Gates.test_a_limit_is_not_blamed_on_the_disk)
     foreach(case IN ITEMS Disks Neighbours Volumes Profiles Limits Pauses)
       promtact_script_test(ModelledHosts.${case} KERNEL LABELS kernel COMMAND python3 -B
         gates/testing/etcd_hosts/hosts_test.py $<TARGET_FILE:promtact_host> $<TARGET_FILE:promtact_model_disk> ${case})

@@ -46,8 +46,10 @@ discover_tests(PROGRAM "{self.build}/kv_tests" UNIT kv {common} FILES kv/map_tes
     def test_each_case_of_a_group_runs_once_with_the_label_of_its_unit(self):
         self.program("group", CASES, built_at=2000)
         self.assertEqual(self.registered(), [
-            ("Log.Appends", "group", "unit", "wal"), ("Suite.Shared", "group", "unit", "wal"),
-            ("Rows/Map.Finds/0", "group", "kv", "unit"), ("Map.Large", "group", "kv", "slow")])
+            ("Log.Appends", "group", "level-quick", "unit", "wal"),
+            ("Suite.Shared", "group", "level-quick", "unit", "wal"),
+            ("Rows/Map.Finds/0", "group", "kv", "level-quick", "unit"),
+            ("Map.Large", "group", "kv", "level-release", "slow")])
 
     def test_the_program_that_was_built_last_runs(self):
         self.program("group", CASES, built_at=2000)
@@ -80,7 +82,7 @@ discover_tests(PROGRAM "{self.build}/unit" UNIT a KIND unit TIMEOUT 60 SLOW Larg
                      "A.Cut verification/powercut/a.cpp\n"
                      "RealReceiver.A verification/chaos/a.cpp\n", built_at=1000, body=body)
         self.program("unit", "A.Unit wal/a.cpp\n", built_at=1000, body=body)
-        done = self.run_tests("-j2")
+        done = self.run_tests("-j6")
         self.assertIn("0 tests failed out of 5", done.stdout)
 
     def test_the_log_has_progress_failures_and_skips_but_no_passes(self):

@@ -19,7 +19,7 @@ from typing import Iterator
 PAGES = {"README.md": 99, "docs/README.md": 99, "docs/CHAOS.md": 1, "docs/EXISTING_LIBRARY.md": 1,
          "docs/FINDINGS.md": 1, "docs/MODELS.md": 1, "docs/NODE_PROGRAMS.md": 1,
          "docs/POWER_CUTS.md": 1, "docs/SERVICE.md": 1, "docs/SERVICE_SIMULATION.md": 1,
-         "docs/SPEC.md": 1, "docs/TUTORIAL.md": 1}
+         "docs/SPEC.md": 1, "docs/TUTORIAL.md": 1, "docs/start.md": 99}
 FINDS_A_BUG = re.compile(r"#.*(\bexits? 1\b|: fails$)|--protocol (x\d|forgets-)"
                          r"|^[^#]*(sqlite-off|stale-read|no-fsync|redis-failover|write-skew)"
                          r"|sweep -c abd/")

@@ -121,7 +121,8 @@ def chaos():
 
 
 if __name__ == "__main__":
-    os.environ["PATH"] = f"{Path(sys.argv[1]).resolve().parent}:{os.environ['PATH']}"
+    first = f"{Path(sys.argv[1]).resolve().parent}:{Path(sys.executable).parent}"
+    os.environ["PATH"] = f"{first}:{os.environ['PATH']}:/usr/sbin"
     with tempfile.TemporaryDirectory(prefix="promtact-commands-", dir="/var/tmp") as top:
         os.chdir(top)
         os.symlink(SOURCE / "examples", "examples")

@@ -41,6 +41,8 @@ promtact_script_test(PowercutScriptLines.Command KERNEL TIMEOUT 900 LABELS kerne
   COMMAND python3 -B verification/powercut/command/script_lines_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(PowercutSuites.Command KERNEL TIMEOUT 900 LABELS kernel durability
   COMMAND python3 -B verification/powercut/command/suites_test.py "$<TARGET_FILE:promtact>")
+promtact_script_test(PowercutSuites.Sample KERNEL TIMEOUT 900 LABELS kernel durability
+  COMMAND python3 -B verification/powercut/command/suites_test.py "$<TARGET_FILE:promtact>" Protocol)
 promtact_script_test(PowercutRootless.Command KERNEL TIMEOUT 900 LABELS kernel durability
   COMMAND python3 -B verification/powercut/command/rootless_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(PowercutSql.Command KERNEL TIMEOUT 900 LABELS kernel durability
