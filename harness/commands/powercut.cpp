@@ -268,7 +268,7 @@ int run(std::span<const std::string> all) {
     if (const auto exit = flags.parse(arguments)) return *exit;
     const auto other = flags.given_besides(
         {"recheck", "c", "config", "writer", "checker", "timeout", "memory", "json", "html",
-         "junit", "root", "share"});
+         "junit", "root", "share", "out"});
     if (!saved.empty() && (other || !command.empty())) {
         return report_error(
             {Errc::invalid_argument, 0, other.value_or("a command") + " has no use with --recheck"},

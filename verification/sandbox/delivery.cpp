@@ -1,199 +1,254 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include <algorithm>
 #include <array>
+#include <csignal>
 #include <cstdio>
-#include <sstream>
-#include <tuple>
 
-#include <sys/stat.h>
-#include <sys/xattr.h>
+#include <sched.h>
+#include <sys/sendfile.h>
+#include <sys/wait.h>
 
 #include <promtact/base/atomic_file.hpp>
 #include <promtact/base/bytes.hpp>
-#include <promtact/base/list_directory.hpp>
+#include <promtact/base/error_text.hpp>
 #include <promtact/base/read_file.hpp>
 #include <promtact/sandbox/delivery.hpp>
 
 #include "root_path_internal.hpp"
 
 namespace promtact::sandbox {
-namespace host_file {
+namespace delivering {
 namespace {
 
-constexpr const char* access_acl = "system.posix_acl_access";
-constexpr Bytes copied_bytes_max{256U << 20}; // a larger file is renamed, not copied
+namespace fs = std::filesystem;
 
-// One name in a directory of the host.
-struct Entry {
-    const UniqueFd& parent;
-    std::string name;
+// Gets a name for the host's file in which no directory can be exchanged for a link.
+using Action = std::function<Result<void>(const fs::path&)>;
 
-    [[nodiscard]] std::string at() const { return descriptor_path(parent) / name; }
-    [[nodiscard]] std::optional<struct stat> status() const {
-        struct stat found {};
-        if (::lstat(at().c_str(), &found) != 0) return std::nullopt;
-        return found;
-    }
-    [[nodiscard]] UniqueFd open(int flags) const {
-        return UniqueFd(::open(at().c_str(), flags | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC));
-    }
-};
-
-// Only the owner has access until the ACL is set, because the group's bits are its mask.
-Result<void> create(const Entry& entry, LayerFile file, const Attributes& attributes) {
-    const mode_t mode = file.mode & 07777U;
-    file.mode &= ~077U;
-    PROMTACT_TRY(put_file(entry.parent.get(), entry.name, file));
-    if (S_ISLNK(file.mode) || !set_attributes(entry.at(), attributes)) return {};
-    if (::fchmodat(AT_FDCWD, entry.at().c_str(), mode, AT_SYMLINK_NOFOLLOW) == 0) return {};
-    return Error::from_errno(errno, "chmod " + entry.name);
-}
-
-Result<void> write_to(const UniqueFd& out, std::string_view bytes, const LayerFile& file) {
-    if (!out) return Error::from_errno(errno, "open the host's file");
-    PROMTACT_TRY(write_all(out.get(), bytes_of(bytes), "the host's file"));
-    const timespec time{file.modified_ns / 1'000'000'000, file.modified_ns % 1'000'000'000};
-    ::futimens(out.get(), std::array{timespec{0, UTIME_OMIT}, time}.data());
-    return {};
-}
-
-// Without content if that cannot be read.
-LayerFile read_entry(const Entry& entry, const struct stat& status) {
-    LayerFile file{status.st_mode, status.st_uid, status.st_gid};
-    Result<std::string> content = Error{Errc::invalid_argument, 0, entry.name};
-    std::error_code ignored;
-    if (S_ISLNK(file.mode)) content = std::filesystem::read_symlink(entry.at(), ignored).string();
-    if (S_ISREG(file.mode)) {
-        file.modified_ns =
-            std::clamp<std::int64_t>(status.st_mtim.tv_sec, 0, 9'000'000'000) * 1'000'000'000 +
-            status.st_mtim.tv_nsec;
-        content = read_text_file(descriptor_path(entry.open(O_RDONLY)), copied_bytes_max);
-    }
-    // Shared only because a layer's content is.
-    if (content) file.content = std::make_shared<const std::string>(*std::move(content));
-    return file;
-}
-
-// Keeps the inode, and so its ACL, its mounts and other programs' descriptors.
-Result<void>
-overwrite(const Entry& entry, const LayerFile& old, const LayerFile& file, const Entry& spare) {
-    Result<void> copied = create(spare, old, attributes_of(entry.at()));
-    if (copied && ::fsync(spare.open(O_RDONLY).get()) != 0)
-        copied = Error::from_errno(errno, "sync " + spare.name);
-    if (!copied) {
-        ::unlink(spare.at().c_str());
-        return copied;
-    }
-    ::fsync(Entry{entry.parent, "."}.open(O_RDONLY).get()); // we may not be allowed to read it
-    return write_to(entry.open(O_WRONLY | O_TRUNC), file.bytes(), file);
-}
-
-Result<void> replace(const Entry& entry, const Delivery& delivery, const Entry& spare) {
-    if (::rename(entry.at().c_str(), spare.at().c_str()) != 0)
-        return Error::from_errno(errno, "rename " + entry.name);
-    Result<void> created = create(entry, delivery.file, delivery.attributes);
-    if (!created) static_cast<void>(::rename(spare.at().c_str(), entry.at().c_str()));
-    return created;
-}
-
-} // namespace
-} // namespace host_file
-
-Attributes attributes_of(const std::filesystem::path& path) {
-    const auto fetch = [](const auto& call) -> std::optional<std::string> {
-        std::string bytes(static_cast<std::size_t>(std::max<ssize_t>(call(nullptr, 0), 0)), '\0');
-        const ssize_t size = call(bytes.data(), bytes.size());
-        if (size < 0) return std::nullopt;
-        return bytes.substr(0, static_cast<std::size_t>(size));
-    };
-    const auto list = [&](char* to, std::size_t size) {
-        return ::llistxattr(path.c_str(), to, size);
-    };
-    Attributes attributes;
-    std::istringstream names(fetch(list).value_or(""));
-    for (std::string name; std::getline(names, name, '\0');) {
-        const auto value = fetch([&](char* to, std::size_t size) {
-            return ::lgetxattr(path.c_str(), name.c_str(), to, size);
-        });
-        if (value && !name.starts_with("security.")) attributes[name] = *value;
-    }
-    return attributes;
-}
-
-bool set_attributes(const std::filesystem::path& path, const Attributes& attributes) {
-    ::lremovexattr(path.c_str(), host_file::access_acl);
-    bool has_acl = true;
-    for (const auto& [name, value] : attributes) {
-        const int failed = ::lsetxattr(path.c_str(), name.c_str(), value.data(), value.size(), 0);
-        if (failed != 0 && name == host_file::access_acl) has_acl = false;
-    }
-    return has_acl;
-}
-
-bool changed_since(const std::filesystem::path& path, const timespec& time) {
-    struct stat status {};
-    if (::lstat(path.c_str(), &status) != 0) return false;
-    if (std::tie(status.st_ctim.tv_sec, status.st_ctim.tv_nsec) >
-        std::tie(time.tv_sec, time.tv_nsec))
-        return true;
-    if (!S_ISDIR(status.st_mode)) return false;
-    const auto names = list_directory(path);
-    return !names || std::ranges::any_of(*names, [&](const std::string& name) {
-        return changed_since(path / name, time);
-    });
-}
-
-Result<Delivered> deliver(
-    const std::filesystem::path& path, const Delivery& delivery, const timespec& began,
-    const std::function<bool(const std::string&)>& reserved) {
-    const LayerFile& file = delivery.file;
-    PROMTACT_ASSERT(file.mode != 0);
+Result<void> at_host(const fs::path& path, const Action& action) {
     const UniqueFd parent =
         open_confined(AT_FDCWD, path.parent_path(), O_PATH | O_DIRECTORY, RESOLVE_NO_SYMLINKS);
     if (!parent) return Error::from_errno(errno, "open " + path.parent_path().string());
-    const host_file::Entry entry{parent, path.filename()};
-    const std::optional<struct stat> host = entry.status();
-    if (!host) {
-        if (errno != ENOENT) return Error::from_errno(errno, "stat " + path.string());
-        PROMTACT_TRY(host_file::create(entry, file, delivery.attributes));
-        return Delivered{path};
-    }
-    if (S_ISDIR(host->st_mode) && S_ISDIR(file.mode) && !file.replaces) return Delivered{};
-    const auto append = [&](std::string_view bytes) -> Result<Delivered> {
-        PROMTACT_TRY(host_file::write_to(entry.open(O_WRONLY | O_APPEND), bytes, file));
-        return Delivered{path};
-    };
-    const bool regular = S_ISREG(host->st_mode) && S_ISREG(file.mode);
-    const bool changed = changed_since(entry.at(), began);
-    if (regular && delivery.appends) {
-        if (!changed && file.mode != host->st_mode)
-            ::fchmod(entry.open(O_WRONLY).get(), file.mode & 07777U);
-        return append(file.bytes());
-    }
-    const LayerFile old = host_file::read_entry(entry, *host);
-    const bool extends = old.content && file.bytes().starts_with(old.bytes());
-    if (extends && old.bytes().size() == file.bytes().size() && old.modified_ns == file.modified_ns)
-        return Delivered{}; // it was only opened
-    const bool in_place = regular && old.content && old.mode == file.mode &&
-                          old.user == file.user && old.group == file.group &&
-                          std::ranges::includes(attributes_of(entry.at()), delivery.attributes) &&
-                          entry.open(O_WRONLY);
-    if (in_place && extends) return append(file.bytes().substr(old.bytes().size()));
+    const Result<void> done = action(descriptor_path(parent) / path.filename());
+    if (done) return {};
+    return Error{
+        done.error().code == Errc::corrupt ? Errc::io : done.error().code, done.error().sys_errno,
+        "change " + path.string()};
+}
 
-    host_file::Entry spare = entry;
-    for (std::uint64_t n = 1; spare.status() || reserved(path.parent_path() / spare.name); ++n)
-        spare.name = entry.name + ".~" + std::to_string(n) + "~";
-    const std::string spare_path = path.parent_path() / spare.name;
-    if (changed || (!S_ISDIR(host->st_mode) && host->st_nlink > 1)) {
-        if (S_ISDIR(file.mode)) return Error{Errc::refused, 0, path};
-        PROMTACT_TRY(host_file::create(spare, file, delivery.attributes));
-        return Delivered{spare_path};
+// at_host() adds the name.
+Result<void> checked(int result) {
+    if (result == 0) return {};
+    return Error::from_errno(errno, "change a file");
+}
+
+UniqueFd open_file(const fs::path& at, int flags) {
+    return UniqueFd(::open(at.c_str(), flags | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC));
+}
+
+Result<void> remove_tree(const fs::path& at) {
+    std::error_code error;
+    if (link_status(at).st_mode != 0) fs::remove_all(at, error);
+    if (error) return Error::from_errno(error.value(), "remove a file");
+    return {};
+}
+
+// Only the owner may, and others may still write the file.
+void set_time(const UniqueFd& file, const timespec& time) {
+    ::futimens(file.get(), std::array{timespec{0, UTIME_OMIT}, time}.data());
+}
+
+// The group's bits are the mask of the ACL, so without that only the owner gets access.
+Result<void> set_rights(const fs::path& at, const Delivery& wanted) {
+    if (has_rights(at, wanted.file, wanted.attributes)) return {};
+    // EINVAL: our user namespace lacks the owner.
+    if (::lchown(at.c_str(), wanted.file.user, wanted.file.group) != 0 && errno != EINVAL)
+        return checked(-1);
+    const mode_t mask = set_attributes(at, wanted.attributes) ? 07777U : 07700U;
+    return checked(::fchmodat(AT_FDCWD, at.c_str(), wanted.file.mode & mask, AT_SYMLINK_NOFOLLOW));
+}
+
+Result<void> copy_durably(const fs::path& from, const fs::path& to) {
+    std::vector<std::string> tails;
+    PROMTACT_TRY(copy_files(from, to, [&](const fs::path& path) -> Result<bool> {
+        const mode_t mode = link_status(path).st_mode;
+        if (S_ISREG(mode) || S_ISDIR(mode))
+            tails.push_back(path.native().substr(from.native().size()));
+        return true;
+    }));
+    for (const std::string& tail : tails) {
+        set_attributes(to.native() + tail, attributes_of(from.native() + tail));
+        PROMTACT_TRY(checked(::fsync(open_file(to.native() + tail, O_RDONLY).get())));
     }
+    return sync_directory(to.parent_path());
+}
+
+// Without a `copy`, the file was only appended to.
+Result<void> restore_content(const fs::path& at, const fs::path& copy, const struct stat& old) {
+    const UniqueFd out = open_file(at, O_WRONLY);
+    PROMTACT_TRY(checked(::ftruncate(out.get(), old.st_size)));
+    const UniqueFd in = open_file(copy, O_RDONLY);
+    for (off_t done = 0; !copy.empty() && done < old.st_size;)
+        if (::sendfile(out.get(), in.get(), &done, 1U << 30) <= 0) return checked(-1);
+    set_time(out, old.st_mtim);
+    return {};
+}
+
+// Each step notes how it is undone.
+class Transaction {
+  public:
+    explicit Transaction(KeptFiles& kept) : kept_(kept) {}
+
+    Result<std::vector<std::string>> run(const Deliveries& changes) {
+        for (const auto& change : changes) {
+            path_ = change.first;
+            const Result<void> done =
+                at_host(path_, [&](const fs::path& at) { return apply(at, change.second); });
+            if (!done) return roll_back(done.error());
+        }
+        for (const fs::path& path : copied_)
+            static_cast<void>(at_host(path, remove_tree));
+        return previous_;
+    }
+
+  private:
+    Error roll_back(Error cause) {
+        for (auto step = undo_.rbegin(); step != undo_.rend(); ++step) {
+            const Result<void> undone = at_host(step->first, step->second);
+            if (!undone && cause.code != Errc::corrupt)
+                cause = {Errc::corrupt, 0, describe(cause) + "; undo: " + describe(undone.error())};
+        }
+        return cause;
+    }
+
+    Result<void> apply(const fs::path& at, const Delivery& change) {
+        const LayerFile& file = change.file;
+        const struct stat host = link_status(at);
+        if (S_ISDIR(host.st_mode) && S_ISDIR(file.mode) && !file.replaces)
+            return change_rights(at, host, change);
+        if (S_ISREG(host.st_mode) && S_ISREG(file.mode) && change.same_as.empty()) {
+            if (change.appends) return write(at, host, change, file.bytes(), {});
+            const bool writable = static_cast<bool>(open_file(at, O_WRONLY));
+            const auto old = read_text_file(
+                descriptor_path(open_file(at, O_RDONLY)), Bytes{file.bytes().size() + 1});
+            if (writable && old && file.bytes().starts_with(*old))
+                return write(at, host, change, file.bytes().substr(old->size()), {});
+            if (writable && host.st_nlink == 1 && has_rights(at, file, change.attributes)) {
+                PROMTACT_TRY_ASSIGN(const fs::path copy, place_for_previous());
+                PROMTACT_TRY(copy_durably(at, copy));
+                return write(at, host, change, file.bytes(), copy);
+            }
+        }
+        if (host.st_mode != 0) PROMTACT_TRY(move_away(at));
+        if (file.mode == 0) return {};
+        undo_.emplace_back(path_, remove_tree);
+        if (change.same_as.empty()) return create_file(at, change);
+        return at_host(change.same_as, [&](const fs::path& first) {
+            return checked(::link(first.c_str(), at.c_str()));
+        });
+    }
+
+    Result<void>
+    change_rights(const fs::path& at, const struct stat& host, const Delivery& change) {
+        const Delivery old{{host.st_mode, host.st_uid, host.st_gid}, attributes_of(at)};
+        undo_.emplace_back(path_, [old](const fs::path& now) { return set_rights(now, old); });
+        return set_rights(at, change);
+    }
+
+    // Keeps the inode, and so its mounts and other programs' descriptors. Appends, unless there is
+    // a `copy`. Truncating last keeps the blocks that an undo needs on a full disk.
+    Result<void> write(
+        const fs::path& at, const struct stat& host, const Delivery& change, std::string_view bytes,
+        const fs::path& copy) {
+        PROMTACT_TRY(change_rights(at, host, change));
+        const UniqueFd out = open_file(at, copy.empty() ? O_WRONLY | O_APPEND : O_WRONLY);
+        if (!out) return checked(-1);
+        const auto size = static_cast<off_t>(bytes.size());
+        undo_.emplace_back(path_, [=](const fs::path& now) -> Result<void> {
+            // Another program's lines follow ours.
+            if (copy.empty() && link_status(now).st_size > host.st_size + size)
+                return Error::from_errno(EBUSY, "truncate a log");
+            return restore_content(now, copy, host);
+        });
+        PROMTACT_TRY(write_all(out.get(), bytes_of(bytes), path_.native()));
+        if (!copy.empty()) PROMTACT_TRY(checked(::ftruncate(out.get(), size)));
+        const std::int64_t time = change.file.modified_ns;
+        set_time(out, {time / 1'000'000'000, time % 1'000'000'000});
+        return set_rights(at, change); // a write may clear set-id bits
+    }
+
+    // Across file systems the original waits under another name, so that an undo needs no space.
+    Result<void> move_away(const fs::path& at) {
+        PROMTACT_TRY_ASSIGN(fs::path to, place_for_previous());
+        std::string aside;
+        if (::rename(at.c_str(), to.c_str()) != 0) {
+            if (errno != EXDEV) return checked(-1);
+            PROMTACT_TRY(copy_durably(at, to));
+            while (aside.empty() || link_status(at.parent_path() / aside).st_mode != 0)
+                aside = ".promtact-removed-" + std::to_string(++names_);
+            PROMTACT_TRY(checked(::rename(at.c_str(), (at.parent_path() / aside).c_str())));
+            copied_.push_back(path_.parent_path() / aside);
+        }
+        undo_.emplace_back(path_, [to, aside](const fs::path& now) {
+            const fs::path from = aside.empty() ? to : now.parent_path() / aside;
+            return checked(::rename(from.c_str(), now.c_str()));
+        });
+        return {};
+    }
+
+    Result<fs::path> place_for_previous() {
+        return kept_.place("previous", previous_.emplace_back(path_));
+    }
+
+    KeptFiles& kept_;
+    fs::path path_{}; // of the current change
+    std::vector<std::pair<fs::path, Action>> undo_{};
+    std::vector<std::string> previous_{};
+    std::vector<fs::path> copied_{};
+    std::uint64_t names_ = 0;
+};
+
+// The child has our memory and takes the place of this thread, which waits. It has a session of its
+// own and blocks every signal. ThreadSanitizer cannot follow such a child.
+Result<void> run_to_completion(std::function<void()> work) {
+#if defined(__SANITIZE_THREAD__)
+    work();
+#else
+    const auto start = [](void* argument) {
+        ::setsid();
+        (*static_cast<std::function<void()>*>(argument))();
+        return 0;
+    };
+    std::vector<char> stack(8U << 20); // a thread's, because copies recurse
+    sigset_t all;
+    sigset_t before;
+    ::sigfillset(&all);
+    ::pthread_sigmask(SIG_BLOCK, &all, &before);
+    const pid_t child = ::clone(start, stack.data() + stack.size(), CLONE_VM | CLONE_VFORK, &work);
+    const int error = errno;
+    if (child > 0) ::waitpid(child, nullptr, __WALL);
+    ::pthread_sigmask(SIG_SETMASK, &before, nullptr);
+    if (child < 0) return Error::from_errno(error, "fork");
+#endif
+    return {};
+}
+
+} // namespace
+} // namespace delivering
+
+Result<void> create_file(const std::filesystem::path& at, const Delivery& delivery) {
+    const UniqueFd parent(::open(at.parent_path().c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
+    LayerFile closed = delivery.file;
+    closed.mode &= ~077U;
+    PROMTACT_TRY(put_file(parent.get(), at.filename(), closed));
+    return S_ISLNK(closed.mode) ? Result<void>{} : delivering::set_rights(at, delivery);
+}
+
+Result<std::vector<std::string>> deliver(const Deliveries& changes, KeptFiles& kept) {
+    Result<std::vector<std::string>> done = Error{Errc::corrupt, 0, "the delivery was killed"};
     PROMTACT_TRY(
-        in_place ? host_file::overwrite(entry, old, file, spare)
-                 : host_file::replace(entry, delivery, spare));
-    return Delivered{path, spare_path};
+        delivering::run_to_completion([&] { done = delivering::Transaction(kept).run(changes); }));
+    return done;
 }
 
 } // namespace promtact::sandbox

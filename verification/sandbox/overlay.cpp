@@ -13,6 +13,7 @@
 #include <promtact/base/durations.hpp>
 #include <promtact/base/list_directory.hpp>
 #include <promtact/chaos/machine.hpp>
+#include <promtact/sandbox/host_file.hpp>
 
 #include "overlay_mounts_internal.hpp"
 
@@ -20,17 +21,6 @@ namespace promtact::sandbox {
 namespace {
 
 constexpr std::int64_t clock_tick_ns_max = 20'000'000;
-
-std::int64_t nanoseconds_of(const timespec& time) {
-    return std::clamp<std::int64_t>(time.tv_sec, 0, 9'000'000'000) * 1'000'000'000 + time.tv_nsec;
-}
-
-// All zeros if the file is absent.
-struct stat link_status(const std::string& path) {
-    struct stat status {};
-    ::lstat(path.c_str(), &status);
-    return status;
-}
 
 // A program may shorten, replace or remove the file at any time.
 std::string content_at(const std::string& path, const struct stat& status) {
@@ -78,6 +68,13 @@ struct Overlay::Walk {
         change_times.emplace(at, changed);
         recent = recent || began.count() - changed < clock_tick_ns_max;
         return status;
+    }
+
+    void mount_point(const OverlayMounts::Cover& cover, const std::string& path) {
+        const struct stat status = status_of(process_path(cover.upper) + "/.");
+        const LayerFile file{status.st_mode, status.st_uid, status.st_gid};
+        if (preparing) overlay.mounts_->first_rights[path] = file;
+        if (path != "/" && file != overlay.mounts_->first_rights.at(path)) note(path, file);
     }
 
     // `own`: the directory shows none of the host's entries.
@@ -189,7 +186,7 @@ Result<LayerScan> Overlay::scan(bool thorough) {
     Walk walk{*this, thorough};
     for (const auto& [path, cover] : mounts_->covers) {
         if (!cover.upper) continue;
-        walk.status_of(process_path(cover.upper) + "/.");
+        walk.mount_point(cover, path);
         PROMTACT_TRY(walk.entries(process_path(cover.upper), path, false));
     }
     if (!walk.recent) change_times_ = std::move(walk.change_times);
@@ -268,6 +265,15 @@ Result<void> Overlay::show(const Layer& wanted, const std::function<Result<void>
 
 std::string Overlay::reach(const std::string& path) const {
     return process_path(mounts_->root) + path;
+}
+
+std::string Overlay::upper_path(const std::string& path) const {
+    const auto cover =
+        std::find_if(mounts_->covers.rbegin(), mounts_->covers.rend(), [&](const auto& one) {
+            return is_within(path, one.first);
+        });
+    PROMTACT_ASSERT(cover != mounts_->covers.rend());
+    return process_path(cover->second.upper) + "/" + path.substr(cover->first.size());
 }
 
 std::set<std::string> Overlay::unprotected() const {

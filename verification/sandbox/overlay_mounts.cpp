@@ -15,7 +15,7 @@
 
 #include <promtact/base/list_directory.hpp>
 #include <promtact/base/read_file.hpp>
-#include <promtact/sandbox/delivery.hpp>
+#include <promtact/sandbox/host_file.hpp>
 
 #include "overlay_mounts_internal.hpp"
 #include "root_path_internal.hpp"

@@ -24,6 +24,7 @@ struct OverlayMounts {
     UniqueFd root{};
     bool privileged = false;               // false in a user namespace
     std::map<std::string, Cover> covers{}; // by mount point
+    Layer first_rights{};                  // of those mount points, before any program ran
     std::set<std::string> unprotected{};
     /// overlayfs cannot cover a single file, so these are only watched.
     std::map<std::string, std::filesystem::file_time_type> bound_files{};

@@ -8,8 +8,8 @@ promtact_library(durability UNIT verification/powercut/command
           explain/node_calls.cpp
           explore/budget.cpp explore/explorer.cpp explore/faults.cpp explore/io_errors.cpp explore/repairs.cpp
           explore/access_faults.cpp explore/schedule.cpp explore/states.cpp
-          machine/checker_files.cpp machine/commands.cpp machine/image.cpp machine/outside.cpp
-          machine/outside_ledger.cpp
+          machine/check_changes.cpp machine/check_delivery.cpp machine/check_merge.cpp machine/commands.cpp
+          machine/file_uses.cpp machine/file_watch.cpp machine/image.cpp machine/outside.cpp machine/outside_ledger.cpp
           report/findings_report.cpp report/report.cpp report/saved_case.cpp
           trial/first_run.cpp trial/old_or_new.cpp trial/rig.cpp trial/station.cpp trial/subject.cpp trial/trial.cpp
   DEPENDS promtact::base promtact::powercut promtact::sandbox
@@ -29,6 +29,10 @@ promtact_script_test(PowercutOutside.Command KERNEL TIMEOUT 900 LABELS kernel du
   COMMAND python3 -B verification/powercut/command/outside_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(PowercutHostFiles.Command KERNEL TIMEOUT 900 LABELS kernel durability
   COMMAND python3 -B verification/powercut/command/host_files_test.py "$<TARGET_FILE:promtact>")
+promtact_script_test(PowercutWholeChecks.Command KERNEL TIMEOUT 900 LABELS kernel durability
+  COMMAND python3 -B verification/powercut/command/whole_checks_test.py "$<TARGET_FILE:promtact>" OnTheModel Obstacles)
+promtact_script_test(PowercutWholeChecks.WithCutsAndWithoutRoot KERNEL TIMEOUT 900 LABELS slow durability
+  COMMAND python3 -B verification/powercut/command/whole_checks_test.py "$<TARGET_FILE:promtact>" WithCuts WithoutRoot)
 promtact_script_test(PowercutCauses.Command KERNEL TIMEOUT 900 LABELS kernel durability
   COMMAND python3 -B verification/powercut/command/causes_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(PowercutErrors.Command KERNEL TIMEOUT 900 LABELS kernel durability

@@ -43,6 +43,16 @@ def snapshot(top):
             if not path.is_symlink() and path.is_file()}
 
 
+def shape(top):
+    """Every name with its mode and its distinct lines, since each check adds to a log."""
+    def content(path):
+        if path.is_symlink():
+            return os.readlink(path)
+        return path.is_file() and set(describe(path)[0].splitlines())
+    return {path: (path.lstat().st_mode, content(path)) for path in top.rglob("*")
+            if "powercut-out" not in path.parts and path.name != "twin"}
+
+
 def lines_of(files):
     return {line for content, *_ in files.values() for line in content.splitlines()}
 
@@ -99,11 +109,11 @@ class AsRoot(Case):
             with self.subTest(seed=seed, command=command, checker=checker):
                 self.fill()
                 subprocess.run(["sh", "-c", command + checker], cwd=self.top, check=False)
-                bare = snapshot(self.top)
+                bare, whole = snapshot(self.top), shape(self.top)
                 self.fill()
-                before = snapshot(self.top)
+                before, nothing = snapshot(self.top), shape(self.top)
                 mounts = draws.choice((":", "mount -t tmpfs t mounted"))
-                self.once(command, checker, mounts=mounts)
+                output = self.once(command, checker, mounts=mounts)
                 after = snapshot(self.top)
                 for path, (content, _, *rest) in before.items():
                     self.assertIn(rest, [list(one[2:]) for one in after.values()
@@ -113,6 +123,8 @@ class AsRoot(Case):
                 # Without root, a directory beside a mount cannot be removed.
                 if not command and (not self.user or mounts == ":"):
                     self.assertLessEqual(lines_of(bare), lines_of(after))
+                    withheld = "has other hard links" in output
+                    self.assertEqual(shape(self.top), nothing if withheld else whole, output)
 
     def test_a_log_has_the_line_of_every_check_and_a_report_only_the_last(self):
         rights = describe(self.top / "acl")[1:]
@@ -131,7 +143,7 @@ class AsRoot(Case):
                 self.assertEqual(self.text(name).lstrip("\0"), start + checks, name)
             self.assertEqual(self.text("report"), "x\n")
         self.assertEqual(describe(self.top / "acl")[1:], rights)
-        self.assertEqual(list(self.top.rglob("*~")), [])
+        self.assertFalse((self.top / "powercut-out").exists())
 
     def test_a_log_has_every_check_of_a_store_that_passes_or_fails(self):
         for sync, code in (("sync {data}/{run} {data}", 0), (":", 1)):
@@ -153,17 +165,21 @@ class AsRoot(Case):
         output = self.once("echo ran >>logs/run", "mv acl logs/; echo new >acl")
         self.assertEqual(describe(self.top / "logs/acl"), old)
         self.assertEqual(self.text("acl"), "new\n")
-        self.assertIn(f"is kept in: {self.top.resolve()}/acl.~1~", output)
+        self.assertIn(f"in powercut-out/checker-1/previous: {self.top.resolve()}/acl", output)
 
     def test_a_recovery_adds_nothing_to_a_real_store(self):
         before = snapshot(self.top)
         self.once("echo 1 | tee -a a >>d/a", "cp d/a d/new; mkdir d/x; :>d/x/y; echo 1 >>a-wal")
+        kept = f"powercut-out/checker-1/recovery/written{self.top.resolve()}/a-wal"
+        self.assertEqual(self.text(kept), "1\n")
+        shutil.rmtree(self.top / "powercut-out")
         self.assertEqual(snapshot(self.top), before)
 
     def test_a_file_that_is_mounted_by_itself(self):
         self.once("echo ran >>a || exit", "echo new >b",
                   mounts="mount --bind d/a a; mount --bind logs/a b")
-        self.assertEqual([self.text(name) for name in ("d/a", "logs/a", "b.~1~")],
+        kept = f"powercut-out/checker-1/previous{self.top.resolve()}/b"
+        self.assertEqual([self.text(name) for name in ("d/a", "logs/a", kept)],
                          ["user d/a\n", "new\n", "user logs/a\n"])
 
     def test_what_cannot_be_covered_is_read_only_unless_shared(self):

@@ -75,10 +75,12 @@ class Outside(Case):
             os.link(self.home / name, self.home / "live" / os.path.basename(name))
         checker = "rm -r copy; cp -a {data} copy; echo n >linked; sleep .1; echo edit >>live/edited"
         self.cut(("--recheck", "powercut-out/failure-1", "--share", "live", "--checker", checker),
-                 0, "were discarded")
+                 0, "another program changed or locked")
+        self.cut(("--recheck", "powercut-out/failure-1", "--out", "kept", "--checker",
+                  "echo n >linked"), 0, "has other hard links")
         self.assertEqual((self.home / "copy/deep/edited").read_text(), "mine\nedit\n")
         self.assertEqual((self.home / "linked").stat().st_nlink, 2)
-        self.assertEqual((self.home / "linked.~1~").read_text(), "n\n")
+        self.assertEqual([path.read_text() for path in self.home.glob("kept/**/linked")], ["n\n"])
 
     def test_a_real_bug_is_confirmed_and_saved_with_the_files_outside(self) -> None:
         broken = store("list", "{data}")
@@ -141,11 +143,12 @@ class Outside(Case):
                  f"mkdir copies {scratch} || exit; cp {{acks}} copies/$$; echo >once; echo >>all;"
                  ":>db-wal; rm client.sh; " + STORED) + POSIX
         self.cut(words + ("--share", "typo"), 2, '--share: "typo" does not exist')
-        self.cut(words + ("--share", "all"), 0, "only the last version", "were discarded")
+        self.cut(words + ("--share", "all"), 0, "only the last version", "were withheld")
         self.assertEqual((self.home / "once").read_text(), "\n")
         self.assertGreater(len((self.home / "all").read_text()), 9)
         self.assertGreater(len(os.listdir(self.home / "copies")), 9)
-        self.assertEqual(sorted(os.listdir(self.home)), ["all", "client.sh", "copies", "once"])
+        self.assertEqual(sorted(os.listdir(self.home)), ["all", "copies", "once", "powercut-out"])
+        self.assertEqual(len(list(self.home.glob("powercut-out/*/previous/**/client.sh"))), 1)
         self.assertFalse(os.path.exists(scratch.replace("'", "")))
 
     def test_a_root_keeps_its_catalogue_but_not_its_run_directory(self) -> None:

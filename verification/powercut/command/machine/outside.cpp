@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
+#include <csignal>
 #include <utility>
 
-#include <sys/inotify.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -43,37 +43,29 @@ void Outside::start(bool checker) {
     settle();
     running_ = true;
     checker_ = checker;
-    unsampled_.clear();
+    finished_ = false;
+    unsampled_.reset();
     if (!checker) return;
     before_ = overlay_.layer();
-    watch_files();
+    firsts_.start(overlay_, root_graft);
+    (observes_ ? reads_ : opens_).start(overlay_, root_graft);
 }
 
-void Outside::watch_files() {
-    if (before_.empty()) return;
-    if (!opens_) opens_ = UniqueFd(::inotify_init1(IN_NONBLOCK | IN_CLOEXEC));
-    take_opened(); // by other commands
-    for (const auto& [path, file] : before_) {
-        if (!S_ISREG(file.mode) || sandbox::is_within(path, root_graft)) continue;
-        constexpr std::uint32_t events = IN_OPEN | IN_ONESHOT | IN_DONT_FOLLOW;
-        watched_.emplace(
-            ::inotify_add_watch(opens_.get(), overlay_.reach(path).c_str(), events), path);
-    }
+// A checker that aborts has given its verdict, and its core file or report is wanted.
+void Outside::note_exit(std::optional<int> code) {
+    const std::lock_guard lock(mutex_);
+    finished_ = code && *code != 128 + SIGKILL && *code != 128 + SIGTERM;
 }
 
-// In doubt a file counts as opened, which keeps more from the host.
-std::vector<std::string> Outside::take_opened() {
-    std::set<int> fired{-1};
-    bool overflowed = false;
-    inotify_event event{}; // that of a watched file has no name
-    while (opens_ && ::read(opens_.get(), &event, sizeof event) > 0) {
-        if ((event.mask & IN_OPEN) != 0) fired.insert(event.wd);
-        if ((event.mask & IN_Q_OVERFLOW) != 0) overflowed = true;
-    }
-    std::vector<std::string> opened;
-    for (const auto& [watch, path] : std::exchange(watched_, {}))
-        if (overflowed || fired.contains(watch)) opened.push_back(path);
-    return opened;
+void Outside::only_observe() {
+    const std::lock_guard lock(mutex_);
+    observes_ = true;
+}
+
+CheckEvents Outside::events() {
+    const std::lock_guard lock(mutex_);
+    PROMTACT_ASSERT(!running_);
+    return events_;
 }
 
 void Outside::offer_sample(
@@ -81,9 +73,9 @@ void Outside::offer_sample(
     std::uint64_t run) {
     const std::lock_guard lock(mutex_);
     PROMTACT_ASSERT(!running_);
-    if (unsampled_.empty()) return;
+    if (!unsampled_) return;
     if (Result<posix::Image> image = disk())
-        ledger_.note_sample({*std::move(image), lines, run, before_, unsampled_});
+        ledger_.note_sample(*unsampled_, {*std::move(image), lines, run, before_});
 }
 
 // What is found holds for every point since the latest operation, up to `point`.
@@ -126,13 +118,23 @@ void Outside::before_operation(std::uint64_t index) {
     delay_ = delay_.load() + (std::chrono::steady_clock::now() - began);
 }
 
+void Outside::settle_check() {
+    ledger_.note_opened(opens_.take());
+    events_ = {firsts_.take(), reads_.take()};
+    scan(true, next_point_);
+    if (observes_ || error_) return; // a failed scan has seen only some of the changes
+    // `cp -a` can leave exactly the file that it found.
+    for (const auto& [path, event] : events_.first)
+        if ((event & write_events) != 0) changed_.insert(path);
+    unsampled_ = ledger_.note_check(changed_, before_, overlay_, finished_);
+}
+
 void Outside::settle() {
     if (!std::exchange(running_, false)) return;
-    if (checker_) ledger_.note_opened(take_opened());
-    scan(true, next_point_);
     if (checker_) {
-        unsampled_ = ledger_.note_check(changed_, before_, overlay_);
+        settle_check();
     } else {
+        scan(true, next_point_);
         ledger_.note_program(changed_, overlay_.layer());
     }
     ledger_.note_unprotected(overlay_.unprotected());

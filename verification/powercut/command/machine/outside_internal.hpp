@@ -11,7 +11,9 @@
 #include <promtact/durability/runner.hpp>
 #include <promtact/sandbox/overlay.hpp>
 
-#include "machine/checker_files_internal.hpp"
+#include "machine/check_changes_internal.hpp"
+#include "machine/file_uses_internal.hpp"
+#include "machine/file_watch_internal.hpp"
 
 namespace promtact::durability {
 
@@ -28,17 +30,16 @@ class OutsideLedger {
 
     /// The setup, the writer or the command has changed these paths, and left `layer`.
     void note_program(const std::set<std::string>& changed, const sandbox::Layer& layer);
-    /// A check has changed these paths of `view`. Returns those for which it wants a sample.
-    std::vector<std::string> note_check(
+    /// A check has changed these paths of `view`. Returns an index if it wants a sample of it.
+    std::optional<std::size_t> note_check(
         const std::set<std::string>& changed, const sandbox::Layer& before,
-        const sandbox::Overlay& view);
-    void note_sample(CheckSample sample);
-    void note_opened(const std::vector<std::string>& paths);
+        const sandbox::Overlay& view, bool finished);
+    void note_sample(std::size_t index, CheckSample sample);
+    void note_opened(const FileEvents& opens);
     void note_unprotected(const std::set<std::string>& places);
     /// A check failed, but perhaps on files outside that never existed together with its disk.
     void note_undecided();
-    /// Adds its warnings; false after note_undecided(). Later checks add to logs and to nothing
-    /// else.
+    /// Adds its warnings; false after note_undecided(). Later checks replace no earlier report.
     bool close(Report& report);
     /// Writes the checker's files to the host. Call it once, when no command runs any more.
     void deliver(const RunOptions& options, Report& report);
@@ -46,24 +47,23 @@ class OutsideLedger {
   private:
     [[nodiscard]] bool is_scratch(const std::filesystem::path& path) const;
     [[nodiscard]] bool belongs_to_program(const std::filesystem::path& path, bool log) const;
-    bool note_text(
-        const std::string& path, const sandbox::Layer& before, std::string_view after,
-        CheckerFile& file) const;
-    void keep_within_memory();
-    std::map<std::string, sandbox::Delivery> deliveries(std::vector<std::string>& discarded) const;
+    [[nodiscard]] bool depends_on_program(
+        const CheckChanges& check, const std::string& path, const FileUses& uses) const;
+    [[nodiscard]] bool is_store(const std::string& directory) const;
+    [[nodiscard]] bool wants_sample(const CheckChanges& check) const;
+    [[nodiscard]] sandbox::Layer common_files() const;
+    [[nodiscard]] bool ran_alone() const;
+    void separate(CheckChanges& check, const FileUses& uses, sandbox::Deliveries& recovery) const;
 
     const Plan& plan_;
-    std::string checker_; // its words
-    timespec began_{};
-    std::mutex mutex_;                // guards the rest
-    std::set<std::string> written_{}; // by the setup, the writer or the command
-    sandbox::Layer directories_{};    // those among them
-    std::set<std::string> used_{};    // those that a check has opened or changed
-    std::map<std::string, CheckerFile> files_{};
+    std::string checker_;                 // its words
+    std::mutex mutex_;                    // guards the rest
+    std::set<std::string> written_{};     // by the setup, the writer or the command
+    std::set<std::string> directories_{}; // those among them
+    std::set<std::string> used_{};        // those that a check has opened or changed
+    CheckJournal journal_;
     std::vector<CheckSample> samples_{};
-    std::uint64_t bytes_ = 0; // of the last versions
-    std::uint64_t part_bytes_ = 0;
-    bool files_dropped_ = false;
+    std::set<std::string> sampled_{}; // the paths to which a sample adds content
     bool closed_ = false;
     std::set<std::string> unprotected_{};
     bool undecided_ = false;
@@ -77,6 +77,12 @@ struct OutsideHistory {
     [[nodiscard]] bool is_sure(std::uint64_t point) const;
 };
 
+/// What a check did to the files that it found.
+struct CheckEvents {
+    FileEvents first{}; // among reads and writes
+    FileEvents reads{}; // only after Outside::only_observe()
+};
+
 /// The overlay of one station or rig. The recorder's thread shares it with the owner's.
 class Outside {
   public:
@@ -87,6 +93,12 @@ class Outside {
     Result<void> boot(sandbox::Layer files, const std::function<Result<void>()>& prepare);
     /// A command starts, after the previous one has ended.
     void start(bool checker);
+    /// It has ended with this code. Without one, or without this call, it counts as killed.
+    void note_exit(std::optional<int> code);
+    /// Later checks are watched more closely, and the ledger does not get their changes.
+    void only_observe();
+    /// Of the latest check. Call it after files() or end().
+    CheckEvents events();
     /// Call it after files() or end(), if a check has ended by itself. The ledger may want `disk`.
     void offer_sample(
         const std::function<Result<posix::Image>()>& disk, const std::string& lines,
@@ -105,8 +117,7 @@ class Outside {
   private:
     sandbox::LayerScan scan(bool thorough, std::uint64_t point);
     void settle();
-    void watch_files();
-    std::vector<std::string> take_opened();
+    void settle_check();
 
     OutsideLedger& ledger_;
     std::uint64_t bytes_max_;
@@ -115,11 +126,15 @@ class Outside {
     sandbox::Overlay overlay_;
     bool running_ = false;
     bool checker_ = false;
-    std::set<std::string> changed_{};           // by the running command
-    sandbox::Layer before_{};                   // the latest check
-    std::vector<std::string> unsampled_{};      // its files that may be logs
-    UniqueFd opens_{};                          // inotify
-    std::multimap<int, std::string> watched_{}; // by watch, or -1 if none could be set
+    bool finished_ = false;
+    bool observes_ = false;
+    std::set<std::string> changed_{};        // by the running command
+    sandbox::Layer before_{};                // the latest check
+    std::optional<std::size_t> unsampled_{}; // its index, if the ledger wants a sample
+    FileWatch opens_{IN_OPEN};
+    FileWatch firsts_{read_events | write_events};
+    FileWatch reads_{read_events};
+    CheckEvents events_{};
     OutsideHistory history_{};
     std::uint64_t next_point_ = 0;  // the first that follows the latest operation
     std::uint64_t compared_at_ = 0; // the point of the latest thorough scan

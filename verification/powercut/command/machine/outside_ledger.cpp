@@ -6,41 +6,29 @@
 
 #include <sys/stat.h>
 
-#include <fmt/format.h>
-
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/list_directory.hpp>
 #include <promtact/base/read_file.hpp>
 #include <promtact/base/text.hpp>
 
+#include "machine/check_merge_internal.hpp"
 #include "machine/outside_internal.hpp"
 
 namespace promtact::durability {
 namespace {
 
-// A few names for each directory, so that a full one hides no other.
-std::string summary_of(const std::vector<std::string>& paths) {
-    constexpr std::size_t names_max = 12;
-    constexpr int siblings_max = 3;
-    std::map<std::filesystem::path, int> siblings;
-    std::multimap<int, std::string> by_turn;
-    for (const std::string& path : paths)
-        by_turn.emplace(siblings[std::filesystem::path(path).parent_path()]++, path);
-    std::set<std::string> shown;
-    for (const auto& [turn, path] : by_turn) {
-        if (shown.size() < names_max && (turn < siblings_max || paths.size() <= names_max))
-            shown.insert(path);
-    }
-    const std::size_t more = paths.size() - shown.size();
-    return strings::joined(shown) + (more == 0 ? "" : fmt::format(" and {} more", more));
+// overlayfs copies a file of the host when it is opened for writing.
+bool is_only_opened(const std::string& path, const sandbox::LayerFile& file) {
+    const struct stat host = sandbox::link_status(path);
+    return S_ISREG(file.mode) && host.st_mode == file.mode &&
+           sandbox::nanoseconds_of(host.st_mtim) == file.modified_ns &&
+           read_text_file(path, Bytes{file.bytes().size() + 1}).value_or("") == file.bytes();
 }
 
 } // namespace
 
 OutsideLedger::OutsideLedger(const Plan& plan)
-    : plan_(plan), checker_(strings::joined(plan.checker, " ")) {
-    ::clock_gettime(CLOCK_REALTIME, &began_);
-}
+    : plan_(plan), checker_(strings::joined(plan.checker, " ")), journal_(plan.memory_bytes) {}
 
 // A root vanishes with the run, and so does a new entry of /tmp unless the user asks for one.
 bool OutsideLedger::is_scratch(const std::filesystem::path& path) const {
@@ -63,85 +51,68 @@ void OutsideLedger::note_program(
     for (const std::string& path : changed) {
         if (!is_volatile(path)) written_.insert(path);
         const auto file = layer.find(path);
-        if (file != layer.end() && S_ISDIR(file->second.mode)) directories_.insert(*file);
+        if (file != layer.end() && S_ISDIR(file->second.mode)) directories_.insert(path);
     }
 }
 
-bool OutsideLedger::note_text(
-    const std::string& path, const sandbox::Layer& before, std::string_view after,
-    CheckerFile& file) const {
-    const bool on_host = file_kind(path) == FileKind::regular;
-    if (const auto left = before.find(path); left != before.end()) {
-        if (on_host && !left->second.bytes().empty()) file.extends_host = true;
-        return file.add_text(left->second.bytes(), after);
-    }
-    std::string host = on_host ? read_text_file(path, Bytes{plan_.memory_bytes}).value_or("") : "";
-    // Another program may have added lines since the check took its copy.
-    if (!after.starts_with(host) && sandbox::changed_since(path, began_)) {
-        host.erase(std::ranges::mismatch(host, after).in1, host.end());
-        host.resize(host.rfind('\n') + 1);
-    }
-    if (!host.empty()) file.extends_host = true;
-    return file.add_text(host, after);
+// Each path that several checks write needs a sample that writes it, and one that does not.
+bool OutsideLedger::wants_sample(const CheckChanges& check) const {
+    constexpr std::size_t samples_max = 16; // each holds a disk, and costs at least 2 checks
+    if (!check.finished || samples_.size() >= samples_max) return false;
+    const auto is_new = [&](const auto& entry) {
+        return journal_.histories.at(entry.first).checks > 1 && !entry.second.added().empty() &&
+               !sampled_.contains(entry.first);
+    };
+    const auto is_omitted = [&](const std::string& path) {
+        const auto has = [&](const CheckSample& sample) { return sample.paths.contains(path); };
+        return !check.paths.contains(path) && std::ranges::all_of(samples_, has);
+    };
+    return samples_.empty() || std::ranges::any_of(check.paths, is_new) ||
+           std::ranges::any_of(samples_.front().paths, is_omitted);
 }
 
-// The largest history goes first, as it is most likely that of a copy and not of a log.
-void OutsideLedger::keep_within_memory() {
-    while (part_bytes_ > plan_.memory_bytes / 8) {
-        const auto size = [](const auto& entry) { return entry.second.part_bytes; };
-        CheckerFile& largest = std::ranges::max_element(files_, {}, size)->second;
-        PROMTACT_ASSERT(largest.part_bytes > 0);
-        part_bytes_ -= largest.part_bytes;
-        largest.drop_parts();
-        largest.overflowed = true;
-    }
-}
-
-std::vector<std::string> OutsideLedger::note_check(
+std::optional<std::size_t> OutsideLedger::note_check(
     const std::set<std::string>& changed, const sandbox::Layer& before,
-    const sandbox::Overlay& view) {
-    constexpr std::size_t samples_max = 16;
+    const sandbox::Overlay& view, bool finished) {
     const std::lock_guard lock(mutex_);
-    std::vector<std::string> unsampled;
+    CheckChanges check{.finished = finished, .late = closed_};
+    std::set<std::string> own;
     for (const std::string& path : changed) {
-        if (written_.contains(path)) used_.insert(path);
-        if (written_.contains(path) || !view.layer().contains(path) || is_scratch(path)) continue;
-        const sandbox::LayerFile& after = view.layer().at(path);
-        const bool known = files_.contains(path);
-        if (S_ISSOCK(after.mode) || S_ISFIFO(after.mode) || (known ? after.mode == 0 : closed_))
-            continue;
-        CheckerFile& file = files_[path];
-        const std::uint64_t bytes = bytes_ - file.last.file.bytes().size() + after.bytes().size();
-        if (bytes > plan_.memory_bytes) {
-            files_dropped_ = true;
-            continue;
+        if (written_.contains(path)) {
+            if (directories_.contains(path)) continue;
+            used_.insert(path);
+            check.changes_program = true;
+        } else if (!is_scratch(path)) {
+            own.insert(path);
         }
-        if (!closed_) {
-            file.last = {after, sandbox::attributes_of(view.reach(path))};
-            bytes_ = bytes;
-        }
-        part_bytes_ -= file.part_bytes;
-        if (!S_ISREG(after.mode) || !S_ISREG(file.last.file.mode)) file.is_text = false;
-        const bool wrote = file.is_text && note_text(path, before, after.bytes(), file);
-        if (known && wrote && !file.sampled && samples_.size() < samples_max)
-            unsampled.push_back(path);
-        part_bytes_ += file.part_bytes;
     }
-    keep_within_memory();
-    return unsampled;
+    if (own.empty()) return std::nullopt;
+    for (const auto& [path, file] : before) {
+        if (!written_.contains(path) && !S_ISSOCK(file.mode) && !is_scratch(path) &&
+            !is_only_opened(path, file))
+            check.inherited[path] = digest_of(file);
+    }
+    if (!journal_.add(std::move(check), own, before, view) || !wants_sample(journal_.checks.back()))
+        return std::nullopt;
+    return journal_.checks.size() - 1;
 }
 
-void OutsideLedger::note_sample(CheckSample sample) {
+void OutsideLedger::note_sample(std::size_t index, CheckSample sample) {
     const std::lock_guard lock(mutex_);
-    std::erase_if(sample.paths, [&](const std::string& path) {
-        return std::exchange(files_.at(path).sampled, true);
-    });
-    if (!sample.paths.empty()) samples_.push_back(std::move(sample));
+    const CheckChanges& check = journal_.checks.at(index);
+    if (!wants_sample(check)) return; // another job was faster
+    for (const auto& [path, change] : check.paths) {
+        sample.paths.insert(path);
+        if (!change.added().empty()) sampled_.insert(path);
+    }
+    for (const auto& [path, digest] : check.inherited)
+        sample.outside.erase(path);
+    samples_.push_back(std::move(sample));
 }
 
-void OutsideLedger::note_opened(const std::vector<std::string>& paths) {
+void OutsideLedger::note_opened(const FileEvents& opens) {
     const std::lock_guard lock(mutex_);
-    for (const std::string& path : paths)
+    for (const auto& [path, event] : opens)
         if (written_.contains(path)) used_.insert(path);
 }
 
@@ -176,71 +147,112 @@ bool OutsideLedger::belongs_to_program(const std::filesystem::path& path, bool l
     return !exists && parent != path && belongs_to_program(parent, false);
 }
 
-std::map<std::string, sandbox::Delivery>
-OutsideLedger::deliveries(std::vector<std::string>& discarded) const {
-    std::map<std::string, sandbox::Delivery> all;
-    for (const auto& [path, file] : files_) {
-        if (written_.contains(path)) continue;
-        const auto inside = written_.lower_bound(path + "/");
-        if (file.last.file.mode == 0 || belongs_to_program(path, file.is_log()) ||
-            (inside != written_.end() && sandbox::is_within(*inside, path))) {
-            discarded.push_back(path);
-            continue;
-        }
-        if (file.is_log() && file.overflowed)
-            discarded.push_back(path + " (the earlier lines exceeded --memory)");
-        all[path] = file.merged();
-        for (auto up = std::filesystem::path(path).parent_path();
-             !all.contains(up) && file_kind(up) == FileKind::absent; up = up.parent_path()) {
-            if (directories_.contains(up)) {
-                all[up] = {directories_.at(up)};
-            } else if (files_.contains(up) && S_ISDIR(files_.at(up).last.file.mode)) {
-                all[up] = files_.at(up).last;
-            }
-        }
+// The host never gets the program's files, so it cannot have a tag of the program's commit either.
+bool OutsideLedger::depends_on_program(
+    const CheckChanges& check, const std::string& path, const FileUses& uses) const {
+    const PathChange& change = check.paths.at(path);
+    if (change.implied) return written_.contains(path) && !fits_host_directory(path, change.mode());
+    if (change.on_host && change.hides() && has_below(written_, path)) return true;
+    if (change.on_host && change.mode() == 0 && check.changes_program) return true; // a rename
+    if (uses.is_output(path) || S_ISDIR(change.mode())) return false;
+    return std::ranges::any_of(parents_of(path), [&](const std::string& parent) {
+        const bool emptied = written_.contains(parent) && check.paths.contains(parent) &&
+                             check.paths.at(parent).hides();
+        return (emptied && uses.of(path) != FileUse::unknown) || is_store(parent);
+    });
+}
+
+// Whether the program wrote a file in this directory, and a check used its files there or below.
+bool OutsideLedger::is_store(const std::string& directory) const {
+    if (!has_below(used_, directory)) return false;
+    std::error_code ignored;
+    const mode_t mode = sandbox::link_status(directory).st_mode;
+    const std::string home = std::filesystem::canonical(plan_.directory, ignored);
+    if ((mode & S_ISVTX) != 0 || sandbox::is_within(home, directory)) return false;
+    const auto [first, end] = below(written_, directory);
+    return std::any_of(first, end, [&](const std::string& path) {
+        return path.rfind('/') == directory.size() && !directories_.contains(path);
+    });
+}
+
+// Only the end of the run shows which files are the program's. Moves them to `recovery`.
+void OutsideLedger::separate(
+    CheckChanges& check, const FileUses& uses, sandbox::Deliveries& recovery) const {
+    const auto is_remade = [&](const std::string& path) { // as by `rm -r copy; mkdir copy`
+        return written_.contains(path) && check.paths.contains(path) &&
+               S_ISDIR(check.paths.at(path).mode()) && uses.of(path) == FileUse::replaces &&
+               !has_below(written_, path);
+    };
+    const auto of_program = [&](const std::string& path) {
+        return (written_.contains(path) && !is_remade(path)) ||
+               belongs_to_program(path, uses.of(path) == FileUse::appends);
+    };
+    std::erase_if(check.inherited, [&](const auto& entry) { return of_program(entry.first); });
+    for (auto& [path, change] : check.paths) {
+        if (is_remade(path)) change.implied = false;
+        if (!of_program(path) && !change.implied) continue;
+        if (S_ISDIR(change.mode())) change.implied = true;
+        if (change.dropped || (written_.contains(path) && !change.implied)) continue;
+        if (!change.implied) erase_below(recovery, path);
+        recovery[path] = change.rest;
+        recovery[path].appends = !change.host_prefix.empty();
     }
-    return all;
+    for (auto at = check.paths.end(); at != check.paths.begin();) { // children first
+        const auto& [path, change] = *--at;
+        if (change.implied ? !has_below(check.paths, path) : of_program(path))
+            at = check.paths.erase(at);
+    }
+    for (const auto& [path, change] : check.paths)
+        if (depends_on_program(check, path, uses)) check.withhold(Withheld::program, path);
+}
+
+// The latest version of the paths that most checks changed. A parent precedes its children.
+sandbox::Layer OutsideLedger::common_files() const {
+    constexpr std::size_t files_max = 512; // each is scanned before every operation of a repetition
+    std::multimap<std::size_t, std::string, std::greater<>> by_checks;
+    for (const auto& [path, history] : journal_.histories)
+        if (history.latest != nullptr) by_checks.emplace(history.checks, path);
+    sandbox::Layer files;
+    std::uint64_t bytes = 0;
+    for (const auto& [checks, path] : by_checks) {
+        const PathChange& change = *journal_.histories.at(path).latest;
+        bytes += change.host_prefix.size() + change.rest.file.bytes().size();
+        if (files.size() == files_max || bytes > plan_.memory_bytes / 4) break;
+        if (change.mode() != 0 && !written_.contains(path) && !belongs_to_program(path, false))
+            files[path] = change.whole().file;
+    }
+    return files;
+}
+
+// Whether the only check ran on the files that the host still has, so that nothing is to be merged.
+bool OutsideLedger::ran_alone() const {
+    const CheckChanges& check = journal_.checks.front();
+    return journal_.checks.size() == 1 && check.inherited.empty() && written_.empty() &&
+           std::ranges::none_of(check.paths, [&](const auto& entry) {
+               return sandbox::changed_since(entry.first, journal_.began);
+           });
 }
 
 void OutsideLedger::deliver(const RunOptions& options, Report& report) {
-    const auto uses = find_logs(plan_, options, samples_);
-    if (!uses) {
+    if (journal_.checks.empty()) return;
+    if (ran_alone()) samples_.clear();
+    FileUses uses;
+    const Result<void> probed = find_uses(plan_, options, samples_, common_files(), uses);
+    if (!probed) {
         report.warnings.push_back(
-            "a new log of the checker may have only the last check: " + describe(uses.error()));
-    } else {
-        for (const auto& [path, use] : *uses)
-            files_.at(path).use = use;
+            "cannot tell the checker's logs from its other files: " + describe(probed.error()));
     }
-    std::vector<std::string> logs;
-    std::vector<std::string> versions;
-    std::vector<std::string> previous;
-    std::vector<std::string> discarded;
-    const auto all = deliveries(discarded);
-    const auto reserved = [&](const std::string& path) { return all.contains(path); };
-    for (const auto& [path, delivery] : all) {
-        const auto done = sandbox::deliver(path, delivery, began_, reserved);
-        if (!done) {
-            const int error = done.error().sys_errno;
-            discarded.push_back(
-                error == 0 ? path : path + " (" + std::generic_category().message(error) + ")");
-            continue;
-        }
-        const bool log = files_.contains(path) && files_.at(path).is_log();
-        if (!done->written.empty()) (log ? logs : versions).push_back(done->written);
-        if (!done->previous.empty()) previous.push_back(done->previous);
+    sandbox::Deliveries recovery;
+    std::set<std::string> own;
+    for (CheckChanges& check : journal_.checks) {
+        separate(check, uses, recovery);
+        for (const auto& [path, change] : check.paths)
+            own.insert(path);
     }
-    if (files_dropped_) discarded.emplace_back("what exceeded --memory");
-    const auto warn = [&](const char* start, const auto& paths, const char* end) {
-        if (!paths.empty()) report.warnings.push_back(start + summary_of(paths) + end);
-    };
-    warn("the checker wrote outside {data}, and the host got every check's lines in: ", logs, "");
-    warn(
-        "the checker wrote outside {data}, and the host got only the last version of: ", versions,
-        ". With --share, it gets every write");
-    warn("what the checker replaced is kept in: ", previous, "");
-    warn(
-        "these changes of the checker outside {data} were discarded: ", discarded,
-        ". Keep them with --share");
+    std::erase_if(uses.uses, [&](const auto& use) { return !own.contains(use.first); });
+    const sandbox::Deliveries sum = merge_checks(journal_, uses, probed && !samples_.empty());
+    for (std::string& warning : deliver_checks(journal_, sum, recovery, options.out))
+        report.warnings.push_back(std::move(warning));
 }
 
 bool OutsideLedger::close(Report& report) {

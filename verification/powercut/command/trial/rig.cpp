@@ -152,6 +152,7 @@ Rig::run_to_end(Role role, std::uint64_t run, const std::function<bool()>& stop)
     std::optional<int> code;
     while (!code && !stop() && steady_clock::now() < deadline)
         code = sandbox.exit_code(std::chrono::milliseconds(2));
+    base_.outside->note_exit(code);
     kill_and_release(sandbox, volume_);
     PROMTACT_TRY(outside());
     const auto disk = [&]() -> Result<posix::Image> {

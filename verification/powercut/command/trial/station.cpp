@@ -127,7 +127,11 @@ Result<Outcome> Station::execute(
         mount_.release();
     }
     sandbox.kill();
-    if (options_.interrupted()) return Error{Errc::cancelled, 0, "interrupted"};
+    base_.outside->note_exit(outcome.code);
+    if (options_.interrupted()) {
+        static_cast<void>(base_.outside->files()); // for the ledger
+        return Error{Errc::cancelled, 0, "interrupted"};
+    }
     if (outcome.code.value_or(0) != 0) {
         outcome.symptom =
             fmt::format("the {} {}", name_of(role), chaos::describe_exit(*outcome.code));

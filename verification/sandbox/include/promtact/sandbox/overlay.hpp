@@ -54,6 +54,8 @@ class Overlay {
     [[nodiscard]] const Layer& layer() const noexcept { return layer_; }
     /// How the caller reaches a file of the view. Requires: show()
     [[nodiscard]] std::string reach(const std::string& path) const;
+    /// Where a written file is stored. Only there do its hard links always have one inode number.
+    [[nodiscard]] std::string upper_path(const std::string& path) const;
     /// What no overlay covers, each as "PATH (reason)". Unless sealed, writes reach the host there.
     [[nodiscard]] std::set<std::string> unprotected() const;
 

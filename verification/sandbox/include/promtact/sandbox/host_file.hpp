@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// What a file of the host has besides its content. Nothing here follows a final symbolic link.
+#pragma once
+
+#include <ctime>
+
+#include <sys/stat.h>
+
+#include <promtact/sandbox/layer.hpp>
+
+namespace promtact::sandbox {
+
+/// Extended attributes by name, with ACLs but without security labels.
+using Attributes = std::map<std::string, std::string>;
+
+/// All zeros if the file is absent.
+struct stat link_status(const std::string& path);
+/// As a LayerFile has it.
+std::int64_t nanoseconds_of(const timespec& time);
+/// Leaves out what it may not read.
+Attributes attributes_of(const std::filesystem::path& path);
+/// Sets those that it can, and removes any other ACL. False if the access ACL was refused.
+bool set_attributes(const std::filesystem::path& path, const Attributes& attributes);
+/// Whether the file has the type, mode and owner of `file`, these attributes and no other ACL.
+bool has_rights(const std::string& path, const LayerFile& file, const Attributes& attributes);
+/// Whether the file was changed after `time`. Of a directory, only the names and rights count.
+bool changed_since(const std::string& path, const timespec& time);
+/// Whether the file, or anything below the directory, is locked or was changed after `time`.
+bool is_in_use(const std::string& path, const timespec& time);
+
+} // namespace promtact::sandbox
