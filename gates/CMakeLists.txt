@@ -76,6 +76,8 @@ if(PROMTACT_KERNEL)
       promtact_script_test(ModelledHosts.${case} KERNEL LABELS slow COMMAND python3 -B
         gates/testing/etcd_hosts/hosts_test.py $<TARGET_FILE:promtact_host> $<TARGET_FILE:promtact_model_disk> ${case})
     endforeach()
+    promtact_script_test(WatchedHosts.SmallFiles KERNEL LABELS slow COMMAND python3 -B
+      gates/testing/etcd_hosts/watch_test.py $<TARGET_FILE:promtact_host> $<TARGET_FILE:promtact_model_disk> SmallFiles)
     foreach(case IN ITEMS Causes Counts Gates)
       promtact_script_test(WatchedHosts.${case} KERNEL LABELS kernel COMMAND python3 -B
         gates/testing/etcd_hosts/watch_test.py $<TARGET_FILE:promtact_host> $<TARGET_FILE:promtact_model_disk> ${case})

@@ -358,11 +358,15 @@ static __always_inline struct owner owner_of(struct bio* bio, struct task_struct
     if (is_watched(task)) return metadata ? journal : own;
     struct cgroup* group = bio_cgroup(bio);
     if (task->flags & PF_KTHREAD) {
-        if (metadata) return journal;
+        const int awaited = flags >> bpf_core_enum_value(enum req_flag_bits, __REQ_SYNC) & 1;
+        /* Write-back is no part of the server's sync, so its time is not the device's. */
+        const int background = !awaited || work_queue_of(task) == WRITEBACK_QUEUE;
+        const struct owner kernel = {PROMTACT_WAIT_FILESYSTEM, background ? UNKNOWN_PROCESS : 0};
+        if (metadata) return kernel;
         if (BPF_CORE_READ(group, level) > 0) {
             if ((__u64)group == server_cgroup) return own;
-        } else if (writes && flags >> bpf_core_enum_value(enum req_flag_bits, __REQ_SYNC) & 1) {
-            return journal;
+        } else if (writes && awaited) {
+            return kernel;
         }
     }
     return as_neighbour(task, group);
@@ -380,7 +384,7 @@ static __always_inline struct disk* note_bio(struct bio* bio, struct task_struct
         if (call->timed.file[0] || own_syncs)
             bpf_map_update_elem(&promtact_mounts, &call->superblock, &number, BPF_ANY);
     }
-    if (disk && is_throttle_worker(task) && (__u64)bio_cgroup(bio) == server_cgroup)
+    if (disk && work_queue_of(task) == THROTTLE_QUEUE && (__u64)bio_cgroup(bio) == server_cgroup)
         disk->released_ns = bpf_ktime_get_ns();
     return disk;
 }

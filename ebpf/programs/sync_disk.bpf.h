@@ -25,6 +25,7 @@
 #define FLUSHED_BYTE_NS_MAX 20
 #define BATCHED_SPEEDUP 200 /* 2 GB/s: it was served together with the request before it */
 #define BIO_SLOT_BITS 16
+#define UNKNOWN_PROCESS (~0U)
 #define LEAD_NS_MAX (100 * MS)
 
 struct disk {
@@ -70,7 +71,7 @@ TABLE(stacks, HASH, 4096, __u32, __u32); /* the disks of one dm or md stack coun
 TABLE(disks, HASH, 256, __u32, struct disk);
 TABLE(bios, ARRAY, 1 << BIO_SLOT_BITS, __u32, struct bio_slot);
 TABLE(issued, HASH, 8192, __u64, struct issued);
-TABLE(dirty, LRU_HASH, 8192, __u64, struct owner); /* who last wrote to a file's page cache */
+TABLE(dirty, LRU_HASH, 65536, __u64, struct owner); /* who last wrote to a file's page cache */
 TABLE(users, LRU_HASH, 4096, __u32, struct promtact_disk_user);
 
 static __always_inline __u64 least(__u64 a, __u64 b) {
@@ -136,13 +137,17 @@ static __always_inline struct owner as_neighbour(struct task_struct* task, struc
 }
 
 /* The throttle has no tracepoint, but it submits what it delayed from a work queue of its own. */
-static __always_inline int is_throttle_worker(struct task_struct* task) {
+#define THROTTLE_QUEUE 0x646c746f7268746bULL  /* "kthrotld" */
+#define WRITEBACK_QUEUE 0x6361626574697277ULL /* "writebac" */
+
+/* The first 8 bytes of its name, or 0. */
+static __always_inline __u64 work_queue_of(struct task_struct* task) {
     if (!(task->flags & PF_WQ_WORKER)) return 0;
     struct kthread* thread = BPF_CORE_READ(task, worker_private);
     struct worker* worker = BPF_CORE_READ(thread, data);
     __u64 name = 0;
     BPF_CORE_READ_INTO(&name, worker, current_pwq, wq, name);
-    return name == 0x646c746f7268746bULL; /* "kthrotld" */
+    return name;
 }
 
 /* A flush writes out the device's cache, so it belongs to whoever filled that. */
@@ -176,7 +181,7 @@ int promtact_issue(__u64* context) {
         return 0;
     }
     if (issued.owner.wait != PROMTACT_WAIT_NEIGHBOUR && issued.bytes < BULK_BYTES &&
-        op != OP_READ) {
+        op != OP_READ && issued.owner.process != UNKNOWN_PROCESS) {
         /* Small journal writes serve everyone, so they have no say in who owns the next flush. */
         if (issued.owner.wait == PROMTACT_WAIT_FILESYSTEM) issued.bytes = 0;
         issued.owner.wait = PROMTACT_WAIT_DEVICE;

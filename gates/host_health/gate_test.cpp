@@ -9,7 +9,7 @@
 
 #include <promtact/base/choice.h>
 #include <promtact/base/unique_fd.hpp>
-#include <promtact/gates/disk_verdict.hpp>
+#include <promtact/gates/host_verdict.hpp>
 
 #include "confined.hpp"
 #include "host_health/gate.hpp"
@@ -79,6 +79,26 @@ TEST(HostHealthRules, HarmFails) {
          {"cpu_time", [](Host& h) { h.limits.cpu_seconds = 3600; }}});
 }
 
+TEST(HostHealthRules, AVendorsRequirementFailsOnlyItsOwnSystem) {
+    const auto refusing = [](void (*change)(Host&)) {
+        std::string names;
+        for (const SystemRequirements& system : known_systems()) {
+            Host host = healthy();
+            host.profile = profile_for(system);
+            host.filesystem = "xfs";
+            change(host);
+            if (checklist_report(check_host(host)).verdict == Verdict::fail)
+                names += std::string(system.name) + ";";
+        }
+        return names;
+    };
+    EXPECT_EQ(refusing([](Host& h) { h.limits.descriptors = 123'880; }), "");
+    EXPECT_EQ(refusing([](Host& h) { h.limits.descriptors = 123'879; }), "tikv;");
+    EXPECT_EQ(refusing([](Host& h) { h.limits.descriptors = 1955; }), "cockroachdb;tikv;");
+    EXPECT_EQ(refusing([](Host& h) { h.limits.cpus = 1; }), "redpanda;");
+    EXPECT_EQ(refusing([](Host& h) { h.settings.memory_bytes = 2 * gibibyte; }), "redpanda;");
+}
+
 TEST(HostHealthRules, WhatIsOnlyUnwiseWarns) {
     expect_each(
         CheckResult::warning,
@@ -125,10 +145,17 @@ TEST(HostHealthRules, APauseNamesItsCause) {
 }
 
 TEST(HostHealthRules, APauseDuringAWriteIsNotBlamedOnTheDisk) {
-    DiskMeasurement disk{.slowest_ns = 2000 * ms, .slowest_pause_ns = 1990 * ms};
-    disk.overwrites.latency.record(ms);
-    EXPECT_EQ(judge_disk(disk).both.suitable, false);
-    EXPECT_THAT(judge_disk(disk).both.reason, HasSubstr("the host paused for 1.99 s"));
+    Histogram latency;
+    latency.record(ms);
+    GateRecord record{.id = "durable_write_file", .verdict = Verdict::pass};
+    record.measurements = {
+        {"durable_write_latency", "ns", "", latency},
+        {"slowest_write", "ns", "", Scalar{2000 * ms}},
+        {"slowest_write_pause", "ns", "", Scalar{1990 * ms}}};
+    const HostVerdict verdict = recorded_host_verdict({.records = {record}});
+    EXPECT_EQ(verdict.overall().answer, Fitness::no);
+    EXPECT_EQ(verdict.disk.answer, Fitness::unknown);
+    EXPECT_THAT(verdict.overall().reason, HasSubstr("The host pauses"));
 }
 
 TEST(VolumeRoom, TheTightestQuotaCounts) {

@@ -209,6 +209,7 @@ std::vector<Check> check_host(const Host& host) {
     const std::uint64_t space = etcd_log_bytes + profile.snapshot_bytes;
     Reading memory = settings.memory_bytes;
     if (limits.data_bytes < memory.value_or(unlimited)) memory = limits.data_bytes;
+    const Reading cpus_min = system.cpus_min > 0 ? system.cpus_min * 100 * percent : Reading{};
     Check tasks = task_rule.at_least(limits.tasks);
     if (limits.tasks == tasks_advised) tasks.value += " or more";
     std::vector<Check> checks{
@@ -217,9 +218,9 @@ std::vector<Check> check_host(const Host& host) {
         with_cause(share_rule.at_least(seen.cpu_share_ppm), seen),
         steal_rule.under(seen.steal_ppm),
         throttle_rule.under(seen.throttled_ppm),
-        cpus_rule.with({}, system.cpus_advised * 100 * percent)
+        cpus_rule.with(cpus_min, system.cpus_advised * 100 * percent)
             .at_least(std::min(limits.cpus * 100 * percent, settings.cpu_quota_ppm)),
-        memory_rule.with(memory_rule.required, system.memory_gib_advised * gibibyte)
+        memory_rule.with(system.memory_mib_min * mebibyte, system.memory_gib_advised * gibibyte)
             .at_least(memory),
         pressure_rule.under(seen.memory_stall_ppm),
         swap_rule.under(seen.swap_in_per_second),

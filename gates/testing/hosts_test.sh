@@ -217,7 +217,7 @@ case $2 in
     pinned=(taskset -c "$(awk '{print $39}' /proc/self/stat)")
     "${pinned[@]}" timeout 60 sh -c 'while [ -e image ]; do :; done' &
     trap 'rm image; wait; cd /; umount -l "$work"; rmdir "$work"' EXIT
-    expect 1 '"answer": "no".*cpu_wait_p99_ns.*CPU contention.*reduce the CPU load' \
+    expect 1 '"answer": "no".*cpu_wait_p99_ns.*reduce the CPU load' \
       "${pinned[@]}" nice -n 10 promtact gates run durable_write_file --duration 2s --directory disk \
       --max-p99 1us --json
     ;;

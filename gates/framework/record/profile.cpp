@@ -43,7 +43,9 @@ constexpr SystemRequirements systems[] = {
      .election_timeout_ms = 10'000,
      .member_ports = {20160},
      .cpus_advised = 16,
-     .memory_gib_advised = 32},
+     .memory_gib_advised = 32,
+     .open_files_min = 123'880, // 1,000, and 40,960 each for RocksDB, Titan and the Raft log
+     .open_files_advised = 123'880},
     {.name = "redpanda",
      .source = "https://docs.redpanda.com/current/deploy/redpanda/manual/production/requirements",
      .election_timeout_ms = 1500,
@@ -51,7 +53,9 @@ constexpr SystemRequirements systems[] = {
      .client_port = 9092,
      .cpus_advised = 4,
      .memory_gib_advised = 4,
-     .filesystems = {"xfs", "ext4"}}};
+     .filesystems = {"xfs", "ext4"},
+     .cpus_min = 2,
+     .memory_mib_min = 3072}}; // what the system leaves of the required 4 GB
 
 constexpr std::pair<const char*, std::uint64_t Profile::*> numbers[] = {
     {"profile_election_timeout_ns", &Profile::election_timeout_ns},

@@ -99,6 +99,17 @@ void add_measured(const Finding& finding, const Profile& profile, std::vector<Ca
          &finding});
 }
 
+// A block device has one row for all its measurements.
+void add_device(const Finding& finding, const Profile& profile, std::vector<Candidate>& all) {
+    const GateRecord& record = *finding.source.record;
+    if (record.verdict == Verdict::fail && parameter_of(record, "max_p99_missed").empty()) return;
+    Diagnosis cpu =
+        cpu_wait_of(read_disk_measurement(record.measurements, record.samples), profile);
+    if (std::ranges::count(cpu.checks, "overwrite_p99") == 0) return;
+    cpu.checks = {record.id};
+    all.push_back({std::move(cpu), &finding});
+}
+
 void add_signs(const Finding& finding, std::vector<Candidate>& all) {
     for (const Sign& sign : signs) {
         const auto row = std::ranges::find(finding.rows, sign.row, &Check::id);
@@ -129,6 +140,8 @@ std::vector<Candidate> candidates_of(std::span<const Finding> findings, const Pr
     for (const Finding& finding : findings) {
         if (finding.role.kind == GateRole::Kind::latency && finding.source.record)
             add_measured(finding, profile, all);
+        if (finding.role.kind == GateRole::Kind::device_latency && finding.source.record)
+            add_device(finding, profile, all);
         add_signs(finding, all);
     }
     return all;
@@ -203,6 +216,20 @@ void join_missed_limit(Finding& finding, Shown& shown) {
 
 } // namespace
 } // namespace diagnosis_rules
+
+std::string CpuWait::explain(std::uint64_t limit_ns) const {
+    constexpr std::uint64_t idle_wakeup_ns = 200'000; // an idle host stays below this
+    if (p99_ns < idle_wakeup_ns || p99_ns < p99_without_ns / 5) return {};
+    return std::string(p99_without_ns < limit_ns ? "; the cause is" : "; one cause is") +
+           " CPU contention (p99 " + duration_text(p99_without_ns) + " without the wait for a CPU)";
+}
+
+bool waited_for_cpu(
+    const DiskMeasurement& disk, const PatternLatency& pattern, std::uint64_t limit_ns) {
+    const CpuWait wait = pattern.cpu_wait.value_or(CpuWait{});
+    return wait.p99_ns > std::max(limit_ns, wait.p99_without_ns) / 5 ||
+           disk.slowest_cpu_wait_ns > std::max(limit_ns, disk.slowest_ns / 2);
+}
 
 std::vector<Diagnosis> diagnose_rows(std::span<Finding> findings, const Profile& profile) {
     namespace rules = diagnosis_rules;

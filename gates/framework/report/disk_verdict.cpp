@@ -10,6 +10,8 @@
 #include <promtact/gates/format.hpp>
 #include <promtact/gates/record.hpp>
 
+#include "findings_internal.hpp"
+
 namespace promtact::gates {
 namespace {
 
@@ -64,7 +66,8 @@ std::uint64_t blocked_percent(const Histogram& latency, std::uint64_t limit_ns) 
     return total < 100 ? 0 : beyond / (total / 100);
 }
 
-// The rules for one write pattern. Each returns its objection, or an empty string.
+// The rules for one write pattern. Each returns its objection, or an empty string. Causes are
+// left to diagnoses.cpp.
 struct PatternRules {
     const DiskMeasurement& disk;
     const PatternLatency& pattern;
@@ -79,25 +82,14 @@ struct PatternRules {
 
     [[nodiscard]] std::string percentile() const {
         if (pattern.latency.p99() <= limit.p99_ns) return {};
-        return p99_text(pattern.latency.p99()) + " " + limit.missed +
-               (pattern.cpu_wait ? pattern.cpu_wait->explain(limit.p99_ns) : "");
-    }
-
-    [[nodiscard]] bool slowest_waited() const {
-        return disk.slowest_cpu_wait_ns > disk.slowest_ns / 2;
+        return p99_text(pattern.latency.p99()) + " " + limit.missed;
     }
 
     // A stall hits whichever pattern is writing, so it counts against both.
     [[nodiscard]] std::string stall() const {
         if (disk.slowest_ns < stall_ns()) return {};
-        if (disk.slowest_pause_ns > disk.slowest_ns / 2 && !slowest_waited()) {
-            return "the host paused for " + duration_text(disk.slowest_pause_ns) +
-                   " during a write, and the limit is " + duration_text(stall_ns()) +
-                   "; the disk is not the cause";
-        }
         return "a write stalled for " + duration_text(disk.slowest_ns) + ", and the limit is " +
-               duration_text(stall_ns()) +
-               (slowest_waited() ? "; the cause is CPU contention" : "");
+               duration_text(stall_ns());
     }
 
     [[nodiscard]] std::string slow_period() const {
@@ -112,8 +104,7 @@ struct PatternRules {
         const auto first = std::ranges::find_if(pattern.p50s, slow);
         const auto before = static_cast<std::uint64_t>(first - pattern.p50s.begin());
         return "after " + duration_text(before * disk.interval_ns) + " the median of " + name +
-               " rose to " + duration_text(*first) + ", and it " + how_long +
-               " (burst credit or a cache may have run out)";
+               " rose to " + duration_text(*first) + ", and it " + how_long;
     }
 
     [[nodiscard]] std::string last_third() const {
@@ -165,12 +156,9 @@ struct PatternRules {
                std::string(longer_run);
     }
 
-    // For the rules that have no estimate of their own of the latency without the wait for a CPU.
     [[nodiscard]] DiskFinding
-    with_contention(std::optional<bool> suitable, const std::string& reason) const {
-        const bool waited = (pattern.cpu_wait && pattern.cpu_wait->p99_ns > limit.p99_ns / 5) ||
-                            (disk.slowest_cpu_wait_ns > limit.p99_ns && slowest_waited());
-        return {suitable, reason + (waited ? "; CPU contention may be the cause" : ""), waited};
+    objection(std::optional<bool> suitable, const std::string& reason) const {
+        return {suitable, reason, waited_for_cpu(disk, pattern, limit.p99_ns)};
     }
 
     [[nodiscard]] DiskFinding finding() const {
@@ -178,30 +166,18 @@ struct PatternRules {
         std::string found;
         for (const std::string& reason : {percentile(), stall(), slow_period()})
             found += (found.empty() || reason.empty() ? "" : "; ") + reason;
-        const bool slow = !percentile().empty();
-        const bool stalled = !stall().empty();
-        const bool waited = pattern.cpu_wait && !pattern.cpu_wait->explain(limit.p99_ns).empty();
-        if (slow || stalled)
-            return {false, found, (slow && waited) || (stalled && slowest_waited())};
-        if (!found.empty()) return with_contention(false, found);
+        if (!found.empty()) return objection(false, found);
         // In a short run, a single slow write would trip the next two rules.
         if (const std::string reason = too_short(); !reason.empty()) return {std::nullopt, reason};
         for (const std::string& reason : {last_third(), pauses()})
-            if (!reason.empty()) return with_contention(false, reason);
+            if (!reason.empty()) return objection(false, reason);
         for (const std::string& reason : {disturbed(), too_few(), unsettled()})
-            if (!reason.empty()) return with_contention(std::nullopt, reason);
+            if (!reason.empty()) return objection(std::nullopt, reason);
         return {true, p99_text(pattern.latency.p99()) + " " + limit.met};
     }
 };
 
 } // namespace
-
-std::string CpuWait::explain(std::uint64_t limit_ns) const {
-    constexpr std::uint64_t idle_wakeup_ns = 200'000; // an idle host stays below this
-    if (p99_ns < idle_wakeup_ns || p99_ns < p99_without_ns / 5) return {};
-    return std::string(p99_without_ns < limit_ns ? "; the cause is" : "; one cause is") +
-           " CPU contention (p99 " + duration_text(p99_without_ns) + " without the wait for a CPU)";
-}
 
 std::uint64_t PatternLatency::first_median() const {
     const auto found = std::ranges::find_if(p50s, [](std::uint64_t p50) { return p50 > 0; });
@@ -262,16 +238,15 @@ std::vector<Check> disk_checks_for(const Profile& profile, const DiskMeasurement
     const std::string p99_max =
         limit.p99_ns == consensus_p99_ns ? "10 ms" : duration_text(limit.p99_ns);
     const DiskFinding both = judge_disk(disk, limit).both;
-    const auto add = [&](Check check, bool fails, bool by_cpu, const char* remedy) {
+    const auto add = [&](Check check, bool fails, const char* remedy) {
         check.result = fails ? CheckResult::fail : CheckResult::pass;
-        check.remedy = by_cpu ? "reduce the CPU load or raise the CPU quota" : remedy;
+        check.remedy = remedy;
         checks.push_back(std::move(check));
     };
     const auto add_p99 = [&](const char* id, const char* title, const PatternLatency& pattern) {
         if (pattern.latency.count() == 0) return;
         const std::uint64_t p99 = pattern.latency.p99();
         add({id, title, duration_text(p99), "at most " + p99_max}, p99 > limit.p99_ns,
-            pattern.cpu_wait && pattern.cpu_wait->p99_without_ns < limit.p99_ns,
             "use a faster disk, or one that other programs do not write to");
     };
     add_p99(
@@ -281,15 +256,12 @@ std::vector<Check> disk_checks_for(const Profile& profile, const DiskMeasurement
     add({"write_stall", "Slowest synced write", duration_text(disk.slowest_ns),
          "under " + duration_text(limit.stall_ns)},
         disk.slowest_ns >= std::max(limit.stall_ns, limit.p99_ns),
-        disk.slowest_cpu_wait_ns > disk.slowest_ns / 2,
-        disk.slowest_pause_ns > disk.slowest_ns / 2
-            ? "the host paused, not the disk: look for VM snapshots, migration or swapping"
-            : "look for snapshots, backups, TRIM or path failovers on this volume");
+        "look for snapshots, backups, TRIM or path failovers on this volume");
     if (std::ranges::count(checks, CheckResult::fail, &Check::result) > 0) return checks;
     const std::string value = !both.suitable ? "undecided" : *both.suitable ? "steady" : "uneven";
     add({"write_steadiness", "Latency over time", value + " in " + duration_text(disk.duration_ns),
          "no slow period"},
-        both.suitable == false, both.cpu_contention,
+        both.suitable == false,
         "use a volume with provisioned IOPS, without burst credit or a throttle");
     if (both.suitable != true) checks.back().detail = both.reason;
     if (!both.suitable) {

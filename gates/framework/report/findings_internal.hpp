@@ -52,4 +52,8 @@ Assessment assess_disk(const HostFindings& findings);
 /// The same with the campaign that it rests on, which the reason names unless it is the run's.
 Qualification disk_qualification(const HostFindings& findings, const RunOutcome& outcome);
 
+/// Whether the wait for a CPU is a large part of that pattern's delays.
+bool waited_for_cpu(
+    const DiskMeasurement& disk, const PatternLatency& pattern, std::uint64_t limit_ns);
+
 } // namespace promtact::gates

@@ -30,12 +30,13 @@ RunOutcome device_run(std::uint64_t disk_ns, std::uint64_t wait_ns) {
 TEST(StorageSummary, CpuContentionIsNamedAndIsNoPass) {
     const RunOutcome busy = device_run(ms, 11 * ms);
     EXPECT_EQ(summarize_storage(busy).back().suitable, false);
-    EXPECT_THAT(html_report(busy), HasSubstr("the cause is CPU contention"));
-    EXPECT_THAT(html_report(device_run(20 * ms, 11 * ms)), HasSubstr("one cause is CPU"));
+    EXPECT_THAT(html_report(busy), HasSubstr("The host is short of CPU"));
+    EXPECT_THAT(
+        html_report(device_run(20 * ms, 11 * ms)), ::testing::Not(HasSubstr("short of CPU")));
 }
 
 TEST(StorageSummary, ASlowDiskIsNotBlamedOnTheCpu) {
-    EXPECT_THAT(html_report(device_run(50 * ms, ms)), ::testing::Not(HasSubstr("contention")));
+    EXPECT_THAT(html_report(device_run(50 * ms, ms)), ::testing::Not(HasSubstr("short of CPU")));
 }
 
 } // namespace summary_test

@@ -5,6 +5,7 @@
 A busy machine adds causes, so these tests ask for the planted one and not that it comes first.
 """
 import json
+import os
 import re
 import shutil
 import signal
@@ -16,7 +17,7 @@ import unittest
 from pathlib import Path
 
 import etcd
-from machine import Machine, Unsupported, eventually, isolate, run
+from machine import Disk, Host, Machine, Unsupported, eventually, isolate, run
 from problems import KINDS, Problem, draw
 from watching import Watch, metrics, scrape
 
@@ -32,12 +33,12 @@ for line in sys.stdin: exec(line); print(flush=True)
 
 
 class Watched(unittest.TestCase):
-    def build(self, kind="none", strength=0, filesystem="ext4"):
+    def build(self, kind="none", strength=0, filesystem="ext4", disk=None):
         self.problem = Problem(kind, strength, filesystem)
         known = Path("/proc/filesystems").read_text()
         if not shutil.which(f"mkfs.{filesystem}") or filesystem not in known:
             self.skipTest(f"needs {filesystem}")
-        self.machine = Machine(self.problem.host(size_mib=320))
+        self.machine = Machine(Host(disk=disk) if disk else self.problem.host(size_mib=320))
         self.addCleanup(self.machine.close)
         try:
             self.machine.build(*PROGRAMS)
@@ -45,8 +46,8 @@ class Watched(unittest.TestCase):
         except Unsupported as missing:
             self.skipTest(str(missing))
 
-    def serve(self, *problem):
-        self.build(*problem)
+    def serve(self, *problem, disk=None):
+        self.build(*problem, disk=disk)
         self.server = self.machine.start(
             *self.machine.inside(sys.executable, "-Sc", SERVER), cwd=self.machine.data,
             stdin=subprocess.PIPE, stdout=subprocess.PIPE)
@@ -147,6 +148,30 @@ class Causes(Watched):
         self.assertEqual({one.kind for one in draw(1, 30)}, set(KINDS))
         self.assertEqual(draw(1, 30), draw(1, 30))
         self.assertNotEqual(draw(1, 30), draw(2, 30))
+
+
+class SmallFiles(Watched):
+    def write_back(self, count, seen_written):
+        self.serve(disk=Disk(size_mib=320, iops=2000))
+        data = self.machine.data
+        watch = self.watch() if seen_written else None
+        for number in range(count):
+            with (data / str(number)).open("wb") as file:
+                os.posix_fallocate(file.fileno(), 0, 8192)  # the gaps keep requests from merging
+                file.write(b"x")
+        watch = watch or self.watch()
+        self.machine.disk.send_signal(signal.SIGUSR1)
+        self.tell("while True: append()", wait=False)
+        run("sync", "-f", data)
+        seen = watch.stop()
+        self.assertLess(seen["wait_ns"]["device"], sum(seen["wait_ns"].values()) / 2, seen)
+        return seen
+
+    def test_their_writer_is_named(self):
+        self.assertEqual(self.write_back(20_000, True)["neighbours"][0]["pid"], os.getpid())
+
+    def test_an_unknown_writer_is_not_the_device(self):
+        self.write_back(5000, False)
 
 
 class Gates(Watched):

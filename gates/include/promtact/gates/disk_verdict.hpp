@@ -73,7 +73,7 @@ DiskMeasurement read_disk_measurement(
 struct DiskFinding {
     std::optional<bool> suitable{};
     std::string reason{};
-    bool cpu_contention = false; // the reason names it as a possible cause
+    bool cpu_contention = false; // the writes waited for a CPU, which may be the cause
 };
 
 /// `both` is suitable only if each measured pattern is.

@@ -30,6 +30,8 @@ struct SystemRequirements {
     std::uint64_t open_files_advised = 4096;
     std::uint64_t clock_offset_ms_max = 0;         // 0: no offset stops it
     std::array<std::string_view, 2> filesystems{}; // none: any
+    std::uint64_t cpus_min = 0;
+    std::uint64_t memory_mib_min = 256; // available to a new process
 };
 /// The first is the default.
 std::span<const SystemRequirements> known_systems();
