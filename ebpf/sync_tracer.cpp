@@ -192,6 +192,17 @@ std::uint32_t SyncTracer::host_pid() const noexcept {
     return std::atomic_ref(state_->skeleton->bss->server).load();
 }
 
+SyncTracer::Failed SyncTracer::failed() const noexcept {
+    auto& counters = *state_->skeleton->bss;
+    return {
+        std::atomic_ref(counters.failed_calls).load(),
+        static_cast<int>(std::atomic_ref(counters.first_error).load())};
+}
+
+int SyncTracer::exit_status() const noexcept {
+    return static_cast<int>(std::atomic_ref(state_->skeleton->bss->exit_status).load());
+}
+
 SyncTracer::Missed SyncTracer::missed() const noexcept {
     auto& counters = *state_->skeleton->bss;
     return {

@@ -90,7 +90,7 @@ struct sched_entity { __u64 sum_exec_runtime; struct cfs_rq* cfs_rq; };
 struct sched_info { __u64 run_delay; };
 struct task_struct {
     unsigned flags;
-    int pid, tgid;
+    int pid, tgid, exit_code;
     unsigned in_iowait : 1, frozen : 1;
     _Bool throttled;
     char comm[16];

@@ -6,6 +6,8 @@
  */
 #include "sync_disk.bpf.h"
 
+#include <asm-generic/errno.h>
+
 #define PID_LEVELS_MAX 8
 #define TICK_NS_MAX (10 * MS)
 #define HELPER_AGE_MAX (1000 * MS)
@@ -26,6 +28,9 @@ promtact_u32 started;
 promtact_u64 lost;
 promtact_u64 ring_calls;
 promtact_u64 aio_calls;
+promtact_u64 failed_calls;
+promtact_u32 first_error;
+promtact_u32 exit_status; /* of the server's thread that ended last */
 promtact_u64 server_cgroup;
 promtact_u64 last_superblock; /* for calls without a descriptor */
 promtact_u64 paused_until_ns;
@@ -161,8 +166,23 @@ int promtact_enter(__u64* context) {
     return 0;
 }
 
+/* Other errors answer a program that probes for a feature, or ask it to try again. */
+static __always_inline int is_storage_error(long error) {
+    return error == EIO || error == ENOSPC || error == EDQUOT || error == EROFS || error == EFBIG ||
+           error == EUCLEAN || error == EBADMSG || error == ESTALE || error == ENOTCONN ||
+           error == ECONNABORTED || error == ETIMEDOUT || error == ENOLINK || error == EREMOTEIO ||
+           error == ENODATA || error == EILSEQ || error == ESHUTDOWN;
+}
+
+SEC("tp_btf/sched_process_exit")
+int promtact_ended(__u64* context) {
+    struct task_struct* task = (void*)context[0];
+    if ((__u32)task->tgid == server) exit_status = task->exit_code;
+    return 0;
+}
+
 SEC("tp_btf/sys_exit")
-int promtact_exit(__u64* context __attribute__((unused))) {
+int promtact_exit(__u64* context) {
     struct task_struct* task = bpf_get_current_task_btf();
     struct promtact_open_call* call = call_of(task);
     if (!call) return 0;
@@ -177,6 +197,10 @@ int promtact_exit(__u64* context __attribute__((unused))) {
     call->timed.wait_ns[PROMTACT_WAIT_FILESYSTEM] += worked;
     call->timed.wait_ns[PROMTACT_WAIT_UNEXPLAINED] += ran - worked;
     finish(call, now);
+    const long error = -(long)context[1];
+    if (!is_storage_error(error)) return 0;
+    if (!first_error) first_error = error;
+    __sync_fetch_and_add(&failed_calls, 1);
     return 0;
 }
 

@@ -37,7 +37,11 @@ std::string metrics_text(const Ledger& ledger, const Gauges& gauges) {
     const Split stalled = ledger.stalled();
     for (const Wait wait : waits)
         sample(label(wait), seconds_text(stalled[wait]));
+    family("server_up", "gauge", "0 once the server has ended.");
+    sample("", gauges.up ? "1" : "0");
     if (!gauges.traced) return text;
+    family("failed_calls_total", "counter", "Writes and syncs that the storage failed.");
+    sample("", std::to_string(gauges.failed_calls));
     family("sync_duration_seconds", "histogram", "Duration of each sync.");
     for (const Call call : sync_calls) {
         const SyncTimes& times = ledger.of(call);

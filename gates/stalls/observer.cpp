@@ -132,6 +132,9 @@ void Observer::sample() {
 void Observer::poll() {
     known_.watched_ns = MonotonicClock{}.now_ns() - began_ns_;
     if (!tracer_) return sample();
+    const auto failed = tracer_->failed();
+    known_.failed_calls = failed.calls;
+    known_.first_errno = failed.first_errno;
     tracer_->drain([this](const promtact_timed_call& call) {
         PROMTACT_ASSERT(call.call < PROMTACT_CALLS);
         if (call.call <= PROMTACT_CALL_RING)
@@ -154,6 +157,11 @@ void Observer::read_limits() {
     if (!settings.empty()) known_.io_limits = strings::joined(settings, "; ");
     if (std::string limit = read_cpu_limit(options_.tracer.pid); !limit.empty())
         known_.cpu_limit = std::move(limit);
+}
+
+void Observer::note_end() {
+    known_.ended = true;
+    if (tracer_ && tracer_->host_pid() != 0) known_.exit_status = tracer_->exit_status();
 }
 
 void Observer::finish() {

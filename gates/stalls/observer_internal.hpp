@@ -35,6 +35,8 @@ class Observer {
     void overslept(std::uint64_t ns);
     /// Reads the cgroup's limits, which is possible only while the process lives.
     void read_limits();
+    /// Records that the process has ended, and how.
+    void note_end();
     /// The last poll(). A slow call that is still in progress counts too.
     void finish();
 

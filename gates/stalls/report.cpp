@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
+#include <sys/wait.h>
+
 #include <promtact/base/clock.hpp>
 #include <promtact/base/json_writer.hpp>
 #include <promtact/gates/format.hpp>
@@ -23,6 +25,19 @@ void write_split(JsonWriter& json, const Split& split) {
     for (const Wait wait : waits)
         json.field(info(wait).id, split[wait]);
     json.end();
+}
+
+void write_failures(JsonWriter& json, const Circumstances& known) {
+    const auto number = [&](const char* key, int value) {
+        json.field(key, static_cast<std::uint64_t>(value));
+    };
+    if (known.not_traced.empty()) json.field("failed_calls", known.failed_calls);
+    if (known.failed_calls > 0) number("first_errno", known.first_errno);
+    json.field_bool("ended", known.ended);
+    if (!known.exit_status) return;
+    const int status = *known.exit_status;
+    if (WIFSIGNALED(status)) number("server_signal", WTERMSIG(status));
+    if (WIFEXITED(status)) number("server_exit_code", WEXITSTATUS(status));
 }
 
 void write_syncs(JsonWriter& json, const Ledger& ledger) {
@@ -128,6 +143,7 @@ std::string summary_text(const Watched& watched) {
 
 std::string summary_json(const Watched& watched) {
     JsonWriter json;
+    json.field("schema", "promtact.watch/1");
     json.field("verdict", outcome_names[watched.assessment.outcome]);
     json.field("reason", watched.assessment.reason);
     json.field("pid", watched.server.pid);
@@ -148,6 +164,7 @@ std::string summary_json(const Watched& watched) {
         json.end();
     }
     json.end();
+    write_failures(json, watched.known);
     write_syncs(json, watched.ledger);
     write_stalls(json, watched.ledger);
     return json.finish();

@@ -42,6 +42,8 @@ struct Gauges {
     bool traced = false;
     std::uint64_t untimed_calls = 0;
     std::uint64_t unfinished_ns = 0;
+    std::uint64_t failed_calls = 0;
+    bool up = true;
 };
 /// In Prometheus's text format. No label holds a name from the host, so their number is fixed.
 std::string metrics_text(const Ledger& ledger, const Gauges& gauges);

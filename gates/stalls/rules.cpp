@@ -1,6 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
+#include <cerrno>
+#include <csignal>
+#include <system_error>
+
+#include <sys/wait.h>
 
 #include <promtact/base/counted.hpp>
 #include <promtact/base/text.hpp>
@@ -139,6 +144,59 @@ std::string too_frequent(const Ledger& ledger, const Circumstances& known) {
            "; the limit is a tenth of the time";
 }
 
+Assessment assess_stalls(const Ledger& ledger, const Circumstances& known) {
+    const bool traced = known.not_traced.empty();
+    Assessment made{.reason = traced ? too_frequent(ledger, known) : estimate_caveat(known)};
+    const bool frequent = !made.reason.empty();
+    const Split time = time_by_group(ledger);
+    for (const Wait wait : ranked(time)) {
+        const std::uint64_t took_ns = ledger.groups[wait].longest.took_ns;
+        const bool too_long = traced && took_ns >= stall_limit_ns(wait, known);
+        const bool adds = wait != unexplained || made.diagnoses.empty();
+        if ((too_long && adds) || (frequent && is_major(wait, time)))
+            diagnosis_of(wait, ledger, known, made.diagnoses);
+        if (too_long && made.reason.empty()) {
+            made.reason = "a stall took " + duration_text(took_ns) + "; the limit is " +
+                          duration_text(stall_limit_ns(wait, known));
+        }
+    }
+    if (!made.reason.empty()) {
+        made.outcome = traced ? Assessment::fail : Assessment::unsupported;
+        return made;
+    }
+    PROMTACT_ASSERT(made.diagnoses.empty());
+    if (!known.untimed.empty()) return {Assessment::unsupported, "not every sync could be timed"};
+    if (ledger.sync_count() == 0) return {Assessment::vacuous, "the process made no sync"};
+    if (ledger.stall_count() * 100 > ledger.sync_count())
+        return {Assessment::vacuous, "too few syncs to tell whether its stalls are rare"};
+    return {Assessment::pass, "the syncs kept their limits"};
+}
+
+Diagnosis diagnosis_of_errors(const Circumstances& known) {
+    const int error = known.first_errno;
+    const bool full = error == ENOSPC || error == EDQUOT || error == EFBIG;
+    return {
+        .cause = Cause::volume,
+        .summary =
+            full ? "The server has no room to write" : "The volume fails the server's writes",
+        .evidence = {errors_text(known)},
+        .remedy = full ? "free space, or raise the quota or the file size limit"
+                       : "check the kernel log and the health of the device"};
+}
+
+// Asked to stop, etcd raises the signal again, and a JVM exits with 128 plus its number.
+bool is_orderly(int status) {
+    const int signal = WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status) - 128;
+    return status == 0 || signal == SIGTERM || signal == SIGINT;
+}
+
+std::string end_text(std::optional<int> status) {
+    if (!status) return "the process ended";
+    return WIFSIGNALED(*status)
+               ? "the process was ended by signal " + std::to_string(WTERMSIG(*status))
+               : "the process exited with code " + std::to_string(WEXITSTATUS(*status));
+}
+
 } // namespace
 
 const WaitInfo& info(Wait wait) {
@@ -187,32 +245,24 @@ std::vector<Diagnosis> explain_rows(
     return list;
 }
 
+std::string errors_text(const Circumstances& known) {
+    return strings::counted(known.failed_calls, "call") +
+           " to write or sync failed: " + std::generic_category().message(known.first_errno);
+}
+
 Assessment assess(const Ledger& ledger, const Circumstances& known) {
-    const bool traced = known.not_traced.empty();
-    Assessment made{.reason = traced ? too_frequent(ledger, known) : estimate_caveat(known)};
-    const bool frequent = !made.reason.empty();
-    const Split time = time_by_group(ledger);
-    for (const Wait wait : ranked(time)) {
-        const std::uint64_t took_ns = ledger.groups[wait].longest.took_ns;
-        const bool too_long = traced && took_ns >= stall_limit_ns(wait, known);
-        const bool adds = wait != unexplained || made.diagnoses.empty();
-        if ((too_long && adds) || (frequent && is_major(wait, time)))
-            diagnosis_of(wait, ledger, known, made.diagnoses);
-        if (too_long && made.reason.empty()) {
-            made.reason = "a stall took " + duration_text(took_ns) + "; the limit is " +
-                          duration_text(stall_limit_ns(wait, known));
-        }
+    Assessment made = assess_stalls(ledger, known);
+    std::vector<std::string> reasons;
+    if (known.failed_calls > 0) {
+        reasons.push_back(errors_text(known));
+        made.diagnoses.insert(made.diagnoses.begin(), diagnosis_of_errors(known));
     }
-    if (!made.reason.empty()) {
-        made.outcome = traced ? Assessment::fail : Assessment::unsupported;
-        return made;
-    }
-    PROMTACT_ASSERT(made.diagnoses.empty());
-    if (!known.untimed.empty()) return {Assessment::unsupported, "not every sync could be timed"};
-    if (ledger.sync_count() == 0) return {Assessment::vacuous, "the process made no sync"};
-    if (ledger.stall_count() * 100 > ledger.sync_count())
-        return {Assessment::vacuous, "too few syncs to tell whether its stalls are rare"};
-    return {Assessment::pass, "the syncs kept their limits"};
+    if (known.ended) reasons.push_back(end_text(known.exit_status));
+    const bool broke = known.failed_calls > 0 || !is_orderly(known.exit_status.value_or(0));
+    if (!broke || made.outcome == Assessment::fail) reasons.push_back(made.reason);
+    if (broke) made.outcome = Assessment::fail;
+    made.reason = strings::joined(reasons, "; ");
+    return made;
 }
 
 } // namespace promtact::gates::stalls

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -32,12 +33,18 @@ struct Circumstances {
     std::vector<std::string> untimed{}; // what the tracer could not time
     std::string io_limits{};
     std::string cpu_limit{};
+    std::uint64_t failed_calls = 0;
+    int first_errno = 0;
+    bool ended = false;
+    std::optional<int> exit_status{}; // as waitpid() gives it; only the tracer knows it
 };
 
 /// "other I/O 91 %, device 8 %"
 std::string split_text(const Split& split);
 /// "dd (pid 812, cgroup backup.service)"
 std::string user_text(const DiskUser& user);
+/// "2 calls to write or sync failed: Input/output error"
+std::string errors_text(const Circumstances& known);
 /// What an estimate cannot know. Requires: not traced
 std::string estimate_caveat(const Circumstances& known);
 

@@ -85,11 +85,13 @@ class Watch {
             if (known.watched_ns < checked_ns_ + second_ns / 2) continue;
             checked_ns_ = known.watched_ns;
             announce();
-            if (find_server(options_.pid)) continue;
-            options_.on_notice("the process has ended");
-            break;
+            if (!find_server(options_.pid)) break;
         }
         await_open_call();
+        if (!find_server(options_.pid)) {
+            options_.on_notice("the process has ended");
+            observer_.note_end();
+        }
         observer_.finish();
         return report();
     }
@@ -101,6 +103,8 @@ class Watch {
 
     // What cannot wait for the summary, once each.
     void announce() {
+        if (observer_.known().failed_calls > 0 && !std::exchange(announced_error_, true))
+            options_.on_notice(errors_text(observer_.known()));
         const auto paths = untimed_paths(observer_, files_);
         for (std::size_t at = 0; at < paths.size(); ++at) {
             if (!paths[at].empty() && !std::exchange(announced_[at], true))
@@ -128,7 +132,9 @@ class Watch {
             observer_.ledger(),
             {.traced = observer_.known().not_traced.empty(),
              .untimed_calls = missed.lost + missed.ring_calls + missed.aio_calls,
-             .unfinished_ns = observer_.unfinished().value_or(Stall{}).took_ns});
+             .unfinished_ns = observer_.unfinished().value_or(Stall{}).took_ns,
+             .failed_calls = observer_.known().failed_calls,
+             .up = find_server(options_.pid).has_value()});
     }
 
     [[nodiscard]] WatchReport report() const {
@@ -148,6 +154,7 @@ class Watch {
     std::int64_t started_ = unix_seconds_now();
     std::uint64_t checked_ns_ = 0;
     std::array<bool, 4> announced_{};
+    bool announced_error_ = false;
     std::optional<std::uint64_t> announced_at_ns_{};
 };
 

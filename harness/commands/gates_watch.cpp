@@ -28,7 +28,7 @@ examples:
 
 exit codes:
   0   the syncs kept their limits
-  1   they did not, or there were none
+  1   they did not, there were none, a write or sync failed, or the server crashed
   2   bad flag, process, address or output file
   7   the summary or the page could not be written
   77  some or all of the syncs could not be timed

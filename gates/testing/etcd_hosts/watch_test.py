@@ -4,6 +4,7 @@
 
 A busy machine adds causes, so these tests ask for the planted one and not that it comes first.
 """
+import errno
 import json
 import os
 import re
@@ -206,11 +207,43 @@ class Counts(Watched):
                   "os.write(os.open('b', os.O_WRONLY | os.O_CREAT | flag), b'x')")
         self.tell("mmap.mmap(log, 1).flush(); os.spawnlp(os.P_WAIT, 'sync', 'sync', '-f', '.')")
         run("sync", self.machine.data / "b")  # not the server's
-        self.server.kill()
+        self.server.terminate()
         seen = watch.summary()
         self.assertEqual({call: one["count"] for call, one in seen["syncs"].items()},
                          {"fsync": 1, "fdatasync": 2, "sync_write": 3, "msync": 1, "syncfs": 1})
         self.assertEqual((seen["verdict"], watch.process.returncode), ("pass", 0))
+
+    def test_a_full_volume_fails_but_a_refused_probe_does_not(self):
+        self.serve()
+        watch = self.watch("--slow", "1m")
+        self.tell("from contextlib import suppress; append()")
+        for call, count in ("os.fsync(0)", 0), ("os.posix_fallocate(log, 0, 1 << 30)", 1):
+            self.tell(f"with suppress(OSError): {call}")
+            self.assertEqual(metrics(watch.address)["promtact_watch_failed_calls_total"], count)
+        seen = watch.stop()
+        self.assertEqual((seen["verdict"], seen["first_errno"], seen["ended"]),
+                         ("fail", errno.ENOSPC, False))
+
+    def test_a_server_that_dies_of_a_failed_sync(self):
+        self.serve()
+        watch = self.watch("--slow", "1m")
+        self.tell("append(); os.write(log, b'x')")
+        self.machine.disk.kill()
+        self.machine.disk.wait()
+        self.tell("os.fdatasync(log)", wait=False)
+        seen = watch.summary()
+        self.assertEqual((seen["verdict"], seen["failed_calls"], seen["server_exit_code"]),
+                         ("fail", 1, self.server.wait()))
+        self.assertEqual(seen["diagnoses"][0]["cause"], "volume")
+
+    def test_a_killed_server_with_threads(self):
+        self.serve()
+        watch = self.watch("--slow", "1m")
+        self.tell("import threading; threading.Timer(600, print).start(); append()")
+        self.server.kill()
+        seen = watch.summary()
+        self.assertEqual((seen["schema"], seen["server_signal"], watch.process.returncode),
+                         ("promtact.watch/1", signal.SIGKILL, 1))
 
     def test_in_a_pid_namespace(self):
         self.serve()

@@ -30,6 +30,11 @@ class SyncTracer {
         std::uint64_t ring_calls = 0;
         std::uint64_t aio_calls = 0;
     };
+    /// Timed calls that returned an error of the storage.
+    struct Failed {
+        std::uint64_t calls = 0;
+        int first_errno = 0;
+    };
     using Receiver = std::function<void(const promtact_timed_call&)>;
 
     /// Errors: denied without CAP_BPF and CAP_PERFMON; unsupported
@@ -48,6 +53,10 @@ class SyncTracer {
     /// The names of promtact_timed_call::neighbour; empty if they are forgotten.
     [[nodiscard]] promtact_disk_user user(std::uint32_t process) const;
     [[nodiscard]] Missed missed() const noexcept;
+    /// The totals since start().
+    [[nodiscard]] Failed failed() const noexcept;
+    /// As waitpid() gives it. Requires: the process has ended, and host_pid() is not 0
+    [[nodiscard]] int exit_status() const noexcept;
     /// The process as the initial PID namespace and the records number it; 0 until it is seen.
     [[nodiscard]] std::uint32_t host_pid() const noexcept;
 
