@@ -109,7 +109,8 @@ const GateInfo durable_write_block_info{
     .remedy = "run as root for the loop device, or name an unused disk: --device D "
               "--confirm-destroy ERASE:D --expected-size BYTES",
     .preflight = &durable_write_block_preflight,
-    .timed = true};
+    .timed = true,
+    .loads_disk = [](const GateOptions& options) { return options.sample == GateClass::full; }};
 
 Result<GateReport> run_durable_write_block(const GateContext& context) {
     PROMTACT_TRY_ASSIGN(

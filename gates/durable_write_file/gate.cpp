@@ -2,15 +2,10 @@
 // Copyright the Promtact authors
 #include "durable_write_file/gate.hpp"
 
-#include <cerrno>
-#include <vector>
-
 #include <fcntl.h>
-#include <unistd.h>
 
 #include <promtact/gates/storage_stack.hpp>
 
-#include "storage_support/append_log_internal.hpp"
 #include "storage_support/direct_target_internal.hpp"
 #include "storage_support/durable_write_internal.hpp"
 
@@ -27,16 +22,6 @@ Result<ScratchFile> durable_scratch(const GateContext& context) {
     if (!stack.device && !stack.not_durable.empty())
         return Error{Errc::unsupported, 0, stack.not_durable};
     return ScratchFile::create(target_directory(context));
-}
-
-// With one sync, the page cache would hand the disk the whole file and stall its other users.
-Result<void> fill_in_pieces(int fd, std::uint64_t bytes) {
-    std::vector<std::byte> zeros(512U << 10);
-    for (std::uint64_t at = 0; at < bytes; at += zeros.size()) {
-        PROMTACT_TRY(write_whole(fd, zeros, at));
-        if (::fsync(fd) != 0) return Error::from_errno(errno, "sync the zeros");
-    }
-    return {};
 }
 
 Result<void> durable_write_file_preflight(const GateOptions& options) {
@@ -69,7 +54,8 @@ const GateInfo durable_write_file_info{
     .remedy = "choose a directory on a local filesystem mounted with barriers; a filesystem or "
               "disk that drops flushes cannot carry the log",
     .preflight = &durable_write_file_preflight,
-    .timed = true};
+    .timed = true,
+    .loads_disk = [](const GateOptions& options) { return options.sample == GateClass::full; }};
 
 Result<GateReport> run_durable_write_file(const GateContext& context) {
     const std::uint64_t bytes = durable_plan(context).operations() * uring::block_bytes;
@@ -79,7 +65,7 @@ Result<GateReport> run_durable_write_file(const GateContext& context) {
     context.step("find the disk below it");
     const StorageStack stack = inspect_storage(target_directory(context));
     context.step("write zeros over all its blocks");
-    PROMTACT_TRY(direct != 0 ? file.fill_with_zeros(bytes) : fill_in_pieces(file.fd(), bytes));
+    PROMTACT_TRY(file.fill_with_zeros(bytes));
     DurableTarget target;
     context.step("open a writer and a reader");
     PROMTACT_TRY_ASSIGN(target.writer, file.reopen(O_RDWR | direct));

@@ -258,8 +258,8 @@ std::string speed_summary(const DiskMeasurement& disk) {
 } // namespace
 
 DurablePlan durable_plan(const GateContext& context) noexcept {
-    // The control's unsynced writes may reach the disk all at once and stall its other users.
-    const bool few = context.quick() || context.sabotaged();
+    // Write-back or a discard of the full sample's 40 MB could stall another user of the disk.
+    const bool few = context.quick() || !context.options().disk_user.empty();
     return {.segments = 10, .operations_per_segment = few ? 40U : 1000U};
 }
 
