@@ -364,6 +364,8 @@ int promtact_write(__u64* context) {
     if (known && known->process == owner.process) return 0;
     if (!is_watched(task)) owner = as_neighbour(task, io_cgroup(task));
     bpf_map_update_elem(&promtact_dirty, &key, &owner, BPF_ANY);
+    struct disk* disk = find_disk(mapping->host->i_sb->s_bdev->bd_disk->part0->bd_dev);
+    if (disk) count_file(disk, owner.wait == PROMTACT_WAIT_NEIGHBOUR ? owner.process : 0);
     return 0;
 }
 

@@ -26,6 +26,10 @@
 #define BATCHED_SPEEDUP 200 /* 2 GB/s: it was served together with the request before it */
 #define BIO_SLOT_BITS 16
 #define UNKNOWN_PROCESS (~0U)
+#define SYNC_METADATA_MAX 32 /* requests; one sync needs a few, and a checkpoint hundreds */
+#define FILES_LEAD_MIN 256
+#define FILES_LEAD_MAX 1024
+#define FILES_AGE_MAX (35000 * MS) /* the kernel's default for the last write-back */
 #define LEAD_NS_MAX (100 * MS)
 
 struct disk {
@@ -40,6 +44,10 @@ struct disk {
     __u64 neighbour_seen_ns;
     __u64 lead_ns; /* of `neighbour`, in a majority vote */
     __u32 neighbour;
+    __u32 metadata_requests; /* since the last flush, or the server's last request */
+    __u32 files_writer;      /* wrote the most files, in a majority vote; 0 for the server */
+    __u32 files_lead;
+    __u64 files_seen_ns;
 };
 
 struct owner {
@@ -165,6 +173,27 @@ static __always_inline void own_flush(struct disk* disk, struct issued* issued) 
     issued->owner.process = disk->neighbour;
 }
 
+static __always_inline void count_file(struct disk* disk, __u32 process) {
+    const __u64 now = bpf_ktime_get_ns();
+    if (less(now, disk->files_seen_ns) > FILES_AGE_MAX) disk->files_lead = 0;
+    if (disk->files_lead && process != disk->files_writer) {
+        disk->files_lead = less(disk->files_lead, 1);
+        return;
+    }
+    disk->files_writer = process;
+    disk->files_lead = least(disk->files_lead + 1, FILES_LEAD_MAX);
+    disk->files_seen_ns = now;
+}
+
+/* Whoever finds the journal full writes out everyone's metadata, so the submitter says nothing. */
+static __always_inline void own_metadata(struct disk* disk, struct issued* issued) {
+    if (++disk->metadata_requests <= SYNC_METADATA_MAX) return;
+    issued->owner.process = UNKNOWN_PROCESS;
+    if (disk->files_writer && disk->files_lead >= FILES_LEAD_MIN &&
+        less(issued->at_ns, disk->files_seen_ns) < FILES_AGE_MAX)
+        issued->owner = (struct owner){PROMTACT_WAIT_NEIGHBOUR, disk->files_writer};
+}
+
 SEC("tp_btf/block_rq_issue")
 int promtact_issue(__u64* context) {
     struct request* request = (void*)context[0];
@@ -180,6 +209,9 @@ int promtact_issue(__u64* context) {
     } else if (issued.bytes >= BULK_BYTES && op != OP_DISCARD) {
         return 0;
     }
+    if (op == OP_FLUSH || issued.owner.wait == PROMTACT_WAIT_OWN_IO) disk->metadata_requests = 0;
+    if (op == OP_WRITE && issued.owner.wait == PROMTACT_WAIT_FILESYSTEM)
+        own_metadata(disk, &issued);
     if (issued.owner.wait != PROMTACT_WAIT_NEIGHBOUR && issued.bytes < BULK_BYTES &&
         op != OP_READ && issued.owner.process != UNKNOWN_PROCESS) {
         /* Small journal writes serve everyone, so they have no say in who owns the next flush. */

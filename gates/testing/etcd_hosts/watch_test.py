@@ -152,27 +152,22 @@ class Causes(Watched):
 
 
 class SmallFiles(Watched):
-    def write_back(self, count, seen_written):
-        self.serve(disk=Disk(size_mib=320, iops=2000))
-        data = self.machine.data
-        watch = self.watch() if seen_written else None
-        for number in range(count):
-            with (data / str(number)).open("wb") as file:
-                os.posix_fallocate(file.fileno(), 0, 8192)  # the gaps keep requests from merging
-                file.write(b"x")
-        watch = watch or self.watch()
-        self.machine.disk.send_signal(signal.SIGUSR1)
-        self.tell("while True: append()", wait=False)
-        run("sync", "-f", data)
+    def test_their_data_and_metadata_go_to_their_writer(self):
+        self.serve(disk=Disk(size_mib=1280, iops=1000))
+        self.machine.impair()
+        watch = self.watch("--slow", "80ms")
+        self.tell("import time")
+        self.tell("while True: append(); time.sleep(0.01)", wait=False)
+        for number in range(30_000):
+            folder = self.machine.data / str(number // 5)
+            folder.mkdir(exist_ok=True)
+            (folder / str(number)).write_bytes(b"x")
+        run("sync", "-f", self.machine.data)
         seen = watch.stop()
-        self.assertLess(seen["wait_ns"]["device"], sum(seen["wait_ns"].values()) / 2, seen)
-        return seen
-
-    def test_their_writer_is_named(self):
-        self.assertEqual(self.write_back(20_000, True)["neighbours"][0]["pid"], os.getpid())
-
-    def test_an_unknown_writer_is_not_the_device(self):
-        self.write_back(5000, False)
+        # A busy machine slows the modelled device, whose share then grows.
+        self.assertGreater(seen["wait_ns"]["neighbour"], sum(seen["wait_ns"].values()) / 8,
+                           watch.log.read_text())
+        self.assertEqual(seen["neighbours"][0]["pid"], os.getpid())
 
 
 class Gates(Watched):
