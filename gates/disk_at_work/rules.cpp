@@ -41,9 +41,10 @@ void explain_stall(const Round& round, Check& check) {
 // Had a paced file been synced at once, the log could also have waited for all of it.
 void bound_paced_stall(std::span<const Round> rounds, const Profile& profile, Check& check) {
     std::uint64_t bound = 0;
-    for (const Round& round : rounds)
+    for (const Round& round : rounds) {
         bound = std::max(
             bound, round.slowest.took_ns + round.took_ns[writing] + round.took_ns[syncing]);
+    }
     bound = bound * (profile.snapshot_bytes / mebibyte) / (largest_bytes(rounds) / mebibyte);
     check.value = "at most " + duration_text(bound);
     check.detail =

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include <promtact/gates/disk_verdict.hpp>
 #include <promtact/gates/standing.hpp>
 #include <promtact/gates/storage_stack.hpp>
 
