@@ -32,9 +32,10 @@ bool is_untouched(const Condition& is) {
 
 void log_restore(Machine& machine, std::uint64_t step, unsigned parts) {
     std::string names;
-    for (std::size_t bit = 0; bit < volume::names.size(); ++bit)
+    for (std::size_t bit = 0; bit < volume::names.size(); ++bit) {
         if ((parts >> bit & 1U) != 0)
             names.append(names.empty() ? "" : " ").append(volume::names[bit]);
+    }
     machine.enter();
     log_event(LogLevel::info, "rewound", {{"to_step", step}, {"parts", names}});
 }
@@ -50,7 +51,8 @@ void Archive::record() {
         const Condition& is = machine.condition;
         if (!machine.unit || is.leftover) continue;
         untouched = untouched && is_untouched(is);
-        if (is.doomed || is.misconfigured) continue;
+        // To restore a machine to before its first start is to wipe it.
+        if (is.doomed || is.misconfigured || !machine.host().exists(log_directory)) continue;
         moment.copies[machine.id()] = {
             *machine.unit, machine.drive().image(), machine.host().files()};
     }

@@ -163,9 +163,10 @@ void Rewind::follow_advice() {
         const auto info = service::backup_data_directory(data_directory, backup_path, host);
         const Result<std::string> digest =
             info ? restore_elsewhere(world_, *host.read_file(backup_path)) : info.error();
-        if (!digest || *digest != info->digest)
+        if (!digest || *digest != info->digest) {
             world_.violate(
                 advice_property, digest ? "the restored state differs" : digest.error().context);
+        }
     }
 }
 

@@ -104,10 +104,11 @@ struct ServiceRollback : Service {
         put_back("early", ids);
         start_all(ids);
         ASSERT_TRUE(user().put("k", "forked").ok());
-        for (const std::uint64_t id : ids)
+        for (const std::uint64_t id : ids) {
             ASSERT_TRUE(eventually([&] {
                 return status(id).ready && ask({.op = Op::get, .key = "k"}, id).value == "forked";
             }));
+        }
     }
     void expect_diverged(const Ids& ids) {
         for (const std::uint64_t id : ids) {
