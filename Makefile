@@ -117,11 +117,12 @@ evidence: binary ## regenerate every document that shows figures, from results/
 
 .PHONY: evidence-update
 evidence-update: CLASS = full
-evidence-update: ## rerun the gates in full, accept and prune results/, regenerate the pages (GATE=id, HOST=name)
+evidence-update: ## rerun the gates in full, accept and prune results/, regenerate the pages (GATE=id, HOST=name, BULK_IO=force)
 	@test -z "$$(git status --porcelain -- . ':!results')" || \
 	  { echo 'evidence-update: commit your changes first; a result must name its commit' >&2; exit 2; }
 	@$(MAKE) --no-print-directory binary
-	@$(PROMTACT) gates run $(GATE) --class $(CLASS) $(if $(HOST),--host '$(HOST)') --out results/hosts; code=$$?; \
+	@$(PROMTACT) gates run $(GATE) --class $(CLASS) $(if $(HOST),--host '$(HOST)') --out results/hosts \
+	  $(if $(BULK_IO),--bulk-io '$(BULK_IO)'); code=$$?; \
 	  case $$code in 0|1|77) $(PROMTACT) evidence accept || exit ;; esac; exit $$code
 
 evidence-check: binary ## fail when a document and the results it shows disagree
