@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
-#include <atomic>
 #include <csignal>
 #include <string>
 #include <vector>
@@ -118,15 +117,13 @@ Result<void> Launch::start(const process::Options& options, const std::function<
         return Error::from_errno(errno, "open the streams of " + name);
     control_ = UniqueFd(ends[0]);
     const UniqueFd theirs(ends[1]);
-    // A lock file must not name a live process merely because each boot counts alike.
-    static std::atomic<int> launches{0};
     Setup setup{*this, options, inside, program.c_str()};
     for (const std::string& word : options.argv)
         setup.argv.push_back(const_cast<char*>(word.c_str()));
     setup.argv.push_back(nullptr);
     setup.environment = environment_with(options.environment);
     setup.streams = {input.get(), options.out >= 0 ? options.out : log.get(), log.get()};
-    setup.first_pid = pid_base(++launches);
+    setup.first_pid = pid_base();
     setup.control = theirs.get();
 
     sigset_t all;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <array>
+#include <atomic>
 #include <csignal>
 
 #include <fcntl.h>
@@ -23,14 +24,15 @@
 
 namespace promtact::sandbox {
 
-std::string pid_base(int slot) {
+std::string pid_base() {
+    static std::atomic<std::uint64_t> calls{0};
     static const std::uint64_t pid_max =
         parse_u64(
             strings::trimmed(read_text_file("/proc/sys/kernel/pid_max", Bytes{64}).value_or("")))
             .value_or(32'768);
     constexpr std::uint64_t spacing = 1021; // a prime, so that the numbers repeat late
     return std::to_string(
-        300 + static_cast<std::uint64_t>(::getpid() + slot) * spacing % (pid_max / 4 * 3));
+        300 + (static_cast<std::uint64_t>(::getpid()) + calls++) * spacing % (pid_max / 4 * 3));
 }
 
 int prepare_init(const std::string& base) {

@@ -74,7 +74,7 @@ Result<void> add_directory(const fs::path& path) {
 struct Caller {
     uid_t user = ::geteuid();
     gid_t group = ::getegid();
-    std::string first_pid = pid_base(0);
+    std::string first_pid = pid_base();
     UniqueFd process{static_cast<int>(::syscall(SYS_pidfd_open, ::getpid(), 0))};
 };
 

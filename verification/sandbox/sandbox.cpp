@@ -77,7 +77,7 @@ Result<Sandbox> Sandbox::start(
     const UniqueFd theirs(ends[1]);
     const bool terminal = options.input.empty() && ::tcgetpgrp(STDIN_FILENO) == ::getpgrp();
     options.namespaces = {where.fd()};
-    const std::string pids = sandbox::pid_base(ours.get());
+    const std::string pids = sandbox::pid_base();
     options.before_exec = [&, first = std::move(options.before_exec)] {
         int error = first ? first() : 0;
         if (error == 0) error = enter_sandbox(theirs.get(), input, terminal, pids);

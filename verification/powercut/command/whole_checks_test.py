@@ -123,6 +123,10 @@ class OnTheModel(Checks):
         self.passes("echo $$ >>log; md5sum log >sum")
         self.sh("md5sum -c sum")
 
+    def test_each_check_has_another_pid_to_name_its_copy_after(self) -> None:
+        self.assert_every_check_logged(self.passes("echo $$ >>log"))
+        self.assertEqual(self.sh("sort log | uniq -d"), "")
+
     def test_a_checker_may_show_the_end_of_its_log(self) -> None:
         self.assert_every_check_logged(self.passes("echo $$ >>log; tail -1 log"))
 

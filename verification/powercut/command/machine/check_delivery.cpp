@@ -44,7 +44,7 @@ class CheckDelivery {
         for (const auto& [path, change] : changes)
             if (change.file.mode != 0) (change.appends ? logs : versions).push_back(path);
         const std::string start = "the checker wrote outside {data}, and the host got ";
-        warn(start + "the checks' lines in: ", logs);
+        warn(start + "what the checks added to: ", logs);
         warn(start + "only the last version of: ", versions, ". With --share, it gets every write");
         warn("what the checker replaced or removed is kept in " + in("previous") + ": ", *previous);
     }

@@ -9,8 +9,8 @@
 namespace promtact::sandbox {
 
 /// Programs name temporary files after their pid, so each namespace counts from its own number.
-/// `slot` differs between the namespaces that may meet each other's files.
-std::string pid_base(int slot);
+/// Each call gives another. A lock file must not name a live process because two boots count alike.
+std::string pid_base();
 /// Mounts the namespace's /proc, carries a Machine's boot id over to it, and counts pids from
 /// `base`, or from 2 without CONFIG_CHECKPOINT_RESTORE. Returns 0 or an errno.
 int prepare_init(const std::string& base);
