@@ -153,9 +153,10 @@ Survey survey(const client::Options& options) {
     }
     ask_other_leaders(all, options);
     all.one_leader = check_leaders(all.rows, options);
-    // Removed founders stay in the cluster file, and should not look like an outage.
+    // Removed founders stay in the cluster file, and should not look like an outage. A diverged
+    // node may be unknown to a restored leader, and hold the last copy of acknowledged writes.
     for (Row& row : all.rows) {
-        if (Survey::leads(all.best) && row.node.role != "joining" &&
+        if (Survey::leads(all.best) && row.node.role != "joining" && row.node.role != "diverged" &&
             std::ranges::count(all.best.members, row.node.id, &wire::Member::id) == 0) {
             row.node.role = "not a member";
         }

@@ -123,6 +123,24 @@ TEST_F(ServiceCommands, StatusFailsIfTwoMembersLead) {
     }
 }
 
+TEST_F(ServiceCommands, StatusShowsADivergedNodeThatTheRestoredLeaderDoesNotKnow) {
+    sh(R"sh(
+        c() { promtact cluster "$@" -dir demo -timeout 60s; }
+        put() { promtact ctl -c demo/cluster.json -timeout 60s put key $1; }
+        c up -nodes 1; put early; c down; cp -a demo/node-1 copy
+        c up; c add; put lost; c down
+        rm -r demo/node-1; mv copy demo/node-1
+        c start -id 1; put forked)sh");
+    const auto second = process::Process::start(
+        {.argv = {test_build_path("bin/promtactd"), "-config", "demo/cluster.json", "-id", "2"},
+         .directory = scratch.path()});
+    EXPECT_TRUE(eventually([&] {
+        const process::Output status = shell("promtact ctl -c demo/cluster.json status");
+        return status.exit_code == 7 &&
+               ::testing::Value(status.out, ::testing::ContainsRegex("leader +yes.*diverged"));
+    }));
+}
+
 TEST_F(ServiceCommands, CtlReadsAndWrites) {
     ASSERT_TRUE(ok(single_node()));
     EXPECT_THAT(ctl("get a/1", 1), HasSubstr("no such key"));
