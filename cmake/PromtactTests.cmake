@@ -183,20 +183,31 @@ endfunction()
 
 # promtact_script_test(<name> [KERNEL] [QUICK] COMMAND ... [LABELS ...] [TIMEOUT s]): a test that is a program; 77
 # means skipped. A QUICK test is part of `make test`, and may need no built program but promtact.
+# With SAMPLE <argument>..., the whole test is left to the release level, and CI runs <name>.Sample: the same command
+# with these arguments, which choose a few of its cases.
 function(promtact_script_test name)
   if(NOT PROMTACT_TESTS)
     return()
   endif()
-  cmake_parse_arguments(PARSE_ARGV 1 arg "KERNEL;QUICK" "TIMEOUT" "COMMAND;LABELS")
+  cmake_parse_arguments(PARSE_ARGV 1 arg "KERNEL;QUICK" "TIMEOUT" "COMMAND;LABELS;SAMPLE")
   if(NOT arg_TIMEOUT)
     set(arg_TIMEOUT 300)
   endif()
-  add_test(NAME ${name} COMMAND ${arg_COMMAND} WORKING_DIRECTORY "${PROJECT_SOURCE_DIR}")
-  set_tests_properties(${name} PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT ${arg_TIMEOUT})
   set(level ci)
   if(arg_QUICK)
     set(level quick)
   endif()
+  if(arg_SAMPLE)
+    promtact_add_script_test(${name}.Sample ${level} ${arg_SAMPLE})
+    set(level release)
+  endif()
+  promtact_add_script_test(${name} ${level})
+endfunction()
+
+# Reads the arg_* variables of promtact_script_test().
+function(promtact_add_script_test name level)
+  add_test(NAME ${name} COMMAND ${arg_COMMAND} ${ARGN} WORKING_DIRECTORY "${PROJECT_SOURCE_DIR}")
+  set_tests_properties(${name} PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT ${arg_TIMEOUT})
   promtact_label_test(${name} ${level} ${arg_LABELS})
   if(arg_KERNEL)
     promtact_kernel_lock(${name} "${CMAKE_CURRENT_SOURCE_DIR}/")

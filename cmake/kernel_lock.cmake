@@ -4,8 +4,8 @@
 # Which kernel tests may overlap. Read by CMake and by ctest; base/testing/test_main.cpp applies the same patterns
 # between build trees. The others compare inventories of the whole host or measure time, so they take turns.
 
-# The fixtures in these folders ignore other runs.
-set(PROMTACT_SHARED_FOLDERS "verification/(chaos|powercut|sandbox)/")
+# The fixtures at these paths ignore other runs.
+set(PROMTACT_SHARED_FOLDERS "verification/(chaos|powercut|sandbox)/|harness/tests/wal_")
 string(JOIN "|" PROMTACT_EXCLUSIVE_TESTS
   "OnlyBpfObjects"                                       # lists the host's BPF objects
   "^(RealReceiver|ChaosNetwork|ChaosClientLinks)[.]"     # wait only milliseconds for an unwanted packet
@@ -26,7 +26,7 @@ function(promtact_kernel_lock name source)
   endif()
   if(source MATCHES "${PROMTACT_SHARED_FOLDERS}" AND NOT name MATCHES "${PROMTACT_EXCLUSIVE_TESTS}")
     set_tests_properties("${name}" PROPERTIES RESOURCE_GROUPS kernel:1 COST 1000)
-    if(name MATCHES "[.]Command$|Subjects[.]") # the longest must not start last
+    if(name MATCHES "[.]Command|^ChaosPrograms[.]|Subjects[.]") # the longest must not start last
       set_tests_properties("${name}" PROPERTIES COST 1500)
     endif()
   else()

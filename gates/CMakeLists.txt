@@ -67,7 +67,11 @@ if(PROMTACT_KERNEL)
     promtact_executable(promtact_model_disk SOURCES testing/etcd_hosts/model_disk.cpp DEPENDS PkgConfig::FUSE)
     promtact_script_test(WatchedHosts.Sample KERNEL LABELS kernel COMMAND python3 -B
       gates/testing/etcd_hosts/watch_test.py $<TARGET_FILE:promtact_host> $<TARGET_FILE:promtact_model_disk>
-      Causes.test_a_slow_disk_and_a_file_name_that_is_markup Gates.test_a_limit_is_not_blamed_on_the_disk)
+      Causes.test_a_slow_disk_and_a_file_name_that_is_markup)
+    promtact_script_test(ModelledHosts.Sample KERNEL LABELS kernel COMMAND python3 -B
+      gates/testing/etcd_hosts/hosts_test.py $<TARGET_FILE:promtact_host> $<TARGET_FILE:promtact_model_disk>
+      Neighbours.test_a_resting_database_in_a_container_and_another_directory
+      Neighbours.test_logs_and_its_own_output_are_no_neighbours)
     foreach(case IN ITEMS Disks Neighbours Volumes Profiles Limits Pauses)
       promtact_script_test(ModelledHosts.${case} KERNEL LABELS kernel COMMAND python3 -B
         gates/testing/etcd_hosts/hosts_test.py $<TARGET_FILE:promtact_host> $<TARGET_FILE:promtact_model_disk> ${case})

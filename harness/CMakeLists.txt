@@ -135,8 +135,10 @@ if(NOT PROMTACT_SANITIZE) # those runs build only the programs of the units that
     promtact_script_test(Commands.LoseNoFile LABELS unit script harness
       COMMAND python3 -B harness/tests/outputs_test.py $<TARGET_FILE:promtact>)
     promtact_script_test(Commands.SavedFailuresTravel KERNEL LABELS kernel harness
+      SAMPLE SavedFailures.test_a_power_cut_follows_its_checkout
       COMMAND python3 -B harness/tests/saved_failures_test.py $<TARGET_FILE:promtact>)
     promtact_script_test(Service.StaysWithinMemoryLimits LABELS unit script harness
+      SAMPLE MemoryLimits.test_a_data_limit_with_large_stacks
       COMMAND python3 -B raft/service/tests/memory_limits_test.py $<TARGET_FILE:promtact>)
     set(each python3 -B harness/tests/each_command_test.py $<TARGET_FILE:promtact>)
     foreach(case IN ITEMS listed simulator node_program files model service)

@@ -9,4 +9,6 @@ promtact_library(chaos_search UNIT verification/chaos/search
 promtact_test(chaos_search FILES draw_test.cpp guide_test.cpp search_test.cpp shrink_test.cpp
   DEPENDS promtact::chaos_search promtact::scenario)
 promtact_script_test(ChaosSearch.Command KERNEL LABELS kernel chaos
+  SAMPLE Command.test_a_search_finds_shrinks_and_saves_the_bug
+         Command.test_a_correct_store_passes_and_the_summary_says_what_fired
   COMMAND python3 verification/chaos/search/command_test.py "$<TARGET_FILE:promtact>")

@@ -26,6 +26,8 @@ promtact_test(durability KIND kernel SLOW "AtEachStep" FILES command_test.cpp se
   DEPENDS promtact::durability promtact::posix)
 promtact_fuzz(durability durability_fuzz.cpp DEPENDS promtact::durability)
 promtact_script_test(PowercutOutside.Command KERNEL TIMEOUT 900 LABELS kernel durability
+  SAMPLE Outside.test_a_failure_holds_no_private_file_of_the_host
+         Outside.test_every_run_finds_the_users_files_and_none_changes_them
   COMMAND python3 -B verification/powercut/command/outside_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(PowercutHostFiles.Command KERNEL TIMEOUT 900 LABELS kernel durability
   COMMAND python3 -B verification/powercut/command/host_files_test.py "$<TARGET_FILE:promtact>")
@@ -38,15 +40,18 @@ promtact_script_test(PowercutCauses.Command KERNEL TIMEOUT 900 LABELS kernel dur
 promtact_script_test(PowercutErrors.Command KERNEL TIMEOUT 900 LABELS kernel durability
   COMMAND python3 -B verification/powercut/command/io_errors_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(PowercutHazards.Command KERNEL TIMEOUT 900 LABELS kernel durability
+  SAMPLE Hazards.test_every_report_has_the_rows_and_a_pass_what_it_left_out
+         Hazards.test_a_reopening_gets_errors
   COMMAND python3 -B verification/powercut/command/hazards_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(PowercutSource.Command KERNEL TIMEOUT 900 LABELS kernel durability
+  SAMPLE Source.test_c
   COMMAND python3 -B verification/powercut/command/source_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(PowercutScriptLines.Command KERNEL TIMEOUT 900 LABELS kernel durability
   COMMAND python3 -B verification/powercut/command/script_lines_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(PowercutSuites.Command KERNEL TIMEOUT 900 LABELS kernel durability
+  SAMPLE Protocol.test_a_sync_before_its_write_is_pointed_out
+         Protocol.test_open_files_and_absolute_paths_outlive_the_mark
   COMMAND python3 -B verification/powercut/command/suites_test.py "$<TARGET_FILE:promtact>")
-promtact_script_test(PowercutSuites.Sample KERNEL TIMEOUT 900 LABELS kernel durability
-  COMMAND python3 -B verification/powercut/command/suites_test.py "$<TARGET_FILE:promtact>" Protocol)
 promtact_script_test(PowercutRootless.Command KERNEL TIMEOUT 900 LABELS kernel durability
   COMMAND python3 -B verification/powercut/command/rootless_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(PowercutSql.Command KERNEL TIMEOUT 900 LABELS kernel durability
