@@ -64,16 +64,16 @@ class Levels(unittest.TestCase):
             set(PROMTACT_RELEASE_TESTS moved)
             promtact_script_test(unit QUICK LABELS unit COMMAND touch ran-unit)
             promtact_script_test(moved LABELS kernel COMMAND touch ran-moved)
-            promtact_script_test(whole SAMPLE part COMMAND sh -c "touch ran-$0")
+            promtact_script_test(whole SAMPLE -part COMMAND sh -c "touch ran-script$1" -)
             foreach(kind kernel slow campaign)
               promtact_script_test(${{kind}} LABELS ${{kind}} COMMAND touch ran-${{kind}})
             endforeach()""")
         for command, ran, left in (("make test", "unit", ["ci", "test-release"]),
-                                   (".ci/run test", "kernel part unit", ["test-release"]),
-                                   (".ci/run slow", "moved sh slow", []),
+                                   (".ci/run test", "kernel script-part unit", ["test-release"]),
+                                   (".ci/run slow", "moved script slow", []),
                                    ("make test LABEL=kernel", "kernel moved", []),
                                    ("make test LABEL=campaign", "campaign", []),
-                                   ("make test FILTER=.", "kernel moved part sh unit", [])):
+                                   ("make test FILTER=^[km]", "kernel moved", [])):
             self.assertEqual(re.findall(r"Left to `make (\S+)`", self.shell(command)), left)
             self.assertEqual(self.shell("ls ran-* | cut -c5-; rm ran-*").split(), ran.split())
         self.assertIn("quick or ci", self.shell("make test LEVEL=all", passes=False))

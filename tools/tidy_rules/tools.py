@@ -41,6 +41,12 @@ def run(words, root):
     return subprocess.run(words, cwd=root, capture_output=True, text=True, errors="replace")
 
 
+def run_in_batches(command: list[str], paths: list[str], size: int,
+                   root: Path) -> list[subprocess.CompletedProcess[str]]:
+    batches = [command + paths[begin:begin + size] for begin in range(0, len(paths), size)]
+    return list(parallel(lambda batch: [run(batch, root)], batches))
+
+
 def check_format(tree, fix=False):
     program = need("clang-format-14")
     paths = [source.path for source in tree.cpp()]
@@ -48,8 +54,7 @@ def check_format(tree, fix=False):
         for begin in range(0, len(paths), 50):
             subprocess.run([program, "-i", *paths[begin:begin + 50]], cwd=tree.root, check=True)
         return
-    for begin in range(0, len(paths), 50):
-        done = run([program, "--dry-run", *paths[begin:begin + 50]], tree.root)
+    for done in run_in_batches([program, "--dry-run"], paths, 50, tree.root):
         seen = set()
         for match in re.finditer(r"^(\S+?):(\d+):\d+: (?:warning|error):", done.stderr,
                                  re.MULTILINE):
@@ -78,8 +83,7 @@ def check_spelling(tree):
              if not path.startswith(("results/hosts/", "LICENSE")) and "/corpus/" not in path
              and "/testdata/" not in path and path != ignored
              and not path.endswith((".png", ".bin", ".svg"))]
-    for begin in range(0, len(paths), 200):
-        done = run([program, *words, *paths[begin:begin + 200]], tree.root)
+    for done in run_in_batches([program, *words], paths, 200, tree.root):
         for match in re.finditer(r"^(.+?):(\d+): (.*)$", done.stdout, re.MULTILINE):
             yield Finding(match.group(1).removeprefix("./"), int(match.group(2)), "spelling",
                           match.group(3))
