@@ -207,18 +207,24 @@ void OutsideLedger::separate(
 }
 
 // The latest version of the paths that most checks changed. A parent precedes its children.
+// A removal is no version: its check may be merged first or withheld, and then the file remains.
 sandbox::Layer OutsideLedger::common_files() const {
     constexpr std::size_t files_max = 512; // each is scanned before every operation of a repetition
     std::multimap<std::size_t, std::string, std::greater<>> by_checks;
-    for (const auto& [path, history] : journal_.histories)
-        if (history.latest != nullptr) by_checks.emplace(history.checks, path);
+    std::map<std::string, const PathChange*> latest;
+    for (const CheckChanges& check : journal_.checks) {
+        for (const auto& [path, change] : check.paths)
+            if (change.mode() != 0) latest[path] = &change;
+    }
+    for (const auto& [path, change] : latest)
+        by_checks.emplace(journal_.histories.at(path).checks, path);
     sandbox::Layer files;
     std::uint64_t bytes = 0;
     for (const auto& [checks, path] : by_checks) {
-        const PathChange& change = *journal_.histories.at(path).latest;
+        const PathChange& change = *latest.at(path);
         bytes += change.host_prefix.size() + change.rest.file.bytes().size();
         if (files.size() == files_max || bytes > plan_.memory_bytes / 4) break;
-        if (change.mode() != 0 && !written_.contains(path) && !belongs_to_program(path, false))
+        if (!written_.contains(path) && !belongs_to_program(path, false))
             files[path] = change.whole().file;
     }
     return files;
