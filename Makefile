@@ -134,47 +134,47 @@ chaos: binary ## run a real cluster under kernel faults and check its history (r
 	@$(PROMTACT) chaos -c '$(SCENARIO)' --yes-really --out '$(OUT)'
 
 .PHONY: test-hosts
-test-hosts: ## compare the verdict with real etcd on modelled hosts; writes docs/ETCD_HOSTS.md (root; MODEL=name)
+test-hosts: ## compare the verdict with real etcd on modelled hosts; writes docs/accuracy/etcd-hosts.md (root; MODEL=name)
 	@$(MAKE) --no-print-directory build PRESET=release TARGET='promtact_host promtact_model_disk'
 	@python3 -B gates/testing/etcd_hosts/compare.py $(PROMTACT)-host build/release/gates/promtact_model_disk \
-	  $(or $(MODEL),--page docs/ETCD_HOSTS.md)
+	  $(or $(MODEL),--page docs/accuracy/etcd-hosts.md)
 
 .PHONY: test-diagnoses test-watch bench-watch
-test-diagnoses: ## check the diagnoses of the gates on 30 generated hosts; writes docs/STALLS.md (root; SEED=n)
+test-diagnoses: ## check the diagnoses of the gates on 30 generated hosts; writes docs/hosts/watch.md (root; SEED=n)
 	@$(MAKE) --no-print-directory build PRESET=release TARGET='promtact_host promtact_model_disk'
 	@python3 -B gates/testing/etcd_hosts/diagnose.py $(PROMTACT)-host build/release/gates/promtact_model_disk \
-	  --page docs/STALLS.md $(if $(SEED),--seed '$(SEED)')
+	  --page docs/hosts/watch.md $(if $(SEED),--seed '$(SEED)')
 
-test-watch: ## compare `gates watch` with the clients of 4 servers on 54 hosts; writes docs/WATCH_ACCURACY.md (root)
+test-watch: ## compare `gates watch` with the clients of 4 servers on 54 hosts; writes docs/accuracy/watch.md (root)
 	@$(MAKE) --no-print-directory build PRESET=release TARGET='promtact promtact_model_disk'
 	@python3 -B gates/testing/etcd_hosts/watch_campaign.py $(PROMTACT) build/release/gates/promtact_model_disk \
-	  --page docs/WATCH_ACCURACY.md
+	  --page docs/accuracy/watch.md
 
-bench-watch: host-binary ## measure what `gates watch` costs a busy etcd; writes docs/STALLS.md (root)
-	@python3 -B gates/testing/etcd_hosts/watch_cost.py $(PROMTACT)-host --page docs/STALLS.md
+bench-watch: host-binary ## measure what `gates watch` costs a busy etcd; writes docs/hosts/watch.md (root)
+	@python3 -B gates/testing/etcd_hosts/watch_cost.py $(PROMTACT)-host --page docs/hosts/watch.md
 
 .PHONY: findings
-findings: binary ## show the bugs of docs/FINDINGS.md, installing those from Debian sid into build/findings (root; FINDING=name, RUNS=n, VERSIONS=latest)
+findings: binary ## show the bugs of docs/findings.md, installing those from Debian sid into build/findings (root; FINDING=name, RUNS=n, VERSIONS=latest)
 	@python3 -B verification/findings/gallery.py --promtact $(PROMTACT) --install --keep build/findings/evidence \
 	  $(if $(VERSIONS),--versions '$(VERSIONS)') $(if $(RUNS),--runs '$(RUNS)') $(FINDING)
 
 .PHONY: published-bugs
-published-bugs: binary ## run powercut on the releases of docs/PUBLISHED_BUGS.md and update its table (root; BUG=name, CACHE=dir)
+published-bugs: binary ## run powercut on the releases of docs/accuracy/storage-bugs.md and update its table (root; BUG=name, CACHE=dir)
 	@python3 -B verification/findings/published.py --promtact $(PROMTACT) $(if $(CACHE),--cache '$(CACHE)') $(BUG)
 
 .PHONY: powercut-scores
-powercut-scores: $(if $(BINARY),,binary) ## score powercut on generated stores and real mutants; writes docs/POWER_CUT_SCORES.md; resumable (STEPS=list, BINARY=path VERSION=name)
+powercut-scores: $(if $(BINARY),,binary) ## score powercut on generated stores and real mutants; writes docs/internals/powercut-tests.md; resumable (STEPS=list, BINARY=path VERSION=name)
 	@python3 -B verification/powercut/subjects/score_powercut.py '$(or $(BINARY),$(PROMTACT))' \
 	  $(if $(VERSION),--version '$(VERSION)') $(if $(STEPS),--steps $(STEPS))
 
 .PHONY: chaos-scores
-chaos-scores: $(if $(BINARY),,binary) ## score the chaos search on generated bugs; writes docs/CHAOS_SCORES.md; resumable (root; STEPS=list, SEEDS=list, SEARCHES=n, RUNS=n, BINARY=path VERSION=name)
+chaos-scores: $(if $(BINARY),,binary) ## score the chaos search on generated bugs; writes docs/internals/chaos-tests.md; resumable (root; STEPS=list, SEEDS=list, SEARCHES=n, RUNS=n, BINARY=path VERSION=name)
 	@$(MAKE) --no-print-directory build PRESET=dev TARGET=chaos_subject
 	@python3 -B verification/chaos/subjects/score_chaos.py '$(or $(BINARY),$(PROMTACT))' \
 	  $(if $(VERSION),--version '$(VERSION)') $(if $(STEPS),--steps $(STEPS)) $(if $(SEEDS),--seeds $(SEEDS)) $(if $(SEARCHES),--searches $(SEARCHES)) $(if $(RUNS),--runs $(RUNS))
 
 .PHONY: published-cluster-bugs
-published-cluster-bugs: binary ## search the releases of docs/PUBLISHED_CLUSTER_BUGS.md and update its tables (root; BUG=name, STEPS=list, CACHE=dir, FLAGS=options)
+published-cluster-bugs: binary ## search the releases of docs/accuracy/cluster-bugs.md and update its tables (root; BUG=name, STEPS=list, CACHE=dir, FLAGS=options)
 	@python3 -B verification/findings/published_clusters.py --promtact $(PROMTACT) $(if $(STEPS),--steps '$(STEPS)') $(if $(CACHE),--cache '$(CACHE)') $(FLAGS) $(BUG)
 
 verify: build ## checks of the checks: registered tests, lint's own tests
@@ -222,8 +222,8 @@ portable-binary:
 portable-sources: portable-binary ## collect the source code that must be offered with the portable file, into dist/
 	@tools/portable/sources.sh $(PORTABLE) dist
 
-test-kernels: portable-binary ## run the portable file's host gates on Debian's stock kernels under QEMU; writes docs/KERNELS.md
-	@verification/kernels/run.sh $(PORTABLE) docs/KERNELS.md
+test-kernels: portable-binary ## run the portable file's host gates on Debian's stock kernels under QEMU; writes docs/reference/platforms.md
+	@verification/kernels/run.sh $(PORTABLE) docs/reference/platforms.md
 
 test-arm64: binary ## cross-build for arm64 and compare the example scenarios under qemu-aarch64
 	@verification/kernels/arm64.sh $(PROMTACT)

@@ -16,10 +16,10 @@ from pathlib import Path
 from typing import Iterator
 
 # How many shell blocks of each page are its quick start, not counting the copy of the examples.
-PAGES = {"README.md": 99, "docs/README.md": 99, "docs/CHAOS.md": 1, "docs/EXISTING_LIBRARY.md": 1,
-         "docs/FINDINGS.md": 1, "docs/MODELS.md": 1, "docs/NODE_PROGRAMS.md": 1,
-         "docs/POWER_CUTS.md": 1, "docs/SERVICE.md": 1, "docs/SERVICE_SIMULATION.md": 1,
-         "docs/SPEC.md": 1, "docs/TUTORIAL.md": 1, "docs/start.md": 99}
+PAGES = {"README.md": 99, "docs/README.md": 99, "docs/chaos/guide.md": 1, "docs/simulate/library.md": 1,
+         "docs/findings.md": 1, "docs/simulate/library.md": 1, "docs/simulate/guide.md": 1,
+         "docs/powercut/guide.md": 1, "docs/service/guide.md": 1, "docs/internals/service-sim.md": 1,
+         "docs/internals/raft-spec.md": 1, "docs/simulate/cpp.md": 1, "docs/start.md": 99}
 FINDS_A_BUG = re.compile(r"#.*(\bexits? 1\b|: fails$)|--protocol (x\d|forgets-)"
                          r"|^[^#]*(sqlite-off|stale-read|no-fsync|redis-failover|write-skew)"
                          r"|sweep -c abd/")

@@ -13,5 +13,5 @@ ctest --test-dir build/dev --output-on-failure --no-tests=error -R '^Choice'
 if [[ -n ${TLA2TOOLS_JAR:-${TLA_TOOLS_JAR:-}} ]]; then
   build/dev/bin/promtact verify --model smoke
 else
-  echo "TLA+ smoke model skipped: TLA2TOOLS_JAR is not set (see docs/SPEC.md)"
+  echo "TLA+ smoke model skipped: TLA2TOOLS_JAR is not set (see docs/internals/raft-spec.md)"
 fi

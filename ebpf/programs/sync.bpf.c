@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-only */
 /* Copyright the Promtact authors */
 /*
- * The programs that find a server's stalls; see docs/STALLS.md. The headers follow its threads and
- * its disks. This file connects the two, by finding the owner of each request to a disk.
+ * The programs that find a server's stalls; see docs/hosts/watch.md. The headers follow its threads
+ * and its disks. This file connects the two, by finding the owner of each request to a disk.
  */
 #include "sync_members.bpf.h"
 

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
-"""Runs the commands of docs/TUTORIAL.md against the libraries of a build tree.
+"""Runs the commands of docs/simulate/cpp.md against the libraries of a build tree.
 
 Usage: tutorial_test.py BUILD_TREE
 
@@ -15,7 +15,7 @@ import subprocess
 import sys
 import tempfile
 
-PAGE = (pathlib.Path(__file__).parents[2] / "docs/TUTORIAL.md").read_text()
+PAGE = (pathlib.Path(__file__).parents[2] / "docs/simulate/cpp.md").read_text()
 TREE = pathlib.Path(sys.argv[1]).resolve()
 SOURCE = pathlib.Path("register.hpp")
 

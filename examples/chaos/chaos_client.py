@@ -2,7 +2,7 @@
 # Copyright the Promtact authors
 """What the example clients share: the request loop, and a TCP connection with a deadline.
 
-The protocol is in docs/CHAOS.md and docs/WORKLOADS.md.
+The protocol is in docs/chaos/guide.md and docs/chaos/workloads.md.
 """
 
 import json

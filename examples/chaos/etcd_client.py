@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
-"""A `promtact chaos` client for etcd's v3 JSON gateway. The protocol is in docs/CHAOS.md."""
+"""A `promtact chaos` client for etcd's v3 JSON gateway. The protocol is in docs/chaos/guide.md."""
 
 import argparse
 import base64

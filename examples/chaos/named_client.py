@@ -2,7 +2,7 @@
 # Copyright the Promtact authors
 """What `cluster.client.name` runs: the clients beside this file, for a whole deployment.
 
-docs/CHAOS_CLIENTS.md describes them. The credentials are in CHAOS_USER, CHAOS_PASSWORD and
+docs/chaos/compose.md describes them. The credentials are in CHAOS_USER, CHAOS_PASSWORD and
 CHAOS_DATABASE, and the password must never be printed.
 """
 

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
 #
-# Copy to .github/workflows/promtact.yml. See docs/CI.md.
+# Copy to .github/workflows/promtact.yml. See docs/powercut/ci.md.
 name: promtact
 on: [push, workflow_dispatch]
 permissions:

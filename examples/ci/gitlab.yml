@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
 #
-# Copy into .gitlab-ci.yml. See docs/CI.md.
+# Copy into .gitlab-ci.yml. See docs/powercut/ci.md.
 .promtact:
   image: debian:12
   tags: [privileged] # your tag for a runner that has the privileges

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
 #
-# Qualifies the disks of an inventory's hosts and the network between them. docs/FLEET.md lists the variables.
+# Qualifies the disks of an inventory's hosts and the network between them. docs/hosts/fleet.md lists the variables.
 #   ansible-playbook -i INVENTORY qualify.yml -e promtact_binary=FILE -e promtact_directory=/data
 - name: Qualify hosts for a replicated log
   hosts: "{{ promtact_hosts | default('all') }}"

@@ -2,7 +2,7 @@
 # Copyright the Promtact authors
 #
 # Qualifies a volume of one storage class. The Job completes only if the volume is qualified.
-# It has not run on a Kubernetes cluster; docs/FLEET.md says what was tested instead.
+# It has not run on a Kubernetes cluster; docs/hosts/fleet.md says what was tested instead.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:

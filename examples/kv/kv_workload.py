@@ -3,7 +3,7 @@
 """usage: ADAPTER setup DATA | write DATA ACKS | check DATA ACKS | print STEPS  [SETTING=VALUE...]
 
 The key-value writer and checker for promtact powercut, which passes its --seed in
-PROMTACT_POWERCUT_SEED. Guide: docs/KEY_VALUE.md"""
+PROMTACT_POWERCUT_SEED. Guide: docs/powercut/databases.md"""
 
 import os
 import sys

@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 //
 // A replicated map on the installed, unmodified libraft, with the simulator as its raft_io.
-// docs/EXISTING_LIBRARY.md explains it. It takes no snapshots and does not change membership.
+// docs/simulate/library.md explains it. It takes no snapshots and does not change membership.
 #include <algorithm>
 #include <cstdint>
 #include <cstring>

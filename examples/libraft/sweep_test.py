@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
-"""The commands of docs/EXISTING_LIBRARY.md, on libraft 0.15.
+"""The commands of docs/simulate/library.md, on libraft 0.15.
 
 Usage: sweep_test.py [LIBRAFT_SIM]; without the program the test is skipped.
 """

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
-"""Sweeps the queue service and its two bugs, as docs/MODELS.md does."""
+"""Sweeps the queue service and its two bugs, as docs/simulate/library.md does."""
 
 import json
 import pathlib

@@ -43,7 +43,7 @@ A command after -- is a node program if the scenario has the protocol "program.N
 Otherwise it runs in the client namespace instead of the workload. If it fails, its exit code
 is returned. Without a scenario there is one link, from host 192.0.2.1 to peer 192.0.2.2.
 --search, --faults, --runs or --duration search for a failing schedule, and shrink it.
-Guides: docs/CHAOS.md, docs/CHAOS_SEARCH.md, docs/CHAOS_PROGRAMS.md
+Guides: docs/chaos/guide.md, docs/chaos/search.md, docs/simulate/guide.md
 
 exit codes:
   0    pass

@@ -50,7 +50,7 @@ consistency levels:
   repeatable-read, serializable, strong-session-serializable
   strict-serializable or strong-serializable (the default)
 
-docs/HISTORY_FORMATS.md describes the formats and what `auto` means for each.
+docs/reference/histories.md describes the formats and what `auto` means for each.
 
 exit codes:
   0  pass (linearizable)

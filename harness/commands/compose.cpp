@@ -32,7 +32,7 @@ constexpr std::string_view footer = R"(examples:
 
 Each setting that the scenario does not honour is named on standard error.
 --out replaces only a scenario that this command wrote and that has not changed since.
-Guide: docs/CHAOS_COMPOSE.md
+Guide: docs/chaos/compose.md
 
 exit codes:
   0  converted

@@ -41,7 +41,7 @@ The writer prints one line for each write that it was told is durable. After eac
 gets those lines on standard input and exits with 0 if all are there. {data} is a directory on the
 modelled disk, {acks} a file with the lines, and {run} the number of the writer's run.
 A command after -- runs once, in {data} unless it names {data}, and needs no checker.
-Flags override the file. Real file systems need root. Guide: docs/POWER_CUTS.md
+Flags override the file. Real file systems need root. Guide: docs/powercut/guide.md
 
 exit codes:
   0    pass
@@ -64,7 +64,8 @@ constexpr std::array<Setting, 25> settings{{
     {"checker", "COMMAND", "checker",
      "shell command that checks the acknowledged lines against {data}"},
     {"test", "COMMAND", "test",
-     "shell command that runs one test of a suite, and is the default checker; see docs/CI.md"},
+     "shell command that runs one test of a suite, and is the default checker; see "
+     "docs/powercut/ci.md"},
     {"setup", "COMMAND", "setup", "shell command that prepares each new disk"},
     {"root", "PATH", "root", "directory or container image in which the commands run"},
     {"volumes", "LIST", "volumes",

@@ -97,7 +97,8 @@ std::map<std::string, std::string> all_pages() {
     return pages;
 }
 
-/// What is wrong with a line such as "  -jobs, -workers NUMBER". docs/COMMANDS.md has the table.
+/// What is wrong with a line such as "  -jobs, -workers NUMBER". docs/reference/commands.md has the
+/// table.
 std::string flag_problem(const std::string& line) {
     static const std::set<std::string> older{
         "-delay-max", "-dir",     "-folder", "-kinds",      "-lifetime", "-minutes",

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
-"""sweep, chaos, powercut and check follow docs/COMMANDS.md. No test needs privileges.
+"""sweep, chaos, powercut and check follow docs/reference/commands.md. No test needs privileges.
 
 usage: vocabulary_test.py PROMTACT PAXOS_MUTANTS
 """
@@ -17,7 +17,7 @@ from xml.etree import ElementTree
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PROMTACT, MUTANTS = (str(pathlib.Path(sys.argv.pop(1)).resolve()) for _ in range(2))
-PAGE = (ROOT / "docs/COMMANDS.md").read_text() + (ROOT / "docs/reference/verdicts.md").read_text()
+PAGE = (ROOT / "docs/reference/commands.md").read_text() + (ROOT / "docs/reference/verdicts.md").read_text()
 ROWS = [line.strip("| ").split(" | ") for line in PAGE.splitlines() if line.startswith("| ")]
 EXITS = {word: int(row[1]) for row in ROWS if row[1].isdigit() and row[0].startswith("`")
          for word in re.findall(r"`(\w+)`", row[0])}

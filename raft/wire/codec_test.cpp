@@ -84,7 +84,7 @@ TEST(WireFrame, WaitsForEveryPrefixAndAcceptsNoFlippedBit) {
 
 TEST(WireFrame, TheProtocolPageShowsTheRealBytes) {
     std::istringstream page(
-        *read_text_file(test_source_path("docs/PROTOCOL.md"), promtact::Bytes{1U << 20}));
+        *read_text_file(test_source_path("docs/service/protocol.md"), promtact::Bytes{1U << 20}));
     std::string shown;
     for (std::string line; std::getline(page, line);) {
         if (const auto note = line.find("  # "); note != std::string::npos)

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
-"""Runs the scenarios of docs/FINDINGS.md: each must fail for its reason, and its twin must pass.
+"""Runs the scenarios of docs/findings.md: each must fail for its reason, and its twin must pass.
 
 Programs from Debian sid and npm are first installed below build/findings. MIRROR names another
 mirror than that of apt, SNAPSHOT another snapshot archive, and APT_OPTIONS has lines for apt.conf.

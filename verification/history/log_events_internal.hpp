@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// The values of the events of the model `log`. docs/HISTORY_FORMATS.md describes them.
+// The values of the events of the model `log`. docs/reference/histories.md describes them.
 #pragma once
 
 #include <array>

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
-"""Derives invalid scenarios and the tables of docs/SCENARIO.md from scenario.schema.json.
+"""Derives invalid scenarios and the tables of docs/reference/scenario.md from scenario.schema.json.
 
 --cases prints the scenarios for bad_scenarios_test.cpp. For every field of the schema: a wrong
 type, a value below and above its range, the field twice, the field missing where it is required,
@@ -13,7 +13,7 @@ import sys
 
 HERE = pathlib.Path(__file__).parent
 SCHEMA = HERE.parent / "scenario.schema.json"
-DOCUMENT = HERE.parents[2] / "docs" / "SCENARIO.md"
+DOCUMENT = HERE.parents[2] / "docs" / "reference" / "scenario.md"
 BASE = [("seed", "0x4A2C"), ("nodes", 3), ("steps", 100)]
 NODE_FIELDS = ("a", "b", "nodes", "from", "to")
 # The page explains these once, above its tables.

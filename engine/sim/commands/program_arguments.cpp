@@ -41,7 +41,7 @@ ProgramArguments::ProgramArguments(std::span<const std::string> arguments)
 void ProgramArguments::define(harness::FlagSet& set, bool one_run) {
     set.duration(
         "event-timeout,event-seconds", options_.event_seconds, std::chrono::seconds{1}, 0, 86'400,
-        "with -- COMMAND (docs/NODE_PROTOCOL.md): time limit per event; 0: none");
+        "with -- COMMAND (docs/simulate/protocol.md): time limit per event; 0: none");
     set.flag(
         "fresh-processes", options_.fresh_processes,
         "with -- COMMAND: start a new process for each start of a node");

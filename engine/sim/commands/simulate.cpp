@@ -132,7 +132,7 @@ int run_simulate(const Tool& tool, std::span<const std::string> arguments) {
     SimulateFlags flags;
     harness::FlagSet set(
         tool.program + " simulate", "Runs one seed of a scenario and checks every property.");
-    set.text("c,config=FILE", flags.config, "the scenario file; see docs/SCENARIO.md");
+    set.text("c,config=FILE", flags.config, "the scenario file; see docs/reference/scenario.md");
     set.text("seed=SEED", flags.seed, "override the scenario's seed");
     add_protocol_flag(set, tool, flags.protocol);
     set.text(

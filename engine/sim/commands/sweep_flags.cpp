@@ -12,7 +12,7 @@
 namespace promtact::sim {
 
 void define(harness::FlagSet& set, const Tool& tool, SweepFlags& flags) {
-    set.text("c,config=FILE", flags.config, "the scenario file; see docs/SCENARIO.md");
+    set.text("c,config=FILE", flags.config, "the scenario file; see docs/reference/scenario.md");
     add_protocol_flag(set, tool, flags.protocol);
     set.text("seed,from=SEED", flags.from, "first seed");
     set.number(
@@ -28,7 +28,7 @@ void define(harness::FlagSet& set, const Tool& tool, SweepFlags& flags) {
     for (const StrategyKind kind : all_strategies)
         names.emplace_back(to_string(kind));
     names.emplace_back(exhaustive_name);
-    set.choice("strategy", flags.strategy, names, "search strategy; see docs/CAMPAIGNS.md");
+    set.choice("strategy", flags.strategy, names, "search strategy; see docs/simulate/failures.md");
     set.number("faults", flags.faults, 0, 1000, "random faults to add to each run");
     set.text(
         "weights=LIST", flags.weights, "weights of the random faults, such as crash=5,pause=1");

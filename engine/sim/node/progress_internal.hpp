@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 //
 // NodeOptions::answer_within after the first success: requests must keep succeeding until the run
-// ends. docs/PROPERTIES.md has the rules.
+// ends. docs/simulate/properties.md has the rules.
 #pragma once
 
 #include <cstdint>

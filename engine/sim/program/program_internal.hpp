@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// A node program as a protocol of the simulator: docs/NODE_PROTOCOL.md.
+// A node program as a protocol of the simulator: docs/simulate/protocol.md.
 #pragma once
 
 #include <cstdint>

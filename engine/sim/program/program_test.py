@@ -17,7 +17,7 @@ import textwrap
 import time
 import unittest
 
-PAGE = (pathlib.Path(__file__).resolve().parents[3] / "docs/NODE_PROGRAMS.md").read_text()
+PAGE = (pathlib.Path(__file__).resolve().parents[3] / "docs/simulate/guide.md").read_text()
 WAITING_NODE = pathlib.Path(__file__).resolve().with_name("waiting_node.c")
 PROMTACT = pathlib.Path(sys.argv.pop(1)).resolve()
 SHIFTS_CLOCKS = platform.machine() == "x86_64"

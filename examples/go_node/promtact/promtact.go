@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 
-// Package promtact runs a node under Promtact's simulator; see docs/NODE_PROTOCOL.md. It needs only
+// Package promtact runs a node under Promtact's simulator; see docs/simulate/protocol.md. It needs only
 // the standard library, so copy this folder into your module.
 //
 // Handlers must be deterministic: no goroutines, no host clock, no iteration over a map. Log to

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// The limits on a path, as rows of the checklist. docs/GATE_RULES.md lists them.
+// The limits on a path, as rows of the checklist. docs/hosts/reference.md lists them.
 #include <algorithm>
 
 #include <promtact/gates/checklist.hpp>

@@ -111,7 +111,7 @@ def crc32c(data: bytes) -> int:
 
 
 class Promtactd(Connection):
-    """Follows docs/PROTOCOL.md, without a session."""
+    """Follows docs/service/protocol.md, without a session."""
 
     def ask(self, request: Request) -> None:
         key, value = (struct.pack("<I", size) + os.urandom(size) for size in (8, 128))

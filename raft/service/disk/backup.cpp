@@ -91,7 +91,8 @@ Result<OpenedDisk> open_for_backup(const DataDirectory& directory, const std::st
     return Error{
         Errc::corrupt, 0,
         data_dir + " is damaged: " + disk.error().context +
-            "; see \"Power cuts and damaged files\" in OPERATIONS.md to save what precedes the "
+            "; see \"Power cuts and damaged files\" in docs/service/operations.md to save what "
+            "precedes the "
             "damage"};
 }
 

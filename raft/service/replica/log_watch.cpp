@@ -96,7 +96,7 @@ void LogWatch::check(bool all) {
     if (!found.empty()) {
         found += ", so the log would not survive a restart; this member neither acknowledges nor "
                  "votes until you put the original back. Its memory may hold the last copy: read "
-                 "about a lost log in OPERATIONS.md before you stop it";
+                 "about a lost log in docs/service/operations.md before you stop it";
     }
     if (found == std::exchange(reason_, found)) return;
     if (!lost()) return log_event(LogLevel::info, "the files of the log are back");

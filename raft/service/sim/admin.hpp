@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// The operator. It follows docs/OPERATIONS.md with real requests, and never destroys more data
+// The operator. It follows docs/service/operations.md by requests, and never destroys more data
 // than the cluster is meant to survive.
 #pragma once
 

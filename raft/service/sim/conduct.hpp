@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// Checks one running server against docs/OPERATIONS.md, by what it sends, logs and reports.
+// Checks one running server against docs/service/operations.md, by what it sends, logs and reports.
 #pragma once
 
 #include <cstdint>

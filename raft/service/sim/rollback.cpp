@@ -51,7 +51,7 @@ sim::Tried Admin::take_checkpoints(Machine& machine, std::uint64_t end) {
     return checkpoints.empty() ? sim::Tried::refused : sim::Tried::taken;
 }
 
-/// A rollback that no peer has evidence of can lose writes, as docs/OPERATIONS.md says.
+/// A rollback that no peer has evidence of can lose writes, as docs/service/operations.md says.
 bool Admin::may_roll_back(const Checkpoint& checkpoint) const {
     if (member_on(*checkpoint.machine) != checkpoint.member || !may_harm(*checkpoint.machine))
         return false;

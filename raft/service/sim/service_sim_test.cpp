@@ -89,7 +89,7 @@ TEST(ServiceSim, ARunDependsOnItsSeedAlone) {
     EXPECT_NE(first.end.trace, sim::run_case(protocol(), drawn(4)).end.trace);
 }
 
-/// The limit that docs/OPERATIONS.md states for a file without "founded".
+/// The limit that docs/service/operations.md states for a file without "founded".
 TEST(ServiceSim, FindsTheSecondClusterOfAnIsolatedWipedFounder) {
     Scenario scenario = example("service-operations.json");
     scenario.operations.resize(1);

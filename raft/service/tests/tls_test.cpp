@@ -131,7 +131,7 @@ TEST_F(ServiceTls, GeneratedCertificatesAreStrictlyValidAndTheirCasCanBeMixed) {
 
 TEST_F(ServiceTls, TheRecipeOfTheGuideIsStrictlyValidAndWorks) {
     const std::string guide =
-        *read_text_file(test_source_path("docs/OPERATIONS.md"), Bytes{1U << 20});
+        *read_text_file(test_source_path("docs/service/operations.md"), Bytes{1U << 20});
     const std::size_t begin = guide.find("```sh\n", guide.find("## TLS")) + 6;
     sh(guide.substr(begin, guide.find("```", begin) - begin) +
        "openssl verify -x509_strict -CAfile ca.pem ca.pem client.pem member-1.pem");

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// What a receiver sees under each network fault and each pair of them, against docs/SCENARIO.md.
-// One table judges the simulator, a UDP socket and a TCP socket. Time has only lower bounds, which
-// a busy host cannot break.
+// What a receiver sees under each network fault and each pair of them, against
+// docs/reference/scenario.md. One table judges the simulator, a UDP socket and a TCP socket. Time
+// has only lower bounds, which a busy host cannot break.
 #include <algorithm>
 #include <array>
 #include <cmath>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// Offers a scenario's operations to the nodes, as docs/NODE_PROTOCOL.md describes.
+// Offers a scenario's operations to the nodes, as docs/simulate/protocol.md describes.
 #pragma once
 
 #include <utility>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// Reads a scenario of the simulator as a plan for a hosted program: docs/CHAOS_PROGRAMS.md.
+// Reads a scenario of the simulator as a plan for a hosted program: docs/simulate/guide.md.
 #pragma once
 
 #include <promtact/base/json_reader.hpp>

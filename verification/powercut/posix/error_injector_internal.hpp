@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// Decides which calls of a recording fail. docs/CRASH_MODEL.md states the rules.
+// Decides which calls of a recording fail. docs/powercut/model.md states the rules.
 #pragma once
 
 #include <chrono>

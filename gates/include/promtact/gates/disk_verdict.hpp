@@ -93,7 +93,7 @@ struct LatencyLimit {
 /// The limits of a profile.
 LatencyLimit latency_limit(const Profile& profile);
 
-/// Applies the rules that docs/GATE_RULES.md lists. Reads no clock and no file.
+/// Applies the rules that docs/hosts/reference.md lists. Reads no clock and no file.
 DiskVerdict judge_disk(const DiskMeasurement& disk, const LatencyLimit& limit = {});
 
 } // namespace promtact::gates

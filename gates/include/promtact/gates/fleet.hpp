@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// The results of many hosts side by side. docs/FLEET.md has the rules and the formats.
+// The results of many hosts side by side. docs/hosts/fleet.md has the rules and the formats.
 #pragma once
 
 #include <array>

@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 //
 // One verdict for a host's disk and network, with the measurements that a fleet is compared by.
-// docs/GATE_RULES.md has the rules.
+// docs/hosts/reference.md has the rules.
 #pragma once
 
 #include <array>

@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 //
 // The far end of the gates that need a second host: it echoes probes, sends and receives bulk data,
-// and keeps the ledgers of plug-pull tests. docs/HOSTS.md describes its use.
+// and keeps the ledgers of plug-pull tests. docs/hosts/guide.md describes its use.
 #pragma once
 
 #include <chrono>

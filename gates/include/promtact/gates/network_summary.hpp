@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 //
 // What the paths to other hosts and this host's disk mean for a Raft cluster. The formulas are in
-// docs/GATE_RULES.md.
+// docs/hosts/reference.md.
 #pragma once
 
 #include <cstddef>

@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 //
 // The system that a host is qualified for, and the limits that follow from it.
-// docs/GATE_PROFILES.md has the sources.
+// docs/hosts/reference.md has the sources.
 #pragma once
 
 #include <array>

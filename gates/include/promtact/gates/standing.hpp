@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 //
 // Which of a host's recorded results count. The report, the probe, the server, the fleet summary
-// and the evidence pages all decide with these. docs/GATE_RULES.md has the rules.
+// and the evidence pages all decide with these. docs/hosts/reference.md has the rules.
 #pragma once
 
 #include <cstdint>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// `promtact gates watch`: why a running server stalls. See docs/WATCH.md.
+// `promtact gates watch`: why a running server stalls. See docs/hosts/watch.md.
 #pragma once
 
 #include <chrono>

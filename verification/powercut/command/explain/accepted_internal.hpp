@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// The file of known causes. docs/POWER_CUTS_REFERENCE.md has its format.
+// The file of known causes. docs/powercut/reference.md has its format.
 #pragma once
 
 #include <optional>

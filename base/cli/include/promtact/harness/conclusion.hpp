@@ -18,7 +18,7 @@ namespace promtact::harness {
 struct Conclusion {
     std::string suite{};           // such as "promtact.sweep"
     std::string name{};            // of the test case
-    std::string verdict = "error"; // a word of docs/COMMANDS.md
+    std::string verdict = "error"; // a word of docs/reference/verdicts.md
     std::vector<std::string> reasons{};
     std::uint64_t duration_ns = 0;
     std::string output{}; // the summary as text

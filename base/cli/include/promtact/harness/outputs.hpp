@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 //
 // The files that flags name as outputs. A command checks them before it starts work, and writes
-// them with write_output(). docs/COMMANDS.md has the rules.
+// them with write_output(). docs/reference/commands.md has the rules.
 #pragma once
 
 #include <filesystem>

@@ -53,7 +53,7 @@ struct LogOptions {
     bool allow_unread = false;    // otherwise an entry that nobody read makes the history vacuous
 };
 
-/// Takes O(n log n) time. docs/ANOMALIES.md defines the anomalies.
+/// Takes O(n log n) time. docs/reference/anomalies.md defines the anomalies.
 /// Requires: each client's operations are in its order; every append has values, and no value is
 /// appended twice; an `ok` poll follows an `ok` watch; positions are within the bounds above
 Report check_log(

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// The rules for operators' events, such as a change of members: docs/CONVERGENCE.md.
+// The rules for operators' events, such as a change of members: docs/simulate/properties.md.
 #pragma once
 
 #include <cstddef>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// What the replicas of an eventually consistent store must end up with: docs/CONVERGENCE.md.
+// What the replicas of an eventually consistent store must reach: docs/simulate/properties.md.
 #pragma once
 
 #include <cstdint>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// The checker for a sequential model of your own. docs/MODELS.md describes what a model provides.
+// The checker for a sequential model of your own. docs/simulate/library.md describes models.
 #pragma once
 
 #include <concepts>

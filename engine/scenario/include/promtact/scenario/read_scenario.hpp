@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 //
 // The scenario file: strict JSON, every problem reported with its line and column. Fields, units
-// and ranges: docs/SCENARIO.md
+// and ranges: docs/reference/scenario.md
 #pragma once
 
 #include <filesystem>

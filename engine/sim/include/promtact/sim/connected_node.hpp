@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 //
 // A sim::Node whose messages travel over connections, for protocols that rely on TCP. Derive from
-// ConnectedNode<Message> instead of Node<Message>; docs/FAULTS.md describes the connections.
+// ConnectedNode<Message> instead of Node<Message>; docs/simulate/faults.md has the rules.
 #pragma once
 
 #include <cstdint>

@@ -15,7 +15,7 @@
 //     class MyNode : public sim::ModelNode<Counter, sim::Node<Message>> { /* on_operation() */ };
 //     ... sim::model_protocol<MyNode>("my") ...
 //
-// docs/MODELS.md has the optional members and a complete example.
+// docs/simulate/library.md has the optional members and a complete example.
 #pragma once
 
 #include <any>

@@ -12,7 +12,7 @@
 // A node behaves like a single-threaded process. A crash destroys the object, its timers and its
 // queued input; a restart constructs a new one, which finds only its files. Handlers must be
 // deterministic: no real clock, thread, global state or order that depends on addresses.
-// Link promtact::sim_main. docs/TUTORIAL.md has a complete example.
+// Link promtact::sim_main. docs/simulate/cpp.md has a complete example.
 #pragma once
 
 #include <any>

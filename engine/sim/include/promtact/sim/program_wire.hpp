@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// The lines that a node program writes, as docs/NODE_PROTOCOL.md defines them.
+// The lines that a node program writes, as docs/simulate/protocol.md defines them.
 #pragma once
 
 #include <cstddef>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// One member of the replicated key-value service. Manual: docs/OPERATIONS.md.
+// One member of the replicated key-value service. Manual: docs/service/operations.md.
 #pragma once
 
 #include <atomic>

@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 //
 // Requests and responses on the client port. There is no handshake. Requests may be pipelined and
-// are answered in any order; `id` pairs them up. Byte layout: docs/PROTOCOL.md.
+// are answered in any order; `id` pairs them up. Byte layout: docs/service/protocol.md.
 #pragma once
 
 #include <cstdint>

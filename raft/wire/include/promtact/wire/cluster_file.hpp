@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// The cluster file that all nodes and clients share. Field reference: docs/OPERATIONS.md.
+// The cluster file that all nodes and clients share. Field reference: docs/service/operations.md.
 #pragma once
 
 #include <chrono>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// Framing for client and peer connections. Byte layout: docs/PROTOCOL.md.
+// Framing for client and peer connections. Byte layout: docs/service/protocol.md.
 #pragma once
 
 #include <cstddef>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// A scenario file as the chaos runner reads it. docs/CHAOS_SERVERS.md describes "cluster".
+// A scenario file as the chaos runner reads it. docs/chaos/cluster.md describes "cluster".
 #pragma once
 
 #include <chrono>
@@ -116,7 +116,7 @@ struct PeerList {
     std::string separator = ",";
 };
 
-/// Nodes that do the same job in a deployment. docs/CHAOS_ROLES.md describes the fields.
+/// Nodes that do the same job in a deployment. docs/chaos/cluster.md describes the fields.
 struct NodeRole {
     std::string name{};
     std::vector<std::uint32_t> nodes{};      // ascending, and never empty
@@ -131,7 +131,7 @@ struct NodeRole {
 /// The "type" of an action.
 enum class ActionKind : std::uint8_t { run, start, stop, restart, wipe, retire };
 
-/// One step of an operator, on one node. docs/CHAOS_ACTIONS.md describes the fields.
+/// One step of an operator, on one node. docs/chaos/cluster.md describes the fields.
 struct OperatorAction {
     ActionKind kind = ActionKind::run;
     std::uint32_t node = 1;
@@ -188,7 +188,7 @@ struct HistoryCheck {
     std::chrono::nanoseconds timeout = std::chrono::minutes(1);
 };
 
-/// What a node's command speaks on its standard input and output: docs/CHAOS_PROGRAMS.md.
+/// What a node's command speaks on its standard input and output: docs/simulate/guide.md.
 enum class Dialect : std::uint8_t { none, node, maelstrom };
 
 /// What a scenario says that only a cluster with a Dialect uses.
@@ -199,7 +199,7 @@ struct Hosting {
     std::vector<std::string> ignored{}; // what only the simulator honours
 };
 
-/// A client that comes with Promtact: docs/CHAOS_CLIENTS.md. No text here has placeholders.
+/// A client that comes with Promtact: docs/chaos/compose.md. No text here has placeholders.
 struct NamedClient {
     std::string name{};
     std::string user{};

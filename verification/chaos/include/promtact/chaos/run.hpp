@@ -182,7 +182,7 @@ enum class KeyTrialResult : std::uint8_t {
 struct ProgramCoverage {
     std::map<std::string, std::uint64_t> evaluations{}; // by property
     std::map<std::string, std::uint64_t> goals{};       // how often each was reached
-    /// Of a Maelstrom program, by their names in report.json; docs/MAELSTROM.md lists them.
+    /// Of a Maelstrom program, by their names in report.json: docs/simulate/maelstrom.md.
     std::map<std::string, std::uint64_t> traffic{};
     std::string edn{}; // the requests and replies of an eventually consistent program
 };

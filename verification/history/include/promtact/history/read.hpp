@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// Reads Jepsen histories: EDN, JSON and log lines. docs/HISTORY_FORMATS.md describes them.
+// Reads Jepsen histories: EDN, JSON and log lines. docs/reference/histories.md describes them.
 #pragma once
 
 #include <cstdint>

@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 //
 // Checks histories of sets, counters, queues, banks, logs and transactions, whether read
-// from a file or recorded in a live run. docs/HISTORY_FORMATS.md describes the operations.
+// from a file or recorded in a live run. docs/reference/histories.md describes the operations.
 #pragma once
 
 #include <array>

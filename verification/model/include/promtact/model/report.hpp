@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// The output of `promtact verify`. docs/SPEC.md lists the keys.
+// The output of `promtact verify`. docs/internals/raft-spec.md lists the keys.
 #pragma once
 
 #include <span>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// The workloads other than registers, and their operations. docs/WORKLOADS.md describes them.
+// The workloads other than registers, and their operations. docs/chaos/workloads.md describes them.
 #pragma once
 
 #include <cstdint>

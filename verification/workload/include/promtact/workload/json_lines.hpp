@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 //
 // The protocol between the runner and a client program: one JSON request per line on its standard
-// input, one JSON reply per line on its standard output. docs/WORKLOADS.md specifies it.
+// input, one JSON reply per line on its standard output. docs/chaos/workloads.md specifies it.
 #pragma once
 
 #include <chrono>
@@ -39,7 +39,7 @@ std::string to_line(const Request& request);
 /// Errors: format, naming the column and the cause
 Result<Reply> parse_reply(std::string_view line, const Request& request);
 
-/// A request of the workloads in docs/WORKLOADS.md. It uses the `id` and `timeout` of `request`.
+/// A request of docs/chaos/workloads.md. It uses the `id` and `timeout` of `request`.
 std::string to_line(const Request& request, const Spec& spec, const Call& call);
 
 /// Sets the outcome, error and result of `call`. Errors: format; the outcome is then unchanged

@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 //
 // Turns the output of `docker compose config --format json` into a chaos scenario.
-// docs/CHAOS_COMPOSE.md has the rules.
+// docs/chaos/compose.md has the rules.
 #pragma once
 
 #include <filesystem>

@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 //
 // Runs a chaos scenario under random fault schedules, and shrinks its failures.
-// docs/CHAOS_SEARCH.md is the guide.
+// docs/chaos/search.md is the guide.
 #pragma once
 
 #include <chrono>

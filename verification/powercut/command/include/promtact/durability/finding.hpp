@@ -39,7 +39,7 @@ enum class Harm : std::uint8_t {
 /// The enumerator's name.
 std::string_view to_string(Harm harm) noexcept;
 
-/// What a program may have to survive, from the mildest. docs/CRASH_MODEL.md defines each.
+/// What a program may have to survive, from the mildest. docs/powercut/model.md defines each.
 enum class Hazard : std::uint8_t { kill, full_disk, power_cut, disk_errors, posix };
 /// All of them, in that order.
 inline constexpr std::array all_hazards{
@@ -123,7 +123,7 @@ struct SourceFrame {
     std::uint64_t address = 0; // in the binary, as addr2line takes it
 };
 
-/// One cause of failure, shrunk to the fewest lost operations. docs/CRASH_MODEL.md lists the kinds.
+/// One cause of failure, shrunk to the fewest lost operations. See docs/powercut/model.md.
 struct Finding {
     std::string kind{};
     Phase phase{};

@@ -28,7 +28,7 @@ inline constexpr std::uint64_t states_default = 2000;
 /// What the program promises. With `atomic`, a crash may undo acknowledged changes.
 enum class Promise : std::uint8_t { durable, atomic };
 
-/// The settings of one test. docs/POWER_CUTS_REFERENCE.md describes them.
+/// The settings of one test. docs/powercut/reference.md describes them.
 struct Plan {
     Command setup{}; // optional; runs once on each new disk
     Command writer{};
@@ -68,7 +68,7 @@ struct Plan {
     std::filesystem::path accept{}; // absolute; a file of known causes, which then fail no run
     std::set<Hazard> survives{};    // if any, their rows alone decide the verdict
 
-    /// `command` runs one test of a suite, as docs/CI.md describes. It is also the default checker.
+    /// `command` runs one test of a suite (docs/powercut/ci.md). It is also the default checker.
     bool test = false;
 
     friend bool operator==(const Plan&, const Plan&) = default;

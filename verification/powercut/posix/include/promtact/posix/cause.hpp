@@ -52,8 +52,8 @@ Cause shrink(const Model& model, const Crash& crash, Index floor, const Probe& f
 /// Blames the recording's injected error instead, if that led to the shrunk cause of `found`.
 Cause blame_error(const Model& model, const Crash& found, Cause cause);
 
-/// The closest crash that ext4, XFS or btrfs can leave, which is closed. docs/CRASH_MODEL.md states
-/// the rules.
+/// The closest crash that ext4, XFS or btrfs can leave, which is closed. docs/powercut/model.md
+/// states the rules.
 Crash on_linux(const Model& model, const Crash& crash);
 
 /// "short", "ENOSPC" or "EIO"; empty for a call that succeeded.

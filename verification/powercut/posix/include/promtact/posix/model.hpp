@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 //
 // When each operation of a recording becomes durable, and what a crash leaves on the disk.
-// docs/CRASH_MODEL.md states the rules.
+// docs/powercut/model.md states the rules.
 #pragma once
 
 #include <array>
