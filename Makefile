@@ -140,18 +140,18 @@ test-hosts: ## compare the verdict with real etcd on modelled hosts; writes docs
 	  $(or $(MODEL),--page docs/accuracy/etcd-hosts.md)
 
 .PHONY: test-diagnoses test-watch bench-watch
-test-diagnoses: ## check the diagnoses of the gates on 30 generated hosts; writes docs/hosts/watch.md (root; SEED=n)
+test-diagnoses: ## check the diagnoses of the gates on 30 generated hosts; writes docs/accuracy/watch.md (root; SEED=n)
 	@$(MAKE) --no-print-directory build PRESET=release TARGET='promtact_host promtact_model_disk'
 	@python3 -B gates/testing/etcd_hosts/diagnose.py $(PROMTACT)-host build/release/gates/promtact_model_disk \
-	  --page docs/hosts/watch.md $(if $(SEED),--seed '$(SEED)')
+	  --page docs/accuracy/watch.md $(if $(SEED),--seed '$(SEED)')
 
 test-watch: ## compare `gates watch` with the clients of 4 servers on 54 hosts; writes docs/accuracy/watch.md (root)
 	@$(MAKE) --no-print-directory build PRESET=release TARGET='promtact promtact_model_disk'
 	@python3 -B gates/testing/etcd_hosts/watch_campaign.py $(PROMTACT) build/release/gates/promtact_model_disk \
 	  --page docs/accuracy/watch.md
 
-bench-watch: host-binary ## measure what `gates watch` costs a busy etcd; writes docs/hosts/watch.md (root)
-	@python3 -B gates/testing/etcd_hosts/watch_cost.py $(PROMTACT)-host --page docs/hosts/watch.md
+bench-watch: host-binary ## measure what `gates watch` costs a busy etcd; writes docs/accuracy/watch.md (root)
+	@python3 -B gates/testing/etcd_hosts/watch_cost.py $(PROMTACT)-host --page docs/accuracy/watch.md
 
 .PHONY: findings
 findings: binary ## show the bugs of docs/findings.md, installing those from Debian sid into build/findings (root; FINDING=name, RUNS=n, VERSIONS=latest)
