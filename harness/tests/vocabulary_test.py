@@ -17,7 +17,8 @@ from xml.etree import ElementTree
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PROMTACT, MUTANTS = (str(pathlib.Path(sys.argv.pop(1)).resolve()) for _ in range(2))
-PAGE = (ROOT / "docs/reference/commands.md").read_text() + (ROOT / "docs/reference/verdicts.md").read_text()
+PAGE = "".join((ROOT / f"docs/reference/{name}.md").read_text()
+               for name in ("commands", "verdicts"))
 ROWS = [line.strip("| ").split(" | ") for line in PAGE.splitlines() if line.startswith("| ")]
 EXITS = {word: int(row[1]) for row in ROWS if row[1].isdigit() and row[0].startswith("`")
          for word in re.findall(r"`(\w+)`", row[0])}

@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
-"""Fails when a released header, declaration or CMake target is removed or changed (docs/reference/compatibility.md).
+"""Fails when a released header, declaration or CMake target is removed or changed.
 
+docs/reference/compatibility.md has the rules.
 Exits 0 if all are kept, 1 if not, 2 for unreadable input, and 77 if this host cannot run the check.
 """
 
@@ -19,7 +20,7 @@ from declarations import PURE, RESTRICTION, Declaration
 from interface import Interface, Unreadable, read_interface
 
 BANNER = """\
-# The released interface. `check.py BUILD_TREE --record` adds to it; see docs/reference/compatibility.md.
+# The released interface of docs/reference/compatibility.md. `check.py BUILD --record` adds to it.
 # After a header come its declarations: kind, name, and the facts that must keep holding, separated
 # by tabs. $1 and T0_0 stand for parameters.
 """

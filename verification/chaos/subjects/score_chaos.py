@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
-"""Measures the scores of docs/internals/chaos-tests.md. Needs root. Each result is saved at once, and is not
-repeated for the same binaries and flags. Exits with 0 if all were recorded, misses included, and
-with 77 if the host cannot make one."""
+"""Measures the scores of docs/internals/chaos-tests.md. Needs root. Each result is saved at once,
+and is not repeated for the same binaries and flags. Exits with 0 if all were recorded, misses
+included, and with 77 if the host cannot make one."""
 
 import argparse
 import hashlib
