@@ -112,7 +112,12 @@ class Errors(unittest.TestCase):
 
     def test_a_command_must_not_replace_what_it_could_not_read(self):
         self.assert_real(self.once("reads,ignores-read")[0], "read", "EIO")
+        self.assertEqual(self.once("reads,ignores-open")[0]["call"], "open")
         self.assertEqual(self.once("reads"), [])
+
+    def test_a_read_amid_others_gets_its_own_error(self):
+        self.assert_real(self.once("fields,ignores-sixth", setup="seq 9 >f")[0], "read", "EIO")
+        self.assertEqual(self.once("fields", setup="seq 9 >f"), [])
 
     def test_a_failed_read_is_not_the_end_of_the_log(self):
         for words, harm in (("careless-start", "truncate"), ("careless-compaction", "rename")):

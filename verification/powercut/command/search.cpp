@@ -170,6 +170,8 @@ class Search {
         spent.stage = stage;
         busy_ += std::exchange(spent.time, {});
         const std::size_t jobs = stations_.size();
+        if (stage == Stage::states)
+            PROMTACT_TRY(explorer_->add_stepped_runs(stations_[0], report_));
         if (stage == Stage::errors)
             PROMTACT_TRY(explorer_->add_access_faults(stations_[0], report_));
         const auto allows = [&](Lane lane, Depth depth) {

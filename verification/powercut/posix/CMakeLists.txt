@@ -4,7 +4,7 @@ promtact_library(posix UNIT verification/powercut/posix
   SOURCES candidates.cpp cause_text.cpp content.cpp crash.cpp draw.cpp linux_rules.cpp
           error_injector.cpp file_calls.cpp image.cpp model.cpp
           mount.cpp observe.cpp overtaken.cpp read_image.cpp recorder.cpp replay.cpp shapes.cpp shrink.cpp
-          store_barrier.cpp sync_calls.cpp tree.cpp
+          store_barrier.cpp store_stepper.cpp sync_calls.cpp tree.cpp
           difference.cpp direct_io.cpp ext4_rules.cpp signal_guard.cpp threads.cpp watched_calls.cpp
           address_space.cpp stack.cpp stack_reader.cpp unwind.cpp
           python_lines.cpp python_stack.cpp rare_work.cpp test_window.cpp

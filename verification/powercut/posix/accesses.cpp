@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// The recorder's part in reads and closes. They become operations only if they fail.
+// The recorder's part in opens, reads and closes. They become operations only if they fail.
 #include <array>
 #include <bit>
 #include <cerrno>
@@ -25,14 +25,30 @@ Access Recorder::count_access(Call call, Inode inode) {
         .skipped_on_any_file = accesses_[{call, 0}]++};
 }
 
-// However much a program reads, these stacks cost about as much as those of its operations.
-void Recorder::sample_access(Access access, int thread) {
-    constexpr std::size_t free_samples = 1000;
-    if (!options_.accesses || recording_.accesses.size() >= free_samples + 2 * ops().size()) return;
+// However much a program reads, these stacks cost about as much as those of its operations. A call
+// that gets none counts as a repeat of the one before it.
+void Recorder::list_access(Access access, int thread, bool in_loop) {
+    constexpr std::size_t free_stacks = 1000;
+    constexpr std::size_t listed_max = 100'000;
+    if (!options_.accesses) return;
+    std::uint64_t& spent = access_stacks_[in_loop ? 1 : 0];
+    const bool with_stack = spent < free_stacks + (in_loop ? 0 : 2 * ops().size());
+    if (with_stack) ++spent;
+    if (!with_stack && recording_.accesses.size() >= listed_max) return;
     read_lines();
     access.point = static_cast<std::uint32_t>(ops().size());
-    if (options_.stacks) access.caller = stacks.record({}, thread, false, recording_);
+    std::uint64_t& caller = access_callers_[{access.call, access.name}];
+    if (options_.stacks && with_stack) caller = stacks.record({}, thread, false, recording_);
+    access.caller = caller;
     recording_.accesses.push_back(access);
+}
+
+int Recorder::open_call(Inode inode, int thread) {
+    if (!active() || !tree_.contains(inode) || test_.hides(inode) || test_.is_channel(inode))
+        return 0;
+    list_access(count_access(Call::open, inode), thread);
+    const Op op{.call = Call::open, .inode = inode};
+    return errors_.refusal(op, tree_, false, thread) ? record_error(op, EIO, thread) : 0;
 }
 
 int Recorder::read(Inode inode, int thread) {
@@ -69,9 +85,9 @@ int Recorder::read_call(const Range& range, int thread) {
     access.continues = ++file.reads > 1;
     // The first reads of a file are often those of a header, and the others those of one loop.
     // An error in the last is the easiest to take for a torn end.
-    const bool sampled = file.reads < 4 || std::has_single_bit(file.reads) ||
+    const bool telling = file.reads < 4 || std::has_single_bit(file.reads) ||
                          range.length >= tree_[range.inode].content.size() - range.offset;
-    if (sampled && is_stored(tree_[range.inode], range.offset)) sample_access(access, thread);
+    if (is_stored(tree_[range.inode], range.offset)) list_access(access, thread, !telling);
     const Op op{
         .call = Call::read,
         .inode = range.inode,
@@ -93,7 +109,7 @@ int Recorder::close_call(Inode inode, bool last_writable, bool buffered, int thr
     }
     Access access = count_access(Call::close, inode);
     access.unsynced = buffered && file.dirty;
-    sample_access(access, thread);
+    list_access(access, thread);
     const Op op{.call = Call::close, .inode = inode};
     if (!errors_.refusal(op, tree_, false, thread)) return 0;
     if (!access.unsynced) return record_error(op, EIO, thread);

@@ -115,6 +115,8 @@ std::string error_remedy(const Model& model, const Cause& cause, const std::stri
     if (cause.kind == CauseKind::io_error) {
         if (op.mapped)
             return "reserve the blocks of " + file + " with fallocate() before mapping it";
+        if (op.attempt == Call::open)
+            return "stop if " + file + " cannot be opened; only ENOENT means that it is missing";
         if (op.attempt == Call::read)
             return "stop if " + file + " cannot be read; do not take it for empty or damaged";
         if (cause.witness < cause.culprit) {
@@ -184,6 +186,7 @@ std::string_view call_name(const Model& model, Index index) {
         "fsync",    "sync",      "sync_file_range", "acknowledge", "SIGKILL"};
     const Op op = attempted(model.op(index));
     const bool directory = model.facts(index).directory;
+    if (op.call == Call::open) return "open";
     if (op.call == Call::read) return "read";
     if (op.call == Call::close) return "close";
     if (op.call == Call::reserve) return "fallocate";
@@ -313,6 +316,10 @@ std::string remedy(const Model& model, const Cause& cause) {
     if (cause.kind == CauseKind::not_atomic) {
         if (cause.witness == never && model.op(cause.culprit).call == Call::unlink)
             return "keep " + file + " for as long as recovery may need it";
+        if (model.op(cause.culprit).mapped) {
+            return "a kill can come between any two stores to " + file +
+                   "; publish the change with one last store, or let recovery finish or undo it";
+        }
         return "make the change in one atomic step, such as a rename, or let recovery finish or "
                "undo it";
     }

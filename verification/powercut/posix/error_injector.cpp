@@ -71,8 +71,8 @@ ErrorInjector::refusal(const Op& op, const Tree& tree, bool continues, int threa
     constexpr std::uint64_t refusals_max = 16;
     constexpr std::chrono::seconds full_max(2);
     if (op.call == Call::kill && state_ != State::shut_down) state_ = State::over;
-    const bool can_fail =
-        op.mutates() || op.call == Call::sync || op.call == Call::reserve || op.call == Call::close;
+    const bool can_fail = op.mutates() || op.call == Call::sync || op.call == Call::reserve ||
+                          op.call == Call::close || op.call == Call::open;
     if (state_ == State::over || op.mapped || !can_fail) return std::nullopt;
     if (state_ == State::shut_down) return Refusal{EIO};
     if (state_ == State::waiting && !is_due(op, tree, continues)) return std::nullopt;

@@ -69,6 +69,19 @@ void respond(const UniqueFd& listener, std::uint64_t id, std::optional<std::int6
     ::ioctl(listener.get(), SECCOMP_IOCTL_NOTIF_SEND, &response); // fails if the caller was killed
 }
 
+std::string opened_path(const seccomp_notif& call) {
+    const bool at = call.data.nr == SYS_openat || call.data.nr == SYS_openat2;
+    std::array<char, PATH_MAX + 1> path{};
+    const iovec ours{path.data(), PATH_MAX};
+    const iovec theirs{reinterpret_cast<void*>(call.data.args[at ? 1 : 0]), PATH_MAX};
+    // The count is short if the next page is not mapped.
+    if (::process_vm_readv(static_cast<pid_t>(call.pid), &ours, 1, &theirs, 1, 0) <= 0) return "";
+    if (path[0] == '/') return fmt::format("/proc/{}/root{}", call.pid, path.data());
+    if (at && static_cast<int>(call.data.args[0]) != AT_FDCWD)
+        return fmt::format("{}/{}", descriptor_path(call), path.data());
+    return fmt::format("/proc/{}/cwd/{}", call.pid, path.data());
+}
+
 std::string descriptor_path(const seccomp_notif& call) {
     return fmt::format("/proc/{}/fd/{}", call.pid, static_cast<int>(call.data.args[0]));
 }

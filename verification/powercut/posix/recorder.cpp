@@ -68,6 +68,8 @@ void Recorder::begin(Image start, const RecordOptions& options) {
     files_ = {};
     names_.clear();
     accesses_.clear();
+    access_stacks_ = {};
+    access_callers_.clear();
     last_caller_ = {};
     last_process_ = {};
     mapper_ = printer_ = 0;
@@ -84,6 +86,7 @@ Result<Recording> Recorder::end() {
     if (enough_at_) recording_.ops.resize(*enough_at_);
     PROMTACT_TRY(test_.close(recording_));
     std::erase_if(recording_.accesses, [&](const Access& one) { return one.point > ops().size(); });
+    std::erase_if(recording_.store_points, [&](std::uint32_t at) { return at > ops().size(); });
     // `recording_` keeps the arenas, since the next begin() reads the names in the root directory.
     return Recording{
         recording_.start,
@@ -92,7 +95,8 @@ Result<Recording> Recorder::end() {
         recording_.stalled_line,
         recording_.declined,
         std::move(recording_.stacks),
-        std::move(recording_.accesses)};
+        std::move(recording_.accesses),
+        std::move(recording_.store_points)};
 }
 
 Status Recorder::status() const noexcept {
@@ -227,6 +231,16 @@ void Recorder::note_mapper(int thread) {
 void Recorder::expect_line(int thread) {
     read_lines();
     printer_ = thread;
+}
+
+std::optional<SteppedStore> Recorder::note_step(int thread) {
+    std::vector<std::uint32_t>& points = recording_.store_points;
+    if (!active() || ops().empty() || !ops().back().mapped) return std::nullopt;
+    if (!points.empty() && points.back() == ops().size()) return std::nullopt;
+    points.push_back(static_cast<std::uint32_t>(ops().size()));
+    note_order(thread);
+    const Op& page = ops().back();
+    return SteppedStore{points.back(), page.inode, page.offset + page.length};
 }
 
 // The thread has waited for write-back before its latest operation. Another may have gone on.

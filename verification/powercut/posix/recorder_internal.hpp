@@ -4,6 +4,7 @@
 // The live tree behind a mount, and the recording of how it came about.
 #pragma once
 
+#include <array>
 #include <atomic>
 #include <cstdint>
 #include <map>
@@ -38,6 +39,13 @@ struct SyncNote {
     bool write_synced = false;
 };
 
+/// The write-back of the page that a single instruction has changed.
+struct SteppedStore {
+    std::uint32_t point = 0; // the number of operations until then
+    Inode inode = 0;
+    std::uint64_t end = 0; // of the page
+};
+
 /// Belongs to the server's thread, except for the public members from status() on.
 class Recorder {
   public:
@@ -61,6 +69,8 @@ class Recorder {
     void note_mapper(int thread);
     /// The thread is about to print, and its stores until now have been recorded.
     void expect_line(int thread);
+    /// The thread is stopped, and its stores have been recorded. Empty if there is no new one.
+    std::optional<SteppedStore> note_step(int thread);
     /// The kernel reads this part of a mapped file. Returns 0 or an errno.
     int fault_in(const Range& range, int thread);
     /// Copies the operation's strings and applies it. Returns 0 or an errno.
@@ -80,6 +90,8 @@ class Recorder {
     int read(Inode inode, int thread);
     /// The same for a system call, which the page cache may serve.
     int read_call(const Range& range, int thread);
+    /// The file exists. Returns 0 or an errno.
+    int open_call(Inode inode, int thread);
     /// `last_writable`: the process can write through this descriptor, and has no other for the
     /// file. `buffered`: only this call can report that its writes have failed. Returns 0 or an
     /// errno.
@@ -123,7 +135,7 @@ class Recorder {
     int append(Op op);
     void note_order(int thread);
     Access count_access(Call call, Inode inode);
-    void sample_access(Access access, int thread);
+    void list_access(Access access, int thread, bool in_loop = false);
     void count_unsynced(const Op& op);
     int store(const Op& op, int flags, int thread);
     int record_error(Op op, int error, int thread);
@@ -147,6 +159,8 @@ class Recorder {
     std::unordered_map<Inode, File> files_{};
     std::set<std::string_view> names_{};
     std::map<std::pair<Call, std::uint64_t>, std::uint64_t> accesses_{}; // by name_key(), or 0
+    std::array<std::uint64_t, 2> access_stacks_{}; // that were read, outside and in a loop
+    std::map<std::pair<Call, std::uint64_t>, std::uint64_t> access_callers_{}; // the latest
     std::pair<int, Call> last_caller_{};
     std::string_view last_process_{};
     int last_writer_ = 0;

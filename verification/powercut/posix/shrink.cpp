@@ -236,7 +236,7 @@ class Shrinker {
     void explain_write_back(Cause& cause) {
         Crash crash{cause.crash.point};
         while (crash.point < model_.size() && model_.op(crash.point).mapped &&
-               model_.op(crash.point).mutates())
+               model_.op(crash.point).mutates() && model_.op(crash.point).began < cause.crash.point)
             crash.losses.push_back({crash.point++});
         if (crash.losses.empty()) return;
         if (cause.witness < crash.point) {

@@ -131,8 +131,9 @@ void restart_watched_call(int thread) {
 // A thread that traces one process and its forks. The kernel detaches them when it ends.
 class SignalGuard::Tracer {
   public:
-    Tracer(Recorder& recorder, int caller)
-        : ignored_([&recorder] { recorder.differs(Difference::ignored_signal); }) {
+    Tracer(Recorder& recorder, StoreStepper* stepper, int caller)
+        : stepper_(stepper),
+          ignored_([&recorder] { recorder.differs(Difference::ignored_signal); }) {
         std::promise<void> attached;
         const std::future<void> ready = attached.get_future();
         thread_ = std::thread(&Tracer::run, this, caller, std::move(attached));
@@ -171,8 +172,11 @@ class SignalGuard::Tracer {
             int status = 0;
             const int thread = ::waitpid(-1, &status, __WALL | __WNOTHREAD);
             if (thread < 0 && errno != EINTR) break;
-            if (thread > 0 && !ignored_.take(thread, status)) resume(thread, status);
+            if (thread <= 0 || (stepper_ != nullptr && stepper_->take(thread, status))) continue;
+            if (!ignored_.take(thread, status)) resume(thread, status);
         }
+        for (const int thread : tracees())
+            if (stepper_ != nullptr) stepper_->forget(thread);
         done_ = true;
     }
 
@@ -197,6 +201,7 @@ class SignalGuard::Tracer {
         const int signal = WSTOPSIG(status);
         if (!WIFSTOPPED(status) || event == PTRACE_EVENT_EXEC) { // which resets all handlers
             tracees_.erase(thread);
+            if (stepper_ != nullptr) stepper_->forget(thread);
             ::ptrace(PTRACE_DETACH, thread, nullptr, nullptr);
             return;
         }
@@ -209,10 +214,12 @@ class SignalGuard::Tracer {
             tracees_.insert(static_cast<int>(child));
         }
         const bool paused = event == PTRACE_EVENT_STOP && signal != SIGTRAP; // until SIGCONT
-        ::ptrace(
-            paused ? PTRACE_LISTEN : PTRACE_CONT, thread, nullptr, long{event == 0 ? signal : 0});
+        const bool steps = stepper_ != nullptr && stepper_->is_stepping(thread);
+        const auto go_on = steps ? PTRACE_SINGLESTEP : PTRACE_CONT;
+        ::ptrace(paused ? PTRACE_LISTEN : go_on, thread, nullptr, long{event == 0 ? signal : 0});
     }
 
+    StoreStepper* stepper_;
     process::IgnoredSignals ignored_;
     int id_ = 0;
     std::atomic<bool> stopping_{false};
@@ -235,13 +242,25 @@ void SignalGuard::before_sigaction(const seccomp_notif& call) {
     if (!(wide ? handler_interrupts<std::uint64_t>(call) : handler_interrupts<std::uint32_t>(call)))
         return;
     if (is_our_thread(tracer_of(caller))) return;
-    // A tracer in the parent's process would take the exit status away from the parent.
-    if (can_restart_calls && known == unguarded_.end() &&
-        thread_status(caller, "PPid") != static_cast<std::uint64_t>(::getpid())) {
-        tracers_.remove_if([](const Tracer& tracer) { return tracer.done(); });
-        if (!tracers_.emplace_back(recorder_, caller).tracees().empty()) return;
-    }
+    if (can_restart_calls && known == unguarded_.end() && start_tracer(caller)) return;
     leave_unguarded(caller, signal);
+}
+
+bool SignalGuard::start_tracer(int caller) {
+    // A tracer in the parent's process would take the exit status away from the parent.
+    if (thread_status(caller, "PPid") == static_cast<std::uint64_t>(::getpid())) return false;
+    tracers_.remove_if([](const Tracer& tracer) { return tracer.done(); });
+    return !tracers_.emplace_back(recorder_, stepper_.get(), caller).tracees().empty();
+}
+
+void SignalGuard::before_mapping(const seccomp_notif& call) {
+    const auto caller = static_cast<int>(call.pid);
+    if (!stepper_ || !(is_our_thread(tracer_of(caller)) || start_tracer(caller))) return;
+    const int process = process_id_of(caller);
+    for (Tracer& tracer : tracers_) {
+        for (const int thread : tracer.tracees())
+            if (process_id_of(thread) == process) stepper_->follow(thread, thread == caller);
+    }
 }
 
 void SignalGuard::leave_unguarded(int thread, std::uint64_t signals) {
@@ -276,8 +295,9 @@ void SignalGuard::before_ptrace(const seccomp_notif& call) {
     });
 }
 
-void SignalGuard::reset() {
+void SignalGuard::reset(std::unique_ptr<StoreStepper> stepper) {
     tracers_.clear();
+    stepper_ = std::move(stepper);
     unguarded_.clear();
 }
 

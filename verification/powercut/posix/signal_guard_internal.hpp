@@ -9,10 +9,11 @@
 #include <cstdint>
 #include <list>
 #include <map>
+#include <memory>
 
 #include <linux/seccomp.h>
 
-#include "recorder_internal.hpp"
+#include "store_stepper_internal.hpp"
 
 namespace promtact::posix {
 
@@ -31,15 +32,19 @@ class SignalGuard {
     /// Call this for every notification. True if a signal has interrupted the call before it, and
     /// nothing kept that from failing with EINTR in the caller's process.
     bool follows_failed_call(int listener, const seccomp_notif& call);
+    /// If there is a stepper, traces the caller's process for it.
+    void before_mapping(const seccomp_notif& call);
     /// Requires: the programs have ended
-    void reset();
+    void reset(std::unique_ptr<StoreStepper> stepper);
 
   private:
     class Tracer;
 
+    bool start_tracer(int caller);
     void leave_unguarded(int thread, std::uint64_t signals);
 
     Recorder& recorder_;
+    std::unique_ptr<StoreStepper> stepper_{}; // outlives the tracers
     std::list<Tracer> tracers_;
     std::map<int, std::uint64_t> unguarded_{}; // by process: the signals that interrupt it
     std::map<int, std::uint64_t> last_ids_{};  // by listener

@@ -60,8 +60,19 @@ int SyncCalls::watch_syncs() const noexcept {
     return send_listener(theirs_, watch_calls(options_));
 }
 
+std::unique_ptr<StoreStepper> SyncCalls::make_stepper() {
+    if (options_.stepped_stores == 0) return nullptr;
+    PROMTACT_ASSERT(options_.races && options_.orders_stores);
+    return std::make_unique<StoreStepper>(options_.stepped_stores, [this](int thread) {
+        ::syncfs(root_.get());
+        std::optional<SteppedStore> store;
+        on_server_([&] { store = recorder_.note_step(thread); });
+        return store;
+    });
+}
+
 Result<void> SyncCalls::attach() {
-    signals_.reset();
+    signals_.reset(make_stepper());
     delayed_.clear();
     calls_ = 0;
     failed_close_.reset();
@@ -126,6 +137,19 @@ void SyncCalls::record_write_back(const seccomp_notif& call) {
     });
 }
 
+void SyncCalls::answer_open(const UniqueFd& listener, const seccomp_notif& call) {
+    struct stat file {};
+    int error = 0;
+    if (::stat(opened_path(call).c_str(), &file) == 0 && file.st_dev == device_ &&
+        S_ISREG(file.st_mode)) {
+        on_server_([&] {
+            error =
+                recorder_.open_call(static_cast<Inode>(file.st_ino), static_cast<int>(call.pid));
+        });
+    }
+    error == 0 ? respond(listener, call.id) : respond(listener, call.id, -error);
+}
+
 void SyncCalls::answer_read(const UniqueFd& listener, const seccomp_notif& call) {
     const Inode inode = inode_of(call);
     const std::optional<Transfer> read = inode != 0 ? transfer_of(call) : std::nullopt;
@@ -162,6 +186,7 @@ void SyncCalls::note_mapping(const seccomp_notif& call) {
     const Inode inode = inode_of(call, 4);
     if (inode == 0) return;
     barrier_.note_mapping(inode);
+    signals_.before_mapping(call);
     if (options_.races) on_server_([&] { recorder_.note_mapper(static_cast<int>(call.pid)); });
 }
 
@@ -185,6 +210,8 @@ void SyncCalls::handle(const UniqueFd& listener, const seccomp_notif& call) {
     case Watched::msync:
     case Watched::fsync:
         return begin_sync(listener, call, what == Watched::msync);
+    case Watched::open:
+        return answer_open(listener, call);
     case Watched::read:
         return answer_read(listener, call);
     case Watched::close:
@@ -270,7 +297,7 @@ void SyncCalls::begin_sync(const UniqueFd& listener, const seccomp_notif& call, 
 bool SyncCalls::serve(std::chrono::milliseconds wait) {
     const Clock::time_point deadline = Clock::now() + wait;
     for (Clock::time_point now = Clock::now(); listener_ && now < deadline; now = Clock::now()) {
-        if (options_.races && now >= next_write_back_) {
+        if (options_.races && options_.stepped_stores == 0 && now >= next_write_back_) {
             ::syncfs(root_.get());
             next_write_back_ = Clock::now() + std::chrono::milliseconds(2);
         }

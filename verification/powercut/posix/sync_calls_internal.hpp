@@ -48,6 +48,8 @@ class SyncCalls {
     void handle(const UniqueFd& listener, const seccomp_notif& call);
     void begin_sync(const UniqueFd& listener, const seccomp_notif& call, bool mapped);
     void refuse_if_interrupted(const UniqueFd& listener, const seccomp_notif& call);
+    std::unique_ptr<StoreStepper> make_stepper();
+    void answer_open(const UniqueFd& listener, const seccomp_notif& call);
     void answer_read(const UniqueFd& listener, const seccomp_notif& call);
     void answer_close(const UniqueFd& listener, const seccomp_notif& call);
     void note_mapping(const seccomp_notif& call);

@@ -72,6 +72,11 @@ constexpr auto watched = std::to_array<SystemCall>({
     {native, SYS_readv, Watched::read},
     {native, SYS_preadv, Watched::read},
     {native, SYS_preadv2, Watched::read},
+#ifdef SYS_open
+    {native, SYS_open, Watched::open},
+#endif
+    {native, SYS_openat, Watched::open},
+    {native, SYS_openat2, Watched::open},
     {native, SYS_close, Watched::close},
     {native, SYS_write, Watched::output, argument_is(0, 1)},
     {native, SYS_writev, Watched::output, argument_is(0, 1)},
@@ -88,6 +93,7 @@ bool is_needed(Watched what, const RecordOptions& options) {
     if (what == Watched::fsync) return options.races;
     if (what == Watched::output) return options.races && options.orders_stores;
     if (what == Watched::read) return options.accesses || options.error.by_call;
+    if (what == Watched::open) return options.accesses || options.error.call == Call::open;
     if (what == Watched::close) return options.accesses || options.error.call == Call::close;
     return options.orders_stores || (what != Watched::mmap && what != Watched::truncate);
 }

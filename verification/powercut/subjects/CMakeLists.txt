@@ -41,9 +41,10 @@ if(NOT PROMTACT_SANITIZE)
   promtact_script_test(PowercutTruth.AFewSeeds KERNEL LABELS kernel durability TIMEOUT 900
     COMMAND ${truth} 0 3 4 --runs 10 --states 60)
   promtact_script_test(PowercutTruth.EachDesignAndRealPrograms KERNEL LABELS slow durability TIMEOUT 3600
-    COMMAND ${truth} 0 1 2 3 4 5 6 7 8 9 10 11 12 --programs lmdb sqlite-journal sqlite-wal redis)
+    COMMAND ${truth} 0 1 2 3 4 5 6 7 8 9 10 11 12 13 14 --programs lmdb sqlite-journal sqlite-wal redis)
   promtact_script_test(PowercutTruth.NarrowWindows KERNEL LABELS kernel durability TIMEOUT 900
     SAMPLE Rows.test_a_kill_tears_appends_and_overwrites_at_a_page Rows.test_the_last_segment_gets_a_failed_read
+           Rows.test_a_kill_falls_between_single_stores Rows.test_a_failed_open_is_not_a_missing_file
     COMMAND python3 -B verification/powercut/subjects/extended_test.py "$<TARGET_FILE:promtact>")
   promtact_script_test(PowercutSubjects.MutantOfLmdb KERNEL LABELS kernel durability TIMEOUT 900
     COMMAND python3 -B verification/powercut/subjects/real_mutants_test.py "$<TARGET_FILE:promtact>")

@@ -3,6 +3,7 @@
 """One row for one extended store and its twin: extended_test.py PROMTACT. A real hazard hits these
 windows only by chance, so kernel_truth_test.py cannot require that it does."""
 
+import json
 import subprocess
 import sys
 import tempfile
@@ -21,6 +22,13 @@ value, output = mmap.mmap(os.open(sys.argv[1] + "/n", os.O_RDWR), 0), os.dup(1)
 for digit in b"123":
     value[0] = digit
     os.write(output, value[:2])
+"""
+FLAG = """
+import mmap, os, sys
+value = mmap.mmap(os.open(sys.argv[1] + "/n", os.O_RDWR), 0)
+for digit in b"123":
+    value[2], value[0], value[2] = 49, digit, 48
+    os.write(1, bytes([digit, 10]))
 """
 
 
@@ -57,11 +65,44 @@ class Rows(unittest.TestCase):
     def test_a_line_keeps_its_place_among_the_stores_to_a_mapping(self):
         self.assertIn("by mmap", self.cause("kill", "counter", "EARLY_ACK")["explanation"])
 
-    def test_a_row_that_depends_on_the_order_of_stores_is_not_tested(self):
-        for design, bug, threads in (("mapped_log", "COUNT_FIRST", 0), ("counter", "EARLY_ACK", 1)):
+    def test_a_kill_falls_between_single_stores(self):
+        for design, bug in (("flagged", "REJECTS_BUSY"), ("mapped_log", "COUNT_FIRST")):
+            cause = self.cause("kill", design, bug, "--cuts-per-disk", "1")
+            self.assertIn("between any two stores", cause["remedy"])
+
+    def flag_in_python(self, forbidden, allowed_flags):
+        with tempfile.TemporaryDirectory() as work:
+            Path(work, "flag.py").write_text(FLAG)
+            subprocess.run(["cc", f"-DCALL=SYS_{forbidden}", "-o", "without",
+                            Path(__file__).resolve().parent / "testdata/without_call.c"],
+                           cwd=work, check=True)
+            done = subprocess.run(
+                ["./without", PROMTACT, "powercut", "--json", "--survives", "kill", "--confirm",
+                 "none", "--cuts-per-disk", "1", "--setup", "echo 0 0 >{data}/n",
+                 "--writer", f"{sys.executable} -S flag.py {{data}}", "--checker",
+                 f"read n busy <{{data}}/n; [ $busy -le {allowed_flags} ] || exit; "
+                 "while read a; do [ $a -le $n ] || exit; done"],
+                cwd=work, capture_output=True, text=True, check=False)
+        return json.loads(done.stdout)["verdict"]
+
+    def test_an_interpreter_is_stepped_with_and_without_perf_events(self):
+        for forbidden in ("acct", "perf_event_open"):
+            self.assertEqual(self.flag_in_python(forbidden, 0), "fail", forbidden)
+            self.assertEqual(self.flag_in_python(forbidden, 1), "pass", forbidden)
+
+    def test_stores_that_cannot_be_stepped_are_not_tested(self):
+        self.assertEqual(self.flag_in_python("ptrace", 1), "vacuous")
+
+    def test_a_failed_open_is_not_a_missing_file(self):
+        cause = self.cause("disk-errors", "rewritten", "OPEN_ERROR_IS_EMPTY")
+        self.assertEqual((cause["call"], cause["file"]), ("open", "log"))
+
+    def test_a_row_that_depends_on_the_order_of_stores_among_threads_is_not_tested(self):
+        for design, bug in (("mapped_log", "COUNT_FIRST"), ("counter", "EARLY_ACK"),
+                            ("flagged", "REJECTS_BUSY")):
             # A restarted writer is ended by a real SIGKILL, which may settle the matter.
             report = self.search("kill", design, bug, "--cuts-per-disk", "1", RECORD=512,
-                                 IN_THREAD=threads)
+                                 IN_THREAD=1)
             self.assertEqual(report["verdict"], "vacuous", report)
             self.assertIn("order of stores", report["hazards"]["kill"]["reason"])
 

@@ -19,7 +19,8 @@ ERROR_BUGS = ("IGNORED_SYNC", "RETRIED_SYNC", "IGNORED_WRITE", "DELETES_ON_ERROR
 EXTENDED = (("segments", "REJECTS_TORN_END"), ("segments", "READ_ERROR_IS_END"),
             ("mapped_log", "COUNT_FIRST"), ("mapped_log", "EARLY_ACK"), ("counter", "EARLY_ACK"),
             ("image", "IN_PLACE"), ("image", "UNLINK_FIRST"), ("image", "DELETES_ON_ERROR"),
-            ("batch", "IGNORED_WRITE"), ("threads", "EARLY_ACK"), ("threads", "IGNORED_WRITE"))
+            ("batch", "IGNORED_WRITE"), ("threads", "EARLY_ACK"), ("threads", "IGNORED_WRITE"),
+            ("flagged", "REJECTS_BUSY"), ("rewritten", "OPEN_ERROR_IS_EMPTY"))
 NAMES = [f"{one}_{other}" for one in "user order item stock price event audit route".split()
          for other in "rows keys tags links notes sums marks lists".split()]
 MAIN = """

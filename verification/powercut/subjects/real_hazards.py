@@ -15,7 +15,7 @@ from random import Random
 from typing import Iterator, NamedTuple, Sequence
 
 HAZARDS = ("kill", "full-disk", "disk-errors")
-CALLS = ("read,pread64,write,pwrite64,writev,fsync,fdatasync,ftruncate,fallocate,close,"
+CALLS = ("openat,read,pread64,write,pwrite64,writev,fsync,fdatasync,ftruncate,fallocate,close,"
          "?rename,?renameat,?unlink,unlinkat")
 PAGE, DISK_BYTES = 4096, 64 << 20
 

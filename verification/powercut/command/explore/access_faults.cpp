@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// Which reads and closes fail. Tracing them slows a program down, so a run of its own lists them.
+// Which opens, reads and closes fail. Tracing slows a program down, so a run of its own lists them.
 #include <algorithm>
 #include <map>
 #include <set>
@@ -24,19 +24,25 @@ class AccessFaults {
             if (access.unsynced && access.point < synced_all) continue;
             const bool read = access.call == posix::Call::read;
             const std::uint64_t starting = survey.acknowledged(access.point) == 0 ? base.run : 0;
-            const std::uint64_t caller = posix::mixed({read, access.caller, access.unsynced});
+            const std::uint64_t caller = posix::mixed(
+                {static_cast<std::uint64_t>(access.call), access.caller, access.unsynced});
             const std::uint64_t next =
                 access.point < survey.size() ? survey.facts(access.point).site : 0;
             // After a sync, only the handling of the error can do harm.
-            const bool loses = read || access.unsynced;
+            const bool loses = access.call != posix::Call::close || access.unsynced;
             add({&base,
                  {},
                  {{io_error, access.call, access.name, access.skipped, read},
                   access.skipped_on_any_file}},
                 caller,
                 loses ? posix::mixed({access.name, starting, access.continues, next}) : starting,
-                loses ? 0 : unlikely_rank,
-                read && survey.recording().start.tree.contains(access.inode) ? access.inode : 0);
+                !loses                             ? unlikely_rank
+                : access.call == posix::Call::open ? 1
+                                                   : 0,
+                access.call != posix::Call::close &&
+                        survey.recording().start.tree.contains(access.inode)
+                    ? access.inode
+                    : 0);
         }
     }
 

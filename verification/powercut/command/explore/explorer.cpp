@@ -88,6 +88,43 @@ Result<void> Explorer::add_access_faults(Station& station, Report& report) {
     return {};
 }
 
+Result<void> Explorer::add_stepped_runs(Station& station, Report& report) {
+    // Each store costs a page of memory, and about 0.2 ms.
+    const std::uint64_t stores = std::min(
+        3 * std::clamp<std::uint64_t>(subject_.plan.states.value_or(states_default), 300, 10'000),
+        1 + subject_.plan.memory_bytes / 16 / posix::page_bytes);
+    if (!first_.sound || subject_.focus || !is_wanted(subject_.plan, Hazard::kill)) return {};
+    for (const std::optional<Scenario>* base : {&first_.scenario, &first_.reopening}) {
+        if (!*base || std::ranges::none_of((*base)->model.recording().ops, &posix::Op::mapped))
+            continue;
+        PROMTACT_TRY_ASSIGN(
+            auto run,
+            record_fault(station, subject_, first_, {.base = &**base, .stepped_stores = stores}));
+        PROMTACT_ASSERT(run.has_value());
+        const Scenario& stepped = scenarios_.emplace_back(std::move(run->scenario));
+        schedule_.add(kills_at_stores_of(stepped));
+        if (stepped.parent == nullptr) note_unstepped(stepped.model, report);
+    }
+    return {};
+}
+
+void Explorer::note_unstepped(const posix::Model& model, Report& report) {
+    const posix::Recording& recording = model.recording();
+    if (recording.store_points.empty()) {
+        for (const Hazard hazard : including(Hazard::kill))
+            tallies_[row_of(hazard)].needs_store_order = true;
+    }
+    const posix::Index last = recording.store_points.empty() ? 0 : recording.store_points.back();
+    const auto is_store = [](const posix::Op& op) { return op.mapped; };
+    if (model.acknowledged(last) > 0 ||
+        std::none_of(recording.ops.begin() + last, recording.ops.end(), is_store))
+        return;
+    report.warnings.push_back(
+        "only the first " + std::to_string(recording.store_points.size()) +
+        " stores to a mapping were recorded one by one, which is less than one commit; raise "
+        "--states, or allow ptrace and perf events");
+}
+
 void Explorer::add_long_run(LongRun run, std::uint64_t states) {
     using namespace std::chrono_literals;
     counts_.long_run_lines = run.lines;

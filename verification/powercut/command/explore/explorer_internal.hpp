@@ -22,8 +22,10 @@ namespace promtact::durability {
 class Explorer {
   public:
     Explorer(const Subject& subject, const FirstRun& first, const Repairs& repairs);
-    /// Adds the reads and closes to fail, which takes further runs of the program.
+    /// Adds the opens, reads and closes to fail, which takes further runs of the program.
     Result<void> add_access_faults(Station& station, Report& report);
+    /// Adds the kills between stores to mappings, which takes further runs too.
+    Result<void> add_stepped_runs(Station& station, Report& report);
     /// Adds the tasks in its new work. `states` is the budget of the search.
     void add_long_run(LongRun run, std::uint64_t states);
     /// Call it from `allows`, or while no worker runs.
@@ -50,6 +52,7 @@ class Explorer {
     bool count_state(const Lead& lead);
     Result<bool> survives(Station& station, const Turn& turn, Lead lead);
     void keep(const Turn& turn, std::list<Scenario>& one, std::vector<Group> groups);
+    void note_unstepped(const posix::Model& model, Report& report);
     void note_doubts(Tallies& tallies) const;
     bool make_room(const Scenario& scenario, std::vector<Group>& groups);
 

@@ -123,11 +123,13 @@ posix::RecordOptions options_for(const Fault& fault, bool survey) {
     const posix::Model& model = fault.base->model;
     return {
         .enough_lines = survey ? model.acknowledged(model.size()) + 1 : recorded_lines_max,
+        .enough_operations = fault.stepped_stores > 0 ? fault.stepped_stores : UINT64_MAX,
         .races = true,
         .fault = fault.sync,
         .error = fault.error.fault,
         .stacks = fault.stacks || survey,
-        .accesses = survey};
+        .accesses = survey && fault.stepped_stores == 0,
+        .stepped_stores = fault.stepped_stores};
 }
 
 } // namespace
@@ -135,7 +137,8 @@ posix::RecordOptions options_for(const Fault& fault, bool survey) {
 void add_repeat(Group& group, const Fault& fault) {
     constexpr std::size_t tasks_max = 4096; // hours of runs
     ++group.total;
-    if (group.tasks.size() < tasks_max) group.tasks.emplace_back(fault);
+    if (group.tasks.size() == tasks_max) group.tasks.pop_back(); // the last call always stays
+    group.tasks.emplace_back(fault);
 }
 
 std::vector<Group> recovery_errors_of(
@@ -239,8 +242,16 @@ record_fault(Station& station, const Subject& subject, const FirstRun& first, Fa
     const auto at = std::ranges::find_if(recording.ops, [](const posix::Op& op) {
         return op.failed || op.call == posix::Call::kill || op.call == posix::Call::error;
     });
-    if (survey)
-        return std::optional(FaultRun{{.model = {std::move(recording), plan.sector_bytes}}});
+    if (survey) {
+        return std::optional(FaultRun{
+            {.model = {std::move(recording), plan.sector_bytes},
+             .phase = base.phase,
+             .run = base.run,
+             .earlier_lines = base.earlier_lines,
+             .parent = base.parent,
+             .origin = base.origin,
+             .outside = station.take_outside()}});
+    }
     if (at == recording.ops.end()) {
         posix::CallFault& wider = fault.error.fault;
         if (wider.name == 0 && wider.inode == 0) return std::optional<FaultRun>();

@@ -34,7 +34,8 @@ struct Fault {
     const Scenario* base = nullptr;
     posix::SyncFault sync{};
     ErrorToInject error{};
-    bool stacks = false; // reading them takes longer than the run
+    bool stacks = false;              // reading them takes longer than the run
+    std::uint64_t stepped_stores = 0; // instead of a fault; see RecordOptions
 };
 /// The checker runs on a part of the stores to mappings that came between two calls.
 struct SomeStores {

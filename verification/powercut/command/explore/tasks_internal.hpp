@@ -21,6 +21,8 @@ std::vector<posix::Crash> take_share_of_run(std::vector<Group>& groups, std::uin
 /// The stores to mappings in a recording without an error.
 std::vector<Group> stores_of(const Scenario& scenario);
 Result<bool> accepts_any_order(Station& station, const Subject& subject, const SomeStores& stores);
+/// The kills after single stores, in a recording with Fault::stepped_stores.
+std::vector<Group> kills_at_stores_of(const Scenario& scenario);
 /// Counts a further call that is like those of the group, and offers it once they have had a turn.
 void add_repeat(Group& group, const Fault& fault);
 /// The kills and the errors that the plan allows, at each call site of the first two runs.
@@ -32,7 +34,7 @@ faults_in_new_work(const Subject& subject, const FirstRun& first, const Scenario
 std::vector<Group> recovery_errors_of(
     const Subject& subject, const FirstRun& first, const Scenario& recovery, const Schedule& known);
 
-/// The failed reads and closes. It repeats those two runs to find their call sites.
+/// The failed opens, reads and closes. It repeats those two runs to find their call sites.
 Result<std::vector<Group>>
 access_faults_of(Station& station, const Subject& subject, const FirstRun& first, Report& report);
 

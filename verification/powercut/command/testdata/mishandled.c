@@ -32,7 +32,18 @@ static void publish(const char* name) {
 
 static void replace(void) {
     memset(bytes, 'n', SIZE);
-    if (has("reads")) must(read(open("f", O_RDONLY), bytes, 9) >= 0 || has("ignores-read"));
+    if (has("reads")) {
+        const int old = open("f", O_RDONLY);
+        must(old < 0 ? has("ignores-open") : read(old, bytes, 9) >= 0 || has("ignores-read"));
+    }
+    if (has("fields")) {
+        const int old = open("f", O_RDONLY);
+        for (int field = 0; field < 5; ++field)
+            must(read(old, bytes + field, 1) == 1);
+        const int sixth = read(old, bytes + 5, 1) == 1;
+        must(sixth || has("ignores-sixth"));
+        must(!sixth || read(old, bytes + 6, 99) > 0);
+    }
     if (has("deletes")) must(unlink("spare") == 0);
     if (has("recycles")) must(rename("spare", "t") == 0);
     const int file = open("t", O_WRONLY | O_CREAT, 0600);

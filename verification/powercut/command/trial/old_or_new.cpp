@@ -106,7 +106,9 @@ bool lacks_failed_write(
 bool lacks_failed_read(
     const posix::Model& run, const Files::value_type& file, std::uint64_t usual_size) {
     const posix::Index error = run.first_error();
-    if (error == posix::never || run.op(error).attempt != posix::Call::read) return false;
+    if (error == posix::never) return false;
+    const posix::Call call = run.op(error).attempt;
+    if (call != posix::Call::read && call != posix::Call::open) return false;
     if (file.second->content.size() >= usual_size && run.path(run.facts(error).path) != file.first)
         return false;
     const std::vector<posix::Op>& ops = run.recording().ops;

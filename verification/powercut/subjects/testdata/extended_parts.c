@@ -124,6 +124,39 @@ static void check_counter(const char* key, enum Bug bug) {
     must(!key || first_word("counter") >= number_in(key));
 }
 
+// The second word marks an update, during which it makes no call.
+static void flagged(enum Bug bug) {
+    static volatile long* words;
+    if (!words) words = (long*)map("counter", 4096 + RECORD);
+    next_record(record);
+    const int number = number_in(record);
+    if (!SPARSE) memcpy((char*)words + 4096, record, RECORD);
+    words[1] = 1;
+    if (SPARSE) memcpy((char*)words + 4096, record, RECORD);
+    words[0] = number;
+    words[1] = 0;
+    acknowledge(record);
+}
+
+static void check_flagged(const char* key, enum Bug bug) {
+    must(load("counter", buffer) == 0 || buffer[sizeof(long)] == 0 || bug != REJECTS_BUSY);
+    check_counter(key, bug);
+}
+
+static void rewritten(enum Bug bug) {
+    const int file = open("log", O_RDONLY);
+    must(file >= 0 || errno == ENOENT || bug == OPEN_ERROR_IS_EMPTY);
+    const long size = file < 0 ? 0 : read(file, buffer, sizeof buffer);
+    must(size >= 0 && (file < 0 || close(file) == 0));
+    next_record(buffer + size);
+    replace("log", buffer, size + RECORD, bug);
+    acknowledge(buffer + size);
+}
+
+static void check_rewritten(const char* key, enum Bug bug) {
+    if (key) expect(buffer, load("log", buffer), key);
+}
+
 static void image(enum Bug bug) {
     next_record(record);
     if (access("image", F_OK) != 0) bug = NONE;

@@ -3,6 +3,7 @@
 //
 // The parts from which generator.py assembles a store. Each is correct if it gets NONE.
 // A record is its key, repeated over RECORD bytes, so that any damage shows.
+#include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -24,7 +25,9 @@ enum Bug {
     DELETES_ON_ERROR,
     REJECTS_TORN_END, // the rest is for extended_parts.c
     READ_ERROR_IS_END,
-    COUNT_FIRST
+    COUNT_FIRST,
+    REJECTS_BUSY,
+    OPEN_ERROR_IS_EMPTY
 };
 enum { KEY = 32 };
 struct Table {
@@ -47,6 +50,7 @@ static void fill(char* to, const char* key) {
 
 static long load(const char* name, char* to) {
     const int file = open(name, O_RDONLY);
+    must(file >= 0 || errno == ENOENT);
     long size = 0;
     for (long got; file >= 0 && (got = read(file, to + size, 1 << 20)) != 0; size += got)
         must(got > 0);

@@ -72,10 +72,13 @@ struct RecordOptions {
     std::function<void(std::uint64_t)> before_operation{};
     /// Sets Op::caller, which makes each operation slower.
     bool stacks = false;
-    /// Fills Recording::accesses, which makes every read and close of the program slower.
+    /// Fills Recording::accesses, which makes every open, read and close of the program slower.
     bool accesses = false;
     /// Limits `stacks` to some operations. It runs on the server's thread.
     std::function<bool(const Op&)> wants_stack{};
+    /// So many stores to shared mappings are recorded one by one, in Recording::store_points.
+    /// Requires: races and orders_stores, unless it is 0
+    std::uint64_t stepped_stores = 0;
 };
 
 /// How far a recording has come.

@@ -48,6 +48,7 @@ enum class Call : std::uint8_t {
     close,        // only as the attempt of an error, or of a failed sync if it drops data
     reserve,      // offset, length: blocks, by a fallocate that keeps the size
     release,      // offset, length: reserved blocks at or beyond the end of the file
+    open,         // only as the attempt of an error: the file existed
 };
 
 /// One event of a recording.
@@ -171,8 +172,8 @@ struct Image {
     Arena& add_arena();
 };
 
-/// A call that changes nothing, but can fail: a read of stored data, or the close of a written
-/// file.
+/// A call that changes nothing, but can fail: the opening of an existing file, a read of stored
+/// data, or the close of a written file.
 struct Access {
     Call call = Call::read;
     Inode inode = 0;
@@ -193,7 +194,9 @@ struct Recording {
     bool stalled_line = false; // half a line was waiting for its end during many syncs
     std::string declined{};    // the latest call that failed because the recorder lacks it
     std::map<std::uint64_t, Stack> stacks{}; // by Op::caller
-    std::vector<Access> accesses{};          // a sample; see RecordOptions
+    std::vector<Access> accesses{};          // see RecordOptions
+    /// The numbers of operations at which a thread was stopped after a store; see RecordOptions.
+    std::vector<std::uint32_t> store_points{};
 
     /// The files after all operations.
     [[nodiscard]] Image end() const;

@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// Groups the states that SIGKILL leaves after single stores to a mapping. A value that is replaced
+// before the next call, such as a flag that marks an update, is in no other recording.
+#include <algorithm>
+#include <bit>
+#include <map>
+
+#include <promtact/posix/hash.hpp>
+
+#include "explore/tasks_internal.hpp"
+
+namespace promtact::durability {
+namespace {
+
+using posix::Index;
+
+// Empty if the page was written back as it was.
+std::optional<posix::Extent> first_changed_byte(const posix::Op& op, const posix::Tree& before) {
+    const posix::Content& content = before[op.inode].content;
+    if (op.offset >= content.size()) return std::nullopt;
+    std::string old(std::min(op.length, content.size() - op.offset), '\0');
+    content.read(op.offset, old);
+    const auto at = static_cast<std::size_t>(
+        std::mismatch(old.begin(), old.end(), op.data.begin()).first - old.begin());
+    if (at == old.size()) return std::nullopt;
+    return posix::Extent{op.offset + at, 1, &op.data[at]};
+}
+
+class StoreKills {
+  public:
+    explicit StoreKills(const Scenario& scenario) : scenario_(scenario) {}
+
+    std::vector<Group> groups() && {
+        for (Index index = 0; index < model_.size();) {
+            if (model_.op(index).mapped) {
+                index = add_until_next_call(index);
+            } else {
+                tree_.apply(model_.op(index++));
+            }
+        }
+        return std::move(groups_);
+    }
+
+  private:
+    // Returns the index of that call.
+    Index add_until_next_call(Index index) {
+        std::vector<std::pair<Index, posix::Extent>> changes;
+        for (; index < model_.size() && model_.op(index).mapped; tree_.apply(model_.op(index++))) {
+            if (!std::ranges::binary_search(model_.recording().store_points, index + 1)) continue;
+            if (const auto byte = first_changed_byte(model_.op(index), tree_))
+                changes.emplace_back(index, *byte);
+        }
+        const std::uint64_t next = model_.facts(std::min(index, model_.size() - 1)).site;
+        for (std::size_t number = 0; number + 1 < changes.size(); ++number) {
+            const auto& [store, byte] = changes[number];
+            const bool replaced = !tree_[model_.op(store).inode].content.holds(byte);
+            // The first and the last stores keep the books, and those between them copy.
+            const std::size_t from_end = changes.size() - 1 - number;
+            const std::uint64_t place = posix::mixed(
+                {number < from_end, std::uint64_t{std::bit_floor(std::min(number, from_end))}});
+            add(store, replaced, posix::mixed({next, place}));
+        }
+        return index;
+    }
+
+    void add(Index store, bool replaced, std::uint64_t situation) {
+        constexpr std::size_t sample_max = 64;
+        const Lane lane{scenario_.phase_at(store + 1), Work::window};
+        const std::uint64_t site = posix::mixed({model_.facts(store).site, replaced, sample_max});
+        const std::uint64_t key =
+            posix::mixed({site, situation, static_cast<std::uint64_t>(lane.phase)});
+        const auto [place, fresh] = places_.try_emplace(key, groups_.size());
+        if (fresh) {
+            const std::uint64_t rank = posix::Classified::ordinary + (replaced ? 0U : 2U);
+            groups_.push_back({lane, key, site, replaced ? key : site, rank, 0, &model_, store});
+        }
+        Group& group = groups_[place->second];
+        if (++group.total <= sample_max) group.tasks.emplace_back(State{&scenario_, {store + 1}});
+    }
+
+    const Scenario& scenario_;
+    const posix::Model& model_ = scenario_.model;
+    posix::Tree tree_ = model_.recording().start.tree;
+    std::vector<Group> groups_{};
+    std::map<std::uint64_t, std::size_t> places_{}; // there, by key
+};
+
+} // namespace
+
+std::vector<Group> kills_at_stores_of(const Scenario& scenario) {
+    PROMTACT_ASSERT(scenario.model.first_error() == posix::never);
+    return StoreKills(scenario).groups();
+}
+
+} // namespace promtact::durability
