@@ -84,6 +84,8 @@ promtact_script_test(ChaosOverload.AStarvedServerIsNotStuck KERNEL TIMEOUT 900 L
   COMMAND python3 -B verification/chaos/tests/overload_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(ChaosRecorder.Command KERNEL LABELS kernel chaos
   COMMAND python3 -B verification/chaos/tests/recorder_test.py "$<TARGET_FILE:promtact>")
+promtact_script_test(ChaosGuides.Command KERNEL TIMEOUT 1800 LABELS slow chaos
+  COMMAND python3 -B verification/chaos/tests/guides_test.py "$<TARGET_FILE:promtact>")
 promtact_fuzz(chaos plan/chaos_fuzz.cpp DEPENDS promtact::chaos promtact::scenario promtact::workload)
 promtact_script_test(Gallery.ChecksVersionsAndVerdicts LABELS unit script chaos
   COMMAND python3 -B verification/findings/findings_test.py)

@@ -93,6 +93,16 @@ class Page(Project):
         self.expect(output, "lost an unsynced rename", "the same, event by event", "1 of 1 cases")
         self.expect(pathlib.Path("bug.html").read_text(), "linearizable", "-- python3 node.py")
 
+    def test_its_own_node_passes_only_while_it_syncs(self):
+        self.shell("promtact new abd --template python")
+        os.chdir("abd")
+        node = re.search("```python\n(.*?)```", PAGE, re.DOTALL)[1]
+        for source, code, verdict in ((node, 0, "pass"),
+                                      (node.replace(".save(", ".write("), 1, "fail")):
+            pathlib.Path("node.py").write_text(source)
+            self.expect(self.shell(f"promtact simulate -c scenario.json {NODE}", code),
+                        f"verdict   {verdict}")
+
 
 class Commands(Project):
     def test_each_report_marks_the_message_that_did_the_damage(self):
