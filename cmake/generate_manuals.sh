@@ -49,10 +49,10 @@ page() { # NAME SUMMARY, help on stdin
 # entries COMMAND_LINE HELP: rows of the completion table.
 entries() {
   echo "  ['$1']='$(verbs_of "$1" <<<"$2" | xargs)'"
-  awk -v key="$1" -v q="'" '/^  -[a-z]/ {
+  awk -v key="$1" -v q="'" '/^  --?[a-z]/ {
       choices = $NF ~ /^<[a-z0-9_-]+(\|[a-z0-9_-]+)+>$/ ? $NF : ""; gsub(/[<>|]/, " ", choices)
       for (i = 1; $i ~ /^-[a-z0-9-]+,?$/; i++) {
-        sub(/,/, "", $i); flags = flags " -" $i
+        sub(/,/, "", $i); flags = flags " " $i; sub(/^--/, "-", $i)
         if (choices != "") print "  [" q key " " $i q "]=" q choices q
       }
     }

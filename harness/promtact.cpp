@@ -53,7 +53,7 @@ std::string guides_footer() {
         (process::this_program().parent_path() / "../share/doc/promtact").lexically_normal();
     std::error_code absent;
     if (!std::filesystem::is_directory(guides / "examples", absent))
-        return "The guides are in docs/ of the source tree, and the examples in examples/.\n";
+        return "The guides and examples/ are in the source tree; start with docs/start.md.\n";
     return "The guides and examples are in " + guides.string() +
            "; start with README.md.\nCommands that name examples/ need a copy of it: cp -r " +
            (guides / "examples").string() + " .\n";

@@ -69,6 +69,7 @@ class Splitter {
         if (positional) {
             if (word.empty()) return fail(word, "is an empty word; remove it or give a value");
             parsed_.positionals.push_back(word);
+            parsed_.positional_places.push_back(next_ - 1);
         } else if (word == "--") {
             only_positionals_ = true;
         } else {
@@ -139,7 +140,7 @@ class Splitter {
             candidates.push_back(known.name);
         const auto meant = nearest(word.name, candidates);
         parsed_.problem = fmt::format("unknown flag {}", shown(word.spelled));
-        if (meant) *parsed_.problem += fmt::format("; did you mean -{}?", *meant);
+        if (meant) *parsed_.problem += fmt::format("; did you mean {}?", dashed(*meant));
     }
 
     std::span<const std::string> words_;
@@ -151,6 +152,10 @@ class Splitter {
 };
 
 } // namespace
+
+std::string dashed(std::string_view name) {
+    return fmt::format("{}{}", name.size() == 1 ? "-" : "--", name);
+}
 
 ParsedArgv parse_argv(
     std::span<const std::string> words, std::span<const FlagName> names, bool command_follows) {

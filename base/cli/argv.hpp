@@ -34,7 +34,11 @@ struct ParsedArgv {
     std::optional<std::string> problem{}; // the first thing wrong, as a sentence
     std::vector<Assignment> assignments{};
     std::vector<std::string> positionals{};
+    std::vector<std::size_t> positional_places{}; // their indexes among the words
 };
+
+/// A flag's name as the help writes it: -c, --config.
+std::string dashed(std::string_view name);
 
 /// Splits the words. Stops at the first problem or at a request for help.
 /// Requires: names are unique and contain neither '=' nor a leading dash.

@@ -63,7 +63,7 @@ TEST(Argv, AcceptsEverySpellingOfAFlag) {
 TEST(Argv, NamesWhatIsWrong) {
     const Row rows[] = {
         {"unknown", {"-bogus"}, R"(unknown flag "-bogus")"},
-        {"unknown, near", {"--stpes=5"}, R"(unknown flag "--stpes"; did you mean -steps?)"},
+        {"unknown, near", {"--stpes=5"}, R"(unknown flag "--stpes"; did you mean --steps?)"},
         {"missing value", {"-steps"}, R"(flag "-steps" needs a value)"},
         {"flag as value", {"-config", "-keep"}, R"(write -config=-keep)"},
         {"help as value", {"-config", "-h"}, R"(flag "-config" needs a value)"},

@@ -14,11 +14,13 @@
 #include <promtact/base/assert.hpp>
 #include <promtact/base/durations.hpp>
 #include <promtact/base/numbers.hpp>
+#include <promtact/base/shell_word.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/harness/flags.hpp>
 #include <promtact/harness/word.hpp>
 
 #include "argv.hpp"
+#include "correction.hpp"
 
 namespace promtact::harness {
 
@@ -81,6 +83,24 @@ std::string wrapped(std::string_view text, std::size_t indent) {
     return out;
 }
 
+std::string help_entry(const Flag& flag) {
+    std::string out;
+    for (const std::string& name : flag.names)
+        out += (out.empty() ? "  " : ", ") + dashed(name);
+    if (!flag.shows.empty()) out += " " + flag.shows;
+    return out + "\n" + wrapped(flag.about, help_indent) + "\n";
+}
+
+/// Removes the paragraph "examples:" from the text, and returns it with a blank line after it.
+std::string take_examples(std::string& text) {
+    const std::size_t begin = ("\n" + text).find("\nexamples:\n");
+    if (begin == std::string::npos) return "";
+    const std::size_t end = std::min(text.find("\n\n", begin), text.find_last_not_of('\n') + 1);
+    const std::string examples = text.substr(begin, end - begin);
+    text.erase(begin, examples.size() + 2);
+    return examples + "\n\n";
+}
+
 /// The reason without the word itself, which the message already shows.
 std::string_view why_no_number(std::string_view value, const Error& error) {
     if (error.code == Errc::out_of_range) return "which does not fit 64 bits";
@@ -130,6 +150,9 @@ struct FlagSet::State {
     std::string spelled{}; // the flag CLI11 is validating, as typed
     std::string problem{}; // what a validator of ours refused
     std::vector<Assignment> assignments{};
+    std::vector<std::size_t> common{}; // indexes of flags
+    std::vector<std::string> arguments{};
+    std::optional<std::vector<std::string>> trailing_command{};
 
     /// What a validator or a conversion returns to CLI11 when it refuses; the sentence is kept,
     /// since CLI11 would prefix it with a spelling nobody typed.
@@ -178,29 +201,49 @@ struct FlagSet::State {
             const std::string words = fmt::format("{}{}", positionals->name, dots);
             out += positionals->min == 0 ? " [" + words + "]" : " <" + words + ">";
         }
+        if (trailing_command) out += " [-- COMMAND...]";
         return out + '\n';
     }
 
     std::string help() const {
-        std::string out = fmt::format("{}: {}\n\n{}", command, summary, usage_line());
+        std::string rest = footer;
+        std::string out =
+            fmt::format("{}: {}\n\n{}{}", command, summary, take_examples(rest), usage_line());
         if (positionals) out += "\n" + wrapped(positionals->about, 2) + "\n";
-        if (!flags.empty()) out += "\nflags (-name value, -name=value; one dash or two):\n";
-        for (const Flag& flag : flags) {
-            const std::string_view blank = flag.shows.empty() ? "" : " ";
-            out +=
-                fmt::format("  -{}{}{}\n", strings::joined(flag.names, ", -"), blank, flag.shows);
-            out += wrapped(flag.about, help_indent) + "\n";
-        }
-        if (!footer.empty()) out += "\n" + footer;
+        if (!flags.empty()) out += "\nflags (--name value or --name=value; one dash works too):\n";
+        for (const std::size_t flag : common)
+            out += help_entry(flags[flag]);
+        for (std::size_t flag = 0; flag < flags.size(); ++flag)
+            if (std::ranges::count(common, flag) == 0) out += help_entry(flags[flag]);
+        if (!rest.empty()) out += "\n" + rest;
         if (out.back() != '\n') out += '\n';
         return out;
     }
 
-    Outcome refused(std::string_view why) const {
+    /// A line that offers the corrected command, or "".
+    std::string correction() const {
+        const std::vector<FlagName> known = names();
+        const bool lacks_program = trailing_command ? trailing_command->empty()
+                                                    : positionals && positionals->name == "command";
+        auto words =
+            corrected_words(arguments, {known, positionals ? positionals->max : 0, lacks_program});
+        if (!words) return "";
+        if (trailing_command && !trailing_command->empty()) {
+            words->emplace_back("--");
+            words->insert(words->end(), trailing_command->begin(), trailing_command->end());
+        }
+        std::string line = command;
+        for (const std::string& word : *words)
+            line += " " + shell_word(word);
+        return printable(line) == line ? "did you mean: " + line + "\n" : "";
+    }
+
+    Outcome refused(std::string_view why, std::string_view hint = "") const {
         return {
             2, "",
             fmt::format(
-                "{}: {}\n{}run `{} -h` for its flags\n", command, why, usage_line(), command)};
+                "{0}: {1}\n{2}{3}run `{0} --help` for its flags\n", command, why, hint,
+                usage_line())};
     }
 
     std::optional<std::string> check_positionals(const std::vector<std::string>& words) const {
@@ -224,7 +267,7 @@ struct FlagSet::State {
 
     /// `-keep false` leaves "false" behind as a word; say how to write it.
     std::string boolean_hint(const std::vector<std::string>& words) const {
-        if (!parse_boolean(words.front())) return "";
+        if (words.empty() || !parse_boolean(words.front())) return "";
         for (const Assignment& assignment : assignments) {
             if (flags[assignment.flag].boolean)
                 return fmt::format("; write {}={}", assignment.spelled, words.front());
@@ -308,7 +351,7 @@ void FlagSet::duration(
     };
     const std::string range = fmt::format("{} to {} in steps of {}", text(min), text(max), text(1));
     const std::string about = fmt::format(
-        "{}; {} (default {}); -{} takes a plain number", help, range, text(target), both[1]);
+        "{}; {} (default {}); --{} takes a plain number", help, range, text(target), both[1]);
     const std::size_t flag = state_->add(names, {.shows = "DURATION", .about = about});
     state_->connect(
         flag,
@@ -384,16 +427,37 @@ void FlagSet::footer(std::string_view text) {
     state_->footer = text;
 }
 
+void FlagSet::common(std::initializer_list<std::string_view> names) {
+    const std::vector<FlagName> known = state_->names();
+    for (const std::string_view name : names) {
+        const auto found = std::ranges::find(known, name, &FlagName::name);
+        PROMTACT_ASSERT(found != known.end());
+        state_->common.push_back(found->flag);
+    }
+}
+
+void FlagSet::trailing_command(std::span<const std::string> given) {
+    state_->trailing_command.emplace(given.begin(), given.end());
+}
+
 FlagSet::Outcome FlagSet::evaluate(std::span<const std::string> arguments) {
     State& state = *state_;
     const std::vector<FlagName> names = state.names();
     const bool command_follows = state_->positionals && state_->positionals->name == "COMMAND";
     ParsedArgv parsed = parse_argv(arguments, names, command_follows);
     if (parsed.help) return {0, state.help(), ""};
-    if (parsed.problem) return state.refused(*parsed.problem);
+    state.arguments.assign(arguments.begin(), arguments.end());
+    if (parsed.problem) {
+        // A problem that the correction removes was among the words of the program.
+        const std::string hint = state.correction();
+        return state.refused(hint.empty() ? *parsed.problem : "a command must follow --", hint);
+    }
     state.assignments = std::move(parsed.assignments);
-    if (const auto problem = state.check_positionals(parsed.positionals))
-        return state.refused(*problem);
+    if (const auto problem = state.check_positionals(parsed.positionals)) {
+        // `true` and `false` are programs too.
+        const bool is_value = !state.boolean_hint(parsed.positionals).empty();
+        return state.refused(*problem, is_value ? "" : state.correction());
+    }
     if (const auto problem = state.convert()) return state.refused(*problem);
     if (state.positionals) *state.positionals->target = std::move(parsed.positionals);
     return {};
@@ -404,6 +468,11 @@ std::optional<int> FlagSet::parse(std::span<const std::string> arguments) {
     std::fputs(outcome.out.c_str(), stdout);
     std::fputs(outcome.err.c_str(), stderr);
     return outcome.exit;
+}
+
+int FlagSet::suggest_correction(int exit) const {
+    if (exit == 2) std::fputs(state_->correction().c_str(), stderr);
+    return exit;
 }
 
 bool FlagSet::given(std::string_view name) const {

@@ -47,6 +47,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     flags.flag("keep", keep, "keep");
     flags.choice("class", mode, {"quick", "full"}, "class");
     flags.positionals("gate", gates, 0, 3, "gates");
+    flags.trailing_command({});
 
     const auto outcome = flags.evaluate(words);
 

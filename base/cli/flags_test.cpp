@@ -141,7 +141,7 @@ TEST(Flags, RefuseBadValuesAndSayWhatIsAllowed) {
         {"other digits", {"-operations=\xD9\xA1"}, "not a whole number"},
         {"boolean", {"-keep=maybe"}, "flag \"-keep\" is \"maybe\", but must be true or false"},
         {"choice", {"-class=qiuck"}, "one of: quick, full; did you mean quick?"},
-        {"unknown flag", {"-operation=5"}, "did you mean -operations?"},
+        {"unknown flag", {"-operation=5"}, "did you mean --operations?"},
         {"stray word", {"extra"}, "unexpected word \"extra\""},
         {"boolean with a word", {"-keep", "false"}, "write -keep=false"},
     };
@@ -186,19 +186,54 @@ usage: promtact sample [flags] <gate...>
 
   Gates to run.
 
-flags (-name value, -name=value; one dash or two):
-  -p, -path TEXT
+flags (--name value or --name=value; one dash works too):
+  -p, --path TEXT
       file to write (default /tmp/x)
-  -operations NUMBER
+  --operations NUMBER
       operations to run, 1 to 1000000 (default 1000)
-  -keep
+  --keep
       keep the file
-  -class <quick|full>
+  --class <quick|full>
       how much to run (default quick)
 
 exit codes:
   0  done
 )");
+}
+
+TEST(Flags, LeadTheHelpWithExamplesAndCommonFlags) {
+    Sample sample;
+    sample.flags.common({"class", "keep"});
+    sample.flags.trailing_command({});
+    sample.flags.footer("A note.\n\nexamples:\n  one\n  two\n\nexit codes:\n  0  done\n");
+
+    EXPECT_EQ(sample.flags.evaluate(Words{"-h"}).out, R"(promtact sample: shows every kind of flag
+
+examples:
+  one
+  two
+
+usage: promtact sample [flags] [-- COMMAND...]
+
+flags (--name value or --name=value; one dash works too):
+  --class <quick|full>
+      how much to run (default quick)
+  --keep
+      keep the file
+  -p, --path TEXT
+      file to write (default /tmp/x)
+  --operations NUMBER
+      operations to run, 1 to 1000000 (default 1000)
+
+A note.
+
+exit codes:
+  0  done
+)");
+    for (const char* footer : {"examples:\n  one", "examples:\n  one\n"}) {
+        sample.flags.footer(footer);
+        EXPECT_THAT(sample.flags.evaluate(Words{"-h"}).out, HasSubstr("\n  one\n\nusage:"));
+    }
 }
 
 TEST(Flags, ShowTheKindOfAValueAndOnlyRangesThatMeanSomething) {
@@ -214,10 +249,10 @@ TEST(Flags, ShowTheKindOfAValueAndOnlyRangesThatMeanSomething) {
 
     EXPECT_THAT(
         flags.evaluate(Words{"-h"}).out,
-        testing::EndsWith("  -c, -config FILE\n      file\n"
-                          "  -any NUMBER\n      any (default 7)\n"
-                          "  -last NUMBER\n      last, at least 2\n"
-                          "  -unset NUMBER\n      unset, 1 to 9\n"));
+        testing::EndsWith("  -c, --config FILE\n      file\n"
+                          "  --any NUMBER\n      any (default 7)\n"
+                          "  --last NUMBER\n      last, at least 2\n"
+                          "  --unset NUMBER\n      unset, 1 to 9\n"));
     EXPECT_EQ(flags.evaluate(Words{"-config", "a"}).exit, std::nullopt);
     EXPECT_EQ(file, "a");
     EXPECT_EQ(flags.given_besides({"c"}), std::nullopt);

@@ -123,7 +123,7 @@ std::string usage(const Program& program) {
         if (!rows.empty()) out += fmt::format("\n{}:\n{}", group.title, rows);
     }
     return out + fmt::format(
-                     "\nRun `{0} <command> -h` or `{0} help <command>` for its flags.\n{1}",
+                     "\nRun `{0} <command> --help` or `{0} help <command>` for its flags.\n{1}",
                      program.name, program.footer);
 }
 

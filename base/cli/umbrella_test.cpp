@@ -68,7 +68,7 @@ TEST(Umbrella, ListsOnlyGroupedCommandsThatItHas) {
         usage({.name = "p", .commands = table, .groups = groups, .footer = "Last.\n"}),
         "usage: p <command> [flags]\n\nhost commands:\n  probe         ask what it offers\n"
         "  gates         qualify this host\n\n"
-        "Run `p <command> -h` or `p help <command>` for its flags.\nLast.\n");
+        "Run `p <command> --help` or `p help <command>` for its flags.\nLast.\n");
 }
 
 TEST(Umbrella, AnswersToALinkName) {

@@ -56,6 +56,7 @@ case $2 in
     short=("${durable[@]}" direct_wal --directory disk)
     # A busy host can make even this short run find the disk too slow.
     expect 0 '^This host is NOT qualified: ' last_line "${short[@]}"
+    expect 0 ' 0 failed.*checks above (failed|is undecided).*--require-qualified.*NOT qualified' "${short[@]}"
     status=0
     "${short[@]}" --require-qualified --json >answer 2>progress || status=$?
     case $status in 1) word=no ;; 77) word=unknown ;; *) word="not exit $status" ;; esac

@@ -36,16 +36,16 @@ using bench::SyncKind;
 constexpr std::string_view bench_usage =
     R"(Measures what durable writes cost on this host.
 
+examples:
+  promtact bench storage --directory /var/lib/data --html ladder.html
+  promtact bench compare-fio --sync fdatasync
+
 usage:
   promtact bench storage [flags]       layouts, flush methods, queue depths, group sizes
   promtact bench compare-fio [flags]   the commit path compared with fio on the same file
   promtact bench service [flags]       the key-value service, alone or compared with etcd
 
 `promtact bench storage -h` lists the flags.
-
-examples:
-  promtact bench storage -directory /var/lib/data -html ladder.html
-  promtact bench compare-fio -sync fdatasync
 
 exit codes:
   0   measured, or pass
@@ -60,11 +60,11 @@ constexpr std::string_view storage_footer =
 only. The command measures and gives no verdict.
 
 examples:
-  promtact bench storage -directory /var/lib/data -html ladder.html
+  promtact bench storage --directory /var/lib/data --html ladder.html
 
 exit codes:
   0   measured
-  1   failed: no direct I/O or no space in -directory, an I/O error, unwritable output
+  1   failed: no direct I/O or no space in --directory, an I/O error, unwritable output
   2   bad flag
   77  unsupported or denied
 )";
@@ -73,11 +73,11 @@ constexpr std::string_view fio_footer =
     R"(Promtact and fio's io_uring engine (registered buffer and file, O_DIRECT, 4 KiB, depth 1)
 write the same blocks of the same file, in blocks of ABBA. pass: the geometric mean of the paired
 ratios is at least 0.95 for operations per second and at most 1.05 for p50. fail: a 95 % interval
-excludes its limit. While an interval contains its limit, rounds are added, up to -rounds. Every
+excludes its limit. While an interval contains its limit, rounds are added, up to --rounds. Every
 verdict is of all pairs so far.
 
 examples:
-  promtact bench compare-fio -sync fdatasync
+  promtact bench compare-fio --sync fdatasync
 
 exit codes:
   0   pass

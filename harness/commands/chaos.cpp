@@ -37,7 +37,7 @@ constexpr std::string_view footer = R"(examples:
   promtact chaos -c my.json --yes-really --search --junit chaos.xml
   promtact chaos -c scenario.json --yes-really -- python3 node.py
   promtact chaos --maelstrom lin-kv --yes-really -- ruby raft.rb
-  promtact-chaos -yes-really -delay 25ms -loss 10 -- ping -c 20 192.0.2.2
+  promtact-chaos --yes-really --delay 25ms --loss 10 -- ping -c 20 192.0.2.2
 
 A command after -- is a node program if the scenario has the protocol "program.NAME" or no "tick".
 Otherwise it runs in the client namespace instead of the workload. If it fails, its exit code
@@ -322,8 +322,10 @@ int run(std::span<const std::string> arguments) {
     flags.text("consistency=LEVEL", level, "with --maelstrom: the isolation level to check");
     ChaosSearchFlags search(flags);
     ChaosLink link(flags);
+    flags.common({"c", "yes-really", "out", "search", "duration"});
     flags.footer(footer);
     const auto dashes = std::ranges::find(arguments, "--");
+    flags.trailing_command({dashes + (dashes == arguments.end() ? 0 : 1), arguments.end()});
     if (const auto exit = flags.parse({arguments.begin(), dashes})) return *exit;
     job.run = {.out = out, .command_line = command_line(arguments)};
     if (dashes != arguments.end()) {

@@ -56,7 +56,7 @@ exit codes:
   0  pass (linearizable)
   1  fail (violation), or vacuous (nothing was read, or too few operations completed)
   2  bad flag or bad file, or times and file order give different verdicts
-  5  budget_exhausted: undecided within -duration and -max-states, or out of memory
+  5  budget_exhausted: undecided within --duration and --max-states, or out of memory
 )";
 
 struct CheckFlags {

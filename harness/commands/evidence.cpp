@@ -31,6 +31,10 @@ constexpr Bytes readme_bytes_max{std::uint64_t{4} << 20};
 constexpr std::string_view evidence_usage =
     R"(Turns accepted results into documents, and checks that documents and results agree.
 
+examples:
+  promtact evidence render
+  promtact evidence check --root /src/promtact
+
 usage:
   promtact evidence render [--root DIR]   write EVIDENCE.md, STATUS.md, host pages, README's block
   promtact evidence accept [--root DIR]   accept new campaigns, delete superseded ones, and render
@@ -40,14 +44,10 @@ usage:
 results/accepted.json names the campaigns that stand as evidence. `make evidence-update` runs the
 gates and then `accept`.
 
-examples:
-  promtact evidence render
-  promtact evidence check -root /src/promtact
-
 exit codes:
   0   written, or all agrees (run: the command's own exit)
   1   something disagrees, or cannot be written
-  2   bad flag, or no results/ below -root
+  2   bad flag, or no results/ below --root
 )";
 
 struct EvidenceOptions {

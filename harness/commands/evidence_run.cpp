@@ -43,8 +43,8 @@ operations_per_second, packets). Exit code 0 is a pass, 77 is unsupported, and a
 a timeout is a failure. Put -- before a command that has flags.
 
 examples:
-  promtact evidence run -id fuzz_json -title 'JSON reader, fuzzed' -qualifies base \
-      -out results/hosts -- verification/campaigns/run_fuzz.sh json_reader_fuzz
+  promtact evidence run --id fuzz_json --title 'JSON reader, fuzzed' --qualifies base \
+      --out results/hosts -- verification/campaigns/run_fuzz.sh json_reader_fuzz
 
 exit codes: those of the command, and
   1   the record cannot be written

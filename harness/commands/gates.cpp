@@ -48,6 +48,12 @@ constexpr std::string_view latency_gate = "durable_write_file";
 constexpr std::string_view gates_usage =
     R"(Tests this host's kernel, storage and network, and records the results.
 
+examples:
+  promtact gates --host-only --directory /var/lib/data
+  promtact gates
+  promtact gates run uring_probe
+  promtact gates explain direct_wal
+
 usage:
   promtact gates [run] [GATE…] [flags]   run a campaign, or the named gates and what they require
   promtact gates list [--json]           the gates in run order
@@ -61,14 +67,8 @@ usage:
 
 `promtact gates run -h` lists the flags of a run; each other verb has its own -h.
 
-examples:
-  promtact gates --host-only --directory /var/lib/data
-  promtact gates
-  promtact gates run uring_probe
-  promtact gates explain direct_wal
-
 exit codes:
-  0    done; run: no gate failed
+  0    done; run: no gate failed, and with --require-qualified the host is qualified
   1    a gate failed or broke, or the results could not be written
   2    bad flag, unknown verb or gate, or a missing directory
   77   run: a named gate (any with --strict) is unsupported, denied or blocked
@@ -161,10 +161,10 @@ void add_run_flags(FlagSet& flags, RunOptions& options) {
         "host-only", options.host_only, "test only this host's kernel, disk and network stack");
     flags.flag(
         "network-only", options.network_only,
-        "test only the paths to each -peer, and use the disk's earlier results");
+        "test only the paths to each --peer, and use the disk's earlier results");
     flags.text(
         "duration=DURATION", options.duration,
-        "how long to measure the disk, then the host; default: 15s, or 1m with -class full");
+        "how long to measure the disk, then the host; default: 15s, or 1m with --class full");
     flags.flag("strict", options.strict, "exit 77 when a gate of a whole campaign is not run");
     flags.flag(
         "require-qualified", options.require_qualified, "exit 0 only if the host is qualified");
@@ -172,7 +172,7 @@ void add_run_flags(FlagSet& flags, RunOptions& options) {
     flags.flag("json", options.json, "print one JSON object instead of lines");
     flags.text(
         "directory,dir=DIR", options.directory,
-        "directory whose storage to test; default: -out if given, else the current one");
+        "directory whose storage to test; default: --out if given, else the current one");
     flags.text(
         "max-p99=DURATION", options.max_p99,
         "fail if durable writes stall, or their p99 latency exceeds this, e.g. 10ms");
@@ -182,12 +182,16 @@ void add_run_flags(FlagSet& flags, RunOptions& options) {
     flags.text("device=DEVICE", options.device, "block device for durable_write_block; ERASES IT");
     flags.text(
         "confirm-destroy=ERASE:DEVICE", options.confirm_destroy,
-        "\"ERASE:<canonical path of -device>\"");
-    flags.number("expected-size", options.expected_size, 0, UINT64_MAX, "size of -device in bytes");
+        "\"ERASE:<canonical path of --device>\"");
+    flags.number(
+        "expected-size", options.expected_size, 0, UINT64_MAX, "size of --device in bytes");
     options.peers.add_to(flags);
     options.profile.add_to(flags);
     flags.text("seed=SEED", options.seed, "seed of every random choice");
     flags.positionals("GATE", options.gates, 0, 64, "gates to run; default: all of the class");
+    flags.common(
+        {"host-only", "directory", "for", "duration", "require-qualified", "peer", "token",
+         "bulk-io", "verbose"});
     flags.footer(run_footer);
 }
 
@@ -521,9 +525,9 @@ int reap_command(std::span<const std::string> arguments) {
     FlagSet flags("promtact gates reap", "Removes what killed runs left behind, and only that.");
     flags.text(
         "out=DIR", out,
-        "the -out of the killed run; default: results/hosts if it exists, else "
+        "the --out of the killed run; default: results/hosts if it exists, else "
         "~/.local/state/promtact/hosts");
-    flags.text("directory,dir=DIR", directory, "the -directory of the killed run");
+    flags.text("directory,dir=DIR", directory, "the --directory of the killed run");
     flags.footer(
         "examples:\n  promtact gates reap --directory /var/lib/data\n\n" + std::string(look_exits));
     if (const std::optional<int> code = flags.parse(arguments); code.has_value()) return *code;

@@ -25,7 +25,7 @@ token is random unless PROMTACT_TOKEN holds one, so several listeners can share 
 
 examples:
   promtact gates listen --address 10.0.0.2
-  promtact gates listen --address [fd00::2]:7420 --lifetime 4h
+  promtact gates listen --address [fd00::2]:7420 --duration 4h
 
 exit codes:
   0   its lifetime ended, or SIGINT or SIGTERM

@@ -43,7 +43,7 @@ void PeerFlags::add_to(FlagSet& flags) {
         "peer=ADDRESS", addresses, "HOST:PORT of a `promtact gates listen` on another host");
     flags.texts(
         "token=TOKEN", tokens,
-        "that it printed: one for all, or one per -peer; default: PROMTACT_TOKEN");
+        "that it printed: one for all, or one per --peer; default: PROMTACT_TOKEN");
 }
 
 Result<std::vector<gates::Peer>> PeerFlags::peers() const {

@@ -29,10 +29,18 @@ namespace promtact::harness {
 namespace gates_plug_pull {
 namespace {
 
-constexpr std::string_view usage =
+constexpr std::string_view summary =
     R"(Tests whether a disk keeps acknowledged writes when it loses power. You cut the power.
 
-usage:
+)";
+
+constexpr std::string_view examples = R"(examples:
+  promtact gates plug-pull write --directory /var/lib/data --peer 10.0.0.2 --token TOKEN
+  promtact gates plug-pull verify --directory /var/lib/data --peer 10.0.0.2 --token TOKEN
+
+)";
+
+constexpr std::string_view usage = R"(usage:
   promtact gates plug-pull write [flags]    write blocks, and report each to a listener's ledger
   promtact gates plug-pull verify [flags]   after the cut, compare the disk with that ledger
 
@@ -40,10 +48,6 @@ usage:
 
 constexpr std::string_view footer =
     R"(The listener, `promtact gates listen`, must run on a host that keeps its power.
-
-examples:
-  promtact gates plug-pull write --directory /var/lib/data --peer 10.0.0.2 --token TOKEN
-  promtact gates plug-pull verify --directory /var/lib/data --peer 10.0.0.2 --token TOKEN
 
 exit codes:
   0   verify: the power was cut, and every acknowledged block is intact
@@ -68,7 +72,7 @@ struct Target {
     void add_to(FlagSet& flags) {
         flags.text("directory,dir=DIR", directory, "directory on the disk to test");
         listener.add_to(flags);
-        flags.footer(footer);
+        flags.footer(fmt::format("{}{}", examples, footer));
     }
     [[nodiscard]] Result<gates::Peer> peer() const {
         if (directory.empty() || listener.addresses.size() != 1)
@@ -168,7 +172,9 @@ int run_gates_plug_pull(std::span<const std::string> arguments) {
     }
     if (verb != "help" && verb != "-h" && verb != "-help" && verb != "--help")
         return gates_plug_pull::fail("needs the verb write or verify; -h explains both", 2);
-    const std::string text = fmt::format("{}{}", gates_plug_pull::usage, gates_plug_pull::footer);
+    const std::string text = fmt::format(
+        "{}{}{}{}", gates_plug_pull::summary, gates_plug_pull::examples, gates_plug_pull::usage,
+        gates_plug_pull::footer);
     return std::fputs(text.c_str(), stdout) >= 0 && std::fflush(stdout) == 0 ? 0 : 1;
 }
 

@@ -108,7 +108,7 @@ int run_gates_summary(std::span<const std::string> arguments) {
     flags.text("csv=FILE", outputs.csv, "write one row for each host");
     flags.text("paths-csv=FILE", outputs.paths_csv, "write one row for each network path");
     flags.text("prometheus=FILE", outputs.prometheus, "write metrics for the textfile collector");
-    flags.text("json-file=FILE", outputs.json_file, "write what -json prints");
+    flags.text("json-file=FILE", outputs.json_file, "write what --json prints");
     flags.flag("json", outputs.json, "print one JSON object instead of tables");
     flags.positionals(
         "DIR", folders, 1, gates_summary::folders_max, "results of one or more hosts");

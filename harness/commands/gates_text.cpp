@@ -262,6 +262,16 @@ section_text(const std::string& title, const std::vector<gates::NamedFact>& line
     return text;
 }
 
+// "0 failed" would seem to contradict "NOT qualified".
+std::string why_not_qualified(const Counts& counts, const gates::HostVerdict& verdict) {
+    const gates::Fitness answer = verdict.overall().answer;
+    if (counts.failed > 0 || answer == gates::Fitness::yes) return {};
+    return std::string("\n         no gate failed in this run, but at least one of the host's "
+                       "checks above ") +
+           (answer == gates::Fitness::no ? "failed" : "is undecided") +
+           "\n         with --require-qualified, only a qualified host gives exit code 0";
+}
+
 } // namespace
 
 std::size_t longest_id(const std::vector<const gates::GateEntry*>& plan) {
@@ -305,6 +315,7 @@ std::string outcome_summary(
             (counts.errors > 0 ? std::to_string(counts.errors) + " in error, " : "") +
             (counts.vacuous > 0 ? std::to_string(counts.vacuous) + " vacuous, " : "") +
             std::to_string(counts.grey) + " not run" + counts.grey_names +
+            why_not_qualified(counts, verdict) +
             "\nresults: " + printable(outcome.campaign.string()) +
             "\nreport:  " + printable((outcome.campaign / "report.html").string()) + "\n";
     if (!verbose) text += "         it has every check and measurement; --verbose prints them\n";

@@ -305,6 +305,10 @@ int run(std::span<const std::string> all) {
     flags.text("html=FILE", reports.html, "write a self-contained report to this file");
     flags.text("junit=FILE", reports.junit, "write the verdict to this file as JUnit XML");
     flags.flag("json", json, "print the report as JSON");
+    flags.common(
+        {"c", "setup", "writer", "checker", "test", "survives", "promise", "accept", "fs", "states",
+         "recheck"});
+    flags.trailing_command(command);
     flags.footer(footer);
     if (const auto exit = flags.parse(arguments)) return *exit;
     const auto other = flags.given_besides(

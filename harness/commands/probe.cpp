@@ -36,14 +36,14 @@ cannot see is unknown. Its temporary files and namespaces disappear when it exit
 
 examples:
   promtact-probe
-  promtact probe -directory /var/lib/promtact
-  promtact probe -json
-  promtact-probe -entries 256 -report=false
+  promtact probe --directory /var/lib/promtact
+  promtact probe --json
+  promtact-probe --entries 256 --report=false
 
 exit codes:
   0  io_uring_setup(2) made a ring with the entries asked for
   1  it did not, or the output could not be written
-  2  bad flag, or -directory is not a directory
+  2  bad flag, or --directory is not a directory
 )";
 
 struct ProbeFlags {
@@ -143,6 +143,7 @@ int run_probe(std::span<const std::string> arguments) {
     options.profile.add_to(flags);
     flags.flag("report", options.report, "print the report after the verdict");
     flags.flag("json", options.json, "print one JSON document instead of text");
+    flags.common({"directory", "for", "json"});
     flags.footer(probe_footer);
     if (const auto exit = flags.parse(arguments)) return *exit;
     const Result<gates::Profile> profile = options.profile.profile();

@@ -25,8 +25,8 @@ namespace promtact::harness {
 namespace {
 
 constexpr std::string_view serve_footer = R"(examples:
-  promtactd -config examples/cluster.json -id 3
-  promtactd -id 1 -peer-address 127.0.0.1:9101 -client-address 127.0.0.1:9201 -data-dir node1
+  promtactd --config examples/cluster.json --id 3
+  promtactd --id 1 --peer-address 127.0.0.1:9101 --client-address 127.0.0.1:9201 --data-dir node1
 
 SIGHUP reloads the certificates and tls.admins.
 
@@ -64,24 +64,28 @@ struct ServeFlags {
             "require-qualified", require_qualified, "start only if the gates qualified the disk");
         flags.text("results=DIRS", results, "folders with gate results, separated by colons");
         flags.text(
-            "peer-address=ADDRESS", node.peer, "without -config: host:port for other members");
-        flags.text("client-address=ADDRESS", node.client, "without -config: host:port for clients");
+            "peer-address=ADDRESS", node.peer, "without --config: host:port for other members");
         flags.text(
-            "http-address=ADDRESS", node.http, "without -config: host:port for health and metrics");
-        flags.text("data-dir=DIR", node.data_dir, "without -config: data directory");
-        flags.text("peers=LIST", peers, "without -config: the members, as 1=host:port,2=host:port");
-        flags.text("tick=DURATION", tick, "without -config: tick interval");
+            "client-address=ADDRESS", node.client, "without --config: host:port for clients");
+        flags.text(
+            "http-address=ADDRESS", node.http,
+            "without --config: host:port for health and metrics");
+        flags.text("data-dir=DIR", node.data_dir, "without --config: data directory");
+        flags.text(
+            "peers=LIST", peers, "without --config: the members, as 1=host:port,2=host:port");
+        flags.text("tick=DURATION", tick, "without --config: tick interval");
         flags.number(
             "election-ticks", election_ticks, 0, 10'000,
-            "without -config: election timeout; 0 means 10");
+            "without --config: election timeout; 0 means 10");
         flags.number(
-            "queue-capacity", queue_capacity, 0, 1U << 16, "without -config: requests in flight");
+            "queue-capacity", queue_capacity, 0, 1U << 16, "without --config: requests in flight");
         flags.text(
-            "request-timeout=DURATION", request_timeout, "without -config: time limit per request");
+            "request-timeout=DURATION", request_timeout,
+            "without --config: time limit per request");
         flags.number(
             "snapshot-entries", snapshot_entries, 0, 1'000'000'000,
-            "without -config: entries between snapshots; 0: by size");
-        flags.flag("insecure", insecure, "without -config: allow plain TCP beyond loopback");
+            "without --config: entries between snapshots; 0: by size");
+        flags.flag("insecure", insecure, "without --config: allow plain TCP beyond loopback");
         flags.footer(serve_footer);
     }
 

@@ -24,7 +24,7 @@ Trace validation needs release 1.8.0 or later; 1.7.4 runs the models and mutants
 
 examples:
   promtact verify --jar tla2tools.jar --model smoke
-  promtact verify --model traces --seed 1000 -json
+  promtact verify --model traces --seed 1000 --json
   promtact verify --model all --out tla-results
 
 exit codes:
@@ -117,7 +117,7 @@ Result<int> verify_request(VerifyRequest& request) {
 int run_verify(std::span<const std::string> arguments) {
     VerifyRequest request;
     FlagSet flags("promtact verify", "check the TLA+ model of Raft, and the core against it");
-    flags.text("model=LIST", request.models, "names or groups from -list, or all");
+    flags.text("model=LIST", request.models, "names or groups from --list, or all");
     flags.flag("list", request.list, "list the checks without running them");
     flags.text("jar=FILE", request.jar, "path of tla2tools.jar; default: $TLA2TOOLS_JAR");
     flags.text(

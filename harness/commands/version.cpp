@@ -17,8 +17,8 @@ namespace {
 
 constexpr std::string_view version_footer = R"(examples:
   promtact version
-  promtact version -short
-  promtact version -json
+  promtact version --short
+  promtact version --json
 
 exit codes:
   0  printed

@@ -21,6 +21,10 @@ namespace {
 constexpr std::string_view wal_usage =
     R"(Creates, inspects, repairs, exports and benchmarks write-ahead logs.
 
+examples:
+  promtact wal verify /data/log
+  promtact wal export /data/log > log.jsonl
+
 usage:
   promtact wal create <directory>            creates an empty log
   promtact wal append <directory>            adds records, durably, and prints their LSNs
@@ -42,10 +46,6 @@ constexpr std::string_view usage_bench = "";
 constexpr std::string_view usage_end =
     R"(
 `promtact wal <verb> -h` lists the flags. A log that a program has open is reported busy.
-
-examples:
-  promtact wal verify /data/log
-  promtact wal export /data/log > log.jsonl
 )";
 
 struct WalVerb {

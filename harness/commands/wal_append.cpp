@@ -17,7 +17,7 @@ namespace promtact::harness {
 namespace {
 
 constexpr std::string_view append_footer =
-    R"(Without -file, each line of standard input becomes a record, without its newline. Lines that
+    R"(Without --file, each line of standard input becomes a record, without its newline. Lines that
 arrive together share a commit. If a record is rejected, the earlier ones stay in the log and their
 LSNs are printed.
 )";

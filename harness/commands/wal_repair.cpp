@@ -120,7 +120,7 @@ int wal_repair(std::span<const std::string> words) {
         "discard all records from this LSN on; must be the LSN that verify reports");
     flags.flag("rebuild-super", consent.rebuild_super, "rebuild SUPER from the segments");
     flags.flag("rewrite", consent.rewrite, "repair damaged metadata or spares; keeps every record");
-    flags.flag("strict", consent.strict, "check as verify -strict");
+    flags.flag("strict", consent.strict, "check as verify --strict");
     flags.flag("json", json, "print JSON");
     flags.footer(std::string(repair_footer) + "\n" + wal_footer("repair /data/log --drop-tail"));
     if (const auto exit = flags.parse(words)) return *exit;

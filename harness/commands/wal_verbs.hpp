@@ -42,7 +42,7 @@ exit codes:
   1   an error, or there is no log here
   2   bad flag or path
   3   refused: busy, disk full, unsupported version, foreign files, or wrong repair flag
-  7   damaged, or an I/O error; for export -salvage: the export may be incomplete
+  7   damaged, or an I/O error; for export --salvage: the export may be incomplete
   77  denied: a permission is missing
 )";
 

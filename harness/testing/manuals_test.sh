@@ -12,7 +12,7 @@ cmake/generate_manuals.sh "$program" "$out" 0 /usr/share/doc/promtact promtact-p
 for command in $("$program" help | awk '/^  [a-z]/ && $1 != "mutants" { print $1 }'); do
   [[ $(zcat "$out/man1/promtact-$command.1.gz") == *SYNOPSIS* ]]
 done
-[[ $(zcat "$out/man1/promtact-gates.1.gz") == *'\-max\-p99'* ]]
+[[ $(zcat "$out/man1/promtact-gates.1.gz") == *'\fB\-\-max\-p99'* ]]
 
 # shellcheck source=/dev/null
 source "$out/completions/promtact"

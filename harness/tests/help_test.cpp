@@ -97,22 +97,23 @@ std::map<std::string, std::string> all_pages() {
     return pages;
 }
 
-/// What is wrong with a line such as "  -jobs, -workers NUMBER". docs/reference/commands.md has the
-/// table.
+/// What is wrong with a line such as "  --jobs, --workers NUMBER". docs/reference/commands.md has
+/// the table.
 std::string flag_problem(const std::string& line) {
     static const std::set<std::string> older{
-        "-delay-max", "-dir",     "-folder", "-kinds",      "-lifetime", "-minutes",
-        "-node",      "-output",  "-path",   "-picture",    "-record",   "-seeds",
-        "-threads",   "-through", "-time",   "-time-limit", "-workers"};
+        "--delay-max", "--dir",     "--folder", "--kinds",      "--lifetime", "--minutes",
+        "--node",      "--output",  "--path",   "--picture",    "--record",   "--seeds",
+        "--threads",   "--through", "--time",   "--time-limit", "--workers"};
     static const std::map<std::string, std::string> kinds{
-        {"-c", "FILE"},      {"-directory", "DIR"}, {"-duration", "DURATION"},
-        {"-file", "FILE"},   {"-html", "FILE"},     {"-jobs", "NUMBER"},
-        {"-runs", "NUMBER"}, {"-seed", "SEED"},     {"-timeout", "DURATION"}};
+        {"-c", "FILE"},       {"--directory", "DIR"}, {"--duration", "DURATION"},
+        {"--file", "FILE"},   {"--html", "FILE"},     {"--jobs", "NUMBER"},
+        {"--runs", "NUMBER"}, {"--seed", "SEED"},     {"--timeout", "DURATION"}};
     const std::vector<std::string> words = words_of(line);
     const std::string& name = words.front();
     if (older.contains(name) || name.ends_with("-seconds")) return "lacks the common name";
-    if (name == "-config" || (name == "-c" && words[1] != "-config")) return "is not -c, -config";
-    if (name == "-directory" && words[1] != "-dir") return "lacks -dir";
+    if (name == "--config" || (name == "-c" && words[1] != "--config"))
+        return "is not -c, --config";
+    if (name == "--directory" && words[1] != "--dir") return "lacks --dir";
     if (words.back() == "TEXT") return "does not say what its value is";
     if (kinds.contains(name) && kinds.at(name) != words.back())
         return "takes another kind of value";
@@ -123,7 +124,7 @@ TEST(Help, GivesAFlagTheSameNameInEveryCommand) {
     std::map<std::string, std::size_t> flags;
     for (const auto& [command, page] : all_pages()) {
         std::istringstream lines(page.substr(std::min(page.find("\nflags ("), page.size())));
-        for (std::string line; std::getline(lines, line) && !line.starts_with("examples:");) {
+        for (std::string line; std::getline(lines, line) && !line.starts_with("exit codes:");) {
             if (line.starts_with("  -")) {
                 ++flags[command];
                 EXPECT_EQ(flag_problem(line), "") << command << line;
@@ -138,8 +139,16 @@ TEST(Help, GivesAFlagTheSameNameInEveryCommand) {
     for (const char* command : {"gates run", "bench storage", "evidence run"})
         EXPECT_GT(flags[command], 5U) << command;
 #endif
-    EXPECT_NE(flag_problem("  -workers NUMBER"), "");
-    EXPECT_NE(flag_problem("  -timeout NUMBER"), "");
+    EXPECT_NE(flag_problem("  --workers NUMBER"), "");
+    EXPECT_NE(flag_problem("  --timeout NUMBER"), "");
+}
+
+TEST(Help, LeadsWithAnExampleAndWritesLongFlagsWithTwoDashes) {
+    for (const auto& [command, page] : all_pages()) {
+        if (page.empty()) continue; // the word was no verb
+        EXPECT_EQ(page.find("\n\nexamples:\n"), page.find('\n')) << command;
+        EXPECT_THAT(page, ::testing::Not(::testing::ContainsRegex("[ (`]-[a-z][a-z]"))) << command;
+    }
 }
 
 TEST(Help, OfEveryCommandIsComplete) {

@@ -84,9 +84,9 @@ class Outputs(unittest.TestCase):
                 continue
             seen.add(page)
             verbs = rf"^  promtact {command} \[?([a-z-]+)" if command else r"^  ([a-z-]+)  "
-            pending += [f"{command} {verb}".strip()
-                        for verb in re.findall(verbs, page.partition("examples:")[0], re.M)]
-            for flag, kind in re.findall(r"^  -([\w-]+).* (FILE|DIR|PATH)$", page, re.M):
+            usage = re.sub(r"examples:\n(.+\n)+", "", page)
+            pending += [f"{command} {verb}".strip() for verb in re.findall(verbs, usage, re.M)]
+            for flag, kind in re.findall(r"^  --?([\w-]+).* (FILE|DIR|PATH)$", page, re.M):
                 campaign = (flag, kind) == ("out", "DIR") and command.startswith(CAMPAIGNS)
                 if not campaign and not {flag, f"{command} {flag}"} & (INPUTS | ELSEWHERE):
                     found.add((command, flag))

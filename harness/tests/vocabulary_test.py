@@ -63,11 +63,50 @@ class Vocabulary(unittest.TestCase):
                 usual, _, others = cell.partition("(")
                 if users != "all" and (f"`{command}`" in users) == users.startswith("not "):
                     continue
-                flags = re.findall(r"`-?(-[\w-]+)", usual)
+                flags = re.findall(r"`(-[\w-]+)", usual)
                 for part in others.split(";"):
-                    for old in re.findall(r"`-(-[\w-]+)", part) if command in part else []:
+                    for old in re.findall(r"`(--[\w-]+)", part) if command in part else []:
                         self.assertEqual(names[old], names[flags[0]], command)
                 self.assertLessEqual(set(flags), set(names), command)
+
+    def correction(self, line):
+        done = self.call(line)
+        self.assertEqual(done.returncode, 2, line)
+        self.assertLessEqual(done.stderr.count("did you mean"), 1, done.stderr)
+        return re.findall(r"^did you mean: promtact (.*)", done.stderr, re.MULTILINE)
+
+    def test_a_forgotten_c_or_separator_gets_the_corrected_command(self):
+        (self.root / "s.json").symlink_to("examples/scenarios/paxos.json")
+        (self.root / "node").touch(0o755)
+        self.call("simulate -c s.json --out case.json")
+        for line in ("simulate [-c ]s.json --seed 3", "simulate -c s.json [-- ]sh node.sh",
+                     "sweep [-c ]s.json", "sweep --runs 5 [-c ]s.json",
+                     "sweep [-c ]s.json -- sh 'a b'", "sweep [-c ]s.json [-- ]sh -u node.sh",
+                     "sweep -c s.json [-- ]./node", "shrink [-c ]s.json --seed 2",
+                     "shrink [-c ]s.json", "shrink case.json [-- ]sh node.sh",
+                     "replay case.json [-- ]sh node.sh", "regress case.json [-- ]sh node.sh",
+                     "regress case.json [-- ]./node", "chaos [-c ]s.json --yes-really",
+                     "chaos [-c ]s.json -- sh", "chaos -c s.json --yes-really [-- ]sh node.sh",
+                     "powercut [-c ]missing.json", "powercut [-- ]sh -c 'echo > f' a.json",
+                     "powercut --setup 'echo old > f' [-- ]sed -i s/old/new/ f",
+                     "serve [-c ]examples/cluster.json --id 1",
+                     "ctl [-c ]examples/cluster.json get key",
+                     "backup create [-c ]examples/cluster.json --file b",
+                     "evidence run --id a [-- ]ls -l"):
+            if f"\n  {line.split()[0]} " in HELP:
+                with self.subTest(line):
+                    self.assertEqual(self.correction(re.sub(r"\[.*?\]", "", line)),
+                                     [re.sub(r"[][]", "", line)])
+
+    def test_other_errors_get_no_corrected_command(self):
+        (self.root / "test").mkdir()
+        self.call(SWEEP + "--runs 2 --out part.json")
+        for line in ("sweep part.json --runs 5", "sweep missing.json", "simulate a.json b.json",
+                     "simulate -c a.json b.json", "simulate a.json --no-such-flag",
+                     "simulate -c a.json no-such-program", "simulate -c a.json --json false",
+                     "simulate -c a.json sh -- sh", "simulate a.json -- sh '\x1b[2J'",
+                     "regress test missing", "version a.json", "version sh"):
+            self.assertEqual(self.correction(line), [], line)
 
     def test_check_ends_with_the_shared_word(self):
         for verdict, line in (("pass", "appends.jsonl"), ("fail", "stale-read.edn"),

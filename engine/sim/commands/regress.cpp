@@ -271,13 +271,14 @@ int run_regress(const Tool& tool, std::span<const std::string> arguments) {
     if (const auto exit = set.parse(nodes.own())) return *exit;
     std::vector<std::string> files;
     for (const std::string& path : flags.paths) {
-        if (file_kind(path) == FileKind::absent) return refuse(tool, path + " does not exist");
+        if (file_kind(path) == FileKind::absent)
+            return set.suggest_correction(refuse(tool, path + " does not exist"));
         if (const auto listed = collect_cases(path, files); !listed)
-            return refuse(tool, listed.error());
+            return set.suggest_correction(refuse(tool, listed.error()));
     }
     const Result<Tool> chosen = nodes.tool(tool);
     if (!chosen) return refuse(tool, chosen.error());
-    return run_cases(*chosen, flags, files);
+    return set.suggest_correction(run_cases(*chosen, flags, files));
 }
 
 } // namespace promtact::sim

@@ -112,15 +112,15 @@ int shrink_command(const Tool& tool, std::span<const std::string> arguments) {
     const auto other =
         set.given_besides({"out", "runs", "run-seconds", "event-seconds", "fresh-processes"});
     if (!flags.paths.empty() && other) {
-        return refuse(
+        return set.suggest_correction(refuse(
             tool, fmt::format(
                       "{} has no meaning with {}: a recorded case defines the whole run", *other,
-                      flags.paths.front()));
+                      flags.paths.front())));
     }
     if (flags.out.empty()) flags.out = "shrunk.json";
     const Result<Tool> chosen = nodes.tool(tool, &flags.protocol);
     if (!chosen) return refuse(tool, chosen.error());
-    return shrink_given(*chosen, flags);
+    return set.suggest_correction(shrink_given(*chosen, flags));
 }
 
 } // namespace

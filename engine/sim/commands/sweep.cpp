@@ -375,9 +375,12 @@ int sweep_command(const Tool& tool, std::span<const std::string> arguments, Swee
         if (const auto claimed = ending.claim(flags, *shard); !claimed)
             return refuse(tool, claimed.error());
     }
-    if (!flags.merged.empty() && nodes.given())
-        return refuse(tool, "merging results runs nothing, so it takes no -- COMMAND");
-    if (!flags.merged.empty()) return put_together(tool, set, flags, ending);
+    if (!flags.merged.empty() && nodes.given()) {
+        return set.suggest_correction(
+            refuse(tool, "merging results runs nothing, so it takes no -- COMMAND"));
+    }
+    if (!flags.merged.empty())
+        return set.suggest_correction(put_together(tool, set, flags, ending));
     if (flags.config.empty()) return refuse(tool, "which scenario? give -c FILE");
     const Result<Tool> chosen = nodes.tool(tool, &flags.protocol);
     if (!chosen) return refuse(tool, chosen.error());

@@ -60,6 +60,7 @@ void define(harness::FlagSet& set, const Tool& tool, SweepFlags& flags) {
     set.flag("json", flags.json, "print JSON");
     set.text("junit=FILE", flags.reports.junit, "write the verdict to this file as JUnit XML");
     set.text("html=FILE", flags.reports.html, "write a self-contained report to this file");
+    set.common({"c", "runs", "duration", "corpus", "strategy", "faults", "seed", "jobs"});
     set.positionals("file", flags.merged, 0, 65'536, "results of shards to merge");
     set.footer(footer(
         tool,

@@ -21,15 +21,15 @@ namespace remote {
 namespace {
 
 constexpr std::string_view backup_footer = R"(modes:
-  create    from a running cluster (-config or -address), or from a stopped node (-data-dir)
+  create    from a running cluster (--config or --address), or from a stopped node (--data-dir)
   verify    check the checksum and load the whole state
-  restore   into an empty data directory (-data-dir, or -config with -id); repeat this for every
+  restore   into an empty data directory (--data-dir, or --config with --id); repeat this for every
             founding member of the new cluster, then start them
 
 examples:
-  promtact backup create -c demo/cluster.json -file demo.backup
-  promtact backup restore -file demo.backup -c new/cluster.json -id 1
-  promtact-backup -mode create -data-dir demo/node-1 -backup-dir saved
+  promtact backup create -c demo/cluster.json --file demo.backup
+  promtact backup restore --file demo.backup -c new/cluster.json --id 1
+  promtact-backup --mode create --data-dir demo/node-1 --backup-dir saved
 
 exit codes:
   0   done
@@ -140,11 +140,12 @@ int run_backup(std::span<const std::string> arguments) {
     flags.text("mode=MODE", backup.mode, "the same as MODE, but prints nothing");
     flags.text("file=FILE", backup.file, "the backup file");
     flags.text(
-        "backup-dir=DIR", backup.backup_dir, "instead of -file: a directory for state.backup");
+        "backup-dir=DIR", backup.backup_dir, "instead of --file: a directory for state.backup");
     flags.text("data-dir=DIR", backup.data_dir, "the data directory of a stopped node");
     backup.target.add_flags(flags);
     flags.flag("stale", backup.stale, "back up one member's state without a quorum");
     flags.flag("json", backup.json, "print JSON");
+    flags.common({"c", "file", "data-dir", "id"});
     flags.footer(remote::backup_footer);
     if (const auto exit = flags.parse(arguments)) return *exit;
     const auto info = backup.run();

@@ -16,9 +16,9 @@ namespace promtact::harness {
 namespace {
 
 constexpr std::string_view bench_service_footer =
-    R"(Runs three members of each system on loopback, with their data below -directory and fsync on. Each
-client has one connection to the leader and one request in flight. Overload, a large key space and
-TLS are then measured for Promtact alone.
+    R"(Runs three members of each system on loopback, with their data below --directory and fsync
+on. Each client has one connection to the leader and one request in flight. Overload, a
+large key space and TLS are then measured for Promtact alone.
 
 Targets: 5 times etcd's puts and linearizable gets, with a lower p99; at most 0.1 times its servers'
 CPU time per put; at most 0.7 times its put p50 with one client; an idle node below 50 MiB; flat

@@ -23,9 +23,9 @@ using Ids = std::vector<std::uint64_t>;
 constexpr std::string_view cluster_footer = R"(actions:
   up       create the cluster, or restart and resume its nodes; returns when a leader exists
   status   show the state of every node
-  kill     send SIGKILL to -leader, -id N or -all
-  pause    send SIGSTOP to -leader, -id N or -all
-  start    restart or resume -id N, without waiting for a leader
+  kill     send SIGKILL to --leader, --id N or --all
+  pause    send SIGSTOP to --leader, --id N or --all
+  start    restart or resume --id N, without waiting for a leader
   add      start one more node and make it a voter
   down     stop all nodes and keep their data
 

@@ -51,14 +51,14 @@ constexpr Verb verbs[] = {
 };
 
 constexpr std::string_view ctl_footer = R"(
-Without -config or -address, the address is 127.0.0.1:9201. Put -- before a key or value that
+Without --config or --address, the address is 127.0.0.1:9201. Put -- before a key or value that
 begins with a dash. Without an operation word, ctl sends one version 1 request to one node; its
-client id is random unless -client or -request is given.
+client id is random unless --client or --request is given.
 
 examples:
   promtact ctl -c demo/cluster.json put greeting hello
-  promtact ctl -c demo/cluster.json range -prefix user/ -json
-  promtactctl -address 127.0.0.1:9201 -operation put -key 10 -value 11
+  promtact ctl -c demo/cluster.json range --prefix user/ --json
+  promtactctl --address 127.0.0.1:9201 --operation put --key 10 --value 11
 
 exit codes:
   0   done
@@ -133,6 +133,8 @@ class Ctl {
         return send();
     }
 
+    [[nodiscard]] const FlagSet& flags() const { return flags_; }
+
   private:
     void add_flags() {
         flags_.positionals("OPERATION", words_, 0, 5, "an operation and its operands; see below");
@@ -147,6 +149,7 @@ class Ctl {
         flags_.number("limit", limit_, 0, UINT32_MAX, "range: number of keys (0: all)");
         flags_.flag("force", request_.force, "skip the safety checks of a membership change");
         numeric_.add_flags(flags_);
+        flags_.common({"c", "address", "timeout", "json", "stale", "prefix", "limit"});
         std::string footer = "operations:\n";
         for (const Verb& verb : verbs) {
             footer += fmt::format(
@@ -318,8 +321,9 @@ class Ctl {
 } // namespace remote
 
 int run_ctl(std::span<const std::string> arguments) {
-    const Result<int> exit = remote::Ctl().run(arguments);
-    return exit ? *exit : remote::report("ctl", exit.error());
+    remote::Ctl ctl;
+    const Result<int> exit = ctl.run(arguments);
+    return exit ? *exit : ctl.flags().suggest_correction(remote::report("ctl", exit.error()));
 }
 
 } // namespace promtact::harness

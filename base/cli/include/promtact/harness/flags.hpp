@@ -51,8 +51,13 @@ class FlagSet {
     void positionals(
         std::string_view name, std::vector<std::string>& target, std::size_t min, std::size_t max,
         std::string_view help);
-    /// Text printed after the flag list of the help (examples, exit codes).
+    /// Text printed after the flag list of the help. Its paragraph "examples:" leads the help.
     void footer(std::string_view text);
+    /// The help lists these flags first, in this order. Requires: they are registered.
+    void common(std::initializer_list<std::string_view> names);
+    /// Says that the line may end with `-- COMMAND`, which the caller takes off before parse().
+    /// given: the words after `--`, if any
+    void trailing_command(std::span<const std::string> given);
 
     /// Parses the words after the command's name. nullopt: go on. Otherwise the exit code to
     /// return: 0 after printing the help on stdout (-h, -help, --help), 2 after printing the error
@@ -66,6 +71,10 @@ class FlagSet {
         std::string err{}; // for stderr
     };
     Outcome evaluate(std::span<const std::string> arguments);
+
+    /// For a caller that refuses the positional words after parse(). If `exit` is 2 and the line
+    /// seems to lack `-c` or `--`, prints the corrected line on stderr. Returns `exit`.
+    [[nodiscard]] int suggest_correction(int exit) const;
 
     /// True when the flag was given on the command line.
     [[nodiscard]] bool given(std::string_view name) const;
