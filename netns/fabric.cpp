@@ -94,6 +94,18 @@ Result<void> finish_host(
     return inside.request(link_up(loopback_index).get(), "set up lo");
 }
 
+Result<void> add_to_loopback(const Namespace& where, const TestAddress& address) {
+    ifaddrmsg header{};
+    header.ifa_family = AF_INET;
+    header.ifa_prefixlen = 32;
+    header.ifa_index = loopback_index;
+    Message message{RTM_NEWADDR, NLM_F_CREATE | NLM_F_EXCL, header};
+    message.put_bytes(IFA_LOCAL, {address.bytes().data(), address.byte_count()});
+    PROMTACT_TRY_ASSIGN(NetlinkSocket inside, NetlinkSocket::open(where));
+    PROMTACT_TRY(inside.request(link_up(loopback_index).get(), "set up lo"));
+    return inside.request(message.get(), "add " + address.text() + " to lo");
+}
+
 std::string tcp_setting_file(const char* name) {
     return std::string("/proc/sys/net/ipv4/tcp_") + name;
 }
@@ -151,6 +163,31 @@ Result<Fabric> Fabric::for_containers(std::vector<TestAddress> addresses) {
     return build(InterfaceName::eth0(), std::move(addresses));
 }
 
+Result<Fabric> Fabric::for_one_node() {
+    PROMTACT_TRY_ASSIGN(Namespace hub, Namespace::create());
+    Fabric fabric{
+        std::move(hub), InterfaceName::literal("promtact-eth"), {address(clients), address(1)}};
+    while (fabric.hosts_.size() < fabric.addresses_.size()) {
+        PROMTACT_TRY_ASSIGN(Namespace where, create_host(fabric.hub_));
+        fabric.hosts_.push_back({std::move(where), loopback_index});
+    }
+    // Some servers refuse to start on a machine that has only a loopback interface.
+    Host& node = fabric.hosts_[1];
+    VethEnd far_end = port_end(fabric.host(clients), 1);
+    far_end.addresses = {address(clients)};
+    Result<VethPair> pair = VethPair::create(far_end, host_end(fabric, node.where, 1));
+    if (!pair) {
+        if (pair.error().code != Errc::unsupported) return pair.error();
+        PROMTACT_TRY(add_to_loopback(node.where, address(1)));
+        return fabric;
+    }
+    pair->leave();
+    fabric.hosts_[clients].interface = pair->left().index();
+    node.interface = pair->right().index();
+    PROMTACT_TRY(finish_host(node.where, pair->right(), 1, {}));
+    return fabric;
+}
+
 Result<Fabric> Fabric::build(InterfaceName name, std::vector<TestAddress> addresses) {
     if (addresses.size() < 2 || addresses.size() > nodes_max + 1)
         return Error{Errc::invalid_argument, 0, "a fabric has 1 to 64 nodes"};
@@ -179,6 +216,7 @@ Result<void> Fabric::add_host(NetlinkSocket& hub) {
 }
 
 Result<void> Fabric::renew_host(std::uint32_t host) {
+    PROMTACT_ASSERT(port(host) != 0);
     PROMTACT_TRY_ASSIGN(Namespace where, create_host(hub_));
     PROMTACT_TRY_ASSIGN(
         VethPair pair,

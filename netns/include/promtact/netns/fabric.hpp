@@ -29,6 +29,9 @@ class Fabric {
     /// A network as containers expect it: each host has eth0, with its element of `addresses`.
     /// Errors: as create(). Requires: distinct IPv4 addresses of one network
     static Result<Fabric> for_containers(std::vector<TestAddress> addresses);
+    /// One node whose packets meet no faults, so it needs no bridge and has no ports. A kernel
+    /// without veth gives it its address on the loopback interface. Errors: as Namespace::create()
+    static Result<Fabric> for_one_node();
 
     /// What create() gives a host: 192.0.2.<host>/24; the clients have 192.0.2.254.
     static TestAddress address(std::uint32_t host);

@@ -81,7 +81,7 @@ void read_output(Failure& failure, std::size_t lines_max) {
 
 Result<Rig> Rig::create(
     const Plan& plan, OutsideLedger& ledger, powercut::FileSystem kind, const fs::path& image) {
-    PROMTACT_TRY_ASSIGN(auto fabric, netns::Fabric::create(1));
+    PROMTACT_TRY_ASSIGN(auto fabric, netns::Fabric::for_one_node());
     PROMTACT_TRY_ASSIGN(
         auto volume, powercut::Volume::create(
                          {.mount_point = fs::path(work_directory) / "disk",
@@ -113,7 +113,7 @@ void Rig::restore_outside(const sandbox::Layer& files) {
 Result<chaos::Sandbox> Rig::start(Role role, std::uint64_t run, int out) {
     // A socket in TIME_WAIT would keep a server without SO_REUSEADDR from binding its port again.
     if (std::exchange(network_used_, true)) {
-        PROMTACT_TRY_ASSIGN(fabric_, netns::Fabric::create(1));
+        PROMTACT_TRY_ASSIGN(fabric_, netns::Fabric::for_one_node());
     }
     if (!machine_) {
         PROMTACT_TRY_ASSIGN(const sandbox::Layer files, outside());

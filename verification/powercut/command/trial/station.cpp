@@ -45,7 +45,7 @@ Station::Station(
 
 Result<Station>
 Station::create(const Plan& plan, const RunOptions& options, OutsideLedger& ledger) {
-    PROMTACT_TRY_ASSIGN(netns::Fabric fabric, netns::Fabric::create(1));
+    PROMTACT_TRY_ASSIGN(netns::Fabric fabric, netns::Fabric::for_one_node());
     // Every station has the same paths, each in a mount namespace of its own.
     return netns::run_inside(fabric.host(1), [&]() -> Result<Station> {
         PROMTACT_TRY(forget_closed_sockets());
