@@ -145,6 +145,10 @@ class LongRuns(Case):
         cause = self.report(1, *self.compacting("ignores-error", 256, "full-disk"))["causes"][0]
         self.assertEqual((cause["kind"], cause["file"]), ("io_error", "tmp"))
 
+    def test_a_read_of_the_new_work_fails(self):
+        cause = self.report(1, *self.compacting("ignores-read", 256, "disk-errors"))["causes"][0]
+        self.assertEqual((cause["call"], cause["file"]), ("read", "log"))
+
     def test_a_store_that_fills_up_is_not_blamed(self):
         self.assertIn("later work was not tested: the writer exited with code 1 after 16403 lines",
                       self.text(0, *self.compacting("fills-up", 256)))

@@ -166,7 +166,8 @@ class Causes(unittest.TestCase):
                 "--writer", "sh -e store.sh {data} {run} " + way)
 
         report = search("fail", "careless")
-        self.assertEqual(entries(report), ["destroyed io_error read log"])
+        self.assertEqual(entries(report),
+                         ["destroyed io_error read log", "destroyed io_error open log"])
         self.assertIn('read("log") = EIO was followed by truncate("log", 0)',
                       report["causes"][0]["explanation"])
         self.powercut("fail", "--recheck", report["failure"]["directory"])

@@ -101,6 +101,18 @@ class Errors(unittest.TestCase):
         self.assertEqual(self.causes(*flags, update % ":")[0]["kind"], "failed_sync")
         self.assertEqual(self.causes(*flags, update % "exit"), [])
 
+    def test_a_writer_that_sleeps_between_its_retries_gets_to_their_end(self):
+        writer = ("cd {data}; save() { echo 1 >copy; }; "
+                  "save || { sleep 2.5; save; } || %s; rm log; echo 1")
+        flags = ("--setup", "echo 1 >{data}/log", "--survives", "full-disk", "--confirm", "none",
+                 "--cuts-per-disk", "1", "--checker",
+                 "cd {data}; grep -q 1 copy || { ! read line && grep -q 1 log; }", "--writer")
+        self.assertIn('leave out unlink("log")', self.causes(*flags, writer % ":")[0]["remedy"])
+        self.assertEqual(self.causes(*flags, writer % "exit 1"), [])
+        self.assertNotIn("neither went on", str(self.report["warnings"]))
+        self.assertEqual(self.causes(*flags, writer % "sleep 999"), [])
+        self.assertIn("neither went on", str(self.report["warnings"]))
+
     def test_a_reservation_can_fail(self):
         self.assert_real(self.once("ignores-fallocate")[0], "fallocate", "ENOSPC")
 

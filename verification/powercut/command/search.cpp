@@ -182,6 +182,8 @@ class Search {
         for (std::uint64_t leads = 0;
              !subject_.focus || (!session_.failed() && leads < guesses_max); ++leads) {
             note_causes(spent);
+            if (stage == Stage::errors)
+                PROMTACT_TRY(explorer_->add_later_access_faults(stations_[0]));
             PROMTACT_TRY_ASSIGN(const auto lead, explorer_->run(stations_, allows));
             if (!lead && (!long_run_waits_ || options_.interrupted())) break;
             PROMTACT_TRY(lead ? follow(*lead) : add_long_run(budget));

@@ -123,6 +123,11 @@ std::string error_remedy(const Model& model, const Cause& cause, const std::stri
             return "keep the old data usable until the new is complete, or let recovery drop an "
                    "unfinished change";
         }
+        if (const Call then = model.op(cause.witness).call;
+            op.error != 0 && (then == Call::unlink || then == Call::truncate)) {
+            return "report the error, and leave out " + call_text(model, cause.witness) +
+                   "; keep the old data until its replacement is durable";
+        }
         if (op.error == 0) return "write exactly the bytes that are left, or report an error";
         // A library such as libuv tries the rest, and then returns the short count.
         if (cause.culprit != model.first_error()) {

@@ -69,7 +69,7 @@ ErrorInjector::refusal(const Op& op, const Tree& tree, bool continues, int threa
     using Kind = CallFault::Kind;
     // A program may wait for space, with or without pauses.
     constexpr std::uint64_t refusals_max = 16;
-    constexpr std::chrono::seconds full_max(2);
+    constexpr std::chrono::seconds full_max(10);
     if (op.call == Call::kill && state_ != State::shut_down) state_ = State::over;
     const bool can_fail = op.mutates() || op.call == Call::sync || op.call == Call::reserve ||
                           op.call == Call::close || op.call == Call::open;

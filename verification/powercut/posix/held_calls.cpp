@@ -71,6 +71,8 @@ void respond(const UniqueFd& listener, std::uint64_t id, std::optional<std::int6
 
 std::string opened_path(const seccomp_notif& call) {
     const bool at = call.data.nr == SYS_openat || call.data.nr == SYS_openat2;
+    const std::uint64_t flags = call.data.nr == SYS_openat2 ? 0 : call.data.args[at ? 2 : 1];
+    if ((flags & (O_PATH | O_DIRECTORY | O_EXCL)) != 0) return "";
     std::array<char, PATH_MAX + 1> path{};
     const iovec ours{path.data(), PATH_MAX};
     const iovec theirs{reinterpret_cast<void*>(call.data.args[at ? 1 : 0]), PATH_MAX};

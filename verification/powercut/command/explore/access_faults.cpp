@@ -15,15 +15,21 @@ namespace {
 
 class AccessFaults {
   public:
-    void add_calls(const Scenario& base, const posix::Model& survey) {
+    // Leaves out the calls before so many lines, and those that were routine by then.
+    void
+    add_calls(const Scenario& base, const posix::Model& survey, std::uint64_t known_lines = 0) {
+        std::set<std::pair<std::uint64_t, std::uint64_t>> routine;
         posix::Index synced_all = survey.size();
         while (synced_all > 0 && survey.op(synced_all - 1).call != posix::Call::sync_all)
             --synced_all;
         for (const posix::Access& access : survey.recording().accesses) {
             // The write-back that a program leaves to sync() never fails, here as elsewhere.
             if (access.unsynced && access.point < synced_all) continue;
+            const std::uint64_t lines = survey.acknowledged(access.point);
+            if (lines > 0 && lines < known_lines) routine.emplace(access.caller, access.name);
+            if (lines < known_lines || routine.contains({access.caller, access.name})) continue;
             const bool read = access.call == posix::Call::read;
-            const std::uint64_t starting = survey.acknowledged(access.point) == 0 ? base.run : 0;
+            const std::uint64_t starting = lines == 0 ? base.run : 0;
             const std::uint64_t caller = posix::mixed(
                 {static_cast<std::uint64_t>(access.call), access.caller, access.unsynced});
             const std::uint64_t next =
@@ -33,7 +39,8 @@ class AccessFaults {
             add({&base,
                  {},
                  {{io_error, access.call, access.name, access.skipped, read},
-                  access.skipped_on_any_file}},
+                  access.skipped_on_any_file,
+                  access.point}},
                 caller,
                 loses ? posix::mixed({access.name, starting, access.continues, next}) : starting,
                 !loses                             ? unlikely_rank
@@ -113,13 +120,16 @@ class AccessFaults {
     std::map<std::uint64_t, std::size_t> last_of_kind_{};
 };
 
+bool wants_access_faults(const Plan& plan, const FirstRun& first) {
+    return first.sound && plan.io_errors.value_or(plan.failed_syncs) &&
+           is_wanted(plan, Hazard::disk_errors);
+}
+
 } // namespace
 
 Result<std::vector<Group>>
 access_faults_of(Station& station, const Subject& subject, const FirstRun& first, Report& report) {
-    const Plan& plan = subject.plan;
-    const bool wanted = first.sound && plan.io_errors.value_or(plan.failed_syncs) &&
-                        is_wanted(plan, Hazard::disk_errors);
+    const bool wanted = wants_access_faults(subject.plan, first);
     AccessFaults faults;
     // The reopening has more to lose.
     for (const std::optional<Scenario>* base : {&first.reopening, &first.scenario}) {
@@ -136,6 +146,17 @@ access_faults_of(Station& station, const Subject& subject, const FirstRun& first
         faults.add_calls(**base, traced);
         faults.add_files(**base, traced.recording());
     }
+    return std::move(faults).groups();
+}
+
+Result<std::vector<Group>> later_access_faults_of(
+    Station& station, const Subject& subject, const FirstRun& first, const Scenario& long_run) {
+    if (!wants_access_faults(subject.plan, first)) return std::vector<Group>();
+    PROMTACT_TRY_ASSIGN(const auto survey, record_fault(station, subject, first, {&long_run}));
+    PROMTACT_ASSERT(survey.has_value());
+    const posix::Model& known = first.scenario->model;
+    AccessFaults faults;
+    faults.add_calls(long_run, survey->scenario.model, known.acknowledged(known.size()));
     return std::move(faults).groups();
 }
 

@@ -142,11 +142,12 @@ void Explorer::add_long_run(LongRun run, std::uint64_t states) {
     for (Group& group : groups)
         group.cost = long_state_cost_;
     // Each fault repeats the run up to its call. By default they add up to one more long run.
-    const std::uint64_t operations =
+    untraced_long_run_ = &scenario;
+    long_fault_operations_ =
         long_run_operations * std::max<std::uint64_t>(states / states_default, 1);
     for (Group& group : faults_in_new_work(subject_, first_, scenario)) {
         const std::uint64_t weight = group.lane.injects_errors() ? 1 : 4; // kills come first
-        group.cost = 1 + weight * Schedule::allowance * group.op / operations;
+        group.cost = 1 + weight * Schedule::allowance * group.op / long_fault_operations_;
         groups.push_back(std::move(group));
     }
     // A first start makes many of the same calls, but has nothing to lose.
@@ -158,6 +159,19 @@ void Explorer::add_long_run(LongRun run, std::uint64_t states) {
     const Lead end{&scenario, {scenario.model.size()}, Check::checker, run.at_end};
     if (run.at_end.failed() && is_wanted(subject_.plan, Hazard::kill) && count_state(end))
         leads_[0] = end;
+}
+
+Result<void> Explorer::add_later_access_faults(Station& station) {
+    const Scenario* run = std::exchange(untraced_long_run_, nullptr);
+    if (run == nullptr || (spent.failed && !subject_.plan.keep_going)) return {};
+    PROMTACT_TRY_ASSIGN(auto groups, later_access_faults_of(station, subject_, first_, *run));
+    for (Group& group : groups) {
+        group.tasks.resize(1);
+        const posix::Index point = std::get<Fault>(group.tasks[0]).error.op;
+        group.cost = 1 + Schedule::allowance * point / long_fault_operations_;
+    }
+    schedule_.add(std::move(groups));
+    return {};
 }
 
 void Explorer::work(Station& station, const Schedule::Allows& allows) {

@@ -28,6 +28,8 @@ class Explorer {
     Result<void> add_stepped_runs(Station& station, Report& report);
     /// Adds the tasks in its new work. `states` is the budget of the search.
     void add_long_run(LongRun run, std::uint64_t states);
+    /// Does add_access_faults() for the long run, once there is one.
+    Result<void> add_later_access_faults(Station& station);
     /// Call it from `allows`, or while no worker runs.
     [[nodiscard]] Backlog backlog() const { return schedule_.backlog(); }
 
@@ -72,6 +74,8 @@ class Explorer {
     StateCounts counts_{};
     posix::Turnover turnover_{};
     std::uint64_t long_state_cost_ = 0;
+    std::uint64_t long_fault_operations_ = 0; // that an allowance pays for
+    const Scenario* untraced_long_run_ = nullptr;
     std::set<Digest128> accepted_{};
     Tallies tallies_{};
     std::set<std::uint64_t> in_flight_{};   // turns

@@ -15,7 +15,7 @@ namespace promtact::durability {
 struct ErrorToInject {
     posix::CallFault fault{};
     std::uint64_t skipped_on_any_file = 0; // for a second try, if the file's name was random
-    posix::Index op = posix::never;        // the call, if the recording has it
+    posix::Index op = posix::never;        // the call, or for a posix::Access its point
 };
 
 /// One error at calls of one kind.

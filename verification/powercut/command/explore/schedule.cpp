@@ -87,7 +87,10 @@ void Schedule::add(std::vector<Group> groups) {
 }
 
 std::uint64_t& Schedule::allowance_for(const Group& group) {
-    return allowances_[std::holds_alternative<Fault>(group.tasks[0]) ? 1 : 0];
+    const Fault* fault = std::get_if<Fault>(group.tasks.data());
+    if (fault == nullptr) return allowances_[0];
+    const posix::Call call = fault->error.fault.call;
+    return allowances_[call == posix::Call::open || call == posix::Call::read ? 1 : 2];
 }
 
 Backlog Schedule::backlog() const {

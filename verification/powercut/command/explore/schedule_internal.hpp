@@ -111,7 +111,8 @@ class Schedule {
     /// Whether the budget has room for such a task. Requires: if so, also at a lesser depth
     using Allows = std::function<bool(Lane, Depth)>;
 
-    /// Once for crash states, and once for faults. A group that it cannot pay for is not reached.
+    /// Once each for crash states, for failed opens and reads, and for the other faults. A group
+    /// that it cannot pay for is not reached.
     static constexpr std::uint64_t allowance = 1'000'000;
 
     explicit Schedule(std::uint64_t seed) : seed_(seed) {}
@@ -133,7 +134,7 @@ class Schedule {
     std::uint64_t& allowance_for(const Group& group);
 
     std::uint64_t seed_;
-    std::array<std::uint64_t, 2> allowances_{allowance, allowance};
+    std::array<std::uint64_t, 3> allowances_{allowance, allowance, allowance};
     std::uint64_t taken_ = 0;
     std::map<std::uint64_t, Group> groups_{};
     std::map<Lane, Queue> lanes_{};

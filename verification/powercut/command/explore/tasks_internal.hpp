@@ -37,6 +37,9 @@ std::vector<Group> recovery_errors_of(
 /// The failed opens, reads and closes. It repeats those two runs to find their call sites.
 Result<std::vector<Group>>
 access_faults_of(Station& station, const Subject& subject, const FirstRun& first, Report& report);
+/// The same for the call sites that only a long run has. It repeats that run.
+Result<std::vector<Group>> later_access_faults_of(
+    Station& station, const Subject& subject, const FirstRun& first, const Scenario& long_run);
 
 struct FaultRun {
     Scenario scenario;

@@ -26,6 +26,9 @@ static long newest(const char* name) {
 }
 
 static void compact(int log, int directory, const char* bug) {
+    const long last = lseek(log, 0, SEEK_END) - size;
+    memset(record, 0, size);
+    must(pread(log, record, size, last) == size || strcmp(bug, "ignores-read") == 0);
     const int file = open("tmp", O_WRONLY | O_CREAT | O_TRUNC, 0644);
     must(write(file, record, size) == size || strcmp(bug, "ignores-error") == 0);
     must(strcmp(bug, "no-sync") == 0 || fsync(file) == 0);
@@ -49,7 +52,7 @@ int main(int count, char** words) {
         const long saved = newest("snapshot");
         return (saved < number && newest("log") < number) || saved < (number - 1) / limit * limit;
     }
-    const int log = open("log", O_WRONLY | O_CREAT | O_APPEND, 0644);
+    const int log = open("log", O_RDWR | O_CREAT | O_APPEND, 0644);
     const int directory = open(".", O_RDONLY);
     must(fsync(directory) == 0);
     while (++number < limit + 20) {

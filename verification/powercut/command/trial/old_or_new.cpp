@@ -109,8 +109,9 @@ bool lacks_failed_read(
     if (error == posix::never) return false;
     const posix::Call call = run.op(error).attempt;
     if (call != posix::Call::read && call != posix::Call::open) return false;
-    if (file.second->content.size() >= usual_size && run.path(run.facts(error).path) != file.first)
-        return false;
+    // A file may be opened only to see whether it can be.
+    const bool unread = call == posix::Call::read && run.path(run.facts(error).path) == file.first;
+    if (file.second->content.size() >= usual_size && !unread) return false;
     const std::vector<posix::Op>& ops = run.recording().ops;
     return std::any_of(ops.begin() + error, ops.end(), [&](const posix::Op& op) {
         return (op.mutates() || op.call == posix::Call::sync) &&

@@ -23,6 +23,12 @@
 namespace promtact::durability {
 namespace {
 
+// A writer may sleep between its retries, and do its harm after the last. One that hangs after
+// every error would take hours, so only the first few that stay silent get this long.
+constexpr std::chrono::seconds retry_pause_max(6);
+constexpr std::chrono::seconds retries_max(15);
+constexpr std::uint64_t patient_runs = 2;
+
 // A new network namespace for each state would cost more than the state. With these two settings
 // no socket outlives its process.
 Result<void> forget_closed_sockets() {
@@ -90,9 +96,14 @@ Result<posix::Recording> Station::shut_down() {
 }
 
 void Station::report_differences(Report& report) const {
-    for (const posix::Difference difference : mount_.differences()) {
-        const std::string warning = posix::warning_of(difference);
+    const auto warn = [&](const std::string& warning) {
         if (std::ranges::count(report.warnings, warning) == 0) report.warnings.push_back(warning);
+    };
+    for (const posix::Difference difference : mount_.differences())
+        warn(posix::warning_of(difference));
+    if (silent_runs_ > 0) {
+        warn("after an I/O error, the writer neither went on nor exited in time; what it would "
+             "have done later was not tested");
     }
 }
 
@@ -162,6 +173,7 @@ Result<Outcome> Station::write(
     std::optional<steady_clock::time_point> since;
     std::chrono::nanoseconds delay_before{}; // reading stacks must not cost the recording its lines
     std::pair<std::uint64_t, steady_clock::time_point> last_change;
+    bool awaits_reaction = false;
     const auto stop = [&] {
         const posix::Status status = mount_.status();
         const steady_clock::time_point now = steady_clock::now();
@@ -172,6 +184,7 @@ Result<Outcome> Station::write(
             goal = {
                 .lines = enough.lines_after_error,
                 .most = std::chrono::seconds(status.lines == start.lines ? 5 : 1)};
+            awaits_reaction = true;
             lines_before = status.lines;
             since = now;
             delay_before = mount_.stack_delay();
@@ -180,8 +193,12 @@ Result<Outcome> Station::write(
         if (!since) delay_before = mount_.stack_delay();
         if (!since && status.lines > lines_before) since = now;
         if (!since) return base_.outside->now() - mount_.stack_delay() > deadline;
+        if (status.lines > lines_before && std::exchange(awaits_reaction, false)) since = now;
         // The status can show a fault or a line just before it counts the operation.
-        const bool idle = now - std::max(last_change.second, *since) > std::chrono::seconds(2);
+        const std::chrono::nanoseconds pause = now - std::max(last_change.second, *since);
+        if (awaits_reaction && silent_runs_ < patient_runs)
+            return pause > retry_pause_max || now - *since > retries_max;
+        const bool idle = pause > std::chrono::seconds(2);
         const bool done = idle || status.lines - lines_before >= goal.lines;
         const bool few = status.lines - lines_before < Enough::grace_lines;
         const std::chrono::nanoseconds most = few ? goal.most + goal.grace : goal.most;
@@ -190,6 +207,7 @@ Result<Outcome> Station::write(
     PROMTACT_TRY_ASSIGN(Outcome outcome, execute(Role::writer, run, lines, stop));
     static_cast<void>(mount_.lines()); // status() does not count those that are still in the pipe
     const posix::Status status = mount_.status();
+    if (awaits_reaction && !outcome.code && !status.ended) ++silent_runs_;
     if (!outcome.code && status.lines == start.lines && status.fault_fired == start.fault_fired)
         outcome.symptom = "the writer acknowledged nothing within " + format_duration(timeout);
     outcome.output = last_lines(log(Role::writer));

@@ -89,6 +89,7 @@ class Station {
     UniqueFd files_; // the work directory of its mount namespace
     std::optional<chaos::Machine> machine_{};
     OutsideHistory outside_{};
+    std::uint64_t silent_runs_ = 0; // whose writer neither printed nor exited after an error
 };
 
 } // namespace promtact::durability
