@@ -23,6 +23,9 @@ constexpr std::uint64_t unknowns_min = 40;
 /// For a node with few requests or long timeouts, these many suffice over so many steps.
 constexpr std::uint64_t slow_unknowns_min = 12;
 constexpr std::uint64_t slow_unknowns_steps = stall_proof_steps / 2;
+/// How far a run is continued to learn whether a refused key stays so. A few seconds for a C++
+/// node.
+constexpr std::uint64_t key_proof_steps_max = 100'000;
 
 std::uint64_t waited(std::optional<Step> since, Step now) {
     return since && *since <= now ? now - *since : 0;
@@ -78,6 +81,7 @@ RequestProgress::RequestProgress(const Case& run, std::uint64_t within)
         return;
     }
     until_ = run.scenario.workload->end;
+    keys_ = run.scenario.workload->keys;
     for (const Fault& fault : run.scenario.faults) {
         if (fault.end != end_of_run || fault.kind == FaultKind::restart) continue;
         for (std::uint32_t id = 1; id <= servers_.size(); ++id) {
@@ -101,6 +105,7 @@ void RequestProgress::sent(const Sent& request, NodeId node, Step now) {
     if (request.changes) written_.insert(request.key);
     if (!request.changes && written_.contains(request.key)) pending.read_key = request.key;
     if (!is_owed(now)) return;
+    if (!request.changes) ++reads_;
     waiting_.insert({now, request.id});
     if (!known->second.asked) known->second.asked = now;
     std::vector<Step>& ignored = servers_[node.value() - 1].ignored;
@@ -126,6 +131,7 @@ void RequestProgress::answered(const engine::ClientAnswer& answer, Step now) {
         request.kind->succeeded = succeeded_ = now;
         std::ranges::fill(request.kind->failures, 0);
         failed_.reset();
+        server.serves_reads |= request.read_key && is_owed(request.sent);
         if (request.read_key) note_readable(*request.read_key);
     } else if (is_owed(request.sent) && !request.timed_out) {
         count_failure(request, 1);
@@ -208,15 +214,39 @@ void RequestProgress::count_refusal(const Pending& read, std::uint64_t weight) {
         refusals_.try_emplace(*read.read_key, Refusals{.first = read.sent}).first->second;
     key.failures.resize(servers_.size());
     key.failures[read.node.value() - 1] += weight;
-    key.total += weight;
+    reads_ += weight - 1;
     key.last = std::max(key.last, read.sent);
-    if (on_every_member(key.failures, 1)) refused_.insert(*read.read_key);
+    if (on_every_member(key.failures, failures_per_node_min)) refused_.insert(*read.read_key);
+}
+
+/// The fewest failures on one of them. A follower refuses every key, which says nothing about any.
+std::uint64_t RequestProgress::on_serving_members(const Refusals& reads) const {
+    std::uint64_t least = UINT64_MAX;
+    for (std::size_t i = 0; i < servers_.size(); ++i)
+        if (servers_[i].member && servers_[i].serves_reads)
+            least = std::min(least, reads.failures[i]);
+    return least == UINT64_MAX ? std::ranges::min(reads.failures) : least;
+}
+
+/// Those that have been refused more often than any that was then read.
+std::size_t RequestProgress::doubtful_keys(std::size_t enough) const {
+    std::size_t count = 0;
+    for (auto key = refusals_.begin(); key != refusals_.end() && count < enough; ++key)
+        if (on_serving_members(key->second) > most_refusals_) ++count;
+    return count;
+}
+
+/// Until a key has had its reads on every node, twice over because clients choose at random.
+std::uint64_t RequestProgress::steps_to_read_keys(Step now) const {
+    PROMTACT_ASSERT(reads_ > 0);
+    const std::uint64_t keys = std::min(keys_, key_proof_steps_max);
+    return 2 * failures_per_node_min * servers_.size() * keys * waited(from_, now) / reads_;
 }
 
 void RequestProgress::note_readable(std::uint64_t key) {
     refused_.erase(key);
     if (const auto ended = refusals_.extract(key))
-        most_refusals_ = std::max(most_refusals_, ended.mapped().total);
+        most_refusals_ = std::max(most_refusals_, on_serving_members(ended.mapped()));
 }
 
 std::optional<engine::Broken> RequestProgress::unreadable_key() const {
@@ -338,12 +368,9 @@ bool RequestProgress::is_in_doubt(Step now) const {
         const std::uint64_t count = unknowns_of(server).count;
         return count >= ignored_requests_min && count > most_unknowns_ && !only_gives_up(server);
     };
-    const auto is_refused = [&](std::uint64_t key) {
-        return refusals_.at(key).total > most_refusals_;
-    };
     return waited(quiet_since(), now) > longest_quiet_ || std::ranges::any_of(servers_, gives_up) ||
            std::ranges::any_of(servers_, is_silent) || std::ranges::any_of(kinds_, is_starved) ||
-           std::ranges::any_of(refused_, is_refused);
+           doubtful_keys(1) > 0;
 }
 
 PropertyCount RequestProgress::count(Step now) const {
@@ -359,6 +386,14 @@ PropertyCount RequestProgress::count(Step now) const {
     count.deadline = std::max(now, *from_) + within_;
     if (evaluations_ <= within_)
         count.unchecked = fmt::format("clients ran for under {} steps after the faults", within_);
+    const std::size_t doubtful = doubtful_keys(failures_per_node_min);
+    const std::uint64_t needed = doubtful > 0 ? steps_to_read_keys(now) : 0;
+    if (needed <= key_proof_steps_max) {
+        count.deadline = *count.deadline + (needed - std::min(needed, stall_proof_steps));
+    } else if (doubtful == failures_per_node_min) {
+        count.required = required_;
+        count.unchecked = "many keys were refused and never read again; lower workload.keys";
+    }
     if (excused_) {
         count.required = required_;
         count.unchecked = fmt::format(

@@ -78,8 +78,7 @@ class RequestProgress {
     /// The reads of one key that have failed in a row.
     struct Refusals {
         std::vector<std::uint64_t> failures{}; // by node
-        std::uint64_t total = 0;
-        Step first{}; // when they were sent
+        Step first{};                          // when they were sent
         Step last{};
     };
     /// Requests that a node has answered with "unknown".
@@ -98,6 +97,7 @@ class RequestProgress {
         /// By kind, since the node served any request or rejected one of that kind.
         std::map<std::string_view, Unknowns> unknowns{};
         bool member = true;
+        bool serves_reads = false; // it has since the faults
     };
 
     [[nodiscard]] bool is_owed(Step step) const { return from_ && step >= *from_; }
@@ -111,6 +111,9 @@ class RequestProgress {
     [[nodiscard]] bool
     on_every_member(const std::vector<std::uint64_t>& failures, std::uint64_t least) const;
     void count_refusal(const Pending& read, std::uint64_t weight);
+    [[nodiscard]] std::uint64_t on_serving_members(const Refusals& reads) const;
+    [[nodiscard]] std::size_t doubtful_keys(std::size_t enough) const;
+    [[nodiscard]] std::uint64_t steps_to_read_keys(Step now) const;
     void note_readable(std::uint64_t key);
     [[nodiscard]] std::optional<engine::Broken> unreadable_key() const;
     void count_timeouts(Step now);
@@ -129,8 +132,10 @@ class RequestProgress {
     std::vector<Server> servers_{};
     std::set<std::uint64_t> written_{};            // keys, with any outcome
     std::map<std::uint64_t, Refusals> refusals_{}; // by key
-    std::set<std::uint64_t> refused_{};            // the keys that every member has refused
+    std::set<std::uint64_t> refused_{};            // the keys that every member keeps refusing
     std::uint64_t most_refusals_ = 0;              // of a key that was then read
+    std::uint64_t keys_ = 0;                       // of the workload
+    std::uint64_t reads_ = 0;                      // since the faults; see timeout_weight
     Step succeeded_{};                             // any request
     std::optional<Step> failed_{}; // when the earliest request that failed since then was sent
     std::optional<Step> operated_{};

@@ -132,6 +132,27 @@ TEST_F(Progress, AWrittenKeyMustStayReadable) {
     }
 }
 
+TEST_F(Progress, ManyKeysAndShortRunsHideNoUnreadableKey) {
+    const auto verdict = [this](int nodes, std::uint32_t keys, std::uint64_t steps, bool wedged) {
+        std::map<std::uint64_t, std::optional<std::uint64_t>> data;
+        const auto handler = [=](Server& node, const Request& request) mutable {
+            const bool refuses = wedged ? request.key % 2 == 0 : node.random(0, 3) == 0;
+            if (refuses || node.id() != NodeId(1) || node.now() <= 31) return node.reject(request);
+            if (request.command == Command::write) data[request.key] = request.value;
+            node.reply(request, data[request.key]);
+        };
+        Case run = case_with(nodes);
+        run.scenario.workload->keys = keys;
+        run.scenario.steps = steps;
+        return run_case(servers(handler, 100), run).verdict;
+    };
+    for (const auto& [nodes, keys, steps] :
+         {std::tuple{2, 8U, 150U}, {5, 64U, 200U}, {3, 500U, 1000U}, {1, 10'000U, 2000U}}) {
+        EXPECT_EQ(verdict(nodes, keys, steps, true), Verdict::vacuous) << keys;
+        EXPECT_EQ(verdict(nodes, keys, steps, false), Verdict::pass) << keys;
+    }
+}
+
 TEST_F(Progress, ACaseWithoutEventsReplaysByItsTraceHash) {
     const Protocol protocol = servers(deaf_in(100, 2000));
     Recording kept = record(protocol, case_with(1));
