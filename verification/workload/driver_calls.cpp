@@ -81,14 +81,13 @@ Result<void> Driver::warm_up_calls(Worker& worker) {
 // The history shows who was in the critical section: a client enters it when an acquire returns
 // `ok`, and has left it when it asks for the release, whatever the answer. Unknown outcomes would
 // each excuse one overlap of two holders.
-Result<bool> Driver::lock_and_unlock(Worker& worker, const Call& acquire, std::uint64_t hold_ns) {
-    const Phase phase = phase_;
+Result<bool> Driver::lock_and_unlock(
+    Worker& worker, const Call& acquire, const std::function<void()>& while_held) {
     PROMTACT_TRY(send(worker, acquire));
     const history::Outcome outcome = worker.calls.back().record.outcome;
     const bool held = outcome == history::Outcome::ok;
     if (!held && outcome != history::Outcome::info) return false;
-    if (held)
-        sleep(phase, phase == Phase::running ? hold_ns : std::min(hold_ns, final_hold_ns_max));
+    if (held) while_held();
     const std::size_t release = worker.calls.size();
     const Call unlock{.action = Action::release, .value = acquire.value, .key = acquire.key};
     const Result<bool> released = send_until_answered(worker, unlock);
@@ -98,6 +97,30 @@ Result<bool> Driver::lock_and_unlock(Worker& worker, const Call& acquire, std::u
     worker.calls.resize(std::min(worker.calls.size(), release + (held ? 1 : 0)));
     if (worker.calls.size() > release) worker.calls.back().record.outcome = history::Outcome::ok;
     if (!released) return released.error();
+    return held;
+}
+
+void Driver::hold_lock() {
+    const Phase phase = phase_;
+    const std::uint64_t hold_ns = generator_->spec().hold_ns;
+    sleep(phase, phase == Phase::running ? hold_ns : std::min(hold_ns, final_hold_ns_max));
+}
+
+Call Driver::new_acquire(std::uint64_t key) {
+    const std::lock_guard lock(mutex_);
+    return {.action = Action::acquire, .value = generator_->unique(), .key = key};
+}
+
+// Returns false if the run ended first, or the node went out of service.
+Result<bool>
+Driver::await_lock(Worker& worker, std::uint64_t key, const std::function<void()>& while_held) {
+    bool held = false;
+    for (Phase phase = phase_; !held && phase != Phase::stopped && !has_given_up(worker);
+         phase = phase_) {
+        PROMTACT_TRY_ASSIGN(held, lock_and_unlock(worker, new_acquire(key), while_held));
+        if (!held) sleep(phase, call_pause_ns);
+    }
+    ++completed_;
     return held;
 }
 
@@ -115,7 +138,7 @@ Result<std::uint64_t> Driver::perform_next_call(Worker& worker) {
     }
     const std::size_t position = worker.calls.size();
     if (call.action == Action::acquire) {
-        PROMTACT_TRY(lock_and_unlock(worker, call, generator_->spec().hold_ns));
+        PROMTACT_TRY(lock_and_unlock(worker, call, [this] { hold_lock(); }));
     } else {
         PROMTACT_TRY(send(worker, std::move(call)));
     }
@@ -139,23 +162,14 @@ Result<void> Driver::drain(Worker& worker) {
     return {};
 }
 
-Result<void> Driver::perform_final_call(Worker& worker, Call call) {
+Result<void> Driver::perform_final_call(Worker& worker, const Call& call) {
     if (call.action == Action::dequeue) return drain(worker);
     if (call.action != Action::acquire) {
         PROMTACT_TRY(send_until_answered(worker, call));
         ++completed_;
         return {};
     }
-    for (Phase phase = phase_; phase != Phase::stopped && !has_given_up(worker); phase = phase_) {
-        {
-            const std::lock_guard lock(mutex_);
-            call.value = generator_->unique();
-        }
-        PROMTACT_TRY_ASSIGN(const bool held, lock_and_unlock(worker, call, 0));
-        if (held) break;
-        sleep(phase, call_pause_ns);
-    }
-    ++completed_;
+    PROMTACT_TRY(await_lock(worker, call.key, [] {}));
     return {};
 }
 
@@ -195,6 +209,7 @@ Result<void> Driver::work_on_calls(Worker& worker) {
     rendezvous(worker);
     PROMTACT_TRY(read_back_calls(worker));
     rendezvous(worker);
+    if (generator_->spec().type == Type::lock) PROMTACT_TRY(contest_locks(worker));
     return prove_recovery(worker);
 }
 

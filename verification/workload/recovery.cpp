@@ -157,8 +157,43 @@ Result<void> Driver::update_through_node(Worker& worker, bool& updated) {
     return {};
 }
 
-// The clients take turns, so that none overwrites or consumes the update of another. A lock has
-// shown in the read-back that it works, and a log that it keeps new entries.
+// The next client asks for a lock while `holder` has it. A lease may end during a longer hold than
+// the workload's, so the holder does not wait for that answer.
+Result<void> Driver::contest_lock(Worker& worker, const Worker& holder, std::size_t turn) {
+    bool met = false;
+    if (&worker == &holder) {
+        take_turn(worker, turn);
+        const auto show = [&] {
+            rendezvous(worker);
+            hold_lock();
+        };
+        PROMTACT_TRY_ASSIGN(met, await_lock(worker, 0, show));
+    }
+    if (!met) rendezvous(worker);
+    if (worker.id == (holder.id + 1) % workers_.size() && phase_ != Phase::stopped &&
+        take_served_turn(worker, 0))
+        PROMTACT_TRY(lock_and_unlock(worker, new_acquire(0), [] {}));
+    rendezvous(worker);
+    return {};
+}
+
+// A lock cannot be read. That a node has kept it shows in the history, where nobody else gets it.
+Result<void> Driver::contest_locks(Worker& worker) {
+    constexpr int rounds = 3; // an answer that comes after the release shows nothing
+    if (!verifies_recovery_) return {};
+    std::set<std::uint32_t> nodes;
+    for (const Worker& holder : workers_) {
+        for (std::size_t turn = 0; turn < holder.connections.size(); ++turn) {
+            if (!nodes.insert(holder.connections[turn].node).second) continue;
+            for (int round = 0; round < rounds; ++round)
+                PROMTACT_TRY(contest_lock(worker, holder, turn));
+        }
+    }
+    return {};
+}
+
+// The clients take turns, so that none overwrites or consumes the update of another. Locks and logs
+// have had theirs in the history.
 Result<void> Driver::prove_recovery(Worker& worker) {
     const auto has_drained = [this](const Worker& one) {
         return std::ranges::any_of(one.calls, [this](const Call& call) {

@@ -233,6 +233,7 @@ class HubClient final : public workload::Client {
         if (next_ == node_) silent_ = outcome == Outcome::info;
         if (outcome == Outcome::ok || outcome == Outcome::mismatch) {
             if (phase_ == Phase::read_back && !query.updates) routing_.read_back.at(next_) = true;
+            if (query.updates) routing_.writable.at(next_) = true;
             // A node that rejects gets each request first; waiting for a silent one takes too long.
             if (!silent_) next_ = node_;
         } else if (outcome == Outcome::fail || !hub_.must_answer(next_)) {

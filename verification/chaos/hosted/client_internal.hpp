@@ -26,6 +26,7 @@ struct Routing {
     /// By node id: it has refused a request in a way that a correct node may do for ever.
     std::array<std::atomic<bool>, nodes_max + 1> declined{};
     std::array<std::atomic<bool>, nodes_max + 1> read_back{}; // it has served a final read
+    std::array<std::atomic<bool>, nodes_max + 1> writable{};  // it has acknowledged an update
     std::unique_ptr<OwnWorkload> own{};                       // if set, it makes the requests
     std::atomic<std::uint64_t> origin_ns = 0;            // on the steady clock, when the load began
     std::mutex mutex{};                                  // guards exchanges

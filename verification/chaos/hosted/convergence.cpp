@@ -88,6 +88,7 @@ void Convergence::add(std::vector<Update> all) {
     std::ranges::stable_sort(all, {}, [](const Update& one) { return one.record->end_ns; });
     for (const auto& [id, text, record] : all) {
         const auto node = static_cast<std::uint32_t>(parse_u64(record->node).value_or(0));
+        largest_ = std::max(largest_, id.element);
         updates_.sent(
             id, {node, record->begin_ns, text, record->function == history::Function::erase});
         if (record->outcome == history::Outcome::fail) updates_.rejected(id);

@@ -31,6 +31,8 @@ class Convergence {
 
     [[nodiscard]] std::vector<std::uint64_t> keys() const;
     [[nodiscard]] std::uint64_t acknowledged() const { return updates_.count(); }
+    /// Greater than every value so far.
+    std::int64_t new_value() { return ++largest_; }
     /// The first read of the load with an element twice, or with one that no update explains.
     [[nodiscard]] const WrongReply& bad_read() const { return bad_read_; }
     /// What is wrong with the contents that all members have; empty if nothing is.
@@ -51,6 +53,7 @@ class Convergence {
     unexplained(std::uint64_t key, std::vector<std::int64_t> values) const;
 
     consistency::AcknowledgedUpdates updates_;
+    std::int64_t largest_ = 0;
     WrongReply bad_read_{};
 };
 

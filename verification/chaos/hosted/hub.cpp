@@ -441,6 +441,9 @@ std::string Hub::unsettled() {
                       "\"{}\" to stay true (it ceased to hold {} times)", property, seen.lapses())
                 : text;
     }
+    // The update after the recovery may disturb what has settled.
+    for (auto& [property, one] : eventual_)
+        if (pending.empty() && !one.settling->stability().in_doubt()) one.settling.reset();
     return pending;
 }
 

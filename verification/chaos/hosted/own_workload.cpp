@@ -87,6 +87,8 @@ class EventualCounter final : public OwnWorkload {
         PROMTACT_TRY_ASSIGN(const Operation one, reads ? read(turn) : add(turn));
         const std::lock_guard lock(mutex_);
         history_.push_back(one);
+        if (finals_.contains(turn.node) && one.call.outcome == consistency::Outcome::ok)
+            outdated_ = finals_.at(turn.node).value;
         return {};
     }
     Result<void> read_back(const Turn& turn) override {
@@ -102,6 +104,9 @@ class EventualCounter final : public OwnWorkload {
             return {fmt::format(
                 "node {} has {} and node {} has {}", first_node, first.value, node, one.value)};
         }
+        if (first.value == outdated_)
+            return {
+                .problem = fmt::format("all members still have {} after a new add", first.value)};
         return {.problem = check_with(first).text};
     }
     // A final read without a result keeps the last read of the load from counting as final.
@@ -120,7 +125,8 @@ class EventualCounter final : public OwnWorkload {
     }
     Result<Operation> add(const Turn& turn) {
         auto delta = static_cast<std::int64_t>(choices_.between({draws_++}, 1, 5));
-        if (decrements_ && choices_.below({draws_++}, 2) == 0) delta = -delta;
+        // After the final reads, a repeated add must not cancel the one that timed out.
+        if (decrements_ && finals_.empty() && choices_.below({draws_++}, 2) == 0) delta = -delta;
         PROMTACT_TRY_ASSIGN(
             const Exchange done, turn.ask({"add", fmt::format(R"(,"delta":{})", delta), true}));
         if (done.ok()) ++acknowledged;
@@ -140,6 +146,8 @@ class EventualCounter final : public OwnWorkload {
     std::mutex mutex_; // guards history_
     std::vector<Operation> history_{};
     std::map<std::uint32_t, Operation> finals_{}; // by node
+    /// The final value before the last add. Adds with unknown outcomes could hide the loss of that.
+    std::optional<std::int64_t> outdated_{};
 };
 
 } // namespace

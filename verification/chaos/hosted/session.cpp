@@ -61,7 +61,17 @@ Result<std::optional<Contents>> Session::read_contents(std::uint32_t node) {
     return std::optional(std::move(contents));
 }
 
-Result<std::string> Session::diverged(const NodeIds& nodes) {
+std::string Session::problem_with(const Contents& contents) const {
+    if (!probe_) return convergence_->problem(contents);
+    const auto& [key, values] = *contents.begin();
+    if (!values.empty() && std::ranges::max(values) > probe_->floor) return {};
+    return fmt::format(
+        "in key {}, all members lack the update that node {} acknowledged after the recovery",
+        key + 1, probe_->node);
+}
+
+// Returns which read is missing, or sets `standing`.
+Result<std::string> Session::read_members(const NodeIds& nodes, Standing& standing) {
     PROMTACT_ASSERT(routing_.phase == Phase::direct);
     problem_.clear();
     std::map<std::uint32_t, Contents> all;
@@ -72,15 +82,63 @@ Result<std::string> Session::diverged(const NodeIds& nodes) {
         all[node] = *std::move(contents);
     }
     if (all.empty()) return std::string("a member to read from");
-    Standing standing = routing_.own ? routing_.own->standing() : Standing{difference(all)};
+    standing = routing_.own ? routing_.own->standing() : Standing{difference(all)};
     if (convergence_ && standing.difference.empty())
-        standing.problem = convergence_->problem(all.begin()->second);
+        standing.problem = problem_with(all.begin()->second);
     problem_ = standing.problem;
+    return std::string();
+}
+
+Result<std::string> Session::diverged(const NodeIds& nodes) {
+    Standing standing;
+    PROMTACT_TRY_ASSIGN(std::string unread, read_members(nodes, standing));
+    if (!unread.empty()) return unread;
     const bool holds = standing.difference.empty() && problem_.empty();
     if (settling_->note(ns_on<std::chrono::steady_clock>(), holds)) return std::string();
     if (!standing.difference.empty())
         return fmt::format("the replicas to converge ({})", standing.difference);
     return std::string(holds ? "the replicas to stay equal" : "the replicas to converge");
+}
+
+// Returns whether the node acknowledged it.
+Result<bool> Session::send_update(std::uint32_t node) {
+    const std::uint64_t key = convergence_ ? convergence_->keys().front() : 0;
+    const std::int64_t value = convergence_ ? convergence_->new_value() : 0;
+    workload::Call update{.action = workload::Action::add, .value = value};
+    if (!plan_.workload) {
+        update.record = {
+            .function = history::Function::write,
+            .key = fmt::format("k{}", key),
+            .value = std::to_string(value)};
+    } else if (has_transactions(plan_.workload->type)) {
+        update = {.action = workload::Action::txn, .steps = {{.key = key, .append = value}}};
+    }
+    update.record.client = plan_.scenario.workload->clients + node;
+    const std::unique_ptr<workload::Client> writer = client(node);
+    PROMTACT_TRY(
+        plan_.workload ? writer->call(*plan_.workload, update) : writer->invoke(update.record));
+    if (routing_.own && update.ok()) ++probes_;
+    return update.ok();
+}
+
+// Only a node that has never taken an update may refuse this one.
+Result<std::string> Session::unseen_update(std::uint32_t node, const NodeIds& nodes) {
+    if (!plan_.scenario.workload || !hub_.members().contains(node) ||
+        (convergence_ && convergence_->keys().empty()))
+        return std::string();
+    if (!probe_ || probe_->node != node)
+        probe_ = Probe{node, convergence_ ? convergence_->new_value() : 0};
+    if (!probe_->acknowledged) {
+        PROMTACT_TRY_ASSIGN(probe_->acknowledged, send_update(node));
+    }
+    if (!probe_->acknowledged)
+        return routing_.writable.at(node) ? fmt::format("node {} to take an update", node) : "";
+    Standing standing;
+    PROMTACT_TRY_ASSIGN(std::string unread, read_members(nodes, standing));
+    if (!unread.empty() || (standing.difference.empty() && problem_.empty())) return unread;
+    return fmt::format(
+        "a new update of node {} to reach every member ({}{})", node, standing.difference,
+        problem_);
 }
 
 void Session::excuse_nodes(Coverage& coverage) const {
@@ -131,7 +189,7 @@ void Session::conclude(bool complete, Report& report) {
     if (!wrong.text.empty())
         add_violation(report, {ViolationKind::program, property, wrong.text, 0, time_ns});
     const std::uint64_t updates =
-        own != nullptr ? own->acknowledged.load() : convergence_->acknowledged();
+        own != nullptr ? own->acknowledged - probes_ : convergence_->acknowledged();
     report.program->evaluations[property] = updates;
     if (complete && updates == 0) report.add(Verdict::vacuous, "no update succeeded");
     if (complete && settling_ && settling_->stability().in_doubt())

@@ -38,6 +38,9 @@ class Session {
     /// Reads from every member among `nodes`, and says why they have not converged, if so.
     /// Errors: format for a malformed reply
     Result<std::string> diverged(const NodeIds& nodes);
+    /// Once they have converged: sends a new update to `node`, and says what is still missing until
+    /// every member shows it. Errors: as above
+    Result<std::string> unseen_update(std::uint32_t node, const NodeIds& nodes);
 
     /// Marks the nodes that need not have served a request.
     void excuse_nodes(Coverage& coverage) const;
@@ -47,6 +50,16 @@ class Session {
     void conclude(bool complete, Report& report);
 
   private:
+    /// The update after the recovery.
+    struct Probe {
+        std::uint32_t node = 0;
+        std::int64_t floor = 0; // the values of its tries are greater
+        bool acknowledged = false;
+    };
+
+    Result<bool> send_update(std::uint32_t node);
+    [[nodiscard]] std::string problem_with(const Contents& contents) const;
+    Result<std::string> read_members(const NodeIds& nodes, Standing& standing);
     Result<std::optional<Contents>> read_contents(std::uint32_t node);
     void add_warnings(bool complete, Report& report);
 
@@ -55,6 +68,8 @@ class Session {
     Routing routing_{};
     std::optional<Convergence> convergence_{};
     std::optional<Settling> settling_{}; // once the clients have stopped
+    std::optional<Probe> probe_{};
+    std::uint64_t probes_ = 0; // that routing_.own has counted as acknowledged
     std::vector<std::uint64_t> stable_ns_{};
     std::string problem_{}; // with the last round of reads, if the members agreed
 };

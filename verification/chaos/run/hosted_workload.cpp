@@ -51,8 +51,9 @@ class HostedWorkload final : public RunWorkload {
         const bool converges = session_.hub().is_eventual();
         run_.driver.verify_recovery();
         if (!converges) session_.enter(hosted::Phase::read_back);
-        if (converges ? await_convergence(await) : finish_clients(await))
-            await([this] { return session_.hub().unsettled(); });
+        if (!(converges ? await_convergence(await) : finish_clients(await))) return;
+        if (await([this] { return session_.hub().unsettled(); }) && converges)
+            update_each_node(await);
     }
 
     [[nodiscard]] Result<void> fit() const override { return session_.hub().fit(); }
@@ -87,6 +88,13 @@ class HostedWorkload final : public RunWorkload {
             PROMTACT_TRY(run_.nodes.start_missing());
             return session_.diverged(run_.nodes.members());
         });
+    }
+
+    // This comes last, because new traffic could repair what the other checks look for.
+    void update_each_node(const Await& await) {
+        const auto members = run_.nodes.members();
+        for (const std::uint32_t node : members)
+            if (!await([&] { return session_.unseen_update(node, members); })) return;
     }
 
     hosted::Session& session_;

@@ -190,11 +190,41 @@ class Properties(Programs):
                 self.broadcast(timer)
             def on_message(self, sender, message):
                 self.elements.append(message)
-            """, consistency="eventual")
+                self.observe("same size", len(self.elements))
+            """, consistency="eventual", eventually=["same size"])
         adds = {"type": "set", "reads": 0}
         self.finish(self.run_with(nodes=2, workload=adds, operations_min=9), 0,
                     "checked: the replicas converge")
-        self.assertGreaterEqual(self.report()["properties"][0]["count"], 9)
+        self.assertGreaterEqual(self.report()["properties"][1]["count"], 9)
+
+    def test_a_replica_must_keep_an_update_after_the_recovery(self):
+        # The load only updates, so the first read after an update is a final one.
+        node = """
+            def on_start(self):
+                self.elements, self.ended = [], False
+            def on_request(self, request):
+                if request.f == "read":
+                    self.ended = bool(self.elements)
+                elif self.ended and self.id == 2:
+                    %s
+                else:
+                    self.broadcast(request.value)
+                self.reply(request.id, self.elements if %r == "set" else
+                           max(self.elements, default=None))
+            def on_message(self, sender, message):
+                self.elements.append(message)
+            """
+        registers = {"type": "register", "keys": 1, "clients": 2, "compareAndSets": 0}
+        for load, habit, code, text in (
+                ({"type": "set"}, "pass", 1, "lack the update that node 2 acknowledged"),
+                ({"type": "set"}, "return self.reject(request.id)", 1, "node 2 to take an update"),
+                (registers, "self.elements.append(request.value)", 1, "of node 2 to reach"),
+                (registers, "self.broadcast(request.value)", 0, "verdict: pass")):
+            with self.subTest(habit):
+                self.program(node % (habit, load["type"]), consistency="eventual")
+                self.finish(self.run_with(
+                    nodes=2, workload={**load, "reads": 0}, operations_min=9,
+                    cluster={"ready": {"timeout": "6s"}} if code else {}), code, text)
 
     def test_a_wrong_read_fails_although_the_replicas_converge(self):
         self.program("""

@@ -92,6 +92,10 @@ class NodeClient final : public workload::Client {
             if (!step.append) step.list = store_.lists[step.key];
         if (call.action == Action::setup) {
             items.assign(spec.keys, spec.balance);
+        } else if (call.action == Action::release) {
+            std::erase(items, call.value);
+        } else if (call.action == Action::acquire && !items.empty()) {
+            call.record.outcome = Outcome::mismatch;
         } else if (call.updates()) {
             call.record.outcome = store_.update(node_, [this, call] { store_.apply(call); });
         } else if (spec.type == Type::counter) {
@@ -119,6 +123,20 @@ using Seats = std::vector<std::vector<std::uint32_t>>; // the nodes of each clie
 
 constexpr std::uint32_t stuck = 99;
 
+// The node through which a client had the lock when another got it, or 0.
+std::uint32_t overrun_holder(std::vector<Call> calls) {
+    std::ranges::sort(calls, {}, [](const Call& one) {
+        return one.action == Action::acquire ? one.record.end_ns : one.record.begin_ns;
+    });
+    for (std::string holder; const Call& one : calls) {
+        if (!one.ok()) continue;
+        if (one.action == Action::acquire && !holder.empty())
+            return static_cast<std::uint32_t>(std::stoul(holder));
+        holder = one.action == Action::acquire ? one.record.node : "";
+    }
+    return 0;
+}
+
 // The node that is accused, 0 for none, or `stuck`.
 std::uint32_t accused(const Load& load, const Seats& seats, Habit habit, std::uint32_t node) {
     Store store{.habit = habit, .odd_node = node};
@@ -145,6 +163,8 @@ std::uint32_t accused(const Load& load, const Seats& seats, Habit habit, std::ui
     driver.finish();
     wait();
     if (!driver.waiting_for().empty()) return stuck;
+    driver.stop();
+    if (load.name == "lock") return overrun_holder(driver.take_calls());
     return driver.unseen_update().value_or(workload::UnseenUpdate{}).node;
 }
 
@@ -171,6 +191,13 @@ TEST(ChaosRecovery, EachNodeMustKeepANewUpdateUnderEveryWorkload) {
             EXPECT_EQ(accused(load, {{1, 2, 3}}, Habit::standby, node), 0U);
         }
     }
+}
+
+TEST(ChaosRecovery, ALockThatANodeForgetsGetsASecondHolder) {
+    const Load load{"lock", {{.type = Type::lock, .hold_ns = 100'000'000}}};
+    for (std::uint32_t node = 1; node <= 3; ++node)
+        EXPECT_NE(accused(load, {{1, 3}, {2}}, Habit::drops, node), 0U) << node;
+    EXPECT_EQ(accused(load, {{1}, {2}, {1}}, Habit::correct, 1), 0U);
 }
 
 } // namespace promtact::chaos::recovery_test

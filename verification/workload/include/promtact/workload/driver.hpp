@@ -201,14 +201,21 @@ class Driver {
     Result<void> warm_up_calls(Worker& worker);
     Result<std::uint64_t> perform_next_call(Worker& worker);
     Result<void> read_back_calls(Worker& worker);
-    Result<void> perform_final_call(Worker& worker, Call call);
+    Result<void> perform_final_call(Worker& worker, const Call& call);
     Result<void> drain(Worker& worker);
-    Result<bool> lock_and_unlock(Worker& worker, const Call& acquire, std::uint64_t hold_ns);
+    Result<bool>
+    lock_and_unlock(Worker& worker, const Call& acquire, const std::function<void()>& while_held);
+    Result<bool>
+    await_lock(Worker& worker, std::uint64_t key, const std::function<void()>& while_held);
+    Call new_acquire(std::uint64_t key);
+    void hold_lock();
     Result<bool> send_until_answered(Worker& worker, const Call& call);
     Result<void> send(Worker& worker, Call call);
 
     // In recovery.cpp.
     Result<void> prove_recovery(Worker& worker);
+    Result<void> contest_locks(Worker& worker);
+    Result<void> contest_lock(Worker& worker, const Worker& holder, std::size_t turn);
     Result<void> update_through_each_node(Worker& worker);
     Result<void> update_through_node(Worker& worker, bool& updated);
     Result<bool> try_update(Worker& worker);
