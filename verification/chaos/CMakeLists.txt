@@ -23,7 +23,7 @@ promtact_library(chaos UNIT verification/chaos
           nodes/nodes.cpp nodes/posix_disk.cpp nodes/program_client.cpp nodes/readiness.cpp nodes/wall_clock.cpp
           faults/actions.cpp faults/connections.cpp faults/cue.cpp faults/event_shapes.cpp faults/events.cpp
           nodes/call_holder.cpp nodes/file_call.cpp nodes/tracers.cpp faults/call_traps.cpp
-          faults/file_watch.cpp faults/nemesis.cpp
+          faults/file_watch.cpp faults/nemesis.cpp faults/probe_files.cpp
           verdict/actions_report.cpp verdict/causes.cpp verdict/coverage.cpp verdict/findings.cpp
           verdict/lost_writes.cpp verdict/read_back.cpp verdict/report.cpp verdict/workload_check.cpp
           verdict/outside.cpp verdict/symptoms.cpp verdict/workload_coverage.cpp
@@ -46,7 +46,7 @@ target_include_directories(promtact_chaos_network PUBLIC include "${PROJECT_SOUR
 promtact_test(chaos
   FILES plan/plan_test.cpp plan/settings_test.cpp
         nodes/cpu_delay_test.cpp nodes/exits_test.cpp
-        faults/call_traps_test.cpp faults/cue_test.cpp
+        faults/call_traps_test.cpp faults/cue_test.cpp faults/probe_files_test.cpp
         deployment/deployment_test.cpp
         tests/log_workload_test.cpp tests/recovery_test.cpp
         verdict/causes_test.cpp verdict/lost_writes_test.cpp verdict/outage_test.cpp verdict/violations_test.cpp

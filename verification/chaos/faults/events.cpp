@@ -134,6 +134,7 @@ void Events::remember(const Event& event, std::uint64_t now_ns) {
         event.kind == EventKind::log ? log_shape(event.subject) : path_shape(event.subject));
     if (key.second.empty() || (seen_counts_.size() == shapes_max && !seen_counts_.contains(key)))
         return;
+    probes_.note(event, now_ns);
     Counts& counts = seen_counts_[key];
     ++counts.by_node[event.node];
     if (now_ns < counts.next_ns[event.node]) return;
@@ -144,6 +145,9 @@ void Events::remember(const Event& event, std::uint64_t now_ns) {
 
 std::vector<SeenEvent> Events::seen() const {
     std::vector<SeenEvent> all = seen_;
+    std::erase_if(all, [this](const SeenEvent& event) {
+        return is_file_event(event.kind) && probes_.contains(event.shape);
+    });
     for (SeenEvent& event : all)
         event.count = seen_counts_.at({event.kind, event.shape}).by_node.at(event.node);
     return all;

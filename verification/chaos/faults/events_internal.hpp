@@ -8,6 +8,7 @@
 
 #include "file_watch_internal.hpp"
 #include "nodes/nodes_internal.hpp"
+#include "probe_files_internal.hpp"
 
 namespace promtact::chaos {
 
@@ -30,6 +31,7 @@ class Events {
     /// Watches new directories. Requires: no sync is held
     Result<void> follow_files();
 
+    /// Without the calls on probe files.
     [[nodiscard]] std::vector<SeenEvent> seen() const;
 
   private:
@@ -71,6 +73,7 @@ class Events {
     std::vector<std::uint32_t> leaders_{}; // the last one of each role
     std::vector<SeenEvent> seen_{};
     std::map<std::pair<EventKind, std::string>, Counts> seen_counts_{};
+    ProbeFiles probes_{};
 };
 
 } // namespace promtact::chaos

@@ -36,6 +36,8 @@ struct Episode {
     /// The kind `quiet`, if the writes stop for the recovery. They could repair or hide damage.
     std::optional<std::size_t> quiet{};
     std::uint64_t times = 1;
+
+    [[nodiscard]] std::size_t faults() const { return seconds.size() + (prelude ? 2 : 1); }
 };
 
 /// Appends the items of an episode that begins at that step.

@@ -7,16 +7,9 @@
 namespace promtact::chaos {
 namespace {
 
-constexpr int guide_samples = 96; // of which the one with the most new combinations is taken
-
 // The first two go before all others, which share the episodes as in `pool_shares`.
 enum Pool : std::uint8_t { new_group, new_call, general, steady_call, caused_call, log_line };
 constexpr std::array<std::uint64_t, 6> pool_shares{0, 0, 6, 8, 4, 1};
-
-template <class... Parts>
-Combination combined(Parts... parts) {
-    return {static_cast<std::uint64_t>(parts)...};
-}
 
 Prelude pick_prelude(const Occasion& occasion, const std::vector<Kind>& kinds, Dice& dice) {
     std::vector<std::uint64_t> weights;
@@ -39,55 +32,8 @@ Effect outage_of(const Kind& kind) {
 Guide::Guide(const ScenarioFile& file, const std::vector<Kind>& kinds, const SearchOptions& options)
     : file_(file), kinds_(kinds), options_(options), seats_(seats_of(file.plan())),
       seen_(file.plan(), kinds, seats_), meter_(file.load_steps() * file.plan().scenario.tick_ns),
+      uniform_(is_uniform(file, options.kinds)),
       persists_(file.plan().cluster.disk || file.has_own_data()) {}
-
-// Kinds that look alike to a server count as one.
-std::uint64_t Guide::family_of(const FaultChoice& choice) const {
-    const Effect effect = kinds_[choice.kind].effect;
-    if (effect <= Effect::partition || effect == Effect::packets) return std::uint64_t(effect);
-    return 16 + 2 * choice.kind + (effect == Effect::one_way && choice.variant ? 1 : 0);
-}
-
-// A bug that needs some length shows with any longer fault, so that covers the shorter levels too.
-std::vector<Combination> Guide::combinations(const Episode& episode) const {
-    const FaultChoice& one = episode.first;
-    const std::uint64_t family = family_of(one);
-    const std::size_t moment = episode.moment->id;
-    std::vector all{
-        combined(0, moment, episode.side), combined(1, moment, family),
-        combined(2, moment, family, one.seat, episode.side),
-        combined(3, one.kind, one.seat, one.level)};
-    for (std::size_t level = 0; level <= one.level; ++level) {
-        all.push_back(combined(4, one.kind, one.seat, one.variant, level));
-        if (level < last_level) all.push_back(combined(5, moment, family, one.seat, level));
-    }
-    return all;
-}
-
-std::vector<Combination>
-Guide::combinations(const Episode& episode, const FaultChoice& second) const {
-    const FaultChoice& one = episode.first;
-    const std::uint64_t first = family_of(one);
-    const std::uint64_t family = family_of(second);
-    const std::uint64_t place = 4 * second.seat + std::uint64_t(second.relation);
-    const bool lasts = one.level >= first_long_level;
-    return {
-        combined(6, first, family, second.during),
-        combined(7, first, one.seat, lasts, family, place, second.during),
-        combined(8, first, one.seat, lasts, place, second.during),
-        combined(9, episode.moment->id, family, place, second.during),
-        combined(10, second.kind, place, second.during, second.level)};
-}
-
-// A longer fault leaves less time for others.
-double Guide::gain(const std::vector<Combination>& all, std::size_t level) const {
-    double sum = 0;
-    for (const Combination& one : all) {
-        const auto tried = halves_.find(one);
-        sum += tried == halves_.end() ? 1 : std::pow(1 + static_cast<double>(tried->second), -2);
-    }
-    return sum / std::sqrt(static_cast<double>(16 + (std::size_t{1} << level)));
-}
 
 bool Guide::can_hit(const FaultChoice& choice, bool on_event) const {
     const Kind& kind = kinds_[choice.kind];
@@ -187,12 +133,12 @@ Guide::openings(std::size_t kind, std::size_t room, bool early, Dice& dice) cons
 }
 
 // Of any kind, on the same node, its peers or any seat.
-void Guide::add_second(Episode& episode, bool during, Dice& dice) const {
+std::optional<FaultChoice>
+Guide::draw_second(const Episode& episode, bool during, Dice& dice) const {
+    constexpr int draws_max = 24; // nothing at all can come during some faults
     std::vector<std::uint64_t> weights(kinds_.size());
     std::ranges::transform(kinds_, weights.begin(), &Kind::weight);
-    std::optional<FaultChoice> best;
-    double most = 0;
-    for (int sample = 0; sample < guide_samples / 4; ++sample) {
+    for (int draws = 0; draws < draws_max; ++draws) {
         FaultChoice one{
             dice.pick(weights),
             episode.first.seat,
@@ -202,14 +148,28 @@ void Guide::add_second(Episode& episode, bool during, Dice& dice) const {
             during};
         if (one.relation == Relation::seat) one.seat = dice.below(seats_.size());
         if (kinds_[one.kind].is_instant()) one.level = 0;
-        if (!can_follow(episode, one)) continue;
-        const double value =
-            gain(combinations(episode, one), 0) *
-            std::sqrt(static_cast<double>(weights[one.kind] * seats_[one.seat].weight));
-        if (value > most) best = one;
-        most = std::max(most, value);
+        if (can_follow(episode, one)) return one;
     }
-    if (best) episode.seconds.push_back(*best);
+    return std::nullopt;
+}
+
+void Guide::add_seconds(Episode& episode, std::size_t room, Dice& dice) const {
+    for (const bool during : {true, false}) {
+        if (episode.faults() >= room || dice.one_in(2)) continue;
+        if (const auto second = draw_second(episode, during, dice))
+            episode.seconds.push_back(*second);
+    }
+}
+
+// The baseline against which choose() is measured.
+std::optional<Episode> Guide::draw_uniformly(std::size_t room, Dice& dice) const {
+    Episode episode{
+        .moment = &seen_.moments.at(""),
+        .first = {dice.below(kinds_.size()), dice.below(seats_.size()), 0, dice.one_in(2)}};
+    if (!can_hit(episode.first, false)) return std::nullopt;
+    if (!kinds_[episode.first.kind].is_instant()) episode.first.level = dice.below(1 + last_level);
+    add_seconds(episode, room, dice);
+    return episode;
 }
 
 // `room`: how many faults it may have. `early`: it is the first of its run.
@@ -217,47 +177,37 @@ std::optional<Episode>
 Guide::choose(std::size_t kind, std::size_t room, bool early, Dice& dice) const {
     const Kind& one = kinds_[kind];
     const std::vector<Episode> all = openings(kind, room, early, dice);
+    if (all.empty()) return std::nullopt;
+    std::vector<std::uint64_t> weights(all.size());
+    std::ranges::transform(all, weights.begin(), [&](const Episode& opening) {
+        // Only a cut of all nodes at once leaves no replica to repair the others.
+        const Seat& seat = seats_[opening.first.seat];
+        return (one.effect == Effect::power && seat.rank == Rank::all ? seats_[0] : seat).weight;
+    });
+    Episode episode = all[dice.pick(weights)];
+    FaultChoice& first = episode.first;
     const bool calls = one.sample.form == ItemForm::call;
     // Nothing happens while the only node is down.
     const bool brief = one.is_instant() || (one.ends_process() && seats_.size() == 1
                                                 ? !dice.one_in(8)
                                                 : one.takes_node_out() && dice.one_in(5));
-    const std::size_t least = dice.one_in(10) ? last_level : first_long_level;
-    std::optional<Episode> best;
-    double most = 0;
-    for (int sample = 0; sample < guide_samples && !all.empty(); ++sample) {
-        Episode episode = dice.one_of(all);
-        FaultChoice& first = episode.first;
-        first.level =
-            brief ? dice.below(first_long_level) : least + dice.below(1 + last_level - least);
-        if (one.effect == Effect::packets || seats_[first.seat].rank == Rank::all || calls)
-            first.level = std::min(first.level, first_long_level + (one.takes_node_out() ? 0 : 1));
-        if (one.is_instant()) first.level = 0;
-        first.variant = dice.one_in(2);
-        if (!episode.moment->name.empty()) {
-            episode.side =
-                static_cast<CallSide>(dice.below(one.effect == Effect::power || brief ? 3 : 2));
-        }
-        // Only a cut of all nodes at once leaves no replica to repair the others.
-        const bool total = one.effect == Effect::power && seats_[first.seat].rank == Rank::all;
-        const double value = gain(combinations(episode), first.level) *
-                             static_cast<double>(seats_[total ? 0 : first.seat].weight);
-        if (value > most) best = std::move(episode);
-        most = std::max(most, value);
+    first.level = brief ? dice.below(first_long_level)
+                        : first_long_level + dice.below(1 + last_level - first_long_level);
+    if (one.effect == Effect::packets || seats_[first.seat].rank == Rank::all || calls)
+        first.level = std::min(first.level, first_long_level + (one.takes_node_out() ? 0 : 1));
+    if (one.is_instant()) first.level = 0;
+    first.variant = dice.one_in(2);
+    if (!episode.moment->name.empty()) {
+        episode.side =
+            static_cast<CallSide>(dice.below(one.effect == Effect::power || brief ? 3 : 2));
     }
-    if (!best) return best;
-    const std::size_t used = best->prelude ? 2 : 1;
-    const bool alone = dice.one_in(brief ? 2 : 6);
-    for (const bool during : {true, false}) {
-        if (!alone && used + best->seconds.size() < room && !dice.one_in(3))
-            add_second(*best, during, dice);
-    }
+    add_seconds(episode, room, dice);
     const auto quiet = std::ranges::find(kinds_, Effect::quiet, &Kind::effect);
-    if (quiet != kinds_.end() && one.takes_node_out() && dice.one_in(best->prelude ? 3 : 6))
-        best->quiet = static_cast<std::size_t>(quiet - kinds_.begin());
+    if (quiet != kinds_.end() && one.takes_node_out() && dice.one_in(episode.prelude ? 3 : 6))
+        episode.quiet = static_cast<std::size_t>(quiet - kinds_.begin());
     // A race needs several tries, and a brief fault leaves the time for them.
-    if (brief && used + best->seconds.size() == 1 && !one.hits_one_node()) best->times = 3;
-    return best;
+    if (brief && episode.faults() == 1 && !one.hits_one_node()) episode.times = 3;
+    return episode;
 }
 
 // The first episode of a run is compressed until it fits.
@@ -271,15 +221,6 @@ bool Guide::append(Proposal& proposal, const Episode& episode, std::uint64_t ste
         if (!proposal.items.empty() || pace.run_ns == 0) return false;
     }
     if (!is_survivable(file_, items) || !file_.accepts(items)) return false;
-    for (std::size_t index = proposal.items.size(); index < items.size(); ++index) {
-        const std::optional<FaultChoice>& choice = items[index].choice;
-        std::vector<Combination>& tries = proposal.tries[index];
-        if (choice == episode.first) tries = combinations(episode);
-        for (const FaultChoice& second : episode.seconds)
-            if (choice == second) tries = combinations(episode, second);
-        for (const Combination& one : tries)
-            halves_[one] += 2;
-    }
     const Kind& kind = kinds_[episode.first.kind];
     turns_[episode.first.kind] += 1 / static_cast<double>(kind.weight);
     tried_moments_.insert(episode.moment->id);
@@ -325,19 +266,20 @@ Proposal Guide::propose(std::uint64_t seed) {
          used < options_.faults && refused < 4 * kinds_.size();) {
         const auto kind = static_cast<std::size_t>(std::ranges::min_element(due) - due.begin());
         due[kind] += 1 / static_cast<double>(kinds_[kind].weight);
+        const std::size_t room = options_.faults - used;
         const std::optional<Episode> episode =
-            choose(kind, options_.faults - used, used == 0, dice);
+            uniform_ ? draw_uniformly(room, dice) : choose(kind, room, used == 0, dice);
         if (!episode || !append(proposal, *episode, step, dice)) {
             ++refused;
             continue;
         }
-        used += episode->seconds.size() + (episode->prelude ? 2 : 1);
+        used += episode->faults();
         step = proposal.items.back().slot_end + dice.below(1 + steps / options_.faults / 2);
         if (!episode->moment->name.empty()) targets.push_back(episode->moment->name);
         if (!file_.fits(step + meter_.pace().length_ns(4) / file_.plan().scenario.tick_ns)) break;
     }
     add_maintenance(proposal, dice);
-    if (proposed_++ > 0) proposal.origin = "the least tried combinations";
+    if (proposed_++ > 0) proposal.origin = "earlier runs";
     if (targets.empty()) return proposal;
     if (!calm) proposal.strategy = SearchStrategy::aimed;
     proposal.origin = "earlier runs, aimed at " + strings::joined(targets);
@@ -346,12 +288,6 @@ Proposal Guide::propose(std::uint64_t seed) {
 
 std::uint64_t Guide::learn(
     const Proposal& proposal, std::span<const ItemOutcome> outcomes, const Report& report) {
-    for (const auto& [index, tries] : proposal.tries) {
-        for (const Combination& one : tries) {
-            PROMTACT_ASSERT(halves_.at(one) > 0);
-            if (!outcomes[index].fired) --halves_.at(one);
-        }
-    }
     meter_.learn(report);
     return seen_.learn(proposal.items, outcomes, report);
 }

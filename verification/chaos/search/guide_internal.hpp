@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// Chooses the episodes of each run, so that the least tried combinations come first.
+// Chooses the episodes of each run. The kinds take turns, and what is untried comes first.
 #pragma once
 
 #include <array>
@@ -12,15 +12,11 @@
 
 namespace promtact::chaos {
 
-/// Some of the choices about a fault, such as its kind, seat and moment. The first says which.
-using Combination = std::array<std::uint64_t, 7>;
-
 /// The drawn faults of a run.
 struct Proposal {
     std::vector<Item> items{};
     SearchStrategy strategy = SearchStrategy::drawn;
     std::string origin{}; // what it owes to earlier runs; empty if its seed alone decides it
-    std::map<std::size_t, std::vector<Combination>> tries{}; // by item
 };
 
 class Guide {
@@ -37,15 +33,12 @@ class Guide {
 
   private:
     [[nodiscard]] bool is_neglected(std::size_t group, const Kind& kind) const;
-    [[nodiscard]] std::uint64_t family_of(const FaultChoice& choice) const;
-    [[nodiscard]] std::vector<Combination> combinations(const Episode& episode) const;
-    [[nodiscard]] std::vector<Combination>
-    combinations(const Episode& episode, const FaultChoice& second) const;
-    [[nodiscard]] double gain(const std::vector<Combination>& all, std::size_t level) const;
     [[nodiscard]] bool can_hit(const FaultChoice& choice, bool on_event) const;
     [[nodiscard]] bool can_follow(const Episode& episode, const FaultChoice& second) const;
     std::vector<Episode> openings(std::size_t kind, std::size_t room, bool early, Dice& dice) const;
-    void add_second(Episode& episode, bool during, Dice& dice) const;
+    std::optional<FaultChoice> draw_second(const Episode& episode, bool during, Dice& dice) const;
+    void add_seconds(Episode& episode, std::size_t room, Dice& dice) const;
+    std::optional<Episode> draw_uniformly(std::size_t room, Dice& dice) const;
     std::optional<Episode> choose(std::size_t kind, std::size_t room, bool early, Dice& dice) const;
     bool append(Proposal& proposal, const Episode& episode, std::uint64_t step, Dice& dice);
     void add_maintenance(Proposal& proposal, Dice& dice) const;
@@ -56,11 +49,10 @@ class Guide {
     std::vector<Seat> seats_;
     Observations seen_;
     PaceMeter meter_;
+    bool uniform_;
     bool persists_; // the nodes keep their data, so that several may be down at once
     std::uint64_t proposed_ = 0;
     std::vector<double> turns_{}; // by kind: its episodes for its weight, from a random start
-    /// A try that never fired counts half, so one that cannot fire does not take every turn.
-    std::map<Combination, std::uint64_t> halves_{};
     std::set<std::size_t> tried_moments_{};
     std::map<Effect, std::map<std::size_t, std::size_t>> outages_{}; // episodes, by group
 };

@@ -256,7 +256,7 @@ TEST_F(ChaosFeedback, AFailureIsSavedWithTheRoleAndTheEventThatWereObserved) {
         const std::vector<NodeId>& nodes = plan.faults.at(0).a;
         const bool by_id = nodes.size() == 1 && !scenario::is_role(nodes[0]);
         report.events = {{EventKind::rename, 2, report.faults[0].begin_ns - 5'000'000, "db"}};
-        if (plan.timings.at(0).on || ((by_id || lucky > 0) && ++lucky <= 3))
+        if (plan.timings.at(0).on || ((by_id || lucky > 0) && ++lucky <= 5))
             report.add(Verdict::fail, "exit");
         return report;
     };
@@ -278,13 +278,51 @@ TEST_F(ChaosFeedback, ARaceIsSavedWithSeveralTries) {
     std::size_t tries = 0;
     options.runner = [&](const Plan& plan, const RunOptions&) {
         Report report = model_run(plan, false);
-        for (std::size_t fault = 0; fault < plan.faults.size(); ++fault)
-            if (++tries % 4 == 0) report.add(Verdict::fail, "exit");
+        for (const auto& [id, timing] : plan.timings) {
+            for (std::uint64_t time = 0; time < timing.times; ++time)
+                if (++tries % 8 == 0) report.add(Verdict::fail, "exit");
+        }
         return report;
     };
     const SearchFailure failure = search(options)->failure.value();
-    EXPECT_EQ(failure.faults.size(), 4U);
+    EXPECT_EQ(failure.faults.size(), 1U);
     EXPECT_EQ(failure.reruns.reproduced, 5U);
+}
+
+TEST_F(ChaosFeedback, AStuckRunShrinksFromTheFaultAfterWhichNothingWasServed) {
+    options.kinds = "pause";
+    std::vector<std::uint64_t> lengths; // of the first fault of each run
+    options.runner = [&](const Plan& plan, const RunOptions&) {
+        Report report = model_run(plan, false);
+        if (plan.faults.empty()) return report;
+        lengths.push_back(plan.timings.at(0).length_ns);
+        report.history.operations[0].outcome = history::Outcome::ok;
+        if (lengths.back() == lengths[0]) report.add(Verdict::stuck, "no answer");
+        return report;
+    };
+    EXPECT_GT(search(options)->failure.value().original_faults, 3U);
+    EXPECT_EQ(lengths.at(1), lengths[0]);
+}
+
+TEST_F(ChaosFeedback, UniformDrawsFavourNoKindAndWaitForNoEventOfANode) {
+    options.kinds = "uniform";
+    options.faults = 1;
+    options.runs = 200;
+    options.runner = [](const Plan& plan, const RunOptions& run) {
+        EXPECT_FALSE(run.observe_syncs);
+        for (const auto& [id, timing] : plan.timings)
+            EXPECT_FALSE(timing.on);
+        return model_run(plan, true);
+    };
+    const SearchReport report = *search(options);
+    EXPECT_EQ(report.verdict, Verdict::pass);
+    std::uint64_t favoured = 0; // the usual weights give these 80 of the runs
+    for (const KindCoverage& kind : report.kinds) {
+        EXPECT_TRUE(kind.drawn > 0 || kind.kind == "port") << kind.kind;
+        if (kind.kind == "crash" || kind.kind == "power" || kind.kind == "pause")
+            favoured += kind.drawn;
+    }
+    EXPECT_LT(favoured, 60U);
 }
 
 TEST_F(ChaosFeedback, RunsOverlapAndAFailureEndsTheOthers) {

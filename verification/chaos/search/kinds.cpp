@@ -155,13 +155,19 @@ Result<Kind> parse_kind(std::string_view item, const std::vector<Kind>& known) {
 
 } // namespace
 
+bool is_uniform(const ScenarioFile& file, std::string_view list) {
+    return list == "uniform" && !file.plan().cluster.procedures.contains("uniform");
+}
+
 Result<std::vector<Kind>> choose_kinds(const ScenarioFile& file, std::string_view list) {
-    const std::vector<Kind> usual = usual_kinds(file.plan());
-    for (const Kind& one : usual) {
+    const bool uniform = is_uniform(file, list);
+    std::vector<Kind> usual = usual_kinds(file.plan());
+    for (Kind& one : usual) {
+        if (uniform && one.weight > 0) one.weight = 1;
         if (std::ranges::count(usual, one.name, &Kind::name) == 1) continue;
         return bad_kinds(one.name + " is a kind of fault; rename it", "cluster.procedures: ");
     }
-    if (list.empty()) return possible_kinds(file, usual);
+    if (list.empty() || uniform) return possible_kinds(file, usual);
     std::vector<Kind> kinds;
     for (std::size_t at = 0; at <= list.size();) {
         const std::string_view item = list.substr(at, list.find(',', at) - at);

@@ -41,6 +41,8 @@ struct Kind {
     }
 };
 
+/// Whether the list asks for the usual kinds with equal weights, and for no guidance.
+bool is_uniform(const ScenarioFile& file, std::string_view list);
 /// list: "crash,split=3", or empty for the usual kinds that the cluster can honour and those that
 /// it declares. Every weight in the result is positive. Errors: invalid_argument for a listed or
 /// declared kind that is unknown or refused

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include <fmt/core.h>
@@ -62,6 +63,24 @@ std::optional<Trigger> event_before(const ItemOutcome& item, const Report& repor
         .delay_ns = (item.begin_ns - best->time_ns) / 1'000'000 * 1'000'000};
 }
 
+// A stuck run has no moment of evidence, but some node has served nothing since one of the
+// episodes.
+std::uint64_t last_likely_slot(
+    const Schedule& schedule, std::span<const ItemOutcome> outcomes, const Report& report) {
+    std::map<std::string, std::uint64_t> served;
+    for (const history::Operation& one : report.history.operations)
+        if (one.completed()) served[one.node] = std::max(served[one.node], one.begin_ns);
+    if (report.verdict != Verdict::stuck || served.empty()) return UINT64_MAX;
+    std::uint64_t silent_ns = UINT64_MAX;
+    for (const auto& [node, last_ns] : served)
+        silent_ns = std::min(silent_ns, last_ns);
+    for (std::size_t index = 0; index < outcomes.size(); ++index) {
+        if (schedule.items[index].slot_end > 0 && outcomes[index].end_ns >= silent_ns)
+            return schedule.items[index].slot_end;
+    }
+    return UINT64_MAX;
+}
+
 ItemEvidence weigh_evidence(
     const ScenarioFile& file, const Schedule& schedule, const Report& report,
     std::uint64_t seen_ns) {
@@ -94,8 +113,11 @@ ItemEvidence weigh_evidence(
     std::optional<std::size_t> cited;
     if (const auto all = cited_faults(report); !all.empty())
         cited = all[0]->repeats.value_or(static_cast<std::size_t>(all[0] - report.faults.data()));
+    const std::uint64_t likely = last_likely_slot(schedule, outcomes, report);
     std::ranges::stable_sort(evidence.suspects, std::greater(), [&](std::size_t index) {
-        return std::pair(cited && outcomes[index].fault == cited, outcomes[index].begin_ns);
+        return std::tuple(
+            schedule.items[index].slot_end <= likely, cited && outcomes[index].fault == cited,
+            outcomes[index].begin_ns);
     });
     return evidence;
 }
@@ -120,8 +142,35 @@ std::optional<Schedule> on_events(Schedule schedule, const std::map<std::string,
     return changed ? std::optional(schedule) : std::nullopt;
 }
 
-// A race that one try in two wins fails 15 of 16 runs with 4 tries.
+// A race that one try in 5 wins fails 5 of 6 runs with 8 tries. The faults of one episode can recur
+// without making the schedule longer to read.
+std::optional<Schedule> recurring(const Schedule& schedule, const ScenarioFile& file) {
+    constexpr std::uint64_t rounds_max = 8;
+    const auto first = std::ranges::find_if(schedule.items, &Item::slot_end);
+    if (first == schedule.items.end() || first->slot_end != schedule.end() ||
+        first->timing.times >= rounds_max)
+        return std::nullopt;
+    const std::uint64_t period = first->slot_end - first->slot_begin;
+    std::uint64_t rounds = rounds_max;
+    while (rounds > 1 && !file.fits(first->slot_begin + rounds * period))
+        --rounds;
+    Schedule longer{schedule.seed, schedule.items};
+    for (Item& item : longer.items) {
+        if (item.slot_end == 0) continue;
+        if (rounds == 1 || item.is_action() || item.once) return std::nullopt;
+        item.slot_end = item.slot_begin + rounds * period;
+        item.timing.times *= rounds;
+        if (item.timing.every_ns > 0) continue;
+        // The event that a fault waits for may come a little earlier in the next round.
+        const bool follows = item.timing.on && item.timing.name != first->timing.name;
+        item.timing.every_ns = (period - (follows ? period / 8 : 0)) * file.plan().scenario.tick_ns;
+    }
+    return longer;
+}
+
+// Actions cannot recur, and several episodes must keep their order, so these are copied.
 std::optional<Schedule> repeated(const Schedule& schedule, const ScenarioFile& file) {
+    if (auto same = recurring(schedule, file)) return same;
     const auto first = std::ranges::find_if(schedule.items, &Item::slot_end);
     if (first == schedule.items.end() || std::ranges::any_of(schedule.items, &Item::once))
         return std::nullopt;
@@ -168,7 +217,8 @@ class Reducer {
              .suspects = evidence.suspects,
              .observed = evidence.observed,
              .cut_step = cut_step(file_, seen_ns),
-             .jobs = trials_.jobs()});
+             .jobs = trials_.jobs(),
+             .recurring = [this](const Schedule& one) { return recurring(one, file_); }});
         const std::size_t last = accepted_.size() - 1;
         failure_.reruns = rerun(file_, accepted_[last].schedule, "rerun", 0, options_.reruns);
         try_instead(on_events(accepted_[last].schedule, evidence.events), "the observed events");
@@ -306,7 +356,7 @@ class Reducer {
 
     bool always_fails(const Schedule& schedule, std::uint64_t runs) {
         if (!may_shrink() || !file_.accepts(schedule.items, schedule.steps_max)) return false;
-        const Reruns done = rerun(file_, schedule, "a shorter fault, run", runs, runs);
+        const Reruns done = rerun(file_, schedule, "a check of reliability, run", runs, runs);
         failure_.shrink_runs += done.count;
         return done.reproduced == runs;
     }
@@ -358,7 +408,8 @@ Result<void> save_schedule(
     const std::filesystem::path& path) {
     const auto write = [&] { return harness::write_output(path, file.text(schedule, path)); };
     // It is a copy of the scenario, whose `files` and `env` may hold keys.
-    PROMTACT_TRY(is_world_readable(options.file) ? write() : create_privately(write));
+    const bool open = is_world_readable(options.file) && !file.has_password();
+    PROMTACT_TRY(open ? write() : create_privately(write));
     std::error_code ignored;
     give_to_invoker(std::filesystem::canonical(path, ignored));
     return {};

@@ -69,6 +69,10 @@ bool ScenarioFile::has_own_data() const {
            json_line(root_, JsonStyle::compact).find("{data}") != std::string::npos;
 }
 
+bool ScenarioFile::has_password() const {
+    return plan_.cluster.named_client && !plan_.cluster.named_client->password.empty();
+}
+
 std::uint64_t ScenarioFile::load_steps() const {
     return std::min(plan_.scenario.workload.value_or(Workload{}).end.value(), plan_.scenario.steps);
 }

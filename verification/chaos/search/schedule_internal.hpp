@@ -31,6 +31,7 @@ class ScenarioFile {
     accepts(std::vector<Item> items, std::uint64_t steps_max = UINT64_MAX) const;
     /// Whether the nodes keep their data where the runner tells them to.
     [[nodiscard]] bool has_own_data() const;
+    [[nodiscard]] bool has_password() const;
     /// The step at which the file's clients stop.
     [[nodiscard]] std::uint64_t load_steps() const;
     /// How much longer than the file's a run is whose last episode ends at that step.

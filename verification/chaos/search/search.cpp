@@ -140,6 +140,9 @@ class Searcher {
         options_.run.progress(fmt::format(
             "saved: {}, with {}", path.string(),
             strings::counted(found.schedule.items.size(), "fault")));
+        if (file.has_password())
+            warn("the saved scenario holds the client's password; remove it before you share the "
+                 "file");
         return {};
     }
 
@@ -455,7 +458,7 @@ class Searcher {
             if (const auto failed = failed_calls_.find(kind.kind); failed != failed_calls_.end()) {
                 add(Verdict::vacuous,
                     "the procedure " + kind.kind + " never succeeded: " + failed->second);
-            } else if (!options_.kinds.empty()) {
+            } else if (!options_.kinds.empty() && !is_uniform(file_, options_.kinds)) {
                 add(Verdict::vacuous, "no fault of the kind " + kind.kind + " fired");
             }
         }
@@ -541,8 +544,9 @@ Result<SearchReport> search(const SearchOptions& options) {
         PROMTACT_TRY_ASSIGN(const bool leads, has_leader(file, options));
         file.pin_hosting(leads);
     }
-    PROMTACT_TRY_ASSIGN(
-        SearchReport report, Searcher(options, file, std::move(kinds), entries).run());
+    SearchOptions used = options;
+    used.feedback = options.feedback && !is_uniform(file, options.kinds);
+    PROMTACT_TRY_ASSIGN(SearchReport report, Searcher(used, file, std::move(kinds), entries).run());
     if (report.verdict == Verdict::pass) directory.keep_modes();
     if (report.failure && options.save.empty())
         PROMTACT_TRY(file.save_origin_of(report.failure->scenario));

@@ -180,13 +180,13 @@ TEST(ChaosNames, FollowASentenceAboutTheirNodes) {
     EXPECT_EQ(with_names("node 1", {}), "node 1");
 }
 
-// The failure, 2 runs with 1 fault, 2 with none, and the reruns of the last two schedules.
+// The failure, 4 runs with 1 fault, 2 with none, and the reruns of the last two schedules.
 TEST_F(ChaosSearch, AScheduleThatFailedByLuckGivesWayToThePreviousOne) {
-    const SearchReport better = searched("lllllplpppllllp");
+    const SearchReport better = searched("lllllllplpppllllp");
     EXPECT_EQ(load_plan(better.failure->scenario)->scenario.faults.size(), 1U);
     EXPECT_THAT(
         to_text(better), HasSubstr("4 of 5 reruns\n  another schedule, with 0 faults: in 1 of 5"));
-    const SearchReport same = searched("lllllplppplp");
+    const SearchReport same = searched("lllllllplppplp");
     EXPECT_EQ(load_plan(same.failure->scenario)->scenario.faults.size(), 0U);
     EXPECT_THAT(
         to_text(same), HasSubstr("1 of 5 reruns\n  another schedule, with 1 fault: in 1 of 5"));

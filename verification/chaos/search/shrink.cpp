@@ -18,6 +18,7 @@ class ScheduleShrinker {
         try_episodes();
         for (std::size_t size = best_.items.size() / 2; size > 1; size /= 2)
             remove_items(size, 1);
+        retry_if_unreliable();
         remove_items(1, 1);
         for (std::size_t index = best_.items.size(); index-- > 0;)
             name_role(index);
@@ -137,6 +138,8 @@ class ScheduleShrinker {
         std::vector<Schedule> candidates;
         for (std::size_t count = 1; count <= std::min<std::size_t>(all.size(), 3); ++count)
             candidates.push_back(packed(episodes_of(all.first(count))));
+        const auto race = all.size() > 1 ? hooks_.recurring(candidates[0]) : std::nullopt;
+        if (race) candidates.insert(candidates.begin() + 1, *race);
         if (best_.items[all[0]].written) { // the file's own faults may be enough
             candidates.push_back(
                 only([&](std::size_t at) { return best_.items[at].slot_end == 0; }));
@@ -147,6 +150,16 @@ class ScheduleShrinker {
         candidates.push_back(episodes_of(hooks_.suspects));
         // Even if none fails, the first run has shown that what follows the evidence is not needed.
         if (!attempt(candidates, 1) && hooks_.cut_step) best_ = candidates.back();
+        if (race && key_of(best_) == key_of(*race))
+            attempt({candidates[0]}, 1); // if it was overtaken
+    }
+
+    // Otherwise most candidates of a race would pass by chance, and so would the saved file.
+    void retry_if_unreliable() {
+        const std::optional<Schedule> race = hooks_.recurring(best_);
+        if (race && !hooks_.always_fails(best_, 2) &&
+            hooks_.first_failing(std::vector(2, *race)).failed)
+            hooks_.accepted(best_ = *race);
     }
 
     // Delta debugging, from the end, since later faults depend on earlier ones.
@@ -169,7 +182,11 @@ class ScheduleShrinker {
             return;
         const Item& item = best_.items[index];
         ScheduleShrinker other(best_, steps_, hooks_);
-        (other.best_.items[index] = hooks_.observed.at(item.timing.name)).move_to(item.slot_begin);
+        Item& named = other.best_.items[index] = hooks_.observed.at(item.timing.name);
+        named.move_to(item.slot_begin);
+        named.slot_end = item.slot_end;
+        named.timing.times = item.timing.times;
+        named.timing.every_ns = item.timing.every_ns;
         attempt(
             {other.only([&](std::size_t at) {
                 return item.awaited().empty() || best_.items[at].timing.name != item.awaited();

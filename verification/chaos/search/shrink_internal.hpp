@@ -31,6 +31,10 @@ struct ShrinkHooks {
     /// A step soon after the evidence, at which the run can end. Unset if its time is not known.
     std::optional<std::uint64_t> cut_step{};
     std::size_t jobs = 1; // runs at once
+    /// The same faults with several tries in one run, if they can have that.
+    std::function<std::optional<Schedule>(const Schedule&)> recurring = [](const Schedule&) {
+        return std::nullopt;
+    };
 };
 
 /// Cuts the run at the evidence, removes episodes and faults, names roles, and shortens the rest.

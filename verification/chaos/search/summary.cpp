@@ -256,7 +256,7 @@ std::string to_json(const SearchReport& report, const SearchOptions& options) {
     json.field("reaction_ns", report.reaction_ns);
     json.field("operations", report.operations);
     json.field("jobs", report.jobs);
-    json.field_bool("feedback", options.feedback);
+    json.field_bool("feedback", options.feedback && options.kinds != "uniform");
     json.field("cuts", report.cuts);
     json.field("cuts_with_unsynced_writes", report.harmful_cuts);
     const AimedRuns aimed(report);

@@ -66,6 +66,21 @@ class NamedClients(Case):
         self.refuses_a_wrong_password("redis", pair, "refuses the credentials")
 
     @needs("redis-server")
+    def test_a_search_keeps_the_password_private_and_says_where_it_is(self):
+        self.verdict("redis", {"db": redis()}, 1, "verdict: fail",
+                     cluster={"checks": [{"name": "never", "command": ["false"]}]})
+        self.home.chmod(0o755)
+        (self.home / "s.json").chmod(0o644)
+        output = self.finish(self.start(*(
+            "chaos -c s.json --yes-really --runs 1 --shrink-time 0 --reruns 0 --out search "
+            "--save saved.json --junit search.xml").split()), 1, "holds the client's password")
+        self.assertNotIn(SECRET, output)
+        copies = {str(file.relative_to(self.home)): file.stat().st_mode & 0o077
+                  for file in self.home.rglob("*") if file.name not in ("c.json", "s.json")
+                  and file.is_file() and SECRET.encode() in file.read_bytes()}
+        self.assertEqual(copies, {"saved.json": 0, "search/runs/1.json": 0})
+
+    @needs("redis-server")
     def test_redis_has_registers_and_a_counter(self):
         for workload in ({"type": "register", "deletes": 100000}, {"type": "counter"}):
             self.verdict("redis", {"db": redis()}, 0, workload=workload)

@@ -21,7 +21,7 @@ namespace promtact::chaos {
 struct SearchOptions {
     std::filesystem::path file{};        // the scenario
     std::uint32_t faults = 0;            // drawn for each run, besides those of the file
-    std::string kinds{};                 // "crash,split=3"; empty: the usual ones
+    std::string kinds{};                 // "crash,split=3" or "uniform"; empty: the usual ones
     std::optional<std::uint64_t> seed{}; // the first; by default the file's
     std::uint64_t runs = 20;             // over all shards
     std::chrono::nanoseconds time{};     // if not 0, replaces `runs`: no run starts after it
@@ -46,7 +46,7 @@ struct SearchOptions {
 
 /// How the schedule of a run was chosen.
 enum class SearchStrategy : std::uint8_t {
-    drawn, // the least tried combinations
+    drawn, // at moments that every cluster has
     aimed, // some of them at events of earlier runs
     calm   // after a long stretch without faults
 };
