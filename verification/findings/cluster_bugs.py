@@ -15,7 +15,7 @@ from published_releases import Release
 
 FOLDER = Path(__file__).resolve().parent / "clusters"
 SEEDS = (1000, 2000, 3000)
-RUNS_MAX, RERUNS = 40, 10
+SEARCH_SECONDS, SHRINK_SECONDS, RERUNS = 600, 300, 10
 SEARCHER = "results/promtact.sha256"
 Json = dict[str, Any]
 

@@ -4,7 +4,6 @@
 
 import contextlib
 import json
-import math
 import os
 import shlex
 import shutil
@@ -47,13 +46,20 @@ def schedule_of(scenario: Json) -> Json:
     return schedule
 
 
+def ends_within(process: "subprocess.Popen[bytes]", seconds: float) -> bool:
+    with contextlib.suppress(subprocess.TimeoutExpired):
+        process.wait(seconds)
+    return process.returncode is not None
+
+
 class Runner(NamedTuple):
     promtact: str
     bug: Bug
     folder: Path
     path: str
-    jobs: int
-    deadline: float = math.inf  # monotonic; a search without a failure is interrupted then
+    jobs: int  # 0: the search's default
+    deadline: float = 0  # monotonic; a search without a failure is interrupted then
+    shrink_seconds: int = 0  # a search is interrupted so long after its hit
 
     def chaos(self, name: str, schedule: Json, *flags: str) -> Json:
         """Leaves the scenario, the progress lines and the output directory under `name`."""
@@ -68,16 +74,17 @@ class Runner(NamedTuple):
                     return True
         return False
 
-    def stop_search(self, search: "subprocess.Popen[bytes]", out: Path) -> bool:
-        """Interrupts it at the deadline, or if it shrinks another bug. Returns whether it did."""
-        while not (out / "failure.json").exists() and time.monotonic() < self.deadline:
-            with contextlib.suppress(subprocess.TimeoutExpired):
-                search.wait(0.5)
-                return False
-        if self.has_hit(out):
-            return False
+    def stop_search(self, search: "subprocess.Popen[bytes]", out: Path) -> float | None:
+        """Interrupts it when its time is up. Returns when it saved a failure, if it did in time."""
+        saved = out / "failure.json"
+        while not saved.exists() and time.monotonic() < self.deadline:
+            if ends_within(search, 0.25):
+                break
+        found = time.monotonic() if saved.exists() else None
+        if found and self.has_hit(out):
+            ends_within(search, self.shrink_seconds)
         search.send_signal(signal.SIGINT)
-        return True
+        return found
 
     def run_file(self, scenario: Path, out: Path, *flags: str) -> Json:
         log, printed = out.with_suffix(".log"), out.with_suffix(".stdout")
@@ -85,11 +92,12 @@ class Runner(NamedTuple):
                 [self.promtact, "chaos", "-c", str(scenario), "--yes-really", "--json",
                  "--out", str(out), *flags], stdout=output, stderr=progress,
                 env=os.environ | {"PATH": self.path}) as ran:
-            stopped = "--search" in flags and self.stop_search(ran, out)
+            found = self.stop_search(ran, out) if "--search" in flags else None
+            stopped = "--search" in flags and (found or time.monotonic() >= self.deadline)
         if ran.returncode == SKIPPED or (ran.returncode == INTERRUPTED and not stopped):
             raise Unavailable(f"promtact exited with {ran.returncode}: see {log}")
         try:
-            return dict(json.loads(printed.read_text()))
+            return dict(json.loads(printed.read_text()), found=found)
         except json.JSONDecodeError:  # recorded, so that a crash does not leave an older success
             return {"verdict": "error", "reasons": [f"no report, exit status {ran.returncode}"]}
 
@@ -108,40 +116,40 @@ class Runner(NamedTuple):
         if not saved.exists():
             raise Unavailable(f"{saved} is gone: run its search again")
         outs = [self.folder / f"run-{number}" for number in range(1, RERUNS + 1)]
-        with ThreadPoolExecutor(self.jobs) as pool:
+        with ThreadPoolExecutor(self.jobs or 2) as pool:
             return list(pool.map(lambda out: self.outcome(self.run_file(saved, out), out), outs))
 
-    def search(self, seed: int, runs: int, *flags: str, shrink_seconds: int = 0) -> Json:
-        """After a failure with another symptom, a new search gets the remaining runs and seeds.
-        With `shrink_seconds`, a hit is shrunk, rerun and saved."""
-        flags += ("--shrink-time", f"{shrink_seconds}s")
-        flags += () if shrink_seconds else ("--reruns", "0")
+    def saved(self, failure: Json) -> Json:
+        file = Path(failure["scenario"])
+        return {"file": str(file.relative_to(self.folder.parent)),
+                "schedule": schedule_of(json.loads(file.read_text())),
+                "shrink_seconds": self.shrink_seconds}
+
+    def search(self, seed: int, *flags: str) -> Json:
+        """After a failure with another symptom, a new search gets the remaining time and seeds."""
+        start = time.monotonic()
         verdicts: Counter[str] = Counter()
         aimed: Counter[str] = Counter()
         targets: Counter[str] = Counter()
         used, hit, others = 0, None, []
-        while used < runs and not hit and time.monotonic() < self.deadline:
+        while not hit and time.monotonic() < self.deadline:
             report = self.chaos(
-                f"search-{seed + used}", {}, "--search", "--runs", str(runs - used),
+                f"search-{seed + used}", {}, "--search", "--duration", "24h",
                 "--seed", str(seed + used), "--jobs", str(self.jobs), *flags)
             ended = report.get("runs", [])
             used += max((run["number"] for run in ended), default=0)
             verdicts.update(run["verdict"] for run in ended or [report])
             aimed.update(report.get("aimed", {}))
             targets.update(target for run in ended for target in run.get("targets", []))
-            if not report.get("failure"):
+            if not report.get("failure") or not report["found"]:
                 break
             scenario = Path(report["failure"]["original"])
             failure = self.outcome(report, scenario.with_suffix("")) | {
                 "strategy": report["failure"].get("strategy"), "origin": ended[-1].get("origin"),
-                "schedule": schedule_of(json.loads(scenario.read_text()))}
-            if failure["shown"] and shrink_seconds:
-                saved = Path(report["failure"]["scenario"])
-                failure["saved"] = {
-                    "file": str(saved.relative_to(self.folder.parent)),
-                    "schedule": schedule_of(json.loads(saved.read_text())),
-                    "shrink_seconds": shrink_seconds,
-                    **{key: report["failure"][key] for key in ("reruns", "reproduced")}}
+                "schedule": schedule_of(json.loads(scenario.read_text())),
+                "seconds": round(report["found"] - start)}
+            if failure["shown"] and self.shrink_seconds:
+                failure["saved"] = self.saved(report["failure"])
             if failure["shown"]:
                 hit = failure
             else:

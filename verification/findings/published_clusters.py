@@ -8,28 +8,32 @@ Exits 0 if all steps were recorded, misses included, and 77 if one could not be 
 """
 
 import argparse
+import contextlib
 import fcntl
 import hashlib
 import math
 import os
 import platform
 import shutil
+import statistics
 import struct
 import sys
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from typing import Iterator
 
 import cluster_table
-from cluster_bugs import RUNS_MAX, SEEDS, Bug, Json, load_all, searcher, set_searcher
+from cluster_bugs import (SEARCH_SECONDS, SEEDS, SHRINK_SECONDS, Bug, Json, load_all, searcher,
+                          set_searcher)
 from cluster_runs import Runner, prepare
 from findings_archive import Unavailable
 from published import HERE, INTERRUPTED, SKIPPED, cpu_clock
 from published_releases import provide
 
 STEPS = ["schedule-broken", "schedule-fixed", *(f"search-{seed}" for seed in SEEDS), "repeat",
-         "replay", "fixed", *(f"no-feedback-{seed}" for seed in SEEDS)]
+         "replay", "fixed", *(f"uniform-{seed}" for seed in SEEDS)]
 ON_FIXED = ("schedule-fixed", "replay", "fixed")
 INSTALLING, RECORDING = threading.Lock(), threading.Lock()
 
@@ -49,12 +53,27 @@ def perform(step: str, runner: Runner, options: argparse.Namespace) -> Json:
         return {"saved": saved,
                 "outcomes": runner.repeat(runner.folder.parent / saved["file"]) if saved else []}
     if step == "fixed":
-        return runner.search(SEEDS[0], options.fixed_runs)
+        return runner.search(SEEDS[0])
     kind, _, seed = step.rpartition("-")
-    if kind == "no-feedback":
-        return runner.search(int(seed), RUNS_MAX, "--no-feedback")
+    if kind == "uniform":
+        return runner.search(int(seed), "--weights", "uniform")
     first = not cluster_table.saved_failure(results | {step: {}})
-    return runner.search(int(seed), RUNS_MAX, shrink_seconds=options.shrink_seconds if first else 0)
+    return runner._replace(shrink_seconds=options.shrink_seconds if first else 0).search(int(seed))
+
+
+@contextlib.contextmanager
+def load_samples() -> Iterator[list[float]]:
+    """The host's load average, each time that the kernel updates it."""
+    samples, done = [os.getloadavg()[0]], threading.Event()
+
+    def sample() -> None:
+        while not done.wait(5):
+            samples.append(os.getloadavg()[0])
+    threading.Thread(target=sample).start()
+    try:
+        yield samples
+    finally:
+        done.set()
 
 
 def measure(bug: Bug, step: str, options: argparse.Namespace) -> Json:
@@ -69,12 +88,14 @@ def measure(bug: Bug, step: str, options: argparse.Namespace) -> Json:
         path = prepare(folder, release, program)
         start = time.monotonic()
         runner = Runner(options.promtact, bug, folder, path, options.jobs,
-                        start + (options.search_seconds or math.inf))
-        result = perform(step, runner, options)
+                        start + options.search_seconds)
+        with load_samples() as loads:
+            result = perform(step, runner, options)
         nanoseconds, = struct.unpack("Q", clock.read(8))
     return result | {
         "seconds": round(time.monotonic() - start), "search_seconds": options.search_seconds,
-        "cpu_seconds": math.ceil(nanoseconds / 1e9), "load": round(os.getloadavg()[0]),
+        "cpu_seconds": math.ceil(nanoseconds / 1e9),
+        "load": round(statistics.mean(loads)), "load_max": math.ceil(max(loads)),
         "host": f"{os.cpu_count()} CPUs with Linux {'.'.join(platform.release().split('.')[:2])}"}
 
 
@@ -107,15 +128,14 @@ def parse(bugs: dict[str, Bug]) -> argparse.Namespace:
                         help="for the releases, and the reports in runs/ (build/published)")
     parser.add_argument("--steps", type=lambda text: tuple(text.split(",")), default=tuple(STEPS),
                         help=f"comma-separated prefixes of {', '.join(STEPS)} (all)")
-    parser.add_argument("--jobs", type=int, default=2, help="clusters at once in a search (2)")
+    parser.add_argument("--jobs", type=int, default=0,
+                        help="clusters at once (0: as in any search, and 2 for reruns)")
     parser.add_argument("--parallel", type=int, default=1, help="bugs at once (1)")
-    parser.add_argument("--search-seconds", type=int, default=0,
-                        help="after which a search without a hit is a miss (0: no limit)")
-    parser.add_argument("--shrink-seconds", type=int, default=600,
-                        help="for the first hit of each bug (600, as in any search)")
+    parser.add_argument("--search-seconds", type=int, default=SEARCH_SECONDS,
+                        help=f"after which a search without a hit is a miss ({SEARCH_SECONDS})")
+    parser.add_argument("--shrink-seconds", type=int, default=SHRINK_SECONDS,
+                        help=f"after the first hit of each bug ({SHRINK_SECONDS}; 0: save none)")
     parser.add_argument("--resume", action="store_true", help="skip the steps that are recorded")
-    parser.add_argument("--fixed-runs", type=int, default=RUNS_MAX,
-                        help=f"of the search of a fixed release ({RUNS_MAX})")
     parser.add_argument("bugs", nargs="*", help=f"default: all of {', '.join(bugs)}")
     options = parser.parse_args()
     if unknown := [name for name in options.bugs if name not in bugs]:
@@ -123,10 +143,10 @@ def parse(bugs: dict[str, Bug]) -> argparse.Namespace:
     for prefix in options.steps:
         if not any(step.startswith(prefix) for step in STEPS):
             parser.error(f"unknown step {prefix}: choose from {', '.join(STEPS)}")
-    if min(options.jobs, options.fixed_runs, options.parallel, options.shrink_seconds) < 1:
-        parser.error("--jobs, --fixed-runs, --parallel and --shrink-seconds must be at least 1")
-    if options.search_seconds < 0:
-        parser.error("--search-seconds must not be negative")
+    if min(options.parallel, options.search_seconds) < 1:
+        parser.error("--parallel and --search-seconds must be at least 1")
+    if min(options.jobs, options.shrink_seconds) < 0:
+        parser.error("--jobs and --shrink-seconds must not be negative")
     if options.promtact is not None:
         if not (binary := shutil.which(options.promtact)):
             parser.error(f"{options.promtact} is not an executable")

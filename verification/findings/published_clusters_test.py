@@ -20,16 +20,17 @@ ROW = {"report": "a/b/issues/1", "summary": "loses writes", "broken": ["sid", "d
        "fixed": ["sid", "db", "2"], "symptom": ["lost", "^crash"], "logged": ["snapshot"],
        "scenario": {"cluster": {"command": ["db"]}},
        "schedule": {"cluster": {"actions": [{"type": "restart"}]}}}
-HIT = {"strategy": "aimed", "schedule": {"seed": "1", "faults": []}}
+HIT = {"seconds": 9, "schedule": {"seed": "1", "faults": []}}
 
 # A search that hits at once, and whose saved file fails in the reruns 1 to 7.
 FINDS = """
+trap '' INT
 case $7 in */run-[1-7]|*/search-*) cp -r "$HERE/a/hit" $7;;
   *) echo '{"verdict": "pass"}'; exit;; esac
-echo '{"seed": "5", "steps": 90, "cluster": {}}' > $7/saved.json
+echo '{"seed": "5", "steps": 90, "faults": [{}], "cluster": {}}' > $7/failure.json
 echo "$@" >> "$HERE/calls"
 printf '{"verdict": "fail", "runs": [{"number": 1, "verdict": "fail"}], "failure": {"original":
-  "%s", "scenario": "%s", "reruns": 10, "reproduced": 10}}' "$HERE/a/hit.json" $7/saved.json
+  "%s", "scenario": "%s", "reruns": 10, "reproduced": 10}}' "$HERE/a/hit.json" $7/failure.json
 """
 
 
@@ -70,10 +71,10 @@ class Decisions(unittest.TestCase):
             report = write_run(run, "fail" if reason else "pass", reason)
             runs = [{"number": number, "verdict": "pass"} for number in range(1, count + 1)]
             runs[-1]["verdict"] = report["verdict"]
-            reports.append(report | {"runs": runs, "failure": reason and {
+            reports.append(report | {"runs": runs, "found": 1, "failure": reason and {
                 "original": f"{run}.json", "strategy": "aimed"}})
         with mock.patch.object(Runner, "chaos", side_effect=reports) as chaos:
-            result = Runner("", self.bug, self.here, "", 1).search(1000, 40)
+            result = Runner("", self.bug, self.here, "", 1, float("inf")).search(1000)
         return result, " ".join(chaos.call_args.args[2:])
 
     def command(self, script, *arguments):
@@ -102,20 +103,27 @@ class Decisions(unittest.TestCase):
             with self.subTest(change), self.assertRaisesRegex(ValueError, r"db-1\.json: "):
                 self.load(**change)
 
-    def test_another_failure_uses_up_runs_and_is_no_hit(self):
+    def test_another_failure_uses_up_seeds_and_is_no_hit(self):
         result, flags = self.search((7, "exit"), (5, "2 lost"))
-        self.assertIn("--runs 33 --seed 1007", flags)
+        self.assertIn("--seed 1007", flags)
         self.assertEqual((result["runs"], result["hit"]["reason"]), (12, "2 lost"))
         self.assertEqual([other["reason"] for other in result["other_failures"]], ["exit"])
-        result, _ = self.search((39, "exit"), (1, "exit"))
+        result, _ = self.search((39, "exit"), (1, None))
         self.assertEqual((result["runs"], result["hit"]), (40, None))
 
-    def test_two_seeds_must_hit_and_misses_stay(self):
-        self.bug.record("search-1000", {"runs": 9, "hit": HIT})
-        self.bug.record("search-2000", self.search((40, None))[0])
-        self.assertEqual(cluster_table.broken_row(self.bug)[3:5], ["undecided", "9, miss, not run"])
-        self.bug.record("search-3000", {"runs": 40, "hit": HIT})
-        self.assertEqual(cluster_table.broken_row(self.bug)[3:5], ["yes", "9, miss, 40"])
+    def test_both_arms_are_scored_in_seconds_and_misses_stay(self):
+        ran = {"search_seconds": 600, "load": 2, "load_max": 3, "out_of_time": True}
+        self.bug.record("search-1000", ran | {"hit": HIT | {"seconds": 100}})
+        self.bug.record("search-2000", ran | {"hit": None})
+        self.bug.record("uniform-2000", ran | {"hit": HIT})
+        self.assertEqual(cluster_table.broken_row(self.bug)[3:5], ["100 s, miss", "not run, 9 s"])
+        self.assertRegex(cluster_table.summary([self.bug]),
+                         r"search: 1 of 2 .* mean is 350 s.*\n.*draws: 1 of 1 ")
+
+    def test_the_arms_differ_only_in_their_draws(self):
+        self.command('shift 7; echo "$@" >> $HERE/calls', "--steps=search-1,uniform-1")
+        guided, uniform = (self.here / "calls").read_text().splitlines()
+        self.assertEqual(uniform, guided + " --weights uniform")
 
     def test_results_of_other_inputs_are_dropped(self):
         self.bug.record("search-1000", {"runs": 9, "hit": HIT})
@@ -147,10 +155,10 @@ class Decisions(unittest.TestCase):
         write_run(self.here / "a/hit")
         _, page = self.command(FINDS, "--steps=search,repeat", "--parallel=2")
         self.assertIn("| 7 of 10 |", page)
-        self.assertIn("median is 7 hits", page)
+        self.assertIn("median of 1 faults. Of the 1 that were rerun, 1 hit", page)
         calls = (self.here / "calls").read_text()
-        self.assertEqual(calls.count("--shrink-time 600s\n"), 1)
-        self.assertEqual(calls.count("search-1000/saved.json"), 7)
+        self.assertEqual(sum("saved" in hit for hit in cluster_table.hits(self.bug.results())), 1)
+        self.assertEqual(calls.count("search-1000/failure.json"), 7)
         self.command(FINDS, "--steps=search,repeat", "--resume")
         self.assertEqual((self.here / "calls").read_text(), calls)
 
@@ -164,12 +172,14 @@ class Decisions(unittest.TestCase):
         ended = "import signal; signal.signal(2, signal.SIG_DFL); signal.alarm(60); signal.pause()"
         _, page = self.command(f"exec python3 -c '{ended}'", "--steps=search-1,search-2",
                                "--search-seconds=1")
-        self.assertIn("| no | out of time at 0, out of time at 0, not run |", page)
+        self.assertIn("| miss, miss |", page)
 
     def test_a_crash_replaces_a_hit_but_an_unsupported_host_does_not(self):
         hit, _ = self.search((9, "2 lost"))
-        self.bug.record("search-1000", hit | {"host": "a host", "cpu_seconds": 1})
-        for script, status, cell in (("exit 77", 77, "| 9, not"), ("exit 139", 0, "| gave up")):
+        self.bug.record("search-1000", hit | {
+            "hit": HIT, "host": "a host", "cpu_seconds": 1, "search_seconds": 600, "load": 1,
+            "load_max": 1})
+        for script, status, cell in (("exit 77", 77, "| 9 s |"), ("exit 139", 0, "| gave up")):
             code, page = self.command(script)
             self.assertEqual(code, status)
             self.assertIn(cell, page)
