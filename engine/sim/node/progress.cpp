@@ -222,9 +222,10 @@ void RequestProgress::count_refusal(const Pending& read, std::uint64_t weight) {
 /// The fewest failures on one of them. A follower refuses every key, which says nothing about any.
 std::uint64_t RequestProgress::on_serving_members(const Refusals& reads) const {
     std::uint64_t least = UINT64_MAX;
-    for (std::size_t i = 0; i < servers_.size(); ++i)
+    for (std::size_t i = 0; i < servers_.size(); ++i) {
         if (servers_[i].member && servers_[i].serves_reads)
             least = std::min(least, reads.failures[i]);
+    }
     return least == UINT64_MAX ? std::ranges::min(reads.failures) : least;
 }
 

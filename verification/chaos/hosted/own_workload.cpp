@@ -104,9 +104,10 @@ class EventualCounter final : public OwnWorkload {
             return {fmt::format(
                 "node {} has {} and node {} has {}", first_node, first.value, node, one.value)};
         }
-        if (first.value == outdated_)
+        if (first.value == outdated_) {
             return {
                 .problem = fmt::format("all members still have {} after a new add", first.value)};
+        }
         return {.problem = check_with(first).text};
     }
     // A final read without a result keeps the last read of the load from counting as final.

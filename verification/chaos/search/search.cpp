@@ -141,8 +141,7 @@ class Searcher {
             "saved: {}, with {}", path.string(),
             strings::counted(found.schedule.items.size(), "fault")));
         if (file.has_password())
-            warn("the saved scenario holds the client's password; remove it before you share the "
-                 "file");
+            warn("the saved scenario holds the client's password; remove it before sharing");
         return {};
     }
 

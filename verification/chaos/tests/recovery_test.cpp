@@ -3,6 +3,7 @@
 //
 // The update after the recovery, on a store in memory of which one node changes its habits after
 // the load. log_workload_test.cpp has the logs.
+#include <algorithm>
 #include <numeric>
 #include <thread>
 

@@ -50,11 +50,12 @@ Coverage count_calls(const Plan& plan, std::span<const Call> calls, std::uint64_
         if (!call.ok()) continue;
         NodeCoverage& node = coverage.nodes.at(parse_u64(call.record.node).value_or(0) - 1);
         if (call.record.begin_ns >= read_back_ns) {
-            // A hosted program's node also gets the reads that the others have declined.
-            if (plan.cluster.speaks != Dialect::none &&
-                !read_back.emplace(call.record.node, call.steps.empty() ? 0 : call.steps[0].key)
-                     .second)
-                continue;
+            // A hosted program's node also gets the reads that the others have declined, and a
+            // lock is taken several times.
+            const bool repeats =
+                plan.cluster.speaks != Dialect::none || call.action == Action::acquire;
+            const std::uint64_t key = call.steps.empty() ? call.key : call.steps[0].key;
+            if (repeats && !read_back.emplace(call.record.node, key).second) continue;
             if (plan.workload->type != Type::log) node.read_back += objects_covered(call);
             if (call.is_final) node.read_back = 1;
             continue;
