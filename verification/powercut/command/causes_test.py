@@ -62,7 +62,7 @@ for number in (0, 1, 2, 2 + int(sys.argv[3])):
 TRUNCATING_STORE = """
 cd "$1"
 size=$(grep -a ';$' log | wc -c)
-[ "$3" != careful ] || cat log >/dev/null
+[ "$3" != careful ] || { kept=$(grep -a ';$' log); size=$((${#kept} + 1)); }
 [ "$3$size" != slow0 ] || for n in 1 2 3; do sleep 0.5; mkdir busy; rmdir busy; done
 truncate -s "$size" log
 for n in 1 2; do echo "$2-$n;" >>log; sync log; echo "$2-$n;"; done
