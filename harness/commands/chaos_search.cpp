@@ -19,7 +19,8 @@ ChaosSearchFlags::ChaosSearchFlags(FlagSet& flags) : flags_(flags) {
         "search: clusters at once; 0: one per core (at most 8; 1 without {data})");
     flags.flag("no-feedback", no_feedback_, "search: aim no fault at what earlier runs showed");
     flags.text(
-        "weights,kinds=LIST", kinds_, "search: the kinds to draw, such as crash=5,pause,split");
+        "weights,kinds=LIST", kinds_,
+        "search: the kinds to draw, such as crash=5,pause,split, or uniform");
     flags.text(
         "shard=I/N", shard_, "search: run part I/N; auto or auto/N asks MPI, Slurm or Kubernetes");
     flags.text(

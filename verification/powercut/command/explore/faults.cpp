@@ -132,6 +132,18 @@ posix::RecordOptions options_for(const Fault& fault, bool survey) {
         .stepped_stores = fault.stepped_stores};
 }
 
+Scenario repetition_of(const Scenario& base, posix::Recording recording, Station& station) {
+    return {
+        .model = {std::move(recording), base.model.sector_bytes()},
+        .phase = base.phase,
+        .run = base.run,
+        .earlier_lines = base.earlier_lines,
+        .parent = base.parent,
+        .origin = base.origin,
+        .outside = station.take_outside(),
+        .long_time = base.long_time};
+}
+
 } // namespace
 
 void add_repeat(Group& group, const Fault& fault) {
@@ -242,17 +254,7 @@ record_fault(Station& station, const Subject& subject, const FirstRun& first, Fa
     const auto at = std::ranges::find_if(recording.ops, [](const posix::Op& op) {
         return op.failed || op.call == posix::Call::kill || op.call == posix::Call::error;
     });
-    if (survey) {
-        return std::optional(FaultRun{
-            {.model = {std::move(recording), plan.sector_bytes},
-             .phase = base.phase,
-             .run = base.run,
-             .earlier_lines = base.earlier_lines,
-             .parent = base.parent,
-             .origin = base.origin,
-             .outside = station.take_outside()}});
-    }
-    if (at == recording.ops.end()) {
+    if (!survey && at == recording.ops.end()) {
         posix::CallFault& wider = fault.error.fault;
         if (wider.name == 0 && wider.inode == 0) return std::optional<FaultRun>();
         wider.name = wider.inode = 0;
@@ -260,18 +262,13 @@ record_fault(Station& station, const Subject& subject, const FirstRun& first, Fa
         return record_fault(station, subject, first, fault);
     }
     const auto point = static_cast<Index>(at - recording.ops.begin());
-    const Phase after_error = at->failed ? Phase::after_failed_sync : Phase::after_io_error;
-    return std::optional(FaultRun{
-        {.model = {std::move(recording), plan.sector_bytes},
-         .phase = kill ? Phase::after_kill : after_error,
-         .run = base.run + (restarts ? 1 : 0),
-         .first = point,
-         .earlier_lines = base.earlier_lines,
-         .parent = base.parent,
-         .origin = base.origin,
-         .outside = station.take_outside(),
-         .long_time = base.long_time},
-        restarts && outcome->failed()});
+    Scenario run = repetition_of(base, std::move(recording), station);
+    if (survey) return std::optional(FaultRun{std::move(run)});
+    run.phase = run.model.op(point).failed ? Phase::after_failed_sync : Phase::after_io_error;
+    if (kill) run.phase = Phase::after_kill;
+    if (restarts) ++run.run;
+    run.first = point;
+    return std::optional(FaultRun{std::move(run), restarts && outcome->failed()});
 }
 
 // A time, a random name or a race also gives other bytes, but does not follow the error as it is
