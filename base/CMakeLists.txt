@@ -12,7 +12,7 @@ promtact_library(base SOURCES os/atomic_file.cpp disk/block_device.cpp os/clock.
   os/log_queue.cpp os/unique_fd.cpp process/process.cpp markup/chart_axis.cpp markup/markup.cpp
   process/clock_tracer.cpp process/kernel_timeouts.cpp process/unshifted_time.cpp core/base64.cpp json/json_line.cpp
   process/file_inputs.cpp process/input_tracer.cpp process/wall_deadlines.cpp os/saved_failure.cpp
-  os/private_files.cpp process/ignored_signals.cpp
+  os/private_files.cpp process/ignored_signals.cpp process/registers.cpp
   DEPENDS promtact::base_pure PRIVATE OpenSSL::Crypto nlohmann_json::nlohmann_json)
 if(TARGET promtact_base AND NOT PROMTACT_SANITIZE) # assembly is invisible to the sanitizers
   promtact_use_if_present(base PkgConfig::ISAL PROMTACT_HAVE_ISAL)

@@ -27,6 +27,10 @@ function(promtact_settings target)
                                   POSITION_INDEPENDENT_CODE ON)
   target_compile_options(${target} PRIVATE ${PROMTACT_WARNINGS} -fno-omit-frame-pointer
                          "-ffile-prefix-map=${PROJECT_SOURCE_DIR}=.")
+  # By default arm64 has an unsigned char and rounds a * b + c once. Results must equal those of x86-64.
+  if(CMAKE_SYSTEM_PROCESSOR STREQUAL aarch64)
+    target_compile_options(${target} PRIVATE -fsigned-char -ffp-contract=off -Wno-psabi)
+  endif()
   # A private header of a sibling folder is named from the top folder: "snapshot/snapshot_pump_internal.hpp".
   file(RELATIVE_PATH folder "${PROJECT_SOURCE_DIR}" "${CMAKE_CURRENT_SOURCE_DIR}")
   string(REGEX REPLACE "/.*" "" folder "${folder}")

@@ -27,22 +27,16 @@
 #include <linux/futex.h>
 
 #include <promtact/base/clock_tracer.hpp>
+#include <promtact/base/seccomp_filter.hpp>
 #include <promtact/base/shared_tracer.hpp>
 
 #include "forked_tracer_internal.hpp"
-
-#if defined(__x86_64__)
-#include <promtact/base/seccomp_filter.hpp>
-
 #include "kernel_timeouts_internal.hpp"
 #include "thread_states_internal.hpp"
 #include "unshifted_time_internal.hpp"
 #include "wall_deadlines_internal.hpp"
-#endif
 
 namespace promtact::process {
-
-#if defined(__x86_64__)
 
 namespace {
 
@@ -160,6 +154,7 @@ class ClockTracer {
     }
 
     void forget(pid_t thread, bool exited) {
+        first_arguments_.erase(thread);
         replaced_.erase(thread);
         reading_.erase(thread);
         waiting_.erase(thread);
@@ -168,27 +163,39 @@ class ClockTracer {
         if (exited) threads_.remove(thread);
     }
 
+    // At an exec, at the entry of a call, or with `event` 0 at its end. False if it was killed.
+    bool serve_call(pid_t thread, int event) {
+        auto registers = event == 0 ? Registers::at_exit(thread, first_arguments_[thread])
+                                    : Registers::at_entry(thread);
+        if (!registers) return false;
+        if (event == PTRACE_EVENT_EXEC) {
+            forget(thread, false);
+            if (shifts_ && !hide_vdso(thread, *registers)) note_miss(thread);
+            return true;
+        }
+        first_arguments_[thread] = registers->arguments[0];
+        event == 0 ? finish_call(thread, *registers) : intercept(thread, *registers);
+        registers->store(thread);
+        return true;
+    }
+
     void resume(pid_t thread, int signal, int event) {
         const bool call_ended = signal == (SIGTRAP | 0x80);
         if (event == PTRACE_EVENT_STOP && signal != SIGTRAP) { // paused, until SIGCONT
             ::ptrace(PTRACE_LISTEN, thread, nullptr, nullptr);
             return;
         }
-        Registers registers{};
         const bool ours = call_ended || event == PTRACE_EVENT_EXEC || event == PTRACE_EVENT_SECCOMP;
-        if (ours && ::ptrace(PTRACE_GETREGS, thread, nullptr, &registers) != 0) return; // killed
-        if (event == PTRACE_EVENT_EXEC) {
-            forget(thread, false);
-            if (shifts_ && !hide_vdso(thread, registers)) note_miss(thread);
-        } else if (ours) {
-            call_ended ? finish_call(thread, registers) : intercept(thread, registers);
-            ::ptrace(PTRACE_SETREGS, thread, nullptr, &registers);
+        if (ours) {
+            if (!serve_call(thread, event)) return;
         } else if (program_ != 0 && event >= PTRACE_EVENT_FORK && event <= PTRACE_EVENT_CLONE) {
             unsigned long created = 0;
             ::ptrace(PTRACE_GETEVENTMSG, thread, nullptr, &created);
             threads_.add(static_cast<pid_t>(created));
             state_.may_wait = true;
-        } else if (program_ != 0 && event == 0 && signal == SIGSEGV && answer_rdtsc(thread)) {
+        } else if (
+            program_ != 0 && event == 0 && signal == SIGSEGV &&
+            answer_counter_read(thread, state_.offset_ns)) {
             signal = 0;
         }
         const long delivered = ours || event != 0 ? 0 : signal;
@@ -199,42 +206,16 @@ class ClockTracer {
         ::ptrace(stops_after_call ? PTRACE_SYSCALL : PTRACE_CONT, thread, nullptr, delivered);
     }
 
-    // False if the thread has faulted at something other than rdtsc or rdtscp.
-    bool answer_rdtsc(pid_t thread) {
-        Registers registers{};
-        std::array<std::uint8_t, 2> opcode{};
-        std::uint8_t third = 0;
-        if (::ptrace(PTRACE_GETREGS, thread, nullptr, &registers) != 0 ||
-            !read_from(thread, registers.rip, opcode) || opcode[0] != 0x0f) {
-            return false;
-        }
-        const bool with_cpu =
-            opcode[1] == 0x01 && read_from(thread, registers.rip + 2, third) && third == 0xf9;
-        if (opcode[1] != 0x31 && !with_cpu) return false;
-        constexpr std::uint64_t ticks_per_ns_max = 6;
-        const std::uint64_t ticks =
-            __builtin_ia32_rdtsc() +
-            ticks_per_ns_max * static_cast<std::uint64_t>(state_.offset_ns.load());
-        registers.rax = ticks & UINT32_MAX;
-        registers.rdx = ticks >> 32;
-        if (with_cpu) registers.rcx = 0;
-        registers.rip += with_cpu ? 3 : 2;
-        return ::ptrace(PTRACE_SETREGS, thread, nullptr, &registers) == 0;
-    }
-
     // A thread that a fault has just killed has missed nothing.
     void note_miss(pid_t thread) {
-        Registers unused{};
-        if (::ptrace(PTRACE_GETREGS, thread, nullptr, &unused) == 0) state_.missed = true;
+        if (Registers::at_entry(thread)) state_.missed = true;
     }
 
     // The stack has argc, the arguments, the environment and the auxiliary vector.
     static bool hide_vdso(pid_t thread, const Registers& registers) {
-        constexpr std::uint64_t code_segment_64 = 0x33;
         std::uint64_t word = 0;
-        if (registers.cs != code_segment_64 || !read_from(thread, registers.rsp, word))
-            return false;
-        std::uint64_t at = registers.rsp + 8 * (word + 2);
+        if (!registers.is_64_bit() || !read_from(thread, registers.stack(), word)) return false;
+        std::uint64_t at = registers.stack() + 8 * (word + 2);
         for (word = 1; word != 0; at += 8)
             if (!read_from(thread, at, word)) return false;
         for (Elf64_auxv_t entry{}; read_from(thread, at, entry); at += sizeof entry) {
@@ -248,7 +229,7 @@ class ClockTracer {
     }
 
     void intercept(pid_t thread, Registers& registers) {
-        const std::uint64_t call = registers.orig_rax;
+        const std::uint64_t call = registers.number;
         if (const auto timeout = timeout_argument(registers))
             return intercept_wait(thread, registers, *timeout);
         if (sets_timer(registers)) return intercept_timer(thread, registers);
@@ -258,9 +239,9 @@ class ClockTracer {
         }
         if (call == SYS_futex) return; // an operation whose fourth argument is no timeout
         ++state_.reads; // first, so that a read that is counted after a jump has seen it
-        const auto clock = static_cast<clockid_t>(registers.rdi);
+        const auto clock = static_cast<clockid_t>(registers.arguments[0]);
         // A negative id names the clock of a device, or the CPU time of a given process.
-        const bool answered_here = call == SYS_gettimeofday || call == SYS_time ||
+        const bool answered_here = call == SYS_gettimeofday || call == old_time ||
                                    (call == SYS_clock_gettime && clock >= 0);
         if (!answered_here) {
             reading_.insert(thread);
@@ -277,32 +258,31 @@ class ClockTracer {
         };
         bool written = false;
         if (call == SYS_clock_gettime) {
-            written = write_to(thread, registers.rsi, now);
-        } else if (call == SYS_time) {
-            written = fill(registers.rdi, now.tv_sec);
+            written = write_to(thread, registers.arguments[1], now);
+        } else if (call == old_time) {
+            written = fill(registers.arguments[0], now.tv_sec);
         } else {
-            written = fill(registers.rdi, timeval{now.tv_sec, now.tv_nsec / 1000}) &&
-                      fill(registers.rsi, std::array<int, 2>{}); // the time zone
+            written = fill(registers.arguments[0], timeval{now.tv_sec, now.tv_nsec / 1000}) &&
+                      fill(registers.arguments[1], std::array<int, 2>{}); // the time zone
         }
-        const std::int64_t result = call == SYS_time ? now.tv_sec : 0;
-        registers.rax = static_cast<std::uint64_t>(written ? result : -EFAULT);
-        registers.orig_rax = UINT64_MAX; // the kernel skips the call
+        const std::int64_t result = call == old_time ? now.tv_sec : 0;
+        registers.result = written ? result : -EFAULT;
+        registers.next = Registers::Next::answer;
     }
 
     // Until the call ends, an argument points to a copy of `value` below the thread's stack.
     template <class T>
     void substitute(pid_t thread, Registers& registers, std::size_t index, const T& value) {
-        constexpr std::uint64_t red_zone = 128;
-        const std::uint64_t copy = registers.rsp - red_zone - sizeof value;
+        const std::uint64_t copy = registers.scratch(sizeof value);
         if (!write_to(thread, copy, value)) return note_miss(thread);
-        replaced_[thread] = {index, std::exchange(argument(registers, index), copy)};
+        replaced_[thread] = {index, std::exchange(registers.arguments[index], copy)};
     }
 
     // The kernel compares a deadline with the host's clock. Untranslated, a timed wait on a
     // condition variable would last as much longer or shorter as the clock is off.
     void intercept_wait(pid_t thread, Registers& registers, TimeoutArgument timeout) {
         using Form = TimeoutArgument::Form;
-        auto& given = argument(registers, timeout.index);
+        auto& given = registers.arguments[timeout.index];
         if (program_ != 0) {
             state_.may_wait = true;
             waiting_.insert(thread);
@@ -321,12 +301,11 @@ class ClockTracer {
     }
 
     void intercept_timer(pid_t thread, Registers& registers) {
-        const bool has_flags =
-            registers.orig_rax != SYS_alarm && registers.orig_rax != SYS_setitimer;
+        const bool has_flags = registers.number != old_alarm && registers.number != SYS_setitimer;
         itimerspec setting{};
         timespec& deadline = setting.it_value;
         const bool valid =
-            has_flags && read_from(thread, registers.rdx, setting) && is_valid(deadline);
+            has_flags && read_from(thread, registers.arguments[2], setting) && is_valid(deadline);
         if (program_ != 0) {
             state_.may_wait = true;
             timeouts_.note_timer(thread, registers, state_.offset_ns);
@@ -334,7 +313,7 @@ class ClockTracer {
             return;
         }
         const auto disarms = [&] { return deadline.tv_sec == 0 && deadline.tv_nsec == 0; };
-        if (!valid || (registers.rsi & TIMER_ABSTIME) == 0 || disarms()) return;
+        if (!valid || (registers.arguments[1] & TIMER_ABSTIME) == 0 || disarms()) return;
         deadline = translated(deadline);
         if (disarms()) deadline.tv_nsec = 1;
         substitute(thread, registers, 2, setting);
@@ -342,11 +321,10 @@ class ClockTracer {
 
     void finish_call(pid_t thread, Registers& registers) {
         if (const auto original = replaced_.extract(thread))
-            argument(registers, original.mapped().index) = original.mapped().value;
+            registers.arguments[original.mapped().index] = original.mapped().value;
         if (waiting_.erase(thread) != 0) timeouts_.end_wait(thread, registers);
         deadlines_.end_call(thread, registers);
-        if (reading_.erase(thread) != 0 && static_cast<std::int64_t>(registers.rax) >= 0)
-            shift_result(thread, registers);
+        if (reading_.erase(thread) != 0 && registers.result >= 0) shift_result(thread, registers);
     }
 
     // Of a call that the kernel has answered. Whole seconds are enough to make a timeout expire.
@@ -358,22 +336,23 @@ class ClockTracer {
             if (result != 0 && read_from(thread, result + field, value))
                 write_to(thread, result + field, value + amount);
         };
-        switch (registers.orig_rax) {
+        switch (registers.number) {
         case SYS_times:
-            registers.rax += static_cast<std::uint64_t>(seconds * ticks_per_second);
-            add(registers.rdi, offsetof(tms, tms_utime), seconds * ticks_per_second);
-            return add(registers.rdi, offsetof(tms, tms_stime), seconds * ticks_per_second);
+            registers.result += seconds * ticks_per_second;
+            add(registers.arguments[0], offsetof(tms, tms_utime), seconds * ticks_per_second);
+            return add(
+                registers.arguments[0], offsetof(tms, tms_stime), seconds * ticks_per_second);
         case SYS_getrusage:
-            add(registers.rsi, offsetof(rusage, ru_utime), seconds);
-            return add(registers.rsi, offsetof(rusage, ru_stime), seconds);
+            add(registers.arguments[1], offsetof(rusage, ru_utime), seconds);
+            return add(registers.arguments[1], offsetof(rusage, ru_stime), seconds);
         case SYS_sysinfo:
-            return add(registers.rdi, offsetof(struct sysinfo, uptime), seconds);
+            return add(registers.arguments[0], offsetof(struct sysinfo, uptime), seconds);
         case SYS_adjtimex:
-            return shift_timex(thread, registers.rdi);
+            return shift_timex(thread, registers.arguments[0]);
         case SYS_clock_adjtime:
-            return shift_timex(thread, registers.rsi);
+            return shift_timex(thread, registers.arguments[1]);
         default:
-            return add(registers.rsi, offsetof(timespec, tv_sec), seconds);
+            return add(registers.arguments[1], offsetof(timespec, tv_sec), seconds);
         }
     }
 
@@ -397,6 +376,7 @@ class ClockTracer {
     std::map<pid_t, Replaced> replaced_{}; // by thread in a call: the argument that it gave
     std::set<pid_t> reading_{};            // threads in a call whose result is to be shifted
     std::set<pid_t> waiting_{};            // threads in a wait that timeouts_ follows
+    std::map<pid_t, std::uint64_t> first_arguments_{}; // by thread, of its latest call
     KernelTimeouts timeouts_{};
     ThreadStates threads_{};
     std::map<pid_t, std::uint64_t> stops_{}; // by thread, since time last passed
@@ -456,6 +436,7 @@ become_tracer(pid_t program, int attached, TracedClock& clock, TracerGuest* gues
 } // namespace
 
 int attach_clock_tracer(int pid) {
+    if (native_architecture == 0) return ENOSYS;
     constexpr long options = PTRACE_O_TRACESECCOMP | PTRACE_O_TRACEEXEC | PTRACE_O_TRACEFORK |
                              PTRACE_O_TRACEVFORK | PTRACE_O_TRACECLONE | PTRACE_O_TRACESYSGOOD |
                              PTRACE_O_EXITKILL;
@@ -463,9 +444,10 @@ int attach_clock_tracer(int pid) {
 }
 
 int stop_at_clock_calls(Clocks clocks) {
+    if (native_architecture == 0) return ENOSYS;
     SeccompFilter filter;
     filter.trace(SYS_gettimeofday);
-    filter.trace(SYS_time);
+    filter.trace(old_time);
     filter.trace(SYS_adjtimex);
     clocks == Clocks::all ? trace_all_clocks(filter) : trace_wall_clock(filter);
     return filter.install();
@@ -497,7 +479,7 @@ int fork_under_shared_tracer(TracedClock& clock, TracerGuest* guest) {
     if (::read(attached[0], &error, sizeof error) < 0) return errno;
     if (error != 0) return error;
     if (::prctl(PR_SET_NO_NEW_PRIVS, 1L, 0L, 0L, 0L) != 0) return errno;
-    if (::prctl(PR_SET_TSC, long{PR_TSC_SIGSEGV}) != 0) return errno;
+    if (can_trap_counter() && ::prctl(PR_SET_TSC, long{PR_TSC_SIGSEGV}) != 0) return errno;
     // With slack, a loop that is behind its deadlines would sleep a little, and seem to be blocked.
     if (::prctl(PR_SET_TIMERSLACK, 1L) != 0) return errno;
     error = stop_at_timeouts();
@@ -523,33 +505,6 @@ std::optional<std::uint64_t> pass_time(
     }
     return std::nullopt;
 }
-
-#else
-
-int attach_clock_tracer(int) {
-    return ENOSYS;
-}
-
-int stop_at_clock_calls(Clocks) {
-    return ENOSYS;
-}
-
-void serve_clock_calls(TracedClock&) {}
-
-void serve_clock_calls(TracedClock&, std::atomic<std::int64_t>&) {}
-
-void serve_traced_calls(TracedClock&, std::atomic<std::int64_t>&, bool, TracerGuest*) {}
-
-int fork_under_shared_tracer(TracedClock&, TracerGuest*) {
-    return ENOSYS;
-}
-
-std::optional<std::uint64_t>
-pass_time(Process&, TracedClock&, std::chrono::nanoseconds, std::chrono::milliseconds) {
-    return std::nullopt;
-}
-
-#endif
 
 int fork_under_clock_tracer(TracedClock& clock) {
     return fork_under_shared_tracer(clock, nullptr);

@@ -25,13 +25,9 @@
 #include <promtact/base/ignored_signals.hpp>
 #include <promtact/base/unique_fd.hpp>
 
-#if defined(__x86_64__)
 #include "kernel_timeouts_internal.hpp"
-#endif
 
 namespace promtact::process {
-
-#if defined(__x86_64__)
 
 namespace ignored_signals {
 
@@ -59,10 +55,6 @@ struct Transfer {
 };
 
 namespace {
-
-std::int64_t result_of(const Registers& call) {
-    return static_cast<std::int64_t>(call.rax);
-}
 
 std::uint64_t signal_set(int thread, std::string_view field) {
     std::ifstream status("/proc/" + std::to_string(thread) + "/status");
@@ -103,18 +95,20 @@ std::deque<Buffer> vector_at(int thread, std::uint64_t address, std::uint64_t co
 // All that the call asked for, unless it may return less anyway. Without a `call` in the result,
 // the rest cannot be requested.
 Transfer requested_by(int thread, const Registers& call) {
-    const std::uint64_t number = call.orig_rax;
+    const std::uint64_t number = call.number;
     Transfer all;
     bool possible = true;
     if (number == SYS_write || number == SYS_writev) {
-        all.buffers = {{call.rsi, call.rdx}};
-        if (number == SYS_writev) all.buffers = vector_at(thread, call.rsi, call.rdx);
+        all.buffers = {{call.arguments[1], call.arguments[2]}};
+        if (number == SYS_writev)
+            all.buffers = vector_at(thread, call.arguments[1], call.arguments[2]);
     } else if (number == SYS_sendto || number == SYS_recvfrom) {
-        all = {.flags = call.r10, .buffers = {{call.rsi, call.rdx}}};
+        all = {.flags = call.arguments[3], .buffers = {{call.arguments[1], call.arguments[2]}}};
     } else if (msghdr message{}; (number == SYS_sendmsg || number == SYS_recvmsg) &&
-                                 read_from(thread, call.rsi, message)) {
+                                 read_from(thread, call.arguments[1], message)) {
         const auto vector = reinterpret_cast<std::uint64_t>(message.msg_iov);
-        all = {.flags = call.rdx, .buffers = vector_at(thread, vector, message.msg_iovlen)};
+        all = {
+            .flags = call.arguments[2], .buffers = vector_at(thread, vector, message.msg_iovlen)};
         possible = number == SYS_sendmsg || message.msg_controllen == 0;
     }
     const bool receives = number == SYS_recvfrom || number == SYS_recvmsg;
@@ -125,7 +119,7 @@ Transfer requested_by(int thread, const Registers& call) {
 }
 
 // Whether the call is none that can be continued, and has done less than it was asked to.
-bool stays_short(int thread, Registers call) {
+bool stays_short(int thread, const Registers& call) {
     constexpr auto counts = std::to_array<std::pair<std::uint64_t, std::size_t>>(
         {{SYS_sendfile, 3},
          {SYS_splice, 4},
@@ -136,20 +130,28 @@ bool stays_short(int thread, Registers call) {
          {SYS_io_pgetevents, 1},
          {SYS_read, 2}});
     const bool is_short = std::ranges::any_of(counts, [&](const auto& one) {
-        return one.first == call.orig_rax && call.rax < argument(call, one.second);
+        return one.first == call.number && std::cmp_less(call.result, call.arguments[one.second]);
     });
-    return is_short && (call.orig_rax != SYS_read || S_ISCHR(file_type(thread, call.rdi)));
+    return is_short && (call.number != SYS_read || S_ISCHR(file_type(thread, call.arguments[0])));
+}
+
+bool may_be_cut_short(int thread, const Registers& call) {
+    if (call.result <= 0) return call.result == -EINTR;
+    Transfer rest = requested_by(thread, call);
+    rest.advance(static_cast<std::uint64_t>(call.result));
+    return !rest.buffers.empty() || stays_short(thread, call);
 }
 
 // Has no buffers if the call is to return as it is.
 Transfer rest_of(int thread, const Registers& call, const std::function<void()>& on_change) {
     if (stays_short(thread, call)) on_change();
     Transfer rest = requested_by(thread, call);
-    rest.advance(call.rax);
-    const mode_t type = rest.buffers.empty() ? 0 : file_type(thread, call.rdi);
+    rest.advance(static_cast<std::uint64_t>(call.result));
+    const mode_t type = rest.buffers.empty() ? 0 : file_type(thread, call.arguments[0]);
     if (!S_ISSOCK(type) && !S_ISFIFO(type) && !S_ISCHR(type)) return {};
     const UniqueFd owner(static_cast<int>(::syscall(SYS_pidfd_open, process_of(thread), 0)));
-    const UniqueFd file(static_cast<int>(::syscall(SYS_pidfd_getfd, owner.get(), call.rdi, 0)));
+    const UniqueFd file(
+        static_cast<int>(::syscall(SYS_pidfd_getfd, owner.get(), call.arguments[0], 0)));
     if (file && (::fcntl(file.get(), F_GETFL) & O_NONBLOCK) != 0) return {};
     const auto option = [&file](int name, auto value) {
         socklen_t size = sizeof value;
@@ -166,8 +168,9 @@ Transfer rest_of(int thread, const Registers& call, const std::function<void()>&
 }
 
 // Unset if the wait is endless.
-std::optional<Clock::time_point> deadline_of(int thread, Registers call, TimeoutArgument timeout) {
-    const std::uint64_t given = argument(call, timeout.index);
+std::optional<Clock::time_point>
+deadline_of(int thread, const Registers& call, TimeoutArgument timeout) {
+    const std::uint64_t given = call.arguments[timeout.index];
     if (timeout.form == TimeoutArgument::Form::milliseconds) {
         if (static_cast<int>(given) < 0) return std::nullopt;
         return Clock::now() + std::chrono::milliseconds(static_cast<int>(given));
@@ -194,50 +197,50 @@ class IgnoredSignals::Remainder {
         int thread, const Registers& call, ignored_signals::Transfer rest,
         std::optional<Clock::time_point> deadline)
         : thread_(thread), original_(call), rest_(std::move(rest)), deadline_(deadline) {
-        PROMTACT_ASSERT(rest_.buffers.empty() == deadline_.has_value());
+        PROMTACT_ASSERT(rest_.buffers.empty() || !deadline_);
     }
 
+    [[nodiscard]] const Registers& original() const noexcept { return original_; }
+
     void issue() const {
-        constexpr std::uint64_t instruction_bytes = 2;
         Registers call = original_;
-        call.rip -= instruction_bytes;
-        call.rax = deadline_ ? call.orig_rax : rest_.call;
-        call.orig_rax = UINT64_MAX;
+        call.next = Registers::Next::repeat;
         if (deadline_) {
             shorten_timeout(call);
-        } else {
-            call.rsi = rest_.buffers.front().address;
-            call.rdx = rest_.buffers.front().size;
-            call.r10 = rest_.flags;
-            call.r8 = call.r9 = 0;
+        } else if (!rest_.buffers.empty()) {
+            const ignored_signals::Buffer buffer = rest_.buffers.front();
+            call.number = rest_.call;
+            call.arguments = {call.arguments[0], buffer.address, buffer.size, rest_.flags};
         }
-        ::ptrace(PTRACE_SETREGS, thread_, nullptr, &call);
+        call.store(thread_);
     }
 
     // At the entry or the exit of the call. Returns whether there is more to do.
     bool step() {
         inside_ = !inside_;
-        Registers call{};
-        if (inside_ || ::ptrace(PTRACE_GETREGS, thread_, nullptr, &call) != 0) return true;
-        const bool more = add(ignored_signals::result_of(call));
-        more ? issue() : finish();
+        if (inside_) return true;
+        const auto call = Registers::at_exit(thread_, original_.arguments[0]);
+        if (!call) return true;
+        const bool more = add(call->result);
+        more ? issue() : end(Registers::Next::finish);
         return more;
     }
 
     // Returns to the program with the result so far.
-    void finish() {
-        original_.orig_rax = UINT64_MAX; // so that no further signal continues it
-        ::ptrace(PTRACE_SETREGS, thread_, nullptr, &original_);
+    void end(Registers::Next how) {
+        original_.next = how;
+        original_.store(thread_);
     }
 
   private:
     bool add(std::int64_t result) {
-        constexpr std::int64_t restart_if_allowed = -512; // ERESTARTSYS
-        if (result == -EINTR || result == restart_if_allowed) return true;
+        if (result == -EINTR || (result <= restart_if_allowed && result >= continue_call))
+            return true;
+        const bool waits = rest_.buffers.empty();
+        if (waits) original_.result = result;
+        if (waits || result <= 0) return false;
+        original_.result += result;
         const auto count = static_cast<std::uint64_t>(result);
-        if (deadline_) original_.rax = count;
-        if (deadline_ || result <= 0) return false;
-        original_.rax += count;
         const bool whole = count == rest_.buffers.front().size;
         rest_.advance(count);
         if (rest_.buffers.empty()) return false;
@@ -247,53 +250,85 @@ class IgnoredSignals::Remainder {
     }
 
     void shorten_timeout(Registers& call) const {
-        constexpr std::uint64_t red_zone = 128;
         const TimeoutArgument timeout = *timeout_argument(original_);
         const std::chrono::nanoseconds left =
             std::max(*deadline_ - Clock::now(), Clock::duration{});
         const timespec time{left.count() / 1'000'000'000, left.count() % 1'000'000'000};
-        const std::uint64_t copy = call.rsp - red_zone - sizeof time;
+        const std::uint64_t copy = call.scratch(sizeof time);
         if (timeout.form == TimeoutArgument::Form::milliseconds) {
-            argument(call, timeout.index) = static_cast<std::uint64_t>(
+            call.arguments[timeout.index] = static_cast<std::uint64_t>(
                 std::chrono::ceil<std::chrono::milliseconds>(left).count());
         } else if (write_to(thread_, copy, time)) {
-            argument(call, timeout.index) = copy;
+            call.arguments[timeout.index] = copy;
         }
     }
 
     int thread_;
     Registers original_;
     ignored_signals::Transfer rest_;
-    std::optional<Clock::time_point> deadline_; // set for a wait
+    std::optional<Clock::time_point> deadline_; // set for a timed wait
     bool inside_ = false;
+};
+
+// For when Registers are not exact at a signal. A handler that has interrupted a call returns to
+// the end of that call, and leaves any value in place of the first argument.
+class IgnoredSignals::HandlerReturns {
+  public:
+    // At a signal that may run a handler.
+    void note(int thread, const Registers& call) {
+        auto& first = sites_[thread].try_emplace(site_of(call), call.arguments[0]).first->second;
+        if (first != call.arguments[0]) first.reset();
+    }
+    // False if the first argument may be what a handler has left, or unknown.
+    bool trusts(int thread, const Registers& call) {
+        if (call.arguments[0] == static_cast<std::uint64_t>(call.result)) return false;
+        const auto& sites = sites_[thread];
+        const auto site = sites.find(site_of(call));
+        return site == sites.end() || site->second == call.arguments[0];
+    }
+    void forget(int thread) { sites_.erase(thread); }
+
+  private:
+    using Site = std::pair<std::uint64_t, std::uint64_t>;
+    static Site site_of(const Registers& call) { return {call.return_address(), call.stack()}; }
+
+    // By thread: the first argument that all interrupted calls at a site have had.
+    std::map<int, std::map<Site, std::optional<std::uint64_t>>> sites_;
 };
 
 // Returns whether the thread now has a Remainder.
 bool IgnoredSignals::begin(int thread, int signal) {
-    constexpr std::uint64_t code_segment_64 = 0x33;
-    Registers call{};
-    if (::ptrace(PTRACE_GETREGS, thread, nullptr, &call) != 0) return false;
-    const std::int64_t result = ignored_signals::result_of(call);
-    if (static_cast<int>(call.orig_rax) < 0 || (result <= 0 && result != -EINTR)) return false;
-    if (!ignored_signals::ignores(thread, signal)) return false;
-    const bool wide = call.cs == code_segment_64;
+    const bool exact = Registers::exact_at_signal;
+    auto call = Registers::at_signal(thread);
+    if (!call) return false;
+    const bool interrupted = call->result == -EINTR;
+    if (exact && call->result <= 0 && !interrupted) return false;
+    if (!ignored_signals::ignores(thread, signal)) {
+        if (!exact) handlers_->note(thread, *call);
+        return false;
+    }
+    const bool wide = call->is_64_bit();
+    if (wide && !ignored_signals::may_be_cut_short(thread, *call)) return false;
+    if (exact ? !wide && !interrupted : !wide || !handlers_->trusts(thread, *call)) {
+        on_change_();
+        return false;
+    }
     ignored_signals::Transfer rest;
     std::optional<Remainder::Clock::time_point> deadline;
-    if (result == -EINTR) {
-        const auto timeout = wide ? timeout_argument(call) : std::nullopt;
-        if (timeout) deadline = ignored_signals::deadline_of(thread, call, *timeout);
+    if (interrupted) {
+        const auto timeout = wide ? timeout_argument(*call) : std::nullopt;
+        if (timeout) deadline = ignored_signals::deadline_of(thread, *call, *timeout);
         if (deadline || !timeout) on_change_(); // a socket's timeout starts again, for example
-        if (!deadline) {
-            call.rax = static_cast<std::uint64_t>(restart_call);
-            ::ptrace(PTRACE_SETREGS, thread, nullptr, &call);
+        if (!deadline && exact) {
+            call->result = restart_call;
+            call->store(thread);
+            return false;
         }
-    } else if (wide) {
-        rest = ignored_signals::rest_of(thread, call, on_change_);
     } else {
-        on_change_();
+        rest = ignored_signals::rest_of(thread, *call, on_change_);
+        if (rest.buffers.empty()) return false;
     }
-    if (!deadline && rest.buffers.empty()) return false;
-    (calls_[thread] = std::make_unique<Remainder>(thread, call, std::move(rest), deadline))
+    (calls_[thread] = std::make_unique<Remainder>(thread, *call, std::move(rest), deadline))
         ->issue();
     return true;
 }
@@ -306,6 +341,7 @@ bool IgnoredSignals::take(int thread, int status) {
     bool taken = false;
     if (!WIFSTOPPED(status) || event == PTRACE_EVENT_EXEC) {
         calls_.erase(thread);
+        handlers_->forget(thread);
     } else if (call == calls_.end()) {
         taken = event == 0 && !at_call && begin(thread, signal);
     } else if (at_call) {
@@ -315,7 +351,8 @@ bool IgnoredSignals::take(int thread, int status) {
         event == PTRACE_EVENT_SECCOMP || (event == 0 && ignored_signals::ignores(thread, signal))) {
         taken = true;
     } else { // this would have interrupted the call without a tracer too
-        call->second->finish();
+        if (!Registers::exact_at_signal) handlers_->note(thread, call->second->original());
+        call->second->end(Registers::Next::answer);
         calls_.erase(call);
     }
     if (!taken) return next_ != nullptr && next_->take(thread, status);
@@ -323,18 +360,9 @@ bool IgnoredSignals::take(int thread, int status) {
     return true;
 }
 
-#else
-
-class IgnoredSignals::Remainder {};
-
-bool IgnoredSignals::take(int thread, int status) {
-    return next_ != nullptr && next_->take(thread, status);
-}
-
-#endif
-
 IgnoredSignals::IgnoredSignals(std::function<void()> on_change, TracerGuest* next)
-    : on_change_(std::move(on_change)), next_(next) {}
+    : on_change_(std::move(on_change)), next_(next), handlers_(std::make_unique<HandlerReturns>()) {
+}
 
 IgnoredSignals::~IgnoredSignals() = default;
 

@@ -19,18 +19,12 @@
 
 #include <promtact/base/file_inputs.hpp>
 #include <promtact/base/read_file.hpp>
-
-#include "forked_tracer_internal.hpp"
-
-#if defined(__x86_64__)
 #include <promtact/base/seccomp_filter.hpp>
 
+#include "forked_tracer_internal.hpp"
 #include "tracee_internal.hpp"
-#endif
 
 namespace promtact::process {
-
-#if defined(__x86_64__)
 
 namespace {
 
@@ -49,14 +43,14 @@ struct InputCall {
 };
 
 constexpr auto input_calls = std::to_array<InputCall>({
-    {SYS_open, InputUse::open},
+    {old_open, InputUse::open},
     {SYS_openat, InputUse::open, 1},
     {SYS_openat2, InputUse::open, 1},
     {SYS_execve},
-    {SYS_stat},
-    {SYS_lstat},
-    {SYS_access},
-    {SYS_readlink},
+    {old_stat},
+    {old_lstat},
+    {old_access},
+    {old_readlink},
     {SYS_chdir},
     {SYS_getxattr},
     {SYS_lgetxattr},
@@ -103,21 +97,22 @@ class InputTracer final : public TracerGuest {
     bool take(int thread, int status) override {
         const int event = WIFSTOPPED(status) ? status >> 16 : 0;
         if (event == PTRACE_EVENT_EXEC) note_image(thread);
-        Registers registers{};
-        if (event != PTRACE_EVENT_SECCOMP ||
-            ::ptrace(PTRACE_GETREGS, thread, nullptr, &registers) != 0)
-            return false;
-        const auto call = std::ranges::find(input_calls, registers.orig_rax, &InputCall::number);
+        const auto entry =
+            event == PTRACE_EVENT_SECCOMP ? Registers::at_entry(thread) : std::nullopt;
+        if (!entry) return false;
+        const Registers& registers = *entry;
+        const auto call = std::ranges::find(input_calls, registers.number, &InputCall::number);
         if (call == input_calls.end()) return false;
         if (call->use == InputUse::unlisted) {
             log_.give_up();
         } else if (call->use == InputUse::socket) {
-            if (static_cast<int>(registers.rdi) != AF_UNIX) log_.give_up();
+            if (static_cast<int>(registers.arguments[0]) != AF_UNIX) log_.give_up();
         } else if (call->use == InputUse::connect) {
-            note_peer(thread, registers.rsi);
+            note_peer(thread, registers.arguments[1]);
         } else {
-            const int directory = call->path == 0 ? AT_FDCWD : static_cast<int>(registers.rdi);
-            note(thread, directory, path_at(thread, argument(registers, call->path)), call->use);
+            const int directory =
+                call->path == 0 ? AT_FDCWD : static_cast<int>(registers.arguments[0]);
+            note(thread, directory, path_at(thread, registers.arguments[call->path]), call->use);
         }
         if (call->use == InputUse::open) return false;
         ::ptrace(PTRACE_CONT, thread, nullptr, nullptr);
@@ -201,13 +196,5 @@ int fork_under_input_tracer(TracedClock& clock, FileInputLog& log) {
         filter.trace(call.number);
     return filter.install();
 }
-
-#else
-
-int fork_under_input_tracer(TracedClock&, FileInputLog&) {
-    return ENOSYS;
-}
-
-#endif
 
 } // namespace promtact::process

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#if defined(__x86_64__)
-
 #include <algorithm>
 #include <array>
 #include <cerrno>
@@ -40,11 +38,11 @@ constexpr std::array<WaitCall, 15> wait_calls{
     {{SYS_nanosleep, {0}},
      {SYS_clock_nanosleep, {2}},
      {SYS_futex, {3}},
-     {SYS_poll, {2, Form::milliseconds}},
+     {old_poll, {2, Form::milliseconds}},
      {SYS_ppoll, {2}},
-     {SYS_select, {4}},
+     {old_select, {4}},
      {SYS_pselect6, {4}},
-     {SYS_epoll_wait, {3, Form::milliseconds}},
+     {old_epoll_wait, {3, Form::milliseconds}},
      {SYS_epoll_pwait, {3, Form::milliseconds}},
      {SYS_epoll_pwait2, {3}},
      {SYS_rt_sigtimedwait, {2}},
@@ -53,7 +51,7 @@ constexpr std::array<WaitCall, 15> wait_calls{
      {SYS_mq_timedsend, {4, Form::deadline}},
      {SYS_mq_timedreceive, {4, Form::deadline}}}};
 constexpr std::array<std::uint32_t, 4> timer_calls{
-    SYS_alarm, SYS_setitimer, SYS_timer_settime, SYS_timerfd_settime};
+    old_alarm, SYS_setitimer, SYS_timer_settime, SYS_timerfd_settime};
 
 // Programs say "never" with a duration of over 10 years, or a deadline after the year 2160.
 bool is_endless(double seconds, Form form) {
@@ -130,13 +128,13 @@ pid_t process_of(pid_t thread) {
 }
 
 std::optional<TimeoutArgument> timeout_argument(const Registers& registers) {
-    const auto* call = std::ranges::find(wait_calls, registers.orig_rax, &WaitCall::number);
+    const auto* call = std::ranges::find(wait_calls, registers.number, &WaitCall::number);
     if (call == wait_calls.end()) return std::nullopt;
     TimeoutArgument timeout = call->timeout;
-    if (call->number == SYS_clock_nanosleep && (registers.rsi & TIMER_ABSTIME) != 0)
+    if (call->number == SYS_clock_nanosleep && (registers.arguments[1] & TIMER_ABSTIME) != 0)
         timeout.form = Form::deadline;
     if (call->number != SYS_futex) return timeout;
-    switch (static_cast<int>(registers.rsi) & FUTEX_CMD_MASK) {
+    switch (static_cast<int>(registers.arguments[1]) & FUTEX_CMD_MASK) {
     case FUTEX_WAIT:
         return timeout;
     case FUTEX_WAIT_BITSET:
@@ -150,7 +148,7 @@ std::optional<TimeoutArgument> timeout_argument(const Registers& registers) {
 }
 
 bool sets_timer(const Registers& registers) {
-    return std::ranges::find(timer_calls, registers.orig_rax) != timer_calls.end();
+    return std::ranges::find(timer_calls, registers.number) != timer_calls.end();
 }
 
 int stop_at_timeouts() {
@@ -173,20 +171,19 @@ bool KernelTimeouts::begin_wait(pid_t thread, Registers& registers, TimeoutArgum
         return true;
     std::time_t seconds = 0; // the first member of both timespec and timeval
     const bool pointer = timeout.form != Form::milliseconds;
-    if (pointer && !read_from(thread, argument(registers, timeout.index), seconds)) return false;
+    if (pointer && !read_from(thread, registers.arguments[timeout.index], seconds)) return false;
     if (!is_endless(static_cast<double>(seconds), timeout.form)) waits_[thread] = Wait::blocked;
     return false;
 }
 
 void KernelTimeouts::end_wait(pid_t thread, Registers& registers) {
-    const auto result = static_cast<std::int64_t>(registers.rax);
+    const std::int64_t result = registers.result;
     const auto wait = waits_.extract(thread);
     if (!wait) return;
     const bool expired = wait.mapped() == Wait::interrupted &&
                          (result == restart_call || result == continue_call || result == -EINTR);
     // restart_syscall would hide the rest of the wait from the filter.
-    if (expired || result == continue_call)
-        registers.rax = static_cast<std::uint64_t>(restart_call);
+    if (expired || result == continue_call) registers.result = restart_call;
     if (expired) waits_[thread] = Wait::restarted;
 }
 
@@ -197,23 +194,23 @@ void KernelTimeouts::forget(pid_t thread, bool exited) {
 }
 
 void KernelTimeouts::note_timer(pid_t thread, const Registers& registers, std::int64_t offset_ns) {
-    const std::uint64_t call = registers.orig_rax;
+    const std::uint64_t call = registers.number;
     itimerspec setting{};
     TimerKind kind = TimerKind::interval;
-    if (call == SYS_alarm) {
-        setting.it_value.tv_sec = static_cast<std::uint32_t>(registers.rdi);
+    if (call == old_alarm) {
+        setting.it_value.tv_sec = static_cast<std::uint32_t>(registers.arguments[0]);
     } else if (call != SYS_setitimer) {
         kind = call == SYS_timer_settime ? TimerKind::posix : TimerKind::descriptor;
-        read_from(thread, registers.rdx, setting);
-    } else if (read_from(thread, registers.rsi, setting)) { // an itimerval
+        read_from(thread, registers.arguments[2], setting);
+    } else if (read_from(thread, registers.arguments[1], setting)) { // an itimerval
         setting.it_value.tv_nsec *= 1000;
     }
-    const int number = call == SYS_alarm ? ITIMER_REAL : static_cast<int>(registers.rdi);
+    const int number = call == old_alarm ? ITIMER_REAL : static_cast<int>(registers.arguments[0]);
     const TimerId id{process_of(thread), kind, number};
     timers_.erase(id);
     double left = seconds_of(setting.it_value);
     if (left <= 0) return;
-    if (kind != TimerKind::interval && (registers.rsi & TIMER_ABSTIME) != 0) {
+    if (kind != TimerKind::interval && (registers.arguments[1] & TIMER_ABSTIME) != 0) {
         // The call does not name the clock, but only a date is this large.
         const clockid_t clock = left > 1e9 ? CLOCK_REALTIME : CLOCK_MONOTONIC;
         left -= host_seconds(clock) + static_cast<double>(offset_ns) / 1e9;
@@ -243,5 +240,3 @@ bool KernelTimeouts::expire(std::int64_t passed_ns) {
 }
 
 } // namespace promtact::process
-
-#endif

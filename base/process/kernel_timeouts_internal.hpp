@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 //
 // Timeouts that the kernel keeps for traced processes: timed waits and timers. The kernel knows
-// nothing of a jump of their clocks, so the tracer has to make these expire. Only for x86-64.
+// nothing of a jump of their clocks, so the tracer has to make these expire.
 #pragma once
 
 #include <cstddef>
@@ -16,11 +16,6 @@
 #include "tracee_internal.hpp"
 
 namespace promtact::process {
-
-// Results that only a tracer sees. Unless a signal handler runs, the kernel repeats the call after
-// the first, and continues it through restart_syscall after the second.
-inline constexpr std::int64_t restart_call = -514;  // ERESTARTNOHAND
-inline constexpr std::int64_t continue_call = -516; // ERESTART_RESTARTBLOCK
 
 inline constexpr unsigned long set_timer_ticks = _IOW('T', 0, std::uint64_t); // TFD_IOC_SET_TICKS
 

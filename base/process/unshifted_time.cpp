@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#if defined(__x86_64__)
-
 #include <algorithm>
 #include <array>
 #include <string_view>
@@ -38,9 +36,9 @@ bool sets_socket_timeout(pid_t thread, const Registers& registers) {
     constexpr std::array options{
         SO_RCVTIMEO_OLD, SO_SNDTIMEO_OLD, SO_RCVTIMEO_NEW, SO_SNDTIMEO_NEW};
     timeval timeout{};
-    return static_cast<int>(registers.rsi) == SOL_SOCKET &&
-           std::ranges::count(options, static_cast<int>(registers.rdx)) != 0 &&
-           read_from(thread, registers.r10, timeout) &&
+    return static_cast<int>(registers.arguments[1]) == SOL_SOCKET &&
+           std::ranges::count(options, static_cast<int>(registers.arguments[2])) != 0 &&
+           read_from(thread, registers.arguments[3], timeout) &&
            (timeout.tv_sec != 0 || timeout.tv_usec != 0);
 }
 
@@ -48,7 +46,7 @@ bool sets_socket_timeout(pid_t thread, const Registers& registers) {
 
 int stop_at_unshifted_time() {
     SeccompFilter filter;
-    filter.trace(SYS_open);
+    filter.trace(old_open);
     filter.trace(SYS_openat);
     filter.trace(SYS_openat2);
     filter.trace(SYS_setsockopt);
@@ -57,12 +55,12 @@ int stop_at_unshifted_time() {
 
 std::optional<UnshiftedTime> unshifted_time_of(pid_t thread, const Registers& registers) {
     using enum UnshiftedTime;
-    switch (registers.orig_rax) {
-    case SYS_open:
-        return names_clock_file(thread, registers.rdi) ? clock_file : none;
+    switch (registers.number) {
+    case old_open:
+        return names_clock_file(thread, registers.arguments[0]) ? clock_file : none;
     case SYS_openat:
     case SYS_openat2:
-        return names_clock_file(thread, registers.rsi) ? clock_file : none;
+        return names_clock_file(thread, registers.arguments[1]) ? clock_file : none;
     case SYS_setsockopt:
         return sets_socket_timeout(thread, registers) ? socket_timeout : none;
     default:
@@ -71,5 +69,3 @@ std::optional<UnshiftedTime> unshifted_time_of(pid_t thread, const Registers& re
 }
 
 } // namespace promtact::process
-
-#endif

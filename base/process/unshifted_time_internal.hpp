@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// Sources of time that the clock tracer cannot shift, and therefore reports. Only for x86-64.
+// Sources of time that the clock tracer cannot shift, and therefore reports.
 #pragma once
 
 #include <optional>

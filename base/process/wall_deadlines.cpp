@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#if defined(__x86_64__)
-
 #include <algorithm>
 #include <cerrno>
 #include <filesystem>
@@ -121,11 +119,11 @@ bool WallDeadlines::begin_timer(
     calls_[thread] = {};
     // The call does not name the clock, but only a date is this large.
     const bool wall =
-        (registers.rsi & TIMER_ABSTIME) != 0 && setting.it_value.tv_sec > 1'000'000'000;
-    if (registers.orig_rax == SYS_timerfd_settime) {
+        (registers.arguments[1] & TIMER_ABSTIME) != 0 && setting.it_value.tv_sec > 1'000'000'000;
+    if (registers.number == SYS_timerfd_settime) {
         has_descriptor_timers_ |= wall;
     } else if (wall || !posix_timers_.empty()) {
-        const std::pair id(process_of(thread), static_cast<int>(registers.rdi));
+        const std::pair id(process_of(thread), static_cast<int>(registers.arguments[0]));
         posix_timers_.erase(id);
         if (wall) posix_timers_[id] = setting;
     }
@@ -136,14 +134,12 @@ void WallDeadlines::end_call(pid_t thread, Registers& registers) {
     const auto entry = calls_.extract(thread);
     if (!entry) return;
     const Call call = entry.mapped();
-    const auto result = static_cast<std::int64_t>(registers.rax);
+    const std::int64_t result = registers.result;
     // restart_syscall would keep the old deadline, and hide the rest of the wait from the filter.
-    if (result == continue_call) registers.rax = static_cast<std::uint64_t>(restart_call);
-    const bool ends_with_0 = !call.waits || registers.orig_rax == SYS_clock_nanosleep;
+    if (result == continue_call) registers.result = restart_call;
+    const bool ends_with_0 = !call.waits || registers.number == SYS_clock_nanosleep;
     if (!call.overtaken || result != (ends_with_0 ? 0 : -ETIMEDOUT)) return;
-    constexpr std::uint64_t syscall_instruction_bytes = 2;
-    registers.rip -= syscall_instruction_bytes;
-    registers.rax = registers.orig_rax;
+    registers.next = Registers::Next::repeat;
 }
 
 bool WallDeadlines::step(std::int64_t offset_ns) {
@@ -187,5 +183,3 @@ bool WallDeadlines::has_pending_posix_timer() const {
 }
 
 } // namespace promtact::process
-
-#endif

@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 //
 // The wall-clock deadlines that the kernel keeps for traced processes, in the host's time. When
-// their clock steps, the tracer has to move these. Only for x86-64.
+// their clock steps, the tracer has to move these.
 #pragma once
 
 #include <cstdint>

@@ -4,7 +4,6 @@
 import json
 import os
 import pathlib
-import platform
 import shutil
 import subprocess
 import sys
@@ -22,7 +21,6 @@ if not (shutil.which("go") and shutil.which("gofmt")
         and os.path.exists(f"{GOPATH}/src/go.etcd.io/etcd/etcdserver")):
     print("skipped: no Go or no etcd 3.4 (apt-get install golang-go golang-etcd-server-dev)")
     sys.exit(77)
-SHIFTS_CLOCKS = platform.machine() == "x86_64"
 
 
 class GoNode(unittest.TestCase):
@@ -52,7 +50,6 @@ class GoNode(unittest.TestCase):
         self.assertEqual(self.output(0, "gofmt", "-d", "."), "")
         self.output(0, "go", "vet", ".", "./promtact")
 
-    @unittest.skipUnless(SHIFTS_CLOCKS, "needs x86-64")
     def test_the_library_does_not_depend_on_the_hosts_clock(self) -> None:
         self.output(0, *SHORT_RUN, "./etcd-raft", clock_check=True)
 
@@ -72,12 +69,10 @@ class GoNode(unittest.TestCase):
         self.assertIn("the host's clock jumped",
                       self.output(1, *SHORT_RUN, "./late", clock_check=True))
 
-    @unittest.skipUnless(SHIFTS_CLOCKS, "needs x86-64")
     def test_a_timeout_on_the_hosts_clock_does_not_pass(self) -> None:
         self.expect_no_pass_with("began time.Time", "n.began = time.Now()",
                                  "time.Since(n.began) > time.Hour")
 
-    @unittest.skipUnless(SHIFTS_CLOCKS, "needs x86-64")
     def test_a_timer_of_the_runtime_does_not_pass(self) -> None:
         self.expect_no_pass_with(
             "late chan bool",

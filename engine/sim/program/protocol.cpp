@@ -10,6 +10,7 @@
 #include <fmt/format.h>
 
 #include <promtact/base/env.hpp>
+#include <promtact/base/registers.hpp>
 
 #include "forwarding_session_internal.hpp"
 #include "oversight_internal.hpp"
@@ -88,6 +89,11 @@ class ProgramSession final : private RunOwner, public ForwardingSession {
                  .unchecked =
                      "it may have a timeout on the host's clock: " + program->clocks_unchecked,
                  .required = !program->clock_check_waived});
+        } else if (!process::can_trap_counter()) {
+            all.push_back(
+                {.name = "no timeout on the processor's counter",
+                 .unchecked = "on arm64, every clock but cntvct_el0 is shifted",
+                 .required = false});
         }
         return all;
     }
@@ -136,7 +142,7 @@ Result<void> try_program(Program& program) {
         if (child && !(*child)->clock()->missed) return {};
         const std::string cause = child ? "it is a 32-bit program" : child.error().context;
         program.clocks_unchecked = fmt::format(
-            "the check for that needs x86-64, ptrace and seccomp, and under it {}; set "
+            "the check for that needs ptrace and seccomp on x86-64 or arm64, and under it {}; set "
             "PROMTACT_SKIP_CLOCK_CHECK=1 to pass without it",
             cause.substr(0, cause.find('\n')));
     }

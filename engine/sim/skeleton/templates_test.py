@@ -4,7 +4,6 @@
 import glob
 import json
 import pathlib
-import platform
 import re
 import subprocess
 import sys
@@ -15,7 +14,6 @@ TESTDATA = pathlib.Path(__file__).resolve().with_name("testdata")
 PROMTACT = str(pathlib.Path(sys.argv.pop(1)).resolve())
 CACHE = pathlib.Path(sys.argv.pop(1)).resolve()  # compiling serde takes longer than the tests
 SHORT = {"seed": 1, "nodes": 1, "steps": 6, "workload": {"clients": 1, "compareAndSets": 0}}
-needs_clock_check = unittest.skipUnless(platform.machine() == "x86_64", "needs x86-64")
 
 
 class Template:
@@ -64,7 +62,6 @@ class Template:
         self.build(self.original)
         self.promtact(0, "simulate -c scenario.json --seed 2")
 
-    @needs_clock_check
     def test_it_passes_the_clock_check_but_a_timeout_on_the_hosts_clock_does_not(self) -> None:
         self.build(self.original)
         self.simulate(0, SHORT, clock_check=True)

@@ -50,13 +50,15 @@ constexpr auto signatures = std::to_array<Signature>({
         {SYS_linkat, EventKind::create, {2, 3}}, {SYS_symlinkat, EventKind::create, {1, 2}},
         {SYS_renameat2, EventKind::rename, {2, 3}, {0, 1}},
         {SYS_unlinkat, EventKind::unlink, {0, 1}},
-#if defined(__x86_64__)
+#if defined(SYS_renameat)
+        {SYS_renameat, EventKind::rename, {2, 3}, {0, 1}},
+#endif
+#if defined(SYS_open) // arm64 has only the calls above
         {SYS_open, EventKind::create, {absent, 0}, {}, Opens::with_flags},
         {SYS_creat, EventKind::create, {absent, 0}, {}, Opens::always_anew},
         {SYS_mkdir, EventKind::create, {absent, 0}}, {SYS_mknod, EventKind::create, {absent, 0}},
         {SYS_link, EventKind::create, {absent, 1}}, {SYS_symlink, EventKind::create, {absent, 1}},
         {SYS_rename, EventKind::rename, {absent, 1}, {absent, 0}},
-        {SYS_renameat, EventKind::rename, {2, 3}, {0, 1}},
         {SYS_unlink, EventKind::unlink, {absent, 0}}, {SYS_rmdir, EventKind::unlink, {absent, 0}},
 #endif
 });

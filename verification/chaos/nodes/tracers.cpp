@@ -73,7 +73,7 @@ Result<void> Tracers::check_host(const netns::Namespace& where, const std::strin
     const int error = started.error().sys_errno;
     return Error{
         error == EPERM || error == EACCES ? Errc::denied : Errc::unsupported, error,
-        users + " need x86-64, ptrace and CONFIG_SECCOMP_FILTER"};
+        users + " need ptrace and CONFIG_SECCOMP_FILTER, on x86-64 or arm64"};
 }
 
 void Tracers::note_crash(WorkerCrash crash) {

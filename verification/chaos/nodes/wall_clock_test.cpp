@@ -9,12 +9,6 @@ namespace wall_clock_test {
 
 class ChaosClock : public ChaosCommand {
   protected:
-    void SetUp() override {
-        ChaosCommand::SetUp();
-#if !defined(__x86_64__)
-        GTEST_SKIP() << "needs x86-64";
-#endif
-    }
     // Each node runs `loop` with sh in its data directory, and the clients' host runs `script`.
     Words run(const std::string& fields, const std::string& loop, const std::string& script) {
         const Words words = custom(R"("steps": 100, )" + fields);

@@ -2,7 +2,6 @@
 # Copyright the Promtact authors
 """Faults at the file calls of a node. Usage: held_calls_test.py PROMTACT"""
 
-import platform
 import shutil
 import unittest
 
@@ -41,7 +40,6 @@ def at(event, match, fault="restart", **on):
     return {"type": fault, "nodes": "source", "on": {"event": event, "match": match, **on}}
 
 
-@unittest.skipUnless(platform.machine() == "x86_64", "needs x86-64")
 class HeldCalls(Case):
     def run_node(self, script, faults, *phrases, code=0, **cluster):
         cluster.setdefault("command", ["/usr/bin/python3", "-uSBc", PYTHON % script, "{data}"])

@@ -2,8 +2,6 @@
 # Copyright the Promtact authors
 """What a node sees of the `posix` disk. Usage: recorder_test.py PROMTACT"""
 
-import platform
-import unittest
 
 from script_fixture import Case, main
 
@@ -22,7 +20,6 @@ while time.time():
 """
 
 
-@unittest.skipUnless(platform.machine() == "x86_64", "needs x86-64")
 class Recorder(Case):
     def test_no_signal_interrupts_a_sync_under_either_tracer(self):
         cluster = {"command": ["/usr/bin/python3", "-SBc", NODE, "{data}"],

@@ -4,9 +4,7 @@
 
 import json
 import pathlib
-import platform
 import subprocess
-import unittest
 
 from script_fixture import Case, main
 
@@ -26,7 +24,6 @@ def node(script):
             "ready": {"command": ["sh", "-c", "test -e {data}/up || ! sleep 0.3"], "timeout": "2m"}}
 
 
-@unittest.skipUnless(platform.machine() == "x86_64", "needs x86-64")
 class Tracing(Case):
     def with_held_call(self, script, *phrases):
         writes = "cd data/1; for n in 1 2 3; do rm -f f; until [ -e f ]; do sleep 0.1; done; done"

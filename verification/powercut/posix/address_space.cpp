@@ -95,6 +95,7 @@ std::optional<std::uint64_t> AddressSpace::word(std::uint64_t address) {
 }
 
 std::optional<StackFrame> AddressSpace::frame_before(std::uint64_t address, bool guessed) {
+    if (on_arm64) address %= std::uint64_t{1} << 48; // pointer authentication signs the rest
     std::vector<Mapping>& code = layouts_[thread_].code;
     const auto mapping = std::ranges::lower_bound(code, address, {}, &Mapping::end);
     if (mapping == code.end() || address <= mapping->begin) {

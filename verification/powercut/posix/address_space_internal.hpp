@@ -73,8 +73,8 @@ class AddressSpace {
 
 /// The stack of the selected thread, which waits in a system call with these registers. It ends
 /// early at code without call frame information.
-Stack unwind(AddressSpace& space, std::uint64_t rip, std::uint64_t rsp);
+Stack unwind(AddressSpace& space, std::uint64_t pc, std::uint64_t sp);
 /// If that stack passes through CPython, appends the script's frames, innermost first.
-void add_python_frames(AddressSpace& space, int thread, Stack& stack);
+void add_python_frames(AddressSpace& space, int thread, std::uint64_t sp, Stack& stack);
 
 } // namespace promtact::posix

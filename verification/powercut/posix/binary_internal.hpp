@@ -14,21 +14,28 @@
 
 namespace promtact::posix {
 
-/// How to get from a frame to its caller's on x86-64. The canonical frame address (CFA) is just
-/// above the return address.
+#if defined(__aarch64__)
+inline constexpr bool on_arm64 = true;
+#else
+inline constexpr bool on_arm64 = false;
+#endif
+
+/// How to get from a frame to its caller's. The canonical frame address (CFA) is the stack pointer
+/// before the call.
 struct FrameRule {
-    std::uint64_t begin = 0; // the rule holds from this address on
-    bool from_rbp = false;   // the CFA is `offset` above rbp, or else above rsp
+    std::uint64_t begin = 0;         // the rule holds from this address on
+    bool from_frame_pointer = false; // the CFA is `offset` above it, or above the stack pointer
     std::uint64_t offset = 0;
-    std::uint64_t rbp_below = 0;   // where the caller's rbp is, below the CFA; 0 if it is unchanged
-    std::uint64_t saved_bytes = 0; // from the CFA down to the lowest saved register
+    std::uint64_t return_address_below = 0; // how far below the CFA it is saved
+    std::uint64_t frame_pointer_below = 0;  // the same for the caller's; 0 if it is unchanged
+    std::uint64_t saved_bytes = 0;          // down to the lowest saved register of x86-64
 };
 
 /// Any thread may use it. Addresses are those of the file, without a load offset.
 class Binary {
   public:
     /// Looks for `path` and its debug files below the directory `root`, and nowhere else. Null if
-    /// it is no x86-64 ELF file, or why_no_stacks() has a reason.
+    /// it is no 64-bit ELF file for this host, or why_no_stacks() has a reason.
     static std::shared_ptr<Binary> open(int root, const std::string& path); // shared by stacks
     Binary() = default;
     Binary(const Binary&) = delete;

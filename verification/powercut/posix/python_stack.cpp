@@ -18,7 +18,7 @@ namespace promtact::posix {
 namespace python {
 namespace {
 
-// Offsets in the interpreter's structures, on x86-64 and with the GIL.
+// Offsets in the interpreter's structures, with 64 bits and the GIL.
 struct Layout {
     std::uint64_t minor;
     std::uint64_t interpreters;     // in _PyRuntime; from 3.13 on, that has these two offsets there
@@ -125,8 +125,8 @@ class Reader {
 
     // Python knows a thread by its pthread_t, behind which the C library keeps the kernel's id.
     std::uint64_t state_of(int thread) {
-        constexpr std::uint64_t id_in_glibc = 0x2d0;
-        constexpr std::uint64_t id_in_musl = 0x30;
+        constexpr std::uint64_t id_in_glibc = on_arm64 ? 0xd0 : 0x2d0;
+        constexpr std::uint64_t id_in_musl = on_arm64 ? 0x20 : 0x30;
         const std::optional<std::uint64_t> id = thread_status(thread, "NSpid");
         const std::uint64_t runtime = space_.symbol(interpreter_, "_PyRuntime");
         const auto offset = [&](std::uint64_t at) {
@@ -169,20 +169,40 @@ std::uint64_t minor_version(AddressSpace& space, Binary& interpreter) {
     return minor;
 }
 
+bool in_interpreter(const StackFrame& frame) {
+    return frame.binary->exported("_PyRuntime") != 0;
+}
+
+// The code that the stack's memory points to, as far as the interpreter. It may have returned long
+// ago, which is harmless: the script's frames come from the interpreter's own state.
+Stack possible_callers(AddressSpace& space, std::uint64_t sp) {
+    constexpr std::uint64_t searched_bytes_max = 4096;
+    Stack found;
+    for (std::uint64_t at = sp; at - sp < searched_bytes_max; at += 8) {
+        const auto word = space.word(at);
+        if (!word) break;
+        const auto frame = space.frame_before(*word, true);
+        if (frame && in_interpreter(found.emplace_back(*frame))) break;
+    }
+    return found;
+}
+
 } // namespace
 } // namespace python
 
-void add_python_frames(AddressSpace& space, int thread, Stack& stack) {
+void add_python_frames(AddressSpace& space, int thread, std::uint64_t sp, Stack& stack) {
     constexpr std::size_t frames_max = 16;
-    const auto found = std::ranges::find_if(
-        stack, [](const StackFrame& frame) { return frame.binary->exported("_PyRuntime") != 0; });
-    if (found == stack.end()) return;
+    const Stack guessed =
+        on_arm64 && stack.size() == 1 ? python::possible_callers(space, sp) : Stack{};
+    const Stack& callers = guessed.empty() ? stack : guessed;
+    const auto found = std::ranges::find_if(callers, python::in_interpreter);
+    if (found == callers.end()) return;
     Binary& interpreter = *found->binary;
     const auto* layout = std::ranges::find(
         python::layouts, python::minor_version(space, interpreter), &python::Layout::minor);
     if (layout == python::layouts.end()) return;
     // A library such as SQLite has call sites of its own, which the script's would multiply.
-    const bool direct = std::all_of(stack.begin(), found, [](const StackFrame& frame) {
+    const bool direct = std::all_of(callers.begin(), found, [](const StackFrame& frame) {
         return is_runtime_library(frame.binary->path());
     });
     python::Reader(space, interpreter, *layout).add_frames(thread, direct ? frames_max : 1, stack);

@@ -35,9 +35,6 @@ using testing::IsEmpty;
 class PosixRecorder : public testing::Test {
   protected:
     void SetUp() override {
-#if !defined(__x86_64__)
-        GTEST_SKIP() << "interrupted calls are restarted only on x86-64";
-#endif
         if (const auto host = check_host(); !host) GTEST_SKIP() << host.error().context;
         ASSERT_TRUE(powercut::isolate_mounts());
         std::filesystem::create_directory(where_);
@@ -45,9 +42,7 @@ class PosixRecorder : public testing::Test {
         ASSERT_TRUE(made) << describe(made.error());
         mount_.emplace(*std::move(made));
     }
-    void TearDown() override {
-        ::umount2(where_.c_str(), MNT_DETACH);
-    }
+    void TearDown() override { ::umount2(where_.c_str(), MNT_DETACH); }
 
     // Returns the output of a program, which must succeed.
     std::string record(std::vector<std::string> argv, bool races = true, const Image& start = {}) {

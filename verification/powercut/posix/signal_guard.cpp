@@ -16,7 +16,6 @@
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
-#include <sys/user.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -26,6 +25,8 @@
 #include <promtact/base/ignored_signals.hpp>
 #include <promtact/base/list_directory.hpp>
 #include <promtact/base/numbers.hpp>
+#include <promtact/base/registers.hpp>
+#include <promtact/base/seccomp_filter.hpp>
 
 #include "held_calls_internal.hpp"
 #include "signal_guard_internal.hpp"
@@ -59,73 +60,28 @@ int process_id_of(int thread) {
     return static_cast<int>(thread_status(thread, "Tgid").value_or(0));
 }
 
-#if defined(__x86_64__)
-
-constexpr bool can_restart_calls = true;
-// What a call returns inside the kernel, to say when it is repeated after a signal.
-constexpr int erestartsys = 512;
-constexpr int erestartnointr = 513;
-
-// The call of a thread that is stopped for a signal.
-class InterruptedCall {
-  public:
-    explicit InterruptedCall(int thread) : thread_(thread) {
-        if (::ptrace(PTRACE_GETREGS, thread, nullptr, &now_) != 0) now_.orig_rax = UINT64_MAX;
-    }
-
-    void restart_if_watched() {
-        const auto what = failed_with(erestartsys) ? watched_as(call()) : std::nullopt;
-        if (what && (what != Watched::read || !may_block())) fail_with(erestartnointr);
-    }
-
-  private:
-    [[nodiscard]] seccomp_data call() const {
-        constexpr std::uint64_t code_segment_64 = 0x33;
-        const auto number = static_cast<int>(now_.orig_rax);
-        if (now_.cs != code_segment_64)
-            return {number, AUDIT_ARCH_I386, 0, {now_.rbx, now_.rcx, now_.rdx, now_.rsi}};
-        return {
-            number,
-            AUDIT_ARCH_X86_64,
-            0,
-            {now_.rdi, now_.rsi, now_.rdx, now_.r10, now_.r8, now_.r9}};
-    }
-    // Whether the call's descriptor can make it wait for more than a disk.
-    [[nodiscard]] bool may_block() const {
-        const seccomp_notif held{0, static_cast<std::uint32_t>(thread_), 0, call()};
-        struct statx status {};
-        ::statx(AT_FDCWD, descriptor_path(held).c_str(), AT_STATX_DONT_SYNC, STATX_TYPE, &status);
-        return !S_ISREG(status.stx_mode) &&
-               (descriptor_of(held).value_or(Descriptor{}).flags & O_NONBLOCK) == 0;
-    }
-    [[nodiscard]] bool failed_with(int error) const {
-        return call().nr >= 0 && static_cast<std::int64_t>(now_.rax) == -error;
-    }
-    void fail_with(int error) {
-        now_.rax = static_cast<std::uint64_t>(-error);
-        ::ptrace(PTRACE_SETREGS, thread_, nullptr, &now_);
-    }
-
-    int thread_;
-    user_regs_struct now_{};
-};
-
-#else
-
-// On arm64 the kernel has decided between EINTR and a restart before the tracer sees the signal.
-constexpr bool can_restart_calls = false;
-struct InterruptedCall {
-    explicit InterruptedCall(int /*thread*/) {}
-    static void restart_if_watched() {}
-};
-
-#endif
+// Whether the call's descriptor can make it wait for more than a disk.
+bool may_block(const seccomp_notif& call) {
+    struct statx status {};
+    ::statx(AT_FDCWD, descriptor_path(call).c_str(), AT_STATX_DONT_SYNC, STATX_TYPE, &status);
+    return !S_ISREG(status.stx_mode) &&
+           (descriptor_of(call).value_or(Descriptor{}).flags & O_NONBLOCK) == 0;
+}
 
 } // namespace
 
 void restart_watched_call(int thread) {
-    InterruptedCall call(thread);
-    call.restart_if_watched();
+    auto now = process::Registers::at_signal(thread);
+    if (!now || now->result != process::restart_if_allowed) return;
+    seccomp_notif call{};
+    call.pid = static_cast<std::uint32_t>(thread);
+    call.data.nr = static_cast<int>(now->number);
+    call.data.arch = now->is_64_bit() ? process::native_architecture : process::compat_architecture;
+    std::ranges::copy(now->arguments, call.data.args);
+    const auto what = watched_as(call.data);
+    if (!what || (what == Watched::read && may_block(call))) return;
+    now->next = process::Registers::Next::restart;
+    now->store(thread);
 }
 
 // A thread that traces one process and its forks. The kernel detaches them when it ends.
@@ -241,8 +197,9 @@ void SignalGuard::before_sigaction(const seccomp_notif& call) {
     if (known != unguarded_.end()) known->second &= ~signal;
     if (!(wide ? handler_interrupts<std::uint64_t>(call) : handler_interrupts<std::uint32_t>(call)))
         return;
+    if (!wide && !process::Registers::exact_at_signal) return leave_unguarded(caller, signal);
     if (is_our_thread(tracer_of(caller))) return;
-    if (can_restart_calls && known == unguarded_.end() && start_tracer(caller)) return;
+    if (known == unguarded_.end() && start_tracer(caller)) return;
     leave_unguarded(caller, signal);
 }
 

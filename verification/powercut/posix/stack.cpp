@@ -25,8 +25,8 @@ bool is_runtime_library(std::string_view path) {
 }
 
 std::string_view why_no_stacks() noexcept {
-#if !defined(__x86_64__)
-    return "call stacks are read only on x86-64";
+#if !defined(__x86_64__) && !defined(__aarch64__)
+    return "call stacks are read only on x86-64 and arm64";
 #elif !defined(PROMTACT_HAVE_LIBDW)
     return "this build of Promtact lacks libdw (libdw-dev)";
 #else

@@ -45,7 +45,7 @@ void StackReader::serve() {
         if (const auto call = blocked_call(thread)) {
             space_->select(thread);
             stack = unwind(*space_, call->instruction, call->stack);
-            add_python_frames(*space_, thread, stack);
+            add_python_frames(*space_, thread, call->stack, stack);
         }
         lock.lock();
         PROMTACT_ASSERT(wanted_ == thread);

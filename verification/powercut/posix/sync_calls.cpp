@@ -20,6 +20,7 @@
 #include <fmt/format.h>
 
 #include <promtact/base/read_file.hpp>
+#include <promtact/posix/model.hpp>
 
 #include "held_calls_internal.hpp"
 #include "sync_calls_internal.hpp"
@@ -33,6 +34,11 @@ Result<void> check_host() {
         if (errno == EACCES || errno == EPERM)
             return Error{Errc::denied, 0, "no permission to open /dev/fuse"};
         return Error{Errc::unsupported, 0, "/dev/fuse is not available: modprobe fuse"};
+    }
+    // The model takes a page for the unit of write-back, and of a write that a kill cuts short.
+    if (::getpagesize() != page_bytes) {
+        return Error{
+            Errc::unsupported, 0, "recording file operations needs a kernel with pages of 4 KiB"};
     }
     if (can_watch_calls()) return {};
     return Error{

@@ -3,6 +3,8 @@
 //
 // /proc shows only rip and rsp of a waiting thread, and ptrace cannot stop one that waits for FUSE.
 // So the first frame that is based on rbp is measured from its prologue, unless a callee saved rbp.
+// On arm64, a function that calls no other, such as the C library's rename(), keeps its return
+// address in a register, so the stack ends there.
 #include <algorithm>
 #include <cstring>
 
@@ -66,7 +68,7 @@ std::optional<Prologue> prologue_of(const StackFrame& frame, const FrameRule& ru
     for (int step = 0; step < rules_max; ++step) {
         const auto earlier = frame.binary->rule(body - 1);
         if (!earlier) break;
-        if (earlier->from_rbp || earlier->offset != 16) {
+        if (earlier->from_frame_pointer || earlier->offset != 16) {
             body = earlier->begin;
             continue;
         }
@@ -106,26 +108,34 @@ std::optional<std::uint64_t> cfa_without_rbp(
     return std::nullopt;
 }
 
+bool is_call(const StackFrame& frame) {
+    if (!on_arm64) return call_site(frame).has_value();
+    // bl, or blr with or without authentication
+    const auto code = immediate<std::uint32_t>(frame.binary->code(frame.address - 3, 4), 0);
+    return (code & 0xfc000000U) == 0x94000000U || (code & 0xfefff000U) == 0xd63f0000U;
+}
+
 } // namespace
 } // namespace unwinding
 
-Stack unwind(AddressSpace& space, std::uint64_t rip, std::uint64_t rsp) {
+Stack unwind(AddressSpace& space, std::uint64_t pc, std::uint64_t sp) {
     constexpr std::size_t frames_max = 64;
     Stack stack;
-    std::uint64_t rbp = 0; // unknown
+    std::uint64_t frame_pointer = 0; // unknown
     while (stack.size() < frames_max) {
-        const auto frame = space.frame_before(rip);
-        if (!frame || (!stack.empty() && !unwinding::call_site(*frame))) break;
+        const auto frame = space.frame_before(pc);
+        if (!frame || (!stack.empty() && !unwinding::is_call(*frame))) break;
         stack.push_back(*frame);
         const auto rule = frame->binary->rule(frame->address);
         if (!rule) break;
-        std::uint64_t cfa = (rule->from_rbp ? rbp : rsp) + rule->offset;
-        if (rule->from_rbp && rbp == 0)
-            cfa = unwinding::cfa_without_rbp(space, *frame, *rule, rsp).value_or(0);
-        if (cfa <= rsp) break;
-        if (rule->rbp_below != 0) rbp = space.word(cfa - rule->rbp_below).value_or(0);
-        rip = space.word(cfa - 8).value_or(0);
-        rsp = cfa;
+        std::uint64_t cfa = (rule->from_frame_pointer ? frame_pointer : sp) + rule->offset;
+        if (rule->from_frame_pointer && frame_pointer == 0)
+            cfa = on_arm64 ? 0 : unwinding::cfa_without_rbp(space, *frame, *rule, sp).value_or(0);
+        if (cfa <= sp) break;
+        if (rule->frame_pointer_below != 0)
+            frame_pointer = space.word(cfa - rule->frame_pointer_below).value_or(0);
+        pc = space.word(cfa - rule->return_address_below).value_or(0);
+        sp = cfa;
     }
     return stack;
 }

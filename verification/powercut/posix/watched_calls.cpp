@@ -25,16 +25,8 @@ struct SystemCall {
     process::ArgumentTest test{};
 };
 
-#if defined(__x86_64__)
-constexpr std::uint32_t native = AUDIT_ARCH_X86_64;
-constexpr std::uint32_t compat = AUDIT_ARCH_I386;
-#elif defined(__aarch64__)
-constexpr std::uint32_t native = AUDIT_ARCH_AARCH64;
-constexpr std::uint32_t compat = AUDIT_ARCH_ARM;
-#else
-constexpr std::uint32_t native = 0;
-constexpr std::uint32_t compat = 0;
-#endif
+constexpr std::uint32_t native = process::native_architecture;
+constexpr std::uint32_t compat = process::compat_architecture;
 
 constexpr process::ArgumentTest shared_file{3, MAP_SHARED, MAP_SHARED, MAP_SHARED | MAP_ANONYMOUS};
 // <linux/fs.h> conflicts with <sys/mount.h>.
@@ -127,7 +119,6 @@ int watch_calls(const RecordOptions& options) noexcept {
 
 int watch_numbers(std::span<const int> calls) noexcept {
     process::SeccompFilter filter(SECCOMP_RET_USER_NOTIF);
-    filter.architecture = native;
     for (const int number : calls)
         filter.trace(static_cast<std::uint32_t>(number));
     return install_listener(filter);

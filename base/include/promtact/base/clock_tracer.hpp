@@ -5,7 +5,7 @@
 // CLOCK_REALTIME, and a preloaded library misses static and Go programs. So the processes start
 // without the vDSO, a seccomp filter stops the system calls that involve a clock, and a tracer
 // answers them. Functions that return an int give 0 or an errno, which is ENOSYS unless the
-// architecture is x86-64.
+// architecture is x86-64 or arm64. The counterpart of `rdtsc` on arm64 is not shifted.
 #pragma once
 
 #include <atomic>

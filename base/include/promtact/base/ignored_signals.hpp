@@ -3,7 +3,7 @@
 //
 // The kernel discards a signal that a process ignores, such as the SIGCHLD of most programs, unless
 // the process is traced. Then the signal ends a wait with EINTR, or a transfer with a short count.
-// The tracer makes the thread perform the rest of such a call. This does nothing except on x86-64.
+// The tracer makes the thread perform the rest of such a call.
 #pragma once
 
 #include <functional>
@@ -28,12 +28,14 @@ class IgnoredSignals final : public TracerGuest {
 
   private:
     class Remainder;
+    class HandlerReturns;
 
     bool begin(int thread, int signal);
 
     std::function<void()> on_change_;
     TracerGuest* next_;
     std::map<int, std::unique_ptr<Remainder>> calls_; // by thread
+    std::unique_ptr<HandlerReturns> handlers_;
 };
 
 } // namespace promtact::process

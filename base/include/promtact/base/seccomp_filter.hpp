@@ -21,6 +21,18 @@
 
 namespace promtact::process {
 
+/// What seccomp calls the 64-bit and the 32-bit programs of this host; 0 where nothing is traced.
+#if defined(__x86_64__)
+inline constexpr std::uint32_t native_architecture = AUDIT_ARCH_X86_64;
+inline constexpr std::uint32_t compat_architecture = AUDIT_ARCH_I386;
+#elif defined(__aarch64__)
+inline constexpr std::uint32_t native_architecture = AUDIT_ARCH_AARCH64;
+inline constexpr std::uint32_t compat_architecture = AUDIT_ARCH_ARM;
+#else
+inline constexpr std::uint32_t native_architecture = 0;
+inline constexpr std::uint32_t compat_architecture = 0;
+#endif
+
 /// Holds if the low 32 bits of an argument, under a mask, lie in a range.
 struct ArgumentTest {
     std::size_t index = 0;
@@ -48,7 +60,7 @@ class SeccompFilter {
     /// `report` is the action of trace() and trace_with().
     explicit SeccompFilter(std::uint32_t report = SECCOMP_RET_TRACE) : report_(report) {}
     /// Of the rules that follow.
-    std::uint32_t architecture = AUDIT_ARCH_X86_64;
+    std::uint32_t architecture = native_architecture;
 
     void trace(std::uint32_t call, Tests tests = {}) {
         begin_rule(call, tests);

@@ -77,4 +77,6 @@ else:
         began = time.monotonic()
         assert not under_signals([signal.SIGCHLD], wait)
         assert time.monotonic() - began >= 0.5
-    assert under_signals(THEN_HANDLED, lambda: LIBC.epoll_wait(poll.fileno(), events, 1, 10**6)) < 0
+    for ms in (10**6, -1):
+        assert under_signals(THEN_HANDLED,
+                             lambda: LIBC.epoll_wait(poll.fileno(), events, 1, ms)) < 0

@@ -19,9 +19,9 @@ namespace promtact::posix {
 namespace {
 
 // DWARF's numbers.
-constexpr int rbp_register = 6;
-constexpr int rsp_register = 7;
-constexpr std::array<int, 6> callee_saved{3, rbp_register, 12, 13, 14, 15};
+constexpr int frame_pointer_register = on_arm64 ? 29 : 6;
+constexpr int stack_pointer_register = on_arm64 ? 31 : 7;
+constexpr std::array<int, 6> callee_saved{3, frame_pointer_register, 12, 13, 14, 15};
 
 // How far below the CFA the frame has saved a register; 0 if it has not.
 std::uint64_t saved_below(Dwarf_Frame* frame, int number) {
@@ -39,14 +39,15 @@ std::optional<FrameRule> rule_of(Dwarf_Frame* frame) {
     const int return_address = ::dwarf_frame_info(frame, &rule.begin, nullptr, nullptr);
     Dwarf_Op* cfa = nullptr;
     std::size_t count = 0;
-    if (saved_below(frame, return_address) != 8 || ::dwarf_frame_cfa(frame, &cfa, &count) != 0 ||
+    rule.return_address_below = saved_below(frame, return_address);
+    if (rule.return_address_below == 0 || ::dwarf_frame_cfa(frame, &cfa, &count) != 0 ||
         count != 1 || cfa->atom != DW_OP_bregx ||
-        (cfa->number != rbp_register && cfa->number != rsp_register)) {
+        (cfa->number != frame_pointer_register && cfa->number != stack_pointer_register)) {
         return std::nullopt;
     }
-    rule.from_rbp = cfa->number == rbp_register;
+    rule.from_frame_pointer = cfa->number == frame_pointer_register;
     rule.offset = cfa->number2;
-    rule.rbp_below = saved_below(frame, rbp_register);
+    rule.frame_pointer_below = saved_below(frame, frame_pointer_register);
     for (const int number : callee_saved)
         rule.saved_bytes = std::max(rule.saved_bytes, saved_below(frame, number));
     return rule;

@@ -11,6 +11,7 @@
 #include <fmt/format.h>
 #include <linux/openat2.h>
 
+#include "../binary_internal.hpp"
 #include "elf_file_internal.hpp"
 
 namespace promtact::posix {
@@ -43,7 +44,7 @@ ElfFile ElfFile::open(int root, const std::filesystem::path& path) {
     // Not mapped, because a rebuild during the run may truncate the file.
     file.elf_.reset(::elf_begin(file.fd(), ELF_C_READ, nullptr));
     const Elf64_Ehdr* header = ::elf64_getehdr(file.elf());
-    if (header == nullptr || header->e_machine != EM_X86_64) return {};
+    if (header == nullptr || header->e_machine != (on_arm64 ? EM_AARCH64 : EM_X86_64)) return {};
     return file;
 }
 
