@@ -16,8 +16,11 @@
 #include <linux/if_link.h>
 
 #include <promtact/base/unique_fd.hpp>
+#include <promtact/ebpf/attachment.hpp>
 #include <promtact/ebpf/features.hpp>
 #include <promtact/ebpf/verifier_log.hpp>
+
+#include "load_error_internal.hpp"
 
 namespace promtact::ebpf {
 namespace {
@@ -232,6 +235,18 @@ std::string_view to_string(Answer answer) noexcept {
         return "unknown";
     }
     return "unknown";
+}
+
+Result<void> probe_tc_hook(int namespace_fd, std::uint32_t interface_index) {
+    const VerifierLog log;
+    const int status = load(BPF_PROG_TYPE_SCHED_CLS, minimal);
+    if (status < 0) return load_error(-status, log);
+    const UniqueFd program{status};
+    PROMTACT_TRY_ASSIGN(const auto target, AttachTarget::verify(namespace_fd, interface_index));
+    // tcx comes second, because it waits for an RCU grace period.
+    if (Attachment::tc_egress(program.get(), target, TcMechanism::clsact)) return {};
+    PROMTACT_TRY(Attachment::tc_egress(program.get(), target, TcMechanism::automatic));
+    return {};
 }
 
 std::vector<Feature> probe_features() {

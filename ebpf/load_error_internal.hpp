@@ -13,13 +13,17 @@
 
 namespace promtact::ebpf {
 
+/// Only for explaining a failure: distributions add features to old versions.
+inline bool kernel_is_before(const char* version) {
+    utsname kernel{};
+    return ::uname(&kernel) == 0 && ::strverscmp(kernel.release, version) < 0;
+}
+
 /// Explains why a BPF object did not load.
 inline Error load_error(int sys_errno, const VerifierLog& log) {
     const std::string what = "load the fault programs";
     const std::string refusal = log.refusal();
-    utsname kernel{};
-    const bool old = ::uname(&kernel) == 0 && ::strverscmp(kernel.release, "5.10") < 0;
-    if (old && (!refusal.empty() || sys_errno != EPERM))
+    if (kernel_is_before("5.10") && (!refusal.empty() || sys_errno != EPERM))
         return Error{Errc::unsupported, sys_errno, what + ": needs Linux 5.10 or newer"};
     // EACCES and EINVAL with statistics in the log are the verifier's word, not a missing right.
     if (!refusal.empty())

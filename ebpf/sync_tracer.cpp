@@ -19,6 +19,7 @@
 #include <promtact/ebpf/sync_tracer.hpp>
 #include <promtact/ebpf/verifier_log.hpp>
 
+#include "load_error_internal.hpp"
 #include "promtact_syncs.skel.h"
 
 namespace promtact::ebpf {
@@ -89,9 +90,10 @@ void for_each_record(const bpf_map* table, const Visit& visit) {
 }
 
 Error tracing_error(int sys_errno, const VerifierLog& log) {
-    if (const std::string refusal = log.refusal(); !refusal.empty())
+    const std::string refusal = log.refusal();
+    if (!refusal.empty() && !kernel_is_before("6.1"))
         return {Errc::unsupported, sys_errno, "the BPF verifier refused: " + refusal};
-    if (sys_errno == EPERM || sys_errno == EACCES)
+    if (refusal.empty() && (sys_errno == EPERM || sys_errno == EACCES))
         return {Errc::denied, sys_errno, "tracing needs root, or CAP_BPF and CAP_PERFMON"};
     return {Errc::unsupported, sys_errno, "tracing needs Linux 6.1 with BTF and tracepoints"};
 }

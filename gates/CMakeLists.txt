@@ -105,7 +105,7 @@ if(PROMTACT_KERNEL)
   promtact_gate(bpf_load HOST DEPENDS promtact::ebpf)
   promtact_gate(packet_fault HOST SOURCES packet_fault/flow.cpp DEPENDS promtact::ebpf promtact::netns)
   promtact_gate(link_delay HOST SLOW NothingRemains SOURCES link_delay/delay.cpp
-                DEPENDS promtact::chaos promtact::netns)
+                DEPENDS promtact::chaos promtact::ebpf promtact::netns)
 
   set(group protocol)
   promtact_gate(engine_equivalence KIND unit DEPENDS promtact::engine_reference)

@@ -4,9 +4,12 @@
 #include <cstring>
 #include <future>
 
+#include <net/if.h>
+
 #include <gtest/gtest.h>
 #include <linux/rtnetlink.h>
 
+#include <promtact/netns/fabric.hpp>
 #include <promtact/netns/link.hpp>
 #include <promtact/netns/shaper.hpp>
 #include <promtact/netns/udp_socket.hpp>
@@ -69,6 +72,20 @@ TEST_F(NetnsLink, AnIpv6AddressReceivesAtOnceWhileOtherNamespacesChange) {
             EXPECT_TRUE(arrives(Two(), "2001:db8::2/64")) << "a new pair, round " << round;
         }
     }
+}
+
+TEST_F(NetnsLink, ASingleNodeReachesItsAddressWithoutABridge) {
+    const Fabric fabric = Fabric::for_one_node().value();
+    UdpSocket socket = UdpSocket::bind(fabric.host(1), Fabric::address(1), 0).value();
+    std::array<std::byte, 1> byte{};
+    const auto has = [](const Namespace& where, const char* name) {
+        return *run_inside(where, [&] { return Result<bool>(::if_nametoindex(name) != 0); });
+    };
+
+    ASSERT_TRUE(socket.connect(Fabric::address(1), socket.port()) && socket.send(byte));
+    EXPECT_TRUE(socket.receive(byte, 20s).value());
+    EXPECT_TRUE(has(fabric.host(1), "promtact-eth"));
+    EXPECT_FALSE(has(fabric.hub(), "promtact-bridge"));
 }
 
 TEST_F(NetnsLink, BothEndsAreMarkedUpAndInTheirOwnNamespace) {

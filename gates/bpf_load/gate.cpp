@@ -170,7 +170,7 @@ Result<void> bpf_load_preflight(const GateOptions&) {
     const auto program = ebpf::FaultProgram::load();
     if (!program && is_grey(verdict_of(program.error()))) return program.error();
     if (program && program->tc_facts().jited_bytes == 0)
-        return Error{Errc::unsupported, 0, "the BPF JIT is off, and a consensus log needs none"};
+        return Error{Errc::unsupported, 0, "needs the BPF JIT (net.core.bpf_jit_enable=1)"};
     return {};
 }
 

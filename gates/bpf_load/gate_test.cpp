@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
+#include <sys/personality.h>
+
 #include <gtest/gtest.h>
 
 #include <promtact/ebpf/fault_program.hpp>
@@ -48,6 +50,19 @@ TEST_F(GateBpfLoad, ControlFailsWithTheVerifiersWords) {
     ASSERT_TRUE(report) << describe(report.error());
     EXPECT_EQ(report->verdict, Verdict::fail);
     EXPECT_NE(report->reason.find("the verifier refused"), std::string::npos) << report->reason;
+}
+
+TEST_F(GateBpfLoad, AnOldKernelsRefusalNamesTheVersionAndIsNoFailure) {
+    const int usual = ::personality(UNAME26); // the kernel then calls itself 2.6
+    ASSERT_GE(usual, 0);
+    const auto refused = run_body(run_bpf_load, true);
+    const bool backport_loads = ebpf::FaultProgram::load().has_value();
+    ::personality(static_cast<unsigned>(usual));
+
+    ASSERT_FALSE(refused);
+    EXPECT_EQ(refused.error().code, Errc::unsupported);
+    EXPECT_NE(refused.error().context.find("Linux 5.10"), std::string::npos);
+    EXPECT_TRUE(backport_loads);
 }
 
 TEST_F(GateBpfLoad, AnOrdinaryUserIsToldTheCapability) {

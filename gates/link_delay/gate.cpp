@@ -13,6 +13,7 @@
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/chaos/network.hpp>
+#include <promtact/ebpf/features.hpp>
 #include <promtact/netns/link.hpp>
 #include <promtact/netns/shaper.hpp>
 #include <promtact/netns/udp_socket.hpp>
@@ -231,11 +232,17 @@ Result<void> qualify_relay(const GateContext& context, GateReport& report) {
     });
 }
 
+Result<void> probe_relay() {
+    PROMTACT_TRY(netns::Fabric::probe_tap());
+    PROMTACT_TRY_ASSIGN(const netns::Fabric fabric, netns::Fabric::create(1));
+    return ebpf::probe_tc_hook(fabric.hub().fd(), fabric.port(1));
+}
+
 Result<void> preflight(const GateOptions&) {
-    const Result<void> tap = netns::Fabric::probe_tap();
-    if (tap) return {};
+    const Result<void> relay = probe_relay();
+    if (relay) return {};
     PROMTACT_TRY_ASSIGN(Testbed testbed, build());
-    return netns::Shaper::probe(testbed.delayed.left()) ? Result<void>() : tap;
+    return netns::Shaper::probe(testbed.delayed.left()) ? Result<void>() : relay;
 }
 
 Result<GateReport> run(const GateContext& context) {

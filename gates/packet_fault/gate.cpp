@@ -9,6 +9,9 @@
 #include <array>
 #include <chrono>
 
+#include <promtact/ebpf/features.hpp>
+#include <promtact/netns/fabric.hpp>
+
 #include "flow_internal.hpp"
 
 namespace promtact::gates::packet_fault {
@@ -157,6 +160,12 @@ GateReport report_of(std::string finding, std::uint64_t many, Totals totals) {
     return report;
 }
 
+// A kernel that loads the programs may still lack the hook for them.
+Result<void> preflight(const GateOptions&) {
+    PROMTACT_TRY_ASSIGN(const netns::Fabric fabric, netns::Fabric::for_one_node());
+    return ebpf::probe_tc_hook(fabric.host(1).fd(), fabric.interface(1));
+}
+
 Result<GateReport> run(const GateContext& context) {
     const std::uint64_t many = context.quick() ? 5'000 : 20'000;
     PROMTACT_TRY_ASSIGN(std::vector<Phase> phases, all_phases(context.options().seed, many));
@@ -223,6 +232,7 @@ const GateInfo packet_fault_info{
     .remedy =
         "run bpf_load and netns_lifecycle; a kernel with CONFIG_VETH and CONFIG_NET_XGRESS or "
         "CONFIG_NET_CLS_BPF",
+    .preflight = &packet_fault::preflight,
     .descriptors = 64};
 
 Result<GateReport> run_packet_fault(const GateContext& context) {

@@ -200,7 +200,7 @@ Result<GateOutcome> run_isolated(const IsolatedRun& run) {
     int status = 0;
     while (::waitpid(child, &status, 0) < 0 && errno == EINTR) {
     }
-    if (!pidfd) return Error{Errc::unsupported, ENOSYS, "pidfd_open"};
+    if (!pidfd) return Error{Errc::unsupported, ENOSYS, "pidfd_open needs Linux 5.3"};
     if (ending == Ending::stopped) return Error{Errc::cancelled, 0, "stopped by a signal"};
     return judge(run, ending, status, frames);
 }

@@ -24,6 +24,8 @@ Result<void> check_need(const Need& need) {
     switch (need.kind) {
     case Need::Kind::capability:
         if (has_capability(need.name)) return {};
+        // CAP_SYS_ADMIN includes it, and before Linux 5.8 not even root has it.
+        if (need.name == "CAP_BPF" && has_capability("CAP_SYS_ADMIN")) return {};
         return Error{Errc::denied, 0, "needs " + name};
     case Need::Kind::root:
         if (::geteuid() == 0) return {};

@@ -28,4 +28,8 @@ struct Feature {
 /// nothing remains. As an unprivileged user the answers it cannot get are `unknown`, with EPERM.
 std::vector<Feature> probe_features();
 
+/// Whether a TC program can be attached to an interface that AttachTarget::verify() accepts. Much
+/// cheaper than loading a real one. Errors: denied; unsupported naming a kernel option
+Result<void> probe_tc_hook(int namespace_fd, std::uint32_t interface_index);
+
 } // namespace promtact::ebpf
