@@ -77,7 +77,7 @@ if(PROMTACT_KERNEL)
   list(APPEND sources probe/bpf.cpp probe/cgroups.cpp probe/devices.cpp probe/io_uring.cpp probe/kernel.cpp
        probe/network.cpp probe/privileges.cpp probe/report.cpp probe/report_json.cpp probe/report_text.cpp
        probe/roots.cpp probe/storage.cpp)
-  list(APPEND sources git_history.cpp)
+  list(APPEND sources container_flags.cpp git_history.cpp)
   add_subdirectory(bench)
   list(APPEND units promtact::ebpf promtact::netns promtact::uring)
   set(catalog promtact::gate_catalog promtact::gate_fleet promtact::gate_peer promtact::gate_stalls promtact::chaos

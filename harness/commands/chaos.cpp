@@ -26,6 +26,7 @@
 
 #include "chaos_progress.hpp"
 #include "chaos_search.hpp"
+#include "container_flags.hpp"
 
 namespace promtact::harness {
 namespace chaos_command {
@@ -230,6 +231,23 @@ Result<void> claim_files(const Job& job) {
     return {};
 }
 
+ContainerNeeds needs_of(const Job& job) {
+    const Result<chaos::Plan> plan = load_scenario(job);
+    if (!plan) return {};
+    const auto relayed = [](const auto& entry) { return chaos::needs_relay(entry.second.kind); };
+    const bool disks = plan->cluster.disk.has_value();
+    return {
+        .relay = job.search || std::ranges::any_of(plan->faults, relayed),
+        .fuse = disks,
+        .loop = disks && plan->cluster.disk->file_system != "posix"};
+}
+
+int report_with_advice(const Error& error, const ContainerNeeds& needs) {
+    const int exit = report_error(error);
+    if (exit == 1 || exit == 77) print_lines(stderr, container_advice(needs));
+    return exit;
+}
+
 int run_job(Job job) {
     job.test = test_case(job);
     if (const Result<void> writable = claim_files(job); !writable) {
@@ -246,7 +264,7 @@ int run_job(Job job) {
     job.run.interrupted = InterruptGuard::seen;
     const Result<int> code = job.search ? run_search(job) : run_scenario(job);
     if (code) return *code;
-    const int exit = report_error(code.error());
+    const int exit = report_with_advice(code.error(), needs_of(job));
     static_cast<void>(conclude(
         {.suite = job.test.suite,
          .name = job.test.name,
@@ -362,7 +380,7 @@ int run(std::span<const std::string> arguments) {
     const InterruptGuard guard;
     if (!job.config.empty()) return run_job(std::move(job));
     const Result<int> code = link.run(*seed, job.run.command);
-    return code ? *code : report_error(code.error());
+    return code ? *code : report_with_advice(code.error(), {.relay = flags.given("delay")});
 }
 
 } // namespace

@@ -25,6 +25,7 @@
 #include <promtact/harness/outputs.hpp>
 
 #include "chaos.hpp"
+#include "container_flags.hpp"
 
 namespace promtact::harness {
 namespace powercut_command {
@@ -278,6 +279,10 @@ int finish(
     return written ? code : report_error({Errc::io, 0, describe(written.error())}, false);
 }
 
+ContainerNeeds needs_of(const durability::Plan& plan) {
+    return {.fuse = true, .loop = !plan.file_systems.empty(), .sysctls = true};
+}
+
 int run(std::span<const std::string> all) {
     const auto dashes = std::ranges::find(all, "--");
     const std::span<const std::string> arguments(all.begin(), dashes);
@@ -336,7 +341,9 @@ int run(std::span<const std::string> all) {
     const InterruptGuard guard;
     const auto began = std::chrono::steady_clock::now();
     const Result<durability::Report> report = execute(*plan, chosen, saved, out);
-    return finish(test, report, std::chrono::steady_clock::now() - began, reports, json);
+    const int code = finish(test, report, std::chrono::steady_clock::now() - began, reports, json);
+    if (!report && code != 2) print_lines(stderr, container_advice(needs_of(*plan)));
+    return code;
 }
 
 } // namespace
