@@ -222,8 +222,9 @@ portable-binary:
 portable-sources: portable-binary ## collect the source code that must be offered with the portable file, into dist/
 	@tools/portable/sources.sh $(PORTABLE) dist
 
-test-kernels: portable-binary ## run the portable file's host gates on Debian's stock kernels under QEMU; writes docs/reference/platforms.md
-	@verification/kernels/run.sh $(PORTABLE) docs/reference/platforms.md
+test-kernels: portable-binary $(if $(filter arm64%,$(or $(GUEST),arm64)),portable-arm64-binary) ## run the README's commands on stock kernels under QEMU; writes docs/reference/platforms.md (GUEST=amd64-6.1, CELL=wal, PAGE=file)
+	@python3 -B verification/kernels/matrix.py --amd64 $(PORTABLE) --arm64 '$(PORTABLE_ARM64)' \
+	  --page '$(or $(PAGE),docs/reference/platforms.md)' $(if $(GUEST),--guests $(GUEST)) $(if $(CELL),--cells $(CELL))
 
 test-arm64: binary ## cross-build for arm64 and compare the example scenarios under qemu-aarch64
 	@verification/kernels/arm64.sh $(PROMTACT)
