@@ -51,11 +51,12 @@ test: PACKAGES = test
 else
 $(error LEVEL is '$(LEVEL)', but must be quick or ci; `make test-release` runs the release level)
 endif
-PACKAGES = $(if $(filter release,$(PRESET)),build,suite)
+PACKAGES = $(if $(filter release arm64,$(PRESET)),build,suite)
 left_ci = Left to `make ci`: the kernel tests, the script tests, the fuzz replays and lint.
 left_release = Left to `make test-release`: the longest tests, the campaigns, the mutants and the sanitizers.
 PROMTACT = build/release/bin/promtact
 PORTABLE = build/release/portable/promtact
+PORTABLE_ARM64 = build/arm64/portable/promtact
 # promtact-host has only the host gates and builds quickly. GATE may name any gate, so it needs the full program.
 RUN_GATES = $(if $(GATE),$(PROMTACT),$(if $(filter-out 0,$(HOST_ONLY)),$(PROMTACT)-host,tools/run_gates.sh $(PROMTACT)))
 
@@ -219,6 +220,17 @@ portable: portable-binary ## build one file that needs no library of the host, a
 portable-binary:
 	@$(MAKE) --no-print-directory build PRESET=release TARGET=promtact_portable
 
+.PHONY: portable-arm64 portable-arm64-binary portable-arm64-sources
+portable-arm64: portable-arm64-binary ## cross-build the portable file and its image for arm64, into dist/
+	@python3 tools/portable/package.py $(PORTABLE_ARM64) dist qemu-aarch64
+
+portable-arm64-binary:
+	@tools/portable/sysroot.sh
+	@$(MAKE) --no-print-directory build PRESET=arm64 TARGET=promtact_portable
+
+portable-arm64-sources: portable-arm64-binary
+	@tools/portable/sources.sh $(PORTABLE_ARM64) dist qemu-aarch64
+
 portable-sources: portable-binary ## collect the source code that must be offered with the portable file, into dist/
 	@tools/portable/sources.sh $(PORTABLE) dist
 
@@ -226,8 +238,8 @@ test-kernels: portable-binary $(if $(filter arm64%,$(or $(GUEST),arm64)),portabl
 	@python3 -B verification/kernels/matrix.py --amd64 $(PORTABLE) --arm64 '$(PORTABLE_ARM64)' \
 	  --page '$(or $(PAGE),docs/reference/platforms.md)' $(if $(GUEST),--guests $(GUEST)) $(if $(CELL),--cells $(CELL))
 
-test-arm64: binary ## cross-build for arm64 and compare the example scenarios under qemu-aarch64
-	@verification/kernels/arm64.sh $(PROMTACT)
+test-arm64: binary portable-arm64-binary ## cross-build for arm64 and compare the example scenarios and WALs under qemu-aarch64
+	@verification/kernels/arm64.sh $(PROMTACT) $(PORTABLE_ARM64)
 
 dist: ## source archive of the last commit with its checksum, in dist/; needs a pass of `make test-release`
 	@tools/run_dist.sh

@@ -33,8 +33,8 @@ endforeach()
 find_program(PROMTACT_DPKG_QUERY dpkg-query)
 if(NOT PROMTACT_DPKG_QUERY)
   set(lacking "Debian's packages, which supply the static archives and their licences")
-elseif(NOT CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64 OR CMAKE_CROSSCOMPILING)
-  set(lacking "an x86-64 build host")
+elseif(NOT CMAKE_SYSTEM_PROCESSOR MATCHES "^(x86_64|aarch64)$")
+  set(lacking "x86-64 or arm64")
 elseif(NOT TARGET PkgConfig::ISAL OR PROMTACT_SANITIZE)
   set(lacking "libisal-dev, and a build without sanitizers")
 endif()
@@ -47,14 +47,20 @@ if(lacking)
   return()
 endif()
 
-add_library(promtact_replacements STATIC EXCLUDE_FROM_ALL crc32c.cpp crc32c_avx512.cpp metrics_text.cpp)
+add_library(promtact_replacements STATIC EXCLUDE_FROM_ALL metrics_text.cpp)
 promtact_settings(promtact_replacements)
 promtact_use(PUBLIC promtact_replacements promtact::base)
-set_source_files_properties(crc32c_avx512.cpp PROPERTIES COMPILE_OPTIONS "-mavx512f;-mvpclmulqdq"
-                                                         SKIP_PRECOMPILE_HEADERS ON
-                                                         SKIP_UNITY_BUILD_INCLUSION ON)
+set_source_files_properties(crc32c_avx512.cpp PROPERTIES COMPILE_OPTIONS "-mavx512f;-mvpclmulqdq")
+set_source_files_properties(crc32c_arm64.cpp PROPERTIES COMPILE_OPTIONS -march=armv8-a+crc)
+set_source_files_properties(crc32c_avx512.cpp crc32c_arm64.cpp PROPERTIES SKIP_PRECOMPILE_HEADERS ON
+                                                                          SKIP_UNITY_BUILD_INCLUSION ON)
+if(CMAKE_SYSTEM_PROCESSOR STREQUAL aarch64)
+  target_sources(promtact_replacements PRIVATE crc32c_arm64.cpp)
+else()
+  target_sources(promtact_replacements PRIVATE crc32c.cpp crc32c_avx512.cpp)
+  promtact_bench(portable FILES crc32c_bench.cpp DEPENDS promtact_replacements PkgConfig::ISAL)
+endif()
 promtact_test(portable FILES replacements_test.cpp DEPENDS promtact_replacements PkgConfig::ISAL PkgConfig::PROMETHEUS)
-promtact_bench(portable FILES crc32c_bench.cpp DEPENDS promtact_replacements PkgConfig::ISAL)
 
 # Appends the archives of our libraries that <target> links, directly or not, to own_libraries.
 function(promtact_own_libraries target)
@@ -82,9 +88,9 @@ promtact_own_libraries(promtact)
 
 # An upgrade of any package changes dpkg's status file.
 set(generator "${PROJECT_SOURCE_DIR}/tools/portable/licenses.py")
-add_custom_command(OUTPUT licenses.c COMMAND python3 "${generator}" licenses.c ${packages}
+add_custom_command(OUTPUT licenses.c COMMAND python3 "${generator}" licenses.c "${CMAKE_SYSROOT}/" ${packages}
                    DEPENDS "${generator}" "${PROJECT_SOURCE_DIR}/NOTICE" "${PROJECT_SOURCE_DIR}/LICENSE"
-                           /var/lib/dpkg/status
+                           "${CMAKE_SYSROOT}/var/lib/dpkg/status"
                    COMMENT "Collecting the licences of the portable file" VERBATIM)
 set_source_files_properties("${CMAKE_CURRENT_BINARY_DIR}/licenses.c" PROPERTIES COMPILE_OPTIONS -Wno-overlength-strings)
 
@@ -99,6 +105,13 @@ target_include_directories(promtact_portable PRIVATE $<TARGET_PROPERTY:promtact_
 target_link_options(promtact_portable PRIVATE -static-pie -s LINKER:--gc-sections,-z,now
                     LINKER:--wrap=dlopen,--wrap=dlsym,--wrap=dlerror
                     "LINKER:--dependency-file=${CMAKE_CURRENT_BINARY_DIR}/inputs.d")
+# The cross compiler prefers its own C and C++ libraries, which get no security updates.
+if(CMAKE_SYSROOT)
+  foreach(folder IN ITEMS ${CMAKE_LIBRARY_ARCHITECTURE} gcc/${CMAKE_LIBRARY_ARCHITECTURE}/${gcc})
+    target_link_options(promtact_portable PRIVATE "-B${CMAKE_SYSROOT}/usr/lib/${folder}/"
+                        "-L${CMAKE_SYSROOT}/usr/lib/${folder}")
+  endforeach()
+endif()
 set_target_properties(promtact_portable PROPERTIES OUTPUT_NAME promtact
                                                    RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/portable")
 

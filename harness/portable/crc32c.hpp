@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// CRC32C for x86-64 without ISA-L. Each function advances the raw state, which the caller inverts
+// CRC32C without ISA-L. Each function advances the raw state, which the caller inverts
 // before and after.
 #pragma once
 
@@ -10,7 +10,7 @@
 
 namespace promtact::portable {
 
-/// Uses the fastest of the methods below that this CPU has, or else a table.
+/// Uses the fastest method that this CPU has, or else a table. Those below are for x86-64.
 std::uint32_t crc32c_update(std::uint32_t state, const unsigned char* data, std::size_t bytes);
 
 /// Whether the CPU has SSE 4.2 and PCLMULQDQ.

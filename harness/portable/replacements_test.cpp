@@ -8,7 +8,6 @@
 #include <vector>
 
 #include <prometheus/text_serializer.h>
-#include <wmmintrin.h>
 
 #include <gtest/gtest.h>
 #include <isa-l/crc.h>
@@ -17,9 +16,14 @@
 #include "portable/crc32c_fold.hpp"
 #include "portable/metrics_text.hpp"
 
+#if defined(__x86_64__)
+#include <wmmintrin.h>
+#endif
+
 namespace promtact::portable {
 namespace {
 
+#if defined(__x86_64__)
 struct NarrowBlock {
     std::array<long long, 8> words{};
 
@@ -54,6 +58,7 @@ struct NarrowBlock {
         return crc32c_interleaved(0, bytes.data(), bytes.size());
     }
 };
+#endif
 
 // Every length up to 1,100 bytes, then a sample that reaches each kind of run.
 void expect_as_isal(decltype(crc32c_update)* update, std::size_t bytes_min) {
@@ -76,6 +81,7 @@ TEST(PortableCrc32c, AgreesWithIsalOnThisCpu) {
     expect_as_isal(crc32c_update, 0);
 }
 
+#if defined(__x86_64__)
 TEST(PortableCrc32c, InterleavingAgreesWithIsal) {
     if (!can_interleave()) GTEST_SKIP() << "needs SSE 4.2 and PCLMULQDQ";
     expect_as_isal(crc32c_interleaved, 0);
@@ -86,6 +92,7 @@ TEST(PortableCrc32c, FoldingAgreesWithIsal) {
     expect_as_isal(fold_blocks<NarrowBlock>, fold_bytes_min);
     if (can_fold()) expect_as_isal(crc32c_folded, fold_bytes_min);
 }
+#endif
 
 TEST(PortableMetrics, AreByteForByteThoseOfPrometheusCpp) {
     using Type = prometheus::MetricType;

@@ -2,7 +2,9 @@
 # Copyright the Promtact authors
 """Writes the text of `promtact licenses` as a C file.
 
-usage: licenses.py OUTPUT.c DEBIAN_PACKAGE...
+usage: licenses.py OUTPUT.c ROOT DEBIAN_PACKAGE...
+
+ROOT is where the packages are installed: /, or the sysroot of a cross build.
 """
 
 import re
@@ -28,20 +30,21 @@ def read(path: Path) -> str:
                  f"{error.strerror}")
 
 
-def source_of(package: str) -> str:
+def source_of(root: Path, package: str) -> str:
     """The Debian source package of an installed package, as NAME=VERSION."""
     query = subprocess.run(
-        ["dpkg-query", "-W", "-f", "${source:Package}=${source:Version}\n", package],
+        ["dpkg-query", f"--admindir={root}/var/lib/dpkg", "-W", "-f",
+         "${source:Package}=${source:Version}\n", package],
         text=True, capture_output=True)
     if query.returncode != 0 or query.stdout.endswith("=\n"):
         sys.exit(f"licenses: the package {package} is not installed")
     return query.stdout.split()[0]
 
 
-def licenses(packages: list[str]) -> str:
+def licenses(root: Path, packages: list[str]) -> str:
     notices: dict[str, str] = {}
     for package in packages:
-        notices[source_of(package)] = read(Path("/usr/share/doc") / package / "copyright")
+        notices[source_of(root, package)] = read(root / "usr/share/doc" / package / "copyright")
     # Debian's copyright files refer to the common licences instead of quoting them.
     cited = re.findall(r"common-licenses/([\w.+-]*\w)", "".join(notices.values()))
     common = ALWAYS | {(COMMON / name).resolve().name for name in cited if (COMMON / name).exists()}
@@ -59,9 +62,9 @@ def c_string(line: bytes) -> str:
 
 
 def main() -> None:
-    if len(sys.argv) < 3:
+    if len(sys.argv) < 4:
         sys.exit(__doc__)
-    lines = licenses(sys.argv[2:]).encode().splitlines(keepends=True)
+    lines = licenses(Path(sys.argv[2]), sys.argv[3:]).encode().splitlines(keepends=True)
     Path(sys.argv[1]).write_text(
         "const char promtact_licenses[] =\n" + "".join(map(c_string, lines)) + ";\n")
 

@@ -2,9 +2,9 @@
 # Copyright the Promtact authors
 """Writes the portable file under its release name, an OCI image archive of it, and their checksums.
 
-usage: package.py PROGRAM DIRECTORY
+usage: package.py PROGRAM DIRECTORY [EMULATOR]
 
-The same program always gives the same bytes.
+EMULATOR runs a program of another architecture. The same program always gives the same bytes.
 """
 
 import gzip
@@ -18,6 +18,8 @@ from pathlib import Path, PurePosixPath
 
 MEDIA = "application/vnd.oci.image."
 PROGRAM = "usr/local/bin/promtact"
+# Linux's name for each architecture of OCI.
+MACHINES = {"amd64": "x86_64", "arm64": "aarch64"}
 # A path, its mode, and its content unless it is a directory.
 Entry = tuple[str, int, bytes | None]
 
@@ -45,7 +47,8 @@ def encoded(value: object) -> bytes:
     return json.dumps(value, sort_keys=True).encode()
 
 
-def image_archive(program: bytes, licenses: bytes, version: str, revision: str) -> bytes:
+def image_archive(program: bytes, licenses: bytes, version: str, revision: str,
+                  architecture: str) -> bytes:
     """Source: OCI Image Format Specification 1.0, image layout"""
     blobs: list[Entry] = []
 
@@ -60,7 +63,7 @@ def image_archive(program: bytes, licenses: bytes, version: str, revision: str) 
     layer = blob("layer.v1.tar+gzip", gzip.compress(files, compresslevel=6, mtime=0))
     labels = {"title": "promtact", "version": version, "revision": revision}
     config = blob("config.v1+json", encoded({
-        "architecture": "amd64", "os": "linux",
+        "architecture": architecture, "os": "linux",
         "config": {"Entrypoint": ["/" + PROGRAM], "Cmd": ["help"], "Env": ["PATH=/usr/local/bin"],
                    "WorkingDir": "/var/tmp",
                    "Labels": {f"org.opencontainers.image.{key}": labels[key] for key in labels}},
@@ -90,15 +93,16 @@ def publish(path: Path, content: bytes, mode: int) -> None:
     print(path)
 
 
-def package(program: Path, directory: Path) -> None:
-    asked = subprocess.run([program, "licenses"], capture_output=True)
+def package(program: Path, directory: Path, emulator: list[str]) -> None:
+    asked = subprocess.run([*emulator, program, "licenses"], capture_output=True)
     if asked.returncode != 0:
         sys.exit(f"package: {program} is not the portable file: it has no `licenses` command")
-    build = json.loads(subprocess.check_output([program, "version", "--json"]))
-    name = f"promtact-{build['version']}-linux-x86_64"
+    build = json.loads(subprocess.check_output([*emulator, program, "version", "--json"]))
+    architecture = build["platform"].removeprefix("linux/")
+    name = f"promtact-{build['version']}-linux-{MACHINES[architecture]}"
     revision = build["revision"] + ("-modified" if build["modified"] else "")
     content = program.read_bytes()
-    image = image_archive(content, asked.stdout, build["version"], revision)
+    image = image_archive(content, asked.stdout, build["version"], revision, architecture)
     sums = f"{sha256(content)}  {name}\n{sha256(image)}  {name}.oci.tar\n"
     directory.mkdir(parents=True, exist_ok=True)
     publish(directory / name, content, 0o755)
@@ -107,9 +111,9 @@ def package(program: Path, directory: Path) -> None:
 
 
 if __name__ == "__main__":
-    if len(sys.argv) != 3:
+    if len(sys.argv) not in (3, 4):
         sys.exit(__doc__)
     try:
-        package(Path(sys.argv[1]).absolute(), Path(sys.argv[2]))
+        package(Path(sys.argv[1]).absolute(), Path(sys.argv[2]), sys.argv[3:])
     except OSError as error:
         sys.exit(f"package: {error}")

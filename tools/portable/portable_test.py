@@ -108,7 +108,7 @@ class File(Scratch):
 class Image(Scratch):
     def test_skopeo_and_umoci_unpack_a_working_image(self):
         version = run(PORTABLE, "version", "-short").stdout.strip()
-        name = f"promtact-{version}-linux-x86_64"
+        name = f"promtact-{version}-linux-{os.uname().machine}"
         run(sys.executable, TOP / "tools/portable/package.py", PORTABLE, self.work)
         run("sha256sum", "--check", f"{name}.sha256", cwd=self.work)
         self.assertEqual(run(self.work / name, "version", "-short").stdout.strip(), version)

@@ -5,36 +5,30 @@
 # Collects what the LGPL asks a distributor of the portable file to offer: Promtact's source at the
 # file's revision, and Debian's source packages of the LGPL libraries at the linked versions.
 #
-#   tools/portable/sources.sh PORTABLE_FILE DIRECTORY
+#   tools/portable/sources.sh PORTABLE_FILE DIRECTORY [EMULATOR]
 #
 # MIRROR names a Debian archive to use instead of those in this machine's apt sources.
 set -euo pipefail
-(($# == 2)) || { sed -n '5,10s/^# \?//p' "$0" >&2; exit 2; }
+(($# == 2 || $# == 3)) || { sed -n '5,10s/^# \?//p' "$0" >&2; exit 2; }
 die() { echo "portable-sources: $1" >&2; exit 1; }
 top=$(realpath "$(dirname "$0")/../..")
-name=promtact-$("$1" version -short)-linux-x86_64.sources
-read -r _ revision modified < <("$1" version | grep ^revision)
+program=("${@:3}" "$1")
+machine=x86_64
+[[ $("${program[@]}" version) != *linux/arm64* ]] || machine=aarch64
+name=promtact-$("${program[@]}" version -short)-linux-$machine.sources
+read -r _ revision modified < <("${program[@]}" version | grep ^revision)
 [[ -z $modified ]] || die "$1 was not built from a clean commit, so its source is unknown"
-mapfile -t wanted < <("$1" licenses | grep -E '^(elfutils|fuse3|glibc|libnl3)=')
+mapfile -t wanted < <("${program[@]}" licenses | grep -E '^(elfutils|fuse3|glibc|libnl3)=')
 ((${#wanted[@]} == 4)) || die "$1 does not name the source packages of its 4 LGPL libraries"
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-mkdir -p "$work/$name" "$work/lists/partial"
+mkdir -p "$work/$name"
 git -C "$top" archive --prefix=promtact/ -o "$work/$name/promtact-$revision.tar.gz" "$revision"
 
-# An apt state of our own, so that root is not needed.
-keyring=/usr/share/keyrings/debian-archive-keyring.gpg
-if [[ ${MIRROR-} ]]; then
-  echo "$MIRROR $(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release)"
-else
-  # shellcheck disable=SC2016 # apt's own variables
-  apt-get indextargets --no-release-info --format '$(REPO_URI) $(RELEASE)' 'Component: main' | sort -u
-fi | sed "s|.*|deb-src [signed-by=$keyring] & main|" >"$work/sources.list"
-apt=(apt-get -qq -o "Dir::Etc::sourcelist=$work/sources.list" -o Dir::Etc::sourceparts=/dev/null
-  -o "Dir::State::lists=$work/lists" -o Dir::State::status=/dev/null -o "Dir::Cache=$work"
-  -o "APT::Sandbox::User=$(id -un)")
-"${apt[@]}" update
+# shellcheck source=tools/portable/private_apt.sh
+source "$top/tools/portable/private_apt.sh"
+private_apt "$work" deb-src
 (cd "$work/$name" && "${apt[@]}" source --only-source --download-only "${wanted[@]}") ||
   die "cannot download ${wanted[*]}; upgrade the packages and rebuild, or set MIRROR to an archive that has them"
 

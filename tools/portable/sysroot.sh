@@ -1,0 +1,38 @@
+#!/bin/bash
+# SPDX-License-Identifier: Apache-2.0
+# Copyright the Promtact authors
+#
+# Unpacks the arm64 libraries of this Debian release into build/arm64/sysroot, unless they are there.
+# Needs no root and installs nothing. Remove that folder to get Debian's updates.
+#
+# MIRROR names a Debian archive to use instead of those in this machine's apt sources.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+# shellcheck source=tools/portable/private_apt.sh
+source tools/portable/private_apt.sh
+sysroot=$PWD/build/arm64/sysroot
+
+if [[ ! -r $keyring ]] || ! hash apt-get aarch64-linux-gnu-g++ qemu-aarch64; then
+  echo "the arm64 build needs Debian and: apt-get install g++-aarch64-linux-gnu qemu-user" >&2
+  exit 77
+fi
+mapfile -t packages < <(awk '$3 == "build" && $1 ~ /-dev$/ { print $1 }' .ci/packages.txt)
+packages+=("libstdc++-$(aarch64-linux-gnu-g++ -dumpversion)-dev")
+[[ ! -e $sysroot/packages || $(<"$sysroot/packages") != "${packages[*]}" ]] || exit 0
+
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+private_apt "$work" deb -o APT::Architecture=arm64 -o APT::Architectures=arm64
+"${apt[@]}" install --download-only --no-install-recommends "${packages[@]}"
+
+rm -rf "$sysroot"
+mkdir -p "$sysroot/var/lib/dpkg"
+# licenses.py reads the versions from this status file.
+for package in "$work"/archives/*.deb; do
+  dpkg-deb -x "$package" "$sysroot"
+  dpkg-deb -f "$package"
+  printf 'Status: install ok installed\n\n'
+done >"$sysroot/var/lib/dpkg/status"
+find "$sysroot" -lname '/*' | while read -r link; do ln -sfnr "$sysroot$(readlink "$link")" "$link"; done
+[[ -e $sysroot/lib ]] || ln -s usr/lib "$sysroot/lib"
+echo "${packages[*]}" >"$sysroot/packages"
