@@ -97,7 +97,9 @@ promtact_fuzz(sim program/answer_fuzz.cpp DEPENDS promtact::sim_main)
 if(PROMTACT_TOOLS AND NOT PROMTACT_SANITIZE)
   promtact_script_test(NodeProgram.AuditCache LABELS unit script sim
     COMMAND python3 -B engine/sim/program/audit_cache_test.py "$<TARGET_FILE:promtact>")
-  foreach(suite IN ITEMS Page Commands Errors Determinism HostClocks Lookahead Features)
+  promtact_script_test(NodeProgram.Page LABELS unit script sim
+    COMMAND python3 -B engine/sim/program/guide_test.py "$<TARGET_FILE:promtact>")
+  foreach(suite IN ITEMS Commands Errors Determinism HostClocks Lookahead Features)
     promtact_script_test(NodeProgram.${suite} LABELS unit script sim
       COMMAND python3 engine/sim/program/program_test.py "$<TARGET_FILE:promtact>" ${suite})
   endforeach()
