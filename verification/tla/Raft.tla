@@ -1,7 +1,7 @@
 \* SPDX-License-Identifier: Apache-2.0
 \* Copyright the Promtact authors
 -------------------------------- MODULE Raft --------------------------------
-(* The safety rules of raft/core. docs/internals/raft-spec.md explains the abstractions.
+(* The safety rules of raft/core. docs/SPEC.md explains the abstractions.
 
    An action reads the state of one node and the messages sent so far. A node
    sends every message as soon as the protocol allows it, and receiving does

@@ -200,7 +200,7 @@ print(libc.flock(os.open('f', os.O_RDWR), 6)))"),
     EXPECT_TRUE(recording_.ops.back().failed);
 }
 
-TEST_F(PosixRecorder, SamplesReadsAndLetsASignalInterruptOnlyThatOfAPipe) {
+TEST_F(PosixRecorder, ListsReadsAndLetsASignalInterruptOnlyThatOfAPipe) {
     accesses_ = true;
     EXPECT_EQ(
         python(R"(
@@ -212,7 +212,7 @@ counts = sum(libc.read(fd, byte, 1) for _ in range(1024)), libc.read(os.pipe()[0
 signal.setitimer(signal.ITIMER_REAL, 0)
 print(*counts))"),
         "1024 -1\n");
-    EXPECT_THAT(recording_.accesses.size(), testing::AllOf(testing::Gt(10U), testing::Lt(512U)));
+    EXPECT_EQ(recording_.accesses.size(), 1024U);
 }
 
 TEST_F(PosixRecorder, RecordsEverySyncOfAProcessAndItsForkUnderATimer) {
