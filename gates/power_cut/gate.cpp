@@ -8,6 +8,7 @@
 #include <fstream>
 
 #include <promtact/base/error_text.hpp>
+#include <promtact/base/held_disks.hpp>
 #include <promtact/gates/format.hpp>
 #include <promtact/gates/temp_directory.hpp>
 
@@ -154,6 +155,7 @@ Result<GateReport> run_power_cut(const GateContext& context) {
     PROMTACT_TRY(power_cut::preflight(context.options()));
     const std::filesystem::path& parent = context.options().directory;
     PROMTACT_TRY_ASSIGN(const auto scratch, TempDirectory::create(parent.empty() ? "." : parent));
+    const std::vector<UniqueFd> disks = hold_mounted_disks();
     PROMTACT_TRY(powercut::isolate_mounts());
     const ScopedSysCalls calls(context.sabotaged() ? power_cut::calls_without_syncs() : sys());
     power_cut::NodeOperations node(scratch.path());

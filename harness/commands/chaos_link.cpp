@@ -9,6 +9,7 @@
 #include <fmt/core.h>
 
 #include <promtact/base/durations.hpp>
+#include <promtact/base/held_disks.hpp>
 #include <promtact/chaos/network.hpp>
 #include <promtact/chaos/sandbox.hpp>
 #include <promtact/ebpf/fault_program.hpp>
@@ -142,6 +143,7 @@ Result<int> ChaosLink::run(std::uint64_t seed, const std::vector<std::string>& c
     PROMTACT_TRY_ASSIGN(const Policy wanted, policy(seed));
     if (!bpf_object_.empty())
         fmt::print(stderr, "--bpf-object is ignored: the programs are built in\n");
+    const std::vector<UniqueFd> disks = hold_mounted_disks();
     const chaos::NetworkOptions options{.nodes = 2, .seed = seed, .relay = wanted.delay_ns > 0};
     PROMTACT_TRY_ASSIGN(chaos::Network network, chaos::Network::create(options));
     const std::vector from{NodeId(far_end)};

@@ -10,6 +10,7 @@
 
 #include <promtact/base/clock.hpp>
 #include <promtact/base/error_text.hpp>
+#include <promtact/base/held_disks.hpp>
 #include <promtact/base/json_reader.hpp>
 #include <promtact/base/json_writer.hpp>
 #include <promtact/base/list_directory.hpp>
@@ -340,6 +341,7 @@ int run(std::span<const std::string> all) {
         plan->file_systems.clear();
     }
     const InterruptGuard guard;
+    const std::vector<UniqueFd> disks = hold_mounted_disks();
     const auto began = std::chrono::steady_clock::now();
     const Result<durability::Report> report = execute(*plan, chosen, saved, out);
     const int code = finish(test, report, std::chrono::steady_clock::now() - began, reports, json);

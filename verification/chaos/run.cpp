@@ -9,6 +9,7 @@
 
 #include <promtact/base/counted.hpp>
 #include <promtact/base/error_text.hpp>
+#include <promtact/base/held_disks.hpp>
 #include <promtact/base/private_files.hpp>
 #include <promtact/chaos/output_directory.hpp>
 #include <promtact/scenario/kernel.hpp>
@@ -118,6 +119,7 @@ Result<Report> run(const Plan& plan, const RunOptions& options) {
         const std::string hint = "; to install it, run: " + plan.cluster.install;
         return Error{Errc::invalid_argument, 0, describe(found.error()) + hint};
     }
+    const std::vector<UniqueFd> disks = hold_mounted_disks();
     PROMTACT_TRY(check_disk_support(plan));
     PROMTACT_TRY_ASSIGN(Report report, run_until_started(plan, options, clock));
     report.phases = clock.read(); // now with the writing of the reports

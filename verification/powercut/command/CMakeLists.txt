@@ -32,6 +32,8 @@ promtact_script_test(PowercutOutside.Command KERNEL TIMEOUT 900 LABELS kernel du
   COMMAND python3 -B verification/powercut/command/outside_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(PowercutHostFiles.Command KERNEL TIMEOUT 900 LABELS kernel durability
   COMMAND python3 -B verification/powercut/command/host_files_test.py "$<TARGET_FILE:promtact>")
+promtact_script_test(PowercutHostDisks.Command KERNEL TIMEOUT 900 LABELS kernel durability
+  COMMAND python3 -B verification/powercut/command/host_disks_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(PowercutWholeChecks.Command KERNEL TIMEOUT 900 LABELS kernel durability
   COMMAND python3 -B verification/powercut/command/whole_checks_test.py "$<TARGET_FILE:promtact>" OnTheModel Obstacles)
 promtact_script_test(PowercutWholeChecks.WithCutsAndWithoutRoot KERNEL TIMEOUT 900 LABELS slow durability
