@@ -143,14 +143,13 @@ bool fails_when_calm(const Protocol& protocol, const Scenario& own, Case& run, R
         calm.scenario.steps = healed.value() + std::min(more, most);
         if (!protocol.problems(calm).empty()) break;
         RunReport again = run_faster_after(protocol, calm, last, own.max_delay.value);
-        if (again.stop && again.stop->violation) {
+        if (again.stop) {
             limit_network(calm, own);
             run = std::move(calm);
             report = std::move(again);
             return true;
         }
-        if (again.stop || more >= most || std::ranges::none_of(again.properties, is_unsettled))
-            break;
+        if (more >= most || std::ranges::none_of(again.properties, is_unsettled)) break;
         // Each accepted operation starts the bounds again.
         for (Operation& one : calm.scenario.operations) {
             if (one.every.value > 0 && !consistency::changes_members(one.word))

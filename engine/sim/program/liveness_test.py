@@ -43,12 +43,16 @@ def on_operation(self, name, targets):
         return False
     if bug == "is deposed":
         self.set_timer(1, 1)
+    if bug == "hangs":
+        self.set_timer(2, 20)
     if not bug:
         self.next = sorted((set.union if name == "add" else set.difference)(
             set(self.members), targets))
         self.set_timer(0, DELAY)
     return True
 def on_timer(self, timer):
+    while timer == 2:
+        __import__("time").sleep(1)
     if timer:
         return self.set_leader_term(self.now)
     self.version, self.members, self.next = self.version + 1, self.next, None
@@ -156,6 +160,9 @@ class Wedged(Drawn):
         self.changes("forgets", 2, **late)
         self.expect(self.simulate(VACUOUS), "members are still")
         self.expect(self.sweep(1, "--shrink-runs 0"), "operations finish")
+        self.changes("hangs", 2, **late)
+        self.expect(self.simulate(VACUOUS, "--event-timeout 2s"), "and then it fails")
+        self.expect(self.sweep(1, "--event-timeout 2s"), "verdict   stuck")
 
     def test_an_operation_that_repeats_hides_no_other(self):
         self.node("""
