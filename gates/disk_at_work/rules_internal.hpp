@@ -15,8 +15,8 @@
 namespace promtact::gates::disk_at_work {
 
 inline constexpr const char* how_to_decide =
-    "stop the disk's other users and run it as root, outside a container; or pass --bulk-io force "
-    "to accept stalls of seconds, or --bulk-io skip to do without this check";
+    "stop the disk's other users (seeing them takes root, outside a container); or pass "
+    "--bulk-io force to accept stalls of seconds, or --bulk-io skip to do without this check";
 
 /// The election timeout less one heartbeat. An etcd leader sends none while it syncs.
 inline std::uint64_t stall_ns_max(const Profile& profile) {

@@ -79,7 +79,8 @@ case $2 in
   DroppedFlushes)
     disk ext4 nobarrier
     expect 1 'NOT suitable: ext4 is mounted with nobarrier' "${durable[@]}" --directory disk
-    expect 1 'host is NOT qualified: ext4 is mounted with nobarrier' "${durable[@]}" direct_wal --directory disk
+    expect 1 'not run +[A-Za-z, ]*Latency over time.*host is NOT qualified: ext4 is mounted with nobarrier' \
+      "${durable[@]}" direct_wal --directory disk
     expect 0 'This host is NOT qualified: ext4.*no +write_cache.*no +qualified +ext4 is mounted with nobarrier' \
       promtact probe --directory disk
     expect 3 'not qualified: ext4 is mounted with nobarrier' "${serve[@]}" -data-dir disk/node

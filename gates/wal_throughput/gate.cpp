@@ -257,7 +257,8 @@ Result<GateReport> run_wal_throughput(const GateContext& context) {
         return GateReport{
             .verdict = Verdict::unsupported,
             .reason = "skipped: " + user,
-            .remedy = "run it as root on the host with the disk unused, or pass --bulk-io force"};
+            .remedy = "stop the disk's other users (seeing them takes root, outside a container), "
+                      "or pass --bulk-io force"};
     }
     context.step("guard the log's directory");
     PROMTACT_TRY_ASSIGN(

@@ -196,13 +196,17 @@ Writers find_writers(
     if (!device) writers.reason = "the disk and its other users cannot be seen";
     keep_data_files(files);
     std::map<DeviceNumber, bool> shared;
-    if (struct stat own{}; ::stat(directory.c_str(), &own) == 0)
-        shared[device_number(own.st_dev)] = true;
+    struct stat own {};
+    if (::stat(directory.c_str(), &own) == 0) shared[device_number(own.st_dev)] = true;
     for (const OpenFile& file : files) {
         const auto [known, added] = shared.try_emplace(file.id.first);
         if (added) known->second = device && may_lie_on(file, device->name);
         if (!known->second) continue;
-        if (writers.files.empty()) writers.reason = writer_text(file);
+        if (writers.files.empty()) {
+            writers.reason = writer_text(file);
+            if (file.id.first != device_number(own.st_dev))
+                writers.reason += ", on another filesystem that may share the disk";
+        }
         writers.files.push_back(file.link);
     }
     return writers;

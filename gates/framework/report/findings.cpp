@@ -121,7 +121,13 @@ Finding finding_of(Standing standing, const Profile& profile) {
     finding.reason = reason_of(finding, profile);
     if (role.kind == Kind::latency) {
         const DiskMeasurement disk = read_disk_measurement(record.measurements, record.samples);
-        std::ranges::move(disk_checks_for(profile, disk), std::back_inserter(finding.rows));
+        // A gate that has failed leaves out its timed writes, so a longer run would not help.
+        const bool cut_short = record.verdict == Verdict::fail && disk.duration_ns == 0;
+        for (Check& row : disk_checks_for(profile, disk)) {
+            if (cut_short && row.result == CheckResult::unknown)
+                row = {.id = row.id, .title = row.title, .limit = row.limit};
+            finding.rows.push_back(std::move(row));
+        }
     } else if (
         role.kind == Kind::device_latency && record.verdict != Verdict::fail &&
         parameter_of(record, "target") == "block device") {
