@@ -33,6 +33,14 @@
 namespace promtact::harness {
 namespace {
 
+constexpr const char* first_commands =
+#ifdef PROMTACT_KERNEL
+    "  promtact powercut --setup 'echo old > f' -- sed -i s/old/new/ f\n"
+    "  promtact gates --host-only\n"
+    "  promtact new mydb --template chaos\n"
+#endif
+    "  promtact new abd --template python\n";
+
 std::vector<CommandGroup> command_groups() {
     CommandGroup maintainers{"maintainer commands", {"evidence"}};
     if (mutants_built()) maintainers.names.emplace_back("mutants");
@@ -133,5 +141,6 @@ int main(int argc, char** argv) {
         words, {.name = "promtact",
                 .commands = harness::commands(),
                 .groups = harness::command_groups(),
-                .footer = harness::guides_footer() + harness::linkage_footer()});
+                .footer = harness::guides_footer() + harness::linkage_footer(),
+                .examples = harness::first_commands});
 }

@@ -113,6 +113,7 @@ std::string usage(const Program& program) {
         all.names.push_back(command.name);
     }
     std::string out = fmt::format("usage: {} <command> [flags]\n", program.name);
+    if (!program.examples.empty()) out += fmt::format("\nexamples:\n{}", program.examples);
     const std::span<const CommandGroup> ungrouped(&all, 1);
     for (const CommandGroup& group : program.groups.empty() ? ungrouped : program.groups) {
         std::string rows;

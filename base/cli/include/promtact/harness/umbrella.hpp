@@ -25,7 +25,8 @@ struct Program {
     std::span<const Command> commands{}; // sorted by name
     /// With groups, a command that is in none of them runs but is not listed.
     std::span<const CommandGroup> groups{};
-    std::string_view footer{}; // the last lines of the help
+    std::string_view footer{};   // the last lines of the help
+    std::string_view examples{}; // indented lines, which come before the commands
 };
 
 /// The text of `promtact help`.
