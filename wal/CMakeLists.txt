@@ -55,6 +55,10 @@ promtact_test(wal FILES format/block_test.cpp core/clean_close_test.cpp tests/cr
   core/errno_matrix_test.cpp core/unwritten_segment_test.cpp core/adjacent_frames_test.cpp
   DEPENDS promtact::wal_crash allocation_peak promtact::wal_tools TIMEOUT 600)
 promtact_test(wal KIND campaign FILES tests/crash_campaign.cpp DEPENDS promtact::wal_crash TIMEOUT 3600)
+if(TARGET wal_campaign_tests) # else its unoptimised copies of inline functions replace the library's
+  target_compile_options(wal_campaign_tests PRIVATE -O2)
+  set_target_properties(wal_campaign_tests PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
+endif()
 promtact_fuzz(wal format/record_fuzz.cpp DEPENDS promtact::wal)
 promtact_fuzz(wal legacy/recovery_fuzz.cpp DEPENDS promtact::wal)
 promtact_bench(wal FILES format/record_bench.cpp DEPENDS promtact::wal)
