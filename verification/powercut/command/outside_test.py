@@ -97,8 +97,10 @@ class Outside(Case):
         self.cut(("--recheck", case), 2, "outside.layer: the record at byte 17")
 
     def test_a_failure_holds_no_private_file_of_the_host(self) -> None:
-        with tempfile.NamedTemporaryFile() as secret:
-            self.cut(POSIX + ("--setup", f"echo hush >>{secret.name}; mkdir kept",
+        with tempfile.NamedTemporaryFile() as secret, tempfile.TemporaryDirectory() as closed:
+            os.mknod(f"{closed}/f")
+            os.chmod(f"{closed}/f", 0o644)
+            self.cut(POSIX + ("--setup", f"echo hush | tee -a {secret.name} {closed}/f; mkdir kept",
                               "--checker", "cp {acks} kept; " + STORED, "--writer",
                               writer("echo v >{data}/$k")), 1, secret.name)
         self.assertNotIn("hush", (self.home / "powercut-out/failure-1/outside.layer").read_text())

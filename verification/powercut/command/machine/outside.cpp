@@ -14,6 +14,18 @@
 #include "machine/outside_internal.hpp"
 
 namespace promtact::durability {
+namespace {
+
+bool is_in_closed_directory(std::filesystem::path path) {
+    while (path.has_relative_path()) {
+        path = path.parent_path();
+        struct stat status {};
+        if (::stat(path.c_str(), &status) == 0 && (status.st_mode & S_IXOTH) == 0) return true;
+    }
+    return false;
+}
+
+} // namespace
 
 bool is_volatile(const std::string& path) {
     return std::ranges::any_of(
@@ -159,12 +171,12 @@ Result<void>
 save_outside(const Plan& plan, sandbox::Layer files, const std::filesystem::path& directory) {
     std::error_code ignored;
     const std::string home = std::filesystem::canonical(plan.directory, ignored);
-    // Every user can read a failure, and a setup that adds an account has copied /etc/shadow.
+    // Failures are passed on, and a setup that adds an account has copied /etc/shadow.
     std::erase_if(files, [&](const auto& file) {
         const std::string& path = file.first;
-        return S_ISREG(file.second.mode) && (file.second.mode & S_IROTH) == 0 &&
-               !sandbox::is_within(path, home) &&
-               (path.starts_with("/etc/") || file_kind(path) == FileKind::regular);
+        return S_ISREG(file.second.mode) && !sandbox::is_within(path, home) &&
+               (path.starts_with("/etc/") || file_kind(path) == FileKind::regular) &&
+               ((file.second.mode & S_IROTH) == 0 || is_in_closed_directory(path));
     });
     if (files.empty()) return {};
     return write_file_atomic(directory / "outside.layer", sandbox::encode_layer(files, home));
