@@ -7,7 +7,8 @@ promtact_library(base SOURCES os/atomic_file.cpp disk/block_device.cpp os/clock.
   disk/directory_lock.cpp
   disk/destroy_guard.cpp disk/directory_owner.cpp disk/disk_watch.cpp os/env.cpp os/error_text.cpp disk/file_storage.cpp
   core/histogram.cpp os/huge_pages.cpp json/json_object.cpp json/json_reader.cpp json/json_writer.cpp os/kill_point.cpp
-  disk/held_disks.cpp os/list_directory.cpp os/log.cpp disk/loop_device.cpp disk/mount_table.cpp os/progress.cpp os/read_file.cpp
+  disk/held_disks.cpp
+  os/list_directory.cpp os/log.cpp disk/loop_device.cpp disk/mount_table.cpp os/progress.cpp os/read_file.cpp
   disk/scratch_file.cpp os/sha256.cpp disk/small_file.cpp disk/storage_directory.cpp os/sys.cpp os/terminal.cpp
   os/log_queue.cpp os/unique_fd.cpp process/process.cpp markup/chart_axis.cpp markup/markup.cpp
   process/clock_tracer.cpp process/kernel_timeouts.cpp process/unshifted_time.cpp core/base64.cpp json/json_line.cpp
