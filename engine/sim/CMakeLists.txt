@@ -116,7 +116,7 @@ if(PROMTACT_TOOLS AND NOT PROMTACT_SANITIZE)
     COMMAND python3 -B engine/sim/program/liveness_test.py "$<TARGET_FILE:promtact>"
             Flapping.test_lapses_that_end_pass_and_rare_ones_do_not
             Wedged.test_one_that_is_in_flight_at_the_end_is_followed)
-  foreach(suite IN ITEMS Operations Membership Eventually Convergence OwnWorkload)
+  foreach(suite IN ITEMS Operations Membership Eventually Convergence OwnWorkload RepeatedReplies)
     promtact_script_test(NodeProgram.${suite} LABELS unit script sim TIMEOUT 900
       COMMAND python3 -B engine/sim/program/oversight_test.py "$<TARGET_FILE:promtact>" ${suite})
   endforeach()

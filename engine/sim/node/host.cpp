@@ -249,7 +249,7 @@ bool NodeHost::flush(engine::Outbox<NodeMessage>& outbox) {
 void NodeHost::note_answer(const engine::ClientAnswer& answer) {
     answers_.push_back(answer);
     const Step now = world_.now();
-    if (auto contradiction = world_.outcomes.note(answer, id_, now))
+    if (auto contradiction = world_.outcomes.note(answer, id_, now, world_.calls.get()))
         world_.violate(std::string(one_outcome_property), *std::move(contradiction));
     world_.later_answers.answered(answer, id_, now, world_.calls.get());
     if (world_.progress) world_.progress->answered(answer, now);

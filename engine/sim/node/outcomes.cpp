@@ -2,6 +2,7 @@
 // Copyright the Promtact authors
 #include <fmt/format.h>
 
+#include "call_log_internal.hpp"
 #include "outcomes_internal.hpp"
 
 namespace promtact::sim::detail {
@@ -9,6 +10,13 @@ namespace {
 
 bool took_effect(const engine::ClientAnswer& answer) {
     return answer.done && answer.succeeded;
+}
+
+// A call log gives each reply a value of its own, and outputs need not have an operator==.
+bool same_result(
+    const engine::ClientAnswer& one, const engine::ClientAnswer& other, const CallLog* calls) {
+    if (one.value == other.value) return true;
+    return calls != nullptr && calls->words(one) == calls->words(other);
 }
 
 std::string_view outcome_words(const engine::ClientAnswer& answer) {
@@ -22,14 +30,14 @@ void RequestOutcomes::expect(std::uint64_t request, std::string_view kind) {
     changes_.try_emplace(changes_.end(), request, Change{std::string(kind)});
 }
 
-std::optional<std::string>
-RequestOutcomes::note(const engine::ClientAnswer& answer, NodeId node, Step now) {
+std::optional<std::string> RequestOutcomes::note(
+    const engine::ClientAnswer& answer, NodeId node, Step now, const CallLog* calls) {
     const auto change = changes_.find(answer.id);
     if (answer.unknown || change == changes_.end()) return std::nullopt;
     std::optional<Claim>& first = change->second.first;
     if (!first) first = Claim{answer, node, now};
     const bool same_effect = took_effect(first->answer) == took_effect(answer);
-    if (same_effect && (!took_effect(answer) || first->answer.value == answer.value))
+    if (same_effect && (!took_effect(answer) || same_result(first->answer, answer, calls)))
         return std::nullopt;
     return fmt::format(
         "request {} ({}) of client {}: node {} {} at step {}, and node {} {} at step {}", answer.id,

@@ -17,12 +17,15 @@ namespace promtact::sim::detail {
 
 inline constexpr std::string_view one_outcome_property = "a request has one outcome";
 
+class CallLog;
+
 class RequestOutcomes {
   public:
     /// Of a request that changes the state. For reads, see LaterAnswers.
     void expect(std::uint64_t request, std::string_view kind);
-    /// The contradiction, if the answer makes one.
-    std::optional<std::string> note(const engine::ClientAnswer& answer, NodeId node, Step now);
+    /// The contradiction, if the answer makes one. calls: null for the register workload
+    std::optional<std::string>
+    note(const engine::ClientAnswer& answer, NodeId node, Step now, const CallLog* calls);
 
   private:
     struct Claim {

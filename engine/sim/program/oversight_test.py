@@ -117,6 +117,31 @@ class Verdicts(Project):
         return json.loads(pathlib.Path("shrunk.json").read_text())["scenario"]
 
 
+class RepeatedReplies(Verdicts):
+    def replies_twice(self, workload, second):
+        self.node(f"""
+            def on_start(self):
+                self.lists = dict()
+            def apply(self, f, key, value):
+                own = self.lists.setdefault(key, [])
+                return own[:] if f in ("r", "read") else own.append(value) or value
+            def on_request(self, request):
+                if request.f == "txn":
+                    value = [[f, k, self.apply(f, k, v)] for f, k, v in request.value]
+                else:
+                    value = self.apply(request.f, 0, request.value)
+                self.reply(request.id, value)
+                self.reply(request.id, {second})
+            """, nodes=1, steps=100, workload={"type": workload, "clients": 1})
+
+    def test_equal_ones_pass_and_different_ones_fail(self):
+        for workload in ("set", "list-append"):
+            self.replies_twice(workload, "value")
+            self.simulate(0)
+        self.replies_twice("list-append", "[[f, k, [] if f == 'r' else v] for f, k, v in value]")
+        self.expect(self.simulate(1), "gave another result")
+
+
 class Operations(Verdicts):
     def operated(self, body, names="'snapshot', 'compact'", **scenario):
         self.node("def on_start(self):\n    self.check(True, 'it starts')\n"
