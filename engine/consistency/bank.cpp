@@ -184,11 +184,13 @@ class BankChecker {
         LedgerGaps gaps = check_ledger(all_, reads_, options_, findings_);
         if (options_.allow_wrong_balance) return {};
         report_.warnings.insert(report_.warnings.end(), gaps.warnings.begin(), gaps.warnings.end());
+        lacks_final_read_ = gaps.lacks_final_read;
         return std::move(gaps.undecided);
     }
 
     [[nodiscard]] std::string_view gap() const {
         if (reads_.empty()) return "no read completed";
+        if (lacks_final_read_) return "no final read completed";
         const auto too_early = [this](std::size_t i) { return all_[i].call.end < first_transfer_; };
         if (std::ranges::all_of(reads_, too_early))
             return "no read follows an acknowledged transfer";
@@ -213,6 +215,7 @@ class BankChecker {
     bool untouched_ = false;               // it precedes every transfer
     std::set<Value> accounts_{};           // that may hold money
     Sum total_ = 0;
+    bool lacks_final_read_ = false;
 };
 
 } // namespace

@@ -44,7 +44,10 @@ class BankReads {
 
     LedgerGaps run() && {
         index_transfers();
-        const bool marked = std::ranges::any_of(reads_, [&](auto i) { return all_[i].is_final; });
+        const bool marked =
+            std::ranges::any_of(all_, [](auto& one) { return one.is_read && one.is_final; });
+        gaps_.lacks_final_read =
+            marked && std::ranges::none_of(reads_, [&](auto i) { return all_[i].is_final; });
         // A slow read comes after those that it overlaps, which explain the unknown transfers.
         std::vector<std::size_t> by_end = reads_;
         std::ranges::stable_sort(by_end, {}, [this](std::size_t i) { return all_[i].call.end; });

@@ -305,6 +305,17 @@ TEST(BankModel, FinalBalancesMustFollowFromTheTransfers) {
     EXPECT_EQ(check_bank(history).count("wrong-balance"), 1U);
 }
 
+TEST(BankModel, AnEarlierReadDoesNotStandInForAFinalOneThatTimedOut) {
+    std::vector<BankOperation> history{
+        moving(at(0), {0, 1, 3}), {at(1), true, {{0, 10}, {1, 10}}}, {at(2, Outcome::info), true}};
+    history.back().is_final = true;
+    EXPECT_EQ(check_bank(history, {.initial = 10}).verdict, Verdict::vacuous);
+    history[1].balances = {{0, 7}, {1, 13}};
+    EXPECT_EQ(check_bank(history, {.initial = 10}).verdict, Verdict::vacuous);
+    history[1].balances = {{0, 8}, {1, 12}};
+    EXPECT_EQ(check_bank(history, {.initial = 10}).verdict, Verdict::violation);
+}
+
 TEST(BankModel, FindsALostTransferAmongUnknownOnesAndRaisesNoFalseAlarm) {
     std::size_t found = 0;
     for (std::uint64_t seed = 0; seed < 300; ++seed) {

@@ -80,7 +80,8 @@ class Ledger {
 /// What comparing the reads with the transfers could not settle.
 struct LedgerGaps {
     std::vector<std::string> warnings{};
-    std::string undecided{}; // a read that may be wrong
+    std::string undecided{};       // a read that may be wrong
+    bool lacks_final_read = false; // none of the marked ones completed
 };
 
 /// Finds wrong-balance. Requires: `reads` are ordered by `begin` and not empty, none has an account
