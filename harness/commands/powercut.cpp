@@ -151,7 +151,7 @@ Result<durability::Plan> plan_from(
     }
     if (plan && !command.empty()) {
         plan->command.assign(command.begin(), command.end());
-        if (config.empty()) PROMTACT_TRY(durability::set_field(*plan, "fs", "posix"));
+        if (names_no_file_system(config)) PROMTACT_TRY(durability::set_field(*plan, "fs", "posix"));
     }
     // A file that cannot be read is the user's to fix, not a missing capability of the host.
     if (!plan && plan.error().code == Errc::denied)

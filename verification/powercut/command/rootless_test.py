@@ -87,6 +87,12 @@ class Rootless(OrdinaryUser):
             self.expect(self.as_user(*words), code, "power-cut     survived")
             self.finish(self.start("powercut", *words), code, "power-cut     survived")
 
+    def test_a_command_gets_the_model_also_as_root_with_a_file_of_settings(self) -> None:
+        (self.home / "c.json").write_text("{}")
+        words = ("-c", "c.json", "--", "sh", "-ec", "echo new >t; sync t; mv t f; sync f")
+        self.expect(self.as_user(*words), 1)
+        self.finish(self.start("powercut", "--out", "of-root", *words), 1, "fail: ")
+
     def test_a_real_file_system_is_denied(self) -> None:
         (self.home / "p.json").write_text(
             json.dumps({"writer": "true", "checker": "true", "fs": "ext4"}))
