@@ -6,7 +6,7 @@
 - name: Measure the paths to the next hosts
   ansible.builtin.command:
     chdir: "{{ work.path }}"
-    argv: "{{ with_token + ['run', '--network-only'] + peers + run_arguments }}"
+    argv: "{{ with_token + ['run', '--network-only'] + peers + profile_arguments + run_arguments }}"
   vars:
     span: "{{ promtact_span | int }}"
     position: "{{ promtact_ring.index(inventory_hostname) }}"

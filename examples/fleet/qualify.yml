@@ -11,6 +11,10 @@
     binary: "{{ [caller_directory, promtact_binary | expanduser] | path_join }}"
     summary_binary: "{{ [caller_directory, promtact_summary_binary | default(promtact_binary) | expanduser] | path_join }}"
     gate_arguments: "{{ promtact_arguments | default(['--host-only']) }}"
+    # The network test and the summary must apply the same limits as the host gates.
+    profile_arguments: >-
+      {{ gate_arguments | join(' ') | regex_findall('(?:^| )(--?(?:for|election-timeout|snapshot-size|port))[ =]([^ ]+)')
+         | map('join', '=') | list }}
     slug: "{{ (inventory_hostname | lower | regex_replace('[^a-z0-9]+', '-'))[:63] | trim('-') or 'host' }}"
     run_arguments: [--directory, "{{ promtact_directory }}", --out, out, --host, "{{ slug }}", --json]
     # The token stays out of command lines, which every user of a host can read.
@@ -30,6 +34,13 @@
       ansible.builtin.set_fact:
         # Percent-encoded, so that no name is a path. The summary decodes it.
         promtact_folder: "{{ inventory_hostname | urlencode | replace('/', '%2F') | regex_replace('^[.]', '%2E') }}"
+        promtact_profile: "{{ profile_arguments }}"
+
+    - name: Check that one summary can judge all hosts
+      ansible.builtin.assert:
+        that: promtact_profile == hostvars[ansible_play_hosts[0]].promtact_profile
+        fail_msg: The hosts have different profiles in promtact_arguments. Run once for each group, with promtact_hosts.
+        quiet: true
 
     # On Debian and Ubuntu a host's own name maps to 127.0.1.1. The address that SSH reached it on stands in, or else its first.
     - name: Find an address that the other hosts can reach
@@ -185,8 +196,10 @@
         - name: Summarise
           ansible.builtin.command:
             chdir: "{{ promtact_run }}"
-            argv: ["{{ summary_binary }}", gates, summary, hosts, --html, fleet.html, --json-file, fleet.json,
-                   --csv, hosts.csv, --paths-csv, paths.csv, --prometheus, fleet.prom]
+            argv: "{{ [summary_binary, 'gates', 'summary', 'hosts'] + outputs + profile_arguments }}"
+          vars:
+            outputs: [--html, fleet.html, --json-file, fleet.json, --csv, hosts.csv, --paths-csv, paths.csv,
+                      --prometheus, fleet.prom]
           register: summary
           failed_when: summary.rc not in [0, 1, 77]
 

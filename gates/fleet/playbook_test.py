@@ -52,7 +52,8 @@ def prepare(work: Path, promtact: str, duration: str) -> None:
         "ansible_ssh_common_args": f"-F none -o UserKnownHostsFile={work}/known_hosts",
         "promtact_binary": promtact, "promtact_directory": f"{work}/data",
         "promtact_temporary": f"{work}/temporary",
-        "promtact_arguments": ["direct_wal", "durable_write_file", f"--duration={duration}"]}}}))
+        "promtact_arguments": ["direct_wal", "durable_write_file", f"--duration={duration}",
+                               "--election-timeout", "2s"]}}}))
     (work / "scenario.json").write_text(json.dumps({
         "seed": "1", "nodes": 4, "tick": "100ms", "steps": 18000,
         "cluster": {"command": ["unshare", "--mount", "sh", "-c", NODE, str(work)],
@@ -72,6 +73,7 @@ def check(work: Path) -> None:
     assert summary["hosts"][0]["name"] == BAD_LINK
     assert "MTU black hole" in hosts[BAD_LINK]["network"]["reason"]
     assert hosts[BAD_LINK]["status"] == hosts[SLOW]["status"] == "not_qualified"
+    assert "election timeout 2s" in hosts[GOOD]["profile"], hosts[GOOD]["profile"]
     assert hosts[SLOW]["disk"]["answer"] == "no"
     # On a busy machine the sound disks are too slow as well, but less so.
     medians = [hosts[name]["disk"]["metrics"]["overwrite_p50_ns"] for name in (GOOD, SLOW)]
