@@ -158,7 +158,8 @@ Node::launch(const Service& service, const Command& words, const std::string& lo
         }
     }
     // LeakSanitizer makes a traced program fail as it exits.
-    if (site_.traps.stops(id_) != CallTraps::Stops::none && !environment.contains("LSAN_OPTIONS"))
+    const bool traced = clock_ || site_.traps.stops(id_) != CallTraps::Stops::none;
+    if (traced && !environment.contains("LSAN_OPTIONS"))
         options.environment.emplace_back("LSAN_OPTIONS=detect_leaks=0");
     PROMTACT_TRY_ASSIGN(const UniqueFd output, site_.log_pipes.open(options.log));
     options.out = options.err = output.get();

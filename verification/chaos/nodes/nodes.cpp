@@ -97,9 +97,10 @@ void Nodes::report_unmodelled(Report& report) {
             "under tracing, a signal that a node ignores prolonged a timed wait or may have "
             "shortened a call; a failure may come from that");
     }
-    if (!overlay_ || report.outside_files.empty()) return;
+    if (!overlay_) return;
+    auto& warnings = report.warnings; // a search shows only the first few
     for (const std::string& place : overlay_->unprotected())
-        report.warnings.push_back("writes reach the host's files in " + place);
+        warnings.insert(warnings.begin(), "writes reach the host's files in " + place);
 }
 
 Result<void> Nodes::open_traps() {

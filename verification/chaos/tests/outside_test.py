@@ -4,11 +4,12 @@
 
 import json
 import pathlib
+import subprocess
 import tempfile
 from typing import Any
 
 from image_fixture import fingerprint, server
-from script_fixture import Case, Json, main, make_root
+from script_fixture import PROMTACT, Case, Json, main, make_root
 
 POWER = {"type": "power", "nodes": 1, "on": {"event": "log", "match": "wrote"}, "for": "10ms"}
 
@@ -81,6 +82,20 @@ class OutsideFiles(Case):
                     1, "3 pass", "no fault fired", f"`{self.far}/notes`")
         self.assertEqual(fingerprint(self.far), before)
         self.assertFalse((self.home / "new").exists())
+
+    def test_a_search_names_a_file_of_the_host_that_a_client_changed(self) -> None:
+        notes = self.far / "notes"
+        notes.touch()
+        client = {"command": ["sh", "-c", f"echo >>{notes}; exec sh client.sh {{data}} {{data}}"],
+                  "timeout": "60s", "minOperations": 20, "freshKeys": False}
+        (self.home / "s.json").write_text(json.dumps({
+            "seed": "1", "nodes": 1, "tick": "10ms", "steps": 10,
+            "cluster": server(":", client=client)}))
+        script = ('mount --bind "$1" "$1"; '
+                  'exec "$0" chaos -c s.json --yes-really --search --runs 1 --faults 0')
+        self.finish(subprocess.Popen(["unshare", "-m", "sh", "-ec", script, PROMTACT, notes],
+                                     cwd=self.home, text=True, stdout=subprocess.PIPE),
+                    1, f"writes reach the host's files in {notes}")
 
 
 main()

@@ -32,5 +32,13 @@ class Recorder(Case):
             [warning] = self.report()["warnings"]
             self.assertIn("statfs()", warning)
 
+    def test_the_leak_check_is_off_under_the_tracer_of_clocks(self):
+        script = "echo =$LSAN_OPTIONS; while date >/dev/null; do sleep 0.05; done"
+        cluster = {"command": ["sh", "-c", script],
+                   "ready": {"command": ["grep", "-q", "=", f"{self.out}/logs/node-1.log"]}}
+        clock = {"type": "clock", "nodes": 1, "jump": "1s", "start": 1}
+        self.finish(self.chaos(cluster, "sleep 0.5", faults=[clock]), 0)
+        self.assertEqual(self.log("node-1"), ["=detect_leaks=0"])
+
 
 main()
