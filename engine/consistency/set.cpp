@@ -21,6 +21,7 @@ class SetChecker {
           findings_({"lost", "unexpected", "failed-add", "duplicate", "stale"}, names) {}
 
     Report run(const SetOptions& options) {
+        if (options.allow_stale) find_final_reads();
         for (std::size_t i = 0; i < operations_.size(); ++i)
             if (!operations_[i].is_read) note_add(i);
         for (Id rank = 0; rank < reads_.size(); ++rank) {
@@ -44,6 +45,7 @@ class SetChecker {
         if (unread_ > 0) gap = "no read follows " + counted(unread_, "acknowledged add");
         if (unread_ > 0 && options.allow_unread) report.warnings.push_back(std::exchange(gap, ""));
         if (present_ == 0 && gap.empty()) gap = "no read returned an element";
+        if (lacks_final_read_) gap = "no final read completed";
         if (reads_.empty()) gap = "no read completed";
         findings_.conclude(
             report, gap, "no element was lost, and reads return only what was added");
@@ -57,10 +59,18 @@ class SetChecker {
         std::size_t witness = no_operation; // the first add or read to complete with the element
         Id last_read = no_id;               // the rank of the last read that has it
         Id later_reads = 0;                 // that have it, and began after the witness completed
+        Id later_finals = 0;                // among those
         bool acknowledged = false;
         bool illegal = false;
         bool duplicated = false;
     };
+
+    void find_final_reads() {
+        const auto marked = [](const SetOperation& one) { return one.is_read && one.is_final; };
+        for (const std::size_t read : reads_)
+            if (marked(operations_[read])) finals_.push_back(read);
+        lacks_final_read_ = finals_.empty() && std::ranges::any_of(operations_, marked);
+    }
 
     Element& element_of(Value value) {
         const Id id = numbering_.add(value);
@@ -106,8 +116,10 @@ class SetChecker {
             }
             return;
         }
-        if (element.witness != no_operation && call(element.witness).end < call(read).begin)
+        if (element.witness != no_operation && call(element.witness).end < call(read).begin) {
             ++element.later_reads;
+            if (operations_[read].is_final) ++element.later_finals;
+        }
         note_witness(element, read);
         const bool added = element.add != no_operation;
         const bool failed = added && call(element.add).outcome == Outcome::fail;
@@ -128,10 +140,17 @@ class SetChecker {
 
     /// Every read that begins after the witness must have the element.
     void settle(const Element& element) {
-        const auto due = std::ranges::upper_bound(
-            reads_, call(element.witness).end, {}, [&](std::size_t i) { return call(i).begin; });
-        const bool missed = reads_.end() - due > std::ptrdiff_t{element.later_reads};
-        const bool lost = missed && element.last_read != reads_.size() - 1;
+        const auto after_witness = [&](std::span<const std::size_t> reads) {
+            const auto first = std::ranges::upper_bound(
+                reads, call(element.witness).end, {}, [&](std::size_t i) { return call(i).begin; });
+            return reads.last(static_cast<std::size_t>(reads.end() - first));
+        };
+        const std::span<const std::size_t> due = after_witness(reads_);
+        const std::span<const std::size_t> due_finals = after_witness(finals_);
+        const bool missed = due.size() > element.later_reads;
+        const bool last_lacks =
+            missed && element.last_read != reads_.size() - 1 && !lacks_final_read_;
+        const bool lost = last_lacks || due_finals.size() > element.later_finals;
         if (lost) {
             findings_.at("lost").affected.push_back(element.add);
         } else if (element.last_read == no_id) {
@@ -145,18 +164,22 @@ class SetChecker {
         const auto lacks = [&](std::size_t read) {
             return std::ranges::count(operations_[read].elements, element.value) == 0;
         };
-        const std::size_t read = lost ? reads_.back() : *std::find_if(due, reads_.end(), lacks);
+        const std::size_t read =
+            last_lacks ? reads_.back() : *std::ranges::find_if(lost ? due_finals : due, lacks);
+        const char* const which = last_lacks ? ", the last one," : ", a final one,";
         const bool seen = operations_[element.witness].is_read;
         first->operations = {element.witness, read};
         first->values = {element.value};
         first->text = concat(
             {name(element.witness),
              seen ? " had " + findings_.value(element.value) : " was acknowledged", ", but ",
-             name(read), lost ? ", the last one," : " began later and", " lacks it"});
+             name(read), lost ? which : " began later and", " lacks it"});
     }
 
     std::span<const SetOperation> operations_;
     std::vector<std::size_t> reads_;
+    std::vector<std::size_t> finals_{}; // of reads_, if the others may be stale
+    bool lacks_final_read_ = false;     // none of the marked ones completed
     Findings findings_;
     Numbering numbering_{};
     std::vector<Element> elements_{};

@@ -120,7 +120,7 @@ Report check_object(
     if (plan.workload == Workload::set) {
         const auto operations = converted(indices, [&](std::size_t i) {
             return consistency::SetOperation{
-                all[i].call, is_read(i), all[i].value, all[i].elements};
+                all[i].call, is_read(i), all[i].value, all[i].elements, all[i].is_final};
         });
         return check_set(operations, {plan.allows("stale"), plan.allows("unread")}, names);
     }

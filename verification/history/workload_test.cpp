@@ -195,6 +195,19 @@ TEST(Workload, OnlyTheFinalReadsOfAnEventuallyConsistentCounterMustBeFresh) {
         outcome(unmarked + "1 :invoke :read nil\n1 :ok :read 3\n", "", stale), StartsWith("pass"));
 }
 
+TEST(Workload, EveryFinalReadOfAnEventuallyConsistentSetMustBeFresh) {
+    const WorkloadOptions stale{.allow = {"stale"}};
+    const std::string start = op("add", "1") + op("add", "2") + op("read", "nil", "[1]");
+    const std::string whole = op("read", "nil :final? true", "[1 2]");
+    const std::string partial = op("read", "nil :final? true", "[1]");
+    EXPECT_THAT(outcome(start + whole + whole, "", stale), StartsWith("pass"));
+    EXPECT_THAT(outcome(start + partial + whole, "", stale), StartsWith("violation: 1 lost"));
+    EXPECT_THAT(outcome(start + whole + partial, "", stale), StartsWith("violation: 1 lost"));
+    EXPECT_THAT(
+        outcome(start + event("invoke", "read", "nil :final? true"), "", stale),
+        StartsWith("vacuous: no final read completed"));
+}
+
 TEST(Workload, ListsEveryLostElement) {
     std::string adds;
     for (int i = 100; i < 130; ++i)

@@ -16,6 +16,7 @@ struct SetOperation {
     bool is_read = false;
     Value element = 0;                 // of an add
     std::span<const Value> elements{}; // the result of an `ok` read, in any order
+    bool is_final = false;             // of a read: like the last one, it may never be stale
 };
 
 /// What check_set() tolerates. It is still counted.
