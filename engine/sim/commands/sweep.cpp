@@ -278,9 +278,13 @@ Result<SweepReport> carry_out(
     const SweepFlags& flags, SweepOptions options, const Protocol& protocol,
     const Scenario& scenario) {
     SweepReport kept;
-    const bool goes_on = flags.resume && std::filesystem::is_regular_file(flags.out);
+    bool goes_on = flags.resume && std::filesystem::is_regular_file(flags.out);
     if (goes_on) {
         PROMTACT_TRY_ASSIGN(kept, resumed(flags, options, scenario));
+        // The program may have changed since, so a pass is never just read from the file.
+        goes_on = !kept.failures.empty() || options.seeds == 0 ||
+                  kept.done < options.shard.share_of(std::max(options.seeds, kept.seeds));
+        if (!goes_on) kept = {};
     }
     MonotonicClock clock;
     SweepProgress progress(clock, options, kept.done);

@@ -141,6 +141,11 @@ class RepeatedReplies(Verdicts):
         self.replies_twice("list-append", "[[f, k, [] if f == 'r' else v] for f, k, v in value]")
         self.expect(self.simulate(1), "gave another result")
 
+    def test_a_finished_sweep_does_not_vouch_for_a_changed_program(self):
+        for second, code in (("value", 0), ("value", 0), ("[]", 1)):
+            self.replies_twice("list-append", second)
+            self.sweep(code, "--out r.json --resume --shrink-runs 0", 2)
+
 
 class Operations(Verdicts):
     def operated(self, body, names="'snapshot', 'compact'", **scenario):
