@@ -277,14 +277,7 @@ std::string Overlay::upper_path(const std::string& path) const {
 }
 
 std::set<std::string> Overlay::unprotected() const {
-    if (!mounts_) return {};
-    std::set<std::string> places = mounts_->unprotected;
-    for (const auto& [path, time] : mounts_->bound_files) {
-        std::error_code ignored;
-        if (std::filesystem::last_write_time(process_path(mounts_->root) + path, ignored) != time)
-            places.insert(path + " (a file that is mounted by itself)");
-    }
-    return places;
+    return mounts_ ? mounts_->unprotected : std::set<std::string>{};
 }
 
 } // namespace promtact::sandbox

@@ -108,10 +108,9 @@ class Builder {
         return Error::from_errno(error, "bind " + path);
     }
 
-    // The host's own files appear at `path`.
+    // The host's own files appear at `path`, read-only.
     Result<void> leave_uncovered(const std::string& path, unsigned long flags) {
         PROMTACT_TRY(bind(path));
-        if (!options_.seals) return {};
         const std::string at = "view" + path;
         if (::mount(
                 "none", at.c_str(), "none", MS_REMOUNT | MS_BIND | MS_RDONLY | flags, nullptr) == 0)
@@ -124,9 +123,7 @@ class Builder {
     // A file over 1 MiB is copied only if a program could change it, and while the budget lasts.
     bool copy_file(const fs::path& from, const fs::path& to, const struct stat& status) {
         if (status.st_size > (1 << 20)) {
-            if (!options_.seals || status.st_size > spare_bytes_ ||
-                ::access(from.c_str(), W_OK) != 0)
-                return false;
+            if (status.st_size > spare_bytes_ || ::access(from.c_str(), W_OK) != 0) return false;
             spare_bytes_ -= status.st_size;
         }
         std::error_code ignored;
@@ -144,11 +141,6 @@ class Builder {
         if (::lstat(path.c_str(), &status) != 0 || !S_ISREG(status.st_mode) ||
             ::access(path.c_str(), W_OK) != 0)
             return bind(path);
-        if (!options_.seals) {
-            std::error_code ignored;
-            mounts_.bound_files[path] = fs::last_write_time(path, ignored);
-            return bind(path);
-        }
         if (!mounts_.lower_path(path).empty() &&
             (copied_.contains(path) || copy_file(path, "view" + path, status)))
             return {};

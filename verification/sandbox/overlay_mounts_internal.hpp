@@ -26,8 +26,6 @@ struct OverlayMounts {
     std::map<std::string, Cover> covers{}; // by mount point
     Layer first_rights{};                  // of those mount points, before any program ran
     std::set<std::string> unprotected{};
-    /// overlayfs cannot cover a single file, so these are only watched.
-    std::map<std::string, std::filesystem::file_time_type> bound_files{};
 
     /// Moves the calling thread, which must end soon, into a new view of that namespace and root.
     Result<void> enter(const OverlayOptions& options, int host_mounts, int host_root);

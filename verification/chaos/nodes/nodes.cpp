@@ -99,8 +99,11 @@ void Nodes::report_unmodelled(Report& report) {
     }
     if (!overlay_) return;
     auto& warnings = report.warnings; // a search shows only the first few
-    for (const std::string& place : overlay_->unprotected())
-        warnings.insert(warnings.begin(), "writes reach the host's files in " + place);
+    for (const std::string& place : overlay_->unprotected()) {
+        warnings.insert(
+            warnings.begin(),
+            "this host cannot keep writes private in " + place + ", so it was read-only");
+    }
 }
 
 Result<void> Nodes::open_traps() {

@@ -31,7 +31,7 @@ namespace {
 
 constexpr std::size_t failures_max = 16;
 
-// Without overlayfs, servers that keep their data elsewhere would disturb each other.
+// Servers that keep their data elsewhere may share a device, which no overlay covers.
 std::uint32_t jobs_for(const SearchOptions& options, const ScenarioFile& file) {
     if (options.jobs > 0) return options.jobs;
     return file.has_own_data()

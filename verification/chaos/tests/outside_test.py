@@ -83,19 +83,31 @@ class OutsideFiles(Case):
         self.assertEqual(fingerprint(self.far), before)
         self.assertFalse((self.home / "new").exists())
 
-    def test_a_search_names_a_file_of_the_host_that_a_client_changed(self) -> None:
-        notes = self.far / "notes"
-        notes.touch()
-        client = {"command": ["sh", "-c", f"echo >>{notes}; exec sh client.sh {{data}} {{data}}"],
-                  "timeout": "60s", "minOperations": 20, "freshKeys": False}
+    def search_beside(self, mounts: str, write: str, *phrases: str) -> None:
+        """Runs `mounts`, and then a search whose client begins with `write`."""
+        command = f"cd {self.far}; {write}; cd {self.home}; exec sh client.sh {{data}} {{data}}"
+        client = {"command": ["sh", "-c", command], "timeout": "60s", "minOperations": 20,
+                  "freshKeys": False}
         (self.home / "s.json").write_text(json.dumps({
             "seed": "1", "nodes": 1, "tick": "10ms", "steps": 10,
             "cluster": server(":", client=client)}))
-        script = ('mount --bind "$1" "$1"; '
+        script = (f"(cd {self.far}; {mounts}); "
                   'exec "$0" chaos -c s.json --yes-really --search --runs 1 --faults 0')
-        self.finish(subprocess.Popen(["unshare", "-m", "sh", "-ec", script, PROMTACT, notes],
+        self.finish(subprocess.Popen(["unshare", "-m", "sh", "-ec", script, PROMTACT],
                                      cwd=self.home, text=True, stdout=subprocess.PIPE),
-                    1, f"writes reach the host's files in {notes}")
+                    1, "1 pass", *phrases)
+
+    def test_a_search_gets_a_copy_of_a_file_that_is_mounted_by_itself(self) -> None:
+        (self.far / "notes").write_text("mine\n")
+        self.search_beside("mount --bind notes notes", "echo >>notes || exit")
+        self.assertEqual((self.far / "notes").read_text(), "mine\n")
+
+    def test_a_search_cannot_write_where_overlayfs_refuses(self) -> None:
+        stacked = ("mount -t tmpfs t /run; mkdir /run/1 /run/2 /run/3 upper work view;"
+                   "mount -t overlay -o lowerdir=/run/1:/run/2 t /run/3;"
+                   "mount -t overlay -o lowerdir=/run/3,upperdir=upper,workdir=work t view")
+        self.search_beside(stacked, "touch view/new", f"keep writes private in {self.far}/view")
+        self.assertEqual(list((self.far / "upper").iterdir()), [])
 
 
 main()

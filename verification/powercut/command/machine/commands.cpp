@@ -133,8 +133,7 @@ Result<BootImage> BootImage::create(const Plan& plan, OutsideLedger& ledger) {
     chaos::HostFiles files{.used = {work_directory, plan.directory, "/tmp"}};
     for (const Command* command : {&plan.setup, &plan.writer, &plan.checker, &plan.command})
         files.words.insert(files.words.end(), command->begin(), command->end());
-    sandbox::OverlayOptions view{
-        .shared = {work_directory}, .bytes_max = plan.memory_bytes, .seals = true};
+    sandbox::OverlayOptions view{.shared = {work_directory}, .bytes_max = plan.memory_bytes};
     for (const std::string& path : plan.share) {
         std::error_code missing; // where a failure is checked again
         const auto real = std::filesystem::canonical(plan.directory / path, missing);

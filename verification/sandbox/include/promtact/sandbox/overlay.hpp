@@ -3,6 +3,7 @@
 //
 // A copy-on-write view of all the host's files. What programs write in it stays in memory, where it
 // can be listed, taken as a Layer and put back. /proc, /sys and devices are the host's own.
+// What overlayfs cannot cover is copied if it is a small file, and otherwise is read-only.
 #pragma once
 
 #include <functional>
@@ -20,8 +21,6 @@ struct OverlayOptions {
     /// Further views: by the existing directory where each appears, the directory that it shows.
     std::map<std::string, std::string> grafts{};
     std::uint64_t bytes_max = std::uint64_t{2} << 30; // of layer()
-    /// What overlayfs cannot cover is copied if it is a small file, and else made read-only.
-    bool seals = false;
 };
 
 /// What a scan found changed since the one before.
@@ -56,7 +55,7 @@ class Overlay {
     [[nodiscard]] std::string reach(const std::string& path) const;
     /// Where a written file is stored. Only there do its hard links always have one inode number.
     [[nodiscard]] std::string upper_path(const std::string& path) const;
-    /// What no overlay covers, each as "PATH (reason)". Unless sealed, writes reach the host there.
+    /// What is read-only because no overlay covers it, each as "PATH (reason)".
     [[nodiscard]] std::set<std::string> unprotected() const;
 
   private:
