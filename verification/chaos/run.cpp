@@ -53,6 +53,8 @@ Result<Report> run_once(
         Network network, Network::create(
                              {scenario.nodes, scenario.seed, scenario.tick_ns, relay, clients,
                               plan.cluster.addresses, relay || acts_on_packets(plan)}));
+    // Each start copies the host's mounts anew, with any disk that was mounted since the last.
+    const std::vector<UniqueFd> disks = hold_mounted_disks();
     Report report{
         .setup_ns = monotonic_ns() - before,
         .no_fresh_keys = no_fresh_keys,
@@ -119,7 +121,6 @@ Result<Report> run(const Plan& plan, const RunOptions& options) {
         const std::string hint = "; to install it, run: " + plan.cluster.install;
         return Error{Errc::invalid_argument, 0, describe(found.error()) + hint};
     }
-    const std::vector<UniqueFd> disks = hold_mounted_disks();
     PROMTACT_TRY(check_disk_support(plan));
     PROMTACT_TRY_ASSIGN(Report report, run_until_started(plan, options, clock));
     report.phases = clock.read(); // now with the writing of the reports

@@ -44,7 +44,10 @@ class PrivateMounts(OrdinaryUser):
         self.addCleanup(shell, f"umount --lazy {self.disk}")
         self.device = made.stdout.strip()
         self.addCleanup(os.close, os.open(self.device, os.O_RDONLY))  # so that it stays ours
-        self.pause = f": >{self.signs}/began; until [ -e {self.signs}/go ]; do sleep 0.05; done"
+        self.pause = self.pause_at("began", "go")
+
+    def pause_at(self, sign, answer):
+        return f": >{self.signs}/{sign}; until [ -e {self.signs}/{answer} ]; do sleep 0.05; done"
 
     def is_released(self):
         try:
@@ -62,6 +65,21 @@ class PrivateMounts(OrdinaryUser):
         self.assertIn("busy", during.stderr)
         wait_until(lambda: shell(f"umount {self.disk}").returncode == 0)
         wait_until(self.is_released)
+
+    def expect_not_kept_alive(self, start):
+        """Mounts the disk at the run's first pause, and tries to unmount it at the second."""
+        self.assertEqual(shell(f"umount {self.disk}").returncode, 0)
+        process = start()
+        self.addCleanup(process.kill)
+        wait_until(lambda: (self.signs / "began").exists() or process.poll() is not None)
+        self.assertEqual(shell(f"mount {self.device} {self.disk}").returncode, 0)
+        (self.signs / "go").touch()
+        wait_until(lambda: (self.signs / "again").exists() or process.poll() is not None)
+        kept_alive = shell(f"umount {self.disk}").returncode == 0 and not self.is_released()
+        (self.signs / "end").touch()
+        self.finish(process, 0)
+        self.assertTrue((self.signs / "again").exists())
+        self.assertFalse(kept_alive)
 
     def namespace(self, process):
         """as_user() starts the run in a namespace of its own, which is then its host."""
@@ -83,6 +101,22 @@ class PrivateMounts(OrdinaryUser):
 
     def test_a_chaos_link(self):
         self.expect_held(self.start("chaos", "--yes-really", "--", "sh", "-c", self.pause))
+
+    def test_a_disk_that_is_mounted_before_the_checks(self):
+        self.expect_not_kept_alive(lambda: self.start(
+            "powercut", "--checker", self.pause_at("again", "end") + "; grep -qe old -e new f",
+            *self.one_command()))
+
+    def test_a_disk_that_is_mounted_before_a_cluster_starts_again(self):
+        trace = "/usr/bin/python3 -Sc 'import ctypes as c, os; os._exit(c.CDLL(None).ptrace(0))'"
+        node = {"command": ["sh", "-ec", f"{self.pause}; {trace}; : >{{data}}/up;"
+                            "while sleep 0.1; do echo >{data}/f; done"],
+                "ready": {"command": ["sh", "-c", "test -e {data}/up"], "timeout": "2m"}}
+        # A tracer keeps the node from using ptrace, so the cluster starts again without one.
+        held = {"type": "pause", "nodes": 1, "for": 1, "on": {"event": "write", "match": "f"}}
+        writes = "cd data/1; for n in 1 2 3; do rm -f f; until [ -e f ]; do sleep 0.1; done; done"
+        load = self.pause_at("again", "end") + "; " + writes
+        self.expect_not_kept_alive(lambda: self.chaos(node, load, faults=[held], steps=60000))
 
 
 class SharedMounts(PrivateMounts):
