@@ -69,5 +69,26 @@ TEST(HealedCore, TakesBackgroundForWhatItIs) {
     EXPECT_FALSE(healed_core({.drop = Ppm(Ppm::one)}, five).has_value()) << "nothing ever arrives";
 }
 
+TEST(HealedCore, WaitsForWhatOutlastsItsWindow) {
+    const auto healed = [](FaultKind kind, Step end, FaultParams params) {
+        const RunConfig config{
+            .tick_ns = 1000, .faults = {fault(kind, ids({1}), {}, Step(100), end, params)}};
+        const std::optional<Step> at = healed_at(config);
+        EXPECT_EQ(healed_core(config, five)->from, at.value_or(Step(100)));
+        EXPECT_EQ(healed_core(config, five)->contains(NodeId(1)), at.has_value());
+        return at;
+    };
+    const DiskParams slow{DiskFault::slow, Ppm(Ppm::one), {.count = 500}};
+    EXPECT_EQ(healed(FaultKind::disk, Step(110), slow), Step(610));
+    EXPECT_EQ(healed(FaultKind::disk, Step(110), DiskParams{}), Step(110));
+    EXPECT_EQ(healed(FaultKind::clock, Step(101), ClockParams{0, -2'000'000}), Step(2100));
+    EXPECT_EQ(healed(FaultKind::clock, Step(101), ClockParams{0, 2'000'000}), Step(101));
+    EXPECT_EQ(healed(FaultKind::clock, Step(110), ClockParams{-1'000'000, -5000}), Step(115));
+    EXPECT_EQ(healed(FaultKind::clock, end_of_run, ClockParams{-500'000, -5000}), Step(110));
+    EXPECT_EQ(healed(FaultKind::clock, end_of_run, ClockParams{-500'000, 0}), Step(0));
+    EXPECT_EQ(healed(FaultKind::clock, end_of_run, ClockParams{-1'000'000, 0}), std::nullopt);
+    EXPECT_EQ(healed_at({.drop = Ppm(Ppm::one)}), std::nullopt);
+}
+
 } // namespace healed_core_test
 } // namespace promtact::engine

@@ -30,6 +30,7 @@ inline const std::vector<NodeId>* hindered_by(const Fault& fault) noexcept {
     case FaultKind::isolate:
     case FaultKind::crash:
     case FaultKind::pause:
+    case FaultKind::clock:
     case FaultKind::disk:
         return &fault.a;
     default:
@@ -46,12 +47,9 @@ healed_core(const RunConfig& config, std::span<const NodeId> nodes) {
     if (!config.heals || config.drop == Ppm(Ppm::one)) return std::nullopt;
     HealedCore core{.nodes = {nodes.begin(), nodes.end()}};
     for (const Fault& fault : config.faults) {
-        const bool is_restart = fault.kind == FaultKind::restart;
-        const bool lasts = fault.end == end_of_run && !is_restart;
-        if (lasts && is_background(fault)) continue;
-        const Step over = is_restart ? fault.start + 1 : fault.end;
-        core.from = std::max(core.from, lasts ? fault.start : over);
-        if (!lasts) continue;
+        const std::optional<Step> over = detail::over_at(fault, config.tick_ns);
+        core.from = std::max(core.from, over.value_or(fault.start));
+        if (over) continue;
         const std::vector<NodeId>* hindered = hindered_by(fault);
         if (hindered == nullptr) return std::nullopt;
         for (const NodeId node : *hindered)

@@ -18,6 +18,7 @@
 
 #include <promtact/base/assert.hpp>
 #include <promtact/base/fault.hpp>
+#include <promtact/engine/duration.hpp>
 #include <promtact/engine/run_config.hpp>
 
 namespace promtact::engine {
@@ -29,8 +30,9 @@ constexpr bool is_background(const Fault& fault) noexcept {
     case FaultKind::delay:
     case FaultKind::reorder:
     case FaultKind::duplicate:
-    case FaultKind::clock:
         return true;
+    case FaultKind::clock:
+        return std::get<ClockParams>(fault.params).rate_ppm > -std::int64_t{Ppm::one};
     case FaultKind::loss:
         return std::get<LossParams>(fault.params).probability < Ppm(Ppm::one);
     case FaultKind::corrupt:
@@ -40,15 +42,46 @@ constexpr bool is_background(const Fault& fault) noexcept {
     }
 }
 
+namespace detail {
+
+/// The step until which a clock that was set back stands still, at the latest; 0 if it never does.
+inline Step stands_still_until(const Fault& fault, std::uint64_t tick_ns) noexcept {
+    const auto* clock = std::get_if<ClockParams>(&fault.params);
+    if (clock == nullptr || clock->jump_ns >= 0 || tick_ns == 0) return {};
+    const std::uint64_t back_ns = 0 - static_cast<std::uint64_t>(clock->jump_ns);
+    const std::uint64_t ticks = std::min<std::uint64_t>(back_ns / tick_ns, jump_max);
+    if (ticks == 0) return {};
+    if (clock->rate_ppm >= 0) return fault.start + ticks;
+    if (fault.end != end_of_run) return fault.end + ticks;
+    const auto speed = static_cast<std::uint64_t>(std::int64_t{Ppm::one} + clock->rate_ppm);
+    return fault.start + (ticks * Ppm::one + speed - 1) / speed;
+}
+
+/// The step from which the fault holds no node back, or nothing if it does so for ever. That can be
+/// after its window: a slow request keeps its delay, and a clock must make up for a backward jump.
+inline std::optional<Step> over_at(const Fault& fault, std::uint64_t tick_ns) noexcept {
+    if (fault.kind == FaultKind::restart) return fault.start + 1;
+    const bool lasts = fault.end == end_of_run;
+    if (lasts && !is_background(fault)) return std::nullopt;
+    const auto* disk = std::get_if<DiskParams>(&fault.params);
+    if (disk != nullptr && disk->fault == DiskFault::slow &&
+        (tick_ns > 0 || disk->delay.unit == FaultDuration::Unit::steps)) {
+        return fault.end + in_steps(disk->delay, tick_ns);
+    }
+    return std::max(lasts ? Step{} : fault.end, stands_still_until(fault, tick_ns));
+}
+
+} // namespace detail
+
 /// The step at which the last failure of the plan has ended, 0 without one; nothing when one lasts
 /// until the end of the run.
 inline std::optional<Step> healed_at(const RunConfig& config) {
-    if (!config.heals) return std::nullopt;
+    if (!config.heals || config.drop == Ppm(Ppm::one)) return std::nullopt;
     Step last{};
     for (const Fault& fault : config.faults) {
-        if (fault.end == end_of_run && is_background(fault)) continue;
-        if (fault.end == end_of_run && fault.kind != FaultKind::restart) return std::nullopt;
-        last = std::max(last, fault.kind == FaultKind::restart ? fault.start + 1 : fault.end);
+        const std::optional<Step> over = detail::over_at(fault, config.tick_ns);
+        if (!over) return std::nullopt;
+        last = std::max(last, *over);
     }
     return last;
 }
