@@ -161,8 +161,13 @@ def main() -> int:
     parser.add_argument("--campaign", action="store_true",
                         help="default settings, 2,000 states for each twin, and the examples")
     parser.add_argument("--only", default="", metavar="REGEX", help="such as 'uring.* broken'")
+    parser.add_argument("--part", type=int, nargs=2, default=(1, 1), metavar=("I", "N"),
+                        help="run every N-th case, from the I-th on")
     parser.add_argument("--jobs", help="passed on to promtact powercut")
     given = parser.parse_args()
+    part, parts = given.part
+    if not 1 <= part <= parts:
+        parser.error("--part I N needs an I from 1 to N")
     command = [given.promtact, "powercut", "--fs", "posix", "--json"]
     command += ["--jobs", given.jobs] if given.jobs else []
     os.environ["PATH"] = os.path.dirname(given.promtact) + os.pathsep + os.environ["PATH"]
@@ -176,7 +181,7 @@ def main() -> int:
     cases += [] if given.jobs or given.campaign else list(parallel_cases(cases))
     cases.append(wal_creation_case(given.campaign))
     cases += example_cases() if given.campaign else []
-    cases = [case for case in cases if re.search(given.only, case.name)]
+    cases = [case for case in cases[part - 1::parts] if re.search(given.only, case.name)]
     if not cases:
         parser.error(f"no case matches {given.only}")
 
