@@ -57,7 +57,7 @@ promtact_library(sim_main UNIT engine/sim SOURCES
   call_log.cpp model_report.cpp node/calls.cpp workloads.cpp workloads_json.cpp folds.cpp idle_gaps.cpp
   commands/sweep_ending.cpp commands/program_arguments.cpp program/child.cpp program/node.cpp program/protocol.cpp
   program/audit.cpp program/failure_text.cpp program/plain_json.cpp program/run.cpp program/wire.cpp
-  program/audit_cache.cpp
+  program/audit_cache.cpp commands/build_identity.cpp
   DEPENDS promtact::cli promtact::consistency promtact::engine promtact::lin promtact::scenario PRIVATE fmt::fmt)
 if(TARGET promtact_sim_main)
   target_include_directories(promtact_sim_main PRIVATE "${CMAKE_CURRENT_SOURCE_DIR}")
@@ -92,7 +92,7 @@ if(PROMTACT_TOOLS AND NOT PROMTACT_SANITIZE)
   promtact_script_test(Tutorial.ItsCommandsWork LABELS consumer slow TIMEOUT 900
     COMMAND python3 engine/sim/tutorial_test.py "${PROJECT_BINARY_DIR}")
 endif()
-promtact_test(sim_program FILES program/wire_test.cpp DEPENDS promtact::sim_main)
+promtact_test(sim_program FILES program/wire_test.cpp program/build_identity_test.cpp DEPENDS promtact::sim_main)
 promtact_fuzz(sim program/answer_fuzz.cpp DEPENDS promtact::sim_main)
 if(PROMTACT_TOOLS AND NOT PROMTACT_SANITIZE)
   promtact_script_test(NodeProgram.AuditCache LABELS unit script sim

@@ -376,6 +376,7 @@ Result<SweepReport> sweep(
         report.seeds = options.seeds;
     } else {
         report.protocol = protocol.name;
+        report.build = options.build;
         if (protocol.store) report.store = protocol.store(scenario);
         report.scenario = scenario;
         report.strategy = to_string(options.strategy.kind);

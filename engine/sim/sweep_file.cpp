@@ -62,6 +62,7 @@ class SweepReader {
         if (!is_of_schema(object_, problems_, sweep_schema, "what a sweep found")) return {};
         static_cast<void>(object_.optional_string("verdict")); // of --json; the rest implies it
         report_.protocol = object_.require_string("protocol");
+        report_.build = object_.optional_string("build").value_or("");
         report_.store = object_.optional_string("store").value_or("");
         if (const JsonValue* value = object_.require_object("scenario"))
             report_.scenario = scenario::read_scenario(*value, problems_);
@@ -272,6 +273,7 @@ std::string write_sweep_with_verdict(const SweepReport& report, std::string_view
     json.field("schema", sweep_schema);
     if (!verdict.empty()) json.field("verdict", verdict);
     json.field("protocol", report.protocol);
+    if (!report.build.empty()) json.field("build", report.build);
     if (!report.store.empty()) json.field("store", report.store);
     json.object("scenario");
     scenario::write_scenario(json, report.scenario);
@@ -341,6 +343,11 @@ Result<SweepReport> merge(const std::vector<SweepReport>& reports) {
         if (one.draws != sum.draws) return refuse("the strategies differ");
         if (one.first != sum.first || one.seeds != sum.seeds || one.shard.of != sum.shard.of)
             return refuse("the seeds or shards differ");
+        if (one.build != sum.build) {
+            return refuse(
+                "shards " + std::to_string(sum.shard.index) + " and " +
+                std::to_string(one.shard.index) + " were run by different builds of the program");
+        }
         if (std::find(sum.merged.begin(), sum.merged.end(), one.shard) != sum.merged.end())
             return refuse("shard " + std::to_string(one.shard.index) + " is given twice");
         sum.merged.push_back(one.shard);

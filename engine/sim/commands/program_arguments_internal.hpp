@@ -22,6 +22,8 @@ class ProgramArguments {
 
     /// The words that are not the program's.
     [[nodiscard]] std::span<const std::string> own() const { return own_; }
+    /// The program's words; empty if none is given.
+    [[nodiscard]] std::span<const std::string> command() const { return options_.argv; }
     [[nodiscard]] bool given() const { return !options_.argv.empty(); }
     /// one_run: the command shows a single run, and so can show its log
     void define(harness::FlagSet& set, bool one_run = false);

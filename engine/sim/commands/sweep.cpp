@@ -23,6 +23,7 @@
 #include <promtact/sim/sweep.hpp>
 #include <promtact/sim/viewer.hpp>
 
+#include "build_identity_internal.hpp"
 #include "case_edits_internal.hpp"
 #include "command_common_internal.hpp"
 #include "exhaustive_internal.hpp"
@@ -281,9 +282,15 @@ Result<SweepReport> carry_out(
     bool goes_on = flags.resume && std::filesystem::is_regular_file(flags.out);
     if (goes_on) {
         PROMTACT_TRY_ASSIGN(kept, resumed(flags, options, scenario));
-        // The program may have changed since, so a pass is never just read from the file.
+        // A build's identity can miss a change, so a pass is never just read from the file.
         goes_on = !kept.failures.empty() || options.seeds == 0 ||
                   kept.done < options.shard.share_of(std::max(options.seeds, kept.seeds));
+        if (kept.build != options.build) {
+            const std::string note =
+                "note      " + flags.out + " was not written by this build; all seeds run again\n";
+            std::fputs(note.c_str(), flags.json ? stderr : stdout);
+            goes_on = false;
+        }
         if (!goes_on) kept = {};
     }
     MonotonicClock clock;
@@ -309,7 +316,8 @@ std::string go_on(const SweepFlags& flags, const SweepReport& report) {
 }
 
 int sweep_seeds(
-    const Tool& tool, const harness::FlagSet& set, SweepFlags& flags, SweepEnding& ending) {
+    const Tool& tool, const harness::FlagSet& set, SweepFlags& flags,
+    std::span<const std::string> command, SweepEnding& ending) {
     if (const std::string wrong = together(set, flags); !wrong.empty()) return refuse(tool, wrong);
     const bool launched = flags.shard.starts_with("auto");
     if (flags.jobs == 0) flags.jobs = launched ? shard_cores() : default_jobs();
@@ -340,6 +348,7 @@ int sweep_seeds(
     }
     if (const auto may = may_begin(flags); !may) return refuse(tool, may.error());
     if (const auto made = make_corpus(flags.corpus); !made) return refuse(tool, made.error());
+    if (!flags.out.empty() || flags.json) options->build = build_identity(command);
     const InterruptGuard guard;
     const Result<SweepReport> report = carry_out(flags, *options, protocol, *scenario);
     if (!report) return refuse(tool, report.error());
@@ -389,7 +398,7 @@ int sweep_command(const Tool& tool, std::span<const std::string> arguments, Swee
     const Result<Tool> chosen = nodes.tool(tool, &flags.protocol);
     if (!chosen) return refuse(tool, chosen.error());
     if (flags.strategy == exhaustive_name) return sweep_exhaustively(*chosen, set, flags, ending);
-    return sweep_seeds(*chosen, set, flags, ending);
+    return sweep_seeds(*chosen, set, flags, nodes.command(), ending);
 }
 
 } // namespace

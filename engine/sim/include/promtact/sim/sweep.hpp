@@ -82,6 +82,7 @@ struct SweepReport {
     std::optional<VacuousRun> vacuous{};  // the first one
     std::vector<Shard> merged{};          // of which shards it is made; empty: of its own
     std::optional<JobArray> array{};      // of which it is a task, for those that are resubmitted
+    std::string build{};                  // SweepOptions::build; empty: not recorded
 
     /// fail, stuck or error as the first failure; vacuous when a fault of the scenario never struck
     /// or a goal was never reached or a property never checked over all seeds, when nine of ten
@@ -112,10 +113,12 @@ struct SweepOptions {
     /// True: end as soon as all runs under way are over.
     std::function<bool()> interrupted{};
     std::optional<JobArray> array{}; // for the report
+    /// Identifies the code that runs. merge() refuses reports that differ in it.
+    std::string build{};
 };
 
-/// Requires: protocol.problems() finds none in the scenario. Errors: what fork(2), pipe(2) and
-/// mmap(2) answer
+/// Requires: protocol.problems() finds none in the scenario; `resumed` is of the same build.
+/// Errors: what fork(2), pipe(2) and mmap(2) answer
 Result<SweepReport> sweep(
     const Protocol& protocol, const Scenario& scenario, const SweepOptions& options,
     const SweepReport* resumed = nullptr);
