@@ -193,6 +193,40 @@ TEST(SimDisk, ALatentBlockCannotBeReadUntilItIsWritten) {
     EXPECT_EQ(bench.read(4096), std::nullopt) << "nothing was written";
 }
 
+TEST(SimDisk, AWriteToOneFileDoesNotRepairALatentBlockOfAnother) {
+    Bench bench;
+    bench.write(0, 1);
+    bench.disk().begin(4, always(DiskFault::latent));
+    bench.run({.kind = IoKind::create, .file = file_number, .name = "other"});
+    bench.write(0, 2);
+    EXPECT_EQ(bench.read(0), 2U);
+    bench.run({.kind = IoKind::open, .file = file_number, .name = "file"});
+    EXPECT_EQ(bench.read(0), std::nullopt);
+}
+
+TEST(SimDisk, ALatentBlockIsTheSameUnderEveryFileNumberAndAfterACrash) {
+    constexpr std::uint64_t blocks = 32;
+    Bench bench;
+    bench.write(0, 1, blocks * 4096);
+    bench.sync();
+    bench.disk().begin(4, {.fault = DiskFault::latent, .probability = Ppm(Ppm::one / 2)});
+    bench.write(0, 2, blocks / 2 * 4096);
+    bench.sync();
+    const auto results = [&bench](std::uint32_t file) {
+        bench.run({.kind = IoKind::open, .file = file, .name = "file"});
+        std::vector<std::int64_t> all;
+        Blocks data(512);
+        for (std::uint64_t at = 0; at < blocks * 4096; at += 4096)
+            all.push_back(
+                bench.run({.kind = IoKind::read, .file = file, .offset = at, .data = data}));
+        return all;
+    };
+    const std::vector<std::int64_t> before = results(file_number);
+    EXPECT_GT(std::ranges::count(before, -EIO), 0);
+    bench.crash();
+    EXPECT_EQ(results(file_number + 1), before);
+}
+
 TEST(SimDisk, WhatWasWrittenDuringOneLatentFaultIsBadInTheNext) {
     Bench bench;
     for (const std::uint32_t id : {4U, 5U}) {

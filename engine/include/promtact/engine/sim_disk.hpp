@@ -10,6 +10,7 @@
 #include <array>
 #include <cerrno>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -60,6 +61,7 @@ class SimDisk final : public Storage, public detail::DiskControl {
         decide(asked, waiting);
         const bool taken = inner_->submit(asked);
         PROMTACT_ASSERT(taken); // its depth is ours
+        if (op.kind == IoKind::create) note_file(inner_->model().issued(), op.file, op.name);
         waiting_.push_back(waiting);
         if (observer() != nullptr) observer()->submitted(*inner_);
         return true;
@@ -129,6 +131,7 @@ class SimDisk final : public Storage, public detail::DiskControl {
         if (observer() != nullptr) observer()->crashed(*inner_);
         drop_unreachable_content(image);
         inner_ = make(image);
+        inodes_.clear();
         waiting_.clear();
         ready_.clear();
         renew_capacity();
@@ -277,12 +280,20 @@ class SimDisk final : public Storage, public detail::DiskControl {
     static std::int64_t good_answer(const IoOp& op) noexcept {
         return op.kind == IoKind::write ? static_cast<std::int64_t>(op.data.size()) : 0;
     }
-    /// fn(name of the block among all of the disk)
+    /// A file number refers to its file once a create is submitted or an open has completed.
+    void note_file(const disk::Image& image, std::uint32_t file, std::string_view name) {
+        if (const disk::Image::Link* link = image.find(pool_.name(name)))
+            inodes_[file] = link->inode;
+    }
+    /// fn(name of the block among all of the disk). It is named by its inode, because one file
+    /// number serves many files, and one file may be open under several numbers.
     template <class Fn>
-    static void each_block(const IoOp& op, Fn fn) {
+    void each_block(const IoOp& op, Fn fn) const {
+        const auto inode = inodes_.find(op.file);
+        if (inode == inodes_.end()) return;
         const std::uint64_t end = op.offset + op.data.size();
         for (std::uint64_t at = op.offset / block_bytes; at * block_bytes < end; ++at)
-            fn(std::uint64_t{op.file} << 40 | at);
+            fn(std::uint64_t{inode->second} << 40 | at);
     }
     /// Whether a block of the read is bad: decided once for each, until it is written again.
     [[nodiscard]] bool meets_bad_block(const Active& fault, const IoOp& op) const {
@@ -346,6 +357,8 @@ class SimDisk final : public Storage, public detail::DiskControl {
         waiting_.erase(waiting_.begin() + static_cast<std::ptrdiff_t>(index));
         if (observer() != nullptr) observer()->completing(*inner_, index);
         if (waiting.happens) {
+            if (const auto& request = inner_->request(index); request.kind == IoKind::open)
+                note_file(inner_->model().completed(), request.file, request.name);
             inner_->complete(index);
         } else if (waiting.answer < 0) {
             inner_->complete_badly(index, waiting.answer, 0);
@@ -374,6 +387,7 @@ class SimDisk final : public Storage, public detail::DiskControl {
     std::optional<std::uint64_t> followed_crash_at_{}; // requests_ at follow_crash()
     std::vector<Waiting> waiting_{};                   // in the order of submission, as in inner_
     std::vector<IoDone> ready_{};
+    std::map<std::uint32_t, std::uint32_t> inodes_{}; // by file number, as in inner_
     std::vector<Active> faults_{};
     std::vector<std::pair<std::uint32_t, std::uint64_t>> counts_{}; // of faults that ended
 };
