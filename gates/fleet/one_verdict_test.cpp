@@ -3,11 +3,13 @@
 //
 // A run, the probe and the server, the fleet summary and the evidence agree on the same results.
 #include <fstream>
+#include <map>
 
 #include <gmock/gmock.h>
 
 #include <promtact/base/clock.hpp>
 #include <promtact/gates/accepted.hpp>
+#include <promtact/gates/disk_fingerprint.hpp>
 #include <promtact/gates/evidence.hpp>
 #include <promtact/gates/fleet.hpp>
 #include <promtact/gates/standing.hpp>
@@ -66,8 +68,9 @@ class OneVerdict : public ::testing::Test {
             {.records = records,
              .facts = facts_,
              .directory = root_.path(),
-             .earlier =
-                 local_results({facts_.kernel, facts_.storage, origin_}, facts_.name, hosts_)});
+             .earlier = local_results(
+                 {facts_.kernel, facts_.storage, origin_, disk_fingerprint(facts_.storage)},
+                 facts_.name, hosts_)});
         ASSERT_TRUE(writer->add_verdict(reported_));
         ASSERT_TRUE(writer->add_report("<p>"));
         newest_ = *writer->finish(time_++, "unknown");
@@ -124,6 +127,93 @@ TEST_F(OneVerdict, OnlyARunAsLongClearsAFailure) {
     run({lasting(600, ms)});
     run({lasting(10, ms)});
     expect_everywhere(Fitness::yes);
+}
+
+TEST_F(OneVerdict, ANewSetupVoidsAPassButClearsNoFailure) {
+    const HostFacts now = facts_;
+    std::map<std::string, HostFacts> before;
+    const auto changed = [&](const char* what) -> HostFacts& { return before[what] = now; };
+    changed("kernel release").kernel.release = "5.10.0";
+    changed("kernel build").kernel.version = "#0";
+    changed("device name").storage.device = "sdzz";
+    changed("size").storage.size_bytes = 4096;
+    changed("write cache").storage.write_cache = "other";
+    changed("filesystem type").storage.filesystem = "other";
+    for (const auto& [what, then] : before) {
+        SCOPED_TRACE(what);
+        fs::remove_all(hosts_[0]);
+        facts_ = then;
+        run({ended("direct_wal"), lasting(600, 20 * ms)});
+        facts_ = now;
+        run_disk();
+        expect_everywhere(Fitness::no, "no later run measured enough");
+        run({lasting(600, ms)});
+        expect_everywhere(Fitness::yes);
+
+        fs::remove_all(hosts_[0]);
+        facts_ = then;
+        run({ended("direct_wal"), lasting(600, 20 * ms)});
+        run({lasting(600, ms)});
+        EXPECT_FALSE(served().qualified) << "the pass is void";
+        facts_ = now;
+        run_disk();
+        expect_everywhere(Fitness::yes);
+    }
+}
+
+TEST_F(OneVerdict, AQuickPassUnderANewKernelOrRevisionClearsNoFullFailure) {
+    const HostFacts now = facts_;
+    for (const bool old_kernel : {true, false}) {
+        fs::remove_all(hosts_[0]);
+        GateRecord full = ended("direct_wal", Verdict::fail);
+        full.sample = "full";
+        if (old_kernel) facts_.kernel.release = "5.10.0";
+        if (!old_kernel) full.revision = 1;
+        run({full});
+        facts_ = now;
+        run_disk();
+        expect_everywhere(Fitness::no, "direct_wal ended in fail");
+    }
+}
+
+TEST_F(OneVerdict, ANewFilesystemClearsNoFailureOfItsDisk) {
+    if (!facts_.storage.size_bytes) GTEST_SKIP() << "needs a block device";
+    const Origin ours = origin_;
+    for (const char* gate : {"disk_at_work", "host_health"}) {
+        fs::remove_all(hosts_[0]);
+        origin_.filesystem = "before mkfs";
+        run({with_row(gate, CheckResult::fail)});
+        origin_ = ours;
+        run_disk();
+        expect_everywhere(Fitness::no, std::string(gate) + " failed");
+        run({with_row(gate, CheckResult::pass)});
+        EXPECT_TRUE(served().qualified);
+        origin_.filesystem = "another partition";
+        run({with_row(gate, CheckResult::fail)});
+        EXPECT_TRUE(served().qualified);
+    }
+}
+
+TEST_F(OneVerdict, AFailureFollowsAGrownDiskButNotAReplacedOne) {
+    if (disk_fingerprint(facts_.storage).empty()) GTEST_SKIP() << "needs a serial number";
+    const HostFacts now = facts_;
+    const Origin ours = origin_;
+    for (const char* gate : {"plug_pull", "disk_at_work"}) {
+        for (const bool grown : {true, false}) {
+            fs::remove_all(hosts_[0]);
+            if (grown) facts_.storage.size_bytes = 4096;
+            origin_.filesystem = "with the former disk fingerprint";
+            GateRecord failure = ended(gate, Verdict::fail);
+            failure.parameters.push_back(
+                {std::string(disk_fingerprint_parameter),
+                 grown ? disk_fingerprint(facts_.storage) : "its twin"});
+            run({failure});
+            facts_ = now;
+            origin_ = ours;
+            run_disk();
+            EXPECT_EQ(served().qualified, !grown) << gate << ": " << served().reason;
+        }
+    }
 }
 
 TEST_F(OneVerdict, ASkippedGateOrRowClearsNoFailure) {

@@ -122,6 +122,8 @@ case $2 in
     knows() { ask; grep -c -m 1 overwrite_p99 answer; }
     # A failure of the volume, which a busy host may have measured, does follow it to a twin.
     trusts() { ask "$@"; grep -v -z '"answer": *"no"' answer | grep -c -m 1 overwrite_p99; }
+    # So does one that was measured before mkfs. Its row then has a date.
+    inherits() { ask; grep -v -z 'measured on 2' answer | grep -c -m 1 overwrite_p99; }
     loop=$(losetup --find --show image) || skip "a loop device"
     trap 'cd /; umount -l "$work"; losetup -d "$loop"; rmdir "$work"' EXIT
     format() { wipefs -qa "$loop" && "mkfs.$1" -q "$loop" >/dev/null && mount "$loop" disk; }
@@ -137,7 +139,7 @@ case $2 in
       echo fedcba9876543210fedcba9876543210 >other
       expect 1 0 trusts unshare --mount sh -c 'mount --bind other /etc/machine-id; exec "$@"' sh
       unmount; format $kind
-      expect 1 0 knows
+      expect 1 0 inherits
       unmount
     done
     ;;

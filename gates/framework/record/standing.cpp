@@ -47,6 +47,22 @@ bool plug_pull_fits(const Subject& subject, const PastRun& run, const GateRecord
            (by_serial || subject.origin.same_filesystem(origin));
 }
 
+// Whether this machine measured the subject's disk, whatever its setup was at the time.
+bool measured_this_disk(const Subject& subject, const PastRun& run, const GateRecord& record) {
+    const Origin origin = origin_of(record);
+    if (!other_machine(subject.origin, run, record).empty()) return false;
+    if (!origin.filesystem.empty() && origin.filesystem == subject.origin.filesystem) return true;
+    const StorageFacts& then = run.campaign->facts.storage;
+    const std::string disk = parameter_of(record, disk_fingerprint_parameter);
+    if (disk.empty() || subject.disk.empty())
+        return then.size_bytes && disk_identity(then) == disk_identity(subject.storage);
+    if (disk == subject.disk) return true;
+    // The fingerprint includes the size, but a volume that has grown is the same disk.
+    StorageFacts before_resize = subject.storage;
+    before_resize.size_bytes = then.size_bytes;
+    return disk == disk_fingerprint(before_resize);
+}
+
 // Empty if the result is one of the subject.
 std::string misfit(const Subject& subject, const PastRun& run, const GateRecord& record) {
     const GateRole& role = role_of(record.id);
@@ -56,7 +72,7 @@ std::string misfit(const Subject& subject, const PastRun& run, const GateRecord&
     if (!concerns_one_disk(record)) return {};
     const HostFacts& facts = run.campaign->facts;
     const bool required = role.presence == GateRole::Presence::required;
-    // The other gates need not run again, so a changed setup must not lose their failures.
+    // The other gates need not run again after a change of setup.
     const bool bound = !origin_of(record).filesystem.empty() && !subject.origin.filesystem.empty();
     if ((required || !bound) && disk_setup(facts.storage) != disk_setup(subject.storage)) {
         return "was recorded for device " + disk_setup(facts.storage) + ", the data is on " +
@@ -132,7 +148,7 @@ struct Entry {
     std::uint64_t max_p99_ns;
     bool answers; // its profile is at least as strict as the one that is asked about
     std::optional<bool> fast{};
-    bool borrowed = false; // from another machine that had the volume
+    bool borrowed = false; // of the same disk, but from another setup or machine
 };
 
 // Of peer_network every run is kept, because standing_paths() decides path by path.
@@ -149,12 +165,14 @@ void add_newest(std::vector<Entry>& kept, Entry newest) {
     kept.push_back(std::move(newest));
 }
 
-// A volume takes its failures into the next pod, but no pass: that also depends on the machine.
-void add_borrowed(std::vector<Entry>& kept, Entry newest) {
+// A disk keeps its failures under a new kernel, filesystem or machine, but no pass, which also
+// depends on those. A failure that was blamed on the host stays with that host.
+void add_borrowed(std::vector<Entry>& kept, Entry newest, bool same_machine) {
     std::erase_if(kept, [&](const Entry& old) { return old.borrowed && newest.clears(old); });
     const std::vector<Diagnosis> causes = recorded_diagnoses(newest.record->parameters);
     const auto main = std::ranges::max_element(causes, {}, &Diagnosis::share_ppm);
-    if (!newest.failed() || (main != causes.end() && clears_the_disk(main->cause))) return;
+    const bool by_the_host = main != causes.end() && clears_the_disk(main->cause);
+    if (!newest.failed() || (by_the_host && !same_machine)) return;
     newest.borrowed = true;
     add_newest(kept, std::move(newest));
 }
@@ -241,12 +259,17 @@ std::vector<DiskResult> results_for(const Subject& subject, std::span<const Past
         if (role.presence == GateRole::Presence::required || role.kind == GateRole::Kind::power_cut)
             misfits[std::string(role.id)] = "there is no result of " + std::string(role.id);
     }
+    bool filesystem_seen = false;
     for (const PastRun& run : runs) {
         const Origin origin = origin_of(*run.campaign);
         const bool here = subject.origin.same_machine(origin);
         if (run.same_volume ||
-            (here && !origin.filesystem.empty() && subject.origin.same_filesystem(origin)))
+            (here && !origin.filesystem.empty() && subject.origin.same_filesystem(origin))) {
             kept.erase(gate_for(GateRole::Kind::volume));
+            filesystem_seen = true;
+        }
+        // A filesystem that was measured after this one lies beside it, and was not replaced by it.
+        const bool beside = filesystem_seen && !subject.origin.same_filesystem(origin);
         for (const GateRecord& record : run.campaign->records) {
             if (record.kind != RecordKind::gate) continue;
             const std::string why = standing_rules::misfit(subject, run, record);
@@ -255,9 +278,13 @@ std::vector<DiskResult> results_for(const Subject& subject, std::span<const Past
                 continue;
             }
             misfits[record.id] = record.id + " " + why;
-            if (!here && run.same_volume && is_disk_gate(record.id)) {
+            const bool follows = here ? !beside &&
+                                            role_of(record.id).kind != GateRole::Kind::volume &&
+                                            standing_rules::measured_this_disk(subject, run, record)
+                                      : run.same_volume && is_disk_gate(record.id);
+            if (follows) {
                 standing_rules::add_borrowed(
-                    kept[record.id], {record, &run.place, subject.profile});
+                    kept[record.id], {record, &run.place, subject.profile}, here);
             }
         }
     }

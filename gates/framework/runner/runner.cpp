@@ -106,6 +106,10 @@ class Run {
                             (" and run " + record.id + " again");
         }
         set_origin(record, origin_);
+        // Tells a new filesystem on a disk that failed from a new disk of the same model.
+        if (!disk_.empty() && concerns_one_disk(record) &&
+            parameter_of(record, disk_fingerprint_parameter).empty())
+            record.parameters.push_back({std::string(disk_fingerprint_parameter), disk_});
         add_profile(record.parameters, options_.profile);
         if (entry.info->timed) {
             const auto ns = static_cast<std::uint64_t>(options_.duration.count());
@@ -305,6 +309,7 @@ class Run {
     CampaignWriter& writer_;
     WorkPlace& place_;
     Origin origin_ = local_origin(place_.path);
+    std::string disk_ = disk_fingerprint(collect_storage_facts(place_.path));
     GateOptions options_{};
     std::vector<GateRecord> verdicts_{};
     std::size_t done_ = 0;

@@ -21,6 +21,8 @@
 #include <promtact/base/numbers.hpp>
 #include <promtact/base/read_file.hpp>
 #include <promtact/gates/campaign.hpp>
+#include <promtact/gates/disk_fingerprint.hpp>
+#include <promtact/gates/origin.hpp>
 #include <promtact/gates/runner.hpp>
 
 #include "testing/fake_gates_internal.hpp"
@@ -199,6 +201,19 @@ TEST(GateRunner, PassesAGateWhoseControlFailed) {
     EXPECT_EQ(record.measurements.size(), 1U);
     EXPECT_EQ(record.sample, "quick");
     EXPECT_GT(record.run.duration_ns, 0U);
+}
+
+TEST(GateRunner, NamesTheDiskInTheResultOfAStorageGate) {
+    const Scratch scratch;
+    GateInfo info = fake_info("stores");
+    info.tier = Tier::storage;
+    const std::vector<GateEntry> catalog{{&info, &well_behaved}};
+    Recorder recorder;
+    const auto outcome = run_gates(config_for(catalog, scratch.path(), {"stores"}), recorder);
+    ASSERT_TRUE(outcome) << describe(outcome.error());
+    EXPECT_EQ(
+        parameter_of(outcome->records.back(), disk_fingerprint_parameter),
+        disk_fingerprint(outcome->facts.storage));
 }
 
 TEST(GateRunner, KeepsReasonAndRemedyOfAFailure) {
