@@ -22,20 +22,24 @@ constexpr std::uint64_t copies_in_memory = 4;
 /// Two snapshots, a third being written, and the WAL since the first.
 constexpr std::uint64_t copies_on_disk = 8;
 
-std::uint64_t memory_limit() {
+} // namespace
+
+std::uint64_t memory_limit(const SystemRoots& roots) {
     std::uint64_t limit = static_cast<std::uint64_t>(::sysconf(_SC_PHYS_PAGES)) *
                           static_cast<std::uint64_t>(::getpagesize());
     for (const auto resource : {RLIMIT_DATA, RLIMIT_AS}) {
         if (rlimit set{}; ::getrlimit(resource, &set) == 0)
             limit = std::min<std::uint64_t>(limit, set.rlim_cur);
     }
-    const Result<ControlGroups> groups = ControlGroups::read();
+    const Result<ControlGroups> groups = ControlGroups::read(roots);
     if (!groups) return limit;
-    const auto text = groups->limit("memory.max", "memory", "memory.limit_in_bytes");
-    return std::min(limit, parse_u64(text.value_or("")).value_or(limit));
+    // Above memory.high the kernel throttles the process, which then misses its heartbeats.
+    for (const char* file : {"memory.max", "memory.high"}) {
+        const auto text = groups->limit(file, "memory", "memory.limit_in_bytes");
+        limit = std::min(limit, parse_u64(text.value_or("")).value_or(limit));
+    }
+    return limit;
 }
-
-} // namespace
 
 std::uint64_t quota_for(const std::string& data_dir) {
     static const std::uint64_t memory = memory_limit();

@@ -7,7 +7,12 @@
 #include <cstdint>
 #include <string>
 
+#include <promtact/base/mount_table.hpp>
+
 namespace promtact::service {
+
+/// In bytes, the lowest of RAM, RLIMIT_DATA, RLIMIT_AS and the cgroups' memory.max and memory.high.
+std::uint64_t memory_limit(const SystemRoots& roots = {});
 
 /// The quota of a member whose cluster file sets none. It follows the size of the file system; the
 /// memory limits (RAM, cgroups, RLIMIT_DATA, RLIMIT_AS) are read once.

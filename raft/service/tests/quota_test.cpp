@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <filesystem>
+#include <fstream>
 
+#include "disk/capacity.hpp"
 #include "fixture_internal.hpp"
 #include "replica/node.hpp"
 
@@ -213,6 +215,27 @@ TEST_F(Service, TheDefaultQuotaLeavesRoomOnDiskAndInMemory) {
     EXPECT_GE(quota, 8 << 20);
     EXPECT_LE(8 * quota, static_cast<double>(std::filesystem::space(directory.path()).capacity));
     EXPECT_LT(4 * quota, memory);
+}
+
+TEST(DefaultQuota, MemoryIsTheLowestOfMaxAndHighInAnyEnclosingGroup) {
+    const test_support::TemporaryDirectory root;
+    const auto put = [&](const char* file, const std::string& text) {
+        std::filesystem::create_directories((root / file).parent_path());
+        std::ofstream(root / file) << text << '\n';
+    };
+    const SystemRoots roots{.sys = root / "sys", .proc = root / "proc"};
+    put("proc/self/mountinfo", "1 1 0:1 / " + roots.sys + " rw - cgroup2 none rw");
+    put("proc/self/cgroup", "0::/pod/app");
+    put("sys/pod/app/cgroup.procs", "");
+    put("sys/pod/app/memory.max", "3000000");
+    put("sys/pod/app/memory.high", "max");
+    EXPECT_EQ(memory_limit(roots), 3'000'000U);
+    put("sys/pod/memory.high", "2000000");
+    EXPECT_EQ(memory_limit(roots), 2'000'000U);
+    put("sys/pod/app/memory.max", "max");
+    EXPECT_EQ(memory_limit(roots), 2'000'000U);
+    put("sys/pod/memory.max", "1000000");
+    EXPECT_EQ(memory_limit(roots), 1'000'000U);
 }
 
 } // namespace quota_test
