@@ -120,10 +120,9 @@ case $2 in
     later=(promtact gates run tla_model --directory disk --host later --json)
     ask() { "$@" env -u TLA2TOOLS_JAR -u TLA_TOOLS_JAR "${later[@]}" >answer 2>&1 || true; }
     knows() { ask; grep -c -m 1 overwrite_p99 answer; }
-    # A failure of the volume, which a busy host may have measured, does follow it to a twin.
-    trusts() { ask "$@"; grep -v -z '"answer": *"no"' answer | grep -c -m 1 overwrite_p99; }
-    # So does one that was measured before mkfs. Its row then has a date.
-    inherits() { ask; grep -v -z 'measured on 2' answer | grep -c -m 1 overwrite_p99; }
+    # A failure, which a busy host may have measured, does follow the volume to a twin and through
+    # mkfs. Its row then has a date.
+    trusts() { ask "$@"; grep -v -z 'measured on 2' answer | grep -c -z overwrite_p99; }
     loop=$(losetup --find --show image) || skip "a loop device"
     trap 'cd /; umount -l "$work"; losetup -d "$loop"; rmdir "$work"' EXIT
     format() { wipefs -qa "$loop" && "mkfs.$1" -q "$loop" >/dev/null && mount "$loop" disk; }
@@ -135,11 +134,12 @@ case $2 in
       expect 1 '^$' grep -rf id state
       unmount; mount "$loop" disk
       expect 0 1 knows
+      grep -q 'measured on 2' answer || expect 0 1 trusts
       expect 1 0 trusts unshare --uts sh -c 'echo twin >/proc/sys/kernel/hostname; exec "$@"' sh
       echo fedcba9876543210fedcba9876543210 >other
       expect 1 0 trusts unshare --mount sh -c 'mount --bind other /etc/machine-id; exec "$@"' sh
       unmount; format $kind
-      expect 1 0 inherits
+      expect 1 0 trusts
       unmount
     done
     ;;
