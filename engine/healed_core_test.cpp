@@ -70,7 +70,7 @@ TEST(HealedCore, TakesBackgroundForWhatItIs) {
 }
 
 TEST(HealedCore, WaitsForWhatOutlastsItsWindow) {
-    const auto healed = [](FaultKind kind, Step end, FaultParams params) {
+    const auto healed = [](FaultKind kind, Step end, const FaultParams& params) {
         const RunConfig config{
             .tick_ns = 1000, .faults = {fault(kind, ids({1}), {}, Step(100), end, params)}};
         const std::optional<Step> at = healed_at(config);

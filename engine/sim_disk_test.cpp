@@ -216,9 +216,10 @@ TEST(SimDisk, ALatentBlockIsTheSameUnderEveryFileNumberAndAfterACrash) {
         bench.run({.kind = IoKind::open, .file = file, .name = "file"});
         std::vector<std::int64_t> all;
         Blocks data(512);
-        for (std::uint64_t at = 0; at < blocks * 4096; at += 4096)
+        for (std::uint64_t at = 0; at < blocks * 4096; at += 4096) {
             all.push_back(
                 bench.run({.kind = IoKind::read, .file = file, .offset = at, .data = data}));
+        }
         return all;
     };
     const std::vector<std::int64_t> before = results(file_number);
