@@ -152,7 +152,7 @@ TEST_F(PowercutCommand, DamageBySigkillIsAFailureWithASavedDisk) {
 }
 
 TEST_F(PowercutCommand, AJournalCommitExposesARenameWithoutASync) {
-    const std::string publish = "cd {data}; echo {run} >>log; sync log .; echo x >new; "
+    const std::string publish = "cd {data}; printf '\\n{run}\\n' >>log; sync log .; echo x >new; "
                                 "mv new object-{run}; echo {run}; sleep 99";
     const std::string whole = "cd {data}; for o in object-*; do test -s $o || ! test -e $o || "
                               "exit 1; done; ! grep -vxFf log {acks}";
@@ -212,8 +212,8 @@ TEST_F(PowercutCommand, ACheckerThatNeedsAStoreFindsDamageFromTheFirstStart) {
 TEST_F(PowercutCommand, NamesTheEarlierCutThatDidTheHarm) {
     const std::string writes =
         "test -e written && ! test -e /run/up && test $(wc -l <{acks}) -gt 0 && :>strict; "
-        ":>written; :>/run/up; cd {data}; echo {run} >>log; sync log .; echo x >cached-{run}; "
-        "echo {run}; sleep 99";
+        ":>written; :>/run/up; cd {data}; printf '\\n{run}\\n' >>log; sync log .; "
+        "echo x >cached-{run}; echo {run}; sleep 99";
     const std::string checks = "rm -f written; ! grep -vxFf {data}/log {acks} && "
                                "{ test ! -e strict || xargs -I R test -s {data}/cached-R; }";
     expect(
@@ -226,8 +226,8 @@ TEST_F(PowercutCommand, NamesTheEarlierCutThatBrokeTheWriter) {
     const std::string writes =
         "test -e armed && { xargs -I R test -s {data}/cached-R <{acks} || exit 3; }; "
         "test -e written && ! test -e /run/up && test $(wc -l <{acks}) -gt 0 && :>strict; "
-        ":>written; :>/run/up; cd {data}; echo {run} >>log; sync log .; echo x >cached-{run}; "
-        "echo {run}; sleep 99";
+        ":>written; :>/run/up; cd {data}; printf '\\n{run}\\n' >>log; sync log .; "
+        "echo x >cached-{run}; echo {run}; sleep 99";
     const std::string checks =
         "rm -f written; test -e strict && :>armed; ! grep -vxFf {data}/log {acks}";
     expect(

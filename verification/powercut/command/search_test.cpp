@@ -226,7 +226,7 @@ TEST_F(PowercutSearch, SaysHowOftenAnUnconfirmedCauseWasTried) {
 TEST_F(PowercutSearch, ASampledCutGetsACauseOnTheFilesThatItChanged) {
     const std::string writes =
         "test $(stat -fc %T {data}) = ext2/ext3 && echo >>starts; cd {data}; "
-        "echo {run} >>log; sync log .; echo x >cached-{run}; echo {run}; sleep 0.05";
+        "printf '\\n{run}\\n' >>log; sync log .; echo x >cached-{run}; echo {run}; sleep 0.05";
     const std::string checks = "! grep -vxFf {data}/log {acks} && { test $(wc -l <starts) -le 2 || "
                                "xargs -I R test -s {data}/cached-R; }";
     expect(
