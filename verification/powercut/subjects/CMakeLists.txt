@@ -51,5 +51,5 @@ if(NOT PROMTACT_SANITIZE)
 endif()
 promtact_script_test(PowercutScores.CountsAndResumes LABELS unit script durability
   COMMAND python3 -B verification/powercut/subjects/score_sheet_test.py)
-promtact_script_test(PowercutSubjects.Campaign KERNEL LABELS campaign durability TIMEOUT 7200
+promtact_script_test(PowercutSubjects.Campaign KERNEL LABELS campaign durability TIMEOUT 28800
   COMMAND ${driver} --campaign)

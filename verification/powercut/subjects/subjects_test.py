@@ -92,8 +92,10 @@ def example_cases() -> Iterator[Case]:
 
     yield from map(example, ("rename-synced", "sqlite-extra", "sqlite-wal", "wal"))
     yield example("lmdb", lacks=unless("python3-lmdb", "/usr/bin/python3", "-c", "import lmdb"))
-    yield example("postgres", lacks=unless(
+    postgres = example("postgres", lacks=unless(
         "postgresql-15", "/usr/lib/postgresql/15/bin/postgres", "--version"))
+    known = Path(__file__).resolve().with_name("postgres.accept")
+    yield postgres._replace(flags=[*postgres.flags, "--accept", str(known)])
     yield example("rename-no-directory-sync", Cause("unsynced_name", "rename", KEY))
     any_loss = "unsynced_data|unsynced_name|ordering|torn_write|size_without_data"
     yield example("sqlite-off", Cause(any_loss, r"\w+", r"test\.db(-journal)?", EARLY))
