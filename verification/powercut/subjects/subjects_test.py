@@ -30,6 +30,7 @@ class Case(NamedTuple):
     cause: Optional[Cause] = None  # without one, the case must pass
     states: int = 0  # that a pass must have checked
     lacks: str = ""  # what the host would need
+    several_causes: bool = False  # a real program, whose causes of equal harm are not ranked
 
 
 def succeeds(*command: str) -> bool:
@@ -98,17 +99,19 @@ def example_cases() -> Iterator[Case]:
     yield postgres._replace(flags=[*postgres.flags, "--accept", str(known)])
     yield example("rename-no-directory-sync", Cause("unsynced_name", "rename", KEY))
     any_loss = "unsynced_data|unsynced_name|ordering|torn_write|size_without_data"
-    yield example("sqlite-off", Cause(any_loss, r"\w+", r"test\.db(-journal)?", EARLY))
+    sqlite = example("sqlite-off", Cause(any_loss, r"\w+", r"test\.db(-journal)?", EARLY))
+    yield sqlite._replace(several_causes=True)
     # Redis refuses an append-only file that ends in zeros: it repairs only one that ends early.
-    yield example("redis-always", Cause(any_loss, r"\w+", "appendonlydir.*", EARLY),
-                  unless("redis-server", "redis-server", "--version"))
+    zeros = Cause("size_without_data", "write", r"appendonlydir/.+\.incr\.aof", EARLY)
+    redis = example("redis-always", zeros, unless("redis-server", "redis-server", "--version"))
+    yield redis._replace(several_causes=True)
     # By default, git syncs neither loose objects nor references.
     setup = ("git init -q && git config user.name Test && git config user.email test@example.org "
              "&& echo old > file && git add file && git commit -qm old && echo new > file")
     checker = f"sh {shlex.quote(str(EXAMPLES / 'git_checker.sh'))} {{data}} new"
     yield Case("git-commit",
                ["--setup", setup, "--checker", checker, "--", "git", "commit", "-qam", "new"],
-               Cause(any_loss, r"\w+", r"\.git/.+", EARLY))
+               Cause(any_loss, r"\w+", r"\.git/.+", EARLY), several_causes=True)
 
 
 def problems_of(case: Case, code: int, report: dict[str, Any]) -> list[str]:
@@ -119,6 +122,9 @@ def problems_of(case: Case, code: int, report: dict[str, Any]) -> list[str]:
         causes = report.get("causes", [])
         if case.cause.phase == "first_start":  # what a restart makes of it is worse, and so first
             causes = [cause for cause in causes if cause["harm"] == "unusable"]
+        if case.several_causes and any(cause["harm"] == causes[0]["harm"]
+                                       and not mismatches(case.cause, cause) for cause in causes):
+            return []
         return mismatches(case.cause, causes[0]) if causes else ["no cause is named"]
     checked = report["states"]["checked"]
     return [f"checked {checked} states, not {case.states}"] if checked < case.states else []
