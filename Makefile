@@ -100,7 +100,7 @@ test: build ## run the unit tests and each command once (LEVEL=ci adds the other
 	@$(foreach level,$(LEFT),echo '$(left_$(level))';)
 
 .PHONY: test-release
-test-release: binary ## run CI, the sanitizers, the slow tests and the campaigns, which `make dist` requires; takes hours, and resumes (root; LIST=1 only lists)
+test-release: ## run CI, the sanitizers, the slow tests and the campaigns, which `make dist` requires; takes hours, and resumes (root; LIST=1 only lists)
 	@tools/nightly --set tests $(if $(LIST),--list)
 
 gates: $(if $(GATE),binary,host-binary) ## qualify this host and record it (DIRECTORY=/data, HOST_ONLY=1, FOR=consul, DURATION=10m, BULK_IO=skip, PEER=host:port TOKEN=t, MAX_P99=10ms, CLASS=quick|full, GATE=id, HOST=name, OUT=folder)

@@ -104,6 +104,17 @@ class Levels(unittest.TestCase):
         self.shell(commit)
         self.assertIn("ci-asan", self.shell("tools/run_dist.sh", passes=False))
 
+    def test_a_campaign_is_never_recorded_by_an_old_build(self):
+        self.copy("tools/nightly")
+        recorder = "build/release/bin/promtact"
+        self.write(recorder, "#!/bin/sh\ntouch recorded-by-old\n")
+        (self.top / recorder).chmod(0o755)
+        self.write("Makefile", "binary:\n\tfalse\nbuild:\n")
+        self.assertIn("cannot build", self.shell("tools/nightly --set tests", passes=False))
+        self.write("Makefile", f"binary:\n\tsed -i s/old/new/ {recorder}\nbuild:\n")
+        self.shell("tools/nightly --set tests")
+        self.assertEqual(self.shell("ls recorded-by-*").split(), ["recorded-by-new"])
+
 
 if __name__ == "__main__":
     unittest.main()
