@@ -18,6 +18,7 @@
 
 #include "checkout_path_internal.hpp"
 #include "evidence_files_internal.hpp"
+#include "other_programs_internal.hpp"
 
 namespace promtact::gates {
 namespace {
@@ -64,7 +65,8 @@ std::string inside_json_string(std::string_view text) {
 struct CampaignFile {
     std::string name{};
     std::string recorded{};
-    std::string relative{}; // without the checkout's path
+    std::string relative{}; // without the checkout's path and the names of other programs
+    bool names_a_program = false;
 };
 
 fs::path campaign_place(const CampaignName& name) {
@@ -84,7 +86,10 @@ Result<std::vector<CampaignFile>> campaign_files(const fs::path& root, const Cam
     for (std::string digest, file; words >> digest >> file;) {
         PROMTACT_TRY_ASSIGN(
             const std::string text, read_text_file(directory / file, document_bytes_max));
-        files.push_back({file, text, without_checkout_path(text, checkout.string())});
+        const std::string anonymous =
+            without_other_programs(text, file.ends_with(".json") ? Syntax::json : Syntax::html);
+        files.push_back(
+            {file, text, without_checkout_path(anonymous, checkout.string()), anonymous != text});
     }
     return files;
 }
@@ -144,7 +149,9 @@ void check_checkout_path(const fs::path& root, const CampaignName& name, Finding
         const auto line = std::count(file.recorded.begin(), differs, '\n') + 1;
         findings.problems.push_back(
             (campaign_place(name) / file.name).string() + ":" + std::to_string(line) +
-            ": contains the absolute path of a checkout: run `promtact evidence accept`");
+            (file.names_a_program ? ": names another program"
+                                  : ": contains the absolute path of a checkout") +
+            ": run `promtact evidence accept`");
     }
 }
 
@@ -155,7 +162,9 @@ remove_checkout_path(const fs::path& root, const CampaignName& name, Findings& f
     for (const CampaignFile& file : files) {
         if (file.recorded == file.relative) continue;
         notes.push_back(
-            (campaign_place(name) / file.name).string() + ": made paths relative to the checkout");
+            (campaign_place(name) / file.name).string() +
+            (file.names_a_program ? ": removed the names of other programs"
+                                  : ": made paths relative to the checkout"));
     }
     if (notes.empty()) return {};
     follow_host_checksum(files);

@@ -17,7 +17,8 @@ namespace promtact::gates {
 /// Requires: `checkout` is absolute, and ends in no slash unless it is "/"
 std::string without_checkout_path(std::string_view text, std::string_view checkout);
 
-/// Adds a problem for each file of the campaign that without_checkout_path() would change.
+/// Adds a problem for each file of the campaign that without_checkout_path() or
+/// without_other_programs() would change.
 /// Requires: load_campaign() accepts the campaign
 void check_checkout_path(
     const std::filesystem::path& root, const CampaignName& name, Findings& findings);

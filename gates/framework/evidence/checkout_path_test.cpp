@@ -11,6 +11,7 @@
 #include <promtact/gates/evidence.hpp>
 
 #include "checkout_path_internal.hpp"
+#include "other_programs_internal.hpp"
 #include "testing/evidence_tree_internal.hpp"
 
 namespace promtact::gates {
@@ -82,6 +83,42 @@ TEST(CheckoutPath, FailsTheCheckUntilAcceptRemovesIt) {
         EXPECT_EQ(campaign->records.at(0).verdict, Verdict::fail);
         EXPECT_EQ(campaign->records.at(0).reason, "cannot write " + inside);
         EXPECT_THAT(accept_campaigns(tree.root(), history).notes, IsEmpty());
+    }
+}
+
+TEST(OtherPrograms, LoseTheirNamePidCgroupAndFile) {
+    for (const auto& [text, anonymous] : std::vector<std::pair<std::string, std::string>>{
+             {R"({"a": "tmux: \"x> (pid 7) has my (1).db open for writing", "b": 1})",
+              R"({"a": "another program has a file open for writing", "b": 1})"},
+             {"ok (in memory, because my db (pid 7) has x locked), 5 nodes",
+              "ok (in memory, because another program has a file locked), 5 nodes"},
+             {"the I/O of dd (pid 7, cgroup a(b).service); skipped: cp (pid 8) delayed (a lot)",
+              "the I/O of another program; skipped: another program delayed (a lot)"},
+             {"cut short (pid 7) has sec", "another program has a file"}}) {
+        EXPECT_EQ(without_other_programs(text, Syntax::json), anonymous);
+        EXPECT_EQ(without_other_programs(anonymous, Syntax::json), anonymous);
+    }
+    EXPECT_EQ(
+        without_other_programs("<li>a&gt;\\ (pid 7) delayed</li>", Syntax::html),
+        "<li>another program delayed</li>");
+}
+
+TEST(OtherPrograms, FailTheCheckUntilAcceptRemovesThem) {
+    fakes::Tree tree;
+    fakes::FakeHistory history;
+    record_with(tree, "because secretd (pid 4711) has secret.db locked");
+    tree.render(history);
+    EXPECT_THAT(
+        tree.check(history).problems, testing::Contains(HasSubstr("names another program")));
+
+    EXPECT_THAT(accept_campaigns(tree.root(), history).problems, IsEmpty());
+    tree.render(history);
+
+    EXPECT_THAT(tree.check(history).problems, IsEmpty());
+    for (const auto& file : fs::recursive_directory_iterator(tree.root())) {
+        if (!file.is_regular_file()) continue;
+        EXPECT_THAT(
+            tree.read(file.path()), testing::Not(testing::ContainsRegex("secret|pid 4711")));
     }
 }
 
