@@ -13,6 +13,7 @@ OUT ?= results/hosts
 CLASS ?= quick
 GATE ?=
 DIRECTORY ?=
+SNAPSHOT_DIRECTORY ?=
 MAX_P99 ?=
 BULK_IO ?=
 DURATION ?=
@@ -103,11 +104,14 @@ test: build ## run the unit tests and each command once (LEVEL=ci adds the other
 test-release: ## run CI, the sanitizers, the slow tests and the campaigns, which `make dist` requires; takes hours, and resumes (root; LIST=1 only lists)
 	@tools/nightly --set tests $(if $(LIST),--list)
 
-gates: $(if $(GATE),binary,host-binary) ## qualify this host and record it (DIRECTORY=/data, HOST_ONLY=1, FOR=consul, DURATION=10m, BULK_IO=skip, PEER=host:port TOKEN=t, MAX_P99=10ms, CLASS=quick|full, GATE=id, HOST=name, OUT=folder)
+# Lets the gates word their advice for make.
+gates evidence-update: export PROMTACT_MAKE_COMMAND = $(strip make $@ $(filter-out TOKEN=% BULK_IO=%,$(MAKEOVERRIDES)))
+gates: $(if $(GATE),binary,host-binary) ## qualify this host and record it (DIRECTORY=/data, SNAPSHOT_DIRECTORY=/bulk, HOST_ONLY=1, FOR=consul, DURATION=10m, BULK_IO=skip, PEER=host:port TOKEN=t, MAX_P99=10ms, CLASS=quick|full, GATE=id, HOST=name, OUT=folder)
 	@$(if $(TOKEN),PROMTACT_TOKEN="$$TOKEN") \
 	  $(RUN_GATES) gates run $(GATE) --class $(CLASS) $(if $(HOST),--host '$(HOST)') --out '$(OUT)' \
 	  $(foreach peer,$(PEER),--peer '$(peer)') $(if $(BULK_IO),--bulk-io '$(BULK_IO)') $(if $(FOR),--for "$$FOR") \
 	  $(if $(DIRECTORY),--directory "$$DIRECTORY") $(if $(MAX_P99),--max-p99 "$$MAX_P99") \
+	  $(if $(SNAPSHOT_DIRECTORY),--snapshot-directory "$$SNAPSHOT_DIRECTORY") \
 	  $(if $(DURATION),--duration "$$DURATION") $(if $(filter-out 0,$(HOST_ONLY)),--host-only)
 
 bench: benchmarks ## micro-benchmarks and the storage ladder; JSON in build/bench

@@ -46,6 +46,7 @@ constexpr std::array known{
         "raise SIGKILL at the n-th kill point, to prove that nothing is left behind"},
     EnvVariable{"PROMTACT_KILL_PROGRESS", EnvStatus::reserved, "progress of the WAL kill campaign"},
     EnvVariable{"PROMTACT_KILL_SIGNAL", EnvStatus::ignored, "cluster_failover chooses the signal"},
+    EnvVariable{"PROMTACT_MAKE_COMMAND", EnvStatus::read, "set by `make gates` for its advice"},
     EnvVariable{
         "PROMTACT_PHASE6_DEVICE", EnvStatus::refused,
         "use `promtact gates run durable_write_block --device`"},

@@ -3,6 +3,7 @@
 #include "disk_at_work/gate.hpp"
 
 #include <algorithm>
+#include <numeric>
 #include <optional>
 #include <string>
 #include <utility>
@@ -14,8 +15,10 @@
 #include <promtact/gates/format.hpp>
 #include <promtact/gates/storage_stack.hpp>
 
+#include "disk_at_work/estimate_internal.hpp"
 #include "disk_at_work/ramp_internal.hpp"
 #include "disk_at_work/rules_internal.hpp"
+#include "framework/record/snapshot_check_internal.hpp"
 #include "stalls/gate_trace_internal.hpp"
 #include "storage_support/checklist_internal.hpp"
 #include "storage_support/direct_target_internal.hpp"
@@ -28,10 +31,22 @@ namespace {
 constexpr std::string_view qualified[] = {"wal"};
 constexpr std::uint64_t room_min = 128 * mebibyte;
 constexpr std::chrono::seconds repeat_time{6};  // a snapshot is not repeated after this
-constexpr std::chrono::seconds growth_time{20}; // no file is begun after this
+constexpr std::chrono::seconds growth_time{20}; // no larger file is begun after this
 
-std::uint64_t room_bytes(const GateContext& context) {
-    return volume_room(target_directory(context)).bytes.value_or(UINT64_MAX);
+std::uint64_t room_bytes(const std::filesystem::path& directory) {
+    return volume_room(directory).bytes.value_or(UINT64_MAX);
+}
+
+// The other gates examine only the log's directory. Empty if that of the snapshots will do.
+std::string snapshot_directory_defect(const Profile& profile) {
+    const std::filesystem::path directory = profile.snapshot_directory;
+    if (directory.empty()) return {};
+    const StorageStack stack = inspect_storage(directory);
+    if (!stack.not_durable.empty()) return stack.not_durable;
+    if (!stack.lost_below.empty()) return stack.lost_below;
+    if (const auto file = ScratchFile::create(directory); !file) return describe(file.error());
+    const std::uint64_t needed = std::max(room_min, profile.snapshot_bytes);
+    return room_bytes(directory) < needed ? "it has less than " + size_text(needed) + " free" : "";
 }
 
 Result<void> preflight(const GateOptions& options) {
@@ -40,7 +55,7 @@ Result<void> preflight(const GateOptions& options) {
     if (!stack.device && !stack.not_durable.empty())
         return Error{Errc::unsupported, 0, stack.not_durable};
     PROMTACT_TRY(require_space(context, room_min, options.profile.snapshot_bytes));
-    if (room_bytes(context) < room_min)
+    if (room_bytes(target_directory(context)) < room_min)
         return Error{Errc::unsupported, 0, "needs " + size_text(room_min) + " of disk quota"};
     PROMTACT_TRY(ScratchFile::create(target_directory(context)));
     return {};
@@ -68,7 +83,9 @@ GateReport skipped(
 // Nobody chose to do without the check, so the host is undecided.
 GateReport skipped_for(const Profile& profile, const std::string& user) {
     GateReport report = skipped(
-        profile, user + ", and a snapshot could stall a live database", how_to_decide,
+        profile, "the disk is in use, and a snapshot could stall a live database",
+        "wait until the disk is idle; or add --bulk-io force to accept stalls of seconds, or "
+        "--bulk-io skip to do without this check",
         CheckResult::unknown);
     add_check(
         report, {.id = "disk_in_use",
@@ -85,79 +102,89 @@ bool loads_disk(const GateOptions& options) {
     return options.bulk_io != BulkIo::skip && !is_trial(options);
 }
 
-struct Series {
-    std::vector<Round> rounds{};
-    bool stopped = false; // short of the whole load, to spare another program
-};
+std::uint64_t
+affordable_bytes(const GateContext& context, std::uint64_t wanted, std::span<const Round> earlier) {
+    const std::uint64_t room = room_bytes(snapshot_directory(context));
+    return room < room_min ? 0 : round_bytes(wanted, room, earlier);
+}
 
-Result<Series> run_rounds(const GateContext& context, const Profile& profile) {
-    Series series;
-    std::vector<Round>& rounds = series.rounds;
+std::optional<Load> load_after(
+    std::span<const Round> rounds, std::chrono::nanoseconds elapsed, const GateContext& context) {
+    const GateOptions& options = context.options();
+    const std::vector<std::uint64_t> sizes = snapshot_sizes(options);
+    if (!options.disk_user.empty() && !is_trial(options)) {
+        const Allowance allowed{
+            .file_bytes = affordable_bytes(context, sizes.back(), rounds),
+            .total_bytes = std::reduce(sizes.begin(), sizes.end()),
+            .late = elapsed > growth_time};
+        return next_load(rounds, allowed, options.profile);
+    }
+    const std::size_t next = rounds.size();
+    if (next == sizes.size()) return std::nullopt;
+    const bool repeats = next > 0 && sizes[next] == sizes[next - 1];
+    if (elapsed > (repeats ? repeat_time : growth_time)) return std::nullopt;
+    const std::uint64_t bytes = affordable_bytes(context, sizes[next], rounds);
+    return bytes == 0 ? std::nullopt : std::optional(Load{bytes});
+}
+
+Result<std::vector<Round>> run_rounds(const GateContext& context, const Profile& profile) {
+    std::vector<Round> rounds;
     if (context.sabotaged()) { // the log's first sync stalls; a small snapshot is enough to show it
         const Load load{
             .bytes = mebibyte, .injected = std::chrono::nanoseconds(stall_ns_max(profile))};
         PROMTACT_TRY_ASSIGN(rounds.emplace_back(), run_round(context, load));
-        return series;
+        return rounds;
     }
-    const bool gradual = !context.options().disk_user.empty() && !is_trial(context.options());
-    const auto sizes = gradual ? ramp_sizes(profile) : snapshot_sizes(context.options());
     const MonotonicClock clock;
     const auto began = clock.now();
-    std::uint64_t previous = 0;
-    for (const std::uint64_t wanted : sizes) {
-        const bool repeats = std::exchange(previous, wanted) == wanted;
-        if (clock.now() - began > (repeats && !gradual ? repeat_time : growth_time)) break;
-        const std::uint64_t room = room_bytes(context);
-        const std::uint64_t bytes = room < room_min ? 0 : round_bytes(wanted, room, rounds);
-        if (bytes == 0) break;
-        const std::optional<Load> load = gradual ? next_load(bytes, rounds, profile) : Load{bytes};
-        if (!load) {
-            series.stopped = bytes > rounds.back().bytes;
-            break;
-        }
+    while (const std::optional<Load> load = load_after(rounds, clock.now() - began, context)) {
         PROMTACT_TRY_ASSIGN(rounds.emplace_back(), run_round(context, *load));
         if (rounds.back().slowest.took_ns >= stall_ns_max(profile)) break;
     }
     if (rounds.empty()) return Error{Errc::unsupported, 0, "the volume has no room for a snapshot"};
-    series.stopped = series.stopped || rounds.back().abandoned;
-    return series;
+    return rounds;
 }
 
-// A stall that was measured fails the disk. Nothing else follows from a part of the load.
-GateReport stopped_report(std::span<const Round> rounds, const GateOptions& options) {
-    Check stall = check_rounds(rounds, options.profile).front();
-    if (stall.result == CheckResult::fail) return checklist_report({&stall, 1});
-    stall.result = CheckResult::unknown;
-    stall.value = duration_text(rounds.back().slowest.took_ns);
-    stall.detail = "stopped at a file of " + size_text(rounds.back().bytes) +
-                   ", because more could stall a live database, and " + options.disk_user;
-    stall.remedy = how_to_decide;
-    GateReport report{
-        .verdict = Verdict::unsupported, .reason = stall.detail, .remedy = stall.remedy};
-    add_check(report, stall);
-    return report;
+void add_estimate(std::span<const Round> rounds, const Profile& profile, GateReport& report) {
+    const Estimate estimate = estimate_of(rounds);
+    const char* const method = "log syncs beside the gradual load, scaled in proportion to size";
+    report.parameters.push_back({estimate_parameter, true});
+    report.measurements.push_back(
+        {"estimated_stall", "ns", method, Scalar{estimate.stall_ns(profile.snapshot_bytes)}});
+    report.measurements.push_back(
+        {"estimated_snapshot_max", "bytes", method,
+         Scalar{estimate.bytes_max(stall_ns_max(profile))}});
+    SampleSeries pieces{"piece_size", "bytes"};
+    SampleSeries stalls{"log_sync_beside_piece", "ns"};
+    for (const Round& round : rounds) {
+        stalls.values.insert(
+            stalls.values.end(), round.log.piece_ns.begin(), round.log.piece_ns.end());
+        pieces.values.resize(stalls.values.size(), round.load.piece_bytes);
+    }
+    report.samples.insert(report.samples.end(), {pieces, stalls});
 }
 
-GateReport whole_report(std::span<const Round> rounds, const Profile& profile) {
+GateReport checks_report(std::span<const Round> rounds, const Profile& profile) {
     const std::vector<Check> checks = check_rounds(rounds, profile);
     GateReport report = checklist_report(checks);
     const Bandwidth speed = bandwidth(rounds);
+    const std::uint64_t piece_bytes = rounds.back().load.piece_bytes;
     const std::string syncs =
-        rounds.back().paced ? "an fsync every " + size_text(piece_bytes) : "one fsync";
+        piece_bytes > 0 ? "an fsync every " + size_text(piece_bytes) : "one fsync";
     report.measurements = {
         {"write_bandwidth", "bytes_per_second", "buffered writes of 1 MiB and " + syncs,
          Scalar{speed.write}},
         {"read_bandwidth", "bytes_per_second", "buffered reads of 1 MiB from an emptied cache",
          Scalar{speed.read}}};
-    report.summary = " at " + checks[1].value + ", read at " + checks[2].value +
+    report.summary = " at " + checks[1].value +
+                     (speed.read > 0 ? ", read at " + checks[2].value : "") +
                      ", slowest log sync " + checks[0].value;
     return report;
 }
 
-GateReport report_of(const Series& series, const GateOptions& options, const Profile& profile) {
-    const std::vector<Round>& rounds = series.rounds;
-    GateReport report =
-        series.stopped ? stopped_report(rounds, options) : whole_report(rounds, profile);
+GateReport
+report_of(std::span<const Round> rounds, const GateOptions& options, const Profile& profile) {
+    GateReport report = checks_report(rounds, profile);
     if (!options.disk_user.empty())
         report.parameters.push_back({"gradual_load", options.disk_user});
     for (const Phase phase : phases) {
@@ -177,15 +204,18 @@ GateReport report_of(const Series& series, const GateOptions& options, const Pro
         report.samples[1].values.push_back(round.slowest.took_ns);
     }
     report.measurements.push_back(bytes_written(total));
+    if (is_estimated(rounds, profile)) add_estimate(rounds, profile, report);
     report.summary.insert(0, "wrote " + size_text(total));
     return report;
 }
 
-stalls::Rows traced_rows(const std::vector<Round>& rounds) {
+stalls::Rows traced_rows(const std::vector<Round>& rounds, const Profile& profile) {
     const auto took = [](const Round& round) { return round.slowest.took_ns; };
     const LogSync& slowest = std::ranges::max_element(rounds, {}, took)->slowest;
     stalls::Rows rows{.frequent = {"write_bandwidth"}};
-    rows.add_stall("snapshot_stall", slowest.paused_ns > slowest.took_ns / 2);
+    // The longest stall of a gradual load may be the hiccup that its estimate ignores.
+    if (!is_estimated(rounds, profile))
+        rows.add_stall("snapshot_stall", slowest.paused_ns > slowest.took_ns / 2);
     return rows;
 }
 
@@ -213,7 +243,8 @@ const GateInfo disk_at_work_info{
     .budget = std::chrono::seconds{60},
     .establishes =
         "while a file of up to the snapshot size was written, synced, read and deleted, no sync of "
-        "a log beside it took long enough to start an election",
+        "a log beside it took long enough to start an election; where the disk may have other "
+        "users, that is estimated from a load in small pieces",
     .does_not_establish = "the same for larger snapshots, or after a volume's burst credit ends",
     .control = "stall_sync",
     .control_breaks = "one sync of the log is held for an election timeout",
@@ -229,6 +260,11 @@ Result<GateReport> run_disk_at_work(const GateContext& context) {
             CheckResult::not_run);
     }
     PROMTACT_TRY(disk_at_work::preflight(options));
+    if (const auto why = disk_at_work::snapshot_directory_defect(options.profile); !why.empty()) {
+        return disk_at_work::skipped(
+            options.profile, "the directory of the snapshots cannot be used: " + why,
+            "correct that, or name another with --snapshot-directory", CheckResult::unknown);
+    }
     if (!options.disk_user.empty() && !options.disk_rests)
         return disk_at_work::skipped_for(options.profile, options.disk_user);
     // The control need not wait out a long election timeout.
@@ -238,7 +274,7 @@ Result<GateReport> run_disk_at_work(const GateContext& context) {
     const auto series = disk_at_work::run_rounds(context, profile);
     if (series) {
         GateReport report = disk_at_work::report_of(*series, options, profile);
-        trace.record(report, disk_at_work::traced_rows(series->rounds));
+        trace.record(report, disk_at_work::traced_rows(*series, profile));
         return report;
     }
     const Errc code = series.error().code;

@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
+#include <functional>
 #include <numeric>
 
 #include <gmock/gmock.h>
 
 #include <promtact/gates/bulk_io.hpp>
 
+#include "disk_at_work/estimate_internal.hpp"
 #include "disk_at_work/gate.hpp"
 #include "disk_at_work/ramp_internal.hpp"
 #include "disk_at_work/rules_internal.hpp"
@@ -82,72 +84,118 @@ TEST(DiskAtWorkRules, FollowsTheProfile) {
     EXPECT_EQ(result(ms, snapshot_bytes), CheckResult::unknown);
 }
 
-TEST(DiskAtWorkRules, APacedFileCountsWithAllItsTime) {
-    Round round = round_with({399 * ms});
-    round.paced = true;
-    EXPECT_EQ(stall_of({round}).result, CheckResult::pass);
-    EXPECT_EQ(stall_of({round}).value, "at most 899 ms");
-    round.slowest.took_ns += ms;
-    EXPECT_EQ(stall_of({round}).result, CheckResult::unknown);
-    round.slowest.took_ns = ms;
-    round.bytes /= 2;
-    EXPECT_EQ(stall_of({round}).result, CheckResult::unknown);
-}
-
-TEST(DiskAtWorkRamp, AtMostDoublesAndWritesNoMoreThanIsAnnounced) {
-    for (const std::uint64_t count : {16U, 17U, 256U, 257U, 1000U, 32'769U}) {
-        const Profile profile{.snapshot_bytes = count * mebibyte};
-        const auto sizes = ramp_sizes(profile);
-        const auto told = snapshot_sizes({.duration = std::chrono::seconds{1}, .profile = profile});
-        EXPECT_EQ(sizes.front(), mebibyte);
-        EXPECT_EQ(sizes.back(), profile.snapshot_bytes);
-        for (std::size_t i = 1; i < sizes.size(); ++i)
-            EXPECT_LE(sizes[i], 2 * sizes[i - 1]);
-        EXPECT_LE(std::reduce(sizes.begin(), sizes.end()), std::reduce(told.begin(), told.end()));
-    }
-}
-
 // A sync waits for what is queued, up to `queue_mib`, or for the discard of the whole file.
 struct QueueingDisk {
     std::uint64_t ns_per_mib = 0;
     std::uint64_t discard_ns_per_mib = 0;
     std::uint64_t queue_mib = UINT64_MAX;
+    std::uint64_t fixed_ns = 0;
+    std::function<std::uint64_t(std::uint64_t)> extra_ns{}; // by the number of the stall
+    bool log_elsewhere = false;
 
-    [[nodiscard]] Round last_round(const Profile& profile = {}) const {
-        std::vector<Round> rounds;
-        for (const std::uint64_t bytes : ramp_sizes(profile)) {
-            const auto load = next_load(bytes, rounds, profile);
-            if (!load) break;
-            const std::uint64_t count = bytes / mebibyte;
-            const std::uint64_t queued =
-                std::min(count, load->paced ? piece_bytes / mebibyte : queue_mib);
-            Round round{.bytes = bytes, .took_ns = {0, count * ns_per_mib}, .paced = load->paced};
-            round.log_ns[deleting].record(count * discard_ns_per_mib);
-            round.slowest.took_ns = std::max(queued * ns_per_mib, count * discard_ns_per_mib);
-            rounds.push_back(round);
+    Round take(const Load& load, std::uint64_t& stalls) const {
+        Round round{.load = load, .beside = {.fixed_ns = fixed_ns}};
+        const auto stall = [&](std::uint64_t ns) {
+            ns += fixed_ns + (extra_ns ? extra_ns(stalls++) : 0);
+            round.beside.slowest_ns = std::max(round.beside.slowest_ns, ns);
+            return ns;
+        };
+        for (std::uint64_t slow = 0; round.bytes < load.bytes && !round.abandoned;) {
+            round.bytes += load.piece_bytes;
+            const auto ns = stall(std::min(load.piece_bytes / mebibyte, queue_mib) * ns_per_mib);
+            round.beside.piece_ns.push_back(ns);
+            round.abandoned = ns >= load.slow_ns && ++slow > load.slow_allowed;
         }
-        return rounds.back();
+        round.beside.delete_ns = stall(round.bytes / mebibyte * discard_ns_per_mib);
+        round.log = log_elsewhere ? Waits{} : round.beside;
+        round.log.piece_ns.resize(round.beside.piece_ns.size());
+        round.slowest.took_ns = round.log.slowest_ns;
+        return round;
     }
+
+    [[nodiscard]] std::vector<Round> rounds(const Profile& profile = {}) const {
+        const auto told = snapshot_sizes({.duration = std::chrono::seconds{1}, .profile = profile});
+        const Allowance allowed{told.back(), std::reduce(told.begin(), told.end())};
+        std::vector<Round> all;
+        std::uint64_t stalls = 0;
+        std::uint64_t written = 0;
+        while (const auto load = next_load(all, allowed, profile)) {
+            EXPECT_LE(load->bytes, all.empty() ? mebibyte : 2 * all.back().bytes);
+            EXPECT_LE(load->bytes, allowed.file_bytes);
+            written += all.emplace_back(take(*load, stalls)).bytes;
+        }
+        EXPECT_LE(written, allowed.total_bytes);
+        return all;
+    }
+    [[nodiscard]] CheckResult result() const { return stall_of(rounds()).result; }
 };
 
-TEST(DiskAtWorkRamp, NoSyncTakesAQuarterOfTheTimeout) {
+void expect_harmless_and_right(const QueueingDisk& disk, const Profile& profile) {
+    const std::vector<Round> rounds = disk.rounds(profile);
+    for (const Round& round : rounds)
+        EXPECT_LT(round.beside.slowest_ns, std::min(profile.election_timeout_ns / 5, 200 * ms));
+    const std::uint64_t per_mib = std::max(disk.ns_per_mib, disk.discard_ns_per_mib);
+    const auto truth = disk.log_elsewhere ? 0 : per_mib * (profile.snapshot_bytes / mebibyte);
+    EXPECT_EQ(estimate_of(rounds).stall_ns(profile.snapshot_bytes), truth);
+    const CheckResult result = check_rounds(rounds, profile).front().result;
+    EXPECT_NE(result, CheckResult::unknown);
+    EXPECT_EQ(result == CheckResult::fail, truth >= stall_ns_max(profile));
+}
+
+TEST(DiskAtWorkRamp, DecidesEveryDiskWithinAFifthOfTheTimeoutAndTheAnnouncedBytes) {
     for (const std::uint64_t timeout : {400 * ms, 1000 * ms, 60'000 * ms}) {
-        for (std::uint64_t ns = ms / 10; ns < 100 * ms; ns += ns / 2) {
-            for (const QueueingDisk disk : {QueueingDisk{ns}, QueueingDisk{ms, ns}}) {
-                const Round last = disk.last_round({.election_timeout_ns = timeout});
-                EXPECT_LT(last.slowest.took_ns, std::min(timeout / 4, 250 * ms)) << ns;
+        for (const std::uint64_t mib : {16U, 17U, 256U, 1000U}) {
+            const Profile profile{.election_timeout_ns = timeout, .snapshot_bytes = mib * mebibyte};
+            for (std::uint64_t ns = ms / 10; ns < 80 * ms; ns *= 3) {
+                SCOPED_TRACE(profile.text() + ", ns per MiB " + std::to_string(ns));
+                expect_harmless_and_right({ns}, profile);
+                expect_harmless_and_right({ms, ns}, profile);
+                expect_harmless_and_right({.ns_per_mib = ns, .log_elsewhere = true}, profile);
             }
         }
     }
 }
 
-TEST(DiskAtWorkRamp, AFastDiskAndOneWithAShortQueueTakeTheWholeLoad) {
-    const Round fast = QueueingDisk{3 * ms}.last_round();
-    EXPECT_TRUE(fast.paced);
-    EXPECT_EQ(stall_of({fast}).result, CheckResult::pass);
-    const Round fair = QueueingDisk{.ns_per_mib = 8 * ms, .queue_mib = 8}.last_round();
-    EXPECT_FALSE(fair.paced);
-    EXPECT_EQ(fair.bytes, snapshot_bytes);
+TEST(DiskAtWorkEstimate, IsLabelledAndNamesTheLargestSnapshot) {
+    const Check check = stall_of(QueueingDisk{8 * ms}.rounds());
+    EXPECT_THAT(check.value, ::testing::MatchesRegex("about 2.0. s .estimate."));
+    EXPECT_THAT(check.detail, HasSubstr("up to 112 MiB; --bulk-io force"));
+    EXPECT_THAT(check.remedy, HasSubstr("--snapshot-directory"));
+    EXPECT_THAT(stall_of(QueueingDisk{ms, 8 * ms}.rounds()).remedy, HasSubstr("discard"));
+}
+
+TEST(DiskAtWorkEstimate, OneHiccupDecidesNothing) {
+    for (const std::uint64_t hiccup : {40 * ms, 147 * ms, 450 * ms}) {
+        for (std::uint64_t at = 0; at < 110; ++at) {
+            QueueingDisk disk{3 * ms / 2};
+            disk.extra_ns = [&](std::uint64_t n) { return n == at ? hiccup : 0; };
+            EXPECT_LE(disk.result(), CheckResult::warning) << hiccup << " ns at " << at;
+        }
+    }
+}
+
+TEST(DiskAtWorkEstimate, AStallThatDoesNotGrowIsNotMultiplied) {
+    EXPECT_LE((QueueingDisk{.ns_per_mib = 8 * ms, .queue_mib = 8}.result()), CheckResult::warning);
+    EXPECT_EQ((QueueingDisk{.ns_per_mib = ms, .fixed_ns = 30 * ms}.result()), CheckResult::pass);
+}
+
+TEST(DiskAtWorkEstimate, FindsTheEndOfBurstCreditAndAThrottleThatDelaysFewPieces) {
+    for (std::uint64_t end = 10; end < 105; ++end) {
+        QueueingDisk disk{ms};
+        disk.extra_ns = [&](std::uint64_t n) { return n >= end ? 270 * ms : 0; };
+        EXPECT_EQ(disk.result(), CheckResult::fail) << end;
+        EXPECT_EQ(disk.rounds().back().load.piece_bytes, 8 * mebibyte) << end;
+    }
+    QueueingDisk throttled{ms};
+    throttled.extra_ns = [](std::uint64_t n) { return n > 20 && n % 3 == 0 ? 150 * ms : 0; };
+    EXPECT_EQ(throttled.result(), CheckResult::fail);
+}
+
+TEST(DiskAtWorkEstimate, AMeasuredStallIsNoEstimate) {
+    const std::vector<Round> rounds = QueueingDisk{900 * ms}.rounds();
+    EXPECT_EQ(rounds.size(), 1U);
+    EXPECT_FALSE(is_estimated(rounds, {}));
+    EXPECT_EQ(stall_of(rounds).result, CheckResult::fail);
 }
 
 class DiskAtWorkGate : public testing::StorageGate {};
@@ -173,6 +221,17 @@ TEST_F(DiskAtWorkGate, MemoryIsUnsupported) {
     ASSERT_FALSE(report);
     if (report.error().code == Errc::not_found) GTEST_SKIP() << "needs /dev/shm";
     EXPECT_EQ(report.error().code, Errc::unsupported);
+}
+
+TEST_F(DiskAtWorkGate, AnUnusableDirectoryForSnapshotsLeavesTheHostUndecided) {
+    for (const char* directory : {"/dev/shm", "/proc"}) {
+        options_.profile.snapshot_directory = directory;
+        const auto report = run(&run_disk_at_work, false);
+
+        if (!report) PROMTACT_NEEDS_REPORT(report);
+        EXPECT_EQ(recorded_checks(report->parameters).front().result, CheckResult::unknown);
+        EXPECT_THAT(report->reason, HasSubstr("the snapshots cannot be used"));
+    }
 }
 
 TEST_F(DiskAtWorkGate, LeavesNothingWhenKilledAtEachPoint) {

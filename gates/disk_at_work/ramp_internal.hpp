@@ -7,17 +7,20 @@
 #include <cstdint>
 #include <optional>
 #include <span>
-#include <vector>
 
 #include "disk_at_work/workload_internal.hpp"
 
 namespace promtact::gates::disk_at_work {
 
-/// From 1 MiB to the snapshot size, each at most twice the one before. The last comes twice.
-std::vector<std::uint64_t> ramp_sizes(const Profile& profile);
+/// What the gate can still afford.
+struct Allowance {
+    std::uint64_t file_bytes = 0;  // at most the snapshot size
+    std::uint64_t total_bytes = 0; // of all files, including the earlier ones
+    bool late = false;             // only finish the present step
+};
 
-/// How to write a file of `bytes` next; nothing if it could stall another program.
+/// The next file; nothing if the estimate is complete, or if more could stall another program.
 std::optional<Load>
-next_load(std::uint64_t bytes, std::span<const Round> earlier, const Profile& profile);
+next_load(std::span<const Round> earlier, const Allowance& allowed, const Profile& profile);
 
 } // namespace promtact::gates::disk_at_work

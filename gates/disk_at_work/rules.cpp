@@ -6,7 +6,9 @@
 #include <promtact/gates/bulk_io.hpp>
 #include <promtact/gates/format.hpp>
 
+#include "disk_at_work/estimate_internal.hpp"
 #include "disk_at_work/rules_internal.hpp"
+#include "framework/record/snapshot_check_internal.hpp"
 #include "storage_support/checklist_internal.hpp"
 
 namespace promtact::gates::disk_at_work {
@@ -22,6 +24,16 @@ std::uint64_t largest_bytes(std::span<const Round> rounds) {
     return std::ranges::max_element(rounds, {}, &Round::bytes)->bytes;
 }
 
+const Round& worst_round(std::span<const Round> rounds) {
+    return *std::ranges::max_element(
+        rounds, {}, [](const Round& one) { return one.slowest.took_ns; });
+}
+
+std::string stall_remedy(Phase phase) {
+    return phase == deleting ? "mount without discard, and run fstrim at a quiet time"
+                             : std::string(separate_log_remedy);
+}
+
 void explain_stall(const Round& round, Check& check) {
     const LogSync& sync = round.slowest;
     const std::string during =
@@ -33,25 +45,16 @@ void explain_stall(const Round& round, Check& check) {
         return;
     }
     check.detail = "the log stalled behind " + during;
-    check.remedy = sync.phase == deleting
-                       ? "mount without discard, and run fstrim at a quiet time"
-                       : "give the log its own disk (etcd: --wal-dir), or use a faster volume";
+    check.remedy = stall_remedy(sync.phase);
 }
 
-// Had a paced file been synced at once, the log could also have waited for all of it.
-void bound_paced_stall(std::span<const Round> rounds, const Profile& profile, Check& check) {
-    std::uint64_t bound = 0;
-    for (const Round& round : rounds) {
-        bound = std::max(
-            bound, round.slowest.took_ns + round.took_ns[writing] + round.took_ns[syncing]);
-    }
-    bound = bound * (profile.snapshot_bytes / mebibyte) / (largest_bytes(rounds) / mebibyte);
-    check.value = "at most " + duration_text(bound);
-    check.detail =
-        "the snapshot was synced in pieces, so all its time is added to the slowest sync";
-    if (bound < stall_ns_max(profile)) return;
-    check.result = CheckResult::unknown;
-    check.remedy = how_to_decide;
+void explain_estimate(std::span<const Round> rounds, const Profile& profile, Check& check) {
+    const Estimate estimate = estimate_of(rounds);
+    check.value = "about " + check.value + " (estimate)";
+    check.detail = "scaled up from a harmless load, which allows snapshots of up to " +
+                   size_text(estimate.bytes_max(stall_ns_max(profile))) +
+                   "; --bulk-io force measures it in full";
+    check.remedy = stall_remedy(estimate.phase());
 }
 
 Check stall_check(std::span<const Round> rounds, const Profile& profile) {
@@ -61,27 +64,34 @@ Check stall_check(std::span<const Round> rounds, const Profile& profile) {
         .title = "Log sync during a snapshot",
         .limit = "under " + duration_text(stall_ns_max(profile))};
     if (rounds.empty()) return check;
-    const Round& worst =
-        *std::ranges::max_element(rounds, {}, [](const Round& one) { return one.slowest.took_ns; });
-    const std::uint64_t stall = worst.slowest.took_ns;
+    const Round& worst = worst_round(rounds);
+    const std::uint64_t wanted = profile.snapshot_bytes;
+    const bool estimated = is_estimated(rounds, profile);
+    const std::uint64_t stall =
+        std::max(worst.slowest.took_ns, estimated ? estimate_of(rounds).stall_ns(wanted) : 0);
     check.value = duration_text(stall);
     check.result = grade(stall >= stall_ns_max(profile), stall >= stall_ns_advised);
-    if (check.result != CheckResult::pass) explain_stall(worst, check);
+    if (estimated) {
+        explain_estimate(rounds, profile, check);
+    } else if (check.result != CheckResult::pass) {
+        explain_stall(worst, check);
+    }
     if (check.result == CheckResult::fail) return check;
     // A stall grows with the file, so a smaller file must stay under a smaller limit.
     const std::uint64_t bytes = largest_bytes(rounds);
-    const std::uint64_t wanted = profile.snapshot_bytes;
-    if (bytes < wanted / 4 ||
-        stall * (wanted / mebibyte) / (bytes / mebibyte) >= stall_ns_max(profile)) {
+    const bool enough =
+        estimated ? bytes >= wanted / 4 || piece_count(last_step(rounds)) >= samples_wanted
+                  : bytes >= wanted / 4 &&
+                        stall * (wanted / mebibyte) / (bytes / mebibyte) < stall_ns_max(profile);
+    if (!enough) {
         check.result = CheckResult::unknown;
         check.detail = "a file of " + size_text(bytes) + " is too small to judge this disk";
         check.remedy = "use the default --duration, with " + size_text(4 * wanted) +
                        " free, on a disk that writes a snapshot in under 1 min";
+        if (estimated) check.remedy = "stop the disk's other users, and add --bulk-io force";
     } else if (check.result == CheckResult::warning) {
         check.limit = "under " + duration_text(stall_ns_advised) + " advised";
     }
-    if (rounds.back().paced && check.result != CheckResult::unknown)
-        bound_paced_stall(rounds, profile, check);
     return check;
 }
 
@@ -91,7 +101,7 @@ Check bandwidth_check(Check check, std::uint64_t Bandwidth::*field, std::span<co
     if (rounds.empty()) return check;
     const std::uint64_t speed = bandwidth(rounds).*field;
     check.value = text(speed);
-    if (largest_bytes(rounds) < snapshot_bytes / 16) {
+    if (largest_bytes(rounds) < snapshot_bytes / 16 || speed == 0) {
         check.detail = "the file was too small to judge";
         return check;
     }
@@ -116,18 +126,25 @@ round_bytes(std::uint64_t wanted, std::uint64_t room, std::span<const Round> ear
 
 Bandwidth bandwidth(std::span<const Round> rounds) {
     std::uint64_t bytes = 0;
+    std::uint64_t unread = 0;
     std::uint64_t write_ns = 0;
     std::uint64_t read_ns = 0;
     for (const Round& round : rounds) {
         if (round.bytes < largest_bytes(rounds) / 2) continue;
         bytes += round.bytes;
+        unread += round.unread_bytes;
         write_ns += round.took_ns[writing] + round.took_ns[syncing];
         read_ns += round.took_ns[reading];
     }
-    const auto per_second = [&](std::uint64_t ns) {
-        return bytes * 1'000'000 / std::max<std::uint64_t>(1, ns / 1000);
+    const auto per_second = [](std::uint64_t count, std::uint64_t ns) {
+        return count * 1'000'000 / std::max<std::uint64_t>(1, ns / 1000);
     };
-    return {per_second(write_ns), per_second(read_ns)};
+    return {per_second(bytes, write_ns), per_second(bytes - unread, read_ns)};
+}
+
+bool is_estimated(std::span<const Round> rounds, const Profile& profile) {
+    return !rounds.empty() && rounds.back().load.piece_bytes > 0 &&
+           worst_round(rounds).slowest.took_ns < stall_ns_max(profile);
 }
 
 std::vector<Check> check_rounds(std::span<const Round> rounds, const Profile& profile) {

@@ -14,10 +14,6 @@
 
 namespace promtact::gates::disk_at_work {
 
-inline constexpr const char* how_to_decide =
-    "stop the disk's other users (seeing them takes root, outside a container); or pass "
-    "--bulk-io force to accept stalls of seconds, or --bulk-io skip to do without this check";
-
 /// The election timeout less one heartbeat. An etcd leader sends none while it syncs.
 inline std::uint64_t stall_ns_max(const Profile& profile) {
     return profile.election_timeout_ns - profile.heartbeat_ns();
@@ -34,6 +30,9 @@ struct Bandwidth {
 };
 /// Requires: there is a round
 Bandwidth bandwidth(std::span<const Round> rounds);
+
+/// True after a gradual load, unless a sync that it measured was itself too slow.
+bool is_estimated(std::span<const Round> rounds, const Profile& profile);
 
 /// The rows for the stall, and for writing and reading. Without rounds they are not run.
 std::vector<Check> check_rounds(std::span<const Round> rounds, const Profile& profile = {});

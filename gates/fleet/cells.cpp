@@ -145,8 +145,7 @@ Cells path_findings(const FleetPath& path) {
 
 std::string headline(const Fleet& fleet) {
     const Assessment all = fleet.overall();
-    return "This fleet is " + std::string(all.answer == Fitness::yes ? "" : "NOT ") +
-           "qualified: " + all.reason;
+    return "This fleet is " + answer_text(all.answer) + ": " + all.reason;
 }
 
 } // namespace fleet

@@ -31,7 +31,7 @@ Cells path_head();
 Cells path_cells(const FleetPath& path);
 Cells path_findings(const FleetPath& path);
 
-/// "This fleet is qualified: ..." or "This fleet is NOT qualified: ...".
+/// "This fleet is qualified: ...", with answer_text() and the reason.
 std::string headline(const Fleet& fleet);
 
 } // namespace promtact::gates::fleet

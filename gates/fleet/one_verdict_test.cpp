@@ -88,6 +88,7 @@ class OneVerdict : public ::testing::Test {
         SCOPED_TRACE(reported_.headline());
         EXPECT_EQ(reported_.overall().answer, answer);
         EXPECT_EQ(served().qualified, answer == Fitness::yes);
+        EXPECT_EQ(served().undecided, answer == Fitness::unknown);
         EXPECT_EQ(summary().overall().answer, answer);
         for (const std::string& text :
              {reported_.headline(), served().reason, fleet_text(summary())})
@@ -98,7 +99,10 @@ class OneVerdict : public ::testing::Test {
             std::vector<Freshness> freshness(campaign.records.size());
             evidence.campaigns.push_back({std::move(campaign), std::move(freshness)});
         }
-        const auto says = HasSubstr(answer == Fitness::yes ? "is qualified" : "is **NOT qualified");
+        const auto says = HasSubstr(
+            answer == Fitness::yes  ? "is qualified"
+            : answer == Fitness::no ? "is **NOT qualified"
+                                    : "is **undecided");
         const std::string markers = std::string(figures_begin) + "\n" + std::string(figures_end);
         EXPECT_THAT(*render_readme(evidence, markers), says);
         const std::vector<Document> pages = render_evidence(evidence, {});
@@ -233,6 +237,69 @@ TEST_F(OneVerdict, ASkippedGateOrRowClearsNoFailure) {
         run({with_row(gate, CheckResult::warning, 2)});
         expect_everywhere(Fitness::yes, "warning: Pause: 2 s");
     }
+}
+
+TEST_F(OneVerdict, AnEstimateNeitherBindsNorClears) {
+    const auto stall = [](CheckResult result, bool estimated, std::string sample = "quick") {
+        GateReport report;
+        add_check(report, {"snapshot_stall", "Stall", "2 s", "1 s", result, "move it"});
+        if (estimated) report.parameters.push_back({"estimated", true});
+        GateRecord record = with_row("disk_at_work", result);
+        record.parameters = report.parameters;
+        record.sample = std::move(sample);
+        return record;
+    };
+    run_disk();
+    run({stall(CheckResult::fail, true, "full")});
+    expect_everywhere(Fitness::no, "disk_at_work failed");
+    run({stall(CheckResult::pass, true)});
+    expect_everywhere(Fitness::yes);
+    EXPECT_THAT(served().reason, HasSubstr("is an estimate"));
+    run({stall(CheckResult::fail, false)});
+    run({stall(CheckResult::fail, true)});
+    run({stall(CheckResult::pass, true, "full")});
+    expect_everywhere(Fitness::no, "no later run measured enough");
+    EXPECT_THAT(reported_.checks.front().detail, HasSubstr("--bulk-io force"));
+    run({stall(CheckResult::pass, false)});
+    expect_everywhere(Fitness::yes);
+}
+
+TEST_F(OneVerdict, ASnapshotCheckCountsOnlyForItsLayout) {
+    const Profile apart{
+        .snapshot_directory = "/proc", .snapshot_filesystem = local_origin("/proc").filesystem};
+    const auto fit_apart = [&] {
+        return qualify_storage_for(apart, root_.path(), hosts_).qualified;
+    };
+    GateRecord pass = with_row("disk_at_work", CheckResult::pass);
+    add_profile(pass.parameters, apart);
+    const Origin ours = origin_;
+    const HostFacts facts = facts_;
+    origin_.filesystem = apart.snapshot_filesystem;
+    facts_.storage.device = "sdzz";
+    run({ended("direct_wal"), disk_with(ms), with_row("disk_at_work", CheckResult::fail)});
+    origin_ = ours;
+    facts_ = facts;
+
+    run({ended("direct_wal"), disk_with(ms), pass});
+    EXPECT_TRUE(fit_apart());
+    EXPECT_TRUE(served().undecided) << served().reason;
+    EXPECT_EQ(summary().overall().answer, Fitness::yes) << fleet_text(summary());
+
+    run({with_row("disk_at_work", CheckResult::fail)});
+    EXPECT_TRUE(fit_apart());
+    run({pass});
+    EXPECT_THAT(served().reason, HasSubstr("disk_at_work failed"));
+}
+
+TEST_F(OneVerdict, TestsOfOurOwnCodeAreNoChecksOfTheHost) {
+    run_disk();
+    const std::vector<Check> before = reported_.checks;
+    run(
+        {ended("tla_model", Verdict::unsupported), ended("raft_sweep", Verdict::fail),
+         ended("linearizability", Verdict::denied), ended("cluster_failover")});
+    EXPECT_EQ(reported_.checks, before);
+    run({ended("power_cut", Verdict::fail)});
+    expect_everywhere(Fitness::no, "power_cut failed");
 }
 
 TEST_F(OneVerdict, AFailedPathStandsThroughADiskRunAndAQuickPass) {

@@ -10,6 +10,7 @@
 #include <promtact/gates/storage_stack.hpp>
 
 #include "framework/host/host_text_internal.hpp"
+#include "framework/record/snapshot_check_internal.hpp"
 #include "gate_trace_internal.hpp"
 #include "observer_internal.hpp"
 
@@ -65,8 +66,12 @@ void GateTrace::record(GateReport& report, const Rows& rows) {
     const Circumstances& known = observer_->known();
     report.parameters.push_back(
         {"sync_tracing", known.not_traced.empty() ? "BPF" : estimate_caveat(known)});
-    for (const Diagnosis& one : explain_rows(observer_->ledger(), longest_, known, rows))
+    const bool own_load = longest_.main_wait() == own_io;
+    for (Diagnosis& one : explain_rows(observer_->ledger(), longest_, known, rows)) {
+        // Unlike the watch, the gates can test the layout that they advise.
+        if (own_load && one.cause == info(own_io).cause) one.remedy = separate_log_remedy;
         add_diagnosis(report, one);
+    }
     observer_.reset();
 }
 

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <thread>
@@ -39,22 +40,40 @@ Result<void> AppendLog::append(std::span<std::byte> data) {
 }
 
 BackgroundLog::BackgroundLog(ScratchFile file, Pace pace)
-    : log_(std::move(file)),
-      thread_([this, pace](const std::stop_token& stop) { status_ = run(stop, pace); }) {}
+    : log_(std::move(file)), rest_(pace.rest), thread_([this, pace](const std::stop_token& stop) {
+          status_ = run(stop, pace);
+          const std::scoped_lock lock(mutex_);
+          ended_ = true;
+          changed_.notify_one();
+      }) {}
 
 Result<void> BackgroundLog::run(const std::stop_token& stop, Pace pace) {
     const MonotonicClock clock;
     std::array<std::byte, append_bytes> entry{};
     entry.fill(std::byte{'x'});
-    for (bool last = false; !last; std::this_thread::sleep_for(pace.rest)) {
+    for (bool last = false; !last; std::this_thread::sleep_for(rest_.load())) {
         last = stop.stop_requested();
         const std::uint64_t began = clock.now_ns();
         std::this_thread::sleep_for(std::exchange(pace.injected, {}));
         PROMTACT_TRY(log_.make_room());
         PROMTACT_TRY(log_.append(entry));
-        syncs_.push_back({began, clock.now_ns()});
+        const TimeSpan sync{began, clock.now_ns()};
+        const std::scoped_lock lock(mutex_);
+        syncs_.push_back(sync);
+        changed_.notify_one();
     }
     return {};
+}
+
+std::uint64_t BackgroundLog::take_slowest_ns() {
+    std::unique_lock lock(mutex_);
+    const std::size_t before = syncs_.size();
+    changed_.wait(lock, [&] { return ended_ || syncs_.size() > before; });
+    if (ended_) return UINT64_MAX;
+    std::uint64_t slowest = 0;
+    for (; taken_ < syncs_.size(); ++taken_)
+        slowest = std::max(slowest, syncs_[taken_].length());
+    return slowest;
 }
 
 Result<std::vector<TimeSpan>> BackgroundLog::finish() {

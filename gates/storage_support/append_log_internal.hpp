@@ -5,8 +5,11 @@
 // first write to a block changes metadata, so its fdatasync also commits the filesystem's journal.
 #pragma once
 
+#include <atomic>
 #include <chrono>
+#include <condition_variable>
 #include <cstdint>
+#include <mutex>
 #include <span>
 #include <thread>
 #include <utility>
@@ -47,6 +50,12 @@ class BackgroundLog {
     };
     BackgroundLog(ScratchFile file, Pace pace);
 
+    /// Replaces Pace::rest, from the next append on.
+    void set_rest(std::chrono::nanoseconds rest) { rest_ = rest; }
+    /// Waits for one more append, and returns the time of the slowest since the previous call.
+    /// Returns UINT64_MAX if the log has failed, which finish() reports.
+    std::uint64_t take_slowest_ns();
+
     /// Waits for one more append, and returns when each one ran. Call it once.
     Result<std::vector<TimeSpan>> finish();
 
@@ -56,6 +65,11 @@ class BackgroundLog {
     AppendLog log_;
     std::vector<TimeSpan> syncs_{};
     Result<void> status_{};
+    std::atomic<std::chrono::nanoseconds> rest_;
+    std::mutex mutex_{}; // guards syncs_ and ended_ while the thread runs
+    std::condition_variable changed_{};
+    bool ended_ = false;
+    std::size_t taken_ = 0; // of syncs_, by take_slowest_ns()
     std::jthread thread_;
 };
 

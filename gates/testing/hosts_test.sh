@@ -55,15 +55,16 @@ case $2 in
     last_line() { "$@" 2>/dev/null | tail -n 1; }
     short=("${durable[@]}" direct_wal --directory disk)
     # A busy host can make even this short run find the disk too slow.
-    expect 0 '^This host is NOT qualified: ' last_line "${short[@]}"
-    expect 0 ' 0 failed.*checks above (failed|is undecided).*--require-qualified.*NOT qualified' "${short[@]}"
+    expect 0 '^This host is (NOT qualified|undecided): ' last_line "${short[@]}"
+    expect 0 ' 0 failed.*checks above (failed.*--require-q.*NOT qualified|is undecided.*--require-q.*undecided)' \
+      "${short[@]}"
     status=0
     "${short[@]}" --require-qualified --json >answer 2>progress || status=$?
     case $status in 1) word=no ;; 77) word=unknown ;; *) word="not exit $status" ;; esac
     expect 0 '"verdict": \{[^a-z]*"qualified": false,[^a-z]*"answer": "'"$word"'".*"untested"' cat answer
     expect 0 "\"exit_code\": $status," cat answer
     # A verdict that rests on an earlier run names it.
-    expect 0 'NOT qualified: .*[(]see .*Z-' last_line promtact gates run direct_wal --directory disk
+    expect 0 '(NOT qualified|undecided): .*[(]see .*Z-' last_line promtact gates run direct_wal --dir disk --verbose
     expect 1 '^This host is NOT qualified: tmpfs' last_line "${durable[@]}" --require-qualified
     ;;
   KubernetesJob) # its arguments, as its user and without capabilities
@@ -73,11 +74,13 @@ case $2 in
     setpriv --reuid 65532 --regid 65532 --clear-groups --no-new-privs env -i ./promtact "${words[@]}" >log 2>&1 ||
       status=$?
     expect 0 '^(1|77)$' echo $status # the run is too short to qualify
-    expect 0 'PASS +direct_wal.*PASS +durable_write_file.*This host is NOT qualified' cat log
-    expect $status 'This fleet is NOT qualified: 0 of 1 host' promtact gates summary disk/promtact-results
+    if ((status == 1)); then word='NOT qualified'; else word=undecided; fi
+    expect 0 "PASS +direct_wal.*PASS +durable_write_file.*This host is $word" cat log
+    expect $status "This fleet is $word: 0 of 1 host" promtact gates summary disk/promtact-results
     ;;
   DroppedFlushes)
     disk ext4 nobarrier
+    expect 0 '^1$' grep -c 'mounted with nobarrier' <(promtact gates run durable_write_file --duration 200ms --dir disk)
     expect 1 'NOT suitable: ext4 is mounted with nobarrier' "${durable[@]}" --directory disk
     expect 1 'not run +[A-Za-z, ]*Latency over time.*host is NOT qualified: ext4 is mounted with nobarrier' \
       "${durable[@]}" direct_wal --directory disk

@@ -180,7 +180,7 @@ void add_run_flags(FlagSet& flags, RunOptions& options) {
         "fail if durable writes stall, or their p99 latency exceeds this, e.g. 10ms");
     flags.choice(
         "bulk-io", options.bulk_io, {"auto", "skip", "force"},
-        "write snapshots, which can stall a live database; auto: stop before they do");
+        "write snapshots, which can stall a live database; auto: estimate where they might");
     flags.text("device=DEVICE", options.device, "block device for durable_write_block; ERASES IT");
     flags.text(
         "confirm-destroy=ERASE:DEVICE", options.confirm_destroy,
@@ -189,6 +189,7 @@ void add_run_flags(FlagSet& flags, RunOptions& options) {
         "expected-size", options.expected_size, 0, UINT64_MAX, "size of --device in bytes");
     options.peers.add_to(flags);
     options.profile.add_to(flags);
+    options.profile.add_layout_to(flags);
     flags.text("seed=SEED", options.seed, "seed of every random choice");
     flags.positionals("GATE", options.gates, 0, 64, "gates to run; default: all of the class");
     flags.common(

@@ -7,6 +7,7 @@
 #include <set>
 
 #include <promtact/base/durations.hpp>
+#include <promtact/base/list_directory.hpp>
 
 namespace promtact::harness {
 namespace gates_profile {
@@ -50,6 +51,12 @@ void ProfileFlags::add_to(FlagSet& flags) {
     flags.texts("port=PORT", ports, "TCP port that must reach each peer, instead of the system's");
 }
 
+void ProfileFlags::add_layout_to(FlagSet& flags) {
+    flags.text(
+        "snapshot-directory=DIR", snapshot_directory,
+        "where the snapshots go, if the log in --directory has a disk of its own");
+}
+
 Result<gates::Profile> ProfileFlags::profile() const {
     using gates_profile::bad_flag;
     PROMTACT_TRY_ASSIGN(gates::Profile chosen, gates_profile::profile_named(system));
@@ -67,6 +74,9 @@ Result<gates::Profile> ProfileFlags::profile() const {
             return bad_flag("--snapshot-size must be between 16MiB and 64GiB");
         chosen.snapshot_bytes = (((size->value - 1) >> 20) + 1) << 20;
     }
+    if (!snapshot_directory.empty() && file_kind(snapshot_directory) != FileKind::directory)
+        return bad_flag("--snapshot-directory: " + snapshot_directory + " is not a directory");
+    chosen.snapshot_directory = snapshot_directory;
     std::set<std::uint16_t> numbers;
     for (const std::string& port : ports) {
         const std::uint64_t number = parse_u64(port).value_or(0);

@@ -18,10 +18,13 @@ struct ProfileFlags {
     std::string election_timeout{};
     std::string snapshot_size{};
     std::vector<std::string> ports{};
+    std::string snapshot_directory{};
 
     void add_to(FlagSet& flags);
     /// Only those that set time limits.
     void add_timing_to(FlagSet& flags);
+    /// For a command that examines the disks of this machine.
+    void add_layout_to(FlagSet& flags);
     /// Errors: invalid_argument, naming the flag
     [[nodiscard]] Result<gates::Profile> profile() const;
 };

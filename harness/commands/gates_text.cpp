@@ -6,9 +6,12 @@
 #include <cstdio>
 #include <sstream>
 #include <system_error>
+#include <utility>
 
 #include <promtact/base/durations.hpp>
+#include <promtact/base/env.hpp>
 #include <promtact/base/json_writer.hpp>
+#include <promtact/base/shell_word.hpp>
 #include <promtact/base/terminal.hpp>
 #include <promtact/gates/format.hpp>
 #include <promtact/gates/network_summary.hpp>
@@ -44,10 +47,27 @@ Colour colour_of(gates::Verdict verdict) {
     return gates::is_grey(verdict) ? Colour::grey : Colour::red;
 }
 
+// The Makefile passes its own command line, because make takes variables in place of our flags.
+std::string make_command() {
+    return environment_value("PROMTACT_MAKE_COMMAND").value_or("");
+}
+
+std::string as_the_user_types(std::string advice) {
+    if (make_command().empty()) return advice;
+    constexpr std::pair<std::string_view, std::string_view> spellings[] = {
+        {"--bulk-io ", "BULK_IO="},
+        {"--directory LOG --snapshot-directory DATA", "DIRECTORY=LOG SNAPSHOT_DIRECTORY=DATA"}};
+    for (const auto& [flag, variable] : spellings) {
+        for (auto at = advice.find(flag); at != std::string::npos; at = advice.find(flag, at))
+            advice.replace(at, flag.size(), variable);
+    }
+    return advice;
+}
+
 // A text of several lines, each under the first.
 std::string indented(std::string_view label, std::string_view text) {
     std::string out = std::string(indent) + std::string(label);
-    for (const char c : text) {
+    for (const char c : as_the_user_types(std::string(text))) {
         out += c;
         if (c == '\n') out += indent;
     }
@@ -234,7 +254,8 @@ std::string checklist_text(const gates::HostVerdict& verdict, bool verbose) {
             "\n";
         for (const std::string& line : diagnosis.evidence)
             text += "  - " + printable(line) + "\n";
-        if (!diagnosis.remedy.empty()) text += "  to do: " + printable(diagnosis.remedy) + "\n";
+        if (!diagnosis.remedy.empty())
+            text += "  to do: " + as_the_user_types(printable(diagnosis.remedy)) + "\n";
         text += rows_under(&diagnosis);
     }
     std::string rest = rows_under(nullptr);
@@ -260,6 +281,40 @@ section_text(const std::string& title, const std::vector<gates::NamedFact>& line
             text += "  " + padded(line.name, 15) + printable(line.value) + "\n";
     }
     return text;
+}
+
+std::string estimate_text(const gates::RunOutcome& outcome) {
+    for (const GateRecord& record : outcome.records) {
+        const auto largest = std::ranges::find(
+            record.measurements, "estimated_snapshot_max", &gates::Measurement::name);
+        if (largest == record.measurements.end()) continue;
+        const auto* bytes = std::get_if<gates::Scalar>(&largest->value);
+        if (bytes == nullptr) continue;
+        const std::string command = make_command().empty()
+                                        ? "promtact gates run " + record.id + " --directory " +
+                                              shell_word(outcome.directory.string()) +
+                                              outcome.profile.flags()
+                                        : make_command();
+        return section_text(
+            "Snapshots",
+            {{"estimate", "the log keeps up with snapshots of up to about " +
+                              gates::grouped(bytes->value >> 20) + " MiB"},
+             {"because", gates::parameter_of(record, "gradual_load")},
+             {"to measure", command + as_the_user_types(" --bulk-io force")},
+             {"", "(that can stall the other users of the disk for seconds)"}},
+            true);
+    }
+    return {};
+}
+
+// The checklist has given the reasons, so this names only the rows that decide.
+std::string last_line(const gates::HostVerdict& verdict) {
+    const gates::Fitness answer = verdict.overall().answer;
+    if (answer == gates::Fitness::yes) return verdict.headline();
+    std::vector<std::string> titles;
+    for (const gates::Check& row : verdict.checks)
+        if (row.result == verdict.checks.front().result) titles.push_back('"' + row.title + '"');
+    return "This host is " + gates::answer_text(answer) + ": see " + joined(titles) + " above";
 }
 
 // "0 failed" would seem to contradict "NOT qualified".
@@ -293,21 +348,29 @@ std::string gate_line(const GateRecord& record, std::size_t id_width, bool colou
     line.erase(line.find_last_not_of(' ') + 1);
     line += "\n";
     if (record.verdict == gates::Verdict::pass) return line;
+    const bool undecided = std::ranges::count(
+                               gates::recorded_checks(record.parameters),
+                               gates::CheckResult::unknown, &gates::Check::result) > 0;
+    if (undecided || gates::remedy_is_in_checklist(record)) return line;
     line += indented("", record.reason);
-    if (!record.remedy.empty() && !gates::remedy_is_in_checklist(record))
-        line += indented("remedy: ", record.remedy);
+    if (!record.remedy.empty()) line += indented("remedy: ", record.remedy);
     return line;
 }
 
 std::string outcome_summary(
     const gates::RunOutcome& outcome, const gates::HostVerdict& verdict, bool dirty, bool verbose) {
     const Counts counts = count(outcome.records);
-    const std::string headline = "\n" + printable(verdict.headline()) + "\n";
+    const std::string headline =
+        "\n" + printable(verbose ? verdict.headline() : last_line(verdict)) + "\n";
     std::string text = "\n" + verdict.short_headline() + "\nProfile: " + verdict.profile.text() +
                        "\n" + checklist_text(verdict, verbose);
     const gates::RunOutcome shown = gates::with_standing_measurements(outcome);
-    for (const gates::StorageSummary& summary : gates::summarize_storage(shown))
+    for (gates::StorageSummary& summary : gates::summarize_storage(shown)) {
+        if (!verbose && summary.qualification && !summary.qualification->qualified)
+            summary.reason_in_checklist = true;
         text += section_text("Storage", summary.lines(), verbose);
+    }
+    text += estimate_text(outcome);
     for (const auto& section : gates::summarize_network(shown).sections())
         text += section_text(section.title, section.lines, verbose);
     text += "\ngates:   " + std::to_string(counts.passed) + " passed, " +

@@ -19,7 +19,7 @@
 namespace promtact::harness {
 
 /// "PASS  direct_wal  1,000 records replayed bit-exact  412 ms"; reason and remedy follow on lines
-/// of their own unless it passed.
+/// of their own unless it passed or the checklist will give them.
 std::string gate_line(const gates::GateRecord& record, std::size_t id_width, bool coloured);
 
 /// The verdict, the storage and network summaries, the counts of gates, where the results are, and

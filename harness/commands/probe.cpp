@@ -141,6 +141,7 @@ int run_probe(std::span<const std::string> arguments) {
         "where storage gates would put their files; default: the current directory");
     flags.text("results=DIRS", options.results, "folders with gate results, separated by colons");
     options.profile.add_to(flags);
+    options.profile.add_layout_to(flags);
     flags.flag("report", options.report, "print the report after the verdict");
     flags.flag("json", options.json, "print one JSON document instead of text");
     flags.common({"directory", "for", "json"});

@@ -84,7 +84,8 @@ HostVerdict accepted_verdict(std::span<const AcceptedCampaign* const> campaigns)
 std::string verdict_sentence(const HostVerdict& verdict) {
     const Assessment overall = verdict.overall();
     const bool fit = overall.answer == Fitness::yes;
-    std::string text = fit ? "The host is qualified" : "The host is **NOT qualified**";
+    std::string text =
+        fit ? "The host is qualified" : "The host is **" + answer_text(overall.answer) + "**";
     if (fit && !verdict.warnings.empty())
         text += " with " + strings::counted(verdict.warnings.size(), "warning");
     if (!verdict.disk_measured_at.empty())

@@ -4,7 +4,6 @@
 // Files are matched by device, because a server in a container knows them by other paths.
 // Source: proc_pid_fd(5), proc_pid_fdinfo(5), proc_pid_map_files(5)
 #include <algorithm>
-#include <array>
 #include <cerrno>
 #include <charconv>
 #include <map>
@@ -27,11 +26,6 @@ namespace {
 using FileId = std::pair<DeviceNumber, std::uint64_t>;
 
 constexpr ino_t first_pid_namespace = 0xEFFF'FFFC; // PROC_PID_INIT_INO
-// The services of a new host keep files open here. No client waits for their syncs.
-constexpr std::array system_folders{
-    "/var/log/journal/", "/var/lib/systemd/",  "/var/lib/dhcp/",         "/var/lib/dhclient/",
-    "/var/lib/snapd/",   "/var/lib/fwupd/",    "/var/lib/PackageKit/",   "/var/lib/sss/",
-    "/var/lib/postfix/", "/var/lib/fail2ban/", "/var/spool/postfix/pid/"};
 
 struct OpenFile {
     std::string pid{};
@@ -145,19 +139,12 @@ bool is_log(const OpenFile& file) {
            (file.appends || file.path.ends_with(".log"));
 }
 
-bool is_system_file(const OpenFile& file) {
-    return std::ranges::any_of(system_folders, [&](const char* folder) {
-        return file.path.find(folder) != std::string::npos;
-    });
-}
-
 void keep_data_files(std::vector<OpenFile>& files) {
     std::set<FileId> harmless = own_output(files);
     const std::string self = std::to_string(::getpid());
     for (const OpenFile& file : files) {
         // The lock is that of a wrapper, such as flock(1).
-        if (is_log(file) || is_system_file(file) || (file.locked && file.pid == self))
-            harmless.insert(file.id);
+        if (is_log(file) || (file.locked && file.pid == self)) harmless.insert(file.id);
     }
     std::erase_if(files, [&](const OpenFile& file) {
         return file.pipe || !(file.writes || file.locked) || harmless.contains(file.id);

@@ -4,6 +4,7 @@
 #include <charconv>
 
 #include <promtact/base/durations.hpp>
+#include <promtact/base/shell_word.hpp>
 #include <promtact/gates/profile.hpp>
 
 namespace promtact::gates {
@@ -91,6 +92,7 @@ void Profile::set_election_timeout(std::uint64_t ns) {
 std::string Profile::text() const {
     return name + " (election timeout " + profiles::timeout_text(*this) + ", snapshots of " +
            format_size(Bytes{snapshot_bytes}) +
+           (snapshot_filesystem.empty() ? "" : " on a filesystem of their own") +
            (ports.empty() ? "" : ", TCP " + ports_text(ports)) + ")";
 }
 
@@ -101,6 +103,10 @@ std::string Profile::flags() const {
         words += " --election-timeout " + profiles::timeout_text(*this);
     if (snapshot_bytes != usual.snapshot_bytes)
         words += " --snapshot-size " + format_size(Bytes{snapshot_bytes});
+    if (!snapshot_directory.empty() || !snapshot_filesystem.empty()) {
+        words += " --snapshot-directory " +
+                 (snapshot_directory.empty() ? "DATA" : shell_word(snapshot_directory));
+    }
     if (ports == usual.ports) return words;
     for (const std::uint16_t port : ports)
         words += " --port " + std::to_string(port);
@@ -121,6 +127,8 @@ void add_profile(std::vector<Parameter>& parameters, const Profile& profile) {
     parameters.push_back({"profile_name", profile.name});
     for (const auto& [name, field] : profiles::numbers)
         parameters.push_back({name, profile.*field});
+    if (!profile.snapshot_filesystem.empty())
+        parameters.push_back({"profile_snapshot_filesystem", profile.snapshot_filesystem});
     if (!profile.ports.empty()) parameters.push_back({"profile_ports", ports_text(profile.ports)});
 }
 
@@ -129,6 +137,8 @@ Profile recorded_profile(std::span<const Parameter> parameters) {
     for (const Parameter& parameter : parameters) {
         if (const auto* text = std::get_if<std::string>(&parameter.value)) {
             if (parameter.name == "profile_name") profile.name = *text;
+            if (parameter.name == "profile_snapshot_filesystem")
+                profile.snapshot_filesystem = *text;
             if (parameter.name == "profile_ports") profile.ports = ports_from(*text);
         } else if (const auto* number = std::get_if<std::uint64_t>(&parameter.value)) {
             for (const auto& [name, field] : profiles::numbers)

@@ -22,6 +22,7 @@
 
 #include "framework/host/host_text_internal.hpp"
 #include "framework/record/roles_internal.hpp"
+#include "framework/record/snapshot_check_internal.hpp"
 
 namespace promtact::gates {
 namespace {
@@ -163,6 +164,7 @@ std::string why_no_answer(
 
 Qualification judge(const GateRecord& record, const fs::path& campaign) {
     Qualification answer{.qualified = record.verdict == Verdict::pass, .campaign = campaign};
+    answer.undecided = !answer.qualified && record.verdict != Verdict::fail;
     answer.reason = record.id + " ended in " + std::string(to_string(record.verdict)) + " in " +
                     campaign.string();
     if (!record.reason.empty()) answer.reason += ": " + record.reason;
@@ -205,7 +207,7 @@ Qualification qualify(const QualificationQuestion& question, std::span<const fs:
     if (newest) return *newest;
     if (!local.damaged().empty())
         reason += "; " + std::to_string(local.damaged().size()) + " broken campaigns were ignored";
-    return {.reason = reason + ": run promtact gates run " + question.gate};
+    return {.reason = reason + ": run promtact gates run " + question.gate, .undecided = true};
 }
 
 std::vector<DiskResult>
@@ -236,7 +238,8 @@ Qualification qualify_storage(const fs::path& directory, std::span<const fs::pat
 
 Qualification qualify_storage_for(
     const Profile& profile, const fs::path& directory, std::span<const fs::path> folders) {
-    RunOutcome recorded{.directory = nearest_existing(directory), .profile = profile};
+    RunOutcome recorded{
+        .directory = nearest_existing(directory), .profile = with_layout(profile, directory)};
     const QualificationQuestion running = qualification_question({}, 1, {});
     const StorageFacts storage = collect_storage_facts(directory);
     const Subject subject{
@@ -244,12 +247,13 @@ Qualification qualify_storage_for(
         storage,
         local_origin(recorded.directory),
         disk_fingerprint(storage),
-        profile};
+        recorded.profile};
     recorded.earlier = local_results(subject, {}, folders);
     const Assessment overall = host_verdict(recorded).overall();
     return {
         overall.answer == Fitness::yes, overall.reason,
-        summarize_storage(recorded).front().qualification->campaign};
+        summarize_storage(recorded).front().qualification->campaign,
+        overall.answer == Fitness::unknown};
 }
 
 fs::path default_storage_directory() {

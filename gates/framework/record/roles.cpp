@@ -31,7 +31,19 @@ constexpr GateRole table[] = {
     {"durable_write_block", Kind::device_latency},
     {"wal_throughput", Kind::own_speed},
     {"peer_network", Kind::paths, Part::network, Presence::expected, Bound::ports,
-     "Network", "", "run promtact gates listen on each other member, and name it with --peer"}};
+     "Network", "", "run promtact gates listen on each other member, and name it with --peer"},
+    {"crash_images", Kind::own_logic},
+    {"determinism_twin", Kind::own_logic},
+    {"engine_equivalence", Kind::own_logic},
+    {"hot_path_allocations", Kind::own_logic},
+    {"raft_equivalence", Kind::own_logic},
+    {"raft_sweep", Kind::own_logic},
+    {"seed_sweep", Kind::own_logic},
+    {"tla_model", Kind::own_logic},
+    {"cluster_failover", Kind::own_system},
+    {"linearizability", Kind::own_system},
+    {"power_cut", Kind::own_system},
+    {"storage_faults", Kind::own_system}};
 // clang-format on
 
 } // namespace
@@ -58,6 +70,11 @@ bool profile_covers(const Profile& measured, const Profile& asked, GateRole::Bou
     if (bound >= Bound::system && measured.name != asked.name) return false;
     return bound == Bound::nothing || (measured.election_timeout_ns <= asked.election_timeout_ns &&
                                        measured.snapshot_bytes >= asked.snapshot_bytes);
+}
+
+bool of_another_layout(const GateRecord& record, const Profile& asked) {
+    return role_of(record.id).kind == GateRole::Kind::snapshot &&
+           recorded_profile(record.parameters).snapshot_filesystem != asked.snapshot_filesystem;
 }
 
 bool result_covers(const GateRecord& record, const Profile& asked) {

@@ -23,6 +23,8 @@ struct GateRole {
         device_latency, // the same as `latency`, for a device that the user named
         own_speed,      // a missed target says nothing about the host
         paths,
+        own_logic,  // tests Promtact on simulated hardware, and says nothing about the host
+        own_system, // tests Promtact on this kernel, which may be the cause of a failure
     };
     enum class Part : std::uint8_t { host, disk, network };
     /// Without a result, the checklist has no row, a row that is not run, or no answer.
@@ -50,7 +52,9 @@ std::string gate_for(GateRole::Kind kind);
 
 /// True if a pass under `measured` implies one under `asked`.
 bool profile_covers(const Profile& measured, const Profile& asked, GateRole::Bound bound);
-/// The same for a result.
+/// True for a snapshot check whose snapshots lay elsewhere, which neither passes nor fails `asked`.
+bool of_another_layout(const GateRecord& record, const Profile& asked);
+/// profile_covers() for a result.
 bool result_covers(const GateRecord& record, const Profile& asked);
 
 } // namespace promtact::gates

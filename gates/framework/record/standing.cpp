@@ -10,6 +10,7 @@
 #include <promtact/gates/standing.hpp>
 
 #include "framework/record/roles_internal.hpp"
+#include "framework/record/snapshot_check_internal.hpp"
 
 namespace promtact::gates {
 namespace standing_rules {
@@ -104,7 +105,8 @@ struct Entry {
     Entry(const GateRecord& result, const std::filesystem::path* campaign, const Profile& asked)
         : record(&result), place(campaign), checks(recorded_checks(result.parameters)),
           duration_ns(number_of(result, duration_parameter)),
-          max_p99_ns(number_of(result, "max_p99_ns")), answers(result_covers(result, asked)) {
+          max_p99_ns(number_of(result, "max_p99_ns")), answers(result_covers(result, asked)),
+          other_layout(of_another_layout(result, asked)) {
         if (role_of(result.id).kind != Kind::latency) return;
         const DiskMeasurement disk = read_disk_measurement(result.measurements, result.samples);
         duration_ns = disk.duration_ns;
@@ -118,6 +120,14 @@ struct Entry {
         if (missed_own_speed_target(*record)) return false;
         return record->verdict == Verdict::fail || fast == false || has(CheckResult::fail);
     }
+    // Whether it stands until a later result clears it.
+    [[nodiscard]] bool binds() const {
+        if (other_layout) return false;
+        if (!is_estimate(*record)) return failed();
+        return std::ranges::any_of(checks, [](const Check& row) {
+            return row.result == CheckResult::fail && row.id != "snapshot_stall";
+        });
+    }
     [[nodiscard]] bool skips_a_failure_of(const Entry& older) const {
         return std::ranges::any_of(older.checks, [&](const Check& before) {
             const auto now = std::ranges::find(checks, before.id, &Check::id);
@@ -127,7 +137,7 @@ struct Entry {
     }
     [[nodiscard]] bool clears(const Entry& older) const {
         PROMTACT_ASSERT(older.failed());
-        if (failed()) return false;
+        if (failed() || other_layout || is_estimate(*record)) return false;
         if (!answers && !result_covers(*record, recorded_profile(older.record->parameters)))
             return false;
         if (role_of(record->id).kind == Kind::latency) {
@@ -147,6 +157,7 @@ struct Entry {
     std::uint64_t duration_ns;
     std::uint64_t max_p99_ns;
     bool answers; // its profile is at least as strict as the one that is asked about
+    bool other_layout;
     std::optional<bool> fast{};
     bool borrowed = false; // of the same disk, but from another setup or machine
 };
@@ -157,8 +168,9 @@ void add_newest(std::vector<Entry>& kept, Entry newest) {
     const bool decided = record.verdict == Verdict::pass || record.verdict == Verdict::fail;
     const Kind kind = role_of(record.id).kind;
     if (kind == Kind::power_cut && !decided) return; // it saw no power cut
+    if (newest.other_layout && !std::ranges::all_of(kept, &Entry::other_layout)) return;
     if (kind != Kind::paths) {
-        std::erase_if(kept, [&](const Entry& old) { return !old.failed() || newest.clears(old); });
+        std::erase_if(kept, [&](const Entry& old) { return !old.binds() || newest.clears(old); });
     } else if (is_grey(record.verdict) && newest.place != nullptr) {
         return; // it had no peer
     }
@@ -172,7 +184,7 @@ void add_borrowed(std::vector<Entry>& kept, Entry newest, bool same_machine) {
     const std::vector<Diagnosis> causes = recorded_diagnoses(newest.record->parameters);
     const auto main = std::ranges::max_element(causes, {}, &Diagnosis::share_ppm);
     const bool by_the_host = main != causes.end() && clears_the_disk(main->cause);
-    if (!newest.failed() || (by_the_host && !same_machine)) return;
+    if (!newest.binds() || (by_the_host && !same_machine)) return;
     newest.borrowed = true;
     add_newest(kept, std::move(newest));
 }
@@ -307,7 +319,7 @@ Standing standing_result(const RunOutcome& outcome, const std::string& gate) {
         return {{.gate = gate, .why_none = known ? found->why_none : gate + " was not run"}};
     }
     const bool overruled =
-        kept.size() > 1 && !kept.back().failed() && role_of(gate).kind != GateRole::Kind::paths;
+        kept.size() > 1 && !kept.back().binds() && role_of(gate).kind != GateRole::Kind::paths;
     const Entry& chosen =
         overruled
             ? *std::ranges::max_element(kept.rbegin() + 1, kept.rend(), {}, &Entry::duration_ns)

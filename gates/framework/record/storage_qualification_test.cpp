@@ -86,7 +86,7 @@ class StorageQualification : public ::testing::Test {
 
 TEST_F(StorageQualification, NeedsBothGatesFromAnyCampaign) {
     record({wal_});
-    EXPECT_THAT(answer(), HasSubstr("NOT qualified: there is no result of durable_write_file"));
+    EXPECT_THAT(answer(), HasSubstr("undecided: there is no result of durable_write_file"));
     record({fast_});
     EXPECT_THAT(answer(), ::testing::StartsWith("qualified: "));
     EXPECT_THAT(answer(), HasSubstr("power-loss safety is untested"));
@@ -113,7 +113,7 @@ TEST_F(StorageQualification, ReadsAResultWithoutATimedPartAndAsksForANewOne) {
     old.measurements.resize(1);
     old.samples.clear();
     record({wal_, old});
-    EXPECT_THAT(answer(), HasSubstr("NOT qualified: the result has no timed measurement"));
+    EXPECT_THAT(answer(), HasSubstr("undecided: the result has no timed measurement"));
     EXPECT_THAT(answer(), HasSubstr("run promtact gates run direct_wal durable_write_file"));
 }
 
@@ -124,7 +124,7 @@ TEST_F(StorageQualification, IsNotGivenByAnotherDiskOfTheSameName) {
     other = facts_;
     other.storage.filesystem = "other";
     record({wal_, fast_}, other);
-    EXPECT_THAT(answer(), HasSubstr("NOT qualified: durable_write_file was recorded for device"));
+    EXPECT_THAT(answer(), HasSubstr("undecided: durable_write_file was recorded for device"));
 }
 
 TEST_F(StorageQualification, AFailedPlugPullStandsUntilOnePasses) {

@@ -97,6 +97,7 @@ Profile read_profile(const JsonValue* object, JsonProblems& problems) {
             profile.ports.push_back(static_cast<std::uint16_t>(port));
         }
     }
+    profile.snapshot_filesystem = reader.optional_string("snapshot_filesystem").value_or("");
     return profile;
 }
 
@@ -124,6 +125,8 @@ void write_profile(JsonWriter& json, const Profile& profile) {
     json.field("snapshot_bytes", profile.snapshot_bytes);
     json.field("sync_p99_ns", profile.sync_p99_ns);
     json.numbers("ports", std::vector<std::uint64_t>(profile.ports.begin(), profile.ports.end()));
+    if (!profile.snapshot_filesystem.empty())
+        json.field("snapshot_filesystem", profile.snapshot_filesystem);
     json.end();
 }
 

@@ -85,8 +85,7 @@ std::string HostVerdict::short_headline() const {
         parts.push_back(strings::counted(n, "warning"));
     if (const std::size_t n = count(CheckResult::not_run)) parts.push_back(grouped(n) + " not run");
     parts.push_back(grouped(count(CheckResult::pass)) + " passed");
-    return "This host is " + std::string(overall().answer == Fitness::yes ? "" : "NOT ") +
-           "qualified: " + strings::joined(parts);
+    return "This host is " + answer_text(overall().answer) + ": " + strings::joined(parts);
 }
 
 } // namespace promtact::gates

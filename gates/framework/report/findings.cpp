@@ -3,6 +3,7 @@
 //
 // The rows that follow from a host's standing results.
 #include <algorithm>
+#include <functional>
 #include <set>
 
 #include <promtact/base/durations.hpp>
@@ -110,6 +111,15 @@ Finding finding_of(Standing standing, const Profile& profile) {
         return finding;
     }
     const GateRecord& record = *finding.source.record;
+    if (of_another_layout(record, profile)) {
+        finding.reason = record.id + " was run only with the snapshots on another filesystem";
+        finding.rows = {
+            {record.id + "_profile", std::string(role.title), "another layout", "this layout",
+             CheckResult::unknown,
+             "give the same --snapshot-directory, or run " + how_to_clear(record, profile),
+             finding.reason}};
+        return finding;
+    }
     if (missed_own_speed_target(record)) {
         finding.rows = {
             {record.id, "Efficiency of Promtact's WAL", "below its target", "at its target",
@@ -259,11 +269,22 @@ void date_earlier_failures(Finding& finding, const Profile& profile) {
     const Profile then = recorded_profile(record.parameters);
     for (Check& row : finding.rows) {
         if (row.result != CheckResult::fail) continue;
-        row.detail += (row.detail.empty() ? "" : "; ") + ("measured on " + date_of(record));
+        row.detail += (row.detail.empty() ? "" : "; ") +
+                      ((is_estimate(record) ? "estimated on " : "measured on ") + date_of(record));
         if (then != profile && finding.role.bound != GateRole::Bound::nothing)
             row.detail += " for " + then.text();
         if (kind != Kind::volume) row.remedy += "; then repeat " + how_to_clear(record, profile);
+        if (finding.source.weaker && is_estimate(*finding.source.weaker))
+            row.detail += "; an estimate cannot clear that, so add --bulk-io force at a quiet time";
     }
+}
+
+// A test of Promtact itself has a row only if it found something that the host may have caused.
+bool concerns_the_host(const Finding& finding) {
+    const Kind kind = finding.role.kind;
+    if (kind == Kind::own_system || kind == Kind::own_speed)
+        return finding.worst() >= CheckResult::warning;
+    return kind != Kind::own_logic;
 }
 
 } // namespace
@@ -317,6 +338,7 @@ HostFindings collect_findings(const RunOutcome& outcome, const StorageStack& sta
     }
     for (const std::string& id : rules::plain_gates(outcome))
         found.all.push_back(rules::finding_of(standing_result(outcome, id), outcome.profile));
+    std::erase_if(found.all, std::not_fn(rules::concerns_the_host));
     rules::add_mount(stack, found.all);
     rules::add_missing(outcome, found.all);
     found.diagnoses = diagnose_rows(found.all, outcome.profile);

@@ -13,6 +13,7 @@
 #include <promtact/gates/storage_stack.hpp>
 
 #include "framework/record/roles_internal.hpp"
+#include "framework/record/snapshot_check_internal.hpp"
 
 namespace promtact::gates {
 

@@ -132,6 +132,8 @@ Assessment assess_disk(const HostFindings& findings) {
     }
     if (disk.answer != Fitness::yes) return disk;
     disk.reason = findings.of(GateRole::Kind::latency).reason;
+    const auto& snapshots = findings.of(GateRole::Kind::snapshot).source.record;
+    if (snapshots && is_estimate(*snapshots)) disk.reason += "; the snapshot check is an estimate";
     if (!findings.of(GateRole::Kind::power_cut).source.record)
         disk.reason += "; power-loss safety is untested";
     return disk;
@@ -145,7 +147,9 @@ Qualification disk_qualification(const HostFindings& findings, const RunOutcome&
             finding.worst() > std::max(deciding->worst(), CheckResult::warning))
             deciding = &finding;
     }
-    Qualification answer{disk.answer == Fitness::yes, disk.reason, deciding->source.campaign};
+    Qualification answer{
+        disk.answer == Fitness::yes, disk.reason, deciding->source.campaign,
+        disk.answer == Fitness::unknown};
     if (!answer.campaign.empty() && answer.campaign != outcome.campaign)
         answer.reason += " (see " + answer.campaign.string() + ")";
     return answer;
@@ -163,6 +167,11 @@ std::string_view to_string(Fitness fitness) noexcept {
         return "no";
     }
     PROMTACT_UNREACHABLE();
+}
+
+std::string answer_text(Fitness fitness) {
+    if (fitness == Fitness::yes) return "qualified";
+    return fitness == Fitness::no ? "NOT qualified" : "undecided";
 }
 
 std::string disk_name(const StorageFacts& storage) {
@@ -217,8 +226,7 @@ Assessment HostVerdict::overall() const {
 
 std::string HostVerdict::headline() const {
     const Assessment all = overall();
-    return "This host is " + std::string(all.answer == Fitness::yes ? "" : "NOT ") +
-           "qualified: " + all.reason;
+    return "This host is " + answer_text(all.answer) + ": " + all.reason;
 }
 
 HostVerdict host_verdict(const RunOutcome& outcome) {

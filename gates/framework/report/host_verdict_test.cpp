@@ -84,7 +84,10 @@ TEST(HostVerdict, IsTheWorstOfDiskNetworkAndOtherGates) {
         EXPECT_THAT(verdict.headline(), HasSubstr(row.reason));
         EXPECT_EQ(
             verdict.headline().starts_with("This host is NOT qualified: "),
-            row.answer != Fitness::yes);
+            row.answer == Fitness::no);
+        EXPECT_EQ(
+            verdict.short_headline().starts_with("This host is undecided: "),
+            row.answer == Fitness::unknown);
         EXPECT_TRUE(std::ranges::is_sorted(verdict.checks, std::greater{}, &Check::result));
         const CheckResult worst = verdict.checks.front().result;
         EXPECT_EQ(worst == CheckResult::fail, row.answer == Fitness::no);

@@ -180,7 +180,9 @@ bool remedy_is_in_checklist(const GateRecord& record) {
 }
 
 std::string host_answer(const Qualification& qualification) {
-    return (qualification.qualified ? "qualified: " : "NOT qualified: ") + qualification.reason;
+    const Fitness otherwise = qualification.undecided ? Fitness::unknown : Fitness::no;
+    return answer_text(qualification.qualified ? Fitness::yes : otherwise) + ": " +
+           qualification.reason;
 }
 
 } // namespace promtact::gates

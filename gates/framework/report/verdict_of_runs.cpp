@@ -75,8 +75,36 @@ void take_stored(const HostVerdict& stored, std::span<const PastRun> later, Host
     }
 }
 
+// A disk is judged for the layout that it was last tested in.
+std::string snapshot_filesystem_of(const PastRun& newest, std::span<const PastRun> runs) {
+    std::string filesystem;
+    for (const PastRun& run : runs) {
+        for (const GateRecord& record : run.campaign->records) {
+            if (role_of(record.id).kind == GateRole::Kind::snapshot && on_one_disk(run, newest))
+                filesystem = recorded_profile(record.parameters).snapshot_filesystem;
+        }
+    }
+    return filesystem;
+}
+
+// No log waits on a disk that the host now uses only for its snapshots. Its other results count.
+HostVerdict verdict_on_snapshot_disk(
+    const PastRun& newest, std::span<const PastRun> runs, const Profile& profile) {
+    const HostFacts& facts = newest.campaign->facts;
+    RunOutcome outcome{.facts = facts, .directory = "DIR", .profile = profile};
+    outcome.earlier =
+        results_for({facts.kernel, facts.storage, origin_of(*newest.campaign), {}, profile}, runs);
+    std::erase_if(outcome.earlier, [](const DiskResult& result) {
+        return role_of(result.gate).kind == GateRole::Kind::snapshot;
+    });
+    HostVerdict verdict = recorded_host_verdict(outcome);
+    if (verdict.disk.answer == Fitness::unknown) verdict.disk = {};
+    return verdict;
+}
+
 HostVerdict
-verdict_on_disk_of(const PastRun& newest, std::span<const PastRun> runs, const Profile& profile) {
+verdict_on_disk_of(const PastRun& newest, std::span<const PastRun> runs, Profile profile) {
+    profile.snapshot_filesystem = snapshot_filesystem_of(newest, runs);
     const Campaign& campaign = *newest.campaign;
     const Subject subject{
         campaign.facts.kernel, campaign.facts.storage, origin_of(campaign), {}, profile};
@@ -129,7 +157,12 @@ HostVerdict verdict_of_runs_for(const Profile& profile, std::span<const PastRun>
         const bool twin = !past_runs::on_one_machine(*run, *disks.front());
         if (!twin && run->campaign->facts.storage.device == "none") continue; // memory is no disk
         shared = shared || twin;
-        const HostVerdict other = past_runs::verdict_on_disk_of(*run, runs, profile);
+        const std::string& snapshots = verdict.profile.snapshot_filesystem;
+        const bool without_log =
+            !twin && !snapshots.empty() && origin_of(*run->campaign).filesystem == snapshots;
+        const HostVerdict other = without_log
+                                      ? past_runs::verdict_on_snapshot_disk(*run, runs, profile)
+                                      : past_runs::verdict_on_disk_of(*run, runs, profile);
         Assessment fitness = twin ? other.overall() : past_runs::assess_other_disk(other, verdict);
         if (fitness.answer == Fitness::yes) continue;
         const std::string id = twin ? "other_machine" : "other_disk";

@@ -21,6 +21,7 @@
 #include "framework/host/disk_users_internal.hpp"
 #include "framework/host/host_text_internal.hpp"
 #include "framework/record/roles_internal.hpp"
+#include "framework/record/snapshot_check_internal.hpp"
 
 namespace promtact::gates {
 namespace {
@@ -86,6 +87,7 @@ class Run {
         : config_(config), observer_(observer), writer_(writer), place_(place),
           options_(config.options), total_(total) {
         options_.directory = place.path;
+        options_.profile = with_layout(options_.profile, place.path);
     }
 
     Result<GateRecord> gate(const GateEntry& entry) {
@@ -260,13 +262,20 @@ class Run {
     // A user that was seen once may only be restarting later.
     void look_for_disk_user(const GateInfo& info) {
         if (info.loads_disk == nullptr || !info.loads_disk(options_)) return;
-        if (options_.bulk_io == BulkIo::force || !options_.disk_user.empty()) return;
-        observer_.step(info, "control", "see whether the disk is in use", done_, total_);
+        if (options_.bulk_io == BulkIo::force) return;
         const fs::path& named = config_.options.directory;
+        if (options_.disk_user.empty()) look_at(info, named.empty() ? config_.hosts : named);
+        const std::string& snapshots = options_.profile.snapshot_directory;
+        const bool busy = !options_.disk_user.empty() && !options_.disk_rests;
+        if (role_of(info.id).kind == GateRole::Kind::snapshot && !snapshots.empty() && !busy)
+            look_at(info, snapshots);
+    }
+
+    void look_at(const GateInfo& info, const fs::path& directory) {
+        observer_.step(info, "control", "see whether the disk is in use", done_, total_);
         disk_users::User user =
-            disk_users::find_user(nearest_existing(named.empty() ? config_.hosts : named), [] {
-                return caught_signal != 0;
-            });
+            disk_users::find_user(nearest_existing(directory), [] { return caught_signal != 0; });
+        if (user.reason.empty()) return;
         options_.disk_user = std::move(user.reason);
         options_.disk_rests = user.rests;
     }
@@ -415,7 +424,7 @@ Result<RunOutcome> run_gates(const RunnerConfig& config, RunnerObserver& observe
     RunOutcome outcome;
     outcome.host = facts.name;
     outcome.facts = facts;
-    outcome.profile = config.options.profile;
+    outcome.profile = with_layout(config.options.profile, target.empty() ? config.hosts : target);
     std::error_code ignored;
     outcome.directory = fs::weakly_canonical(
         fs::absolute(target.empty() ? config.hosts : target, ignored), ignored);

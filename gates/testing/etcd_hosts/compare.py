@@ -48,10 +48,14 @@ def qualify(machine: Machine) -> dict[str, Any]:
 
 
 def try_host(host: Host, options: argparse.Namespace) -> dict[str, Any]:
-    """The gates and the cluster each get a new machine, with its burst credit unused."""
+    """Each run of the gates and the cluster gets a new machine, with its burst credit unused."""
+    with built(host, options) as machine:
+        machine.hold_a_file()
+        machine.impair()
+        beside_holder = qualify(machine)
     with built(host, options) as machine:
         machine.impair()
-        result = qualify(machine)
+        result = qualify(machine) | {"beside_holder": beside_holder}
         if not etcd.starts_empty(machine):
             return result | asdict(etcd.Outcome("cannot start"))
     with built(host, options) as machine:
@@ -66,24 +70,31 @@ def agreement(host: Host, qualified: bool, stable: bool) -> str:
     return "stricter" if host.report and stable else MISS
 
 
-def table_row(host: Host, result: dict[str, Any]) -> list[str]:
-    verdict = result["verdict"]
-    name = f"[{host.name}](https://github.com/{host.report})" if host.report else host.name
+def verdict_cells(host: Host, verdict: dict[str, Any], stable: bool) -> list[str]:
     causes = [f"{check['title']} {check['value']}".strip() for check in verdict["checks"]
               if check["result"] in ("fail", "unknown")]
     answer = "qualified" if verdict["qualified"] else f"{verdict['answer']}: {'; '.join(causes)}"
-    return [name, host.model, result["result"], f"{result['writes']}, {result['snapshots']}",
-            answer, f"{result['seconds']} s", str(result["load"]),
-            agreement(host, verdict["qualified"], result["result"] == "stable")]
+    decided = verdict["answer"] != "unknown"
+    return [answer, agreement(host, verdict["qualified"], stable) if decided else MISS]
+
+
+def table_row(host: Host, result: dict[str, Any]) -> list[str]:
+    name = f"[{host.name}](https://github.com/{host.report})" if host.report else host.name
+    row = [name, host.model, result["result"], f"{result['writes']}, {result['snapshots']}"]
+    runs = result, result["beside_holder"]
+    for one in runs:
+        row += verdict_cells(host, one["verdict"], result["result"] == "stable")
+    return row + [", ".join(f"{one['seconds']} s" for one in runs),
+                  ", ".join(str(one["load"]) for one in runs)]
 
 
 def write_table(page: Path, work: Path) -> None:
-    rows = [["Host", "Model", "etcd", "Writes, snapshots", "Verdict", "Gates took", "Load average",
-             "Outcome"], ["---"] * 8]
+    rows = [["Host", "Model", "etcd", "Writes, snapshots", "Verdict alone", "Outcome",
+             "Verdict beside a locked file", "Outcome", "Gates took", "Load average"], ["---"] * 10]
     for name, host in HOSTS.items():
         file = work / f"{name}.json"
         rows.append(table_row(host, json.loads(file.read_text())) if file.exists()
-                    else [name, host.model, "", "", "", "", "", "not run"])
+                    else [name, host.model, "not run", *[""] * 7])
     before, _, after = page.read_text().split(MARK)
     table = "".join(f"| {' | '.join(row)} |\n" for row in rows)
     page.write_text(MARK.join([before, f"\n{table}\n", after]))
@@ -115,7 +126,7 @@ def main() -> int:
         (options.work / f"{name}.json").write_text(json.dumps(result, indent=1))
         row = table_row(HOSTS[name], result)
         print(name, *row[2:], sep=" | ", flush=True)
-        misses += row[-1] == MISS
+        misses += row.count(MISS)
     if options.page:
         write_table(options.page, options.work)
     return 1 if misses else 0

@@ -72,9 +72,13 @@ OTHERS = [Member("second", PEER_ADDRESS, 2379), Member("third", PEER_ADDRESS, 23
 CLUSTER = [TESTED, *OTHERS]
 
 
+def log_flags(machine: Machine, member: Member) -> list[str]:
+    return [f"--wal-dir={machine.log}/wal"] if machine.log and member is TESTED else []
+
+
 def start_tested(machine: Machine, cluster: list[Member]) -> "subprocess.Popen[str]":
-    return machine.start(*machine.inside(*TESTED.command(machine.data, cluster)),
-                         stderr=subprocess.DEVNULL)
+    command = TESTED.command(machine.data, cluster) + log_flags(machine, TESTED)
+    return machine.start(*machine.inside(*command), stderr=subprocess.DEVNULL)
 
 
 def starts_empty(machine: Machine) -> bool:
@@ -94,7 +98,7 @@ def make_database(machine: Machine, file: Path) -> None:
 def restore(machine: Machine, database: Path) -> None:
     for member in CLUSTER:
         folder = machine.data if member is TESTED else machine.scratch
-        subprocess.run([*ETCDCTL, "snapshot", "restore", str(database),
+        subprocess.run([*ETCDCTL, "snapshot", "restore", str(database), *log_flags(machine, member),
                         *member.identity(folder, CLUSTER)], check=True, capture_output=True)
 
 

@@ -10,6 +10,8 @@ HEALTHY = [
     Host("cloud_ssd", "1 ms flushes, 600 MB/s; with `--peer`",
          disk=Disk(flush_us=1000, mb_per_s=600), peer=True),
     Host("container", "no root, 2 CPUs, 2 GiB", root=False, cpu_percent=200, memory_mib=2048),
+    Host("separate_log", "2 disks of 125 MB/s, one for the log; with `--snapshot-directory`",
+         disk=Disk(mb_per_s=125), log_disk=Disk(mb_per_s=125)),
 ]
 
 REPORTED = [

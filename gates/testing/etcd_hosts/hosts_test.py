@@ -92,8 +92,7 @@ class Shared(Modelled):
     def expect_stopped(self, why, flags=STRICT):
         self.gate("disk_at_work", *flags)
         self.assertRegex(self.rows["gradual_load"], why)
-        self.assertNotIn("write_bandwidth", self.values)
-        self.assertIn(self.rows["check_snapshot_stall_result"], ("unknown", "fail"))
+        self.expect("fail", "snapshot_stall")
 
 
 class Neighbours(Shared):
@@ -124,7 +123,7 @@ class Neighbours(Shared):
                         "unshare", "-m", "sh", "-c", 'mount --bind . /mnt && exec "$@"', "sh")
         self.machine.data /= "lost+found"
         self.expect_stopped(r"pid \d+. has db open for writing")
-        self.assertEqual(self.values["bytes_written"], 1 << 20)
+        self.assertLessEqual(self.values["bytes_written"], 16 << 20)
 
     def test_a_resting_database_of_another_user(self):
         self.build(self.SLOW, root=False)
@@ -135,7 +134,7 @@ class Neighbours(Shared):
         if Path("/proc/self/ns/pid").stat().st_ino != 0xEFFFFFFC:
             self.skipTest("needs the host's PID namespace")
         self.build()
-        self.rest_after("os.makedirs('var/log/journal'); f = open('var/log/journal/system', 'w+')")
+        (self.machine.data / "var/log").mkdir(parents=True)
         self.rest_after("os.dup2(os.open('nohup.out', os.O_CREAT | os.O_WRONLY), 2)")
         self.rest_after(f"f = open('{self.machine.scratch}/elsewhere', 'w+')")
         self.neighbour("f = open('var/log/syslog', 'ab', 0); print()\n"
@@ -153,6 +152,32 @@ class Neighbours(Shared):
         (self.machine.data / ".promtact-tmp-1-0/cluster").mkdir(parents=True)
         self.gate("direct_io")
         self.assertEqual(self.answer["exit_code"], 0)
+
+
+class Estimates(Shared):
+    def test_the_advice_for_a_slow_volume_is_worded_for_make_and_can_be_followed(self):
+        # The limit of 9 s for the log's own disk leaves room for a busy machine.
+        self.build(self.SLOW, log_disk=self.SLOW)
+        machine = self.machine
+        machine.hold_a_file()
+        done = subprocess.run([machine.promtact, "gates", "run", "disk_at_work", "--dir",
+                               machine.data, "--out", "out"], cwd=machine.scratch, text=True,
+                              stdout=subprocess.PIPE, env={"PROMTACT_MAKE_COMMAND": "make gates"})
+        self.assertRegex(done.stdout, r"(?s)NOT qualified.*FAIL +Log sync.*[(]estimate[)].*"
+                                      r"SNAPSHOT_DIRECTORY=DATA.*make gates BULK_IO=force")
+        self.assertNotIn("--bulk-io", done.stdout)
+        self.assertEqual(done.stdout.count("meta.db"), 1)
+
+        def written():
+            name = Path(run("findmnt", "-no", "SOURCE", machine.data).strip()).name
+            return int(Path(f"/sys/block/{name}/stat").read_text().split()[6]) * 512
+
+        before = written()
+        self.gate("disk_at_work", "--snapshot-size", "16MiB", "--election-timeout", "10s")
+        self.assertIn("meta.db", self.rows["gradual_load"])
+        self.assertIn("estimated_snapshot_max", self.values)
+        self.assertGreaterEqual(written() - before, self.values["bytes_written"])
+        self.assertIn("snapshot_filesystem", self.answer["verdict"]["profile"])
 
 
 class HiddenUsers(Shared):
@@ -227,10 +252,11 @@ class HiddenUsers(Shared):
 class QuietEtcd(Shared):
     """These do assert the absence of harm, so they need a machine on which etcd is stable."""
 
-    def beside_etcd(self, disk):
+    def beside_etcd(self, disk, **options):
         if not shutil.which("etcd"):
             self.skipTest("needs etcd-server")
-        self.build(disk)
+        self.build(disk, **options)
+        self.second_disk, self.machine.log = self.machine.log, None
         machine, follower = self.machine, etcd.OTHERS[0]
         for member in etcd.OTHERS:
             machine.start(*member.command(machine.scratch, etcd.CLUSTER), stderr=subprocess.DEVNULL)
@@ -242,14 +268,20 @@ class QuietEtcd(Shared):
         self.expect_stopped("etcd", flags=())
         self.assertTrue(follower.put(1))
         self.assertEqual(follower.status()["raftTerm"], term)
-        self.expect("unknown", "snapshot_stall")
-        self.assertIn("--bulk-io force", self.rows["check_snapshot_stall_remedy"])
+        self.assertIn("--bulk-io force", self.rows["check_snapshot_stall_detail"])
         return term
 
     def test_a_slow_disk_costs_the_leader_only_by_force(self):
         term = self.beside_etcd(Disk(mb_per_s=30))
         self.gate("disk_at_work", "--bulk-io", "force")
         self.assertNotEqual(etcd.OTHERS[0].status()["raftTerm"], term)
+
+    def test_a_log_on_another_disk_passes_without_harm_to_the_snapshots_disk(self):
+        term = self.beside_etcd(Disk(mb_per_s=125), log_disk=Disk(mb_per_s=125))
+        self.machine.log = self.second_disk
+        self.gate("disk_at_work")
+        self.expect("pass", "snapshot_stall")
+        self.assertEqual(etcd.OTHERS[0].status()["raftTerm"], term)
 
     def test_slow_discards(self):
         self.beside_etcd(Disk(discard_us_per_mib=30_000))

@@ -35,6 +35,7 @@ class Disk:
     iops: int = 0
     credit_mb: int = 0
     discard_us_per_mib: int = 0
+    burst_us: int = 0
 
 
 @dataclass(frozen=True)
@@ -58,6 +59,7 @@ class Host:
     limits: tuple[str, ...] = ()  # options of prlimit
     root: bool = True
     peer: bool = False
+    log_disk: Optional[Disk] = None  # a second disk, for the log alone
 
 
 def run(*words: object) -> str:
@@ -121,12 +123,16 @@ class Machine(ExitStack):
         self.wrapper: list[object] = []  # a command that runs the host's programs
         self.scratch = self._folder()
         self.data = self._folder()
+        self.log = self._folder() if host.log_disk else None
 
     def build(self, promtact: Path, model_disk: Path) -> None:
         self._mount(self.scratch, "-t", "tmpfs", "none")
         self.promtact = shutil.copy(promtact, self.scratch)  # where any user can reach it
         if self.host.disk:
-            self._add_disk(self.host.disk, model_disk)
+            self.disk = self._add_disk(self.host.disk, model_disk, self.data, "fuse")
+        if self.host.log_disk and self.log:
+            second = self._add_disk(self.host.log_disk, model_disk, self.log, "log_fuse")
+            second.send_signal(signal.SIGUSR1)
         self.data.chmod(0o777)
         self._add_network()
         if quota := self.host.cpu_percent * 1000:
@@ -152,6 +158,15 @@ class Machine(ExitStack):
                                        "count=128", "conv=fsync,notrunc", "status=none"))
         if outage := self.host.outage:
             self.repeat(outage.period - outage.seconds, partial(self._interrupt, outage))
+
+    def hold_a_file(self) -> None:
+        """Starts an idle program that has a file locked, as a container runtime does."""
+        script = 'exec 3<>"$0" && flock 3 && sync "$0" && echo && exec cat'
+        holder = self.start("sh", "-c", script, self.data / "meta.db", stdin=subprocess.PIPE,
+                            stdout=subprocess.PIPE)
+        assert holder.stdout
+        if not holder.stdout.readline():
+            raise RuntimeError("cannot lock a file on the modelled disk")
 
     def limit_io(self, unit: str, rate: int, direction: str = "write") -> None:
         """Limits the reads or writes of the modelled disk, in "iops" or "bps"."""
@@ -220,7 +235,8 @@ class Machine(ExitStack):
         self.callback(stop.set)
 
     def start_gates(self, *words: object) -> "subprocess.Popen[str]":
-        command = self.inside(self.promtact, "gates", *words, "--json", "--directory", self.data,
+        places = [self.log, "--snapshot-directory", self.data] if self.log else [self.data]
+        command = self.inside(self.promtact, "gates", *words, "--json", "--directory", *places,
                               "--out", self.scratch / "out")
         # No earlier result of this machine may count.
         environment = {**os.environ, "XDG_STATE_HOME": str(self.scratch)}
@@ -240,13 +256,14 @@ class Machine(ExitStack):
         run("mount", *words, point)
         self.callback(run, "umount", "--lazy", point)
 
-    def _add_disk(self, disk: Disk, model_disk: Path) -> None:
-        image = self.scratch / "fuse/disk"
+    def _add_disk(self, disk: Disk, model_disk: Path, point: Path,
+                  name: str) -> "subprocess.Popen[str]":
+        image = self.scratch / name / "disk"
         image.parent.mkdir()
         options = [f"-o{key}={value}" for key, value in asdict(disk).items() if key != "filesystem"]
         # Ctrl-C must not end it while the filesystem is mounted.
-        self.disk = self.start(model_disk, "-f", "-s", "-oallow_other", *options, image.parent,
-                               preexec_fn=os.setpgrp)
+        server = self.start(model_disk, "-f", "-s", "-oallow_other", *options, image.parent,
+                            preexec_fn=os.setpgrp)
         if not eventually(image.exists):
             raise RuntimeError("the modelled disk did not start")
         mount = "loop,discard" if disk.discard_us_per_mib else "loop,nodiscard"
@@ -257,7 +274,8 @@ class Machine(ExitStack):
         else:
             run("mkfs.ext4", "-q", "-b4096", "-m0", "-Enodiscard,lazy_journal_init=1", image)
             mount += ",noinit_itable"
-        self._mount(self.data, "-o", mount, image)
+        self._mount(point, "-o", mount, image)
+        return server
 
     def _add_network(self) -> None:
         holder = self.start("unshare", "-n", "sh", "-c", "echo; exec cat", stdin=subprocess.PIPE,

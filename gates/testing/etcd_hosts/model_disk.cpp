@@ -31,6 +31,7 @@ struct Model {
     long iops = 0;
     long credit_mb = 0; // transferred before mb_per_s applies
     long discard_us_per_mib = 0;
+    long burst_us = 0; // idle time that is saved up, as by a token bucket
 };
 
 Model model;
@@ -46,7 +47,8 @@ void pace(std::size_t bytes) {
     long us = model.iops > 0 ? 1'000'000 / model.iops : 0;
     if (model.mb_per_s > 0 && transferred > model.credit_mb * 1'000'000)
         us = std::max(us, static_cast<long>(bytes) / model.mb_per_s);
-    free_at = std::max(free_at, Clock::now() - microseconds{2000}) + microseconds{us};
+    free_at =
+        std::max(free_at, Clock::now() - microseconds{2000 + model.burst_us}) + microseconds{us};
     std::this_thread::sleep_until(free_at);
 }
 
@@ -106,13 +108,14 @@ int discard(const char*, int, off_t at, off_t length, fuse_file_info*) {
 } // namespace
 
 int main(int argc, char** argv) {
-    const std::array<fuse_opt, 7> options{{
+    const std::array<fuse_opt, 8> options{{
         {"size_mib=%ld", offsetof(Model, size_mib), 0},
         {"flush_us=%ld", offsetof(Model, flush_us), 0},
         {"mb_per_s=%ld", offsetof(Model, mb_per_s), 0},
         {"iops=%ld", offsetof(Model, iops), 0},
         {"credit_mb=%ld", offsetof(Model, credit_mb), 0},
         {"discard_us_per_mib=%ld", offsetof(Model, discard_us_per_mib), 0},
+        {"burst_us=%ld", offsetof(Model, burst_us), 0},
     }};
     fuse_args arguments = FUSE_ARGS_INIT(argc, argv);
     if (fuse_opt_parse(&arguments, &model, options.data(), nullptr) != 0) return 2;

@@ -21,7 +21,7 @@ enum class CheckResult : std::uint8_t {
     pass,
     not_run, // skipped, or the host cannot tell; an earlier failure of the same check stands
     warning, // unwise, but no harm was measured; the host stays qualified
-    unknown, // measured without an answer; the host is not qualified
+    unknown, // measured without an answer; the host is undecided
     fail,
 };
 /// "pass", "not run", "warning", "unknown" or "fail".

@@ -28,6 +28,9 @@ enum class Fitness : std::uint8_t { yes, untested, unknown, no };
 /// The enumerator's name.
 std::string_view to_string(Fitness fitness) noexcept;
 
+/// "qualified", "NOT qualified" or "undecided". Only `no` is NOT qualified.
+std::string answer_text(Fitness fitness);
+
 /// An answer with its reason.
 struct Assessment {
     Fitness answer = Fitness::untested;
@@ -108,7 +111,7 @@ struct HostVerdict {
     /// The worst of disk, network and failed gates; never `untested`. An untested disk makes it
     /// `unknown`. An untested network is named in the reason.
     [[nodiscard]] Assessment overall() const;
-    /// "This host is qualified: ..." or "This host is NOT qualified: ...".
+    /// "This host is qualified: ...", with answer_text() and the reason.
     [[nodiscard]] std::string headline() const;
     /// "This host is NOT qualified: 2 checks failed, 1 warning, 3 not run".
     [[nodiscard]] std::string short_headline() const;

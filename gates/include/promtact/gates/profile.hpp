@@ -44,6 +44,10 @@ struct Profile {
     std::uint64_t snapshot_bytes = std::uint64_t{256} << 20;
     std::uint64_t sync_p99_ns = 10'000'000;
     std::vector<std::uint16_t> ports{}; // sorted; a path fails if one is blocked
+    std::string snapshot_directory{};   // if the snapshots are not beside the log; is not stored
+    /// The fingerprint of that directory's filesystem, unless the log is on it too. It is filled in
+    /// by run_gates() and qualify_storage_for().
+    std::string snapshot_filesystem{};
 
     /// The default one if this release does not know the name.
     [[nodiscard]] const SystemRequirements& requirements() const;

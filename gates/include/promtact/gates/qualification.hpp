@@ -37,6 +37,7 @@ struct Qualification {
     /// One sentence: which result qualifies, or why none does and what to run.
     std::string reason{};
     std::filesystem::path campaign{}; // of the result that decided; empty when there is none
+    bool undecided = false;           // it is not qualified only for lack of a conclusive result
 };
 
 /// Decided by the newest intact result of this machine that fits kernel, device and revision.

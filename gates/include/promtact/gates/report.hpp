@@ -42,7 +42,7 @@ struct StorageSummary {
 /// One for the directory, and one more if the run tested a named block device.
 std::vector<StorageSummary> summarize_storage(const RunOutcome& outcome);
 
-/// "qualified: ..." or "NOT qualified: ...", for the tested directory.
+/// "qualified: ...", "NOT qualified: ..." or "undecided: ...", for the tested directory.
 std::string host_answer(const Qualification& qualification);
 
 /// What a row's remedy adds to that of its diagnosis, which may be nullptr.
