@@ -15,12 +15,21 @@ std::uint64_t mean_of(std::span<const std::uint64_t> values) {
     return std::reduce(values.begin(), values.end()) / values.size();
 }
 
-// Queued at once, the pieces would hold the log for the sum of their stalls. A median would miss a
-// throttle that delays only some of them, so only the longest is taken for a hiccup.
-std::uint64_t usual_piece_ns(const Round& round) {
-    std::vector<std::uint64_t> stalls = round.log.piece_ns;
+// The longest stall of a step may be a hiccup. One that recurs is the disk's behaviour.
+std::uint64_t second_longest_ns(std::span<const Round> step) {
+    std::vector<std::uint64_t> stalls;
+    for (const Round& round : step)
+        stalls.insert(stalls.end(), round.log.piece_ns.begin(), round.log.piece_ns.end());
     std::ranges::sort(stalls);
-    if (stalls.size() > 1) stalls.back() = stalls[stalls.size() - 2];
+    return stalls[stalls.size() < 2 ? 0 : stalls.size() - 2];
+}
+
+// Queued at once, the pieces would hold the log for the sum of their stalls. A median would miss a
+// throttle that delays only some of them.
+std::uint64_t mean_piece_ns(const Round& round, std::uint64_t ns_max) {
+    std::vector<std::uint64_t> stalls = round.log.piece_ns;
+    for (std::uint64_t& ns : stalls)
+        ns = std::min(ns, ns_max);
     return mean_of(stalls);
 }
 
@@ -83,7 +92,7 @@ Estimate estimate_of(std::span<const Round> rounds) {
     std::vector<std::uint64_t> pieces;
     std::vector<std::uint64_t> deletions;
     for (const Round& round : step) {
-        pieces.push_back(usual_piece_ns(round));
+        pieces.push_back(mean_piece_ns(round, second_longest_ns(step)));
         deletions.push_back(per_mib(round.log.delete_ns, round.bytes));
     }
     const std::uint64_t piece_ns =

@@ -214,8 +214,11 @@ stalls::Rows traced_rows(const std::vector<Round>& rounds, const Profile& profil
     const LogSync& slowest = std::ranges::max_element(rounds, {}, took)->slowest;
     stalls::Rows rows{.frequent = {"write_bandwidth"}};
     // The longest stall of a gradual load may be the hiccup that its estimate ignores.
-    if (!is_estimated(rounds, profile))
+    if (is_estimated(rounds, profile)) {
+        rows.frequent.emplace_back("snapshot_stall");
+    } else {
         rows.add_stall("snapshot_stall", slowest.paused_ns > slowest.took_ns / 2);
+    }
     return rows;
 }
 

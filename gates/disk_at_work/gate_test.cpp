@@ -174,6 +174,14 @@ TEST(DiskAtWorkEstimate, OneHiccupDecidesNothing) {
     }
 }
 
+TEST(DiskAtWorkEstimate, AStallThatRecursInEachFileIsNoHiccup) {
+    const Round round{
+        .bytes = 32 * mebibyte,
+        .load = {32 * mebibyte, 8 * mebibyte},
+        .log = {.piece_ns = {10 * ms, 10 * ms, 170 * ms, 10 * ms}}};
+    EXPECT_EQ(estimate_of(std::vector(2, round)).stall_ns(snapshot_bytes), 1600 * ms);
+}
+
 TEST(DiskAtWorkEstimate, AStallThatDoesNotGrowIsNotMultiplied) {
     EXPECT_LE((QueueingDisk{.ns_per_mib = 8 * ms, .queue_mib = 8}.result()), CheckResult::warning);
     EXPECT_EQ((QueueingDisk{.ns_per_mib = ms, .fixed_ns = 30 * ms}.result()), CheckResult::pass);

@@ -148,10 +148,11 @@ bool is_estimated(std::span<const Round> rounds, const Profile& profile) {
 }
 
 std::vector<Check> check_rounds(std::span<const Round> rounds, const Profile& profile) {
+    const std::string disk = profile.snapshot_directory.empty() ? "Disk" : "Snapshot disk";
     return {
         stall_check(rounds, profile),
-        bandwidth_check({"write_bandwidth", "Disk write bandwidth"}, &Bandwidth::write, rounds),
-        bandwidth_check({"read_bandwidth", "Disk read bandwidth"}, &Bandwidth::read, rounds)};
+        bandwidth_check({"write_bandwidth", disk + " write bandwidth"}, &Bandwidth::write, rounds),
+        bandwidth_check({"read_bandwidth", disk + " read bandwidth"}, &Bandwidth::read, rounds)};
 }
 
 } // namespace promtact::gates::disk_at_work

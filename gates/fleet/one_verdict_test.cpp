@@ -276,7 +276,7 @@ TEST_F(OneVerdict, ASnapshotCheckCountsOnlyForItsLayout) {
     const HostFacts facts = facts_;
     origin_.filesystem = apart.snapshot_filesystem;
     facts_.storage.device = "sdzz";
-    run({ended("direct_wal"), disk_with(ms), with_row("disk_at_work", CheckResult::fail)});
+    run({ended("direct_wal"), disk_with(20 * ms), with_row("disk_at_work", CheckResult::fail)});
     origin_ = ours;
     facts_ = facts;
 

@@ -66,7 +66,7 @@ void GateTrace::record(GateReport& report, const Rows& rows) {
     const Circumstances& known = observer_->known();
     report.parameters.push_back(
         {"sync_tracing", known.not_traced.empty() ? "BPF" : estimate_caveat(known)});
-    const bool own_load = longest_.main_wait() == own_io;
+    const bool own_load = observer_->ledger().groups[own_io].count > 0;
     for (Diagnosis& one : explain_rows(observer_->ledger(), longest_, known, rows)) {
         // Unlike the watch, the gates can test the layout that they advise.
         if (own_load && one.cause == info(own_io).cause) one.remedy = separate_log_remedy;

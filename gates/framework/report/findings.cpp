@@ -112,7 +112,7 @@ Finding finding_of(Standing standing, const Profile& profile) {
     }
     const GateRecord& record = *finding.source.record;
     if (of_another_layout(record, profile)) {
-        finding.reason = record.id + " was run only with the snapshots on another filesystem";
+        finding.reason = record.id + " was run only for another --snapshot-directory";
         finding.rows = {
             {record.id + "_profile", std::string(role.title), "another layout", "this layout",
              CheckResult::unknown,

@@ -87,7 +87,7 @@ std::string snapshot_filesystem_of(const PastRun& newest, std::span<const PastRu
     return filesystem;
 }
 
-// No log waits on a disk that the host now uses only for its snapshots. Its other results count.
+// No log waits on a disk that the host now uses only for its snapshots. Only its defects count.
 HostVerdict verdict_on_snapshot_disk(
     const PastRun& newest, std::span<const PastRun> runs, const Profile& profile) {
     const HostFacts& facts = newest.campaign->facts;
@@ -95,7 +95,9 @@ HostVerdict verdict_on_snapshot_disk(
     outcome.earlier =
         results_for({facts.kernel, facts.storage, origin_of(*newest.campaign), {}, profile}, runs);
     std::erase_if(outcome.earlier, [](const DiskResult& result) {
-        return role_of(result.gate).kind == GateRole::Kind::snapshot;
+        const GateRole::Kind kind = role_of(result.gate).kind;
+        const bool works = result.record && result.record->verdict == Verdict::pass;
+        return kind == GateRole::Kind::snapshot || (kind == GateRole::Kind::latency && works);
     });
     HostVerdict verdict = recorded_host_verdict(outcome);
     if (verdict.disk.answer == Fitness::unknown) verdict.disk = {};

@@ -164,8 +164,8 @@ class Estimates(Shared):
                                machine.data, "--out", "out"], cwd=machine.scratch, text=True,
                               stdout=subprocess.PIPE, env={"PROMTACT_MAKE_COMMAND": "make gates"})
         self.assertRegex(done.stdout, r"(?s)NOT qualified.*FAIL +Log sync.*[(]estimate[)].*"
-                                      r"SNAPSHOT_DIRECTORY=DATA.*make gates BULK_IO=force")
-        self.assertNotIn("--bulk-io", done.stdout)
+                                      r"make gates BULK_IO=force")
+        self.assertNotRegex(done.stdout, "--bulk-io|--snapshot-directory")
         self.assertEqual(done.stdout.count("meta.db"), 1)
 
         def written():
