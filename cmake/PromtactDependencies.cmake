@@ -21,7 +21,6 @@ set(PROMTACT_DEPENDENCIES
     "CLI11::CLI11|cmake:CLI11|libcli11-dev|CLI11"
     "OpenSSL::Crypto|cmake:OpenSSL|libssl-dev|libcrypto"
     "OpenSSL::SSL|cmake:OpenSSL|libssl-dev|libssl"
-    "PkgConfig::PROMETHEUS|pkg:prometheus-cpp-core>=1.0|prometheus-cpp-dev|prometheus-cpp-core"
     "Threads::Threads|cmake:Threads|libc6-dev|"
     "GTest::gtest|cmake:GTest|libgtest-dev|gtest"
     "GTest::gmock|cmake:GTest|libgmock-dev|gmock"

@@ -5,21 +5,14 @@
 #include <map>
 
 #include <promtact/base/clock.hpp>
+#include <promtact/base/metrics_text.hpp>
 #include <promtact/gates/fleet.hpp>
 
 namespace promtact::gates {
 namespace fleet_gauges {
 namespace {
 
-std::string label(std::string_view name, std::string_view value) {
-    std::string text = std::string(name) + "=\"";
-    for (const char c : value) {
-        PROMTACT_ASSERT(c != '\n');
-        if (c == '\\' || c == '"') text += '\\';
-        text += c;
-    }
-    return text + "\"";
-}
+using Labels = MetricsText::Labels;
 
 // value / 10^digits, exactly.
 std::string decimal(std::uint64_t value, std::size_t digits) {
@@ -32,21 +25,20 @@ std::string decimal(std::uint64_t value, std::size_t digits) {
 class Gauges {
   public:
     void
-    set(const std::string& name, std::string_view help, const std::string& labels,
+    set(const std::string& name, std::string_view help, const Labels& labels,
         const std::string& value) {
         Family& family = families_[name];
         family.help = help;
         family.samples.try_emplace(labels, value);
     }
     void
-    set(const std::string& name, std::string_view help, const std::string& labels,
-        std::uint64_t value) {
+    set(const std::string& name, std::string_view help, const Labels& labels, std::uint64_t value) {
         set(name, help, labels, std::to_string(value));
     }
 
     void set_all(
         const std::string& group, std::span<const Metric> metrics, const MetricValues& values,
-        const std::string& labels) {
+        const Labels& labels) {
         for (const Metric& metric : metrics) {
             const auto found = values.find(metric.key);
             if (found == values.end()) continue;
@@ -65,35 +57,31 @@ class Gauges {
     }
 
     [[nodiscard]] std::string text() const {
-        std::string out;
+        MetricsText out;
         for (const auto& [key, family] : families_) {
-            const std::string name = "promtact_" + key;
-            out.append("# HELP ").append(name).append(" ").append(family.help);
-            out.append("\n# TYPE ").append(name).append(" gauge\n");
-            for (const auto& [labels, value] : family.samples) {
-                out.append(name).append(labels.empty() ? "" : "{" + labels + "}");
-                out.append(" ").append(value).append("\n");
-            }
+            out.family("promtact_" + key, MetricsText::Type::gauge, family.help);
+            for (const auto& [labels, value] : family.samples)
+                out.sample(value, labels);
         }
-        return out;
+        return out.text();
     }
 
   private:
     struct Family {
         std::string_view help{};
-        std::map<std::string, std::string> samples{};
+        std::map<Labels, std::string> samples{};
     };
     std::map<std::string, Family> families_{};
 };
 
 void set_host(const FleetHost& host, Gauges& gauges) {
-    const std::string labels = label("host", host.name);
+    const Labels labels{{"host", host.name}};
     gauges.set(
         "host_qualified", "1 if the host is qualified", labels,
         host.status == HostStatus::qualified ? 1U : 0U);
     gauges.set(
         "host_status", "1 for the host's status",
-        labels + "," + label("status", to_string(host.status)), 1U);
+        {{"host", host.name}, {"status", std::string(to_string(host.status))}}, 1U);
     if (!host.verdict) return;
     gauges.set(
         "host_outliers", "measurements and settings that differ from the fleet's", labels,
@@ -112,22 +100,21 @@ void set_host(const FleetHost& host, Gauges& gauges) {
 } // namespace fleet_gauges
 
 std::string fleet_prometheus(const Fleet& fleet) {
-    using fleet_gauges::label;
     fleet_gauges::Gauges gauges;
     gauges.set(
-        "fleet_qualified", "1 if every host is qualified", "",
+        "fleet_qualified", "1 if every host is qualified", {},
         fleet.overall().answer == Fitness::yes ? 1U : 0U);
     for (const HostStatus status : host_statuses) {
         gauges.set(
-            "fleet_hosts", "hosts by status", label("status", to_string(status)),
+            "fleet_hosts", "hosts by status", {{"status", std::string(to_string(status))}},
             fleet.count(status));
     }
     for (const FleetHost& host : fleet.hosts)
         fleet_gauges::set_host(host, gauges);
     for (const FleetPath& path : fleet.paths) {
         const PathVerdict& measured = path.measured;
-        const std::string labels = label("from", path.from) + "," + label("to", path.to) + "," +
-                                   label("address", measured.address);
+        const MetricsText::Labels labels{
+            {"from", path.from}, {"to", path.to}, {"address", measured.address}};
         gauges.set(
             "path_passed", "1 if the path passed", labels,
             measured.fitness.answer == Fitness::yes ? 1U : 0U);

@@ -12,8 +12,7 @@ if(TARGET PkgConfig::DW)
 endif()
 # The packages of the other code in the file: the compiler's default libraries, and headers.
 string(REGEX MATCH "^[0-9]+" gcc "${CMAKE_CXX_COMPILER_VERSION}")
-set(packages libc6-dev libstdc++-${gcc}-dev libasio-dev libcli11-dev libfmt-dev libxxhash-dev nlohmann-json3-dev
-             prometheus-cpp-dev)
+set(packages libc6-dev libstdc++-${gcc}-dev libasio-dev libcli11-dev libfmt-dev libxxhash-dev nlohmann-json3-dev)
 
 set(lacking)
 set(static_libraries)
@@ -47,7 +46,7 @@ if(lacking)
   return()
 endif()
 
-add_library(promtact_replacements STATIC EXCLUDE_FROM_ALL metrics_text.cpp)
+add_library(promtact_replacements STATIC EXCLUDE_FROM_ALL)
 promtact_settings(promtact_replacements)
 promtact_use(PUBLIC promtact_replacements promtact::base)
 set_source_files_properties(crc32c_avx512.cpp PROPERTIES COMPILE_OPTIONS "-mavx512f;-mvpclmulqdq")
@@ -60,7 +59,7 @@ else()
   target_sources(promtact_replacements PRIVATE crc32c.cpp crc32c_avx512.cpp)
   promtact_bench(portable FILES crc32c_bench.cpp DEPENDS promtact_replacements PkgConfig::ISAL)
 endif()
-promtact_test(portable FILES replacements_test.cpp DEPENDS promtact_replacements PkgConfig::ISAL PkgConfig::PROMETHEUS)
+promtact_test(portable FILES replacements_test.cpp DEPENDS promtact_replacements PkgConfig::ISAL)
 
 # Appends the archives of our libraries that <target> links, directly or not, to own_libraries.
 function(promtact_own_libraries target)

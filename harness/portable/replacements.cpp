@@ -1,12 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// The symbols that Promtact takes from fmt, ISA-L and prometheus-cpp, for which Debian has no
-// static archive. Defining them at link time lets the portable file reuse every other object.
+// The symbols that Promtact takes from fmt and ISA-L, for which Debian has no static archive.
+// Defining them at link time lets the portable file reuse every other object.
 #include <locale>
-#include <sstream>
-
-#include <prometheus/text_serializer.h>
 
 #include <fmt/format-inl.h>
 #include <isa-l/crc.h>
@@ -14,7 +11,6 @@
 #include <promtact/base/assert.hpp>
 
 #include "portable/crc32c.hpp"
-#include "portable/metrics_text.hpp"
 
 // format-inl.h defines fmt's functions. Its other headers declare these templates extern.
 template fmt::detail::thousands_sep_result<char>
@@ -29,15 +25,4 @@ fmt::detail::dragonbox::to_decimal<double>(double) noexcept;
 unsigned int crc32_iscsi(unsigned char* buffer, int len, unsigned int init_crc) {
     PROMTACT_ASSERT(len >= 0);
     return promtact::portable::crc32c_update(init_crc, buffer, static_cast<std::size_t>(len));
-}
-
-std::string prometheus::Serializer::Serialize(const std::vector<MetricFamily>& families) const {
-    std::ostringstream out;
-    Serialize(out, families);
-    return out.str();
-}
-
-void prometheus::TextSerializer::Serialize(
-    std::ostream& out, const std::vector<MetricFamily>& metrics) const {
-    out << promtact::portable::metrics_text(metrics);
 }

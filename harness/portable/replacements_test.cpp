@@ -1,20 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// This program links the real ISA-L and prometheus-cpp, and compares the replacements with them.
+// This program links the real ISA-L, and compares the replacement with it.
 #include <array>
 #include <cstring>
-#include <limits>
 #include <vector>
-
-#include <prometheus/text_serializer.h>
 
 #include <gtest/gtest.h>
 #include <isa-l/crc.h>
 
 #include "portable/crc32c.hpp"
 #include "portable/crc32c_fold.hpp"
-#include "portable/metrics_text.hpp"
 
 #if defined(__x86_64__)
 #include <wmmintrin.h>
@@ -93,28 +89,6 @@ TEST(PortableCrc32c, FoldingAgreesWithIsal) {
     if (can_fold()) expect_as_isal(crc32c_folded, fold_bytes_min);
 }
 #endif
-
-TEST(PortableMetrics, AreByteForByteThoseOfPrometheusCpp) {
-    using Type = prometheus::MetricType;
-    using Limits = std::numeric_limits<double>;
-    std::vector<prometheus::ClientMetric> metrics;
-    for (const double value :
-         {0.0, 1.0, -2.5, 0.1, 1.0 / 3, 64e-6, 9007199254740993.0, 1.8e19, Limits::lowest(),
-          Limits::infinity(), -Limits::infinity(), Limits::quiet_NaN()}) {
-        prometheus::ClientMetric& metric = metrics.emplace_back();
-        metric.counter.value = value;
-        metric.gauge.value = value * 2;
-        metric.histogram = {UINT64_MAX, value, {{3, 0.000128}, {UINT64_MAX, Limits::infinity()}}};
-    }
-    metrics[1].label = {{"peer", "2"}};
-    metrics[2].label = {{"empty", ""}, {"odd", "a\"b\\c\nd é"}};
-    const std::vector<prometheus::MetricFamily> families{
-        {"a_total", "A counter.", Type::Counter, metrics},
-        {"b", "", Type::Gauge, metrics},
-        {"c_seconds", "A histogram.", Type::Histogram, metrics},
-        {"d", "No samples.", Type::Gauge, {}}};
-    EXPECT_EQ(metrics_text(families), prometheus::TextSerializer().Serialize(families));
-}
 
 } // namespace
 } // namespace promtact::portable

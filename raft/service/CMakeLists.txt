@@ -24,7 +24,7 @@ promtact_library(raft_service UNIT raft/service SOURCES
   disk/plain_files.cpp disk/store_files.cpp disk/witness_file.cpp replica/rollback.cpp replica/witness.cpp
   disk/lineage.cpp replica/fork_watch.cpp
   DEPENDS promtact::raft_wire
-  PRIVATE promtact::raft_kv promtact::raft_store promtact::wal_tools ${ring} PkgConfig::PROMETHEUS Threads::Threads)
+  PRIVATE promtact::raft_kv promtact::raft_store promtact::wal_tools ${ring} Threads::Threads)
 if(NOT TARGET promtact_raft_service)
   return()
 endif()

@@ -2,11 +2,11 @@
 // Copyright the Promtact authors
 //
 // What a member reports about itself: status, readiness and metrics.
+#include <array>
 #include <bit>
-#include <limits>
+#include <charconv>
 
-#include <prometheus/metric_family.h>
-#include <prometheus/text_serializer.h>
+#include <promtact/base/metrics_text.hpp>
 
 #include "replica/replica.hpp"
 
@@ -15,40 +15,46 @@ namespace {
 
 constexpr std::chrono::microseconds first_bucket{64};
 
-double seconds_of(std::chrono::nanoseconds time) {
-    return std::chrono::duration<double>(time).count();
+/// Dashboards select a bucket by the text of its bound, such as 6.4e-05, so this format must stay.
+std::string seconds_of(std::chrono::nanoseconds time) {
+    const double seconds = std::chrono::duration<double>(time).count();
+    std::array<char, 32> text{};
+    const auto [end, error] = std::to_chars(
+        text.data(), text.data() + text.size(), seconds, std::chars_format::general, 16);
+    PROMTACT_ASSERT(error == std::errc{});
+    return {text.data(), end};
 }
 
 /// Collects samples at scrape time, so the request path pays only for plain integer counters.
 struct Samples {
-    std::vector<prometheus::MetricFamily> families{};
+    using Labels = MetricsText::Labels;
+    using Type = MetricsText::Type;
+    MetricsText page{};
 
     /// Names that end in _total are counters. Samples of one family are added in a row.
-    prometheus::ClientMetric& sample(const char* name, const char* help, double value) {
-        using Type = prometheus::MetricType;
-        const Type type = std::string_view(name).ends_with("_total") ? Type::Counter : Type::Gauge;
-        if (families.empty() || families.back().name != name)
-            families.push_back({name, help, type, {}});
-        prometheus::ClientMetric& metric = families.back().metric.emplace_back();
-        metric.counter.value = metric.gauge.value = value;
-        return metric;
+    void sample(
+        std::string_view name, const char* help, std::string_view value,
+        const Labels& labels = {}) {
+        page.family(name, name.ends_with("_total") ? Type::counter : Type::gauge, help);
+        page.sample(value, labels);
     }
 
-    prometheus::ClientMetric& add(const char* name, const char* help, std::uint64_t value) {
-        return sample(name, help, static_cast<double>(value));
+    void add(const char* name, const char* help, std::uint64_t value, const Labels& labels = {}) {
+        sample(name, help, std::to_string(value), labels);
     }
 
     void add(const char* name, const char* help, const Latencies& latencies) {
-        auto& histogram = sample(name, help, 0).histogram;
-        families.back().type = prometheus::MetricType::Histogram;
-        histogram.sample_sum = seconds_of(latencies.sum);
+        std::vector<MetricsText::Bucket> buckets;
+        std::uint64_t total = 0;
         auto bound = first_bucket;
         for (const std::uint64_t count : latencies.buckets) {
-            histogram.sample_count += count;
-            histogram.bucket.push_back({histogram.sample_count, seconds_of(bound)});
+            total += count;
+            buckets.push_back({seconds_of(bound), total});
             bound *= 2;
         }
-        histogram.bucket.back().upper_bound = std::numeric_limits<double>::infinity();
+        buckets.pop_back(); // the last one has no bound
+        page.family(name, Type::histogram, help);
+        page.histogram(buckets, total, seconds_of(latencies.sum));
     }
 };
 
@@ -61,7 +67,7 @@ void add_process(Samples& out, const NetworkStats& network, const ProcessUsage& 
     if (network.certificate_expiry != 0) {
         out.sample(
             "promtact_certificate_expiry_timestamp_seconds", "Of our certificate or its CA.",
-            static_cast<double>(network.certificate_expiry));
+            std::to_string(network.certificate_expiry));
     }
     out.sample("process_cpu_seconds_total", "CPU time used.", seconds_of(usage.cpu));
     if (usage.resident_bytes != 0)
@@ -69,8 +75,9 @@ void add_process(Samples& out, const NetworkStats& network, const ProcessUsage& 
 }
 
 void add_status(Samples& out, const wire::NodeStatus& node) {
-    out.add("promtact_build_info", "Version and WAL backend.", 1).label = {
-        {"version", node.version}, {"storage", node.storage}};
+    out.add(
+        "promtact_build_info", "Version and WAL backend.", 1,
+        {{"version", node.version}, {"storage", node.storage}});
     out.add("promtact_ready", "1 if /readyz succeeds.", node.ready);
     out.add("promtact_has_leader", "1 if a leader is known.", node.leader != 0);
     out.add("promtact_is_leader", "1 on the leader.", node.leader == node.id);
@@ -83,13 +90,15 @@ void add_status(Samples& out, const wire::NodeStatus& node) {
     out.add("promtact_keys", "Stored keys.", node.keys);
     out.add("promtact_sessions", "Open client sessions.", node.sessions);
     for (const wire::Member& member : node.members) {
-        out.add("promtact_peer_connected", "1 if the member is reachable.", member.connected)
-            .label = {{"peer", std::to_string(member.id)}};
+        out.add(
+            "promtact_peer_connected", "1 if the member is reachable.", member.connected,
+            {{"peer", std::to_string(member.id)}});
     }
     if (node.leader != node.id) return;
     for (const wire::Member& member : node.members) {
-        out.add("promtact_peer_match_index", "Last index durable on the member.", member.match)
-            .label = {{"peer", std::to_string(member.id)}};
+        out.add(
+            "promtact_peer_match_index", "Last index durable on the member.", member.match,
+            {{"peer", std::to_string(member.id)}});
     }
 }
 
@@ -192,9 +201,10 @@ std::string Replica::metrics() const {
     std::uint64_t requests = in_flight_;
     std::uint64_t busy = 0;
     for (const auto& [kind, count] : counters_.responses) {
-        out.add("promtact_responses_total", "Responses by operation and status.", count).label = {
-            {"op", std::string(to_string(kind.first))},
-            {"status", std::string(to_string(kind.second))}};
+        out.add(
+            "promtact_responses_total", "Responses by operation and status.", count,
+            {{"op", std::string(to_string(kind.first))},
+             {"status", std::string(to_string(kind.second))}});
         requests += count;
         if (kind.second == Status::overloaded) busy += count;
     }
@@ -236,7 +246,7 @@ std::string Replica::metrics() const {
     out.add("promtact_snapshot_failures_total", "Failed file calls.", snapshots_.failures());
     out.add("promtact_cloned_members", "Members that run twice.", admission_.warnings().size());
     add_process(out, network_.stats(), host_.usage());
-    return prometheus::TextSerializer().Serialize(out.families);
+    return out.page.text();
 }
 
 } // namespace promtact::service
