@@ -35,8 +35,8 @@ class Setup(unittest.TestCase):
         (root / "repository/Packages").write_text(
             self.package("promtact-old", "3:1.0") + self.package("promtact-new", "2.0"))
 
-    def package(self, name, version):
-        control = (f"Package: {name}\nVersion: {version}\nArchitecture: all\n"
+    def package(self, name, version, relations=""):
+        control = (f"Package: {name}\nVersion: {version}\nArchitecture: all\n{relations}"
                    "Maintainer: Promtact\nDescription: empty\n")
         (self.root / "package/DEBIAN/control").write_text(control)
         path = self.root / f"repository/{name}.deb"
@@ -45,8 +45,10 @@ class Setup(unittest.TestCase):
         return (f"{control}Filename: ./{path.name}\nSize: {path.stat().st_size}\n"
                 f"SHA256: {hashlib.sha256(path.read_bytes()).hexdigest()}\n\n")
 
-    def start(self, rows, *flags):
-        (self.root / "list").write_text("".join(f"{row} build required a test\n" for row in rows))
+    def start(self, rows, *flags, optional=()):
+        (self.root / "list").write_text(
+            "".join(f"{row} build required a test\n" for row in rows)
+            + "".join(f"{row} build optional a test\n" for row in optional))
         return self.enterContext(subprocess.Popen(
             [".ci/setup", "--list", self.root / "list", *flags], env=self.env, text=True,
             stdout=subprocess.PIPE, stderr=subprocess.STDOUT))
@@ -87,6 +89,37 @@ class Setup(unittest.TestCase):
 
     def test_takes_the_alternative_that_is_new_enough(self):
         self.finish(self.start(["promtact-old|promtact-new 2"]), 0, ["promtact-new"])
+
+    def install_what_conflicts_with_promtact_rival(self):
+        with open(self.root / "repository/Packages", "a") as index:
+            index.write(self.package("users-library", "1")
+                        + self.package("users-tool", "1", "Depends: users-library\n")
+                        + self.package("other-library", "1", "Conflicts: users-library\n")
+                        + self.package("promtact-rival", "1", "Depends: other-library\n"))
+        installed = ["users-library", "users-tool"]
+        self.finish(self.start(["users-tool 1"]), 0, installed)
+        return installed
+
+    def test_names_a_conflict_and_changes_nothing(self):
+        installed = self.install_what_conflicts_with_promtact_rival()
+        for flags in ([], ["--check"]):
+            process = self.start(["promtact-new 2", "promtact-rival 1"], *flags)
+            output = self.finish(process, 1, installed)
+            self.assertIn("promtact-rival would remove users-tool users-library\n", output)
+            self.assertNotIn("promtact-new would", output)
+
+    def test_leaves_out_only_the_optional_package_that_conflicts(self):
+        installed = self.install_what_conflicts_with_promtact_rival()
+        process = self.start(["promtact-new 2"], optional=["promtact-rival 1", "promtact-old 1"])
+        output = self.finish(process, 0, ["promtact-new", "promtact-old", *installed])
+        self.assertIn("promtact-rival would remove", output)
+
+    def test_keeps_unused_packages_that_apt_is_set_to_remove(self):
+        self.finish(self.start(["promtact-old 1"]), 0, ["promtact-old"])
+        subprocess.run(["apt-mark", "-qq", "auto", "promtact-old"], env=self.env, check=True)
+        with open(self.root / "apt.conf", "a") as settings:
+            settings.write('APT::Get::AutomaticRemove "true";\n')
+        self.finish(self.start(["promtact-new 2"]), 0, ["promtact-new", "promtact-old"])
 
     def test_shows_root_the_error_of_apt(self):
         output = self.finish(self.start(["promtact-absent 1"]), 1, [])

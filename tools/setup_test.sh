@@ -24,7 +24,7 @@ expect() {
   exit 1
 }
 expect 0 '^$' --for build
-expect 1 'apt-get install --no-install-recommends promtact-needed$' --for test
+expect 1 'apt-get install --no-remove --no-install-recommends promtact-needed$' --for test
 expect 1 'missing: dpkg 9999 or later' --for lint
 expect 2 'takes build, test, suite or lint' --for gates
 
