@@ -105,6 +105,8 @@ CASES = [
      "base/x.cpp", HEAD + '#include "../uring/y.hpp"\n', "climbs out"),
     ("includes", {"base/x.cpp": HEAD}, "base/x.cpp", HEAD + '#include "missing.hpp"\n',
      "not a file of this unit"),
+    ("includes", {"base/x.cpp": "#include <fmt/ranges.h>\nauto x = fmt::join(a, b);\n"},
+     "base/x.cpp", "#include <fmt/format.h>\nauto x = fmt::join(a, b);\n", "fmt 11"),
     ("includes", {BASE_HEADER: HPP}, BASE_HEADER, HEAD + "int x();\n", "#pragma once"),
     ("includes", {BASE_HEADER: HPP}, "base/include/other/x.hpp", HPP, "public headers live"),
     ("includes", {BASE_HEADER: HPP}, "base/x.cpp", HEAD + "#include <promtact/base/gone.hpp>\n",

@@ -14,6 +14,7 @@
 #include <sys/mman.h>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "disk_internal.hpp"
 
