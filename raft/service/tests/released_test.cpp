@@ -35,7 +35,9 @@ constexpr Release releases[] = {
     {"be205ec9", "be205ec9000000000000000000000001", "b44e3bc2edcd2556fe552adbb79b24a6",
      "ffe1a8f81c5bfe9410061e0731430137", false, true},
     {"bc3a1aec", "bc3a1aec000000000000000000000001", "ddb5dadb298b4ef6669c655ae630c136",
-     "5600a92bf58c2c8dd24e44424a097598", false, true}};
+     "5600a92bf58c2c8dd24e44424a097598", false, true},
+    {"e1ec4944", "e1ec4944000000000000000000000001", "822ff82daeeb2fb9f4086c13c6086c84",
+     "a6dd6708e0b69e5230f8e0426ca6d86a", false, true}};
 
 struct ServiceReleased : Service, ::testing::WithParamInterface<std::size_t> {
     const Release& release = releases[GetParam()];
