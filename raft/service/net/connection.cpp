@@ -270,8 +270,8 @@ void Server::fail(const ConnectionRef& c, const Error& error) {
     c->ending = true;
     c->input.clear();
     queue(c);
-    if (error.code == Errc::cancelled) return; // an orderly TLS shutdown
-    report(*c, error.context);
+    if (error.code == Errc::cancelled) return;               // an orderly TLS shutdown
+    if (error.code != Errc::busy) report(*c, error.context); // see Node::on_hello()
     if (c->dialled) {
         links_[c->member].next_dial = now_ + std::chrono::seconds(1);
         c->refusal = error.context;

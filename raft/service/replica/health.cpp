@@ -32,24 +32,37 @@ std::string name_members(const std::vector<raft::NodeId>& ids) {
     return strings::joined(names);
 }
 
-std::string describe_wait(const raft::Core& core, const Network& network, raft::NodeId ahead) {
+/// A restore can lose writes, so it is advised only when nothing else explains the wait.
+std::string describe_wait(
+    const raft::Core& core, const Network& network, raft::NodeId ahead,
+    const std::set<raft::NodeId>& full_disks) {
     const raft::Configuration& members = core.configuration();
     const auto reachable = [&](raft::NodeId id) {
         return id == core.id() || network.connected(id);
     };
     std::vector<raft::NodeId> absent;
-    for (const raft::NodeId id : members_of(members))
-        if (members.is_voter(id) && !reachable(id)) absent.push_back(id);
+    std::vector<raft::NodeId> full;
+    for (const raft::NodeId id : members_of(members)) {
+        if (!members.is_voter(id)) continue;
+        if (!reachable(id)) absent.push_back(id);
+        if (reachable(id) && full_disks.contains(id)) full.push_back(id);
+    }
+    const bool quorum = absent.empty() || has_quorum(members, reachable);
+    if (quorum && !full.empty())
+        return "no leader: the disk is full on " + name_members(full) + "; free some space there";
+    // Any follower can lag. If the voter that is ahead cannot be elected, it says why itself.
+    const bool lags = ahead != core.id() && members.is_voter(ahead) && reachable(ahead);
     const auto& awaited = core.awaited_voters();
-    const bool damaged = awaited || core.possible_loss() || ahead != raft::no_node;
+    const bool damaged = awaited || core.possible_loss() || (ahead != raft::no_node && !lags);
     if (!absent.empty()) {
-        const bool quorum = has_quorum(members, reachable);
         return "no leader: waiting for " + name_members(absent) +
                (damaged && quorum
                     ? ", which may hold entries that a damaged or rolled-back log lacks"
                     : "") +
                (damaged || !quorum ? lost_member_advice : "");
     }
+    if (lags && !damaged)
+        return "no leader: waiting for " + name_members({ahead}) + ", which has later entries";
     if (!damaged || !members.contains(core.id())) return "no leader";
     std::string why = "logs are damaged, and no member is known to hold every entry";
     if (ahead != raft::no_node) {
@@ -154,6 +167,11 @@ void Health::on_tick(
     watch_election(core, network, ahead, now);
 }
 
+void Health::note_disk(raft::NodeId member, bool full) {
+    full_disks_.erase(member);
+    if (full) full_disks_.insert(member);
+}
+
 void Health::watch_disk(std::optional<Time> write_began, Time now) {
     const bool moved = std::exchange(oldest_write_, write_began) != write_began || !write_began;
     const LogField waited{"waited_ms", whole_milliseconds(now - disk_moved_)};
@@ -213,7 +231,7 @@ void Health::watch_election(
     }
     if (!leaderless_since_) leaderless_since_ = now;
     if (now - *leaderless_since_ < 3 * election_timeout_) return; // an ordinary election
-    std::string reason = describe_wait(core, network, ahead);
+    std::string reason = describe_wait(core, network, ahead, full_disks_);
     if (reason == no_leader_) return;
     no_leader_ = std::move(reason);
     log_event(

@@ -7,6 +7,7 @@
 #include <chrono>
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 
@@ -37,6 +38,8 @@ class Health {
     void on_tick(
         const raft::Core& core, const Network& network, std::optional<Time> write_began,
         raft::NodeId ahead, Time now);
+    /// Records whether the disk of a member, which may be this one, is full.
+    void note_disk(raft::NodeId member, bool full);
     /// Checks member.json every 4 election timeouts.
     void watch_identity(DataDirectory& directory, Time now);
     /// True, at most once in 10 election timeouts, if this leader has a `fault`, or if its disk is
@@ -87,6 +90,7 @@ class Health {
     Time commit_moved_{};
     std::string commit_stall_{};
 
+    std::set<raft::NodeId> full_disks_{};
     std::optional<Time> leaderless_since_{};
     std::string no_leader_ = "no leader";
 };

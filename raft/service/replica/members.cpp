@@ -63,6 +63,21 @@ Result<void> Replica::check_instances(const wire::Hello& hello) {
     PROMTACT_UNREACHABLE();
 }
 
+/// Voters also dial joining nodes that nobody has added. Storing such a hello would use up the
+/// node's id, or bind the node to whichever cluster called first. So a member stores the instance
+/// only once the node is added, and the node follows only a member that has stored it.
+Result<void> Replica::check_joining(const wire::Hello& hello) {
+    const Identity& ours = directory_.identity();
+    if (ours.origin == 0 &&
+        std::ranges::count(hello.instances, ours.member, &wire::Instance::member) == 0)
+        return Error{Errc::busy, 0, member_name(hello.from) + " does not know this node yet"};
+    if (hello.origin != 0 || core_.configuration().contains(hello.from) ||
+        ours.instances.contains(hello.from))
+        return {};
+    founding_.answered(hello.from);
+    return Error{Errc::busy, 0, "it is not a member; `member add` lets it join"};
+}
+
 void Replica::write_hello(wire::Bytes& out) const {
     const Identity& ours = directory_.identity();
     const wire::NodeConfig& self = *cluster_.find(ours.member);
@@ -148,7 +163,7 @@ Result<std::uint64_t> Replica::on_hello(const wire::Frame& frame, std::uint64_t 
         const std::string why =
             sender + " started from another backup or with other founding members";
         // Otherwise founders that missed a restore would elect a leader and serve an empty store.
-        if (core_.term() == 0) {
+        if (core_.term() == 0 && !cluster_.find(ours.member)->join) {
             Identity refused = directory_.identity();
             refused.refusal = "is empty, but " + why + "; delete it and restore the same backup";
             stop_on(directory_.save_identity(refused));
@@ -162,6 +177,7 @@ Result<std::uint64_t> Replica::on_hello(const wire::Frame& frame, std::uint64_t 
         ours.instances.emplace(instance.member, instance.number);
     if (!ours.instances.contains(hello.from) || ours.instances.size() > wire::instances_max)
         return refusal(sender + " sent an invalid list of instances");
+    PROMTACT_TRY(check_joining(hello));
     if (ours != directory_.identity()) PROMTACT_TRY(learn_identity(ours));
     if (wire::parse_address(hello.client_address)) advertised_[hello.from] = hello.client_address;
     founding_.answered(hello.from);

@@ -77,6 +77,7 @@ class Node {
     // Inputs only queue work for turn(). After an error the connection must be closed.
     virtual void on_request(ConnectionId client, const wire::Frame& frame) = 0;
     /// Returns the sender's id, which must equal `expected` unless that is 0.
+    /// After `busy`, close the connection without a warning: one side has yet to join.
     virtual Result<std::uint64_t> on_hello(const wire::Frame& frame, std::uint64_t expected) = 0;
     /// After a valid hello. A later turn() admits or refuses the connection.
     virtual void on_peer_opened(ConnectionId connection, PeerOrigin origin) = 0;

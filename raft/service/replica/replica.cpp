@@ -126,6 +126,7 @@ void Replica::on_tick() {
     watch_quota();
     if (ticks_ % (cluster_.election_ticks / 2) == 0) send_reports();
     const bool writing = !batches_begun_.empty() && !store().log().disk_full();
+    health_.note_disk(options_.id, store().log().disk_full());
     health_.on_tick(
         core_, network_, writing ? std::optional(batches_begun_.front().second) : std::nullopt,
         member_ahead(), now());

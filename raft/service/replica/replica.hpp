@@ -149,6 +149,7 @@ class Replica final : public Node {
     [[nodiscard]] std::string describe_process() const;
     Error stop_as_wiped(const std::string& witness);
     Result<void> check_instances(const wire::Hello& hello);
+    Result<void> check_joining(const wire::Hello& hello);
     [[nodiscard]] wire::Member address_of(raft::NodeId id) const;
     [[nodiscard]] std::vector<raft::NodeId> outsiders_to_dial() const;
     Result<void> note_addresses(const std::vector<raft::Entries>& runs);

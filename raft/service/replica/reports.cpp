@@ -23,6 +23,7 @@ Result<void> Replica::on_report(std::uint64_t member, const wire::Frame& frame) 
     digests_.hear(member, report);
     unfit_.erase(member);
     if (report.unfit_to_lead) unfit_.insert(member);
+    health_.note_disk(member, report.disk_full);
     quota_.set(member, report.quota_bytes);
     quota_.update(core_.configuration());
     const auto& known = directory_.identity().instances;
@@ -53,7 +54,8 @@ wire::Report Replica::own_report() const {
         .quota_bytes =
             cluster_.quota_bytes ? *cluster_.quota_bytes : host_.default_quota(directory_.path()),
         .unfit_to_lead = !why_unfit_to_lead().empty(),
-        .process = process_};
+        .process = process_,
+        .disk_full = store().log().disk_full()};
     for (const auto& [member, number] : directory_.identity().instances)
         report.instances.push_back({member, number});
     witness_.add_to(report);

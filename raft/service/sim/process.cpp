@@ -264,7 +264,10 @@ Result<void> Process::on_peer_frame(ConnectionId id, Stream& stream, const wire:
         world_.violate("members send only frames that their peers accept", "on the peer port");
         return Error{Errc::format, 0, "unexpected kind of frame on the peer port"};
     }
-    PROMTACT_TRY_ASSIGN(stream.member, node_->on_hello(frame, stream.member));
+    Result<std::uint64_t> member = node_->on_hello(frame, stream.member);
+    // A node that has yet to join has answered too.
+    if (!member && member.error().code == Errc::busy) conduct_.on_hello(stream.member);
+    PROMTACT_TRY_ASSIGN(stream.member, std::move(member));
     stream.introduced = true;
     conduct_.on_hello(stream.member);
     node_->on_peer_opened(

@@ -2,6 +2,8 @@
 // Copyright the Promtact authors
 #include <filesystem>
 
+#include <promtact/service/backup.hpp>
+
 #include "fixture_internal.hpp"
 #include "replica/instances.hpp"
 
@@ -15,6 +17,9 @@ struct ServiceFounding : Service {
         declare(id);
         node(id).join = true;
         start(id);
+        add_voter(id);
+    }
+    void add_voter(std::uint64_t id) {
         for (const Op op : {Op::member_add, Op::member_promote}) {
             ASSERT_TRUE(user()
                             .call(
@@ -115,6 +120,47 @@ TEST_F(ServiceFounding, ARetiredFounderLeavesTheFileAndFreesItsAddresses) {
     ASSERT_TRUE(user().call(add).ok());
     EXPECT_TRUE(user().call({.op = Op::member_promote, .member = 4}).ok());
     EXPECT_EQ(user().get("owner").value, "first");
+}
+
+TEST_F(ServiceFounding, AStartBeforeMemberAddDoesNotUseUpTheId) {
+    declare(2);
+    node(2).join = true;
+    start(2);
+    ASSERT_TRUE(logs("serving"));
+    launch();
+    ASSERT_TRUE(logs("`member add` lets it join"));
+    for (const std::uint64_t id : {1U, 2U})
+        EXPECT_EQ(metric("promtact_connections_dropped_total", id), 0);
+    stop(2);
+    fs::remove_all(node(2).data_dir);
+    join(2);
+    stop(2);
+    fs::remove_all(node(2).data_dir);
+    start(2);
+    EXPECT_THAT(exit_of(2).context, HasSubstr("was wiped")) << "now it was a member";
+}
+
+TEST_F(ServiceFounding, AMemberThatMissedARestoreDoesNotCaptureAJoiningNode) {
+    launch(3);
+    lead(1);
+    ASSERT_TRUE(user().put("k", "v").ok());
+    for (const std::uint64_t id : {3U, 2U, 1U})
+        stop(id);
+    ASSERT_TRUE(backup_data_directory(node().data_dir, directory / "backup"));
+    for (const std::uint64_t id : {1U, 2U}) {
+        fs::remove_all(node(id).data_dir);
+        ASSERT_TRUE(restore_backup(directory / "backup", node(id).data_dir));
+    }
+    launch(2);
+    ASSERT_TRUE(user().call({.op = Op::member_remove, .member = 3}).ok());
+    declare(4); // only in the files of 3 and 4, so the old member is the first to call
+    node(4).join = true;
+    start(4);
+    ASSERT_TRUE(eventually([&] { return status(4).role == "joining"; }));
+    start(3);
+    ASSERT_TRUE(logs("`member add` lets it join"));
+    add_voter(4);
+    EXPECT_TRUE(eventually([&] { return status(4).ready && status(4).keys == 1; }));
 }
 
 struct ServiceLeftovers : ServiceFounding {

@@ -104,6 +104,67 @@ TEST_F(ServiceStorage, ASlowFollowerUnderLoadNeedsOnlyOneSnapshot) {
     EXPECT_EQ(status(3).snapshots_installed, 1U);
 }
 
+TEST_F(ServiceStorage, DisksThatFillInTurnAreNamedAndNoRestoreIsAdvised) {
+    io = IoMode::pwrite;
+    calls.pwrite = [](int fd, const void* data, size_t size, off_t offset) -> ssize_t {
+        if (!faulty || !is_snapshot(fd)) return ::pwrite(fd, data, size, offset);
+        errno = ENOSPC;
+        return -1;
+    };
+    static std::atomic<int> last_full_member;
+    calls.fallocate = [](int fd, int mode, off_t offset, off_t size) {
+        const fs::path wal = fs::read_symlink("/proc/self/fd/" + std::to_string(fd)).parent_path();
+        if (!faulty || std::atoi(wal.parent_path().filename().c_str()) > last_full_member)
+            return ::fallocate(fd, mode, offset, size);
+        errno = ENOSPC;
+        return -1;
+    };
+    launch(3);
+    skip_log();
+    client::Options options = *client::options_for(file);
+    options.timeout = 200ms;
+    client::Client impatient(options);
+    const auto write_until_logged = [&](const std::string& text) {
+        return eventually([&] {
+            static_cast<void>(impatient.put("k", std::string(200'000, 'v')).ok());
+            const std::scoped_lock lock(mutex);
+            return log.find(text) != std::string::npos;
+        });
+    };
+    last_full_member = 1;
+    faulty = true;
+    ASSERT_TRUE(write_until_logged("the disk is full"));
+    ASSERT_TRUE(user().put("ahead", "v").ok());
+    last_full_member = 3;
+    EXPECT_TRUE(
+        write_until_logged(R"(node=1 reason="no leader: the disk is full on member 1, member)"));
+    faulty = false;
+    EXPECT_TRUE(user().put("k", "v").ok());
+    const std::scoped_lock lock(mutex);
+    EXPECT_THAT(log.substr(log_skipped), ::testing::Not(HasSubstr("backup restore")));
+}
+
+TEST_F(ServiceStorage, AMemberThatLagsBehindStalledDisksAdvisesNoRestore) {
+    io = IoMode::pwrite;
+    calls.fdatasync = [](int fd) {
+        while (faulty)
+            std::this_thread::sleep_for(5ms);
+        return ::fdatasync(fd);
+    };
+    launch(3);
+    stop(1);
+    auto client = user();
+    ASSERT_TRUE(client.put("ahead", "v").ok());
+    faulty = true;
+    auto stalled = std::async(std::launch::async, [&] { return client.put("k", "v").ok(); });
+    EXPECT_TRUE(eventually([&] { return status(2).leader == 0 && status(3).leader == 0; }));
+    calls = real_sys_calls;
+    start(1);
+    EXPECT_TRUE(eventually([&] { return status(1).problem.ends_with("which has later entries"); }));
+    faulty = false;
+    EXPECT_TRUE(stalled.get());
+}
+
 TEST_F(ServiceStorage, NoRoomForASnapshotFailsTheBackupButNotTheNode) {
     calls.pwrite = [](int fd, const void* data, size_t size, off_t offset) -> ssize_t {
         if (!faulty || !is_snapshot(fd)) return ::pwrite(fd, data, size, offset);

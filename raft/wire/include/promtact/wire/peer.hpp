@@ -88,6 +88,7 @@ struct Report {
     std::vector<TermStart> terms{}; // the latest that the sender has applied, oldest first
     /// Sent only with `sightings`. If it is missing, as up to release 0.5.0, so is each `sequel`.
     std::optional<Standing> standing{};
+    bool disk_full = false; // the sender's log cannot grow; never set up to release 0.6.0
     friend bool operator==(const Report&, const Report&) = default;
 };
 
