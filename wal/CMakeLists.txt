@@ -52,7 +52,7 @@ promtact_test(wal FILES format/block_test.cpp core/clean_close_test.cpp tests/cr
   tests/crash_images_test.cpp tests/damage_files_test.cpp tests/damage_test.cpp storage/fault_storage_test.cpp
   format/format_test.cpp core/full_disk_test.cpp core/log_begin_test.cpp core/log_core_test.cpp core/log_faults_test.cpp
   format/record_test.cpp legacy/recovery_memory_test.cpp legacy/recovery_test.cpp core/tail_test.cpp
-  core/errno_matrix_test.cpp core/unwritten_segment_test.cpp core/adjacent_frames_test.cpp
+  core/errno_matrix_test.cpp core/unwritten_segment_test.cpp core/adjacent_frames_test.cpp format/record_slot_test.cpp
   DEPENDS promtact::wal_crash allocation_peak promtact::wal_tools TIMEOUT 600)
 promtact_test(wal KIND campaign FILES tests/crash_campaign.cpp DEPENDS promtact::wal_crash TIMEOUT 3600)
 if(TARGET wal_campaign_tests) # else its unoptimised copies of inline functions replace the library's
@@ -70,7 +70,7 @@ if(PROMTACT_KERNEL)
   promtact_test(wal_uring KIND kernel
     FILES legacy/direct_log_failure_kernel_test.cpp legacy/direct_log_kernel_test.cpp runtime/filesystem_kernel_test.cpp
           runtime/loop_log_kernel_test.cpp runtime/shell_kernel_test.cpp runtime/shell_ladder_kernel_test.cpp
-          runtime/directory_kernel_test.cpp runtime/shell_group_kernel_test.cpp
+          runtime/directory_kernel_test.cpp runtime/shell_group_kernel_test.cpp runtime/shell_large_kernel_test.cpp
     DEPENDS promtact::wal_uring promtact::uring_testing)
 
   # A writer process that is killed again and again, and the ledger of what it said.

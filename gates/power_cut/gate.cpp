@@ -39,6 +39,7 @@ std::vector<Subject> subjects_of(const GateContext& context, NodeOperations& nod
     const bool omit_syncs = context.sabotaged();
     std::vector<Subject> subjects{
         {"log", [=](Rig& rig) { return cut_log(rig, quick ? 8 : 120, omit_syncs); }, true},
+        {"large_groups", [=](Rig& rig) { return cut_large_groups(rig, quick ? 5 : 30); }},
         {"store", [=](Rig& rig) { return cut_store(rig, quick ? 3 : 60); }},
         // Without a journal, the sync that follows pruning would hide a missing one.
         {"snapshots", [=](Rig& rig) { return cut_snapshots(rig, quick ? 3 : 30); }, true},

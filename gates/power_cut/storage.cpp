@@ -6,8 +6,10 @@
 #include <array>
 #include <atomic>
 #include <chrono>
+#include <condition_variable>
 #include <map>
 #include <memory>
+#include <mutex>
 #include <thread>
 
 #include <promtact/base/choice.hpp>
@@ -57,7 +59,10 @@ class WithoutDataSyncs final : public Storage {
 
 class LogWorkload final : public Workload {
   public:
-    LogWorkload(Rig& rig, bool omit_syncs) : rig_(rig), omit_syncs_(omit_syncs) {}
+    enum class Groups : std::uint8_t { small, large };
+
+    LogWorkload(Rig& rig, bool omit_syncs, Groups groups)
+        : rig_(rig), omit_syncs_(omit_syncs), large_(groups == Groups::large) {}
 
     Result<void> recover(const std::filesystem::path& directory, std::uint64_t boot) override {
         PROMTACT_TRY_ASSIGN(log_, open(directory, boot));
@@ -73,7 +78,7 @@ class LogWorkload final : public Workload {
             const auto record = records_.find(lsn);
             const std::string name = "record " + std::to_string(lsn);
             PROMTACT_TRY(require(record != records_.end(), name + " came back after its removal"));
-            PROMTACT_TRY(require(payload == content_of(record->second.id), name + " has changed"));
+            PROMTACT_TRY(require(payload == payload_of(record->second.id), name + " has changed"));
         }
         if (!rig_.powered()) return {};
         // What a completed recovery has shown is final.
@@ -86,7 +91,10 @@ class LogWorkload final : public Workload {
     }
 
     Result<void> write() override {
-        PROMTACT_TRY(append_burst());
+        PROMTACT_TRY(
+            !large_             ? append_burst()
+            : rig_.draw(2) == 0 ? append_from_threads()
+                                : append_from_callbacks());
         if (!rig_.powered()) return {};
         if (log_->last() < released_ + 2 * records_kept)
             return rig_.draw(6) == 0 ? truncate() : Result<void>();
@@ -110,9 +118,13 @@ class LogWorkload final : public Workload {
         constexpr std::array engines{
             wal::Engine::pwrite, wal::Engine::inline_sync, wal::Engine::buffered,
             wal::Engine::ring_sync};
-        const wal::LogConfig config{
+        wal::LogConfig config{
             .log = {.open = wal::LogOptions::Open::either, .segment_bytes = small_segment_bytes},
             .only = engines[boot % engines.size()]};
+        if (large_) { // only the engines with a ring write a group in parts
+            config.log.segment_bytes = 2U << 20;
+            config.only = boot % 2 == 1 ? wal::Engine::inline_sync : wal::Engine::ring_sync;
+        }
         if (!omit_syncs_) return wal::Log::open(directory / "log", config);
         const auto make = [&](std::span<std::byte>) -> Result<std::unique_ptr<Storage>> {
             PROMTACT_TRY_ASSIGN(auto files, FileStorage::open(directory, {}));
@@ -145,6 +157,68 @@ class LogWorkload final : public Workload {
         return {};
     }
 
+    std::vector<std::byte> payload_of(std::uint64_t id) const {
+        if (!large_) return content_of(id);
+        const std::vector<std::byte> piece = content_of(id, 1000);
+        std::vector<std::byte> payload;
+        while (payload.size() < 16384)
+            payload.insert(payload.end(), piece.begin(), piece.end());
+        return payload;
+    }
+
+    void note(wal::Lsn lsn, std::uint64_t id, bool durable) {
+        const std::lock_guard lock(mutex_);
+        const bool promised = durable && rig_.powered();
+        records_[lsn] = {.id = id, .promised = promised};
+        rig_.tally.acknowledged += promised ? 1 : 0;
+    }
+
+    // The threads copy their records into one frame at the same time.
+    Result<void> append_from_threads() {
+        const auto append = [this]() -> Result<void> {
+            for (int i = 0; i < 3; ++i) {
+                const std::uint64_t id = ++ids_;
+                PROMTACT_TRY_ASSIGN(const wal::Lsn lsn, log_->append_durable(payload_of(id)));
+                note(lsn, id, true);
+            }
+            return {};
+        };
+        std::array<Result<void>, 4> results{};
+        std::array<std::jthread, results.size()> threads{};
+        for (std::size_t i = 0; i < threads.size(); ++i)
+            threads[i] = std::jthread([&, i] { results[i] = append(); });
+        threads = {};
+        for (const Result<void>& result : results)
+            PROMTACT_TRY(result);
+        return {};
+    }
+
+    // One callback appends a group, whose callbacks append the next. From the second group on, the
+    // log writes them in parts.
+    Result<void> append_from_callbacks() {
+        PROMTACT_TRY(chain(0));
+        std::unique_lock lock(mutex_);
+        chain_ended_.wait(lock, [this] { return chained_ == 0; });
+        if (const auto error = log_->poison()) return *error;
+        return {};
+    }
+
+    Result<void> chain(int group) {
+        const std::uint64_t id = ++ids_;
+        const auto on_outcome = [this, id, group](wal::Lsn lsn, wal::Log::Outcome outcome) {
+            note(lsn, id, outcome == wal::Log::Outcome::durable);
+            for (int left = group == 0 ? 16 : group < 3 ? 1 : 0; left > 0; --left)
+                static_cast<void>(chain(group + 1)); // a callback cannot wait for room
+            const std::lock_guard lock(mutex_);
+            if (--chained_ == 0) chain_ended_.notify_one();
+        };
+        const std::lock_guard lock(mutex_);
+        const std::chrono::seconds patience(group == 0 ? 30 : 0);
+        PROMTACT_TRY(log_->append_for(payload_of(id), {}, on_outcome, patience));
+        ++chained_;
+        return {};
+    }
+
     Result<void> truncate() {
         const wal::Lsn keep = log_->last() - 1;
         const Result<wal::Lsn> done = log_->truncate_suffix(keep);
@@ -158,9 +232,13 @@ class LogWorkload final : public Workload {
 
     Rig& rig_;
     bool omit_syncs_;
+    bool large_;
+    std::mutex mutex_{}; // guards chained_, and records_ and the tally during a large group
+    std::condition_variable chain_ended_{};
+    std::uint32_t chained_ = 0; // appends whose callback has not ended
     std::map<wal::Lsn, Record> records_{};
     wal::Lsn released_ = 0;
-    std::uint64_t ids_ = 0;
+    std::atomic<std::uint64_t> ids_{0};
     std::atomic<wal::Lsn> acknowledged_{0};
     std::unique_ptr<wal::Log> log_{};
 };
@@ -327,7 +405,12 @@ class SnapshotWorkload final : public Workload {
 } // namespace
 
 Result<void> cut_log(Rig& rig, std::uint64_t cuts, bool omit_syncs) {
-    LogWorkload workload(rig, omit_syncs);
+    LogWorkload workload(rig, omit_syncs, LogWorkload::Groups::small);
+    return cut_workload(rig, workload, cuts);
+}
+
+Result<void> cut_large_groups(Rig& rig, std::uint64_t cuts) {
+    LogWorkload workload(rig, false, LogWorkload::Groups::large);
     return cut_workload(rig, workload, cuts);
 }
 

@@ -7,6 +7,7 @@
 
 #include <gtest/gtest.h>
 
+#include "testing/held_storage.hpp"
 #include "testing/log_driver.hpp"
 
 namespace promtact::wal::testing {
@@ -49,6 +50,45 @@ TEST(WalAdjacentFrames, AnyPartOfTheWriteRecoversAsAPrefix) {
         ASSERT_NE(report.verdict, Verdict::refuse) << kept << ": " << report.text;
         EXPECT_EQ(report.end.next_lsn, static_cast<Lsn>(2 + std::countr_one(kept) / 2)) << kept;
     }
+}
+
+// As the threaded log writes a large group: each part is submitted before the next is encoded.
+TEST(WalGroupInParts, AnySubsetOfItsBlocksRecoversAsAPrefix) {
+    disk::Pool pool(4096);
+    LogDriver driver(pool);
+    ASSERT_TRUE(driver.open());
+    ASSERT_EQ(driver.commit(), 1U);
+    driver.pump(100);
+    ASSERT_TRUE(driver.close());
+    HeldStorage storage(driver.memory);
+    LogCore log(storage, driver.options, driver.arena);
+    const auto drain = [&] {
+        for (int i = 0; i < 200; ++i) {
+            log.pump(0);
+            if (!storage.held().empty()) storage.answer(0);
+        }
+    };
+    drain();
+    ASSERT_TRUE(log.append(payload_of(2)));
+    drain();
+    const std::uint64_t syncs = log.stats().syncs;
+    for (Lsn lsn = 3; lsn <= 6; ++lsn) {
+        ASSERT_TRUE(log.append(payload_of(lsn, 5000)));
+        log.pump(0);
+    }
+    ASSERT_EQ(storage.held().size(), 4U);
+    for (unsigned kept = 0; kept < 256; ++kept) { // 4 writes of 2 blocks
+        disk::Image image;
+        driver.memory.model().crash(
+            image, [kept](std::size_t block) { return (kept >> block & 1U) != 0; });
+        const ScanReport report = scan_image(pool, image);
+        ASSERT_NE(report.verdict, Verdict::refuse) << kept << ": " << report.text;
+        EXPECT_EQ(report.end.next_lsn, static_cast<Lsn>(3 + std::countr_one(kept) / 2)) << kept;
+    }
+    EXPECT_EQ(log.durable(), 2U);
+    drain();
+    EXPECT_EQ(log.durable(), 6U);
+    EXPECT_EQ(log.stats().syncs, syncs + 1);
 }
 
 } // namespace adjacent_frames_test

@@ -202,7 +202,7 @@ void LogCore::push_run() {
     open_buffer_.reset();
 }
 
-void LogCore::close_frame() {
+[[gnu::flatten]] void LogCore::close_frame() {
     if (!open_buffer_) return;
     finish_frame();
     push_run();
@@ -262,10 +262,10 @@ void LogCore::commit(Group group) {
                                           frame(frame_tail_ - 1).state == Frame::State::queued);
         if (!blocked) close_frame();
     }
+    if (frame_head_ == frame_tail_) idle_work();
+    if (frame_head_ == frame_tail_) return;
     submit_frames();
     submit_sync();
-    idle_work();
-    submit_frames();
 }
 
 void LogCore::submit_frames() {
@@ -382,7 +382,8 @@ void LogCore::pop_frame() {
 /// acknowledged. Nobody waits for it. A full segment is sealed instead, which says the same.
 void LogCore::idle_work() {
     if (state_ != State::ready || hinted_ >= durable_ || open_buffer_) return;
-    if (frame_head_ != frame_tail_ || current_.sealed) return;
+    PROMTACT_ASSERT(frame_head_ == frame_tail_);
+    if (current_.sealed) return;
     if (now_ns_ < idle_since_ns_ + options_.watermark_delay_ns) return;
     const bool said = blocks_left() == 0
                           ? seal_current().has_value()

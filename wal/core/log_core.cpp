@@ -164,12 +164,17 @@ void LogCore::pump(std::uint64_t now_ns, Group group) {
     if (state_ == State::opening) repair();
     if (state_ == State::ready || state_ == State::closing) commit(group);
     if (state_ != State::poisoned && state_ != State::refused) {
-        fence_work();
-        write_super();
+        // A commit pumps 3 times, with cold caches, and seldom has any of these to do.
+        if (fence_wanted_ > fence_pushed_) [[unlikely]]
+            fence_work();
+        if (super_dirty_ || super_step_ != SuperStep::idle) [[unlikely]]
+            write_super();
         maintain();
-        close_work();
+        if (state_ == State::closing) [[unlikely]]
+            close_work();
     }
-    read_work();
+    if (reading_.step != Reading::Step::idle) [[unlikely]]
+        read_work();
 }
 
 Result<void> LogCore::writable() const {

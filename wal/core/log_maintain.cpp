@@ -89,7 +89,8 @@ std::uint64_t LogCore::first_needed(Lsn lsn) const noexcept {
 }
 
 void LogCore::fence_work() {
-    if (state_ != State::ready || fence_wanted_ <= fence_pushed_) return;
+    PROMTACT_ASSERT(fence_wanted_ > fence_pushed_);
+    if (state_ != State::ready) return;
     if (fence_pushed_ != first_live_lsn_ || live_.size() < 2) return; // one fence at a time
     const Lsn wanted = fence_wanted_;
     const std::uint64_t segment = first_needed(wanted);
@@ -101,7 +102,8 @@ void LogCore::fence_work() {
 }
 
 void LogCore::close_work() {
-    if (state_ != State::closing || open_buffer_ || frame_head_ != frame_tail_) return;
+    PROMTACT_ASSERT(state_ == State::closing);
+    if (open_buffer_ || frame_head_ != frame_tail_) return;
     if (job_.step != Maintenance::Step::idle || super_step_ != SuperStep::idle) return;
     if (super_.clean) return;
     PROMTACT_ASSERT(!live_.empty());
@@ -161,7 +163,17 @@ bool LogCore::frames_await_job() const noexcept {
 
 void LogCore::maintain() {
     using Step = Maintenance::Step;
-    if (job_.step == Step::idle && !choose_job()) return;
+    if (job_.step == Step::idle) [[likely]] {
+        // The usual case, in which choose_job() would find nothing.
+        const bool stocked = spares_.size() >= options_.spares &&
+                             ready_spares() == spares_.size() &&
+                             check_.step != SpareCheck::Step::missing;
+        const bool tidy =
+            leftovers_.empty() && released_.size() <= (options_.recycle ? released_kept : 0);
+        if (stocked && tidy) [[likely]]
+            return;
+        if (!choose_job()) return;
+    }
     if (!job_.submitted) submit_step();
 }
 

@@ -4,6 +4,7 @@
 #include <cstring>
 
 #include "frame_internal.hpp"
+#include "record_slot_internal.hpp"
 
 namespace promtact::wal {
 
@@ -24,15 +25,16 @@ void store_header(std::span<std::byte> out, const FrameHeader& header) noexcept 
     store_le<std::uint64_t>(out, At::salt, header.salt);
 }
 
-/// Fills in sums over a frame whose body and padding are in place.
+/// Fills in sums over a frame whose body and padding are in place. Each entry of its table is
+/// zero, or already right.
 Chain close_frame(std::span<std::byte> frame, FrameHeader header, Layout layout) noexcept {
     PROMTACT_ASSERT(frame.size() == std::size_t{header.blocks} * block_bytes);
     if (layout == Layout::fixed) {
         PROMTACT_ASSERT(header.blocks == 1);
         header.table_bytes = block_checksum(frame.subspan(frame_header_bytes));
     } else {
-        std::memset(frame.data() + At::table, 0, header.table_bytes);
         for (std::uint32_t i = 0; i < header.blocks; ++i) {
+            if (load_le<std::uint32_t>(frame, At::table + 4 * std::size_t{i}) != 0) continue;
             std::span<const std::byte> block = frame.subspan(i * block_bytes, block_bytes);
             if (i == 0) block = block.subspan(header_end(header, layout));
             store_le<std::uint32_t>(frame, At::table + 4 * std::size_t{i}, block_checksum(block));
@@ -61,6 +63,7 @@ void FrameBuilder::start(std::span<std::byte> buffer, Layout layout, Lsn first_l
     records_ = 0;
     body_bytes_ = 0;
     body_at_ = frame_header_bytes + (layout == Layout::variable ? table_bytes_for(expected_) : 0);
+    zero_from(buffer_.first(body_at_), At::table);
 }
 
 void FrameBuilder::limit(std::size_t bytes) noexcept {
@@ -75,33 +78,24 @@ void FrameBuilder::move_body(std::uint32_t to) noexcept {
     if (to == body_at_) return;
     std::memmove(buffer_.data() + to, buffer_.data() + body_at_, body_bytes_);
     body_at_ = to;
+    zero_from(buffer_.first(body_at_), At::table); // every block has changed
+}
+
+/// Gives the table the size that the frame needs with one more record, if that fits the buffer.
+bool FrameBuilder::make_room(std::size_t payload_bytes) noexcept {
+    const std::uint32_t blocks = blocks_for_body(body_bytes_ + record_body_bytes(payload_bytes));
+    if (blocks == 0 || std::size_t{blocks} * block_bytes > buffer_.size()) return false;
+    move_body(frame_header_bytes + table_bytes_for(blocks));
+    return true;
 }
 
 bool FrameBuilder::append(std::span<const std::byte> payload, RecordTag tag) noexcept {
     if (layout_ == Layout::fixed) return append_fixed(payload);
     if (payload.size() > buffer_.size()) return false;
-    const std::uint64_t whole = record_body_bytes(payload.size());
-    const std::uint32_t blocks = blocks_for_body(body_bytes_ + whole);
-    if (blocks == 0 || std::size_t{blocks} * block_bytes > buffer_.size()) return false;
-    const std::uint32_t body_at = frame_header_bytes + table_bytes_for(blocks);
-    const bool expected_fits = body_at_ + body_bytes_ + whole <= buffer_.size();
-    if (body_at > body_at_ || !expected_fits) move_body(body_at);
-    const auto out =
-        buffer_.subspan(std::size_t{body_at_} + body_bytes_, static_cast<std::size_t>(whole));
-    zero_from(out, out.size() - 8); // the padding lies within the last eight bytes
-    store_le<std::uint32_t>(out, 0, static_cast<std::uint32_t>(payload.size()));
-    store_le<std::uint16_t>(out, 4, tag.type);
-    store_le<std::uint16_t>(out, 6, tag.flags);
-    store_le<std::uint32_t>(out, 12, tag.schema);
-    if (!payload.empty()) {
-        std::memcpy(out.data() + record_header_bytes, payload.data(), payload.size());
-    }
-    const auto stored = out.subspan(record_header_bytes, payload.size());
-    const std::uint32_t crc =
-        record_crc(first_lsn_ + records_, out.first(record_header_bytes), stored);
-    store_le<std::uint32_t>(out, 8, crc);
-    body_bytes_ += static_cast<std::uint32_t>(whole);
-    ++records_;
+    if (!RecordSlot::fits(*this, payload.size()) && !make_room(payload.size())) return false;
+    // An earlier finish() may have summed the block in which this record begins.
+    store_le<std::uint32_t>(buffer_, At::table + (body_at_ + body_bytes_) / block_bytes * 4, 0);
+    RecordSlot(*this, payload.size()).fill(payload, tag);
     return true;
 }
 

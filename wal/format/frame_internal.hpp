@@ -11,6 +11,8 @@
 #include <promtact/base/crc32c.hpp>
 #include <promtact/wal/frame.hpp>
 
+#include "short_crc_internal.hpp"
+
 namespace promtact::wal {
 
 using At = FrameLayout;                                  // of every file that includes this
@@ -32,16 +34,22 @@ inline std::uint32_t table_bytes_for(std::uint32_t blocks) noexcept {
     return 0;
 }
 
-inline std::uint32_t seeded(std::uint64_t seed, std::span<const std::byte> bytes) noexcept {
-    std::array<std::byte, 8> prefix{};
-    store_le<std::uint64_t>(prefix, 0, seed);
-    return crc32c_extend(crc32c(prefix), bytes);
+[[gnu::always_inline]] inline std::uint32_t
+seeded(std::uint64_t seed, std::span<const std::byte> bytes) noexcept {
+    return ShortCrc().add(seed).finish(bytes);
 }
 
-inline std::uint32_t
+[[gnu::always_inline]] inline std::uint32_t
 record_crc(Lsn lsn, std::span<const std::byte> header, std::span<const std::byte> body) noexcept {
-    // Length, type and flags before the checksum field, the schema and the payload after it. In few
-    // pieces: a call costs as much as many bytes.
+    // Length, type and flags before the checksum field, the schema and the payload after it.
+    if (ShortCrc::has_instruction()) [[likely]] {
+        return ShortCrc()
+            .add(lsn)
+            .add(load_le<std::uint64_t>(header, 0))
+            .add(load_le<std::uint32_t>(header, 12))
+            .finish(body);
+    }
+    // In few pieces: a call costs as much as many bytes.
     std::array<std::byte, 20> head{};
     store_le<std::uint64_t>(head, 0, lsn);
     std::memcpy(head.data() + 8, header.data(), 8);
@@ -56,9 +64,9 @@ inline std::size_t header_end(const FrameHeader& header, Layout layout) noexcept
 inline Chain chain_of(
     std::uint32_t crc, std::span<const std::byte> block, const FrameHeader& header,
     Layout layout) noexcept {
-    const std::uint32_t table = layout == Layout::variable
-                                    ? crc32c(block.subspan(At::table, header.table_bytes))
-                                    : header.table_bytes;
+    const std::uint32_t table =
+        layout == Layout::variable ? ShortCrc().finish(block.subspan(At::table, header.table_bytes))
+                                   : header.table_bytes;
     return std::uint64_t{crc} << 32 | table;
 }
 

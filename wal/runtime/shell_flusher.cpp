@@ -17,6 +17,9 @@ namespace {
 constexpr std::uint64_t storage_wait_ns = 100'000'000; // an answer always ends it earlier
 constexpr std::uint64_t never_ns = ~std::uint64_t{0};
 constexpr std::uint64_t recheck_ns = 10'000'000; // the default delay of a watermark
+// Encoding this much takes about 30 us, which is more than a further write costs. Parts of half the
+// size were slower than one write.
+constexpr std::uint64_t part_bytes_min = 128U << 10;
 
 std::uint64_t now_ns() {
     return MonotonicClock{}.now_ns();
@@ -123,16 +126,12 @@ void Log::Flusher::run() {
 void Log::Flusher::turn(std::unique_lock<std::mutex>& lock) {
     // Only blocked threads are gathered. Without them, one pump usually finds the next work.
     const bool gathers = blocked_ > 0 || released_ > 0 || gathering_.active();
-    core_->pump(now_ns(), gathers ? LogCore::Group::gather : LogCore::Group::commit);
-    settle();
+    pump(gathers ? LogCore::Group::gather : LogCore::Group::commit);
     // Syncs on this thread cannot overlap, so closing a frame between the write and the sync of the
     // one before would only split the threads into two groups.
     const bool committing = gathers && released_ == 0 && opened_.blocking != nullptr && busy() &&
                             !entries_.empty() && entries_.front().group != core_->group();
-    if (!committing && (gathers || !busy()) && gather(lock)) {
-        core_->pump(now_ns());
-        settle();
-    }
+    if (!committing && (gathers || !busy()) && gather(lock)) pump(LogCore::Group::commit);
     if (mailbox_->take_requests(requests_) > 0 && gathers && !committing)
         committed_at_ns_ = now_ns();
     if (busy()) {
@@ -147,7 +146,7 @@ void Log::Flusher::turn(std::unique_lock<std::mutex>& lock) {
 void Log::Flusher::unlock_and_wake(std::unique_lock<std::mutex>& lock) {
     const std::uint32_t due = bedrooms_.take_due();
     lock.unlock();
-    bedrooms_.wake(due);
+    if (due != 0) bedrooms_.wake(due);
 }
 
 /// Does the only request with a blocking call, which is cheaper than the ring.
@@ -166,10 +165,14 @@ bool Log::Flusher::perform_alone(std::unique_lock<std::mutex>& lock) {
 }
 
 void Log::Flusher::note_arrival() {
-    if (!gathering_.active()) return;
     const bool ended =
         (entries_.size() == 1 && gathering_.expire(now_ns(), false)) || gathering_.arrive();
     if (ended && !resting_) work_.notify_one();
+}
+
+/// Whether dispatch() would have nothing to do for one more entry.
+bool Log::Flusher::another_thread_commits() const noexcept {
+    return !entries_.empty() && (!resting_ || caller_commits_ || gathering_.expects_several());
 }
 
 /// Makes sure that some thread will commit the newest entry, and lets go of the lock.
@@ -210,9 +213,7 @@ void Log::Flusher::commit_here(std::unique_lock<std::mutex>& lock, const Blocked
     committed_at_ns_ = now_ns();
     const std::uint64_t group = core_->group();
     do { // Appends that arrive during the write stay open for the next group.
-        core_->pump(
-            now_ns(), core_->group() == group ? LogCore::Group::commit : LogCore::Group::gather);
-        settle();
+        pump(core_->group() == group ? LogCore::Group::commit : LogCore::Group::gather);
         mailbox_->take_requests(requests_);
     } while (!blocked.is_finished() && perform_alone(lock));
     caller_commits_ = false;
@@ -224,28 +225,36 @@ void Log::Flusher::commit_here(std::unique_lock<std::mutex>& lock, const Blocked
     unlock_and_wake(lock);
 }
 
-/// Gives every append that has an outcome its outcome.
-void Log::Flusher::settle() {
-    std::array<AppendDone, 2> done{};
-    for (;;) {
-        const std::size_t count = core_->take_done(done);
-        for (std::size_t i = 0; i < count; ++i) {
-            while (!entries_.empty() && entries_.front().lsn <= done[i].last) {
-                Entry& entry = entries_.front();
-                if (entry.blocked != nullptr) {
-                    --blocked_;
-                    ++released_;
-                    bedrooms_.finished(entry.group);
-                    entry.blocked->finish(done[i].outcome);
-                } else if (entry.callback) {
-                    calls_.push_back({entry.lsn, done[i].outcome, std::move(entry.callback)});
-                }
-                entries_.pop_front();
-            }
-        }
-        if (count < done.size()) break;
+/// Drives the core, and gives every append that has an outcome its outcome.
+void Log::Flusher::pump(LogCore::Group group) {
+    copies_.wait();
+    core_->pump(now_ns(), group);
+    std::array<AppendDone, 3> done{}; // one for each kind of outcome
+    for (const AppendDone& range : std::span(done).first(core_->take_done(done)))
+        settle(range);
+    if (listeners_ > 0) event_.notify_all();
+}
+
+void Log::Flusher::settle(const AppendDone& done) {
+    if (entries_.empty()) return;
+    // A whole batch of callbacks changes hands without touching its entries.
+    if (blocked_ == 0 && calls_.empty() && done.outcome == Outcome::durable &&
+        entries_.back().lsn <= done.last) {
+        return calls_.swap(entries_);
     }
-    event_.notify_all();
+    auto entry = entries_.begin();
+    for (; entry != entries_.end() && entry->lsn <= done.last; ++entry) {
+        if (entry->blocked != nullptr) {
+            --blocked_;
+            ++released_;
+            bedrooms_.finished(entry->group);
+            entry->blocked->finish(done.outcome);
+        } else if (entry->callback) {
+            entry->outcome = done.outcome;
+            calls_.push_back(std::move(*entry));
+        }
+    }
+    entries_.erase(entries_.begin(), entry);
 }
 
 void Log::Flusher::begin_gathering() {
@@ -277,21 +286,72 @@ void Log::Flusher::work(std::unique_lock<std::mutex>& lock) {
     // With a single group, the flusher would wait for its request anyway.
     const bool one_group = !entries_.empty() && entries_.front().group == entries_.back().group;
     if (one_group && perform_alone(lock)) return;
-    const bool in_flight = mailbox_->in_flight() > 0 && !mailbox_->has_mail();
+    const bool in_flight = mailbox_->in_flight() > 0;
+    // A callback may append: look at the core before waiting for the disk.
+    const bool waits = in_flight && !mailbox_->has_mail() && calls_.empty();
+    const std::size_t parts = calls_.empty() ? 1 : plan_parts();
     unlock_and_wake(lock);
+    if (in_flight) submit_requests();
+    run_callbacks(lock, parts);
+    if (in_flight) {
+        Storage& storage = *opened_.storage;
+        const std::size_t count =
+            waits ? storage.wait(answers_, storage_wait_ns) : storage.poll(answers_);
+        lock.lock();
+        mailbox_->put_answers(std::span(answers_).first(count));
+    } else {
+        lock.lock();
+    }
+}
+
+void Log::Flusher::submit_requests() {
     std::size_t taken = 0;
     while (taken < requests_.size() && opened_.storage->submit(requests_[taken]))
         ++taken;
     requests_.erase(requests_.begin(), requests_.begin() + static_cast<std::ptrdiff_t>(taken));
-    for (Called& call : calls_)
-        call.callback(call.lsn, call.outcome);
-    // A callback may have appended: look at the core before waiting for the disk.
-    const bool waits = in_flight && calls_.empty();
+}
+
+/// Callbacks often append a group like the last one. If that was large, this one is written in
+/// parts, so that the device works on the first while the callbacks encode the rest.
+std::size_t Log::Flusher::plan_parts() {
+    const std::uint64_t written = core_->stats().bytes_written;
+    const std::uint64_t parts =
+        (written - std::exchange(written_at_plan_, written)) / part_bytes_min;
+    if (parts < 2) [[likely]]
+        return 1;
+    // Other engines may write on this thread, and a busy device needs no more work.
+    const bool has_ring = engine() == Engine::inline_sync || engine() == Engine::ring_sync;
+    if (!has_ring || !entries_.empty()) return 1;
+    return std::min<std::uint64_t>(parts, config_.log.pipeline_depth);
+}
+
+/// Requires: the lock is not held
+void Log::Flusher::run_callbacks(std::unique_lock<std::mutex>& lock, std::size_t parts) {
+    const std::size_t part = parts == 1 ? calls_.size() : (calls_.size() + parts - 1) / parts;
+    for (std::size_t i = 0, part_end = part; i < calls_.size(); ++i) {
+        if (i == part_end) {
+            write_early(lock);
+            part_end += part;
+        }
+        if (const Entry& call = calls_[i]; call.callback) call.callback(call.lsn, call.outcome);
+    }
     calls_.clear();
-    const std::size_t count =
-        waits ? opened_.storage->wait(answers_, storage_wait_ns) : opened_.storage->poll(answers_);
+}
+
+/// Starts to write what has been appended, if that is much. It takes no completion, so the core
+/// learns of all parts of the group before it syncs them together.
+void Log::Flusher::write_early(std::unique_lock<std::mutex>& lock) {
     lock.lock();
-    mailbox_->put_answers(std::span(answers_).first(count));
+    const bool writes = OpenFrame(*core_).lone_bytes() >= part_bytes_min / 2;
+    if (writes) {
+        copies_.wait();
+        core_->pump(now_ns()); // the next turn settles, since calls_ is in use
+        mailbox_->take_requests(requests_);
+    }
+    lock.unlock();
+    if (!writes) return;
+    submit_requests();
+    static_cast<void>(opened_.storage->poll({}));
 }
 
 /// Sleeps until it is called or due_ns() has come, and for as long as a caller commits.

@@ -6,7 +6,6 @@
 
 #include <array>
 #include <condition_variable>
-#include <deque>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -18,7 +17,9 @@
 #include <promtact/uring/aligned_buffer.hpp>
 #include <promtact/wal/log.hpp>
 
+#include "core/open_frame_internal.hpp"
 #include "shell_blocked_internal.hpp"
+#include "shell_copies_internal.hpp"
 #include "shell_directory_internal.hpp"
 #include "shell_gathering_internal.hpp"
 #include "shell_mailbox_internal.hpp"
@@ -37,10 +38,10 @@ class Log::Flusher {
     Result<void> start();
     Result<void> stop();
 
-    /// Appends under the lock. exactly one of blocked and callback is set.
+    /// At most one of blocked and callback is set.
     Result<Lsn> append(
         std::span<const std::byte> payload, RecordTag tag, BlockedAppend* blocked,
-        Callback callback, std::chrono::nanoseconds room_timeout);
+        Callback&& callback, std::chrono::nanoseconds room_timeout);
     Result<Lsn> truncate_suffix(Lsn keep_through, BlockedAppend& blocked);
     Result<void> release_prefix(Lsn first_live);
     /// The frame that holds `from`, in `buffer`.
@@ -62,28 +63,41 @@ class Log::Flusher {
 
   private:
     struct Entry {
-        Lsn lsn = 0;
-        std::uint64_t group = 0;
-        BlockedAppend* blocked = nullptr;
-        Callback callback{};
+        Entry(Lsn its_lsn, std::uint64_t its_group, BlockedAppend* thread, Callback&& call) noexcept
+            : lsn(its_lsn), group(its_group), blocked(thread), callback(std::move(call)) {}
+
+        Lsn lsn;
+        std::uint64_t group;
+        BlockedAppend* blocked;
+        Callback callback;
+        Outcome outcome = Outcome::durable;
     };
-    struct Called {
-        Lsn lsn = 0;
-        AppendDone::Outcome outcome = AppendDone::Outcome::durable;
-        Callback callback{};
-    };
+    Result<Lsn> append_to_core(
+        std::unique_lock<std::mutex>& lock, std::span<const std::byte> payload, RecordTag tag,
+        std::chrono::nanoseconds room_timeout);
+    Result<Lsn> append_unlocked(
+        std::unique_lock<std::mutex>& lock, std::span<const std::byte> payload, RecordTag tag,
+        BlockedAppend& blocked);
+    [[nodiscard]] bool another_thread_commits() const noexcept;
     void run();
     Result<void> open();
     Result<OpenedEngine> open_storage();
     void turn(std::unique_lock<std::mutex>& lock);
-    void settle();
+    void pump(LogCore::Group group);
+    void settle(const AppendDone& done);
+    void submit_requests();
+    std::size_t plan_parts();
+    void run_callbacks(std::unique_lock<std::mutex>& lock, std::size_t parts);
+    void write_early(std::unique_lock<std::mutex>& lock);
     void begin_gathering();
     bool gather(std::unique_lock<std::mutex>& lock);
+    void add_entry(Lsn lsn, BlockedAppend* blocked, Callback&& callback);
     void note_arrival();
     void dispatch(std::unique_lock<std::mutex>& lock, const BlockedAppend& blocked);
     bool time_gathering(std::unique_lock<std::mutex>& lock, const BlockedAppend& blocked);
     /// For the entry just made; lets go of the lock.
     Result<Lsn> await(std::unique_lock<std::mutex>& lock, Lsn lsn, BlockedAppend& blocked);
+    Result<Lsn> outcome_of(Lsn lsn, const BlockedAppend& blocked, const Bedrooms::Word& bed);
     void commit_here(std::unique_lock<std::mutex>& lock, const BlockedAppend& blocked);
     bool perform_alone(std::unique_lock<std::mutex>& lock);
     void unlock_and_wake(std::unique_lock<std::mutex>& lock);
@@ -104,17 +118,20 @@ class Log::Flusher {
     std::optional<LogCore> core_{};
     ScanReport report_{};
     // Used only by the flusher thread, also without the lock, or by a caller that commits.
-    std::vector<Called> calls_{};
+    std::vector<Entry> calls_{};
+    std::uint64_t written_at_plan_ = 0; // LogStats::bytes_written
     std::array<IoDone, 64> answers_{};
 
     mutable std::mutex mutex_{};      // guards all below and core_, mailbox_
     std::condition_variable work_{};  // the flusher waits here for something to do
     std::condition_variable event_{}; // others wait here: opened, room, a read, the end
-    std::deque<Entry> entries_{};     // in LSN order
+    std::vector<Entry> entries_{};    // in LSN order
     std::vector<IoOp> requests_{};
     Bedrooms bedrooms_{};
-    std::size_t blocked_ = 0;  // entries with a waiting thread
-    std::size_t released_ = 0; // threads given an outcome this turn
+    Copies copies_{};
+    std::size_t listeners_ = 0; // threads that wait on event_ for room or a read
+    std::size_t blocked_ = 0;   // entries with a waiting thread
+    std::size_t released_ = 0;  // threads given an outcome this turn
     Gathering gathering_{};
     std::uint64_t committed_at_ns_ = 0;
     std::uint64_t rests_until_ns_ = 0;

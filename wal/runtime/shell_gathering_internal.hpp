@@ -46,6 +46,8 @@ class Gathering {
     }
 
     [[nodiscard]] bool active() const noexcept { return expected_ > 0; }
+    /// Whether the group stays open after the next append.
+    [[nodiscard]] bool expects_several() const noexcept { return arrived_ + 1 < expected_; }
     [[nodiscard]] std::uint64_t until_ns() const noexcept { return until_ns_; }
 
   private:

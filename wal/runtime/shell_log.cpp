@@ -12,6 +12,10 @@
 namespace promtact::wal {
 namespace {
 
+// From this size a record covers a whole block, whose checksum its thread computes too. Records of
+// half the size gained nothing.
+constexpr std::size_t unlocked_bytes_min = 2 * block_bytes;
+
 Error error_of(AppendDone::Outcome outcome, Lsn lsn, const Error& cause) {
     PROMTACT_ASSERT(outcome != AppendDone::Outcome::durable);
     const std::string why = ": " + cause.context;
@@ -47,45 +51,91 @@ Error Log::Flusher::poison_error() const {
 Result<Lsn>
 Log::Flusher::await(std::unique_lock<std::mutex>& lock, Lsn lsn, BlockedAppend& blocked) {
     const Bedrooms::Word& bed = bedrooms_.of(entries_.back().group);
-    ++blocked_;
     dispatch(lock, blocked);
+    return outcome_of(lsn, blocked, bed);
+}
+
+/// Sleeps until the append has its outcome. Requires: the lock is not held
+Result<Lsn>
+Log::Flusher::outcome_of(Lsn lsn, const BlockedAppend& blocked, const Bedrooms::Word& bed) {
     const AppendDone::Outcome outcome = blocked.wait(bed);
     if (outcome == AppendDone::Outcome::durable) return lsn;
-    lock.lock();
+    const std::lock_guard lock(mutex_);
     return error_of(outcome, lsn, poison_error());
 }
 
+[[gnu::always_inline]] inline void
+Log::Flusher::add_entry(Lsn lsn, BlockedAppend* blocked, Callback&& callback) {
+    entries_.emplace_back(lsn, core_->group(), blocked, std::move(callback));
+    if (blocked != nullptr) ++blocked_;
+    if (gathering_.active()) note_arrival();
+}
+
 Result<Lsn> Log::Flusher::append(
-    std::span<const std::byte> payload, RecordTag tag, BlockedAppend* blocked, Callback callback,
+    std::span<const std::byte> payload, RecordTag tag, BlockedAppend* blocked, Callback&& callback,
+    std::chrono::nanoseconds room_timeout) {
+    std::unique_lock lock = lock_after_spinning(mutex_);
+    OpenFrame frame(*core_); // takes nothing once the log is closing
+    Lsn lsn = 0;
+    if (frame.takes(payload.size()) && entries_.size() < config_.waiters_max) {
+        if (blocked != nullptr && payload.size() >= unlocked_bytes_min && another_thread_commits())
+            return append_unlocked(lock, payload, tag, *blocked);
+        const RecordSlot slot = frame.reserve(payload.size());
+        slot.fill(payload, tag);
+        lsn = slot.lsn();
+    } else {
+        PROMTACT_TRY_ASSIGN(lsn, append_to_core(lock, payload, tag, room_timeout));
+    }
+    add_entry(lsn, blocked, std::move(callback));
+    if (blocked != nullptr) return await(lock, lsn, *blocked);
+    if (std::exchange(resting_, false)) work_.notify_one();
+    return lsn;
+}
+
+/// Only takes the record's place under the lock, so that several threads copy at once.
+Result<Lsn> Log::Flusher::append_unlocked(
+    std::unique_lock<std::mutex>& lock, std::span<const std::byte> payload, RecordTag tag,
+    BlockedAppend& blocked) {
+    const RecordSlot slot = OpenFrame(*core_).reserve(payload.size());
+    add_entry(slot.lsn(), &blocked, {});
+    const Bedrooms::Word& bed = bedrooms_.of(core_->group());
+    copies_.begin();
+    lock.unlock();
+    slot.fill(payload, tag);
+    slot.checksum_blocks();
+    copies_.end();
+    return outcome_of(slot.lsn(), blocked, bed);
+}
+
+/// For a record that begins a frame, moves its other records, waits for room or is refused.
+Result<Lsn> Log::Flusher::append_to_core(
+    std::unique_lock<std::mutex>& lock, std::span<const std::byte> payload, RecordTag tag,
     std::chrono::nanoseconds room_timeout) {
     std::optional<std::chrono::steady_clock::time_point> end; // set at the first wait
-    std::unique_lock lock = lock_after_spinning(mutex_);
     for (;;) {
         if (stopping_) return Error{Errc::refused, 0, "the log is closing"};
+        copies_.wait();
         const bool crowded = entries_.size() >= config_.waiters_max;
         Result<Lsn> lsn = crowded ? Result<Lsn>(Error{Errc::busy, 0, "too many appends wait"})
                                   : core_->append(payload, tag);
-        if (lsn) {
-            entries_.push_back({*lsn, core_->group(), blocked, std::move(callback)});
-            note_arrival();
-            if (blocked != nullptr) return await(lock, *lsn, *blocked);
-            if (std::exchange(resting_, false)) work_.notify_one();
-            return lsn;
-        }
-        const bool full = lsn.error().code == Errc::busy;
-        if (!full || room_timeout.count() <= 0) return lsn;
+        if (lsn) [[likely]]
+            return *lsn;
+        if (lsn.error().code != Errc::busy || room_timeout.count() <= 0) return lsn;
         if (std::exchange(resting_, false)) work_.notify_one();
         if (!end) end = std::chrono::steady_clock::now() + room_timeout;
-        if (event_.wait_until(lock, *end) == std::cv_status::timeout)
+        ++listeners_;
+        const std::cv_status woken = event_.wait_until(lock, *end);
+        --listeners_;
+        if (woken == std::cv_status::timeout)
             return Error{Errc::timeout, 0, "no room in the log within the time given"};
     }
 }
 
 Result<Lsn> Log::Flusher::truncate_suffix(Lsn keep_through, BlockedAppend& blocked) {
     std::unique_lock lock(mutex_);
+    copies_.wait();
     PROMTACT_TRY_ASSIGN(const Lsn lsn, core_->truncate_suffix(keep_through));
-    entries_.push_back({lsn, core_->group(), &blocked, {}});
-    note_arrival();
+    add_entry(lsn, &blocked, {});
     return await(lock, lsn, blocked);
 }
 
@@ -105,7 +155,9 @@ Result<LogCore::FrameRead> Log::Flusher::read_frame(Lsn from, std::span<std::byt
         if (auto read = core_->take_read()) return std::move(*read);
         // The flusher ends with no request in flight, so the buffer is the caller's again.
         if (ended_) return Error{Errc::refused, 0, "the log is closed"};
+        ++listeners_;
         event_.wait(lock);
+        --listeners_;
     }
 }
 

@@ -26,7 +26,8 @@ class Mailbox final : public Storage {
     }
     [[nodiscard]] std::size_t poll(std::span<IoDone> done) override {
         const std::size_t count = std::min(done.size(), inbox_.size());
-        std::copy_n(inbox_.begin(), count, done.begin());
+        for (std::size_t i = 0; i < count; ++i)
+            done[i] = inbox_[i];
         inbox_.erase(inbox_.begin(), inbox_.begin() + static_cast<std::ptrdiff_t>(count));
         return count;
     }
@@ -39,7 +40,8 @@ class Mailbox final : public Storage {
     [[nodiscard]] bool has_mail() const noexcept { return !inbox_.empty(); }
     /// Moves all new requests behind those in `into`; returns how many.
     std::size_t take_requests(std::vector<IoOp>& into) {
-        into.insert(into.end(), outbox_.begin(), outbox_.end());
+        for (const IoOp& op : outbox_) // usually 1, for which insert() costs more
+            into.push_back(op);
         const std::size_t count = outbox_.size();
         outbox_.clear();
         return count;
@@ -48,7 +50,8 @@ class Mailbox final : public Storage {
     /// for.
     void put_answers(std::span<const IoDone> done) {
         in_flight_ -= std::min(in_flight_, static_cast<std::uint32_t>(done.size()));
-        inbox_.insert(inbox_.end(), done.begin(), done.end());
+        for (const IoDone& answer : done)
+            inbox_.push_back(answer);
     }
 
   private:

@@ -5,6 +5,8 @@
 
 #include <promtact/wal/testing/crash_harness.hpp>
 
+#include "core/open_frame_internal.hpp"
+
 namespace promtact::wal::testing {
 namespace {
 
@@ -21,6 +23,16 @@ bool open_and_close(Storage& storage, const LogOptions& options, std::span<std::
     for (int i = 0; i < pumps_max && log.state() == LogCore::State::closing; ++i)
         log.pump(0);
     return log.state() == LogCore::State::closed;
+}
+
+/// Every other record takes the threaded log's way, if the open frame has room for it.
+Result<Lsn> append_either_way(LogCore& log, std::span<const std::byte> payload) {
+    OpenFrame frame(log);
+    if (log.last() % 2 == 0 || !frame.takes(payload.size())) return log.append(payload);
+    const RecordSlot slot = frame.reserve(payload.size());
+    slot.fill(payload, {});
+    slot.checksum_blocks();
+    return slot.lsn();
 }
 
 } // namespace
@@ -157,7 +169,7 @@ void CrashHarness::append(Lsn count) {
         Given given = make_given(promise_.given.size() + 1, 0);
         // Known to the oracle before the log may submit it.
         promise_.given.push_back(given);
-        const Result<Lsn> lsn = log_->append(given.payload);
+        const Result<Lsn> lsn = append_either_way(*log_, given.payload);
         if (!lsn) {
             PROMTACT_ASSERT(lsn.error().code == Errc::busy);
             promise_.given.pop_back();

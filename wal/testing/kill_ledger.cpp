@@ -16,7 +16,8 @@ std::vector<std::byte> kill_payload(const KillRecord& record) {
     std::minstd_rand random(seed);
     // Mostly short, sometimes several blocks.
     const std::size_t most = random() % 16 == 0 ? 20'000 : 600;
-    std::vector<std::byte> payload(sizeof record + random() % most);
+    const std::size_t least = record.thread >= first_large_thread ? 16384 : sizeof record;
+    std::vector<std::byte> payload(least + random() % most);
     std::memcpy(payload.data(), &record, sizeof record);
     for (std::size_t i = sizeof record; i < payload.size(); ++i)
         payload[i] = static_cast<std::byte>(random() >> 8);

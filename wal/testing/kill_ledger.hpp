@@ -24,6 +24,9 @@ struct KillRecord {
     friend bool operator==(const KillRecord&, const KillRecord&) = default;
 };
 
+/// Threads from this number on append only records of 16 KiB and more.
+inline constexpr std::uint32_t first_large_thread = 100;
+
 std::vector<std::byte> kill_payload(const KillRecord& record);
 /// Nothing when the bytes are not the payload of any record.
 std::optional<KillRecord> parse_kill_payload(std::span<const std::byte> payload);

@@ -3,6 +3,7 @@
 #include "kill_writer.hpp"
 
 #include <algorithm>
+#include <atomic>
 #include <csignal>
 #include <random>
 #include <thread>
@@ -36,7 +37,7 @@ class Writer {
         tell({.kind = Kind::opened, .a = log_->last()});
         switch (cycle_ % 3) {
         case 0:
-            return append_with_callbacks();
+            return options_->large ? append_from_callbacks() : append_with_callbacks();
         case 1:
             return append_from_threads();
         default:
@@ -74,9 +75,32 @@ class Writer {
             if (early) tell_durable(*lsn, record);
         }
     }
+    /// The first callback appends a group, and each later one a record of the next.
+    void append_from_callbacks() {
+        while (appended_ < appends_max) { // again if the log had no room for any of them
+            if (!append(KillRecord{cycle_, first_large_thread, ++appended_})) return;
+            chain(24);
+            while (chained_ > 0)
+                std::this_thread::sleep_for(std::chrono::milliseconds{1});
+        }
+    }
+    void chain(std::uint32_t successors) {
+        const KillRecord record{cycle_, first_large_thread, ++appended_};
+        ++chained_;
+        const auto on_outcome = [this, record, successors](Lsn lsn, Log::Outcome outcome) {
+            if (outcome == Log::Outcome::durable) tell_durable(lsn, record);
+            for (std::uint32_t i = 0; i < successors && appended_ < appends_max; ++i)
+                chain(1);
+            --chained_;
+        };
+        if (log_->append(kill_payload(record), {}, on_outcome)) return;
+        --appended_;
+        --chained_;
+    }
     void append_from_threads() {
+        const std::uint32_t first = options_->large ? first_large_thread : 0;
         std::vector<std::thread> threads;
-        for (std::uint32_t thread = 0; thread < 4; ++thread) {
+        for (std::uint32_t thread = first; thread < first + 4; ++thread) {
             threads.emplace_back([this, thread] {
                 for (std::uint64_t i = 1; i <= appends_max / 4; ++i)
                     if (!append(KillRecord{cycle_, thread, i})) return;
@@ -119,6 +143,8 @@ class Writer {
     const KillOptions* options_;
     std::uint32_t cycle_;
     int ledger_;
+    std::uint64_t appended_ = 0;            // belongs to the flusher thread while chained_ > 0
+    std::atomic<std::uint32_t> chained_{0}; // appends whose callback has not ended
     std::unique_ptr<Log> log_{};
 };
 

@@ -19,6 +19,8 @@ struct KillOptions {
     std::uint64_t seed = 1;
     /// The negative control: a writer that calls a record durable as soon as it was taken.
     bool acknowledges_at_once = false;
+    /// Records that are copied without the lock, and groups that are written in parts.
+    bool large = false;
 };
 
 struct KillTally {

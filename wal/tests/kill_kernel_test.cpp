@@ -40,6 +40,19 @@ TEST_P(WalKill, LosesNothingThatWasAcknowledged) {
     EXPECT_GT(tally->acknowledged, 0U);
 }
 
+TEST_P(WalKill, LosesNothingOfLargeGroups) {
+    KillOptions options = this->options();
+    options.config.log = {.open = LogOptions::Open::either, .segment_bytes = 2U << 20};
+    options.cycles = 15;
+    options.large = true;
+    const auto tally = run_kill_loop(options);
+    if (!tally && (tally.error().code == Errc::unsupported || tally.error().code == Errc::denied))
+        GTEST_SKIP() << tally.error().context;
+    ASSERT_TRUE(tally) << describe(tally.error());
+    EXPECT_THAT(tally->complaint, IsEmpty());
+    EXPECT_GT(tally->acknowledged, 100U);
+}
+
 TEST_P(WalKill, AWriterThatAcknowledgesAtOnceIsCaught) {
     KillOptions options = this->options();
     options.cycles = 500; // far fewer are needed

@@ -66,6 +66,9 @@ class FrameBuilder {
     Closed finish(const Closing& closing) noexcept;
 
   private:
+    friend class RecordSlot;
+
+    bool make_room(std::size_t payload_bytes) noexcept;
     bool append_fixed(std::span<const std::byte> payload) noexcept;
     void move_body(std::uint32_t to) noexcept;
     Closed finish_fixed(const Closing& closing) noexcept;

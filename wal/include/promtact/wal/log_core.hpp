@@ -128,6 +128,8 @@ class LogCore {
     [[nodiscard]] Layout layout() const noexcept { return layout_; }
 
   private:
+    friend class OpenFrame;
+
     enum class Op : std::uint8_t { frame, sync, super, maintain, repair, read, check };
     static constexpr std::size_t frames_max = 64;
     static constexpr std::uint32_t control_buffers = 4;
