@@ -98,7 +98,12 @@ if(PROMTACT_KERNEL)
   promtact_gate(crash_images KIND unit DEPENDS promtact::wal_crash)
   promtact_gate(wal_throughput SLOW KilledAtEachPoint
                 SOURCES wal_throughput/ceiling.cpp wal_throughput/interval.cpp wal_throughput/same_cpu.cpp
+                        wal_throughput/frame_loop.cpp wal_throughput/xxh3_avx2.cpp
                 DEPENDS promtact::wal_uring promtact::uring)
+  if(CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
+    set_source_files_properties(wal_throughput/xxh3_avx2.cpp PROPERTIES COMPILE_OPTIONS "-mavx2;-O3"
+                                SKIP_PRECOMPILE_HEADERS ON)
+  endif()
   promtact_gate(durable_write_block SLOW WhenKilled DEPENDS promtact::uring)
 
   set(group network)

@@ -89,12 +89,13 @@ Result<std::string_view> Ceiling::choose_mode(std::uint64_t bytes) {
     return names[best];
 }
 
-Result<std::uint64_t> Ceiling::run(std::uint64_t bytes, std::uint64_t count) {
+Result<std::uint64_t> Ceiling::run(std::uint64_t bytes, std::uint64_t count, FrameLoop* frames) {
     PROMTACT_ASSERT(bytes > 0 && bytes <= write_bytes_max);
     const MonotonicClock clock;
     const std::uint64_t begin = clock.now_ns();
     for (std::uint64_t i = 0; i < count; ++i) {
         if (next_ + bytes > region_bytes) next_ = 0;
+        if (frames != nullptr) frames->encode(buffer_.all().first(bytes), next_);
         PROMTACT_TRY(commit(bytes, next_));
         next_ += bytes;
     }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// What this host's storage can do at most: bare writes, each flushed.
+// What this host's storage can do at most: writes, each flushed, that are bare or freshly encoded.
 #pragma once
 
 #include <cstddef>
@@ -15,6 +15,8 @@
 #include <promtact/base/unique_fd.hpp>
 #include <promtact/uring/aligned_buffer.hpp>
 #include <promtact/uring/ring.hpp>
+
+#include "wal_throughput/frame_loop_internal.hpp"
 
 namespace promtact::gates::wal_throughput {
 
@@ -35,8 +37,10 @@ class Ceiling {
     /// Returns its name. Errors: as run()
     Result<std::string_view> choose_mode(std::uint64_t bytes);
 
-    /// Nanoseconds for `count` writes of `bytes` each. Errors: io, short_write
-    Result<std::uint64_t> run(std::uint64_t bytes, std::uint64_t count);
+    /// Nanoseconds for `count` writes of `bytes` each. `frames`, if given, encodes each one first.
+    /// Errors: io, short_write
+    Result<std::uint64_t>
+    run(std::uint64_t bytes, std::uint64_t count, FrameLoop* frames = nullptr);
 
     /// The memory that it writes from.
     [[nodiscard]] std::span<const std::byte> buffer() const { return buffer_.all(); }

@@ -44,7 +44,7 @@ struct Row {
     std::string_view name{};
     std::uint32_t writers = 1;
     std::uint32_t record_bytes = 100;
-    std::uint64_t limit_ppm = 0; // of the ceiling
+    std::uint64_t limit_ppm = 0; // of the format loop
 };
 
 constexpr Row rows[] = {
@@ -116,7 +116,9 @@ class Writers {
 struct Pairs {
     std::vector<std::uint64_t> log_per_second{};
     std::vector<std::uint64_t> ceiling_per_second{};
-    std::vector<std::uint64_t> ratios_ppm{};
+    std::vector<std::uint64_t> ratios_ppm{}; // to bare writes
+    std::vector<std::uint64_t> format_per_second{};
+    std::vector<std::uint64_t> format_ratios_ppm{}; // these decide
 };
 
 std::uint64_t frame_bytes_of(const Row& row) {
@@ -124,19 +126,26 @@ std::uint64_t frame_bytes_of(const Row& row) {
     return std::uint64_t{wal::blocks_for_body(body)} * wal::block_bytes;
 }
 
-/// One short run of each side, so that both see the same background load. They take turns to start.
+/// One short run of each side, so that all see the same background load. The log runs between
+/// the other two, which take turns to start.
 Result<void>
 run_pair(const GateContext& context, Log& log, Ceiling& ceiling, const Row& row, Pairs& pairs) {
     constexpr std::uint64_t groups = 16;
     // The control commits every record alone, as a log without group commit does.
     const std::uint32_t writers = context.sabotaged() ? 1 : row.writers;
     const std::uint64_t bytes = frame_bytes_of(row);
+    const std::vector<std::byte> payload(row.record_bytes, std::byte{0x5a});
+    wal_throughput::FrameLoop frames(payload, row.writers);
     std::uint64_t raw_ns = 0;
+    std::uint64_t format_ns = 0;
     std::uint64_t log_ns = 0;
-    for (std::size_t turn = 0; turn < 2; ++turn) {
-        if (turn == pairs.ratios_ppm.size() % 2) {
+    for (std::size_t turn = 0; turn < 3; ++turn) {
+        if (turn == pairs.ratios_ppm.size() % 2 * 2) {
             PROMTACT_TRY(ceiling.run(bytes, 1)); // the log's first commit is not timed either
             PROMTACT_TRY_ASSIGN(raw_ns, ceiling.run(bytes, groups));
+        } else if (turn != 1) {
+            PROMTACT_TRY(ceiling.run(bytes, 1, &frames));
+            PROMTACT_TRY_ASSIGN(format_ns, ceiling.run(bytes, groups, &frames));
         } else {
             PROMTACT_TRY(log.release_prefix(log.durable()));
             PROMTACT_TRY_ASSIGN(
@@ -146,6 +155,8 @@ run_pair(const GateContext& context, Log& log, Ceiling& ceiling, const Row& row,
     pairs.log_per_second.push_back(groups * writers * 1'000'000'000 / log_ns);
     pairs.ceiling_per_second.push_back(groups * row.writers * 1'000'000'000 / raw_ns);
     pairs.ratios_ppm.push_back(raw_ns * writers * ppm / (log_ns * row.writers));
+    pairs.format_per_second.push_back(groups * row.writers * 1'000'000'000 / format_ns);
+    pairs.format_ratios_ppm.push_back(format_ns * writers * ppm / (log_ns * row.writers));
     return {};
 }
 
@@ -159,7 +170,7 @@ Result<Pairs> measure(const GateContext& context, Log& log, Ceiling& ceiling, co
         PROMTACT_TRY(run_pair(context, log, ceiling, row, pairs));
         if (n == pairs_max || clock.now() > end) return pairs;
         if (n >= pairs_min && std::has_single_bit(n) &&
-            !is_grey(median_interval(pairs.ratios_ppm).against(row.limit_ppm)))
+            !is_grey(median_interval(pairs.format_ratios_ppm).against(row.limit_ppm)))
             return pairs;
     }
 }
@@ -176,15 +187,23 @@ Verdict verdict_for(const wal_throughput::MedianInterval& ratio, const Row& row,
 
 void note(GateReport& report, const Row& row, const Pairs& pairs, std::uint64_t foreign_percent) {
     const std::string name(row.name);
-    const auto ratio = median_interval(pairs.ratios_ppm);
+    const auto ratio = median_interval(pairs.format_ratios_ppm);
+    const auto bare = median_interval(pairs.ratios_ppm);
     const std::string bounds = ratio.confident ? "99.9 % confidence interval" : "range";
     const auto add = [&](const char* suffix, const char* unit, const std::string& method,
                          std::uint64_t value) {
         report.measurements.push_back({name + suffix, unit, method, Scalar{value}});
     };
-    add("_ratio", "ppm", "median of paired runs: the log's rate to the ceiling's", ratio.median);
-    add("_ratio_low", "ppm", bounds, ratio.low);
-    add("_ratio_high", "ppm", bounds, ratio.high);
+    add("_format_ratio", "ppm", "median of paired runs: the log's rate to the format loop's",
+        ratio.median);
+    add("_format_ratio_low", "ppm", bounds, ratio.low);
+    add("_format_ratio_high", "ppm", bounds, ratio.high);
+    add("_ratio", "ppm", "median of paired runs: the log's rate to that of bare writes",
+        bare.median);
+    add("_ratio_low", "ppm", bounds, bare.low);
+    add("_ratio_high", "ppm", bounds, bare.high);
+    add("_format", "operations_per_second", "median, records that the format loop wrote",
+        median_interval(pairs.format_per_second).median);
     add("_log", "operations_per_second", "median, records acknowledged",
         median_interval(pairs.log_per_second).median);
     add("_ceiling", "operations_per_second", "median, records that bare writes would carry",
@@ -192,7 +211,8 @@ void note(GateReport& report, const Row& row, const Pairs& pairs, std::uint64_t 
     report.parameters.push_back({name + "_rounds", std::uint64_t{pairs.ratios_ppm.size()}});
     report.parameters.push_back({name + "_limit_ppm", row.limit_ppm});
     const auto percent = [](std::uint64_t value) { return value_text(value, "ppm"); };
-    report.summary += (report.summary.empty() ? "" : ", ") + percent(ratio.median);
+    report.summary += (report.summary.empty() ? "" : ", ") + percent(ratio.median) + " (" +
+                      percent(bare.median) + ")";
     const bool shared_cpu = foreign_percent >= 10;
     const Verdict verdict = verdict_for(ratio, row, shared_cpu);
     if (verdict == Verdict::pass) return;
@@ -200,7 +220,8 @@ void note(GateReport& report, const Row& row, const Pairs& pairs, std::uint64_t 
     if (!report.reason.empty()) report.reason += "; ";
     report.reason += name + ": " + percent(ratio.median) + " of the ceiling (" + bounds + " " +
                      percent(ratio.low) + " to " + percent(ratio.high) + "), " +
-                     percent(row.limit_ppm) + " required";
+                     percent(row.limit_ppm) + " required, and " + percent(bare.median) +
+                     " of bare writes";
     if (shared_cpu)
         report.reason +=
             ", while other programs used " + std::to_string(foreign_percent) + " % of the CPU";
@@ -229,17 +250,17 @@ Result<void> wal_throughput_preflight(const GateOptions& options) {
 
 const GateInfo wal_throughput_info{
     .id = "wal_throughput",
-    .revision = 4,
+    .revision = 5,
     .tier = Tier::storage,
     .gate_class = GateClass::full,
-    .title = "Write-ahead log: throughput relative to bare synced writes",
+    .title = "Write-ahead log: throughput relative to the least work that its format needs",
     .qualifies = wal_throughput_qualified,
     .requires_gates = wal_throughput_required,
     .budget = std::chrono::minutes{5},
     .establishes =
         "with checksums and group commit, the log's median commit rate reaches the stated share of "
-        "bare writes of the same size from the same kind of memory, each flushed in the fastest of "
-        "three ways, with 99.9 % confidence",
+        "a loop that only copies and checksums the same frames and writes them from the same kind "
+        "of memory, each flushed in the fastest of three ways, with 99.9 % confidence",
     .does_not_establish = "latency, or the cost of rare events such as segment rotation; promtact "
                           "wal bench includes them",
     .control = "commit_alone",
@@ -296,7 +317,7 @@ Result<GateReport> run_wal_throughput(const GateContext& context) {
     context.step("close the log");
     PROMTACT_TRY(log->close());
     if (is_grey(report.verdict)) report.reason.insert(0, "inconclusive: ");
-    report.summary += " of bare synced writes with 1, 8 and 64 writers";
+    report.summary += " of the format loop (of bare synced writes) with 1, 8 and 64 writers";
     return report;
 }
 

@@ -30,9 +30,33 @@ TEST_F(WalThroughputGate, MeasuresEveryRowAndLeavesNothing) {
     if (!report) { // an inconclusive report has measurements too
         PROMTACT_NEEDS_REPORT(report);
     }
-    EXPECT_EQ(report->measurements.size(), 15U);
+    EXPECT_EQ(report->measurements.size(), 27U);
     EXPECT_EQ(report->verdict == Verdict::pass, report->reason.empty());
     EXPECT_TRUE(nothing_is_left());
+}
+
+// The ceiling does all that the format needs, and nothing else.
+TEST(FrameLoop, EncodesTheSameBytesAsTheLog) {
+    for (const std::uint32_t records : {1U, 8U, 62U, 63U, 64U}) {
+        for (const std::size_t bytes : {1U, 100U, 1024U}) {
+            const std::vector<std::byte> payload(bytes, std::byte{0x5a});
+            wal_throughput::FrameLoop loop(payload, records);
+            std::vector<std::byte> frame(loop.frame_bytes(), std::byte{0xff});
+            std::vector<std::byte> expected(frame.size());
+            wal::FrameBuilder::Closing closing;
+            for (; closing.block_no < 2; ++closing.block_no, closing.durable_lsn += records) {
+                wal::FrameBuilder builder;
+                builder.start(expected, wal::Layout::variable, closing.durable_lsn + 1);
+                for (std::uint32_t i = 0; i < records; ++i)
+                    ASSERT_TRUE(builder.append(payload, {}));
+                closing.prev_chain = builder.finish(closing).chain;
+
+                loop.encode(frame, closing.block_no * wal::block_bytes);
+
+                EXPECT_EQ(frame, expected) << records << " records of " << bytes << " bytes";
+            }
+        }
+    }
 }
 
 // AlignedBuffer asks for huge pages wherever a whole, aligned one fits.

@@ -258,7 +258,7 @@ open_sqlite(const std::filesystem::path& directory, std::uint32_t threads, std::
 }
 
 constexpr StorePeer peers[] = {
-    {"rocksdb", "librocksdb7.8", "WriteOptions.sync", 5'000'000,
+    {"rocksdb", "librocksdb7.8", "WriteOptions.sync", 0,
      &open_rocksdb<LogStructuredStore::LogFiles::appended>},
     {"rocksdb_recycled", "librocksdb7.8", "WriteOptions.sync, recycle_log_file_num", 0,
      &open_rocksdb<LogStructuredStore::LogFiles::recycled>},

@@ -245,7 +245,7 @@ gates::GateRecord wal_record(
     const Circumstances& circumstances) {
     gates::GateRecord record = benchmark_record(circumstances);
     record.id = "wal_vs_fio";
-    record.revision = 5;
+    record.revision = 6;
     record.title = "The write-ahead log compared with a bare program and fio";
     record.qualifies = {"wal"};
     record.peers = {{"fio", fio_version}};
