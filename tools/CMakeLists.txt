@@ -16,11 +16,12 @@ if(PROMTACT_KERNEL AND PROMTACT_TOOLS AND PROMTACT_INSTALL AND PROJECT_IS_TOP_LE
   promtact_script_test(Api.ReleasedInterfaceIsKept LABELS unit script
     COMMAND python3 tools/api/check.py "${PROJECT_BINARY_DIR}")
 endif()
-# The first commands of the guides, as printed. Those of docs/simulate have their tests beside the simulator.
+# The first commands of the guides, as printed. Most of docs/simulate have their tests beside the simulator.
 if(PROMTACT_KERNEL AND PROMTACT_TOOLS AND NOT PROMTACT_SANITIZE AND NOT CMAKE_CROSSCOMPILING)
   set(guide python3 -B tools/quick_starts.py --program $<TARGET_FILE:promtact> .)
   promtact_script_test(Guides.Histories LABELS unit script harness COMMAND ${guide} docs/reference/histories.md)
   promtact_script_test(Guides.PowerCut KERNEL LABELS kernel harness COMMAND ${guide} docs/powercut/guide.md)
+  promtact_script_test(Guides.Runtimes LABELS slow script sim COMMAND ${guide} docs/simulate/runtimes.md)
   promtact_script_test(Guides.Service LABELS slow script harness COMMAND ${guide} docs/service/guide.md)
   promtact_script_test(Guides.Chaos KERNEL LABELS slow kernel harness COMMAND ${guide} docs/chaos/guide.md)
   promtact_script_test(Guides.Hosts KERNEL LABELS slow kernel harness COMMAND ${guide} docs/hosts/guide.md)

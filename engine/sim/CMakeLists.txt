@@ -4,6 +4,16 @@
 # Files that become part of the program: the project that `promtact new` writes, and the viewer's page. Sets embedded to
 # the sources that hold them.
 set(PROMTACT_SKELETON_ROWS "")
+set(asyncio_runtime __init__.py __main__.py guards.py hashes.py host.py inputs.py loop.py network.py sockets.py)
+list(TRANSFORM asyncio_runtime PREPEND asyncio/promtact_asyncio/)
+set(nodejs_runtime guards.cjs host.cjs index.mjs inputs.cjs loop.cjs main.cjs network.cjs package.json sockets.cjs)
+list(TRANSFORM nodejs_runtime PREPEND nodejs/promtact_nodejs/)
+# The files that a template shares with another one.
+set(source_of_rust/scenario.json python/scenario.json)
+set(source_of_javascript/scenario.json python/scenario.json)
+set(source_of_asyncio/promtact_node.py python/promtact_node.py)
+set(source_of_nodejs/promtact_node.mjs javascript/promtact_node.mjs)
+set(source_of_nodejs/scenario.json asyncio/scenario.json)
 foreach(file IN ITEMS CMakeLists.txt README.md cluster.hpp main.cpp protocol.hpp protocol_test.cpp run.hpp
         scenario.json register/CMakeLists.txt register/README.md register/main.cpp register/register.hpp
         register/scenario.json
@@ -11,10 +21,13 @@ foreach(file IN ITEMS CMakeLists.txt README.md cluster.hpp main.cpp protocol.hpp
         rust/Cargo.toml rust/README.md rust/scenario.json rust/src/main.rs rust/src/promtact.rs
         rust/src/promtact/files.rs rust/src/promtact/serve.rs
         javascript/README.md javascript/node.mjs javascript/promtact_node.mjs javascript/scenario.json
+        asyncio/README.md asyncio/kv.py asyncio/node.py asyncio/promtact_node.py asyncio/scenario.json
+        ${asyncio_runtime}
+        nodejs/README.md nodejs/kv.mjs nodejs/node.mjs nodejs/promtact_node.mjs nodejs/scenario.json ${nodejs_runtime}
         chaos/README.md chaos/client.py chaos/scenario.json chaos/server.py)
   set(path "${CMAKE_CURRENT_SOURCE_DIR}/skeleton/${file}.in")
-  if(file MATCHES "^(rust|javascript)/scenario.json$") # they implement the same register
-    set(path "${CMAKE_CURRENT_SOURCE_DIR}/skeleton/python/scenario.json.in")
+  if(DEFINED source_of_${file})
+    set(path "${CMAKE_CURRENT_SOURCE_DIR}/skeleton/${source_of_${file}}.in")
   endif()
   set(subdirectory "")
   if(file MATCHES "^[^/]+/(.+)/")
@@ -107,6 +120,10 @@ if(PROMTACT_TOOLS AND NOT PROMTACT_SANITIZE)
     promtact_script_test(NodeTemplate.${language} LABELS unit script sim TIMEOUT 900
       COMMAND python3 engine/sim/skeleton/templates_test.py "$<TARGET_FILE:promtact>"
               "${CMAKE_CURRENT_BINARY_DIR}/cargo" ${language})
+  endforeach()
+  foreach(runtime IN ITEMS Asyncio NodeJs)
+    promtact_script_test(NodeRuntime.${runtime} LABELS unit script sim TIMEOUT 900
+      COMMAND python3 engine/sim/skeleton/runtimes_test.py "$<TARGET_FILE:promtact>" ${runtime})
   endforeach()
   foreach(suite IN ITEMS Flapping Wedged AddedFaults)
     promtact_script_test(NodeProgram.${suite} LABELS unit script sim TIMEOUT 900

@@ -46,6 +46,12 @@ constexpr std::array project_templates{
     ProjectTemplate{
         "javascript", "javascript", "in JavaScript",
         "  promtact sweep -c scenario.json --runs 50 -- node node.mjs\n"},
+    ProjectTemplate{
+        "asyncio", "asyncio", "Python code with its own sockets and timers",
+        "  promtact sweep -c scenario.json --runs 20 -- python3 promtact_asyncio node.py\n"},
+    ProjectTemplate{
+        "nodejs", "nodejs", "the same for Node.js",
+        "  promtact sweep -c scenario.json --runs 20 -- node promtact_nodejs node.mjs\n"},
     ProjectTemplate{"cluster", "", "a low-level C++ adapter", cmake_steps},
     ProjectTemplate{
         "chaos", "chaos", "a scenario and a Python client for a real cluster",
