@@ -52,6 +52,18 @@ def powercut_tmpfile() -> str:
     return "unsupported (Linux 6.1)"
 
 
+def powercut_scratch() -> str:
+    """`powercut` with a checker that replaces a directory of the host"""
+    shell("mkdir scratch && touch scratch/earlier")
+    checker = "rm -r scratch && cp -r {data} scratch && grep -qx -e old -e new scratch/f"
+    command = f"promtact {POWERCUT} --survives power-cut --checker '{checker}' {SYNCED}"
+    if kernel_has("5.11"):
+        shell(command, PASS)
+        return "pass"
+    shell(command, "Linux 5.11", 1)
+    return "error (Linux 5.11)"
+
+
 def scenario(name: str, *faults: dict[str, object], **fields: object) -> str:
     Path(name).write_text(json.dumps({"seed": "1", "nodes": 3, "tick": "100ms", "steps": 60,
                                       "faults": faults, **fields}))

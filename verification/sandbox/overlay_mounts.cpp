@@ -196,18 +196,23 @@ class Builder {
     // Returns 0 or an errno.
     int mount_overlay(const std::string& source, const std::string& path, unsigned long flags) {
         UniqueFd lower(::open(source.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
-        const std::string upper = std::to_string(++directories_);
-        const std::string work = std::to_string(++directories_);
+        const UniqueFd& disk = mounts_.on_disk.fd();
+        const std::string place = disk ? descriptor_path(disk).string() + "/" : "";
+        const std::string upper = place + std::to_string(++directories_);
+        const std::string work = place + std::to_string(++directories_);
         struct stat status {};
         if (!lower || ::fstat(lower.get(), &status) != 0 || ::mkdir(upper.c_str(), 0700) != 0 ||
             ::mkdir(work.c_str(), 0700) != 0)
             return errno;
         copy_owner(upper, status);
         // xino keeps inode numbers, and redirect_dir lets a program rename the host's directories.
+        // volatile spares the host's disk the syncs.
         const std::string layers = fmt::format(
             "lowerdir={},upperdir={},workdir={},index=off,metacopy=off,{}",
             descriptor_path(lower).string(), upper, work,
-            mounts_.privileged ? "xino=on,redirect_dir=on" : "userxattr");
+            mounts_.privileged ? "xino=on,redirect_dir=on"
+            : disk             ? "userxattr,volatile"
+                               : "userxattr");
         if (::mount("promtact", ("view" + path).c_str(), "overlay", flags, layers.c_str()) != 0)
             return errno;
         UniqueFd written(::open(upper.c_str(), O_PATH | O_CLOEXEC));
@@ -246,6 +251,7 @@ Result<void> OverlayMounts::enter(const OverlayOptions& options, int host_mounts
                         ::chdir(overlaid::stage) == 0 && ::mkdir("view", 0755) == 0;
     if (!staged) return Error::from_errno(errno, what);
     privileged = ::setxattr(".", "trusted.promtact", "", 0, 0) == 0;
+    if (!privileged && ::setxattr(".", "user.promtact", "", 0, 0) != 0) on_disk.create();
     PROMTACT_TRY(overlaid::Builder(options, *this).build());
     // On top of the old root, since a program in a mere chroot cannot create a user namespace.
     root = UniqueFd(::open("view", O_PATH | O_CLOEXEC));

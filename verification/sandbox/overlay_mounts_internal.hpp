@@ -6,6 +6,8 @@
 
 #include <promtact/sandbox/overlay.hpp>
 
+#include "upper_directory_internal.hpp"
+
 namespace promtact::sandbox {
 
 /// Unlike descriptor_path(), it also works on a thread with a descriptor table of its own.
@@ -21,6 +23,7 @@ struct OverlayMounts {
     };
 
     UniqueFd mount_namespace{};
+    UpperDirectory on_disk{}; // only if a tmpfs will not do
     UniqueFd root{};
     bool privileged = false;               // false in a user namespace
     std::map<std::string, Cover> covers{}; // by mount point

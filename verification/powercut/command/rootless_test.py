@@ -41,8 +41,9 @@ class OrdinaryUser(Case):
         if subprocess.run(probe, shell=True, cwd=self.home, capture_output=True).returncode != 0:
             self.skipTest("needs FUSE and unprivileged user namespaces")
 
-    def as_user(self, *words: str, mode: str = "666", more: str = "") -> "subprocess.Popen[str]":
-        script = HOST.format(mode=mode, more=more, become=BECOME)
+    def as_user(self, *words: str, mode: str = "666", more: str = "",
+                become: str = BECOME) -> "subprocess.Popen[str]":
+        script = HOST.format(mode=mode, more=more, become=become)
         return subprocess.Popen(["unshare", "-m", "sh", "-ec", script, PROMTACT, *words], text=True,
                                 env={**os.environ, "HOME": str(self.home), "XDG_CACHE_HOME": "",
                                      "PATH": "/usr/sbin:/usr/bin:/sbin:/bin"},
@@ -60,6 +61,20 @@ class OrdinaryUser(Case):
 
 
 class Rootless(OrdinaryUser):
+    def test_a_tmpfs_without_attributes_gives_way_to_a_directory_that_is_removed(self) -> None:
+        if subprocess.getoutput(f"stat -fc %t {self.home}") not in ("ef53", "58465342", "9123683e"):
+            self.skipTest("needs a temporary directory on ext4, XFS or btrfs")
+        source = pathlib.Path(__file__).parents[1] / "subjects/testdata/without_call.c"
+        subprocess.run(["cc", "-DCALL=SYS_setxattr", "-o", self.home / "old", source], check=True)
+        for name in ("tmp", "tmp/promtact-overlay-killed", "tmp/promtact-overlay-notes"):
+            (self.home / name).mkdir()
+            os.chown(self.home / name, USER, USER)
+        os.setxattr(self.home / "tmp/promtact-overlay-killed", "user.promtact.overlay", b"")
+        self.expect(self.as_user(
+            "--survives", "kill", "--", "sh", "-ec", "grep -q volatile /proc/mounts; mkdir d",
+            more="mount --bind tmp /var/tmp", become="./old /usr/bin/env " + BECOME), 0)
+        self.assertEqual(os.listdir(self.home / "tmp"), ["promtact-overlay-notes"])
+
     def test_reads_and_closes_fail_too(self) -> None:
         for call, write in (("read", "cat f | cat - >t; echo new >>t"),
                             ("close", "exec 3>t; echo new >&3; exec 3>&-")):
