@@ -57,6 +57,7 @@ if(PROMTACT_KERNEL)
        commands/gates_text.cpp
        commands/gates_watch.cpp
        commands/powercut.cpp
+       commands/powercut_next.cpp
        commands/probe.cpp
        commands/raw_bench.cpp
        commands/started.cpp

@@ -27,6 +27,7 @@
 
 #include "chaos.hpp"
 #include "container_flags.hpp"
+#include "powercut_next.hpp"
 
 namespace promtact::harness {
 namespace powercut_command {
@@ -61,7 +62,7 @@ struct Setting {
     std::string_view help;
 };
 
-constexpr std::array<Setting, 25> settings{{
+constexpr std::array<Setting, 26> settings{{
     {"writer", "COMMAND", "writer", "shell command that writes below {data} until it is killed"},
     {"checker", "COMMAND", "checker",
      "shell command that checks the acknowledged lines against {data}"},
@@ -104,6 +105,8 @@ constexpr std::array<Setting, 25> settings{{
     {"promise", "atomic|durable", "promise",
      "atomic: a crash may undo acknowledged changes, but damage nothing (default durable)"},
     {"accept", "FILE", "accept", "known causes, one on each line, that do not fail the run"},
+    {"write-accept", "FILE", "accept",
+     "search to the end, and add every cause to this file for --accept"},
 }};
 
 int report_error(const Error& error, bool json) {
@@ -138,7 +141,7 @@ bool defaults_to_posix(const durability::Plan& plan) {
 
 Result<durability::Plan> plan_from(
     const std::string& config, const std::string& saved, std::span<const std::string> values,
-    std::span<const std::string> command) {
+    std::span<const std::string> globs, std::span<const std::string> command) {
     std::error_code ignored;
     Result<durability::Plan> plan =
         durability::Plan{.directory = std::filesystem::current_path(ignored)};
@@ -158,11 +161,17 @@ Result<durability::Plan> plan_from(
         return Error{Errc::invalid_argument, 0, describe(plan.error())};
     for (std::size_t i = 0; plan && i < settings.size(); ++i) {
         if (values[i].empty()) continue;
+        if (settings[i].flag == "write-accept") plan->write_accept = true;
         const Result<void> set = durability::set_field(*plan, settings[i].field, values[i]);
         if (set) continue;
         const std::string_view names = settings[i].flag;
         const std::string flag = "--" + std::string(names.substr(0, names.find(',')));
         return Error{Errc::invalid_argument, 0, flag + " " + set.error().context};
+    }
+    if (plan && !globs.empty()) plan->ignore.clear();
+    for (std::size_t i = 0; plan && i < globs.size(); ++i) {
+        if (const Result<void> set = durability::set_field(*plan, "ignore", globs[i]); !set)
+            return Error{Errc::invalid_argument, 0, "--ignore " + set.error().context};
     }
     if (plan && plan->test && !command.empty())
         return Error{Errc::invalid_argument, 0, "give --test or a command after --, not both"};
@@ -234,8 +243,13 @@ Conclusion test_case(const Result<durability::Plan>& plan, const std::string& fi
 // Says so at once if a report could not be written after the run.
 Result<void> check_reports(
     const ReportFiles& reports, const Conclusion& test, const std::string& config,
-    const std::filesystem::path& saved, const std::filesystem::path& out) {
+    const std::filesystem::path& saved, const std::filesystem::path& out,
+    const std::filesystem::path& accept) {
     for (const std::filesystem::path report : {reports.html, reports.junit}) {
+        std::error_code ignored;
+        if (!report.empty() && std::filesystem::absolute(report, ignored).lexically_normal() ==
+                                   accept.lexically_normal())
+            return Error{Errc::invalid_argument, 0, report.string() + " is the accept file"};
         if (!report.empty() && (report / "").lexically_normal() == (out / "").lexically_normal()) {
             return Error{
                 Errc::invalid_argument, 0, out.string() + " is named by --out and for a report"};
@@ -255,7 +269,7 @@ Result<void> check_reports(
 // Returns the exit code.
 int finish(
     Conclusion conclusion, const Result<durability::Report>& report, std::chrono::nanoseconds took,
-    const ReportFiles& reports, bool json) {
+    const ReportFiles& reports, bool json, const std::string& next = "") {
     conclusion.duration_ns = static_cast<std::uint64_t>(took.count());
     if (!report) {
         conclusion.verdict = verdict_of(report.error());
@@ -273,7 +287,7 @@ int finish(
     if (json) {
         std::fputs(durability::to_json(*report).c_str(), stdout);
     } else {
-        print_lines(stdout, conclusion.output);
+        print_lines(stdout, conclusion.output + next);
     }
     const int code = InterruptGuard::seen() ? exit_interrupted : chaos::exit_code(report->verdict);
     const auto written = conclude(std::move(conclusion), code, reports, json ? nullptr : stdout);
@@ -283,6 +297,21 @@ int finish(
 ContainerNeeds needs_of(const durability::Plan& plan) {
     const bool real = !plan.file_systems.empty();
     return {.fuse = true, .loop = real, .sysctls = true, .handles = real};
+}
+
+Result<void> check_flags(const FlagSet& flags, bool has_command) {
+    const auto other = flags.given_besides(
+        {"recheck", "c", "config", "writer", "checker", "timeout", "memory", "json", "html",
+         "junit", "root", "share", "out"});
+    if (flags.given("recheck") && (other || has_command)) {
+        return Error{
+            Errc::invalid_argument, 0, other.value_or("a command") + " has no use with --recheck"};
+    }
+    if (flags.given("accept") && flags.given("write-accept")) {
+        return Error{
+            Errc::invalid_argument, 0, "--write-accept also reads its file; omit --accept"};
+    }
+    return {};
 }
 
 int run(std::span<const std::string> all) {
@@ -295,6 +324,7 @@ int run(std::span<const std::string> all) {
     std::string saved;
     std::string out = "powercut-out";
     std::array<std::string, settings.size()> values;
+    std::vector<std::string> globs;
     bool json = false;
     FlagSet flags(
         "promtact powercut",
@@ -305,6 +335,7 @@ int run(std::span<const std::string> all) {
             std::string(settings[i].flag) + "=" + std::string(settings[i].shows), values[i],
             settings[i].help);
     }
+    flags.texts("ignore=GLOB", globs, "files that the built-in check skips");
     flags.text("out=DIR", out, "directory that receives a failure's disk image and logs");
     flags.text("recheck=DIR", saved, "check the disk in a failure's directory again");
     flags.flag(
@@ -318,20 +349,16 @@ int run(std::span<const std::string> all) {
     flags.trailing_command(command);
     flags.footer(footer);
     if (const auto exit = flags.parse(arguments)) return *exit;
-    const auto other = flags.given_besides(
-        {"recheck", "c", "config", "writer", "checker", "timeout", "memory", "json", "html",
-         "junit", "root", "share", "out"});
-    if (!saved.empty() && (other || !command.empty())) {
-        return report_error(
-            {Errc::invalid_argument, 0, other.value_or("a command") + " has no use with --recheck"},
-            json);
-    }
+    if (const auto valid = check_flags(flags, !command.empty()); !valid)
+        return report_error(valid.error(), json);
     if (dashes != all.end() && (command.empty() || command[0].empty()))
         return report_error({Errc::invalid_argument, 0, "give a command after --"}, json);
 
-    Result<durability::Plan> plan = plan_from(config, saved, values, command);
+    Result<durability::Plan> plan = plan_from(config, saved, values, globs, command);
     const Conclusion test = test_case(plan, config.empty() ? saved : config);
-    if (const auto valid = check_reports(reports, test, config, saved, out); !valid)
+    if (const auto valid =
+            check_reports(reports, test, config, saved, out, plan ? plan->accept : "");
+        !valid)
         return report_error(valid.error(), json);
     if (!plan) return finish(test, plan.error(), {}, reports, json);
     if (flags.given("keep-going")) plan->keep_going = keep_going;
@@ -344,7 +371,9 @@ int run(std::span<const std::string> all) {
     const std::vector<UniqueFd> disks = hold_mounted_disks();
     const auto began = std::chrono::steady_clock::now();
     const Result<durability::Report> report = execute(*plan, chosen, saved, out);
-    const int code = finish(test, report, std::chrono::steady_clock::now() - began, reports, json);
+    const std::string next = report && saved.empty() ? next_steps(*plan, *report, all) : "";
+    const int code =
+        finish(test, report, std::chrono::steady_clock::now() - began, reports, json, next);
     if (!report && code != 2) print_lines(stderr, container_advice(needs_of(*plan)));
     return code;
 }

@@ -5,7 +5,7 @@ promtact_library(durability UNIT verification/powercut/command
           confirm/attempts.cpp confirm/confirm.cpp confirm/real_failures.cpp confirm/rerun.cpp
           cuts/controls.cpp cuts/cuts.cpp cuts/diagnosis.cpp cuts/sampler.cpp
           explain/accepted.cpp explain/explainer.cpp explain/findings.cpp explain/source.cpp explain/stray_line.cpp
-          explain/node_calls.cpp
+          explain/baseline.cpp explain/node_calls.cpp trial/relative_paths.cpp
           explore/budget.cpp explore/explorer.cpp explore/faults.cpp explore/io_errors.cpp explore/repairs.cpp
           explore/access_faults.cpp explore/mapped_stores.cpp explore/schedule.cpp explore/states.cpp
           machine/check_changes.cpp machine/check_delivery.cpp machine/check_merge.cpp machine/commands.cpp
@@ -44,6 +44,8 @@ promtact_script_test(PowercutAnswers.Command KERNEL TIMEOUT 900 LABELS kernel du
   COMMAND python3 -B verification/powercut/command/answers_test.py "$<TARGET_FILE:promtact>" Answers)
 promtact_script_test(PowercutAnswers.LongRuns KERNEL TIMEOUT 1800 LABELS slow durability
   COMMAND python3 -B verification/powercut/command/answers_test.py "$<TARGET_FILE:promtact>" LongRuns Reuse)
+promtact_script_test(PowercutTriage.Command KERNEL TIMEOUT 900 LABELS kernel durability
+  COMMAND python3 -B verification/powercut/command/triage_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(PowercutErrors.Command KERNEL TIMEOUT 900 LABELS kernel durability
   COMMAND python3 -B verification/powercut/command/io_errors_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(PowercutHazards.Command KERNEL TIMEOUT 900 LABELS kernel durability

@@ -3,8 +3,10 @@
 #include <gmock/gmock.h>
 
 #include <promtact/base/choice.hpp>
+#include <promtact/base/text.hpp>
 
-#include "explain/accepted_internal.hpp"
+#include "explain/baseline_internal.hpp"
+#include "trial/subject_internal.hpp"
 
 namespace promtact::durability {
 namespace accepted_test {
@@ -88,6 +90,30 @@ TEST(AcceptedCauses, NamesTheLineOfABadEntry) {
         ASSERT_FALSE(entries) << line;
         EXPECT_THAT(entries.error().context, testing::StartsWith("known:2: "));
     }
+}
+
+TEST(AcceptedCauses, ABaselineAcceptsItsCausesAndDoesNotDependOnTheirOrder) {
+    for (std::uint64_t seed = 0; seed < 200; ++seed) {
+        const ChoiceStream choice(seed, Purpose::crash, 0);
+        const std::array files{"f", "wal/1.log", "wal/22.log", "a b/#*", "."};
+        std::vector<Signature> causes;
+        for (std::uint64_t n = 0; n < 8; ++n) {
+            causes.push_back(lost_write(files[choice.below({3 * n}, files.size())]));
+            causes.back().limits = static_cast<Limits>(choice.below({3 * n + 1}, all_limits + 1));
+            causes.back().function = std::array{"", "put", "open"}[choice.below({3 * n + 2}, 3)];
+        }
+        const std::vector<std::string> entries = entries_for(causes, {});
+        for (const Signature& cause : causes)
+            EXPECT_TRUE(accepts(strings::joined(entries, "\n"), cause)) << "seed " << seed;
+        EXPECT_EQ(entries_for({causes.rbegin(), causes.rend()}, {}), entries) << "seed " << seed;
+    }
+}
+
+TEST(IgnoredFiles, AGlobWithoutASlashMatchesAtAnyDepth) {
+    for (const char* glob : {"*.log", "logs", "logs/", "./a", "{data}/a/*", "a/**.log", "**/x.l?g"})
+        EXPECT_TRUE(glob_matches(glob, "a/logs/x.log")) << glob;
+    for (const char* glob : {"log", "./logs", "a/*.log", "a*.log", "logs/x.log", "[", "./"})
+        EXPECT_FALSE(glob_matches(glob, "a/logs/x.log")) << glob;
 }
 
 } // namespace accepted_test

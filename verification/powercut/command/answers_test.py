@@ -149,6 +149,14 @@ class LongRuns(Case):
         cause = self.report(1, *self.compacting("ignores-read", 256, "disk-errors"))["causes"][0]
         self.assertEqual((cause["call"], cause["file"]), ("read", "log"))
 
+    def test_an_accepted_cause_does_not_cancel_the_long_run(self):
+        flags = list(self.compacting("none", 256, "kill"))
+        flags[-3] = ":>{data}/busy; rm {data}/busy; " + flags[-3]
+        flags[-1] = "[ ! -e {data}/busy ] && " + flags[-1]
+        (self.work / "known").write_text("destroyed not_atomic create busy")
+        report = self.report(0, "--accept", "known", *flags)
+        self.assertEqual((len(report["accepted"]), report["states"]["replaced"]), (1, ["log"]))
+
     def test_a_store_that_fills_up_is_not_blamed(self):
         self.assertIn("later work was not tested: the writer exited with code 1 after 16403 lines",
                       self.text(0, *self.compacting("fills-up", 256)))

@@ -194,6 +194,13 @@ Result<void> set_volumes(Plan& plan, std::vector<std::string> paths) {
     return {};
 }
 
+Result<void> add_ignored(Plan& plan, std::string_view glob) {
+    if (glob.empty() || glob.starts_with('/'))
+        return invalid("must be a glob for files below {data}, such as '*.log' or cache/tmp");
+    plan.ignore.emplace_back(glob);
+    return {};
+}
+
 Result<void> read_field(Plan& plan, const JsonValue& value, JsonProblems& problems) {
     Command* command = command_named(plan, value.name);
     if (value.name == "setup" && has_steps(value)) return read_steps(plan.setup, value, problems);
@@ -208,6 +215,11 @@ Result<void> read_field(Plan& plan, const JsonValue& value, JsonProblems& proble
     }
     if (value.name == "share" && value.kind == JsonKind::array) {
         plan.share = string_items(value, problems);
+        return {};
+    }
+    if (value.name == "ignore" && value.kind == JsonKind::array) {
+        for (const std::string& glob : string_items(value, problems))
+            PROMTACT_TRY(add_ignored(plan, glob));
         return {};
     }
     if (value.name == "volumes" && value.kind == JsonKind::array)
@@ -256,6 +268,7 @@ Result<void> set_field(Plan& plan, std::string_view name, std::string_view text)
         plan.root = std::filesystem::absolute(text, error);
         return error ? Result<void>(invalid("must name a directory or an image")) : Result<void>{};
     }
+    if (name == "ignore") return add_ignored(plan, text);
     if (name == "fs" || name == "fileSystem") return set_file_systems(plan, text);
     if (name == "seed") return set_within<Number>(plan.seed, parse_seed(text), 0, UINT64_MAX, "");
     if (name == "cuts")
@@ -273,11 +286,12 @@ Result<void> set_field(Plan& plan, std::string_view name, std::string_view text)
 }
 
 Result<Plan> read_plan(std::string_view text, const std::filesystem::path& source) {
-    constexpr std::array<std::string_view, 28> names{
-        "setup",    "writer",  "checker",   "fs",          "cuts",    "cutsPerDisk", "seed",
-        "sector",   "load",    "timeout",   "size",        "memory",  "command",     "states",
-        "duration", "jobs",    "keepGoing", "failedSyncs", "confirm", "root",        "fileSystem",
-        "share",    "volumes", "ioErrors",  "promise",     "accept",  "survives",    "test"};
+    constexpr std::array<std::string_view, 29> names{
+        "setup",   "writer", "checker",    "fs",      "cuts",      "cutsPerDisk",
+        "seed",    "sector", "load",       "timeout", "size",      "memory",
+        "command", "states", "duration",   "jobs",    "keepGoing", "failedSyncs",
+        "confirm", "root",   "fileSystem", "share",   "volumes",   "ioErrors",
+        "promise", "accept", "survives",   "test",    "ignore"};
     constexpr std::string_view byte_order_mark = "\xEF\xBB\xBF";
     if (text.starts_with(byte_order_mark)) text.remove_prefix(byte_order_mark.size());
     JsonProblems problems;
@@ -345,6 +359,7 @@ std::string to_json(const Plan& plan) {
     if (plan.io_errors) json.field_bool("ioErrors", *plan.io_errors);
     if (plan.promise == Promise::atomic) json.field("promise", "atomic");
     if (!plan.accept.empty()) json.field("accept", plan.accept.string());
+    if (!plan.ignore.empty()) json.strings("ignore", plan.ignore);
     if (!plan.survives.empty()) json.strings("survives", names_of(plan.survives));
     if (plan.confirm != Plan{}.confirm)
         json.strings("confirm", kind_names(plan.confirm, plan.confirm.empty() ? "none" : nullptr));
@@ -363,6 +378,9 @@ Result<void> check_plan(const Plan& plan) {
             "give a writer and a checker, in a file (-c) or as --writer and --checker; or "
             "a command after --; or a --test");
     }
+    if (!plan.ignore.empty() && (!plan.checker.empty() || plan.test))
+        return invalid("--ignore is for the built-in check; a checker chooses its own files");
+    if (plan.write_accept && plan.accept.empty()) return invalid("--write-accept needs a file");
     if (!plan.posix && plan.file_systems.empty()) return invalid("give a file system");
     if (plan.states == 0U && (plan.posix || !plan.command.empty()))
         return invalid("--states 0 is only for a writer on a real file system");

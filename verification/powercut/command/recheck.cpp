@@ -89,7 +89,8 @@ class Recheck {
     Result<Outcome> test(bool writer_first) {
         std::string lines = saved_.acknowledged;
         if (plan_.checker.empty()) {
-            PROMTACT_TRY_ASSIGN(const OldOrNew files, load_old_and_new(directory_));
+            PROMTACT_TRY_ASSIGN(OldOrNew files, load_old_and_new(directory_));
+            files.ignored = plan_.ignore;
             PROMTACT_TRY_ASSIGN(const posix::Image disk, trial_->files());
             return files.check(disk.tree, !lines.empty());
         }
@@ -132,6 +133,7 @@ recheck(const Plan& plan, const std::filesystem::path& directory, const RunOptio
     if (original && original->directory == plan.directory)
         PROMTACT_TRY(follow_case(here, directory, writes));
     here.survives.clear();
+    if (!here.checker.empty()) here.ignore.clear();
     PROMTACT_TRY(prepare_host(here));
     OutsideLedger ledger(here);
     Session session{here, options, ledger};

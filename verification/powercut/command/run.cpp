@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
+#include <promtact/base/counted.hpp>
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/list_directory.hpp>
 
 #include "cuts/sampler_internal.hpp"
+#include "explain/baseline_internal.hpp"
 #include "report/saved_case_internal.hpp"
 #include "search_internal.hpp"
 
@@ -92,6 +94,20 @@ Result<void> save_and_explain(Session& session, Sampler& sampler) {
     return explained;
 }
 
+// The causes of a run that cannot pass say little, and would not make the next one pass.
+Result<void> write_baseline(const Plan& plan, Report& report) {
+    if (report.verdict != Verdict::pass) {
+        report.new_entries.clear();
+        report.warnings.push_back(
+            plan.accept.string() +
+            " was not written, because no accept line would make this run pass");
+        return {};
+    }
+    report.reason = "added " + strings::counted(report.new_entries.size(), "cause") + " to " +
+                    plan.accept.string();
+    return add_entries(plan.accept, report.new_entries);
+}
+
 Result<Report> run_resolved(const Plan& plan, RunOptions options) {
     PROMTACT_TRY(prepare_host(plan));
     for (const std::string& path : plan.share) {
@@ -102,6 +118,7 @@ Result<Report> run_resolved(const Plan& plan, RunOptions options) {
         }
     }
     PROMTACT_TRY(check_output(options.out));
+    if (plan.write_accept) PROMTACT_TRY(check_baseline(plan.accept));
     OutsideLedger ledger(plan);
     Session session{plan, options, ledger};
     Report& report = session.report;
@@ -114,6 +131,7 @@ Result<Report> run_resolved(const Plan& plan, RunOptions options) {
     if (ended) save_report(report);
     ledger.deliver(options, report);
     if (!ended) return ended.error();
+    if (plan.write_accept) PROMTACT_TRY(write_baseline(plan, report));
     return report;
 }
 

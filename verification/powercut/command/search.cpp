@@ -6,8 +6,10 @@
 
 #include <promtact/base/control_groups.hpp>
 #include <promtact/base/error_text.hpp>
+#include <promtact/base/list_directory.hpp>
 
 #include "confirm/real_failures_internal.hpp"
+#include "explain/baseline_internal.hpp"
 #include "explain/explainer_internal.hpp"
 #include "explain/findings_internal.hpp"
 #include "explore/explorer_internal.hpp"
@@ -44,7 +46,9 @@ class Search {
 
   private:
     Step record() {
-        PROMTACT_TRY_ASSIGN(accepted_, AcceptedCauses::load(plan_.accept));
+        const bool is_new = plan_.write_accept && file_kind(plan_.accept) == FileKind::absent;
+        PROMTACT_TRY_ASSIGN(accepted_, AcceptedCauses::load(is_new ? "" : plan_.accept));
+        if (plan_.write_accept) accepted_.adopt_new_causes();
         options_.progress(0, "recording");
         const std::uint64_t jobs =
             plan_.jobs > 0 ? plan_.jobs : std::min<std::uint64_t>(default_jobs(), 256);
@@ -271,7 +275,23 @@ class Search {
                 "not every case was reached; raise --duration or --states");
         }
         warn_of_risks();
+        if (ending && !accepted_.adopted().empty()) return list_new_entries();
         return ending;
+    }
+
+    Result<void> list_new_entries() {
+        GeneratedNames names;
+        names.add_run(first_->scenario->model);
+        // The name that a cause blames may come up only once in a run.
+        for (int runs = subject_.runs_once() ? 4 : 2; runs > 0; --runs) {
+            PROMTACT_TRY_ASSIGN(
+                const auto again,
+                record_fault(stations_[0], subject_, *first_, {&*first_->scenario}));
+            PROMTACT_ASSERT(again.has_value());
+            names.add_run(again->scenario.model);
+        }
+        report_.new_entries = entries_for(accepted_.adopted(), names);
+        return {};
     }
 
     void order_causes() {
@@ -282,7 +302,7 @@ class Search {
         }
         std::ranges::stable_sort(report_.causes, {}, [this](const Finding& cause) {
             return std::tuple(
-                !fails_the_run(plan_, cause), mildness(cause.harm), cause.confirmed_on.empty());
+                !fails_the_run(plan_, cause), cause.confirmed_on.empty(), mildness(cause.harm));
         });
         if (subject_.files && session_.failed() && !report_.causes.empty() &&
             report_.causes[0].acknowledged == 0) {
@@ -345,7 +365,7 @@ Result<void> explain_failure(Session& session, const std::set<std::string>& chan
     Report& report = session.report;
     PROMTACT_ASSERT(report.failure.has_value());
     Plan narrow = session.plan;
-    narrow.posix = narrow.keep_going = false;
+    narrow.posix = narrow.keep_going = narrow.write_accept = false;
     narrow.accept.clear();
     narrow.file_systems = {report.failure->file_system};
     if (narrow.states != 0U) narrow.states.reset();

@@ -39,7 +39,28 @@ bool any_is_chosen(const Plan& plan, const std::set<Hazard>& hazards) {
            std::ranges::find_first_of(hazards, plan.survives) != hazards.end();
 }
 
-HazardRow row_for(Hazard hazard, const Report& report, const Evidence& evidence) {
+void add_causes(const Plan& plan, Hazard hazard, const Report& report, HazardRow& row) {
+    const auto worsen = [](std::optional<Harm>& worst, Harm harm) {
+        worst = std::ranges::min(worst.value_or(harm), harm, {}, mildness);
+    };
+    bool decides = row.status == Status::failed;
+    std::optional<Harm> confirmed;
+    for (const std::vector<Finding>* list : {&report.causes, &report.risks}) {
+        for (const Finding& cause : *list) {
+            if (!cause.hazards.contains(hazard) || cause.harm == Harm::leftover) continue;
+            row.status = Status::failed;
+            decides = decides || fails_the_run(plan, cause);
+            worsen(row.harm, cause.harm);
+            if (including(*cause.hazards.begin()).contains(hazard) && !cause.confirmed_on.empty())
+                worsen(confirmed, cause.harm);
+        }
+    }
+    row.warning = row.status == Status::failed && !decides;
+    if (confirmed) row.confirmed = true;
+    if (row.confirmed && row.harm != confirmed) row.model_harm = std::exchange(row.harm, confirmed);
+}
+
+HazardRow row_for(const Plan& plan, Hazard hazard, const Report& report, const Evidence& evidence) {
     const Tally& tally = evidence.tallies[row_of(hazard)];
     HazardRow row{.checks = tally.checks};
     if (hazard == Hazard::power_cut && !report.failure)
@@ -51,15 +72,7 @@ HazardRow row_for(Hazard hazard, const Report& report, const Evidence& evidence)
         row.status = Status::failed;
         row.confirmed = report.failure.has_value();
     }
-    for (const std::vector<Finding>* list : {&report.causes, &report.risks}) {
-        for (const Finding& cause : *list) {
-            if (!cause.hazards.contains(hazard) || cause.harm == Harm::leftover) continue;
-            row.status = Status::failed;
-            row.harm = std::ranges::min(row.harm.value_or(cause.harm), cause.harm, {}, mildness);
-            if (including(*cause.hazards.begin()).contains(hazard) && !cause.confirmed_on.empty())
-                row.confirmed = true;
-        }
-    }
+    add_causes(plan, hazard, report, row);
     if (row.status == Status::failed || row.checks == 0) return row;
     if (tally.abandoned) row.reason = "another failure ended the search";
     if (tally.needs_store_order || evidence.need_store_order.contains(hazard))
@@ -96,7 +109,7 @@ bool is_wanted(const Plan& plan, Hazard hazard) {
 
 bool fails_the_run(const Plan& plan, const Finding& cause) {
     if (cause.harm == Harm::leftover) return false;
-    return needs_real_failure(plan) ? !cause.confirmed_on.empty()
+    return needs_real_failure(plan) ? cause.self_inflicted || !cause.confirmed_on.empty()
                                     : any_is_chosen(plan, cause.hazards);
 }
 
@@ -108,7 +121,7 @@ bool any_loss_counts(const Plan& plan, const Report& report) {
 Report decide(const Plan& plan, Report report, const Evidence& evidence) {
     std::vector<Hazard> untested;
     for (const Hazard hazard : all_hazards) {
-        HazardRow& row = report.hazards[row_of(hazard)] = row_for(hazard, report, evidence);
+        HazardRow& row = report.hazards[row_of(hazard)] = row_for(plan, hazard, report, evidence);
         row.chosen = plan.survives.contains(hazard);
         const bool needed =
             row.chosen || (plan.posix && plan.survives.empty() && !row.reason.empty());

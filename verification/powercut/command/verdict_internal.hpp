@@ -56,7 +56,7 @@ struct Evidence {
 /// first
 Report decide(const Plan& plan, Report report, const Evidence& evidence);
 
-/// Whether a cause fails the run only if one of the plan's real file systems shows it.
+/// Whether a loss fails the run only if one of the plan's real file systems shows it.
 inline bool needs_real_failure(const Plan& plan) {
     return !plan.posix && plan.survives.empty();
 }

@@ -77,6 +77,28 @@ TEST(PowercutVerdict, ARowHasItsWorstHarm) {
     }
 }
 
+TEST(PowercutVerdict, ARowClaimsOnlyTheHarmThatWasConfirmed) {
+    Report report{.causes = {cause(Hazard::kill), cause(Hazard::kill, Harm::destroyed)}};
+    report.causes[0].confirmed_on = {powercut::FileSystem::ext4};
+    const HazardRow row = decide({}, report, tested()).hazards[0];
+    EXPECT_TRUE(row.confirmed);
+    EXPECT_EQ(row.harm, Harm::lost);
+    EXPECT_EQ(row.model_harm, Harm::destroyed);
+}
+
+TEST(PowercutVerdict, AFailedRowIsAWarningExactlyIfTheRunPasses) {
+    Report report{.causes = {cause(Hazard::disk_errors)}};
+    for (const bool self_inflicted : {false, true}) {
+        report.causes[0].self_inflicted = self_inflicted;
+        for (const bool without_root : {false, true}) {
+            const Report result = decide({.posix = without_root}, report, tested());
+            const bool passes = !self_inflicted && !without_root;
+            EXPECT_EQ(result.verdict, passes ? Verdict::pass : Verdict::fail);
+            EXPECT_EQ(result.hazards[row_of(Hazard::disk_errors)].warning, passes);
+        }
+    }
+}
+
 } // namespace verdict_test
 
 } // namespace promtact::durability

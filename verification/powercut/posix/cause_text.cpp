@@ -87,6 +87,11 @@ std::string error_explanation(const Model& model, const Cause& cause) {
         call +=
             cause.culprit == first ? ", a short write," : ", a short write whose rest got ENOSPC,";
     }
+    if (strands_another_file(model, cause)) {
+        return fmt::format(
+            "{} began a change that stayed half done when {} stopped the program",
+            call_text(model, cause.witness), call);
+    }
     if (cause.witness < cause.culprit) {
         const Op& last = model.op(cause.witness);
         if (last.call == Call::write && last.inode == model.op(cause.culprit).inode)
@@ -107,6 +112,10 @@ std::string error_explanation(const Model& model, const Cause& cause) {
 
 std::string error_remedy(const Model& model, const Cause& cause, const std::string& file) {
     const Op& op = model.op(cause.culprit);
+    if (strands_another_file(model, cause)) {
+        return "change " + in_quotes(model.path(model.facts(cause.witness).path)) +
+               " in one atomic step, or let recovery finish or undo an unfinished change";
+    }
     if (model.first_error() != never && model.op(model.first_error()).attempt == Call::close) {
         return "sync " + file +
                " before closing it, or report a failed close and keep the old data; close() can "
@@ -166,6 +175,43 @@ rewrite_remedy(const Model& model, const Cause& cause, const std::string& acknow
         "before {2}",
         in_quotes(path), parent_text(path),
         overtaken ? call_text(model, cause.witness) : acknowledging);
+}
+
+// The latest write to the file between the previous acknowledgement and `end`, or `never`.
+Index earlier_write(const Model& model, Inode inode, Index end) {
+    for (Index index = end; index-- > 0 && model.op(index).call != Call::acknowledge;)
+        if (model.op(index).call == Call::write && model.op(index).inode == inode) return index;
+    return never;
+}
+
+// Whether the write looks like the rest of a buffer at a close: it directly follows a sync of its
+// file that had no write to sync, or a full buffer that it continues.
+bool follows_early_sync(const Model& model, Index write) {
+    const Op& op = model.op(write);
+    if (write == 0 || op.call != Call::write || op.mapped) return false;
+    if (model.op(write - 1).call != Call::sync || model.op(write - 1).inode != op.inode)
+        return false;
+    const Index earlier = earlier_write(model, op.inode, write);
+    if (earlier == never) return true;
+    const Op& full = model.op(earlier);
+    return !op.direct && full.length >= page_bytes && full.offset + full.length == op.offset;
+}
+
+// For data that reached its file only after its rename or its acknowledgement; otherwise empty.
+std::string flush_remedy(const Model& model, const Cause& cause, const std::string& acknowledging) {
+    const bool window = cause.kind == CauseKind::not_atomic && cause.witness != never;
+    if (!window && !is_late(model, cause)) return "";
+    const Op& write = model.op(window ? cause.witness : cause.culprit);
+    if (write.call != Call::write || write.mapped || write.direct) return "";
+    const std::string flush = "flush the program's own buffer and ";
+    if (!window) {
+        if (earlier_write(model, write.inode, cause.witness) != never) return "";
+        return flush + sync_text(model, cause.culprit) + " before " + acknowledging;
+    }
+    const Op& name = model.op(cause.culprit);
+    if ((name.call != Call::rename && name.call != Call::link) || name.inode != write.inode)
+        return "";
+    return flush + "sync the file before " + call_text(model, cause.culprit);
 }
 
 } // namespace
@@ -253,15 +299,13 @@ bool is_late(const Model& model, const Cause& cause) {
            !model.op(cause.culprit).mapped;
 }
 
-// Whether the write directly follows a sync of its file that had no write of this change to sync.
-bool follows_empty_sync(const Model& model, Index write) {
-    const auto is = [&](Index index, Call call) {
-        return model.op(index).call == call && model.op(index).inode == model.op(write).inode;
-    };
-    if (write == 0 || !is(write, Call::write) || !is(write - 1, Call::sync)) return false;
-    for (Index index = write; index-- > 0 && model.op(index).call != Call::acknowledge;)
-        if (is(index, Call::write)) return false;
-    return !model.op(write).mapped;
+bool strands_another_file(const Model& model, const Cause& cause) {
+    if (cause.kind != CauseKind::io_error || cause.witness >= cause.culprit) return false;
+    const Facts& begun = model.facts(cause.witness);
+    const std::string& failed = model.path(model.facts(cause.culprit).path);
+    return !model.op(cause.culprit).mapped &&
+           model.op(cause.culprit).inode != model.op(cause.witness).inode &&
+           failed != model.path(begun.path) && failed != model.path(begun.from_path);
 }
 
 std::string explanation(const Model& model, const Cause& cause) {
@@ -310,13 +354,14 @@ std::string explanation(const Model& model, const Cause& cause) {
 std::string remedy(const Model& model, const Cause& cause) {
     const std::string acknowledging = cause.at_exit ? "exiting" : "acknowledging";
     if (cause.kind == CauseKind::not_written) {
-        return "write and sync before " + acknowledging +
+        return "write, flush and sync before " + acknowledging +
                "; or the writer's output is not what the checker expects";
     }
     if (cause.emptied != never &&
         (cause.kind < CauseKind::failed_sync ||
          (cause.kind == CauseKind::io_error && model.op(cause.culprit).attempt == Call::write)))
         return rewrite_remedy(model, cause, acknowledging);
+    if (std::string flush = flush_remedy(model, cause, acknowledging); !flush.empty()) return flush;
     const std::string file = in_quotes(model.path(model.facts(cause.culprit).path));
     if (cause.kind == CauseKind::not_atomic) {
         if (cause.witness == never && model.op(cause.culprit).call == Call::unlink)
@@ -354,7 +399,7 @@ std::string remedy(const Model& model, const Cause& cause) {
             damage, file);
     }
     if (is_late(model, cause)) {
-        return "a sync alone cannot help: finish the change and " +
+        return "a sync alone cannot help: finish and flush the change, and " +
                sync_text(model, cause.culprit) + " before " + acknowledging +
                ", or check that recovery can read what was written";
     }
@@ -363,7 +408,7 @@ std::string remedy(const Model& model, const Cause& cause) {
     return fmt::format(
         "{}{} before {}{}", killed ? "on a restart, " : "", sync_text(model, cause.culprit),
         line ? acknowledging : call_text(model, cause.witness),
-        follows_empty_sync(model, cause.culprit)
+        follows_early_sync(model, cause.culprit)
             ? "; the sync came before this write, so flush any buffer first"
             : "");
 }

@@ -102,7 +102,10 @@ void Turnover::add(const Model& model, Index from) {
             const auto [first, last] = written[inode];
             return first < last && last <= facts.acknowledged;
         };
-        if (op.call == Call::write && std::exchange(last_written, op.inode) != op.inode) {
+        // A new log may get its header under a temporary name.
+        const bool named = op.call == Call::rename && op.other == 0 && written.contains(op.inode);
+        if (named ||
+            (op.call == Call::write && std::exchange(last_written, op.inode) != op.inode)) {
             const Inode earlier = std::exchange(latest[pattern()], op.inode);
             const bool starts = written[op.inode].first == facts.acknowledged;
             if (index >= from && starts && earlier != op.inode && is_finished_log(earlier))

@@ -76,5 +76,16 @@ TEST(PosixRareWork, AFileForEachCommitIsNoRotation) {
     EXPECT_THAT(seen.removed, ElementsAre("#.log"));
 }
 
+TEST(PosixRareWork, ALogMayStartUnderATemporaryName) {
+    Script script = started();
+    script.create("tmp");
+    script.append("tmp", "header");
+    script.rename("tmp", "2.log");
+    commit(script, "2.log", 1);
+    Turnover seen;
+    seen.add(script.model(), 0);
+    EXPECT_THAT(seen.rotated, ElementsAre("#.log"));
+}
+
 } // namespace rare_work_test
 } // namespace promtact::posix

@@ -127,9 +127,8 @@ TEST(PosixShrink, NamesAWriteThatCameAfterItsAcknowledgement) {
             script,
             [](Files& files, auto lines) { return lines.empty() || files["sum"] == "new"; }),
         R"(when "a\x09b" was acknowledged, even the files as the program saw them failed the )"
-        R"(check; they pass only after the later write("sum", 3 bytes at 0); a sync alone cannot )"
-        R"(help: finish the change and sync "sum" before acknowledging, or check that recovery )"
-        "can read what was written");
+        R"(check; they pass only after the later write("sum", 3 bytes at 0); flush the program's )"
+        R"(own buffer and sync "sum" before acknowledging)");
 }
 
 TEST(PosixShrink, AProgramCannotStopInsideAWriteBack) {

@@ -25,13 +25,6 @@ struct LimitWord {
 constexpr std::array<LimitWord, 3> limit_words{
     {{"at_end", only_at_end}, {"first_start", only_first_start}, {"recovery", only_recovery}}};
 
-// Also keeps a name from acting as a pattern.
-std::string as_one_word(std::string text) {
-    std::ranges::replace_if(
-        text, [](unsigned char c) { return c <= ' ' || c >= 0x7f || c == '#' || c == '*'; }, '?');
-    return text.empty() ? "-" : text;
-}
-
 bool may_be_generated(std::string_view word, bool whole, bool temporary) {
     if (!whole)
         return std::ranges::all_of(word, [](unsigned char c) { return std::isdigit(c) != 0; });
@@ -77,10 +70,12 @@ bool read_name(std::string_view word, std::array<Enum, 3> values, Enum& into) {
 
 Result<Signature> read_entry(const std::string& line) {
     constexpr std::size_t line_bytes_max = 8192;
-    constexpr std::array<std::string_view, 12> kinds{
-        "unsynced_data", "unsynced_name", "unsynced_attributes", "ordering",    "torn_write",
-        "torn_end",      "not_atomic",    "failed_sync",         "not_written", "short_write",
-        "io_error",      "trusted_cache"};
+    constexpr std::array<std::string_view, 13> kinds{
+        "unsynced_data", "unsynced_name", "unsynced_attributes",
+        "ordering",      "torn_write",    "torn_end",
+        "not_atomic",    "failed_sync",   "not_written",
+        "short_write",   "io_error",      "trusted_cache",
+        "half_done"};
     const auto bad = [](std::string why) { return Error{Errc::format, 0, std::move(why)}; };
     if (line.size() > line_bytes_max) return bad("the line has more than 8192 bytes");
     std::istringstream words(line);
@@ -117,10 +112,19 @@ Result<Signature> read_entry(const std::string& line) {
 
 } // namespace
 
+std::string as_one_word(std::string text) {
+    std::ranges::replace_if(
+        text, [](unsigned char c) { return c <= ' ' || c >= 0x7f || c == '#' || c == '*'; }, '?');
+    return text.empty() ? "-" : text;
+}
+
 std::string Signature::line() const {
-    std::string text = fmt::format(
-        "{} {} {} {}", to_string(harm), kind, as_one_word(call),
-        posix::path_pattern(as_one_word(file)));
+    return line(posix::path_pattern(as_one_word(file)));
+}
+
+std::string Signature::line(const std::string& pattern) const {
+    std::string text =
+        fmt::format("{} {} {} {}", to_string(harm), kind, as_one_word(call), pattern);
     if (renamed) text += " renamed";
     for (const auto& [word, limit] : limit_words)
         if (applies(limit, limits)) text.append(" ").append(word);
@@ -149,12 +153,25 @@ Result<AcceptedCauses> AcceptedCauses::read(std::string_view text, const std::st
 
 Result<AcceptedCauses> AcceptedCauses::load(const std::filesystem::path& path) {
     if (path.empty()) return AcceptedCauses();
-    const Result<std::string> text = read_text_file(path, Bytes{1U << 20});
+    const Result<std::string> text = read_text_file(path, Bytes{accept_file_bytes_max});
     if (!text) return Error{Errc::invalid_argument, 0, "--accept: " + describe(text.error())};
     return read(*text, path.string());
 }
 
 std::optional<Limits> AcceptedCauses::match(const Signature& cause) {
+    std::optional<Limits> limits = match_entries(cause);
+    for (const Signature& former : cause.former)
+        if (!limits) limits = match_entries(former);
+    // Without a call, the checker rejects what no crash has touched.
+    if (limits || !adopts_ || cause.call.empty()) return limits;
+    const Result<Signature> entry = read_entry(cause.line());
+    if (!entry) return std::nullopt; // too long
+    entries_.push_back({.wanted = *entry, .matched = true});
+    adopted_.push_back(cause);
+    return cause.limits;
+}
+
+std::optional<Limits> AcceptedCauses::match_entries(const Signature& cause) {
     std::optional<Limits> widest;
     for (Entry& entry : entries_) {
         const Signature& wanted = entry.wanted;

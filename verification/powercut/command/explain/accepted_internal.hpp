@@ -37,13 +37,21 @@ struct Signature {
     Limits limits = 0;
     /// If `function` is a script's, the interpreter's own, by which earlier entries know the cause.
     std::optional<std::string> native_function{};
+    std::vector<Signature> former{}; // by which the entries of earlier releases know the cause
 
     [[nodiscard]] Limits circumstances() const {
         return limits | (phase >= Phase::after_kill ? only_recovery : 0);
     }
     /// The entry that accepts this cause.
     [[nodiscard]] std::string line() const;
+    /// The same with this pattern for its file.
+    [[nodiscard]] std::string line(const std::string& pattern) const;
 };
+
+inline constexpr std::uint64_t accept_file_bytes_max = 1U << 20;
+
+/// Also keeps a name from acting as a pattern.
+std::string as_one_word(std::string text);
 
 class AcceptedCauses {
   public:
@@ -51,6 +59,10 @@ class AcceptedCauses {
     static Result<AcceptedCauses> read(std::string_view text, const std::string& source);
     /// An empty path accepts nothing. Errors: those of read(); invalid_argument
     static Result<AcceptedCauses> load(const std::filesystem::path& path);
+
+    /// From now on, match() also accepts each new cause that blames a call, and lists it.
+    void adopt_new_causes() { adopts_ = true; }
+    [[nodiscard]] const std::vector<Signature>& adopted() const { return adopted_; }
 
     /// Marks the entries that match, and returns the limits of the widest.
     std::optional<Limits> match(const Signature& cause);
@@ -65,7 +77,11 @@ class AcceptedCauses {
         std::string place{};
         bool matched = false;
     };
+    std::optional<Limits> match_entries(const Signature& cause);
+
     std::vector<Entry> entries_{};
+    bool adopts_ = false;
+    std::vector<Signature> adopted_{};
 };
 
 } // namespace promtact::durability

@@ -43,13 +43,28 @@ posix::Index after_last_like(const posix::Model& model, const posix::Facts& fact
     return point;
 }
 
+// Such a recovery runs again for its stacks, which must wait until its logs are saved.
+bool lacks_stacks(const Scenario& scenario) {
+    return scenario.parent != nullptr && scenario.model.recording().stacks.empty();
+}
+
+// A command that stops at an error on one file is right about that file. If another is left half
+// changed, the call that began that change is to blame.
+posix::Cause at_unfinished_change(const Scenario& scenario, posix::Cause cause) {
+    if (scenario.run == 0 && posix::strands_another_file(scenario.model, cause))
+        cause.culprit = cause.witness;
+    return cause;
+}
+
 } // namespace
 
 Step Explainer::explain(Lead lead) {
     constexpr int causes_max = 100;
     PROMTACT_ASSERT(first_ != nullptr);
+    const std::string& file = subject_.watched_file;
+    if (subject_.files && file.empty()) return explain_each_file(lead);
     for (int round = 0; round < causes_max; ++round) {
-        const std::optional<posix::Crash> rest = repairs_.apply(*lead.scenario, lead.crash);
+        const std::optional<posix::Crash> rest = repairs_.apply(*lead.scenario, lead.crash, file);
         if (!rest) return {};
         if (std::exchange(lead.crash, *rest) != *rest || !lead.outcome.failed()) {
             PROMTACT_TRY_ASSIGN(lead.outcome, subject_.test(station_, lead));
@@ -64,9 +79,25 @@ Step Explainer::explain(Lead lead) {
         const posix::Index floor = shrink_floor(lead);
         PROMTACT_TRY(find_cause(lead));
         // The crash may have had a second cause.
-        const bool differs =
-            floor != shrink_floor(lead) || repairs_.apply(*lead.scenario, lead.crash) != lead.crash;
+        const bool differs = floor != shrink_floor(lead) ||
+                             repairs_.apply(*lead.scenario, lead.crash, file) != lead.crash;
         if (!differs || (round > 0 && session_.failed() && !plan_.keep_going)) break;
+    }
+    return {};
+}
+
+// Otherwise the damage to one file could shrink to that of another, which may be accepted.
+Step Explainer::explain_each_file(const Lead& lead) {
+    constexpr std::size_t causes_max = 3; // one state may damage thousands of files
+    const std::size_t known = report_.causes.size();
+    PROMTACT_TRY_ASSIGN(const Outcome outcome, subject_.test(station_, lead));
+    for (const std::string& file : outcome.damaged) {
+        subject_.watched_file = file;
+        Step explained = explain({lead.scenario, lead.crash, lead.check});
+        subject_.watched_file.clear();
+        if (!explained) return explained;
+        if (session_.options.interrupted()) break;
+        if (session_.failed() && report_.causes.size() >= known + causes_max) break;
     }
     return {};
 }
@@ -81,7 +112,7 @@ posix::Index Explainer::shrink_floor(const Lead& lead) const {
 }
 
 // The lead gets the shrunk crash.
-Result<posix::Cause> Explainer::shrink(Lead& lead, bool on_linux) {
+Result<posix::Cause> Explainer::shrink(Lead& lead, bool on_linux, bool avoids_windows) {
     using namespace std::chrono_literals;
     constexpr std::uint64_t checks_max = 300;
     const Scenario& scenario = *lead.scenario;
@@ -95,6 +126,8 @@ Result<posix::Cause> Explainer::shrink(Lead& lead, bool on_linux) {
     const posix::Cause cause = posix::shrink(
         scenario.model, lead.crash, shrink_floor(lead),
         [&](const posix::Crash& tried, posix::Index lines) {
+            if (avoids_windows && repairs_.in_window(scenario, tried.point, subject_.watched_file))
+                return false;
             if (error || ++checks > checks_max) return false;
             const posix::Crash crash = state_of(tried);
             const Result<Checked> checked = subject_.test(
@@ -137,11 +170,11 @@ Result<Hazard> Explainer::mildest_hazard(Lead& lead, posix::Cause& cause) {
     return scenario.hazard_of(lead.crash);
 }
 
-Step Explainer::find_cause(const Lead& found) {
+Step Explainer::find_cause(const Lead& found, bool avoids_windows) {
     const Scenario& scenario = *found.scenario;
     for (const bool on_linux : {false, true}) {
         Lead lead = found;
-        PROMTACT_TRY_ASSIGN(posix::Cause cause, shrink(lead, on_linux));
+        PROMTACT_TRY_ASSIGN(posix::Cause cause, shrink(lead, on_linux, avoids_windows));
         PROMTACT_TRY(refuse_stray_line(station_, subject_, scenario, cause));
         // Only the earlier recording can tell which hazard leaves the files that this one found.
         if (scenario.parent != nullptr && cause.crash.point == 0) {
@@ -182,9 +215,30 @@ Step Explainer::find_cause(const Lead& found) {
         if (last.failed()) lead.outcome = last;
         std::set<Hazard> hazards = including(hazard);
         if (stranded) hazards.insert(scenario.hazard_of({found.crash.point}));
-        return list_cause(lead, cause, std::move(hazards));
+        PROMTACT_TRY(list_cause(lead, cause, std::move(hazards)));
+        const bool slipped = cause.kind == CauseKind::not_atomic && !avoids_windows;
+        return slipped ? look_behind_window(found, cause) : Step{};
     }
     return {};
+}
+
+// The loss of any operation within a window shrinks to that window. Accepting the window must not
+// hide that the operation is still unsynced at its acknowledgement.
+Step Explainer::look_behind_window(Lead found, const posix::Cause& window) {
+    const Scenario& scenario = *found.scenario;
+    const posix::Model& model = scenario.model;
+    if (plan_.accept.empty() && !plan_.keep_going) return {};
+    std::erase_if(found.crash.losses, [&](const posix::Loss& loss) {
+        const bool beyond_repair = window.emptied != posix::never &&
+                                   model.op(loss.op).inode == model.op(window.emptied).inode;
+        return beyond_repair ||
+               model.facts(loss.op).acknowledged == model.acknowledged(found.crash.point);
+    });
+    if (found.crash.losses.empty() ||
+        repairs_.in_window(scenario, found.crash.point, subject_.watched_file))
+        return {};
+    PROMTACT_TRY_ASSIGN(found.outcome, subject_.test(station_, found));
+    return found.outcome.failed() ? find_cause(found, true) : Step{};
 }
 
 // Whether the line of a listed cause would accept this one. One that no file system has confirmed
@@ -205,6 +259,7 @@ bool Explainer::is_repeat(Signature signature, const posix::Cause& cause, Findin
         const bool may_differ = cause.kind == CauseKind::torn_write ||
                                 cause.kind == CauseKind::io_error || drops_data(cause);
         const bool better = earlier->confirmed_on.empty() &&
+                            (finding.self_inflicted || !earlier->self_inflicted) &&
                             (std::is_lt(order) || (std::is_eq(order) && may_differ &&
                                                    !earlier->not_confirmed_on.empty() &&
                                                    retried_.insert(earlier->signature).second));
@@ -232,16 +287,31 @@ void Explainer::announce(const Finding& finding) const {
     if (std::ranges::none_of(report_.causes, same)) session_.options.found(finding);
 }
 
+// Completes the finding, and returns its signature.
+Signature Explainer::name_cause(const Lead& lead, const posix::Cause& cause, Finding& finding) {
+    const Scenario& scenario = *lead.scenario;
+    if (!lacks_stacks(scenario)) find_source(station_, subject_, scenario, cause, finding);
+    Signature signature = signature_of(scenario.model, cause, finding);
+    if (const posix::Cause blamed = at_unfinished_change(scenario, cause);
+        blamed.culprit != cause.culprit) {
+        name_call(scenario.model, blamed.culprit, finding);
+        finding.stack.clear();
+        find_source(station_, subject_, scenario, blamed, finding);
+        Signature of_failed_call =
+            std::exchange(signature, signature_of(scenario.model, blamed, finding));
+        signature.kind = "half_done";
+        signature.former.push_back(std::move(of_failed_call));
+    }
+    finding.signature = signature.line();
+    return signature;
+}
+
 Step Explainer::list_cause(const Lead& lead, const posix::Cause& cause, std::set<Hazard> hazards) {
     const Scenario& scenario = *lead.scenario;
     const posix::Model& model = scenario.model;
     Finding described = describe(lead, cause);
     described.hazards = std::move(hazards);
-    // A recovery without stacks runs again for them, but its logs are still needed.
-    const bool in_recovery = scenario.parent != nullptr && model.recording().stacks.empty();
-    if (!in_recovery) find_source(station_, subject_, scenario, cause, described);
-    const Signature signature = signature_of(model, cause, described);
-    described.signature = signature.line();
+    const Signature signature = name_cause(lead, cause, described);
     const Limits limits =
         signature.limits & ~(outlasts_first_start(model, cause) ? only_first_start : 0);
     const bool wrote_on = lead.check == Check::restart && lead.outcome.role == Role::checker;
@@ -254,7 +324,8 @@ Step Explainer::list_cause(const Lead& lead, const posix::Cause& cause, std::set
         accepted.value_or(plan_.keep_going ? signature.limits : limits),
         accepted || plan_.keep_going,
         !accepted && scenario.origin_hazard != Hazard::posix &&
-            scenario.hazard_of(lead.crash) == Hazard::posix};
+            scenario.hazard_of(lead.crash) == Hazard::posix,
+        subject_.watched_file};
     if (applies(only_first_start, reach.limits)) knows_first_start_ = true;
     if (accepted &&
         std::ranges::count(report_.accepted, described.signature, &Finding::signature) == 0)
@@ -266,24 +337,23 @@ Step Explainer::list_cause(const Lead& lead, const posix::Cause& cause, std::set
     announce(described);
     Finding& finding = report_.causes.emplace_back(std::move(described));
     const auto save = [&] {
-        if (needs_real_failure(plan_) || !fails_the_run(plan_, finding) ||
-            !finding.directory.empty())
-            return;
+        const bool has_disk = needs_real_failure(plan_) && !finding.confirmed_on.empty();
+        if (has_disk || !fails_the_run(plan_, finding) || !finding.directory.empty()) return;
         const posix::Index point = lead.crash.point;
         ModelTrial trial(station_, model.image(lead.crash), scenario.outside.layers.at(point));
         finding.directory = save_case(
             session_, trial, subject_.promised(scenario, lead.crash, point), subject_.files);
     };
-    save();
-    if (in_recovery) find_source(station_, subject_, scenario, cause, finding);
-    find_node_source(station_, subject_, scenario, cause, finding);
+    if (!needs_real_failure(plan_)) save();
+    if (lacks_stacks(scenario)) find_source(station_, subject_, scenario, cause, finding);
+    find_node_source(station_, subject_, scenario, at_unfinished_change(scenario, cause), finding);
     PROMTACT_TRY(try_other_tears(lead, cause, finding));
     constexpr std::size_t confirmations_max = 3; // each takes seconds
     std::vector<Lead> others;
     if (plan_.keep_going || confirmed_causes(report_, finding.harm) < confirmations_max) {
         PROMTACT_TRY_ASSIGN(others, confirm_cause(session_, subject_, lead, cause, finding));
-        save(); // it may now belong to a milder hazard
     }
+    save(); // it may now belong to a milder hazard
     if (!finding.confirmed_on.empty()) {
         reach.portability = false;
     } else if (

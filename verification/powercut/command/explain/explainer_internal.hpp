@@ -16,7 +16,7 @@ namespace promtact::durability {
 /// Used by one thread, while no worker runs.
 class Explainer {
   public:
-    Explainer(Session& session, const Subject& subject, Station& station, AcceptedCauses& accepted)
+    Explainer(Session& session, Subject& subject, Station& station, AcceptedCauses& accepted)
         : session_(session), subject_(subject), station_(station), accepted_(accepted) {}
 
     /// Names the run without faults that others are compared with. Call it before explain().
@@ -26,10 +26,13 @@ class Explainer {
     [[nodiscard]] const Repairs& repairs() const { return repairs_; }
 
   private:
+    Step explain_each_file(const Lead& lead);
+    Signature name_cause(const Lead& lead, const posix::Cause& cause, Finding& finding);
     [[nodiscard]] posix::Index shrink_floor(const Lead& lead) const;
-    Result<posix::Cause> shrink(Lead& lead, bool on_linux);
+    Result<posix::Cause> shrink(Lead& lead, bool on_linux, bool avoids_windows);
     Result<Hazard> mildest_hazard(Lead& lead, posix::Cause& cause);
-    Step find_cause(const Lead& found);
+    Step find_cause(const Lead& found, bool avoids_windows = false);
+    Step look_behind_window(Lead found, const posix::Cause& window);
     void announce(const Finding& finding) const;
     Step list_cause(const Lead& lead, const posix::Cause& cause, std::set<Hazard> hazards);
     bool is_repeat(Signature signature, const posix::Cause& cause, Finding& finding);
@@ -38,7 +41,7 @@ class Explainer {
     Session& session_;
     const Plan& plan_ = session_.plan;
     Report& report_ = session_.report;
-    const Subject& subject_;
+    Subject& subject_;
     const Scenario* first_ = nullptr;
     Station& station_;
     AcceptedCauses& accepted_;

@@ -101,6 +101,12 @@ lasting_operations(const posix::Model& model, const std::set<posix::Inode>& read
 
 } // namespace
 
+void name_call(const posix::Model& model, Index index, Finding& finding) {
+    finding.call = posix::call_name(model, index);
+    finding.file = model.path(model.facts(index).path);
+    finding.process = model.op(index).process;
+}
+
 Finding describe(const Lead& lead, posix::Cause cause) {
     const Scenario& scenario = *lead.scenario;
     const posix::Model& model = scenario.model;
@@ -127,11 +133,7 @@ Finding describe(const Lead& lead, posix::Cause cause) {
                 0, "after " + posix::call_text(model, model.first_error()) + ", ");
         }
     }
-    if (cause.culprit != posix::never) {
-        finding.call = posix::call_name(model, cause.culprit);
-        finding.file = model.path(model.facts(cause.culprit).path);
-        finding.process = model.op(cause.culprit).process;
-    }
+    if (cause.culprit != posix::never) name_call(model, cause.culprit, finding);
     const std::vector<posix::Loss> losses = model.closed(cause.crash).losses;
     for (std::size_t i = 0; i < std::min(losses.size(), listed_losses_max); ++i) {
         finding.lost.push_back(
@@ -144,6 +146,9 @@ Finding describe(const Lead& lead, posix::Cause cause) {
         finding.lost.push_back(posix::call_text(model, cause.culprit));
     if (losses.size() > listed_losses_max)
         finding.lost.push_back(fmt::format("and {} more", losses.size() - listed_losses_max));
+    // Only a crash stops the program in a window that it closes by itself.
+    const bool closes = cause.kind == posix::CauseKind::not_atomic && cause.witness != posix::never;
+    finding.self_inflicted = !finding.error.empty() && finding.lost.empty() && !closes;
     if (scenario.parent != nullptr) {
         add_timeline(scenario.parent->model, scenario.origin, nullptr, finding.timeline);
         finding.timeline.push_back({Event::Role::crash, 0, "", "recovery from that state begins"});

@@ -20,6 +20,8 @@ namespace promtact::durability {
 
 /// `lead` has the shrunk crash, and the outcome of checking it.
 Finding describe(const Lead& lead, posix::Cause cause);
+/// Sets the finding's call, file and process to those of the operation.
+void name_call(const posix::Model& model, posix::Index index, Finding& finding);
 /// `finding` describes the cause.
 Signature
 signature_of(const posix::Model& model, const posix::Cause& cause, const Finding& finding);

@@ -42,6 +42,7 @@ std::chrono::seconds recording_grace(std::uint64_t load, std::uint64_t cores) {
 
 Budget::Budget(const Plan& plan, std::uint64_t unit)
     : plan_(plan), unit_(unit), fixed_(plan.states || plan.time) {
+    if (plan.write_accept) unit *= 2; // to cover what other seeds reach
     const bool real = needs_real_failure(plan);
     aims_ = real && plan.command.empty();
     states_ = fixed_  ? plan.states.value_or(UINT32_MAX)
@@ -49,7 +50,8 @@ Budget::Budget(const Plan& plan, std::uint64_t unit)
                       : 5 * unit;
     const std::uint64_t base = fixed_ ? states_ : real ? unit : 2 * unit;
     errors_ = std::max(base * 2 / 5, std::min<std::uint64_t>(base * 3 / 2, 12));
-    time_.fill(fixed_ || aims_ ? std::chrono::nanoseconds::max() : default_time_max);
+    time_.fill(
+        fixed_ || aims_ || plan.write_accept ? std::chrono::nanoseconds::max() : default_time_max);
     if (plan.time) time_ = {*plan.time * 19 / 20, *plan.time / 2, *plan.time / 20};
     for (const Lane lane : all_lanes())
         if (is_asked_for(plan, lane)) limits_[lane] = limits_of(lane);

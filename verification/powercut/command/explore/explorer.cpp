@@ -243,6 +243,11 @@ Result<bool> Explorer::survives(Station& station, const Turn& turn, Lead lead) {
         Checked checked, subject_.test(station, scenario, lead.check, lead.crash, lines));
     std::unique_lock lock(mutex_);
     turn.group->checked = true;
+    const std::set<std::string>& damaged = checked.outcome.damaged;
+    const auto is_known = [&](const std::string& file) {
+        return !repairs_.apply(scenario, lead.crash, file);
+    };
+    if (!damaged.empty() && std::ranges::all_of(damaged, is_known)) return true;
     if (checked.outcome.failed()) {
         if (!is_wanted(subject_.plan, turn.group->lane.hazard())) return false;
         ++turn.group->failures;
@@ -295,7 +300,7 @@ void Explorer::keep(const Turn& turn, std::list<Scenario>& one, std::vector<Grou
     // A group's first member is checked first, so the workers' speed must not choose it.
     PROMTACT_ASSERT(in_flight_.contains(turn.number));
     changed_.wait(lock, [&] { return *in_flight_.begin() == turn.number; });
-    if (turn.group->cost > 0) {
+    if (turn.group->cost > 0 && !turn.group->late_routine) {
         for (Group& group : groups)
             group.cost = long_state_cost_;
     }
@@ -388,10 +393,16 @@ Result<void> Explorer::perform(Station& station, const Turn& turn, Fault fault) 
 
 // A known window explains a part of the stores within it, but SIGBUS needs no crash to get there.
 void Explorer::note_doubts(Tallies& tallies) const {
-    for (const auto& [mildest, stores] : doubts_) {
-        if (mildest == Hazard::kill && (repairs_.in_window(*stores.scenario, stores.from) ||
-                                        repairs_.in_window(*stores.scenario, stores.to)))
-            continue;
+    const std::vector<std::string> files =
+        subject_.files ? subject_.files->changed_files() : std::vector<std::string>(1);
+    for (const auto& doubt : doubts_) {
+        const Hazard mildest = doubt.first;
+        const SomeStores& stores = doubt.second;
+        const auto in_window = [&](const std::string& file) {
+            return repairs_.in_window(*stores.scenario, stores.from, file) ||
+                   repairs_.in_window(*stores.scenario, stores.to, file);
+        };
+        if (mildest == Hazard::kill && std::ranges::any_of(files, in_window)) continue;
         for (const Hazard hazard : including(mildest))
             tallies[row_of(hazard)].needs_store_order = true;
     }

@@ -37,7 +37,11 @@ std::uint64_t history_of(const Scenario& scenario, Index point) {
            static_cast<std::uint64_t>(scenario.hazard_of({point}));
 }
 
-// `witness` is the site of the operation that overtakes.
+std::uint64_t file_key(std::string_view file) {
+    return file.empty() ? 0 : posix::Name::of(posix::path_pattern(file)).hash;
+}
+
+// `witness` is the site of the operation that overtakes, or the file_key() of a window.
 std::uint64_t place_of(Tag tag, const posix::Facts& facts, Limits limits, std::uint64_t witness) {
     const bool window = tag == crash_after || tag == crash_at_line_after;
     return mixed({window ? facts.shape : facts.site, limits, witness});
@@ -87,27 +91,29 @@ class Repairs::Lookup {
     Limits circumstances_ = 0;
 };
 
-bool Repairs::in_window(const Scenario& scenario, Index point) const {
+bool Repairs::in_window(const Scenario& scenario, Index point, std::string_view file) const {
     const posix::Model& model = scenario.model;
     Index last = point;
     while (last > 0 && !model.op(last - 1).mutates())
         --last;
     const bool at_line = model.acknowledged(last) < model.acknowledged(point);
-    return last > 0 && Lookup(*this, scenario, point, false)(
-                           at_line ? crash_at_line_after : crash_after, model.facts(last - 1));
+    return last > 0 &&
+           Lookup(*this, scenario, point, false)(
+               at_line ? crash_at_line_after : crash_after, model.facts(last - 1), file_key(file));
 }
 
-std::optional<posix::Crash> Repairs::apply(const Scenario& scenario, posix::Crash crash) const {
+std::optional<posix::Crash>
+Repairs::apply(const Scenario& scenario, posix::Crash crash, std::string_view file) const {
     // An error that strands the program in a known window needs no crash, so it fails another row.
     const bool stranded =
         (crash.losses.empty() && scenario.is_stranded(crash.point)) ||
         (scenario.run == 0 && scenario.phase_at(crash.point) == Phase::after_io_error);
-    if (!stranded && in_window(scenario, crash.point)) return std::nullopt;
+    if (!stranded && in_window(scenario, crash.point, file)) return std::nullopt;
     // No sync keeps SIGKILL from ending a write.
     if (posix::is_killed_write(scenario.model, crash)) {
         const Index write = crash.point - 1;
         const bool known =
-            in_window(scenario, write) ||
+            in_window(scenario, write, file) ||
             Lookup(*this, scenario, crash.point, false)(killed, scenario.model.facts(write));
         return known ? std::nullopt : std::optional(crash);
     }
@@ -164,7 +170,7 @@ void Repairs::assume(const Scenario& scenario, const posix::Cause& cause, const 
     if (cause.kind == CauseKind::failed_sync) tag = dropped;
     if (cause.kind == CauseKind::trusted_cache) tag = dropped_before_restart;
     // Ordering two operations makes neither durable, so a crash may still lose both.
-    std::uint64_t witness = 0;
+    std::uint64_t witness = cause.kind == CauseKind::not_atomic ? file_key(reach.file) : 0;
     if (reach.least && cause.kind == CauseKind::ordering && cause.witness > cause.culprit) {
         PROMTACT_ASSERT(cause.witness < model.size());
         tag = overtaken;

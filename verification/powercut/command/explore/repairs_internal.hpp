@@ -21,6 +21,7 @@ struct Reach {
     Limits limits = 0;
     bool least = false;       // only what would just do
     bool portability = false; // it rules out no state that Linux can leave
+    std::string file{};       // that the built-in check rejects; a window excuses no other
 };
 
 /// Threads may share it while nothing is added.
@@ -30,10 +31,12 @@ class Repairs {
     explicit Repairs(bool only_linux) : only_linux_(only_linux) {}
 
     void assume(const Scenario& scenario, const posix::Cause& cause, const Reach& reach);
-    /// The crash without the losses that were assumed repaired. Empty if it is in a known window.
+    /// The crash without the losses that were assumed repaired. Empty if it is in a known window
+    /// of `file`, which is as in Reach.
     [[nodiscard]] std::optional<posix::Crash>
-    apply(const Scenario& scenario, posix::Crash crash) const;
-    [[nodiscard]] bool in_window(const Scenario& scenario, posix::Index point) const;
+    apply(const Scenario& scenario, posix::Crash crash, std::string_view file = {}) const;
+    [[nodiscard]] bool
+    in_window(const Scenario& scenario, posix::Index point, std::string_view file = {}) const;
 
   private:
     class Lookup;

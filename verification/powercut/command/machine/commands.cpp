@@ -115,6 +115,18 @@ std::string name_of(Role role) {
         "setup", "writer", "checker", "command", "control"}[static_cast<std::size_t>(role)];
 }
 
+const Command& command_of(const Plan& plan, Role role) {
+    const std::array commands{
+        &plan.setup, &plan.writer, &plan.checker, &plan.command, &plan.checker};
+    return *commands[static_cast<std::size_t>(role)];
+}
+
+bool starts_in_data(const Plan& plan, const Command& command) {
+    const bool names_data = std::ranges::any_of(
+        command, [](const std::string& word) { return word.find("{data}") != std::string::npos; });
+    return !plan.command.empty() && !names_data && !plan.test;
+}
+
 std::filesystem::path data_directory() {
     return std::filesystem::path(work_directory) / "disk/data";
 }
@@ -178,17 +190,13 @@ BootImage::boot(const Plan& plan, const netns::Fabric& fabric, const sandbox::La
 Result<PreparedCommand> prepare_command(
     const Plan& plan, const Start& start, const std::filesystem::path& files,
     const chaos::Machine& machine, const BootImage& base) {
-    const std::array commands{
-        &plan.setup, &plan.writer, &plan.checker, &plan.command, &plan.checker};
-    const Command& command = *commands[static_cast<std::size_t>(start.role)];
+    const Command& command = command_of(plan, start.role);
     const std::filesystem::path acks = files / "acks";
     const std::filesystem::path log = files / (name_of(start.role) + ".log");
     PROMTACT_TRY(write_file_atomic(acks, start.lines));
     ::chmod(acks.c_str(), 0644);
     ::unlink(log.c_str());
-    const bool names_data = std::ranges::any_of(
-        command, [](const std::string& word) { return word.find("{data}") != std::string::npos; });
-    const bool in_data = !plan.command.empty() && !names_data && !plan.test;
+    const bool in_data = starts_in_data(plan, command);
     const std::filesystem::path data =
         plan.volumes.empty() ? data_directory() : data_directory() / "data";
     process::Options options{

@@ -51,6 +51,9 @@ struct BootImage {
 enum class Role : std::uint8_t { setup, writer, checker, command, control };
 /// Also names the log.
 std::string name_of(Role role);
+const Command& command_of(const Plan& plan, Role role);
+/// Otherwise it starts in the plan's directory.
+bool starts_in_data(const Plan& plan, const Command& command);
 
 /// One start of a command. A checker or a control gets `lines` as input.
 struct Start {

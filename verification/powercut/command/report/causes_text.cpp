@@ -88,8 +88,14 @@ std::string shown_text(const ShownCause& cause) {
 
 std::string shown_text(const std::vector<ShownCause>& causes) {
     std::string text;
-    for (const ShownCause& cause : causes)
+    bool after_certain = false;
+    for (const ShownCause& cause : causes) {
+        const bool certain = !cause.findings[0]->confirmed_on.empty();
+        if (after_certain && !certain) text += "\nonly the model has shown the following:\n";
+        if (!after_certain && certain && !text.empty()) text += "\nconfirmed, but not required:\n";
+        after_certain = certain;
         text += shown_text(cause);
+    }
     if (causes.empty() || causes.back().detail < Detail::remedy) return text;
     return text +
            labelled("more", {"the saved reports, --html and --json have every cause in full"});

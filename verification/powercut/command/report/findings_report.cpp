@@ -50,11 +50,15 @@ std::string row_text(const HazardRow& row) {
             (row.status == Status::survived ? "" : "undecided after ") +
             strings::counted(row.checks, "check"));
     }
+    if (row.model_harm)
+        notes.push_back("only in the model, " + harm_text({.harm = *row.model_harm}));
+    if (row.warning) notes.emplace_back("does not fail the run");
     if (!row.reason.empty()) notes.push_back(row.reason);
     if (row.accepted) notes.emplace_back("has accepted causes");
     if (row.chosen) notes.emplace_back("required");
     return std::string(strings::trimmed(fmt::format(
-        "{:12}{}", status_names[static_cast<std::size_t>(row.status)].phrase,
+        "{:12}{}",
+        row.warning ? "warning" : status_names[static_cast<std::size_t>(row.status)].phrase,
         strings::joined(notes, "; "))));
 }
 
@@ -117,6 +121,7 @@ void write_findings(JsonWriter& json, std::string_view name, const std::vector<F
         json.strings("lost", finding.lost);
         json.strings("confirmed_on", names_of(finding.confirmed_on));
         json.field("confirmed_by_program", finding.confirmed_by_program);
+        json.field_bool("self_inflicted", finding.self_inflicted);
         json.strings("not_confirmed_on", names_of(finding.not_confirmed_on));
         json.field("symptom", finding.symptom);
         json.field("output", finding.output);
@@ -236,11 +241,13 @@ void write_hazards(JsonWriter& json, const Report& report) {
         json.object(to_string(hazard));
         json.field("result", status_names[static_cast<std::size_t>(row.status)].key);
         if (row.harm) json.field("harm", to_string(*row.harm));
+        if (row.model_harm) json.field("model_harm", to_string(*row.model_harm));
         if (!row.reason.empty()) json.field("reason", row.reason);
         json.field("checks", row.checks);
         json.field_bool("chosen", row.chosen);
         json.field_bool("confirmed", row.confirmed);
         json.field_bool("accepted", row.accepted);
+        json.field_bool("warning", row.warning);
         json.end();
     }
     json.end();
@@ -274,6 +281,10 @@ std::string confirmation_text(const Finding& finding) {
             finding.phase == Phase::after_io_error && finding.hazards.contains(Hazard::full_disk);
         return "on " + on + (full ? ", filled up" : "") +
                (finding.confirmed_by_program ? ", with the program itself" : "") +
+               (not_on.empty() ? "" : "; not seen on " + not_on);
+    }
+    if (finding.self_inflicted) {
+        return "not needed: the program itself did this after the failed call" +
                (not_on.empty() ? "" : "; not seen on " + not_on);
     }
     if (finding.matches_cut) return "no; it is a guess from the files that the failing cut changed";
@@ -348,6 +359,7 @@ void write_search(JsonWriter& json, const Report& report) {
     write_findings(json, "risks", report.risks);
     write_findings(json, "accepted", report.accepted);
     json.strings("stale_entries", report.stale_entries);
+    json.strings("new_entries", report.new_entries);
     if (report.failure || report.causes.empty()) return;
     const Finding& first = report.causes[0];
     json.object("failure");

@@ -17,7 +17,8 @@
 namespace promtact::durability {
 namespace {
 
-constexpr std::uint64_t screen_lines = 38; // of 40; the command adds the first find and the result
+// Of 40. The command adds the first find, the next steps and the result.
+constexpr std::uint64_t screen_lines = 35;
 constexpr std::size_t shown_changes_max = 8;
 constexpr std::size_t saved_changes_max = 500;
 

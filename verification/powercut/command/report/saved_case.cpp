@@ -116,9 +116,11 @@ void save_report(Report& report) {
             report.warnings.push_back("the report was not saved: " + describe(saved.error()));
         give_case_to_invoker(directory);
     };
-    if (report.failure) return save(report, report.failure->directory);
+    if (report.failure) save(report, report.failure->directory);
     for (const Finding& finding : report.causes) {
+        if (finding.directory.empty()) continue;
         Report one = report;
+        one.failure.reset();
         one.causes = {finding};
         save(one, finding.directory);
     }

@@ -14,6 +14,7 @@
 #include "explore/budget_internal.hpp"
 #include "machine/commands_internal.hpp"
 #include "trial/first_run_internal.hpp"
+#include "trial/relative_paths_internal.hpp"
 
 namespace promtact::durability {
 
@@ -60,18 +61,7 @@ class FirstRunner {
         if (plan_.test) return controls_of_test();
         if (subject_.runs_once() && same_files(start_.tree, end_.tree))
             return Observation{Seen::nothing_to_test, "the command changed no file below {data}"};
-        if (plan_.checker.empty()) {
-            subject_.files = OldOrNew{start_, end_};
-            subject_.files->find_sources(model.recording());
-            if (const auto skipped = subject_.files->by_products(); !skipped.empty()) {
-                report_.warnings.push_back(
-                    "backups and lock files are not checked: " + strings::joined(skipped));
-            }
-            report_.control_caught = subject_.files->check(start_.tree, true).failed();
-            if (report_.control_caught) return {};
-            return Observation{
-                Seen::nothing_to_test, "the command changed no file's content; give a checker"};
-        }
+        if (plan_.checker.empty()) return use_built_in_check(model.recording());
         PROMTACT_TRY(positive_controls());
         if (preview && first_.stopped) return {};
         if (!subject_.accepts_unused_disk && plan_.cuts_per_disk == 1) {
@@ -90,7 +80,13 @@ class FirstRunner {
         std::string reason = outcome.symptom + " before any crash";
         if (!declined_.empty())
             reason += "; the recorder lacks " + declined_ + ", which failed with EOPNOTSUPP";
-        return blame(Seen::broken, outcome, reason);
+        return blame(Seen::broken, outcome, reason + correct_paths(outcome.role));
+    }
+    std::string correct_paths(Role role) {
+        report_.corrections = absolute_words(plan_, role, start_.tree);
+        if (report_.corrections.empty()) return "";
+        return ". It starts in the test directory, so your own files need an absolute path: " +
+               report_.corrections[0].second;
     }
     Result<posix::Recording> shut_down() {
         Result<posix::Recording> recording = station_.shut_down();
@@ -106,6 +102,34 @@ class FirstRunner {
         read_ = trial.first->recording.read;
         if (plan_.test) left_ = trial.first->recording.end();
         return trial.first->outcome;
+    }
+
+    Step use_built_in_check(const posix::Recording& recording) {
+        OldOrNew& files =
+            subject_.files.emplace(OldOrNew{.old = start_, .fresh = end_, .ignored = plan_.ignore});
+        files.find_roles(recording);
+        const auto warn = [&](const char* text, const auto& names) {
+            if (!names.empty()) report_.warnings.push_back(text + strings::joined(names));
+        };
+        const std::set<std::string> skipped = files.by_products();
+        warn("backups and lock files are not checked: ", skipped);
+        warn("logs may have only their first new lines until the command ends: ", files.logs);
+        std::vector<std::string> changed = files.changed_files();
+        std::vector<std::string> unused = plan_.ignore;
+        for (const std::string& path : changed) {
+            std::erase_if(
+                unused, [&](const std::string& glob) { return glob_matches(glob, path); });
+        }
+        warn("--ignore matches no changed file: ", unused);
+        std::erase_if(changed, [&](const std::string& path) {
+            return skipped.contains(path) || files.ignores(path);
+        });
+        if (changed.empty() && unused != plan_.ignore)
+            return Observation{Seen::nothing_to_test, "--ignore covers every changed file"};
+        report_.control_caught = files.check(start_.tree, true).failed();
+        if (report_.control_caught) return {};
+        return Observation{
+            Seen::nothing_to_test, "the command changed no file's content; give a checker"};
     }
 
     Result<void> seed_volumes() {
@@ -264,7 +288,8 @@ class FirstRunner {
             return blame(
                 Seen::broken, unused,
                 unused.symptom +
-                    " on the files of the setup. With empty input it must accept them");
+                    " on the files of the setup. With empty input it must accept them" +
+                    correct_paths(Role::checker));
         }
         const auto cpu_before = cpu_of_children();
         PROMTACT_TRY_ASSIGN(const Outcome ended, check(end_, outside_, lines_, scenario.run));

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include <fmt/format.h>
@@ -32,6 +33,27 @@ std::uint64_t stored_bytes(const posix::Tree& tree) {
     return bytes;
 }
 
+// A log that is allocated in advance, as etcd's is, says when it will be full. Returns how much the
+// writer will have written to all its files a little after that, or 0 if that is out of reach.
+std::uint64_t bytes_to_fill_log(const posix::Model& model) {
+    std::map<posix::Inode, std::uint64_t> syncs;
+    std::map<posix::Inode, std::uint64_t> written;
+    for (const posix::Op& op : model.recording().ops) {
+        if (op.call == posix::Call::sync) ++syncs[op.inode];
+        if (op.call == posix::Call::write) written[op.inode] += op.data.size();
+    }
+    if (syncs.empty()) return 0;
+    const auto count = [](const auto& file) { return file.second; };
+    const posix::Inode most_synced = std::ranges::max_element(syncs, {}, count)->first;
+    const posix::Node& log = model.end()[most_synced];
+    if (log.links == 0 || log.content.extents().empty()) return 0;
+    const std::uint64_t used = log.content.extents().back().end();
+    if (written[most_synced] >= 2 * used) return 0; // it is overwritten, as a database is
+    const std::uint64_t runs = log.content.size() / used;
+    if (runs < 2 || runs > long_run_operations / model.size()) return 0;
+    return written_bytes(model.recording()) * (runs + 1) * 5 / 4;
+}
+
 // Shrinking looks for the end of a window behind the crash, so some routine work stays.
 void drop_routine_end(posix::Recording& recording, std::vector<bool>& new_work) {
     constexpr std::size_t margin = 1000;
@@ -58,7 +80,8 @@ bool needs_long_run(const Plan& plan, const FirstRun& first) {
     // A store that has overwritten or removed this much has shown how it reuses its space.
     constexpr std::uint64_t discarded_bytes = std::uint64_t{8} << 20;
     const posix::Model& model = first.scenario->model;
-    if (!first.stopped || !first.sound || plan.load >= long_run_time(plan)) return false;
+    if (!first.stopped || plan.load >= long_run_time(plan)) return false;
+    if (bytes_to_fill_log(model) > 0) return true;
     const std::uint64_t written = written_bytes(model.recording());
     return written < long_run_bytes && model.size() < long_run_operations &&
            written < stored_bytes(model.end()) + discarded_bytes;
@@ -67,7 +90,13 @@ bool needs_long_run(const Plan& plan, const FirstRun& first) {
 Result<std::optional<LongRun>>
 record_long_run(Station& station, const Subject& subject, const FirstRun& first, Report& report) {
     const Plan& plan = subject.plan;
-    const auto slowdown = plan.time ? 1 : 1 + current_grace() / std::chrono::seconds(5);
+    const std::uint64_t to_fill = bytes_to_fill_log(first.scenario->model);
+    const std::uint64_t bytes = std::max(
+        std::min(long_run_bytes, plan.size_bytes / 8), std::min(to_fill, plan.size_bytes / 3));
+    const auto slowdown = plan.time ? 1
+                          : to_fill >= long_run_bytes / 2
+                              ? 4
+                              : 1 + current_grace() / std::chrono::seconds(5);
     const Enough enough{
         .lines = UINT64_MAX,
         .most = long_run_time(plan) * std::min<std::int64_t>(slowdown, 4),
@@ -75,7 +104,7 @@ record_long_run(Station& station, const Subject& subject, const FirstRun& first,
     PROMTACT_TRY(station.boot(
         subject.start, subject.after_setup,
         {.enough_operations = long_run_operations,
-         .enough_bytes = std::min({long_run_bytes, plan.memory_bytes / 4, plan.size_bytes / 8}),
+         .enough_bytes = std::min(bytes, plan.memory_bytes / 4),
          .races = true,
          .stacks = true,
          .wants_stack = posix::stacks_of_rare_calls()}));

@@ -4,9 +4,11 @@
 // The check of a command that has no checker.
 #include <algorithm>
 #include <array>
+#include <cstring>
 #include <map>
 #include <set>
 
+#include <fnmatch.h>
 #include <sys/stat.h>
 
 #include <fmt/format.h>
@@ -30,6 +32,12 @@ Files files_of(const posix::Tree& tree) {
     return files;
 }
 
+Files checked_files(const OldOrNew& check, const posix::Image& image) {
+    Files files = files_of(image.tree);
+    std::erase_if(files, [&](const auto& file) { return check.ignores(file.first); });
+    return files;
+}
+
 const posix::Node* file_at(const Files& files, const std::string& path) {
     const auto found = files.find(path);
     return found == files.end() ? nullptr : found->second;
@@ -44,6 +52,46 @@ bool same_content(const posix::Node* one, const posix::Node* other) {
 std::string content_text(const posix::Node* file) {
     if (file == nullptr) return "absent";
     return file->is_directory() ? "a directory" : fmt::format("{} bytes", file->content.size());
+}
+
+// Whether the file has its old content, if there was any, and after that only whole lines.
+bool only_gained_lines(const posix::Node* old, const posix::Node* file) {
+    const std::uint64_t old_size = old == nullptr ? 0 : old->content.size();
+    if (file == nullptr || !S_ISREG(file->attributes.mode) || file->content.size() < old_size)
+        return false;
+    char last = '\n';
+    for (const posix::Extent& part : file->content.slice(old_size, file->content.size())) {
+        if (part.length == 0) continue;
+        if (part.data == nullptr || std::memchr(part.data, 0, part.length) != nullptr) return false;
+        last = part.data[part.length - 1];
+    }
+    posix::Content start = file->content;
+    start.resize(old_size);
+    return last == '\n' && (old == nullptr || start == old->content);
+}
+
+// Any new file starts empty and grows, so there only the name tells a log from an output.
+std::set<std::string> find_logs(const OldOrNew& check, const posix::Recording& recording) {
+    std::map<posix::Inode, std::uint64_t> steps;
+    std::set<posix::Inode> rewritten;
+    for (const posix::Op& op : recording.ops) {
+        if (op.call == posix::Call::write || op.call == posix::Call::create) {
+            ++steps[op.inode];
+        } else if (op.changes_data() || op.changes_names()) {
+            rewritten.insert(op.inode);
+        }
+    }
+    const Files before = checked_files(check, check.old);
+    std::set<std::string> logs;
+    check.fresh.tree.walk([&](const std::string& full, posix::Inode, std::string_view,
+                              posix::Inode inode) {
+        if (!full.starts_with("data/") || steps[inode] < 2 || rewritten.contains(inode)) return;
+        const std::string path = full.substr(5);
+        if ((check.old.tree.contains(inode) || path.ends_with(".log")) && !check.ignores(path) &&
+            only_gained_lines(file_at(before, path), &check.fresh.tree[inode]))
+            logs.insert(path);
+    });
+    return logs;
 }
 
 bool is_backup_suffix(const std::string& suffix) {
@@ -166,12 +214,46 @@ Files new_files_of(const Scenario& rerun, const Files& before, Files after) {
 
 } // namespace
 
-void OldOrNew::find_sources(const posix::Recording& recording) {
+bool glob_matches(std::string glob, const std::string& path) {
+    while (glob.ends_with('/'))
+        glob.pop_back();
+    const bool any_depth = glob.starts_with("**/") || glob.find('/') == std::string::npos;
+    for (const std::string_view start : {"{data}/", "./", "**/"})
+        if (glob.starts_with(start)) glob.erase(0, start.size());
+    const int flags = FNM_LEADING_DIR | (glob.find("**") == std::string::npos ? FNM_PATHNAME : 0);
+    for (std::size_t at = 0; at < path.size(); ++at) {
+        const bool starts = at == 0 || (any_depth && path[at - 1] == '/');
+        if (starts && ::fnmatch(glob.c_str(), &path[at], flags) == 0) return true;
+    }
+    return false;
+}
+
+bool OldOrNew::ignores(const std::string& path) const {
+    return std::ranges::any_of(
+        ignored, [&](const std::string& glob) { return glob_matches(glob, path); });
+}
+
+std::vector<std::string> OldOrNew::changed_files() const {
     const Files before = files_of(old.tree);
     const Files after = files_of(fresh.tree);
+    Files all = after;
+    all.insert(before.begin(), before.end());
+    std::vector<std::string> paths;
+    for (const auto& [path, file] : all) {
+        if (!file->is_directory() && !same_content(file_at(before, path), file_at(after, path)))
+            paths.push_back(path);
+    }
+    return paths;
+}
+
+void OldOrNew::find_roles(const posix::Recording& recording) {
+    logs = find_logs(*this, recording);
+    const Files before = checked_files(*this, old);
+    const Files after = checked_files(*this, fresh);
     bool only_converts = true;
     old.tree.walk([&](const std::string& path, posix::Inode, std::string_view, posix::Inode inode) {
         if (!path.starts_with("data/") || old.tree[inode].content.size() == 0) return;
+        if (ignores(path.substr(5))) return;
         const bool read = recording.read.contains(inode);
         const posix::Node* later = file_at(after, path.substr(5));
         if (later == nullptr && (read || fresh.tree[inode].links > 0))
@@ -195,8 +277,8 @@ void OldOrNew::find_sources(const posix::Recording& recording) {
 }
 
 std::set<std::string> OldOrNew::by_products() const {
-    const Files before = files_of(old.tree);
-    const Files after = files_of(fresh.tree);
+    const Files before = checked_files(*this, old);
+    const Files after = checked_files(*this, fresh);
     std::set<std::string> paths;
     for (const auto& [path, file] : after) {
         if (same_content(file, file_at(before, path))) continue;
@@ -216,16 +298,16 @@ std::set<std::string> OldOrNew::by_products() const {
 }
 
 std::set<std::string> OldOrNew::unusual_files(const Scenario& rerun) const {
-    const Files usual = files_of(fresh.tree);
+    const Files usual = checked_files(*this, fresh);
     std::set<std::string> paths;
-    for (const auto& [path, file] : new_files_of(rerun, files_of(old.tree), usual))
+    for (const auto& [path, file] : new_files_of(rerun, checked_files(*this, old), usual))
         if (usual.contains(path) && !same_content(file, usual.at(path))) paths.insert(path);
     return paths;
 }
 
 Outcome OldOrNew::check(const posix::Tree& disk, bool finished, const Scenario* rerun) const {
-    const Files before = files_of(old.tree);
-    Files after = files_of(fresh.tree);
+    const Files before = checked_files(*this, old);
+    Files after = checked_files(*this, fresh);
     if (rerun != nullptr) after = new_files_of(*rerun, before, std::move(after));
     const Files now = files_of(disk);
     const auto intact = [&](const std::string& path) {
@@ -235,11 +317,12 @@ Outcome OldOrNew::check(const posix::Tree& disk, bool finished, const Scenario* 
     all.insert(after.begin(), after.end());
     for (const std::string& path : by_products())
         all.erase(path);
+    std::erase_if(all, [&](const auto& file) { return ignores(file.first); }); // a rerun's own
     const bool gave_up = rerun != nullptr && rerun->model.acknowledged(rerun->model.size()) == 0;
     const bool can_repeat =
         gave_up || (!finished && !inputs.empty() && std::ranges::all_of(inputs, intact));
     std::vector<std::string> problems;
-    std::uint64_t count = 0;
+    std::set<std::string> damaged;
     for (const auto& entry : all) {
         const std::string& path = entry.first;
         const posix::Node* file = file_at(now, path);
@@ -247,7 +330,11 @@ Outcome OldOrNew::check(const posix::Tree& disk, bool finished, const Scenario* 
         if (same_content(file, file_at(after, path)) || (is_old && !finished)) continue;
         const bool leftover = is_old ? std::ranges::count(inputs, path) > 0
                                      : can_repeat && written_in_place.contains(path);
-        if (leftover || ++count > 10) continue;
+        const bool grows =
+            !finished && logs.contains(path) && only_gained_lines(file_at(before, path), file);
+        if (leftover || grows) continue;
+        damaged.insert(path);
+        if (damaged.size() > 10) continue;
         problems.push_back(
             is_old ? fmt::format("{}: still as before the command ({})", path, content_text(file))
                    : fmt::format(
@@ -257,15 +344,21 @@ Outcome OldOrNew::check(const posix::Tree& disk, bool finished, const Scenario* 
                          whereabouts(now, "old", file_at(before, path)),
                          whereabouts(now, "new", file_at(after, path))));
     }
+    const std::size_t count = damaged.size();
     if (count > problems.size()) problems.push_back(fmt::format("and {} more", count - 10));
     const std::optional<std::string> lost = lost_source(sources, before, after, now);
     if (lost) problems.push_back(*lost + ": gone, and no file has its new content yet");
     if (problems.empty()) return {.code = 0};
-    if (count == 0) return {"neither the command's input nor its output existed", problems[0], 1};
+    if (lost) damaged.insert(*lost);
+    if (count == 0) {
+        return {
+            "neither the command's input nor its output existed", problems[0], 1, Role::checker,
+            damaged};
+    }
     return {
         finished ? "a change of the finished command was missing"
                  : "a file held neither its old nor its new content",
-        strings::joined(problems, "\n"), 1};
+        strings::joined(problems, "\n"), 1, Role::checker, damaged};
 }
 
 bool same_files(const posix::Tree& one, const posix::Tree& other) {

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 
@@ -26,6 +27,7 @@ struct Outcome {
     std::string output{};
     std::optional<int> code{}; // empty if we ended the command
     Role role = Role::checker;
+    std::set<std::string> damaged{}; // the files that the built-in check rejects
 
     [[nodiscard]] bool failed() const noexcept { return !symptom.empty(); }
     [[nodiscard]] bool stuck() const noexcept { return failed() && !code; }

@@ -95,7 +95,10 @@ Result<Outcome> Subject::test(Station& station, const Lead& lead) const {
 
 Outcome Subject::check_files(
     const Scenario& scenario, const posix::Tree& disk, std::string_view lines) const {
-    return files->check(disk, !lines.empty(), scenario.phase == Phase::run ? nullptr : &scenario);
+    Outcome outcome =
+        files->check(disk, !lines.empty(), scenario.phase == Phase::run ? nullptr : &scenario);
+    if (!watched_file.empty() && !outcome.damaged.contains(watched_file)) return {.code = 0};
+    return outcome;
 }
 
 std::string

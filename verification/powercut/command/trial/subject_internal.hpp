@@ -66,9 +66,16 @@ struct OldOrNew {
     std::vector<std::string> inputs{};
     /// New files. An incomplete one is a leftover too, beside intact inputs or after an error.
     std::set<std::string> written_in_place{};
+    /// Files that gain lines in several writes. Until the command ends, any of those may be the
+    /// last.
+    std::set<std::string> logs{};
+    std::vector<std::string> ignored{}; // Plan::ignore
 
-    /// Sets these three.
-    void find_sources(const posix::Recording& recording);
+    /// Sets `sources`, `inputs`, `written_in_place` and `logs`.
+    void find_roles(const posix::Recording& recording);
+    /// All whose content the command changes, ignored or not. Directories are left out.
+    [[nodiscard]] std::vector<std::string> changed_files() const;
+    [[nodiscard]] bool ignores(const std::string& path) const;
     /// Backups of files that the command changes, such as `f~`, and lock files. check() skips them.
     [[nodiscard]] std::set<std::string> by_products() const;
 
@@ -99,6 +106,8 @@ struct Subject {
     bool focus_on_content = false; // and no operation on a name
     sandbox::Layer after_setup{};  // the files outside
     posix::Image start{};          // as the setup left it
+    /// If set, `files` rejects only damage to this one. It changes only while no worker runs.
+    std::string watched_file{};
 
     [[nodiscard]] bool runs_once() const { return !plan.command.empty(); }
     /// Those of the lines before `point` that the crash must not undo.
@@ -117,6 +126,9 @@ struct Subject {
     check_files(const Scenario& scenario, const posix::Tree& disk, std::string_view lines) const;
 };
 
+/// Whether the glob matches the path or a directory above it. One without a slash does so at any
+/// depth.
+bool glob_matches(std::string glob, const std::string& path);
 /// Whether the data directories hold the same names, modes and bytes.
 bool same_files(const posix::Tree& one, const posix::Tree& other);
 /// Removes the paths whose content differs between the data directories.

@@ -52,12 +52,14 @@ struct HazardRow {
     /// `not_tested` also if a control did not hold, or the search ended before this hazard's turn.
     enum class Status : std::uint8_t { not_tested, survived, failed };
     Status status{};
-    std::optional<Harm> harm{}; // the worst, if a cause is known
-    std::uint64_t checks = 0;   // crash states, cuts, or runs with an error
-    bool chosen = false;        // by Plan::survives
-    bool confirmed = false;     // a real file system showed the failure
-    bool accepted = false;      // it would fail but for an accepted cause
-    std::string reason{};       // why its checks do not show that the program survives
+    std::optional<Harm> harm{};       // the worst that is known; if `confirmed`, of those confirmed
+    std::uint64_t checks = 0;         // crash states, cuts, or runs with an error
+    bool chosen = false;              // by Plan::survives
+    bool confirmed = false;           // a real file system showed the failure
+    bool accepted = false;            // it would fail but for an accepted cause
+    std::string reason{};             // why its checks do not show that the program survives
+    std::optional<Harm> model_harm{}; // a worse one, which only the model shows
+    bool warning = false;             // it has failed, but that does not fail the run
 };
 
 /// The cases of one hazard and phase that a search left out. A case is a group of states, a restart
@@ -153,6 +155,7 @@ struct Finding {
     std::vector<std::uint64_t> tries{}; // on each of not_confirmed_on
     std::set<Hazard> hazards{};         // that show it; it belongs to the first
     bool confirmed_by_program = false;  // it ran into the error on a real file system
+    bool self_inflicted = false; // the program did the harm after a failed call, with nothing lost
 };
 
 } // namespace promtact::durability

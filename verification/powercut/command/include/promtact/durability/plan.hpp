@@ -71,10 +71,16 @@ struct Plan {
     /// `command` runs one test of a suite (docs/powercut/ci.md). It is also the default checker.
     bool test = false;
 
+    std::vector<std::string> ignore{}; // globs for the files that the built-in check skips
+    /// Accepts every cause, and adds the new ones to `accept`, which need not exist. A plan's file
+    /// has no such field.
+    bool write_accept = false;
+
     friend bool operator==(const Plan&, const Plan&) = default;
 };
 
-/// Sets one field, named as in the file, from a flag's text. A command runs under `sh -c`.
+/// Sets one field, named as in the file, from a flag's text. A command runs under `sh -c`, and
+/// "ignore" gains a glob.
 /// Errors: invalid_argument, saying what is allowed.
 Result<void> set_field(Plan& plan, std::string_view name, std::string_view text);
 

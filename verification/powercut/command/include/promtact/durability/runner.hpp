@@ -95,6 +95,9 @@ struct Report {
     std::vector<std::pair<std::string, std::string>> commands{}; // role and shell command
     std::array<HazardRow, all_hazards.size()> hazards{};         // by Hazard
     std::vector<Gap> not_reached{};
+    std::vector<std::string> new_entries{}; // that Plan::write_accept added
+    /// Words of a command that failed without a crash, each with what was probably meant.
+    std::vector<std::pair<std::string, std::string>> corrections{};
 };
 
 /// The caller's side of a run.

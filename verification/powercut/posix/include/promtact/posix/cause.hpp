@@ -74,5 +74,7 @@ std::string remedy(const Model& model, const Cause& cause);
 /// Whether the culprit follows the crash. It may be a write that came too late, or one that happens
 /// to replace data that the program had written wrongly.
 bool is_late(const Model& model, const Cause& cause);
+/// Whether an error on one file stopped the program after its witness had begun to change another.
+bool strands_another_file(const Model& model, const Cause& cause);
 
 } // namespace promtact::posix

@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include "powercut_next.hpp"
+
+#include <algorithm>
+#include <vector>
+
+#include <promtact/base/shell_word.hpp>
+#include <promtact/base/text.hpp>
+
+namespace promtact::harness::powercut_command {
+namespace {
+
+using Words = std::vector<std::string>;
+
+// Requires: the flag takes a value
+Words without_flag(const Words& words, const std::string& name) {
+    Words rest;
+    auto word = words.begin();
+    for (; word != words.end() && *word != "--"; ++word) {
+        const std::string flag = word->substr(0, word->find('='));
+        if (flag != "--" + name && flag != "-" + name) {
+            rest.push_back(*word);
+        } else if (flag == *word && word + 1 != words.end()) {
+            ++word;
+        }
+    }
+    rest.insert(rest.end(), word, words.end());
+    return rest;
+}
+
+std::string command_line(const Words& words) {
+    std::string line = "promtact powercut";
+    for (const std::string& word : words)
+        line += " " + shell_word(word);
+    return line + "\n";
+}
+
+std::string line_with(const Words& words, const std::string& name, const std::string& value) {
+    Words all = without_flag(words, name);
+    all.insert(all.begin(), {"--" + name, value});
+    return command_line(all);
+}
+
+Words corrected(Words words, const durability::Report& report) {
+    for (std::string& word : words) {
+        const std::size_t value = word.starts_with('-') ? word.find('=') + 1 : 0;
+        for (const auto& [wrong, right] : report.corrections)
+            if (word.substr(value) == wrong) word = word.substr(0, value) + right;
+    }
+    return words;
+}
+
+} // namespace
+
+std::string next_steps(
+    const durability::Plan& plan, const durability::Report& report,
+    std::span<const std::string> arguments) {
+    using durability::Verdict;
+    const Words words(arguments.begin(), arguments.end());
+    if (const Words right = corrected(words, report); right != words)
+        return "try        " + command_line(right);
+    const std::string file = plan.accept.empty() ? "powercut.accept" : plan.accept.string();
+    if (plan.write_accept && report.verdict == Verdict::pass)
+        return "next       " + line_with(without_flag(words, "write-accept"), "accept", file);
+    if (report.verdict != Verdict::fail && report.verdict != Verdict::stuck) return "";
+    std::string text = "next       fix the program, and repeat this command\n";
+    Words survived;
+    for (const durability::Hazard hazard : durability::all_hazards) {
+        if (report.hazards[static_cast<std::size_t>(hazard)].status ==
+            durability::HazardRow::Status::survived)
+            survived.emplace_back(to_string(hazard));
+    }
+    if (!survived.empty())
+        text += "or narrow  " + line_with(words, "survives", strings::joined(survived, ","));
+    const bool can_accept =
+        !report.causes.empty() && !report.causes[0].call.empty() && plan.states != 0U &&
+        std::ranges::count(plan.file_systems, powercut::FileSystem::ext4_nojournal) == 0;
+    if (can_accept && !plan.write_accept)
+        text += "or accept  " + line_with(without_flag(words, "accept"), "write-accept", file);
+    return text;
+}
+
+} // namespace promtact::harness::powercut_command

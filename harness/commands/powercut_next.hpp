@@ -1,0 +1,19 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// The commands that a report of `promtact powercut` ends with.
+#pragma once
+
+#include <span>
+#include <string>
+
+#include <promtact/durability/runner.hpp>
+
+namespace promtact::harness::powercut_command {
+
+/// Whole lines, or nothing. `arguments` are those of the run, after "powercut".
+std::string next_steps(
+    const durability::Plan& plan, const durability::Report& report,
+    std::span<const std::string> arguments);
+
+} // namespace promtact::harness::powercut_command
