@@ -185,6 +185,9 @@ TEST(DiskAtWorkEstimate, AStallThatRecursInEachFileIsNoHiccup) {
 TEST(DiskAtWorkEstimate, AStallThatDoesNotGrowIsNotMultiplied) {
     EXPECT_LE((QueueingDisk{.ns_per_mib = 8 * ms, .queue_mib = 8}.result()), CheckResult::warning);
     EXPECT_EQ((QueueingDisk{.ns_per_mib = ms, .fixed_ns = 30 * ms}.result()), CheckResult::pass);
+    QueueingDisk slow_flushes{.ns_per_mib = ms / 2, .fixed_ns = 100 * ms};
+    slow_flushes.extra_ns = [](std::uint64_t) { return 10 * ms; };
+    EXPECT_LE(slow_flushes.result(), CheckResult::warning);
 }
 
 TEST(DiskAtWorkEstimate, FindsTheEndOfBurstCreditAndAThrottleThatDelaysFewPieces) {

@@ -29,6 +29,11 @@ struct Burden {
     std::uint64_t slowest_ns = 0;
     std::uint64_t slow_pieces = 0;
     std::uint64_t slow_rounds = 0;
+    std::uint64_t fixed_ns = UINT64_MAX; // the least, which leaves most of a stall to grow
+
+    [[nodiscard]] std::uint64_t doubled(std::uint64_t ns) const {
+        return 2 * ns - std::min(ns, fixed_ns);
+    }
 };
 
 Burden burden_of(std::span<const Round> step) {
@@ -40,6 +45,7 @@ Burden burden_of(std::span<const Round> step) {
         pieces.push_back(std::ranges::max(round.beside.piece_ns));
         deletions.push_back(round.beside.delete_ns);
         slowest.push_back(round.beside.slowest_ns);
+        burden.fixed_ns = std::min(burden.fixed_ns, round.beside.fixed_ns);
         if (round.beside.slowest_ns >= round.load.slow_ns) ++burden.slow_rounds;
         for (const std::uint64_t ns : round.beside.piece_ns)
             if (ns >= round.load.slow_ns) ++burden.slow_pieces;
@@ -64,7 +70,8 @@ larger_load(std::span<const Round> earlier, std::uint64_t bytes_max, const Profi
     const Burden burden = burden_of(step);
     Load load = step.back().load;
     if (burden.slowest_ns >= load.slow_ns) return std::nullopt;
-    bytes_max = std::min(bytes_max, load.bytes * (2 * burden.delete_ns < load.slow_ns ? 2 : 1));
+    bytes_max =
+        std::min(bytes_max, load.bytes * (burden.doubled(burden.delete_ns) < load.slow_ns ? 2 : 1));
     const Estimate estimate = estimate_of(earlier);
     const auto fails = [&](const Estimate& one) {
         return one.stall_ns(profile.snapshot_bytes) >= stall_ns_max(profile);
@@ -76,7 +83,7 @@ larger_load(std::span<const Round> earlier, std::uint64_t bytes_max, const Profi
     // The file keeps its length, because a shorter one could fit into a throttle's burst allowance.
     const std::uint64_t piece = 2 * load.piece_bytes;
     const std::uint64_t file = std::max(piece, load.bytes / piece * piece);
-    if (wanted && 2 * burden.piece_ns < load.slow_ns && file <= bytes_max) {
+    if (wanted && burden.doubled(burden.piece_ns) < load.slow_ns && file <= bytes_max) {
         load.piece_bytes = piece;
         load.bytes = file;
         return load;

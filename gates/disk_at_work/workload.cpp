@@ -84,12 +84,16 @@ class Snapshot {
         logs_.set_rest(piece_rest);
         std::array<Logs::Slowest, 5> samples{};
         for (Logs::Slowest& sample : samples) {
+            // Like the sync of a piece, this one must come too late to share the log's commit.
+            std::this_thread::sleep_for(4 * piece_rest);
             PROMTACT_TRY(write_all(small.fd(), std::span(chunk_).first(block_bytes), "a block"));
             if (::fsync(small.fd()) != 0) return Error::from_errno(errno, "sync a block");
             sample = logs_.take_slowest();
         }
         std::ranges::sort(samples, {}, &Logs::Slowest::log_ns);
         round_.log.fixed_ns = samples[samples.size() / 2].log_ns;
+        std::ranges::sort(samples, {}, &Logs::Slowest::beside_ns);
+        round_.beside.fixed_ns = samples[samples.size() / 2].beside_ns;
         return {};
     }
 

@@ -74,8 +74,8 @@ def verdict_cells(host: Host, verdict: dict[str, Any], stable: bool) -> list[str
     causes = [f"{check['title']} {check['value']}".strip() for check in verdict["checks"]
               if check["result"] in ("fail", "unknown")]
     answer = "qualified" if verdict["qualified"] else f"{verdict['answer']}: {'; '.join(causes)}"
-    decided = verdict["answer"] != "unknown"
-    return [answer, agreement(host, verdict["qualified"], stable) if decided else MISS]
+    outcome = agreement(host, verdict["qualified"], stable)
+    return [answer, "undecided" if verdict["answer"] == "unknown" and outcome != MISS else outcome]
 
 
 def table_row(host: Host, result: dict[str, Any]) -> list[str]:

@@ -16,6 +16,7 @@ DISKS = [*(Host(str(rate), f"{rate} MB/s", disk=Disk(mb_per_s=rate))
            for rate in (50, 125, 250, 400, 600)),
          Host("bucket", "125 MB/s, with a burst of 0.5 s",
               disk=Disk(mb_per_s=125, burst_us=500_000)),
+         Host("flush", "600 MB/s, 20 ms flushes", disk=Disk(mb_per_s=600, flush_us=20_000)),
          Host("own", "this machine's own", disk=None)]
 
 
