@@ -142,7 +142,9 @@ class Snapshot {
 
     Result<void> read() {
         static_cast<void>(::posix_fadvise(file_->fd(), 0, 0, POSIX_FADV_DONTNEED));
-        static_cast<void>(::posix_fadvise(file_->fd(), 0, 0, POSIX_FADV_SEQUENTIAL));
+        // Read-ahead can queue tens of MiB, which would hold a disk that has just slowed down.
+        const int advice = in_pieces() ? POSIX_FADV_RANDOM : POSIX_FADV_SEQUENTIAL;
+        static_cast<void>(::posix_fadvise(file_->fd(), 0, 0, advice));
         round_.unread_bytes = round_.bytes;
         for (std::uint64_t at = 0; at < round_.bytes && !round_.abandoned; at += chunk_.size()) {
             const std::uint64_t before = clock_.now_ns();

@@ -289,6 +289,9 @@ class QuietEtcd(Shared):
     def test_burst_credit_that_ends_in_the_largest_file(self):
         self.beside_etcd(Disk(credit_mb=580, mb_per_s=30))
 
+    def test_burst_credit_that_ends_in_a_read(self):
+        self.beside_etcd(Disk(credit_mb=1000, mb_per_s=30))
+
 
 class Limits(Modelled):
     def test_resource_limits_and_a_full_volume_without_root(self):
