@@ -65,6 +65,8 @@ std::string next_steps(
         return "next       " + line_with(without_flag(words, "write-accept"), "accept", file);
     if (report.verdict != Verdict::fail && report.verdict != Verdict::stuck) return "";
     std::string text = "next       fix the program, and repeat this command\n";
+    if (plan.checker.empty() && !plan.test)
+        text += "or ignore  files that do not matter, such as a log, with --ignore GLOB\n";
     Words survived;
     for (const durability::Hazard hazard : durability::all_hazards) {
         if (report.hazards[static_cast<std::size_t>(hazard)].status ==
