@@ -178,6 +178,7 @@ class Estimates(Shared):
         self.assertIn("estimated_snapshot_max", self.values)
         self.assertGreaterEqual(written() - before, self.values["bytes_written"])
         self.assertIn("snapshot_filesystem", self.answer["verdict"]["profile"])
+        self.assertEqual({path.name for path in machine.data.iterdir()}, {"lost+found", "meta.db"})
 
 
 class HiddenUsers(Shared):
