@@ -41,7 +41,8 @@ class Levels(unittest.TestCase):
 
     def project(self, body):
         """Our Makefile and CI around a small project, which needs no package."""
-        self.copy("Makefile", "CMakePresets.json", ".ci/run", ".ci/setup", "tools/run_tests.sh")
+        self.copy("Makefile", "tools/maintainers.mk", "CMakePresets.json", ".ci/run", ".ci/setup",
+                  "tools/run_tests.sh")
         self.write(".ci/packages.txt", "")
         self.write("CMakeLists.txt", "cmake_minimum_required(VERSION 3.25)\n" + body)
 

@@ -18,7 +18,7 @@ WORKPLACE = [
     (re.compile(r"\b[\w.+-]+@(?!example\.)[\w-]+\.(?:com|org|net|io|dev)\b"), "a mail address"),
 ]
 TEXT_SUFFIXES = (".cpp", ".hpp", ".c", ".h", ".py", ".sh", ".cmake", ".md", ".txt", ".json",
-                 ".in", "Makefile")
+                 ".in", ".mk", "Makefile")
 SELF = ("tools/tidy_rules/", "tools/tidy_test.py")
 TYPE = re.compile(r"^(?:template\s*<[^;{]*>\s*)?(?:enum\s+)?(?:class|struct|union)\s+"
                   r"(?:\[\[\w+\]\]\s*)?(?:alignas\([^)]*\)\s*)?(\w+)[^;()]*$", re.DOTALL)

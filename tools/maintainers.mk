@@ -1,0 +1,130 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright the Promtact authors
+#
+# The verbs for working on Promtact. The Makefile includes this file, and `make help-all` lists them.
+
+.PHONY: setup benchmarks mutants test-release bench evidence evidence-update evidence-check test-hosts \
+  test-diagnoses test-watch bench-watch findings published-bugs powercut-scores chaos-scores \
+  published-cluster-bugs verify fuzz fmt lint lint-full coverage asan ubsan tsan portable-arm64 \
+  portable-arm64-binary portable-arm64-sources portable-sources test-kernels test-arm64 ci nightly
+
+setup: ## install every package for building, testing and linting (root or sudo); safe to repeat
+	@.ci/setup
+
+benchmarks: ## build the micro-benchmarks too, into build/release
+	@$(MAKE) --no-print-directory build PRESET=release TARGET='all promtact_benchmarks'
+
+mutants: ## build the Raft, WAL and service mutants and run their tests
+	@$(MAKE) --no-print-directory test TARGET='all raft_mutants service_mutants' LABEL='^mutants$$'
+
+test-release: ## run CI, the sanitizers, the slow tests and the campaigns, which `make dist` requires; takes hours, and resumes (root; LIST=1 only lists)
+	@tools/nightly --set tests $(if $(LIST),--list)
+
+bench: benchmarks ## micro-benchmarks and the storage ladder; JSON in build/bench
+	@tools/run_bench.sh
+
+evidence: binary ## regenerate every document that shows figures, from results/
+	@$(PROMTACT) evidence render
+
+evidence-update: CLASS = full
+evidence-update: ## rerun the gates in full, accept and prune results/, regenerate the pages (GATE=id, HOST=name, BULK_IO=force)
+	@test -z "$$(git status --porcelain -- . ':!results')" || \
+	  { echo 'evidence-update: commit your changes first; a result must name its commit' >&2; exit 2; }
+	@$(MAKE) --no-print-directory binary
+	@$(PROMTACT) gates run $(GATE) --class $(CLASS) $(if $(HOST),--host '$(HOST)') --out results/hosts \
+	  $(if $(BULK_IO),--bulk-io '$(BULK_IO)'); code=$$?; \
+	  case $$code in 0|1|77) $(PROMTACT) evidence accept || exit ;; esac; exit $$code
+
+evidence-check: binary ## fail when a document and the results it shows disagree
+	@$(PROMTACT) evidence check
+
+test-hosts: ## compare the verdict with real etcd on modelled hosts; writes docs/accuracy/etcd-hosts.md (root; MODEL=name)
+	@$(MAKE) --no-print-directory build PRESET=release TARGET='promtact_host promtact_model_disk'
+	@python3 -B gates/testing/etcd_hosts/compare.py $(PROMTACT)-host build/release/gates/promtact_model_disk \
+	  $(or $(MODEL),--page docs/accuracy/etcd-hosts.md)
+
+test-diagnoses: ## check the diagnoses of the gates on 30 generated hosts; writes docs/accuracy/watch.md (root; SEED=n)
+	@$(MAKE) --no-print-directory build PRESET=release TARGET='promtact_host promtact_model_disk'
+	@python3 -B gates/testing/etcd_hosts/diagnose.py $(PROMTACT)-host build/release/gates/promtact_model_disk \
+	  --page docs/accuracy/watch.md $(if $(SEED),--seed '$(SEED)')
+
+test-watch: ## compare `gates watch` with the clients of 4 servers on 54 hosts; writes docs/accuracy/watch.md (root)
+	@$(MAKE) --no-print-directory build PRESET=release TARGET='promtact promtact_model_disk'
+	@python3 -B gates/testing/etcd_hosts/watch_campaign.py $(PROMTACT) build/release/gates/promtact_model_disk \
+	  --page docs/accuracy/watch.md
+
+bench-watch: host-binary ## measure what `gates watch` costs a busy etcd; writes docs/accuracy/watch.md (root)
+	@python3 -B gates/testing/etcd_hosts/watch_cost.py $(PROMTACT)-host --page docs/accuracy/watch.md
+
+findings: binary ## show the bugs of docs/findings.md, installing those from Debian sid into build/findings (root; FINDING=name, RUNS=n, VERSIONS=latest)
+	@python3 -B verification/findings/gallery.py --promtact $(PROMTACT) --install --keep build/findings/evidence \
+	  $(if $(VERSIONS),--versions '$(VERSIONS)') $(if $(RUNS),--runs '$(RUNS)') $(FINDING)
+
+published-bugs: binary ## run powercut on the releases of docs/accuracy/storage-bugs.md and update its table (root; BUG=name, CACHE=dir)
+	@python3 -B verification/findings/published.py --promtact $(PROMTACT) $(if $(CACHE),--cache '$(CACHE)') $(BUG)
+
+powercut-scores: $(if $(BINARY),,binary) ## score powercut on generated stores and real mutants; writes docs/internals/powercut-tests.md; resumable (STEPS=list, BINARY=path VERSION=name)
+	@python3 -B verification/powercut/subjects/score_powercut.py '$(or $(BINARY),$(PROMTACT))' \
+	  $(if $(VERSION),--version '$(VERSION)') $(if $(STEPS),--steps $(STEPS))
+
+chaos-scores: $(if $(BINARY),,binary) ## score the chaos search on generated bugs; writes docs/internals/chaos-tests.md; resumable (root; STEPS=list, SEEDS=list, SEARCHES=n, RUNS=n, BINARY=path VERSION=name)
+	@$(MAKE) --no-print-directory build PRESET=dev TARGET=chaos_subject
+	@python3 -B verification/chaos/subjects/score_chaos.py '$(or $(BINARY),$(PROMTACT))' \
+	  $(if $(VERSION),--version '$(VERSION)') $(if $(STEPS),--steps $(STEPS)) $(if $(SEEDS),--seeds $(SEEDS)) $(if $(SEARCHES),--searches $(SEARCHES)) $(if $(RUNS),--runs $(RUNS))
+
+published-cluster-bugs: binary ## search the releases of docs/accuracy/cluster-bugs.md and update its tables (root; BUG=name, STEPS=list, CACHE=dir, FLAGS=options)
+	@python3 -B verification/findings/published_clusters.py --promtact $(PROMTACT) $(if $(STEPS),--steps '$(STEPS)') $(if $(CACHE),--cache '$(CACHE)') $(FLAGS) $(BUG)
+
+verify: build ## checks of the checks: registered tests, lint's own tests
+	@tools/run_verify.sh
+
+fuzz: ## run every fuzz target for FUZZ_SECONDS each (default 30)
+	@FUZZ_SECONDS=$(FUZZ_SECONDS) verification/campaigns/run_fuzz.sh
+
+fmt: ## format every C++, C and BPF file in place
+	@python3 tools/tidy.py --fix format
+
+lint: ## house rules, format, headers, shell, spelling; clang-tidy, flake8 and mypy on new code
+	@.ci/setup --for lint
+	@python3 tools/tidy.py
+
+lint-full: ## the same, headers and clang-tidy over the whole tree
+	@python3 tools/tidy.py --all
+
+coverage: ## line and branch coverage of the tests; report in build/coverage
+	@tools/run_coverage.sh
+
+asan: ## tests under clang with address and undefined-behaviour sanitizers
+	@$(MAKE) --no-print-directory test PRESET=asan
+
+ubsan: ## tests under clang with undefined and implicit-conversion sanitizers
+	@$(MAKE) --no-print-directory test PRESET=ubsan
+
+tsan: ## tests under g++ with the thread sanitizer
+	@$(MAKE) --no-print-directory test PRESET=tsan
+
+portable-arm64: portable-arm64-binary ## cross-build the portable file and its image for arm64, into dist/
+	@python3 tools/portable/package.py $(PORTABLE_ARM64) dist qemu-aarch64
+
+portable-arm64-binary:
+	@tools/portable/sysroot.sh
+	@$(MAKE) --no-print-directory build PRESET=arm64 TARGET=promtact_portable
+
+portable-arm64-sources: portable-arm64-binary
+	@tools/portable/sources.sh $(PORTABLE_ARM64) dist qemu-aarch64
+
+portable-sources: portable-binary ## collect the source code that must be offered with the portable file, into dist/
+	@tools/portable/sources.sh $(PORTABLE) dist
+
+test-kernels: portable-binary $(if $(filter arm64%,$(or $(GUEST),arm64)),portable-arm64-binary) ## run the README's commands on stock kernels under QEMU; writes docs/reference/platforms.md (GUEST=amd64-6.1, CELL=wal, PAGE=file)
+	@python3 -B verification/kernels/matrix.py --amd64 $(PORTABLE) --arm64 '$(PORTABLE_ARM64)' \
+	  --page '$(or $(PAGE),docs/reference/platforms.md)' $(if $(GUEST),--guests $(GUEST)) $(if $(CELL),--cells $(CELL))
+
+test-arm64: binary portable-arm64-binary ## cross-build for arm64 and compare the example scenarios and WALs under qemu-aarch64
+	@verification/kernels/arm64.sh $(PROMTACT) $(PORTABLE_ARM64)
+
+ci: ## exactly what continuous integration runs
+	@.ci/run
+
+nightly: benchmarks ## run the long campaigns (SET=nightly|release, LIST=1 only lists, ONLY=name); resumable
+	@tools/nightly $(if $(SET),--set '$(SET)') $(if $(LIST),--list) $(if $(ONLY),--only '$(ONLY)')
