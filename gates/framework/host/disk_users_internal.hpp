@@ -40,6 +40,9 @@ bool share_a_disk(const std::string& one, const std::string& other, const System
 /// The same for a file whose filesystem has no device number. `mount` is empty if it is unknown.
 bool may_write_to(const Mount& mount, const std::string& file, const std::string& device);
 
+/// Whether find_writers sees every file of a process. One that has ended hides nothing.
+bool shows_its_files(int pid);
+
 struct Writers {
     std::string reason{};             // empty only if every process was seen, and none writes
     std::vector<std::string> files{}; // links in /proc

@@ -1,9 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
+#include <csignal>
 #include <fstream>
 #include <iterator>
 #include <string>
+#include <vector>
 
+#include <sys/mman.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include <gmock/gmock.h>
@@ -24,6 +28,26 @@ using testing::Not;
 std::string read(const char* path) {
     std::ifstream file(path);
     return {std::istreambuf_iterator<char>(file), std::istreambuf_iterator<char>()};
+}
+
+TEST(DiskUsers, AProcessThatExitsDuringTheScanHidesNothing) {
+    std::vector<void*> mappings(100);
+    for (void*& at : mappings)
+        at = ::mmap(nullptr, 1, PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    const bool privileged = disk_users::shows_its_files(::getpid());
+    for (int round = 0; privileged && round < 100; ++round) {
+        const pid_t child = ::fork();
+        ASSERT_GE(child, 0);
+        if (child == 0) ::_exit(::usleep(500));
+        siginfo_t ended{};
+        while (ended.si_pid == 0) {
+            EXPECT_TRUE(disk_users::shows_its_files(child));
+            ASSERT_EQ(::waitid(P_PID, static_cast<id_t>(child), &ended, WEXITED | WNOHANG), 0);
+        }
+    }
+    for (void* at : mappings)
+        ::munmap(at, 1);
+    if (!privileged) GTEST_SKIP() << "only root can follow the links of mapped files";
 }
 
 TEST(DiskUsers, SteadySyncsOrLoadCountButSystemLogsAndAPassingBurstDoNot) {

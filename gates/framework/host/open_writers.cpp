@@ -42,10 +42,15 @@ struct OpenFile {
     bool locked = false;
 };
 
+// The file was closed, or its process has released its memory on the way out.
+bool is_gone(int error) {
+    return error == ENOENT || error == ESRCH;
+}
+
 // False if the file is hidden from this process.
 bool add_file(OpenFile file, bool mapped, std::vector<OpenFile>& files) {
     struct stat link {};
-    if (::lstat(file.link.c_str(), &link) != 0) return errno == ENOENT || errno == ESRCH;
+    if (::lstat(file.link.c_str(), &link) != 0) return is_gone(errno);
     file.reads = (link.st_mode & S_IRUSR) != 0;
     file.writes = (link.st_mode & S_IWUSR) != 0;
     if (mapped && !file.writes) return true;
@@ -53,7 +58,7 @@ bool add_file(OpenFile file, bool mapped, std::vector<OpenFile>& files) {
     constexpr unsigned wanted = STATX_TYPE | STATX_INO | STATX_NLINK | STATX_MNT_ID;
     // Cached attributes, so that a dead file server does not hold this up.
     if (::statx(AT_FDCWD, file.link.c_str(), AT_STATX_DONT_SYNC, wanted, &status) != 0)
-        return errno == ENOENT;
+        return is_gone(errno);
     file.pipe = S_ISFIFO(status.stx_mode);
     file.raw = S_ISBLK(status.stx_mode);
     // A file without a name does not survive a restart, so it holds no durable data.
@@ -175,6 +180,11 @@ std::string writer_text(const OpenFile& file) {
 }
 
 } // namespace
+
+bool shows_its_files(int pid) {
+    std::vector<OpenFile> files;
+    return add_process(std::to_string(pid), files);
+}
 
 Writers find_writers(
     const std::filesystem::path& directory, const std::optional<BlockDeviceFacts>& device) {
