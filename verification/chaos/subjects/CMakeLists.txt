@@ -11,5 +11,3 @@ if(NOT PROMTACT_SANITIZE)
     COMMAND python3 -B verification/chaos/subjects/witnesses_test.py "$<TARGET_FILE:promtact>"
             "$<TARGET_FILE:chaos_subject>")
 endif()
-promtact_script_test(ChaosScores.CountsOnlyPlantedBugs LABELS unit script chaos
-  COMMAND python3 -B verification/chaos/subjects/score_chaos_test.py)

@@ -2,7 +2,7 @@
 // Copyright the Promtact authors
 //
 // The planted bug: a condition on what the server notices, and the symptom that follows.
-// docs/internals/chaos-tests.md explains the values.
+// README.md explains the values.
 #pragma once
 
 #include <chrono>

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
 """Draws the bug of a seed. The weights estimate how replicated systems fail, and must never be
-changed because of a score. docs/internals/chaos-tests.md explains the names."""
+changed because of a score. README.md explains the names."""
 
 import random
 from dataclasses import dataclass

@@ -6,15 +6,12 @@ import json
 import os
 import subprocess
 import time
-from collections import Counter
 from pathlib import Path
 from typing import NamedTuple, Sequence
 
 from planted_bug import Planted
 from subject_scenario import MARKER_FILE, Json, scenario
 
-RUNS_MAX = 40
-ACCUSING = ("fail", "stuck")
 NO_RESULT = (2, 3, 77, 130)  # usage, output directory, unsupported, interrupted
 PANIC = 70
 
@@ -78,17 +75,3 @@ class Subject(NamedTuple):
 
     def run(self, schedule: Json) -> Json:
         return self.chaos(schedule, [])[1] | credit(self.bug, self.out)
-
-    def search(self, seed: int, flags: Sequence[str] = (), runs: int = RUNS_MAX) -> Json:
-        """Each run takes the next seed, so those of two searches lie far apart."""
-        report, result = self.chaos({}, [
-            "--search", "--runs", str(runs), "--seed", str(seed * 1000), "--jobs", "1",
-            "--shrink-time", "0s", "--reruns", "0", *flags])
-        ended, failure = report.get("runs", []), report.get("failure")
-        result |= {"found": False, "runs": len(ended),
-                   "verdicts": Counter(run["verdict"] for run in ended)}
-        if failure:
-            original = Path(failure["original"])
-            result |= credit(self.bug, original.with_suffix(""))
-            result["faults"] = json.loads(original.read_text()).get("faults", [])
-        return result

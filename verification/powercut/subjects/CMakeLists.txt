@@ -49,7 +49,5 @@ if(NOT PROMTACT_SANITIZE)
   promtact_script_test(PowercutSubjects.MutantOfLmdb KERNEL LABELS kernel durability TIMEOUT 900
     COMMAND python3 -B verification/powercut/subjects/real_mutants_test.py "$<TARGET_FILE:promtact>")
 endif()
-promtact_script_test(PowercutScores.CountsAndResumes LABELS unit script durability
-  COMMAND python3 -B verification/powercut/subjects/score_sheet_test.py)
 promtact_script_test(PowercutSubjects.Campaign KERNEL LABELS campaign durability TIMEOUT 28800
   COMMAND ${driver} --campaign)
