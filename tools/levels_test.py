@@ -5,7 +5,6 @@
 import json
 import os
 import re
-import runpy
 import shutil
 import subprocess
 import sys
@@ -86,35 +85,6 @@ class Levels(unittest.TestCase):
         self.assertIn("the compiler printed", self.shell(".ci/run build", passes=False))
         self.write("a.c", "void f(void) {}")
         self.shell(".ci/run build")
-
-    def test_an_archive_needs_a_pass_of_every_part_on_its_code(self):
-        commit = ("git add -A && git -c user.name=test -c user.email=test@example.org "
-                  "-c commit.gpgsign=false commit -qm change && git rev-parse HEAD")
-        self.copy("tools/nightly", "tools/run_dist.sh", "CMakeLists.txt", ".gitignore")
-        tested = self.shell("git init -q -b main && " + commit).strip()
-        parts = runpy.run_path(str(SOURCE / "tools/nightly"))["test_campaigns"]()
-        self.assertIn("make test-release", self.shell("tools/run_dist.sh", passes=False))
-        for verdict, dirty in (("unsupported", False), ("pass", True), ("pass", False)):
-            for part in parts:
-                self.write(f"results/hosts/a/1/{part.record}.json", json.dumps({
-                    "sample": "full", "verdict": verdict if part.name == "ci-tsan" else "pass",
-                    "run": {"commit": tested, "dirty": dirty}}))
-            self.shell(commit)
-            self.shell("tools/run_dist.sh", passes=verdict == "pass" and not dirty)
-        self.write("new.cpp", "")
-        self.shell(commit)
-        self.assertIn("ci-asan", self.shell("tools/run_dist.sh", passes=False))
-
-    def test_a_campaign_is_never_recorded_by_an_old_build(self):
-        self.copy("tools/nightly")
-        recorder = "build/release/bin/promtact"
-        self.write(recorder, "#!/bin/sh\ntouch recorded-by-old\n")
-        (self.top / recorder).chmod(0o755)
-        self.write("Makefile", "binary:\n\tfalse\nbuild:\n")
-        self.assertIn("cannot build", self.shell("tools/nightly --set tests", passes=False))
-        self.write("Makefile", f"binary:\n\tsed -i s/old/new/ {recorder}\nbuild:\n")
-        self.shell("tools/nightly --set tests")
-        self.assertEqual(self.shell("ls recorded-by-*").split(), ["recorded-by-new"])
 
 
 if __name__ == "__main__":

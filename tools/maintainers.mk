@@ -17,8 +17,8 @@ benchmarks: ## build the micro-benchmarks too, into build/release
 mutants: ## build the Raft, WAL and service mutants and run their tests
 	@$(MAKE) --no-print-directory test TARGET='all raft_mutants service_mutants' LABEL='^mutants$$'
 
-test-release: ## run CI, the sanitizers, the slow tests and the campaigns, which `make dist` requires; takes hours, and resumes (root; LIST=1 only lists)
-	@tools/nightly --set tests $(if $(LIST),--list)
+test-release: ## run every test of a release and write results/RELEASE.md; takes hours, and resumes (root; LIST=1, ONLY=parts)
+	@tools/nightly --set tests $(if $(LIST),--list) $(foreach part,$(ONLY),--only '$(part)')
 
 bench: benchmarks ## micro-benchmarks and the storage ladder; JSON in build/bench
 	@tools/run_bench.sh
@@ -63,14 +63,11 @@ findings: binary ## show the bugs of docs/findings.md, installing those from Deb
 published-bugs: binary ## run powercut on the releases of docs/accuracy/storage-bugs.md and update its table (root; BUG=name, CACHE=dir)
 	@python3 -B verification/findings/published.py --promtact $(PROMTACT) $(if $(CACHE),--cache '$(CACHE)') $(BUG)
 
-powercut-scores: $(if $(BINARY),,binary) ## score powercut on generated stores and real mutants; writes docs/internals/powercut-tests.md; resumable (STEPS=list, BINARY=path VERSION=name)
-	@python3 -B verification/powercut/subjects/score_powercut.py '$(or $(BINARY),$(PROMTACT))' \
-	  $(if $(VERSION),--version '$(VERSION)') $(if $(STEPS),--steps $(STEPS))
+powercut-scores: ## test powercut on planted bugs, generated stores and a mutant of LMDB (root)
+	@$(MAKE) --no-print-directory test FILTER='^Powercut(Subjects|Truth)[.]'
 
-chaos-scores: $(if $(BINARY),,binary) ## score the chaos search on generated bugs; writes docs/internals/chaos-tests.md; resumable (root; STEPS=list, SEEDS=list, SEARCHES=n, RUNS=n, BINARY=path VERSION=name)
-	@$(MAKE) --no-print-directory build PRESET=dev TARGET=chaos_subject
-	@python3 -B verification/chaos/subjects/score_chaos.py '$(or $(BINARY),$(PROMTACT))' \
-	  $(if $(VERSION),--version '$(VERSION)') $(if $(STEPS),--steps $(STEPS)) $(if $(SEEDS),--seeds $(SEEDS)) $(if $(SEARCHES),--searches $(SEARCHES)) $(if $(RUNS),--runs $(RUNS))
+chaos-scores: ## test chaos on generated bugs and their correct twins (root)
+	@$(MAKE) --no-print-directory test FILTER='^ChaosSubjects[.]' SEEDS=
 
 published-cluster-bugs: binary ## search the releases of docs/accuracy/cluster-bugs.md and update its tables (root; BUG=name, STEPS=list, CACHE=dir, FLAGS=options)
 	@python3 -B verification/findings/published_clusters.py --promtact $(PROMTACT) $(if $(STEPS),--steps '$(STEPS)') $(if $(CACHE),--cache '$(CACHE)') $(FLAGS) $(BUG)

@@ -3,11 +3,27 @@
 # Copyright the Promtact authors
 #
 # Line and branch coverage of the test suite; HTML and a summary in build/coverage/report.
+# `run_coverage.sh service [SEEDS]` measures the service's replica/ and disk/ under its sweep instead.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 if ! command -v gcovr >/dev/null; then
   echo "coverage: gcovr is not installed: apt-get install gcovr" >&2
   exit 77
+fi
+if [[ ${1-} == service ]]; then
+  cmake --preset dev --log-level=WARNING >/dev/null
+  cmake --build --preset dev --target service_coverage
+  objects=build/dev/raft/service/CMakeFiles/service_coverage.dir
+  find "$objects" -name '*.gcda' -delete
+  build/dev/raft/service/service_coverage sweep -c examples/scenarios/service-swarm.json \
+    --strategy swarm --faults 3 --seeds "${2:-500}" --twin-every 0
+  # The excluded files call the operating system; the simulator has its own Host in their place.
+  gcovr --root . --filter 'raft/service/(disk|replica)/' --exclude-throw-branches --print-summary --txt - \
+    --exclude '.*/disk/(host|capacity|empty_directory|plain_files|private_tmp|thread_storage)\.cpp' "$objects"
+  exit
+elif (($#)); then
+  echo "usage: run_coverage.sh [service [SEEDS]]" >&2
+  exit 2
 fi
 cmake --preset coverage --log-level=WARNING >/dev/null
 cmake --build --preset coverage --target all promtact_long_tests

@@ -2,18 +2,24 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
 #
-# A source archive of HEAD in dist/, with its checksum. Refuses a tree with changes: an archive is
-# of a commit, and that commit must have passed the release level of the tests.
-# The same commit gives the same bytes.
+# `make dist`: the source archive, the Debian packages, the portable file and its image, in dist/.
+# dist/SHA256SUMS is written last, and lists only the files of this commit.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-if [[ -n $(git status --porcelain) ]]; then
-  echo "dist: the tree has changes; commit them first (git status)" >&2
-  exit 1
-fi
-tools/nightly --set tests --check
-version=$(sed -n 's/^project(promtact VERSION \([0-9.]*\).*/\1/p' CMakeLists.txt)
-name=promtact-$version-$(git rev-parse --short=12 HEAD)
+die() { echo "dist: $1" >&2; exit 1; }
+[[ -e .git ]] || die "this is not a git checkout; \`make deb portable\` builds the packages from a source archive"
+# The campaigns that `make gates` has added are part of no package.
+changes=$(git status --porcelain | sed '\|^?? results/hosts/|d')
+[[ -z $changes ]] || die "the files of a release must come from a commit; commit or stash these first:"$'\n'"$changes"
+
 mkdir -p dist
-git archive --format=tar --prefix="$name/" HEAD | gzip -9n >"dist/$name.tar.gz"
-(cd dist && sha256sum "$name.tar.gz" | tee "$name.tar.gz.sha256")
+rm -f dist/SHA256SUMS
+for verb in deb portable; do "${MAKE:-make}" --no-print-directory "$verb"; done
+archive=$(tools/source_archive.sh dist)
+version=$(build/release/bin/promtact version -short)
+cd dist
+sha256sum "$archive" >"$archive.sha256"
+sums=$(sha256sum "$archive" promtact{,-dev}"_${version}_$(dpkg --print-architecture).deb" \
+  "promtact-$version-linux-$(uname -m)"{,.oci.tar})
+tee SHA256SUMS <<<"$sums"
+echo "dist: this ran no test; results/RELEASE.md says at which commit each part of the release tests passed"

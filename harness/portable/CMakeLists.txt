@@ -40,7 +40,6 @@ endif()
 if(lacking)
   add_custom_target(promtact_portable COMMAND "${CMAKE_COMMAND}" -E echo "the portable file needs ${lacking}"
                     COMMAND "${CMAKE_COMMAND}" -E false VERBATIM)
-  set_property(GLOBAL APPEND PROPERTY PROMTACT_TEST_FILES "${CMAKE_CURRENT_SOURCE_DIR}/replacements_test.cpp")
   promtact_script_test(Portable.IsBuilt LABELS unit script portable
                        COMMAND sh -c "echo \"needs ${lacking}\" && exit 77")
   return()

@@ -38,7 +38,7 @@ promtact_library(service_sim UNIT raft/service/sim SOURCES
   sim/copies.cpp sim/durability.cpp sim/rollback.cpp sim/tampering.cpp sim/version1.cpp
   sim/archive.cpp sim/rewind.cpp
   DEPENDS promtact::sim_main PRIVATE promtact::raft_service promtact::client promtact::raft_kv promtact::raft_store)
-# The simulator with a copy of disk/ and replica/ that counts its lines, for tools/run_service_coverage.sh.
+# The simulator with a copy of disk/ and replica/ that counts its lines, for tools/run_coverage.sh.
 if(PROJECT_IS_TOP_LEVEL AND TARGET promtact_service_sim)
   get_target_property(counted promtact_raft_service SOURCES)
   list(FILTER counted INCLUDE REGEX "^(disk|replica)/")

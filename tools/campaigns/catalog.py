@@ -1,0 +1,163 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright the Promtact authors
+"""The campaigns, in the order in which they run."""
+
+import subprocess
+from dataclasses import dataclass
+from pathlib import Path
+
+HOSTS = "results/hosts"
+PROMTACT = "build/release/bin/promtact"
+MAKE = ("make", "--no-print-directory")
+PYTHON = ("python3", "-B")
+Words = tuple[str, ...]
+
+EVERYTHING = (".",)
+CI = (r"^\.ci/",)
+VERBS = (r"^tools/maintainers\.mk",)
+SCRIPTS = (r"^verification/campaigns/",)
+# Any test and its data, for the campaigns that choose their tests by label.
+TESTS = (r"^(?!docs/|results/|tools/|\.)(?!.*\.md$)", r"^tools/run_tests\.sh")
+
+
+@dataclass(frozen=True)
+class Campaign:
+    name: str
+    minutes: int  # the time limit of the command
+    what: str
+    command: Words
+    reads: Words = ()  # patterns of the files outside the product that it depends on
+    build: Words = ()  # variables of a `make build` that comes first
+    qualifies: str = ""  # if set, `evidence run` records its measurements of these folders
+
+
+def built(preset: str, targets: str) -> Words:
+    return f"PRESET={preset}", f"TARGET={targets}"
+
+
+def ci_step(step: str, minutes: int, what: str, reads: Words = ()) -> Campaign:
+    return Campaign(f"ci-{step}", minutes, what, (".ci/run", step), CI + reads)
+
+
+def on_modelled_hosts(name: str, minutes: int, what: str, script: str, program: str) -> Campaign:
+    """Unlike the verb of that name, it rewrites no page, and keeps the exit code 77."""
+    command = (*PYTHON, f"gates/testing/etcd_hosts/{script}", program,
+               "build/release/gates/promtact_model_disk")
+    return Campaign(name, minutes, what, command, (r"^gates/testing/etcd_hosts/(?!.*_test\.py)",),
+                    built("release", "promtact promtact_host promtact_model_disk"))
+
+
+def powercut_campaigns() -> list[Campaign]:
+    subjects = "verification/powercut/subjects"
+    cases = (*PYTHON, f"{subjects}/subjects_test.py", "build/dev/bin/promtact",
+             f"build/dev/{subjects}/powercut_subjects", "--campaign")
+    reads, build = (rf"^{subjects}/(?!README)",), built("dev", "all")
+    parts = 5  # odd, so that each has both planted bugs and their correct twins
+    return [
+        *(Campaign(f"powercut-subjects-{part}", 90,
+                   "planted bugs fail, and correct stores pass 2,000 states",
+                   (*cases, "--part", str(part), str(parts), "--only", "^(?!postgres$)"),
+                   reads, build) for part in range(1, parts + 1)),
+        # This case takes as long as a whole part.
+        Campaign("powercut-postgres", 120, "PostgreSQL has only its known failure in 2,000 states",
+                 (*cases, "--only", "^postgres$"), reads, build)]
+
+
+def test_campaigns() -> list[Campaign]:
+    """A fix to the product voids every pass, so the parts that most often need one come first."""
+    return [
+        Campaign("ci", 90, "lint and the ordinary tests", (".ci/run",), EVERYTHING),
+        ci_step("pure", 30, "the build without kernel libraries"),
+        ci_step("gates", 30, "the quick gates pass in their time limit", ("^tools/run_gates",)),
+        ci_step("raft-sweep", 30, "a sweep of new Raft seeds", SCRIPTS),
+        Campaign("bench-smoke", 20, "every micro-benchmark builds and runs",
+                 (*MAKE, "test", "TARGET=promtact_benchmarks", "LABEL=bench-smoke"), TESTS),
+        Campaign("rolling-upgrade", 45, "a running service upgrades from the last release and back",
+                 ("tools/upgrade_test.sh", PROMTACT), ("upgrade_test", "^tools/tidy_rules/changes"),
+                 built("release", "promtact")),
+        Campaign("archive", 30, "a build from the source archive passes the host's gates",
+                 ("tools/archive_test.sh",), ("^tools/.*archive", r"^\.gitattributes", *CI)),
+        Campaign("newest-debian", 60, "the build with Debian testing's compiler and libraries",
+                 ("env", "SUITE=testing", "tools/bare_debian.sh", "release"),
+                 ("^tools/bare_debian", *CI)),
+        on_modelled_hosts("test-watch", 45, "`gates watch` agrees with the clients of real servers",
+                          "watch_campaign.py", PROMTACT),
+        Campaign("mutant-tests", 30, "the mutants build, and a sample of them is killed",
+                 (*MAKE, "mutants"), TESTS + VERBS),
+        ci_step("asan", 120, "unit tests and searches under ASan and UBSan", TESTS),
+        ci_step("tsan", 120, "units with threads and searches under TSan", TESTS),
+        ci_step("slow", 90, "the tests that take too long for CI",  # some run a guide's commands
+                (r"^(?!results/|docs/accuracy/|CHANGELOG|README)",)),
+        Campaign("campaign-tests", 45, "the tests labelled campaign, except the 3 longest",
+                 ("tools/run_tests.sh", "--test-dir", "build/dev", "-L", "campaign",
+                  "-E", "^(WalCrashCampaign|WalKillCampaign|PowercutSubjects)[.]"),
+                 TESTS, built("dev", "all promtact_long_tests")),
+        on_modelled_hosts("test-hosts", 150, "the gates agree with etcd on modelled hosts",
+                          "compare.py", f"{PROMTACT}-host"),
+        Campaign("kernels", 90, "the README's commands on stock kernels, on arm64 and in Podman",
+                 (*MAKE, "test-kernels", "PAGE=build/kernels/platforms.md"),
+                 ("^verification/kernels/", "^tools/portable/", *VERBS)),
+        Campaign("wal-kills", 60, "a WAL writer, killed 10,000 times",
+                 ("build/dev/wal/wal_kill_campaign_tests",), (r"^wal/tests/(?!.*_test\.cpp)",),
+                 built("dev", "wal_kill_campaign_tests")),
+        Campaign("wal-crash-images", 120, "the WAL recovers a million crash images",
+                 ("build/dev/wal/wal_campaign_tests",), (r"^wal/tests/(?!.*_test\.cpp)",),
+                 built("dev", "wal_campaign_tests")),
+        *powercut_campaigns(),
+    ]
+
+
+def nightly_campaigns(host: Words) -> list[Campaign]:
+    return [
+        Campaign("gates-full", 90, "every gate with its full sample",
+                 (PROMTACT, "gates", "run", "--class", "full", "--out", HOSTS, *host)),
+        Campaign("asan-kernel", 180, "unit and kernel tests under ASan and UBSan",
+                 (*MAKE, "test", "PRESET=asan", "TARGET=all", "LABEL=^(unit|kernel)$$"), TESTS),
+        Campaign("tsan-all", 180, "the test suite under TSan", (*MAKE, "tsan"), TESTS + VERBS),
+        Campaign("lint-full", 30, "clang-tidy and the header check over the whole tree",
+                 (*MAKE, "lint-full"), EVERYTHING),
+        Campaign("fuzz-all", 60, "every fuzz target for 60 s", (*MAKE, "fuzz", "FUZZ_SECONDS=60"),
+                 TESTS + VERBS),
+    ]
+
+
+def release_campaigns(host: Words) -> list[Campaign]:
+    out = ("--out", HOSTS, *host)
+    score = ("build/dev/bin/raft_mutants", "score", "--out", HOSTS)
+    scripts = (
+        ("strategies", 90, "each search strategy compared with random, on Paxos mutants",
+         "engine,examples/paxos"),
+        ("raft-seeds", 120, "a million seeds of Raft, every kind of fault, up to 7 members",
+         "raft,engine"),
+        ("raft-search", 60, "bounded exhaustive search of a 3-member Raft group", "raft,engine"),
+        ("engine-figures", 30, "simulator throughput, checkpoint restore and scaling", "engine"),
+        ("raft-figures", 30, "Raft throughput and follower catch-up", "raft,engine"))
+    return [
+        Campaign("bench-storage", 60, "the storage ladder, 20 rounds",
+                 (PROMTACT, "bench", "storage", "--rounds", "20", *out)),
+        Campaign("bench-service", 10, "the key-value service compared with etcd",
+                 (PROMTACT, "bench", "service", "--peer", "etcd", *out)),
+        Campaign("bench-fio", 60, "the commit path compared with fio",
+                 (PROMTACT, "bench", "compare-fio", "--rounds", "10", *out)),
+        *(Campaign(name, minutes, what, (f"verification/campaigns/{name.replace('-', '_')}.py",),
+                   (*SCRIPTS, r"_bench\.cpp$"), qualifies=units)
+          for name, minutes, what, units in scripts),
+        Campaign("raft-mutants", 180, "mutation testing of Raft",
+                 (*score, "--limit", "10m"), build=built("dev", "raft_mutants")),
+        Campaign("raft-mutants-other-ways", 180, "mutation testing with the other strategies",
+                 (*score, "--limit", "1m", "--strategies", "random,pct,guided"),
+                 build=built("dev", "raft_mutants")),
+    ]
+
+
+def fuzz_campaigns() -> list[Campaign]:
+    """One per line of fuzz_targets.txt, which configuring the fuzz preset writes."""
+    if subprocess.run(["cmake", "--preset", "fuzz", "--log-level=WARNING"],
+                      stdout=subprocess.DEVNULL).returncode != 0:
+        raise SystemExit("nightly: cannot configure the fuzz preset; run make setup")
+    found = [(line.split("/build/fuzz/")[1].split("/")[0], line.split()[0])
+             for line in Path("build/fuzz/fuzz_targets.txt").read_text().splitlines()]
+    return [Campaign(f"fuzz-{name}", 15, f"libFuzzer target {name}",
+                     ("env", "FUZZ_SECONDS=720", "verification/campaigns/run_fuzz.sh", name),
+                     (*SCRIPTS, name), qualifies=unit)
+            for unit, name in found]
