@@ -19,8 +19,10 @@ namespace {
 
 namespace fs = std::filesystem;
 
-// What may not stand as evidence although its files are intact.
-void check_origin(const Campaign& campaign, History& history, Findings& findings) {
+// What may not stand as evidence although its files are intact. A campaign that was accepted stays
+// so when the history is squashed or rebased.
+void check_origin(const Campaign& campaign, bool accepted, History& history, Findings& findings) {
+    std::vector<std::string>& unrelated = accepted ? findings.notes : findings.problems;
     const std::string place = "results/hosts/" + campaign.host + "/" + campaign.name;
     std::set<std::string> seen;
     for (const GateRecord& record : campaign.records) {
@@ -35,7 +37,7 @@ void check_origin(const Campaign& campaign, History& history, Findings& findings
         case Ancestry::ancestor:
             break;
         case Ancestry::stranger:
-            findings.problems.push_back(
+            unrelated.push_back(
                 file + ": its commit " + record.run.commit + " is not an ancestor of this tree");
             break;
         case Ancestry::unknown:
@@ -80,7 +82,8 @@ Result<std::vector<CampaignName>> read_accepted(const fs::path& root) {
 }
 
 // Every campaign on disk that may stand as evidence, accepted already or not.
-Evidence load_candidates(const fs::path& hosts, History& history, Findings& findings) {
+Evidence load_candidates(
+    const fs::path& hosts, const Evidence& before, History& history, Findings& findings) {
     Evidence evidence;
     for (const CampaignName& name : list_campaigns(hosts)) {
         Result<Campaign> campaign = load_campaign(hosts / name.host / name.campaign);
@@ -88,8 +91,11 @@ Evidence load_candidates(const fs::path& hosts, History& history, Findings& find
             findings.problems.push_back(campaign.error().context);
             continue;
         }
+        const bool accepted = std::ranges::any_of(before.campaigns, [&](const auto& one) {
+            return one.campaign.host == name.host && one.campaign.name == name.campaign;
+        });
         Findings origin;
-        check_origin(*campaign, history, origin);
+        check_origin(*campaign, accepted, history, origin);
         if (origin.problems.empty()) {
             evidence.campaigns.push_back({.campaign = std::move(*campaign)});
         } else {
@@ -150,7 +156,7 @@ Evidence load_evidence(
             findings.problems.push_back(campaign.error().context);
             continue;
         }
-        check_origin(*campaign, history, findings);
+        check_origin(*campaign, /*accepted=*/true, history, findings);
         AcceptedCampaign one;
         for (const GateRecord& record : campaign->records)
             one.freshness.push_back(freshness_of(record, catalog, history));
@@ -168,10 +174,10 @@ Evidence load_evidence(
 
 Findings accept_campaigns(const fs::path& root, History& history) {
     Findings findings;
-    load_evidence(root, {}, history, findings); // what is accepted so far must be intact
+    const Evidence before = load_evidence(root, {}, history, findings); // which must be intact
     if (!findings.problems.empty()) return findings;
     const fs::path hosts = root / "results/hosts";
-    const Evidence candidates = load_candidates(hosts, history, findings);
+    const Evidence candidates = load_candidates(hosts, before, history, findings);
     if (!findings.problems.empty()) return findings;
     std::set<CampaignName> kept;
     for (const HostEvidence& host : hosts_of(candidates)) {

@@ -89,7 +89,7 @@ TEST_F(EvidenceAccept, QuickRunsCannotClearAFullResultInTwoSteps) {
 TEST_F(EvidenceAccept, AFailureOutlastsEveryUndecidedRunAlsoOfANewerRevision) {
     const CampaignName failed = record("full", Verdict::fail);
     revision = 2;
-    for (const Verdict verdict : {Verdict::denied, Verdict::error, Verdict::unsupported}) {
+    for (const Verdict verdict : {Verdict::error, Verdict::unsupported}) {
         const CampaignName latest = record("full", verdict);
         EXPECT_THAT(accept(), ElementsAre(failed, latest));
         for (const char* page : {"README.md", "results/EVIDENCE.md", "results/STATUS.md"}) {
@@ -102,6 +102,49 @@ TEST_F(EvidenceAccept, AFailureOutlastsEveryUndecidedRunAlsoOfANewerRevision) {
     }
     const CampaignName passed = record("full", Verdict::pass);
     EXPECT_THAT(accept(), ElementsAre(passed));
+}
+
+TEST_F(EvidenceAccept, ASkippedGateLeavesItsLastMeasuredResult) {
+    const auto skip = [](GateRecord& result) {
+        result.sample = "full";
+        result.verdict = Verdict::unsupported;
+        result.reason = "skipped: the disk is in use";
+        result.control.reset();
+        result.measurements = {{"written", "bytes", "counted", Scalar{0}}};
+    };
+    for (const Verdict verdict : {Verdict::unsupported, Verdict::pass, Verdict::fail}) {
+        const CampaignName measured = record("full", verdict);
+        accept();
+        const std::string before = tree.read("results/EVIDENCE.md") + tree.read("README.md");
+        tree.add(1000, skip, false);
+        record("full", Verdict::denied);
+        EXPECT_THAT(accept(), ElementsAre(measured));
+        EXPECT_EQ(tree.read("results/EVIDENCE.md") + tree.read("README.md"), before);
+    }
+}
+
+TEST_F(EvidenceAccept, ASquashedHistoryKeepsWhatWasAcceptedAndAdmitsNoUnrelatedCommit) {
+    const std::string list = to_json(std::vector{record("full", Verdict::pass)});
+    record("full", Verdict::pass);
+    tree.write("results/accepted.json", list);
+    history.relation = Ancestry::stranger;
+    EXPECT_EQ(accept().size(), 2U);
+    EXPECT_THAT(findings.problems, IsEmpty());
+    EXPECT_EQ(tree.read("results/accepted.json"), list);
+    EXPECT_THAT(tree.check(history).problems, IsEmpty());
+    EXPECT_THAT(tree.check(history).notes, Contains(HasSubstr("is not an ancestor")));
+}
+
+TEST_F(EvidenceAccept, FuzzTargetsShareARowUnlessTheyFailed) {
+    record("full", Verdict::pass, "nightly_fuzz_first");
+    record("full", Verdict::pass, "nightly_fuzz_second");
+    record("full", Verdict::fail, "nightly_fuzz_third");
+    accept();
+    EXPECT_THAT(
+        tree.read("results/EVIDENCE.md"),
+        AllOf(
+            HasSubstr("no failure in 2 fuzz targets"), Not(HasSubstr("fuzz_first")),
+            HasSubstr("fuzz_third-fail) | **fail**")));
 }
 
 TEST_F(EvidenceAccept, AnInconclusiveRunEndsTheClaimOfAnEarlierPass) {
@@ -161,13 +204,13 @@ TEST_F(EvidenceAccept, RemovesNothingWhenAChecksumIsWrong) {
     EXPECT_THAT(findings.problems, Contains(HasSubstr("checksum differs")));
 }
 
-TEST_F(EvidenceAccept, TheReadmeShowsEightResultsAndNamesEveryFailure) {
+TEST_F(EvidenceAccept, TheReadmeShowsFiveResultsAndNamesEveryFailure) {
     for (int n = 1; n <= 9; ++n)
         record("full", n == 9 ? Verdict::fail : Verdict::pass, "gate" + std::to_string(n));
     accept();
     EXPECT_THAT(
         tree.read("README.md"),
-        AllOf(HasSubstr("gate8.json"), Not(HasSubstr("gate9.json")), HasSubstr("`gate9` (**fail")));
+        AllOf(HasSubstr("gate5.json"), Not(HasSubstr("gate6.json")), HasSubstr("`gate9` (**fail")));
 }
 
 TEST_F(EvidenceAccept, OnlyHeadlineResultsHavePictures) {

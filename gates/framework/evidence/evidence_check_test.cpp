@@ -105,10 +105,6 @@ INSTANTIATE_TEST_SUITE_P(
             },
             "there is no campaign"},
         Sabotage{
-            "TheCommitIsNoAncestor",
-            [](Tree&, FakeHistory& h, const CampaignName&) { h.relation = Ancestry::stranger; },
-            "is not an ancestor"},
-        Sabotage{
             "AcceptedHasAnUnknownField",
             [](Tree& tree, FakeHistory&, const CampaignName&) {
                 tree.replace("results/accepted.json", "\"host\"", "\"hots\"");
@@ -146,7 +142,7 @@ TEST(EvidenceCheck, ASourceEditOrANumberInProseIsNoProblem) {
     tree.render(history);
     history.changed = {"uring/ring.cpp"};
     tree.write("docs/x.md", "The header has 8 bytes.\n");
-    EXPECT_THAT(tree.read("results/STATUS.md"), HasSubstr("| 2026-11-29, ccccccc |"));
+    EXPECT_THAT(tree.read("results/EVIDENCE.md"), HasSubstr("| 2026-11-29, ccccccc |"));
     const Findings findings = tree.check(history);
     EXPECT_THAT(findings.problems, IsEmpty());
     EXPECT_THAT(findings.notes, Contains(HasSubstr("since they were recorded: good, grey_one")));

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include <promtact/base/clock.hpp>
+#include <promtact/base/counted.hpp>
 #include <promtact/gates/text_table.hpp>
 
 #include "evidence_pages_internal.hpp"
@@ -60,9 +61,30 @@ std::string area_of(const GateRecord& record) {
     return record.id.starts_with("nightly_") ? "testing" : record.tier;
 }
 
+bool is_passed_fuzz_run(const StandingResult& result) {
+    const GateRecord& record = result.latest().record();
+    return record.id.starts_with("nightly_fuzz_") && record.verdict == Verdict::pass;
+}
+
+// The fuzz targets that passed share a row, which has the date of the oldest run.
+void add_fuzz_row(TextTable& table, const HostEvidence& host, const GateRecord& newest) {
+    std::vector<StandingResult> runs = host.results;
+    std::erase_if(runs, [](const StandingResult& one) { return !is_passed_fuzz_run(one); });
+    if (runs.empty()) return;
+    const StandingResult oldest = std::ranges::min(
+        runs, {}, [](const StandingResult& one) { return start_of(one.record()); });
+    table.row(
+        {"testing", "[fuzzing](hosts/" + host.newest().host + "/README.md)", "pass",
+         "no failure in " + strings::counted(runs.size(), "fuzz target") +
+             "; the date is the oldest",
+         date_and_commit(oldest.record()), age_cell(oldest.record(), newest),
+         markdown_escaped(oldest.accepted->campaign.facts.kernel.release)});
+}
+
 std::string
 summary_table(const Evidence& evidence, const HostEvidence& host, const GateRecord& newest) {
     std::vector<StandingResult> results = host.results;
+    std::erase_if(results, is_passed_fuzz_run);
     std::ranges::sort(results, {}, [](const StandingResult& result) {
         const GateRecord& record = result.latest().record();
         return std::pair(area_of(record), record.id);
@@ -76,6 +98,7 @@ summary_table(const Evidence& evidence, const HostEvidence& host, const GateReco
              key_result(evidence, result), date_and_commit(record), age_cell(record, newest),
              markdown_escaped(latest.accepted->campaign.facts.kernel.release)});
     }
+    add_fuzz_row(table, host, newest);
     return table.markdown();
 }
 

@@ -3,7 +3,6 @@
 //
 // STATUS.md and the figures block of the README.
 #include <algorithm>
-#include <set>
 
 #include <promtact/gates/format.hpp>
 #include <promtact/gates/text_table.hpp>
@@ -12,28 +11,6 @@
 
 namespace promtact::gates {
 namespace {
-
-void status_rows(
-    TextTable& table, std::string_view capability, const GateInfo& info,
-    const std::vector<HostEvidence>& hosts) {
-    bool answered = false;
-    for (const HostEvidence& host : hosts) {
-        for (const StandingResult& result : host.results) {
-            if (result.record().id != info.id) continue;
-            answered = true;
-            const Campaign& campaign = result.accepted->campaign;
-            const GateRecord& latest = result.latest().record();
-            table.row(
-                {markdown_escaped(capability), markdown_escaped(info.id), standing_cell(result),
-                 campaign.host, latest.sample, date_and_commit(latest)});
-        }
-    }
-    if (!answered && !info.on_request) {
-        table.row(
-            {markdown_escaped(capability), markdown_escaped(info.id), "no accepted result", "", "",
-             ""});
-    }
-}
 
 std::size_t count_of(std::string_view text, std::string_view part) {
     std::size_t count = 0;
@@ -45,19 +22,25 @@ std::size_t count_of(std::string_view text, std::string_view part) {
 } // namespace
 
 std::string status_page(const Evidence& evidence, std::span<const GateEntry> catalog) {
-    std::string text = generated_banner() +
-                       "# Status\n\nWhat each unit rests on: the newest accepted result of every "
-                       "gate that qualifies it. A result describes the code at its commit.\n\n";
-    const std::vector<HostEvidence> hosts = hosts_of(evidence);
-    std::set<std::string_view> capabilities;
-    for (const GateEntry& entry : catalog)
-        capabilities.insert(entry.info->qualifies.begin(), entry.info->qualifies.end());
-    TextTable table({"capability", "gate", "verdict", "host", "sample", "date, commit"});
-    for (const std::string_view capability : capabilities) {
-        for (const GateEntry& entry : catalog) {
-            const auto& units = entry.info->qualifies;
-            if (std::find(units.begin(), units.end(), capability) != units.end())
-                status_rows(table, capability, *entry.info, hosts);
+    const std::string text =
+        generated_banner() +
+        "# Status\n\nWhat the newest result of each gate, from any host, shows and leaves open. "
+        "[EVIDENCE.md](EVIDENCE.md) has the hosts, commits and measurements.\n\n";
+    const std::vector<StandingResult> results = across_hosts(hosts_of(evidence));
+    TextTable table({"capability", "gate", "verdict", "not established"});
+    for (const GateEntry& entry : catalog) {
+        const GateInfo& info = *entry.info;
+        const auto result = std::ranges::find_if(
+            results, [&](const StandingResult& one) { return one.record().id == info.id; });
+        if (result != results.end()) {
+            const GateRecord& record = result->record();
+            table.row(
+                {markdown_escaped(record.title), markdown_escaped(info.id), standing_cell(*result),
+                 markdown_escaped(record.does_not_establish)});
+        } else if (!info.on_request) {
+            table.row(
+                {markdown_escaped(info.title), markdown_escaped(info.id), "no accepted result",
+                 ""});
         }
     }
     return text + table.markdown();

@@ -23,7 +23,7 @@ namespace {
 
 constexpr const char* headlines_file = "results/headlines.json";
 constexpr std::string_view headlines_schema = "promtact.headlines/1";
-constexpr std::size_t headlines_max = 8;
+constexpr std::size_t headlines_max = 5;
 
 /// A row of a benchmark with a target: the measurements NAME_ratio and NAME_ratio_min.
 struct Row {

@@ -24,14 +24,20 @@ bool is_inconclusive(const GateRecord& record) {
     return !is_decided(record) && record.reason.starts_with("inconclusive");
 }
 
+// A gate that was skipped may record that it wrote 0 bytes.
 bool never_ran(const GateRecord& record) {
-    return is_grey(record.verdict) && !is_inconclusive(record) && record.measurements.empty();
+    const auto is_zero = [](const Measurement& one) {
+        const auto* scalar = std::get_if<Scalar>(&one.value);
+        return scalar != nullptr && scalar->value == 0;
+    };
+    return is_grey(record.verdict) && !is_inconclusive(record) &&
+           std::ranges::all_of(record.measurements, is_zero);
 }
 
 // A weaker run must not make an unwelcome result disappear.
 bool is_weaker(const GateRecord& newer, const GateRecord& older) {
     if (never_ran(older)) return false;
-    if (never_ran(newer)) return !is_decided(older);
+    if (never_ran(newer)) return true;
     if (newer.sample == "full" || older.sample != "full") return false;
     if (newer.verdict == Verdict::fail) return older.verdict == Verdict::fail;
     return newer.verdict == Verdict::pass || !is_decided(older);
@@ -64,13 +70,8 @@ std::vector<StandingResult> across_hosts(const std::vector<HostEvidence>& hosts)
         return a.accepted->campaign.name < b.accepted->campaign.name;
     });
     std::vector<StandingResult> standing;
-    for (const StandingResult& result : all) {
-        // What one host lacks says nothing about the result of another.
-        const bool known = std::any_of(standing.begin(), standing.end(), [&](const auto& other) {
-            return other.record().id == result.record().id;
-        });
-        if (!known || !never_ran(result.record())) add_newer(standing, result);
-    }
+    for (const StandingResult& result : all)
+        add_newer(standing, result);
     return standing;
 }
 

@@ -65,7 +65,9 @@ TEST(Evidence, SaysWhatAResultDoesNotEstablishAndKeepsGreyGrey) {
             HasSubstr("### grey\\_one: not run: unsupported"),
             HasSubstr("needs CONFIG\\_NET\\_SCH\\_NETEM"), HasSubstr("observed fail (it is off)"),
             HasSubstr("A \\| B &lt;C&gt;")));
-    EXPECT_THAT(tree.read("results/STATUS.md"), HasSubstr("| uring | good | pass | test-host |"));
+    EXPECT_THAT(
+        tree.read("results/STATUS.md"),
+        HasSubstr("| a gate for tests | good | pass | anything about this host |"));
     EXPECT_THAT(tree.read("README.md"), AllOf(HasSubstr("500 of 500"), HasSubstr("\n\nend\n")));
 }
 
@@ -138,7 +140,7 @@ TEST(Evidence, ANewerCampaignReplacesOnlyWhatItAnswered) {
             << page;
     }
     EXPECT_THAT(tree.read("README.md"), HasSubstr("`grey_one` (not run: unsupported)"));
-    EXPECT_THAT(tree.read("results/STATUS.md"), HasSubstr("| uring | grey\\_one | not run:"));
+    EXPECT_THAT(tree.read("results/STATUS.md"), HasSubstr("| grey\\_one | not run:"));
 }
 
 TEST(Evidence, WithoutAcceptedResultsClaimsNothing) {
@@ -147,7 +149,7 @@ TEST(Evidence, WithoutAcceptedResultsClaimsNothing) {
     tree.write("results/accepted.json", to_json(std::vector<CampaignName>{}));
     tree.render(history);
     EXPECT_THAT(tree.read("results/EVIDENCE.md"), HasSubstr("No result has been accepted yet."));
-    EXPECT_THAT(tree.read("results/STATUS.md"), HasSubstr("| uring | good | no accepted result |"));
+    EXPECT_THAT(tree.read("results/STATUS.md"), HasSubstr("| good | no accepted result |"));
     EXPECT_THAT(tree.check(history).problems, IsEmpty());
 }
 

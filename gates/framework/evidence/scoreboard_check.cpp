@@ -109,8 +109,9 @@ class ScoreCheck {
             } else if (
                 seen.insert(score->commit).second &&
                 history.ancestry(score->commit) == Ancestry::stranger) {
-                say(scoreboard_file,
-                    "commit " + score->commit + " is not an ancestor of this tree");
+                findings_.notes.push_back(
+                    std::string(scoreboard_file) + ": commit " + score->commit +
+                    " is not an ancestor of this tree");
             }
         }
     }

@@ -65,8 +65,8 @@ struct Findings {
 };
 
 /// Reads accepted.json and its campaigns; adds a problem for whatever may not stand as evidence:
-/// unknown campaign, broken checksum or schema, dirty or unknown commit, a commit that is no
-/// ancestor.
+/// unknown campaign, broken checksum or schema, dirty or unknown commit. A commit that is no
+/// ancestor is a note.
 Evidence load_evidence(
     const std::filesystem::path& root, std::span<const GateEntry> catalog, History& history,
     Findings& findings);
@@ -127,8 +127,8 @@ struct HostEvidence {
 };
 
 /// What stands on each host, sorted by its name. Only a pass or a failure replaces a pass or a
-/// failure; any other verdict is kept beside it. A quick run never replaces a full failure, and a
-/// quick pass never replaces a full run that measured.
+/// failure; an undecided run is kept beside it. A quick run never replaces a full failure, a quick
+/// pass never replaces a full run that measured, and a skipped gate replaces no run.
 /// Lifetime: points into `evidence`
 std::vector<HostEvidence> hosts_of(const Evidence& evidence);
 
