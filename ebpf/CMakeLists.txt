@@ -4,10 +4,11 @@ include(BpfObject)
 
 promtact_library(ebpf
   SOURCES fault_policy.cpp attach_target.cpp attachment.cpp verifier_log.cpp fault_program.cpp features.cpp
-          port_program.cpp sync_tracer.cpp
+          detour.cpp port_program.cpp sync_tracer.cpp
   DEPENDS promtact::base
   PRIVATE PkgConfig::BPF)
 promtact_bpf_object(fault programs/fault.bpf.c FOR promtact_ebpf)
+promtact_bpf_object(promtact_detour programs/detour.bpf.c FOR promtact_ebpf)
 promtact_bpf_object(promtact_ports programs/port.bpf.c FOR promtact_ebpf)
 promtact_bpf_object(promtact_syncs programs/sync.bpf.c FOR promtact_ebpf)
 

@@ -96,6 +96,13 @@ Result<AttachTarget> AttachTarget::duplicate() const {
     return target;
 }
 
+Result<AttachTarget> AttachTarget::loopback() const {
+    PROMTACT_TRY_ASSIGN(AttachTarget target, duplicate());
+    target.index_ = 1; // in every namespace
+    target.name_ = std::string("lo");
+    return target;
+}
+
 Result<AttachTarget> AttachTarget::verify(int namespace_fd, std::uint32_t interface_index) {
     PROMTACT_TRY(refuse_foreign_namespace(namespace_fd));
     UniqueFd own{::fcntl(namespace_fd, F_DUPFD_CLOEXEC, 0)};

@@ -16,6 +16,7 @@ namespace {
 
 // BPF_TCX_EGRESS, which the headers of libbpf 1.1 lack. A plain "tc" program fits it.
 constexpr auto tcx_egress = static_cast<bpf_attach_type>(47);
+constexpr auto tcx_ingress = static_cast<bpf_attach_type>(46);
 
 Error attach_error(int sys_errno, const char* what, const AttachTarget& target) {
     std::string context = std::string{what} + " to " + target.name();
@@ -83,24 +84,31 @@ Result<Attachment> Attachment::xdp(int program_fd, const AttachTarget& target, X
 
 Result<Attachment>
 Attachment::tc_egress(int program_fd, const AttachTarget& target, TcMechanism mechanism) {
-    if (mechanism == TcMechanism::clsact) return clsact(program_fd, target);
+    if (mechanism == TcMechanism::clsact) return clsact(program_fd, target, false);
     Result<UniqueFd> link = create_link(program_fd, target, tcx_egress, 0, "attach tcx egress");
     if (link) return Attachment{*std::move(link)};
     // EINVAL is the one answer that means "no tcx here" (before 6.6, or CONFIG_NET_XGRESS off).
     const bool no_tcx = link.error().sys_errno == EINVAL;
-    if (no_tcx && mechanism == TcMechanism::automatic) return clsact(program_fd, target);
+    if (no_tcx && mechanism == TcMechanism::automatic) return clsact(program_fd, target, false);
     if (no_tcx)
         return Error{Errc::unsupported, EINVAL, "attach tcx: the kernel lacks CONFIG_NET_XGRESS"};
     return std::move(link).error();
 }
 
-Result<Attachment> Attachment::clsact(int program_fd, const AttachTarget& target) {
+Result<Attachment> Attachment::tc_ingress(int program_fd, const AttachTarget& target) {
+    Result<UniqueFd> link = create_link(program_fd, target, tcx_ingress, 0, "attach tcx ingress");
+    if (link) return Attachment{*std::move(link)};
+    if (link.error().sys_errno == EINVAL) return clsact(program_fd, target, true);
+    return std::move(link).error();
+}
+
+Result<Attachment> Attachment::clsact(int program_fd, const AttachTarget& target, bool ingress) {
     PROMTACT_TRY_ASSIGN(AttachTarget own, target.duplicate());
-    Filter filter{.target = std::move(own), .handle = 0, .priority = 0, .made_qdisc = false};
+    Filter filter{.target = std::move(own), .ingress = ingress};
     int status = 0;
     PROMTACT_TRY(target.inside([&] {
         const VerifierLog quiet; // "already exists" is no news
-        bpf_tc_hook hook = hook_of(target.index(), BPF_TC_EGRESS);
+        bpf_tc_hook hook = hook_of(target.index(), ingress ? BPF_TC_INGRESS : BPF_TC_EGRESS);
         status = bpf_tc_hook_create(&hook);
         filter.made_qdisc = status == 0;
         if (status != 0 && status != -EEXIST) return;
@@ -136,7 +144,8 @@ Result<void> Attachment::detach() {
     int status = 0;
     PROMTACT_TRY(filter.target.inside([&] {
         const VerifierLog quiet;
-        bpf_tc_hook hook = hook_of(filter.target.index(), BPF_TC_EGRESS);
+        bpf_tc_hook hook =
+            hook_of(filter.target.index(), filter.ingress ? BPF_TC_INGRESS : BPF_TC_EGRESS);
         bpf_tc_opts options = filter_options();
         options.handle = filter.handle;
         options.priority = filter.priority;

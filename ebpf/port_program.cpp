@@ -59,8 +59,17 @@ Result<void> PortProgram::attach_without_rules(const AttachTarget& port) {
 }
 
 Result<void> PortProgram::attach_clients(const AttachTarget& port, std::uint32_t node) {
+    PROMTACT_TRY(include_clients(port.index(), node));
+    return attach_without_rules(port);
+}
+
+Result<void> PortProgram::include_clients(std::uint32_t port_index, std::uint32_t node) {
+    PROMTACT_ASSERT(node >= 1 && node <= PROMTACT_PORT_NODES);
     SharedWord(table().clients).store(node);
-    return attach(port, node);
+    const int nodes = bpf_map__fd(skeleton_->maps.promtact_nodes);
+    if (bpf_map_update_elem(nodes, &port_index, &node, 0) != 0)
+        return Error::from_errno(errno, "register the clients' port");
+    return {};
 }
 
 void PortProgram::divert_to(std::uint32_t interface_index) noexcept {

@@ -123,6 +123,10 @@ __noinline int rule_hits(struct __sk_buff* skb, __u64 rules, __u64 slot, __u64 l
         return 1;
     }
     if (!(receivers >> link % PROMTACT_PORT_NODES & 1)) return 0;
+    if (rule->only_port) {
+        const __u32 ports = ports_of(skb);
+        if ((ports & 0xFFFF) != rule->only_port && ports >> 16 != rule->only_port) return 0;
+    }
     switch (rule->kind) {
     case PROMTACT_RULE_FLAP:
         return (bpf_ktime_get_ns() - rule->origin_ns) % rule->cycle_ns >= rule->up_ns;

@@ -39,12 +39,18 @@ constexpr std::string_view footer = R"(examples:
   promtact chaos -c scenario.json --yes-really -- python3 node.py
   promtact chaos --maelstrom lin-kv --yes-really -- ruby raft.rb
   promtact-chaos --yes-really --delay 25ms --loss 10 -- ping -c 20 192.0.2.2
+  promtact chaos --yes-really --loopback --port 6379 --delay 25ms -- pytest
 
 A command after -- is a node program if the scenario has the protocol "program.NAME" or no "tick".
 Otherwise it runs in the client namespace instead of the workload. If it fails, its exit code
 is returned. Without a scenario there is one link, from host 192.0.2.1 to peer 192.0.2.2.
 --search, --faults, --runs or --duration search for a failing schedule, and shrink it.
 Guides: docs/chaos/guide.md, docs/chaos/search.md, docs/simulate/guide.md
+
+verbs:
+  set   put a network fault in force on a running link or cluster (docs/chaos/link.md)
+  heal  end its network faults
+  peer  run a command at the far end of a link
 
 exit codes:
   0    pass
@@ -380,7 +386,8 @@ int run(std::span<const std::string> arguments) {
     const InterruptGuard guard;
     if (!job.config.empty()) return run_job(std::move(job));
     const Result<int> code = link.run(*seed, job.run.command);
-    return code ? *code : report_with_advice(code.error(), {.relay = flags.given("delay")});
+    const bool relay = flags.given("delay") || flags.given("rate");
+    return code ? *code : report_with_advice(code.error(), {.relay = relay});
 }
 
 } // namespace
@@ -398,6 +405,7 @@ int run_chaos(std::span<const std::string> arguments) {
     // The runner starts this in each node's namespace.
     if (!arguments.empty() && arguments[0] == "--host-node")
         return node_host::run(arguments.subspan(1));
+    if (const auto exit = run_chaos_verb(arguments)) return *exit;
     return chaos_command::run(arguments);
 }
 

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdio>
+#include <map>
 #include <span>
 #include <string>
 #include <string_view>
@@ -18,26 +19,36 @@ int run_chaos(std::span<const std::string> arguments);
 /// Prints text from other programs so that it cannot act on the terminal.
 void print_lines(std::FILE* stream, std::string_view text);
 
-/// `promtact chaos` without a scenario: one link with a fixed policy, given by flags.
+/// `promtact chaos set`, `heal` and `peer`. Empty if the arguments start with none of these.
+std::optional<int> run_chaos_verb(std::span<const std::string> arguments);
+
+/// Flags that describe network faults. Lifetime: this object outlives flags.parse()
+class ChaosFaultFlags {
+  public:
+    /// Adds those that a run can change. `prefix` starts the help of each.
+    void add_faults(FlagSet& flags, const std::string& prefix);
+    void add_ports(FlagSet& flags);
+    /// `name` is as for FlagSet::text().
+    void add(FlagSet& flags, const std::string& name, const std::string& help);
+    [[nodiscard]] std::map<std::string, std::string> given() const;
+
+  private:
+    std::map<std::string, std::string> values_{};
+    std::vector<std::string> ports_{};
+    bool cut_ = false;
+};
+
+/// `promtact chaos` without a scenario: one link, whose faults are given by flags.
 class ChaosLink {
   public:
     /// Adds its flags. Lifetime: this object outlives flags.parse()
     explicit ChaosLink(FlagSet& flags);
-    /// Holds the link until `command` exits or, without one, until an interrupt. Returns the exit
-    /// code. Errors: invalid_argument naming the flag; denied; unsupported
+    /// See chaos::run_link().
     Result<int> run(std::uint64_t seed, const std::vector<std::string>& command) const;
 
   private:
-    struct Policy;
-    Result<Policy> policy(std::uint64_t seed) const;
-
-    std::string delay_ = "0";
-    std::string loss_ = "0";
-    std::string xdp_drop_ = "0";
-    std::string tc_drop_ = "0";
-    std::string tc_corrupt_ = "0";
-    std::string block_source_{};
-    std::string block_destination_{};
+    ChaosFaultFlags faults_{};
+    bool loopback_ = false;
     std::string bpf_object_{};
 };
 

@@ -60,7 +60,6 @@ Nemesis::Nemesis(
     }
 }
 
-// Empty if a role has no node at the moment.
 std::optional<Fault> Nemesis::resolve(Fault fault, std::uint32_t leader) const {
     const auto running = [this](std::uint32_t node) { return nodes_[node].running(); };
     if (!nodes_.leaders().select(fault, running)) return std::nullopt;
@@ -161,6 +160,32 @@ void Nemesis::begin(Entry& entry, const Fault& fault, std::uint64_t now_ns) {
     }
     if (fault.kind == FaultKind::clock) move_clocks(entry);
     driver_.expect_loss();
+}
+
+std::size_t Nemesis::begin_live(const Fault& fault, std::string command, std::uint64_t now_ns) {
+    PROMTACT_ASSERT(is_network_fault(fault.kind));
+    PROMTACT_ASSERT(fault.end == end_of_run);
+    Entry& entry = entries_.emplace_back();
+    entry.id = first_repeat_id + static_cast<std::uint32_t>(entries_.size());
+    entry.planned = entries_.size() - 1;
+    entry.report.live = true;
+    entry.report.trigger = std::move(command);
+    begin(entry, fault, now_ns);
+    return entry.planned;
+}
+
+void Nemesis::end_early(std::size_t index, std::uint64_t now_ns) {
+    PROMTACT_ASSERT(entries_.at(index).active);
+    end(entries_[index], now_ns);
+}
+
+std::map<std::size_t, FaultReport> Nemesis::network_faults() const {
+    std::map<std::size_t, FaultReport> found;
+    for (std::size_t index = 0; index < entries_.size(); ++index) {
+        const Entry& entry = entries_[index];
+        if (entry.active && is_network_fault(entry.report.fault.kind)) found[index] = entry.report;
+    }
+    return found;
 }
 
 void Nemesis::begin_detail(const Entry& entry) {
@@ -479,6 +504,7 @@ std::vector<FaultReport> Nemesis::reports() const {
 std::vector<bool> fired_faults(const Report& report) {
     std::vector<bool> fired;
     for (const FaultReport& fault : report.faults) {
+        if (fault.live) continue;
         if (!fault.repeats) fired.push_back(false);
         if (fault.fired > 0) fired.at(fault.repeats.value_or(fired.size() - 1)) = true;
     }

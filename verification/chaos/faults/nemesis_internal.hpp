@@ -32,7 +32,16 @@ class Nemesis {
     void announce(const Event& event, std::uint64_t now_ns);
     /// Ends every fault. Nodes that are down stay so until Nodes::start_missing().
     Result<void> heal(std::uint64_t now_ns);
-    /// One for each fault of the plan, then one for each later occurrence.
+    /// The fault with node ids for its roles; empty if a role has no node at the moment.
+    [[nodiscard]] std::optional<Fault> resolve(Fault fault, std::uint32_t leader) const;
+    /// Starts a network fault that the plan lacks at the next Network::commit(), and returns its
+    /// index in reports(). Requires: it is resolved, and Network::allow() has accepted it
+    std::size_t begin_live(const Fault& fault, std::string command, std::uint64_t now_ns);
+    /// Ends one of network_faults() at the next Network::commit().
+    void end_early(std::size_t index, std::uint64_t now_ns);
+    /// Those in force, by their indices in reports(), without their counts.
+    [[nodiscard]] std::map<std::size_t, FaultReport> network_faults() const;
+    /// One for each fault of the plan, then one for each later occurrence and live fault.
     [[nodiscard]] std::vector<FaultReport> reports() const;
     [[nodiscard]] std::vector<SeenEvent> seen_events() const { return events_.seen(); }
     /// When nodes were killed, in ascending order.
@@ -56,7 +65,6 @@ class Nemesis {
         Entry fresh;            // as it was before its first occurrence
         std::uint64_t hold = 0; // the call of its event, during one advance()
     };
-    [[nodiscard]] std::optional<Fault> resolve(Fault fault, std::uint32_t leader) const;
     [[nodiscard]] bool watches(const Cue& cue, std::uint32_t node, std::uint32_t leader) const;
     [[nodiscard]] std::optional<Fault> aim(const Cued& cued, std::uint32_t leader) const;
     void announce(EventKind kind, const Entry& entry, std::uint64_t now_ns);

@@ -160,6 +160,16 @@ struct Network::State {
             free_slots.push_back(slot);
     }
 
+    Result<void> start_relay() {
+        const Result<std::uint32_t> tap = relay.emplace(fabric).start();
+        if (!tap) {
+            relay.reset();
+            return tap.error();
+        }
+        program->divert_to(*tap);
+        return {};
+    }
+
     NetworkOptions options;
     netns::Fabric fabric;
     std::optional<ebpf::PortProgram> program{};
@@ -190,10 +200,7 @@ Result<Network> Network::create(const NetworkOptions& options) {
         return program.error();
     auto state = std::make_unique<State>(options, std::move(fabric));
     if (program) state->program = *std::move(program);
-    if (options.relay) {
-        PROMTACT_TRY_ASSIGN(const std::uint32_t tap, state->relay.emplace(state->fabric).start());
-        state->program->divert_to(tap);
-    }
+    if (options.relay) PROMTACT_TRY(state->start_relay());
     return Network(std::move(state));
 }
 
@@ -202,12 +209,38 @@ const netns::Fabric& Network::fabric() const noexcept {
 }
 
 void Network::start(std::uint32_t id, const Fault& fault) {
-    close_port(id, fault, 0, false);
+    add_rule(id, fault, 0, 0, false);
+}
+
+void Network::start_on_port(std::uint32_t id, const Fault& fault, std::uint16_t port) {
+    add_rule(id, fault, port, 0, false);
+}
+
+Result<void> Network::allow(const Fault& fault) {
+    State& state = *state_;
+    if (!state.program) {
+        PROMTACT_TRY_ASSIGN(state.program, attach_program(state.fabric, state.options));
+    }
+    state.options.faults = true;
+    if (needs_relay(fault.kind) && !state.relay) PROMTACT_TRY(state.start_relay());
+    if (state.options.clients || !scenario::names_clients(fault)) return {};
+    if (state.options.nodes == nodes_max)
+        return Error{Errc::invalid_argument, 0, "a fault on the clients needs at most 63 nodes"};
+    PROMTACT_TRY(state.program->include_clients(
+        state.fabric.port(netns::Fabric::clients), state.options.nodes + 1));
+    state.options.clients = true;
+    return {};
 }
 
 // Port 0 stands for the fault as it is.
 void Network::close_port(std::uint32_t id, const Fault& fault, std::uint16_t port, bool reject) {
     PROMTACT_ASSERT(port == 0 || fault.kind == FaultKind::link);
+    add_rule(id, fault, 0, port, reject);
+}
+
+void Network::add_rule(
+    std::uint32_t id, const Fault& fault, std::uint16_t only_port, std::uint16_t closed_port,
+    bool reject) {
     State& state = *state_;
     PROMTACT_ASSERT(state.options.faults);
     const bool relayed = needs_relay(fault.kind);
@@ -226,7 +259,8 @@ void Network::close_port(std::uint32_t id, const Fault& fault, std::uint16_t por
     const std::uint64_t own_seed = promtact_choose(seed, PROMTACT_PURPOSE_FAULT, id, 0);
     if (relayed) state.relay->prepare(slot, id, timed, seed);
     promtact_rule rule = rule_for(timed, id >= background_id ? seed : own_seed);
-    rule.port = port;
+    rule.port = closed_port;
+    rule.only_port = only_port;
     if (reject) rule.kind = PROMTACT_RULE_RESET;
     state.program->prepare(slot, rule);
     state.active |= std::uint64_t{1} << slot;

@@ -9,6 +9,7 @@
 #include "conclusion_internal.hpp"
 #include "faults/actions_internal.hpp"
 #include "faults/connections_internal.hpp"
+#include "live/cluster_control_internal.hpp"
 #include "live_run_internal.hpp"
 #include "verdict/causes_internal.hpp"
 #include "verdict/checks_internal.hpp"
@@ -77,7 +78,8 @@ class LiveRun {
         clock_.enter(&PhaseTimes::workload_ns);
         load_->begin();
         monitor_.begin();
-        if (!started) return false;
+        live::ClusterControl control(context_, network_);
+        if (!started || !monitor_.succeeded(control.open())) return false;
         std::optional<Sandbox> command;
         if (!options_.command.empty()) {
             auto sandbox = nodes_.start_command();
@@ -91,6 +93,7 @@ class LiveRun {
             load_->pace(now);
             const Step step = nemesis_.step_at(now);
             if (!monitor_.succeeded(nemesis_.advance(now, monitor_.leader()))) return false;
+            control.serve(monitor_.leader());
             actions_.advance(monitor_.leader());
             load_->offer(now, step, monitor_.leader());
             for (const Event& event : actions_.take_events())
@@ -157,6 +160,7 @@ class LiveRun {
         for (const Node& node : nodes_)
             if (report_.verdict == Verdict::stuck) node.add_complaints(report_.causes);
         report_.faults = nemesis_.reports();
+        live::warn_of_idle_faults(report_);
         report_.events = nemesis_.seen_events();
         report_.allowed_exits = nodes_.allowed_exits();
         report_.leader_overlaps = find_leader_overlaps(driver_.tenures(), plan_.cluster);

@@ -159,6 +159,7 @@ void write_faults(JsonWriter& json, const Report& report) {
         json.field("begin_ns", fault.begin_ns);
         json.field("end_ns", fault.end_ns);
         json.field("fired", fault.fired);
+        if (fault.live) json.field_bool("live", true);
         if (fault.repeats) json.field("repeats", *fault.repeats);
         if (!fault.trigger.empty()) json.field("trigger", fault.trigger);
         if (!fault.trigger.empty()) json.field_bool("held", fault.held);

@@ -24,6 +24,8 @@ class AttachTarget {
 
     /// Another handle on the same interface.
     Result<AttachTarget> duplicate() const;
+    /// The loopback interface of the same namespace.
+    Result<AttachTarget> loopback() const;
 
     std::uint32_t index() const noexcept { return index_; }
     const std::string& name() const noexcept { return name_; }

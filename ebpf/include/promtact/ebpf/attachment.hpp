@@ -36,6 +36,8 @@ class Attachment {
     static Result<Attachment> xdp(int program_fd, const AttachTarget& target, XdpMode mode);
     static Result<Attachment>
     tc_egress(int program_fd, const AttachTarget& target, TcMechanism mechanism);
+    /// With TcMechanism::automatic.
+    static Result<Attachment> tc_ingress(int program_fd, const AttachTarget& target);
 
     Attachment(Attachment&& other) noexcept;
     Attachment& operator=(Attachment&&) = delete;
@@ -55,10 +57,11 @@ class Attachment {
         std::uint32_t handle = 0;
         std::uint32_t priority = 0;
         bool made_qdisc = false; // only then may the qdisc be removed
+        bool ingress = false;
     };
     explicit Attachment(UniqueFd link) noexcept : link_(std::move(link)) {}
     explicit Attachment(Filter filter) noexcept : filter_(std::move(filter)) {}
-    static Result<Attachment> clsact(int program_fd, const AttachTarget& target);
+    static Result<Attachment> clsact(int program_fd, const AttachTarget& target, bool ingress);
 
     UniqueFd link_{};
     std::optional<Filter> filter_{};

@@ -28,6 +28,8 @@ class PortProgram {
     Result<void> attach_clients(const AttachTarget& port, std::uint32_t node);
     /// For a port to which only silence() applies.
     Result<void> attach_without_rules(const AttachTarget& port);
+    /// Turns attach_without_rules() for the port with this index into attach_clients().
+    Result<void> include_clients(std::uint32_t port_index, std::uint32_t node);
     /// Where relay rules send frames: an interface in the namespace of the ports.
     void divert_to(std::uint32_t interface_index) noexcept;
 
@@ -57,5 +59,12 @@ class PortProgram {
     std::unique_ptr<promtact_ports, Unload> skeleton_;
     std::vector<Attachment> attachments_;
 };
+
+/// Sends the unicast packets of the loopback interface beside `node_1` across the bridge to
+/// `node_2` and back, so that they meet the rules of both links. These are the nodes' own
+/// interfaces. It lasts as long as the result. Errors: as PortProgram::load()
+/// Requires: netns::prepare_loopback_detour() for the namespace of `node_1`
+Result<std::vector<Attachment>>
+detour_loopback(const AttachTarget& node_1, const AttachTarget& node_2);
 
 } // namespace promtact::ebpf

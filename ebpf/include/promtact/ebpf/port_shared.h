@@ -41,7 +41,8 @@ struct promtact_rule {
     promtact_u32 enter_ppm;       /* burst */
     promtact_u32 leave_ppm;       /* burst */
     promtact_u32 repair_checksum; /* corrupt */
-    promtact_u32 port; /* block, reset: only this TCP and UDP port of the receivers; 0: any */
+    promtact_u32 port;      /* block, reset: only this TCP and UDP port of the receivers; 0: any */
+    promtact_u32 only_port; /* only packets with this TCP or UDP port at either end; 0: any */
 };
 
 /* Sets of rules are bit masks, so one store to `active` switches any number of faults at once. */

@@ -76,6 +76,11 @@ class Network {
     /// Requires: a network fault that read_plan() accepts, without roles; an unused id; at most
     /// active_max faults active after the commit
     void start(std::uint32_t id, const Fault& fault);
+    /// Like start(), for the TCP and UDP packets that have this port at either end. 0: all packets.
+    void start_on_port(std::uint32_t id, const Fault& fault, std::uint16_t port);
+    /// Adds what start() requires for a fault that the options did not foresee.
+    /// Errors: as create(); invalid_argument if there is no room for the clients' links
+    Result<void> allow(const Fault& fault);
     /// Like start(), for the traffic of one port of a `link`'s receivers, in both directions.
     void close_port(std::uint32_t id, const Fault& link, std::uint16_t port, bool reject);
     /// Ends a fault at the next commit().
@@ -100,6 +105,9 @@ class Network {
   private:
     struct State;
     explicit Network(std::unique_ptr<State> state) noexcept;
+    void add_rule(
+        std::uint32_t id, const Fault& fault, std::uint16_t only_port, std::uint16_t closed_port,
+        bool reject);
     std::unique_ptr<State> state_;
 };
 

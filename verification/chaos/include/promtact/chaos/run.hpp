@@ -47,6 +47,7 @@ struct FaultReport {
     std::optional<FaultDetail> detail{};
     std::map<NodeId, std::string> selectors{}; // how the file spells those such as "db:leader"
     HostLinks cut_links{}; // on which a `port` or `dns` fault stopped a packet or a lookup
+    bool live = false;     // set by the command in `trigger`, and not by the plan
 
     [[nodiscard]] std::string name() const;     // "split 1,2 | 3,4,5"
     [[nodiscard]] std::string evidence() const; // "412 packets dropped"

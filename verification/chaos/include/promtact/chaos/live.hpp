@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// Network faults given by flags: on one link without a scenario, and as changes to a running link
+// or cluster. docs/chaos/link.md describes them.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <string>
+#include <vector>
+
+#include <promtact/base/result.hpp>
+#include <promtact/base/unique_fd.hpp>
+
+namespace promtact::chaos {
+
+/// Values as typed, by the flag's name without dashes: {"delay", "25ms"}. "cut" has no value.
+using FaultFlags = std::map<std::string, std::string>;
+
+/// One link between two new namespaces.
+struct LinkOptions {
+    FaultFlags faults{};
+    bool loopback = false; // the command's loopback traffic meets the faults too
+    std::uint64_t seed = 0;
+    std::vector<std::string> command{};
+    std::function<void(const std::string&)> progress = [](const std::string&) {};
+    std::function<bool()> interrupted = [] { return false; };
+};
+
+/// Holds the link until the command exits or, without one, until an interrupt. Returns the exit
+/// code. Errors: invalid_argument naming the flag; denied; unsupported
+Result<int> run_link(const LinkOptions& options);
+
+/// Returns, once the change is in force, the network faults that the run then has. `run` is the
+/// runner's process id, or 0 for the run that the caller is inside.
+/// Errors: not_found (the run); refused (another user's); invalid_argument, unsupported or busy,
+/// and nothing has changed; timeout, and the outcome is unknown
+Result<std::string> set_faults(std::uint64_t run, const FaultFlags& flags);
+/// Like set_faults(). The flags can only narrow which faults end.
+Result<std::string> heal_faults(std::uint64_t run, const FaultFlags& flags);
+/// The network namespace at the far end of a link. Errors: as set_faults()
+Result<UniqueFd> open_peer(std::uint64_t run);
+
+} // namespace promtact::chaos

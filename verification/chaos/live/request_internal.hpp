@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// What `promtact chaos set`, `heal` and `peer` ask of a run. Both ends read it with the same code.
+#pragma once
+
+#include <set>
+
+#include <promtact/base/fault.hpp>
+#include <promtact/chaos/live.hpp>
+
+namespace promtact::chaos::live {
+
+enum class Verb : char { set = 's', heal = 'h', peer = 'p' };
+
+/// One fault that flags ask for.
+struct Setting {
+    Fault fault{};       // without nodes
+    bool off = false;    // the value was 0
+    std::string flags{}; // "--delay 25ms --jitter 5ms"
+};
+
+struct Request {
+    Verb verb = Verb::set;
+    std::vector<Setting> settings{}; // at most one of each kind
+    std::set<std::uint16_t> ports{};
+    std::vector<std::string> from{};
+    std::vector<std::string> to{};
+};
+
+/// Errors: invalid_argument naming the flag
+Result<Request> read_request(Verb verb, FaultFlags flags);
+std::string encode(Verb verb, const FaultFlags& flags);
+/// Errors: invalid_argument
+Result<Request> decode(std::string_view message);
+
+/// Removes the flag, and returns its value.
+std::optional<std::string> take(FaultFlags& flags, const std::string& name);
+Result<Ppm> read_percent(std::string_view flag, std::string_view text);
+Error bad_flag(std::string_view flag, std::string_view text, std::string_view wanted);
+Error misuse(std::string message);
+/// The answer to a change.
+std::string in_force(const std::vector<std::string>& faults);
+
+} // namespace promtact::chaos::live

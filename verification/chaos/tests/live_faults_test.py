@@ -1,0 +1,228 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright the Promtact authors
+"""Faults on loopback, and changes to a running link or cluster, as real sockets see them.
+
+usage: live_faults_test.py PROMTACT
+"""
+
+import os
+import pathlib
+import random
+import re
+import shutil
+import subprocess
+import sys
+import textwrap
+import time
+import unittest
+
+from script_fixture import PROMTACT, Case, main
+
+EXAMPLE = pathlib.Path(__file__).resolve().parents[3] / "examples/suites/redis"
+os.environ["PATH"] = f"{os.path.dirname(PROMTACT)}:{os.environ['PATH']}"
+# A slow host can only make a packet late, so times have lower bounds only.
+PRELUDE = """
+import os, select, socket, subprocess, sys, threading, time
+HOSTS = ["127.0.0.1"]
+if os.path.exists("/proc/net/if_inet6") and "lo" in open("/proc/net/if_inet6").read():
+    HOSTS.append("::1")
+def family(host): return socket.AF_INET6 if ":" in host else socket.AF_INET
+def chaos(words, code=0):
+    assert subprocess.call(["promtact", "chaos", *words.split()]) == code, words
+def check(port, arrives, host="127.0.0.1", size=1):
+    with socket.socket(family(host), socket.SOCK_DGRAM) as own:
+        own.bind((host, port))
+        own.sendto(bytes(size), (host, port))
+        assert bool(select.select([own], [], [], 60 if arrives else .02)[0]) == arrives, port
+def exchange(host, size):
+    with socket.create_server((host, 7000), family=family(host)) as server:
+        client = socket.create_connection((host, 7000))
+        far = server.accept()[0]
+    data, start = os.urandom(size), time.monotonic()
+    threading.Thread(target=client.sendall, args=[data]).start()
+    assert far.makefile("rb").read(size) == data
+    far.send(b"x")
+    assert client.recv(1) == b"x"
+    return time.monotonic() - start
+def refused(host, wait):
+    try:
+        socket.create_connection((host, 9), wait)
+    except OSError as error:
+        return isinstance(error, ConnectionRefusedError)
+"""
+
+
+def python(script):
+    return ["--", sys.executable, "-Sc", PRELUDE + textwrap.dedent(script)]
+
+
+class Live(Case):
+    def link(self, flags, script, *phrases, code=0):
+        return self.finish(self.start("chaos", "--yes-really", *flags.split(), *python(script)),
+                           code, *phrases)
+
+    def ask(self, words, code, *phrases):
+        return self.finish(self.start("chaos", *words.split()), code, *phrases)
+
+    def number_of(self, run):
+        self.addCleanup(run.kill)
+        for line in run.stdout:
+            if found := re.search(r"set --run (\d+)", line):
+                return found[1]
+        self.fail(self.finish(run, 0))
+
+
+class Link(Live):
+    def test_delay_and_rate_hold_tcp_back_before_and_after_a_change(self):
+        output = self.link("--loopback --delay 40ms --jitter 10ms", """
+            assert all(exchange(host, 1) >= .03 for host in HOSTS)
+            chaos("set --delay 80ms")
+            assert all(exchange(host, 1) >= .08 for host in HOSTS)
+            chaos("set --delay 0 --rate 4Mbit")
+            assert all(exchange(host, 50_000) >= .1 for host in HOSTS)
+            """, "in force: --delay 80ms\n", "in force: --rate 4Mbit\n")
+        self.assertRegex(output, r"--delay 80ms +[\d.]+-[\d.]+ s  [1-9]\d* packets")
+        self.assertNotIn("warning", output)
+
+    def test_loss_and_corruption_hit_segments_and_never_reach_a_reader(self):
+        output = self.link("--loopback --loss 1 --tc-corrupt 1", "exchange(HOSTS[-1], 4 << 20)")
+        # Loopback's own packets of 64 KiB would give about 1 hit.
+        for fault in "loss", "tc-corrupt":
+            self.assertGreater(int(re.search(rf" {fault}=(\d+)", output)[1]), 10, output)
+
+    def test_only_the_chosen_ports_are_hit(self):
+        self.link("--loopback --port 7001,7002 --port 7003 --loss 100", """
+            for host in HOSTS:
+                for port in range(7001, 7005):
+                    check(port, port == 7004, host)
+                    check(port, port == 7004, host, 60_000)
+            chaos("heal")
+            chaos("set --cut")
+            check(7001, False), check(7004, True, "127.8.8.8")
+            """)
+
+    def test_random_changes_are_in_force_when_the_command_returns(self):
+        seed = int(os.environ.get("SEED", "1"))
+        print("SEED", seed)
+        dice, faults, lines = random.Random(seed), set(), []
+        for _ in range(40):  # enough to use every slot for a rule again
+            ports = dice.sample(range(7000, 7008), 6)
+            verb = dice.choice(["heal", "set --cut", "set --loss 100", "set --loss 0"])
+            kinds = [kind for kind in ("cut", "loss") if kind in verb or verb == "heal"]
+            named = {(kind, port) for kind in kinds for port in ports}
+            faults = faults - named if verb in ("heal", "set --loss 0") else faults | named
+            probe = dice.randrange(7000, 7008)
+            lines += [f"chaos('{verb} --port {','.join(map(str, ports))}')",
+                      f"check({probe}, {all(port != probe for _, port in faults)})"]
+        self.link("--loopback", "\n".join(lines))
+
+    def test_a_refused_change_changes_nothing(self):
+        self.link("--loopback --xdp-drop 100", """
+            check(7000, False)
+            chaos("heal")
+            chaos("set --cut --port " + ",".join(map(str, range(7000, 7033))), 2)
+            chaos("set --cut --from 1", 2)
+            check(7000, True)
+            chaos("set --cut")
+            chaos("heal --port 7000", 2)
+            """, "at most 32", "this run is one link", "cannot be healed for one", "xdp-drop=1")
+
+    def test_an_untouched_test_gets_a_warning_and_keeps_its_exit_code(self):
+        warning = "warning: no packet met a fault"
+        self.link("--delay 25ms", "check(7000, True)", warning, "add --loopback")
+        self.link("--loopback --cut --port 1", "check(7000, True); sys.exit(9)", warning,
+                  "other ports", code=9)
+
+    def test_the_command_starts_a_server_at_the_far_end(self):
+        self.link("--rate 4mbit", """
+            code = ("import socket; s = socket.create_server(('192.0.2.2', 7)); print(flush=True);"
+                    "raise SystemExit(len(s.accept()[0].makefile('rb').read()) // 1000)")
+            far = subprocess.Popen(["promtact", "chaos", "peer", "--", sys.executable, "-c", code],
+                                   stdout=subprocess.PIPE)
+            far.stdout.readline()
+            start = time.monotonic()
+            with socket.create_connection(("192.0.2.2", 7)) as client:
+                client.sendall(bytes(50_000))
+            assert far.wait() == 50 and time.monotonic() - start >= .1
+            """)
+
+    def test_a_change_reaches_only_the_run_that_it_names(self):
+        wait = "while not os.path.exists('go'): time.sleep(.02)\n"
+        runs = [self.start("chaos", "--yes-really", "--loopback",
+                           *python(f"{wait}check(7000, {arrives})")) for arrives in (False, True)]
+        first, second = map(self.number_of, runs)
+        self.ask("set --cut", 4, "not inside a run", first, second)
+        self.ask(f"set --cut --run {first}", 0, "in force: --cut")
+        (self.home / "go").touch()
+        for run in runs:
+            self.finish(run, 0)
+        self.ask(f"heal --run {first}", 4, "is no run")
+
+    def test_only_the_owner_may_change_a_run(self):
+        os.environ["SUDO_UID"] = "4242"
+        self.addCleanup(os.environ.pop, "SUDO_UID")
+        # By descriptor, since other users may not be able to enter the build directory.
+        self.link("--loopback", f"""
+            fd = os.open({PROMTACT!r}, os.O_RDONLY)
+            def call(user, *words):
+                return subprocess.call(["promtact", "chaos", *words], user=user, pass_fds=[fd],
+                                       executable="/proc/self/fd/%d" % fd)
+            assert call(4243, "--yes-really", "--loopback", "--", "true") == 77
+            assert call(4243, "set", "--cut") == 3
+            check(7000, True)
+            assert call(4242, "set", "--cut") == 0
+            check(7000, False)
+            """, "belongs to another user", "CAP_SYS_ADMIN")
+
+    def test_bad_flags_are_named(self):
+        for flags in ("--rate 10", "--rate 1mbps", "--rate nanbit", "--port 0", "--port 1,,2",
+                      "--port 65536", "--jitter 1ms", "--jitter 2ms --delay 1ms"):
+            self.ask("set " + flags, 2, flags.split()[0])
+        self.ask("set", 2, "name a fault")
+        self.ask("--yes-really --xdp-drop 1 --port 1 -- true", 2, "cannot be limited")
+
+    @unittest.skipUnless(shutil.which("redis-server"), "needs redis-server")
+    def test_the_redis_example(self):
+        if subprocess.call(["/usr/bin/python3", "-c", "import pytest, redis"]) != 0:
+            self.skipTest("needs python3-pytest and python3-redis")
+        shutil.copy(EXAMPLE / "test_reconnect.py", self.home)
+        self.ask("--yes-really --loopback -- /usr/bin/python3 -m pytest --basetemp tmp", 0,
+                 "1 passed", "--cut --port 6379")
+
+
+class Cluster(Live):
+    def test_the_command_changes_links_that_the_scenario_did_not_foresee(self):
+        (self.home / "test.py").write_text(PRELUDE + textwrap.dedent("""
+            chaos("set --cut --from 1 --to clients")
+            assert not refused("192.0.2.1", .1) and refused("192.0.2.2", 60)
+            chaos("heal --from 2", 2)
+            chaos("heal --from 1")
+            chaos("set --delay 100ms --to clients")
+            start = time.monotonic()
+            assert refused("192.0.2.1", 60) and time.monotonic() - start >= .1
+            chaos("set --loss 50")
+            for flags in "", "--from 3", "--from leader", "--from all", "--from 1 --to 1,2":
+                chaos("set --cut " + flags, 2)
+            """))
+        run = self.chaos({"command": ["sleep", "600"]}, f"{sys.executable} ../test.py", nodes=2)
+        self.finish(run, 0, "verdict: pass", 'no packet met the fault "loss 50%"')
+        self.assertEqual(
+            [(one["name"], one["live"], one["fired"] > 0) for one in self.report()["faults"]],
+            [("split 1 | clients", True, True), ("delay 100ms all -> clients", True, True),
+             ("loss 50%", True, False)])
+
+    def test_healing_a_fault_of_the_scenario_cannot_earn_a_pass(self):
+        run = self.chaos({"command": ["sleep", "600"]}, "promtact chaos heal", nodes=2,
+                         faults=[{"type": "isolate", "nodes": 1}])
+        self.finish(run, 1, "verdict: vacuous", "ended the scenario's fault")
+
+    def test_the_servers_are_not_blamed_for_an_outage_that_the_user_caused(self):
+        run = self.chaos({"maxOutage": "3s"}, nodes=3, steps=700)
+        number = self.number_of(run)
+        time.sleep(1)
+        self.ask(f"set --run {number} --loss 100", 0)
+        self.finish(run, 0, "chaos set --loss 100: ", "The faults excuse it", "verdict: pass")
+
+
+if __name__ == "__main__":
+    main()
