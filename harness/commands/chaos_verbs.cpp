@@ -65,7 +65,7 @@ int fail(const Error& error) {
 
 void add_common(FlagSet& flags, std::uint64_t& run, std::string_view footer) {
     constexpr std::uint64_t pid_max = 1U << 22;
-    flags.number("run", run, 0, pid_max, "the number that the run printed; 0: the enclosing run");
+    flags.number("run", run, 0, pid_max, "from outside a run: the number that it printed");
     flags.footer(std::string(footer).append(exit_codes));
 }
 

@@ -111,9 +111,9 @@ Error no_such_run(std::uint64_t run) {
         const std::string id = table.substr(at, table.find('\n', at) - at);
         if (parse_u64(id).value_or(0) != 0) ids.insert(id);
     }
-    const std::string known = ids.empty()
-                                  ? "none is running, and searches and node programs take none"
-                                  : "--run can be " + strings::joined(ids);
+    const std::string known =
+        ids.empty() ? "no such run was found (searches and node programs do not count)"
+                    : "--run can be " + strings::joined(ids);
     const std::string what = run == 0 ? "this is not inside a" : fmt::format("{} is no", run);
     return {Errc::not_found, 0, what + " run that takes changes; " + known};
 }
