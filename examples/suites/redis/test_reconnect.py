@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-import redis
+import redis  # type: ignore[import]
 
 PORT = 6379  # always free, because the run has a localhost of its own
 
