@@ -199,9 +199,10 @@ Result<std::string> LinkFaults::summary() const {
     const std::uint64_t dropped = counts[PROMTACT_COUNT_XDP_LOST];
     const std::uint64_t from = counts[PROMTACT_COUNT_XDP_BLOCKED_SOURCE];
     const std::uint64_t to = counts[PROMTACT_COUNT_XDP_BLOCKED_DESTINATION];
-    if (xdp_)
+    if (xdp_) {
         add_row(
             strings::joined(plan_.xdp_flags, " "), origin_ns_, xdp_end_ns_, dropped + from + to);
+    }
     for (const Rule& rule : rules_)
         add_row(rule.name(), rule.begin_ns, rule.end_ns, network_.fired(rule.id));
     text += fmt::format(
