@@ -52,6 +52,16 @@ class Answers(Case):
         self.assertIn("rotated: none; replaced: log; removed: none",
                       self.text(0, *self.compacting("none", hazard="kill")))
 
+    def test_a_portability_risk_does_not_cancel_the_long_run(self):
+        self.build("compacting")
+        store = "./compacting {data}/d 256"
+        report = self.report(
+            1, *MODEL, "--cuts-per-disk", "1", "--failed-syncs", "false",
+            "--writer", f"mkdir {{data}}/d; {store} no-sync",
+            "--checker", store + " || [ ! -s {acks} ]")
+        self.assertEqual([(cause["hazard"], cause["file"]) for cause in report["causes"]],
+                         [("power-cut", "d/tmp"), ("posix", "d")])
+
     def test_a_cause_is_printed_before_a_file_system_has_tried_it(self):
         waits = "[ $(stat -fc %t .) != ef53 ] || sleep 600; ! read done || grep -q new f"
         with subprocess.Popen(
@@ -144,6 +154,13 @@ class LongRuns(Case):
     def test_the_new_work_gets_errors(self):
         cause = self.report(1, *self.compacting("ignores-error", 256, "full-disk"))["causes"][0]
         self.assertEqual((cause["kind"], cause["file"]), ("io_error", "tmp"))
+
+    def test_a_default_budget_fails_each_late_call_site(self):
+        self.build("compacting")
+        store = "./compacting {data} 4096"
+        report = self.report(1, "--cuts", "1", "--cuts-per-disk", "1",
+                             "--writer", store + " late-sites", "--checker", store)
+        self.assertEqual(report["causes"][0]["source"]["function"], "append_at_depth")
 
     def test_a_read_of_the_new_work_fails(self):
         cause = self.report(1, *self.compacting("ignores-read", 256, "disk-errors"))["causes"][0]

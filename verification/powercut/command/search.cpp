@@ -116,8 +116,14 @@ class Search {
         return {};
     }
 
+    // A portability risk leaves open whether the program survives on Linux, which is what most
+    // users came to learn.
     [[nodiscard]] bool wants_long_run() const {
-        return long_run_waits_ && (plan_.keep_going || !session_.failed());
+        const auto decides = [this](const Finding& cause) {
+            return fails_the_run(plan_, cause) && *cause.hazards.begin() != Hazard::posix;
+        };
+        const bool decided = report_.failure || std::ranges::any_of(report_.causes, decides);
+        return long_run_waits_ && (plan_.keep_going || !decided);
     }
 
     // The everyday work has the first third of the budget to itself.
@@ -301,8 +307,10 @@ class Search {
             report_.causes.insert(report_.causes.end(), more.begin(), more.end());
         }
         std::ranges::stable_sort(report_.causes, {}, [this](const Finding& cause) {
+            const Stake stake = explainer_->stake_of(cause);
             return std::tuple(
-                !fails_the_run(plan_, cause), cause.confirmed_on.empty(), mildness(cause.harm));
+                !fails_the_run(plan_, cause), cause.confirmed_on.empty(), !stake.read,
+                mildness(cause.harm), UINT64_MAX - stake.bytes);
         });
         if (subject_.files && session_.failed() && !report_.causes.empty() &&
             report_.causes[0].acknowledged == 0) {

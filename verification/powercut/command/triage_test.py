@@ -54,6 +54,12 @@ class Triage(unittest.TestCase):
         self.assertRegex(text, "posix +failed +an acknowledged change is lost; confirmed; only in")
         self.assertRegex(text, "(?s)\ncause +rename.*only the model has shown.*destroyed ordering")
 
+    def test_data_comes_before_a_pid_file_and_a_log(self):
+        noise = "echo 2 >app.pid; seq 9000 >>app.log; echo done >>app.log; "
+        for save, file in (("seq 4000 >f", "f"),
+                           ("read n <state; echo 2 >t; sync t; mv t state", "state")):
+            self.assertEqual(self.causes("file", *CRASHES, *once(noise + save))[0], file)
+
     def test_a_log_with_its_first_lines_is_intact_until_the_command_ends(self):
         for log in ("app.log", "new.log"):
             self.text(0, "--survives", "kill,full-disk",

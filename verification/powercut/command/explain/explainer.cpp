@@ -56,7 +56,26 @@ posix::Cause at_unfinished_change(const Scenario& scenario, posix::Cause cause) 
     return cause;
 }
 
+void raise_stake(Stake& stake, const Subject& subject, const posix::Recording& first) {
+    const OldOrNew& files = *subject.files;
+    const std::string wanted = "data/" + subject.watched_file;
+    for (const posix::Tree* tree : {&files.old.tree, &files.fresh.tree}) {
+        tree->walk(
+            [&](const std::string& path, posix::Inode, std::string_view, posix::Inode inode) {
+                if (path != wanted) return;
+                if (files.old.tree.contains(inode) && first.read.contains(inode)) stake.read = true;
+                if (!files.logs.contains(subject.watched_file))
+                    stake.bytes = std::max(stake.bytes, (*tree)[inode].content.size());
+            });
+    }
+}
+
 } // namespace
+
+Stake Explainer::stake_of(const Finding& cause) const {
+    const auto found = stakes_.find(cause.signature);
+    return found == stakes_.end() ? Stake{} : found->second;
+}
 
 Step Explainer::explain(Lead lead) {
     constexpr int causes_max = 100;
@@ -303,6 +322,8 @@ Signature Explainer::name_cause(const Lead& lead, const posix::Cause& cause, Fin
         signature.former.push_back(std::move(of_failed_call));
     }
     finding.signature = signature.line();
+    if (subject_.files)
+        raise_stake(stakes_[finding.signature], subject_, first_->model.recording());
     return signature;
 }
 

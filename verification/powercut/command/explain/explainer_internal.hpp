@@ -13,6 +13,13 @@
 
 namespace promtact::durability {
 
+/// How much a damaged file seems to matter. A command depends on what it reads, while it would
+/// write a pid file or a log again without looking.
+struct Stake {
+    bool read = false;       // the command reads its old content
+    std::uint64_t bytes = 0; // of its larger version, or 0 for a log
+};
+
 /// Used by one thread, while no worker runs.
 class Explainer {
   public:
@@ -24,6 +31,8 @@ class Explainer {
     /// Adds the lead's causes to the report, if the program still fails without the known ones.
     Step explain(Lead lead);
     [[nodiscard]] const Repairs& repairs() const { return repairs_; }
+    /// Only the built-in check knows the damaged file, so with a checker all stakes are equal.
+    [[nodiscard]] Stake stake_of(const Finding& cause) const;
 
   private:
     Step explain_each_file(const Lead& lead);
@@ -48,7 +57,8 @@ class Explainer {
     Repairs repairs_{!is_wanted(plan_, Hazard::posix)};
     std::map<std::string, std::string> known_{}; // signatures, and that of the cause that is listed
     std::set<std::string> retried_{};
-    bool knows_first_start_ = false; // a cause is limited to it
+    std::map<std::string, Stake> stakes_{}; // by signature
+    bool knows_first_start_ = false;        // a cause is limited to it
 };
 
 } // namespace promtact::durability

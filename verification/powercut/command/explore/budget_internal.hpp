@@ -30,6 +30,7 @@ struct Spent {
     std::map<std::pair<Phase, Hazard>, std::uint64_t> failures{}; // that lanes have brought up
     std::uint64_t repeated_errors = 0;                            // at a further call of a group
     std::uint64_t states_after_errors = 0;                        // beyond the share of each run
+    std::uint64_t states_before_long_run = 0;                     // if that came after the failure
 };
 
 /// The limits of one search, which follow from the plan alone.

@@ -131,6 +131,7 @@ void Explorer::add_long_run(LongRun run, std::uint64_t states) {
     counts_.long_run_bytes = run.bytes;
     counts_.writer_stopped = run.stopped;
     if (!run.scenario) return;
+    if (spent.failed) spent.states_before_long_run = spent.states;
     const Scenario& scenario = scenarios_.emplace_back(*std::move(run.scenario));
     turnover_.add(scenario.model, scenario.first_line());
     // Its checks may take as long as all the others, but 100 cover the calls of a compaction.
@@ -300,7 +301,7 @@ void Explorer::keep(const Turn& turn, std::list<Scenario>& one, std::vector<Grou
     // A group's first member is checked first, so the workers' speed must not choose it.
     PROMTACT_ASSERT(in_flight_.contains(turn.number));
     changed_.wait(lock, [&] { return *in_flight_.begin() == turn.number; });
-    if (turn.group->cost > 0 && !turn.group->late_routine) {
+    if (turn.group->cost > 0) {
         for (Group& group : groups)
             group.cost = long_state_cost_;
     }

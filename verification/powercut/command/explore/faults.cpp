@@ -108,28 +108,6 @@ std::uint64_t place_of_fault(const Group& group) {
          holds_no_data(*std::get<Fault>(group.tasks[0]).base, group.op)});
 }
 
-// A B-tree keeps reaching the same few calls through new stacks, and each error there repeats the
-// whole run up to its call. A default budget pays for only so much of that. A call on another file
-// or between other calls is new work, and stays free.
-void charge_late_routine(const Plan& plan, std::vector<Group>& groups) {
-    constexpr Index late = 2000; // repeating these takes about as long as the checks of an error
-    if (plan.states || plan.time || plan.write_accept) return;
-    const std::uint64_t operations = needs_real_failure(plan) ? 40'000 : 200'000; // as the states
-    const auto work_of = [](const Group& group) {
-        return std::pair(group.lane.work, hash_of_neighbours(*group.model, group.op, 1));
-    };
-    std::set<std::pair<Work, std::uint64_t>> routine;
-    for (const Group& group : groups) {
-        if (group.op < late && group.model->acknowledged(group.op) > 0)
-            routine.insert(work_of(group));
-    }
-    for (Group& group : groups) {
-        group.late_routine =
-            group.op >= late && group.lane.injects_errors() && routine.contains(work_of(group));
-        if (group.late_routine) group.cost = Schedule::allowance * group.op / operations;
-    }
-}
-
 // Enough for the rest of the commit that meets an error, however many lines it has.
 std::uint64_t lines_after_error(const posix::Model& model) {
     std::uint64_t most = 1;
@@ -228,7 +206,6 @@ std::vector<Group> faults_of(const Subject& subject, const FirstRun& first) {
             }
         }
     }
-    charge_late_routine(subject.plan, all);
     return all;
 }
 
@@ -251,8 +228,8 @@ record_fault(Station& station, const Subject& subject, const FirstRun& first, Fa
     const bool reopens = base.parent != nullptr;
     PROMTACT_TRY(station.boot(
         reopens ? base.model.image({}) : subject.start,
-        reopens ? base.parent->outside.layers.at(base.origin.point) : subject.after_setup,
-        options));
+        reopens ? base.parent->outside.layers.at(base.origin.point) : subject.after_setup, options,
+        !survey && base.outside.layers.empty()));
     Result<Outcome> outcome = subject.runs_once()
                                   ? station.run(Role::command, base.run)
                                   : station.write(

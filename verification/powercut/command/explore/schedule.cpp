@@ -88,7 +88,6 @@ void Schedule::add(std::vector<Group> groups) {
 
 std::uint64_t& Schedule::allowance_for(const Group& group) {
     const Fault* fault = std::get_if<Fault>(group.tasks.data());
-    if (group.late_routine) return allowances_[3];
     if (fault == nullptr) return allowances_[0];
     const posix::Call call = fault->error.fault.call;
     return allowances_[call == posix::Call::open || call == posix::Call::read ? 1 : 2];

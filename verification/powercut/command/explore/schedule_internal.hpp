@@ -88,10 +88,8 @@ struct Group {
     const posix::Model* model = nullptr; // with `op`, names the call
     posix::Index op = posix::never;
     std::vector<Task> tasks{};
-    /// Late faults and the tasks of a long run are slow. Each takes this part of
-    /// Schedule::allowance.
+    /// The tasks of a long run are slow. Each takes this part of Schedule::allowance.
     std::uint64_t cost = 0;
-    bool late_routine = false; // an error far into the main recording, in work that it did before
 
     Depth depth{}; // of its first task; `kind` in a new group puts it behind the call sites
     std::uint32_t taken = 0;
@@ -113,8 +111,8 @@ class Schedule {
     /// Whether the budget has room for such a task. Requires: if so, also at a lesser depth
     using Allows = std::function<bool(Lane, Depth)>;
 
-    /// Once each for a long run's crash states, its failed opens and reads, and its other faults,
-    /// and once for late routine. A group that it cannot pay for is not reached.
+    /// Once each for crash states, for failed opens and reads, and for the other faults. A group
+    /// that it cannot pay for is not reached.
     static constexpr std::uint64_t allowance = 1'000'000;
 
     explicit Schedule(std::uint64_t seed) : seed_(seed) {}
@@ -136,7 +134,7 @@ class Schedule {
     std::uint64_t& allowance_for(const Group& group);
 
     std::uint64_t seed_;
-    std::array<std::uint64_t, 4> allowances_{allowance, allowance, allowance, allowance};
+    std::array<std::uint64_t, 3> allowances_{allowance, allowance, allowance};
     std::uint64_t taken_ = 0;
     std::map<std::uint64_t, Group> groups_{};
     std::map<Lane, Queue> lanes_{};

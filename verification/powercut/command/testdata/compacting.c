@@ -41,6 +41,16 @@ static void append(int log, int synced) {
     must(!synced || fdatasync(log) == 0);
 }
 
+// Each depth is another call stack around the same calls.
+static void append_at_depth(int log, long depth, int careless) {
+    if (depth > 0) {
+        append_at_depth(log, depth - 1, careless);
+        return;
+    }
+    must(write(log, record, size) == size || careless);
+    must(fdatasync(log) == 0);
+}
+
 int main(int count, char** words) {
     must(count >= 3 && chdir(words[1]) == 0);
     must(sscanf(words[2], "%ld", &size) == 1);
@@ -57,7 +67,11 @@ int main(int count, char** words) {
     must(fsync(directory) == 0);
     while (++number < limit + 20) {
         memcpy(record, &number, sizeof number);
-        append(log, number != limit - 20 || strcmp(words[3], "skips-once") != 0);
+        if (number > limit && strcmp(words[3], "late-sites") == 0) {
+            append_at_depth(log, number - limit, number == limit + 19);
+        } else {
+            append(log, number != limit - 20 || strcmp(words[3], "skips-once") != 0);
+        }
         dprintf(1, "%ld\n", number);
         if (number == limit) compact(log, directory, words[3]);
     }

@@ -78,12 +78,16 @@ std::filesystem::path Station::log(Role role) const {
     return files() / (name_of(role) + ".log");
 }
 
-Result<void>
-Station::boot(posix::Image start, const sandbox::Layer& outside, posix::RecordOptions options) {
+Result<void> Station::boot(
+    posix::Image start, const sandbox::Layer& outside, posix::RecordOptions options,
+    bool quiet_outside) {
     options.bytes_max = plan_.memory_bytes;
     options.orders_stores = true;
-    options.before_operation = [files = std::weak_ptr(base_.outside)](std::uint64_t index) {
-        if (const auto alive = files.lock()) alive->before_operation(index);
+    options.before_operation = [this, quiet_outside,
+                                files = std::weak_ptr(base_.outside)](std::uint64_t index) {
+        const auto alive = files.lock();
+        if (alive && (!quiet_outside || mount_.status().fault_fired))
+            alive->before_operation(index);
     };
     mount_.begin(std::move(start), options);
     PROMTACT_TRY_ASSIGN(machine_, base_.boot(plan_, fabric_, outside));

@@ -52,8 +52,11 @@ class Station {
     create(const Plan& plan, const RunOptions& options, OutsideLedger& ledger);
 
     /// Shows `start` to a freshly booted machine, and records until shut_down().
-    Result<void>
-    boot(posix::Image start, const sandbox::Layer& outside, posix::RecordOptions options = {});
+    /// `quiet_outside`: until its fault, the run repeats one that wrote no file outside {data}.
+    /// That spares looking for such files before each operation.
+    Result<void> boot(
+        posix::Image start, const sandbox::Layer& outside, posix::RecordOptions options = {},
+        bool quiet_outside = false);
     Result<posix::Recording> shut_down();
     /// What belongs to the recording that shut_down() has returned.
     OutsideHistory take_outside() { return std::move(outside_); }
