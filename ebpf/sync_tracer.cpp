@@ -44,15 +44,18 @@ void name_system_calls(unsigned char* table, bool own_syncs) {
     name(PROMTACT_CALL_OUTPUT, {SYS_sendto, SYS_sendmsg, SYS_sendmmsg});
     name(PROMTACT_CALL_OPEN, {SYS_openat});
     name(PROMTACT_CALL_SOCKET, {SYS_socket, SYS_accept, SYS_accept4});
+    name(PROMTACT_CALL_PIPE, {SYS_pipe2});
     name(
         PROMTACT_CALL_METADATA,
         {SYS_renameat, SYS_renameat2, SYS_unlinkat, SYS_mkdirat, SYS_linkat, SYS_truncate,
          SYS_newfstatat, SYS_fstat, SYS_statx, SYS_statfs, SYS_getdents64, SYS_utimensat,
          SYS_faccessat, SYS_lseek, SYS_copy_file_range});
 #ifdef SYS_rename
+    name(PROMTACT_CALL_OPEN_PATH, {SYS_open});
+    name(PROMTACT_CALL_PIPE, {SYS_pipe});
     name(
-        PROMTACT_CALL_METADATA,
-        {SYS_rename, SYS_unlink, SYS_mkdir, SYS_rmdir, SYS_link, SYS_stat, SYS_lstat, SYS_access});
+        PROMTACT_CALL_METADATA, {SYS_rename, SYS_unlink, SYS_mkdir, SYS_rmdir, SYS_link, SYS_stat,
+                                 SYS_lstat, SYS_access, SYS_creat});
 #endif
 }
 

@@ -10,8 +10,12 @@ if(PROMTACT_KERNEL)
   promtact_library(gate_stalls UNIT gates SOURCES stalls/estimate.cpp stalls/ledger.cpp stalls/metrics.cpp
     stalls/metrics_server.cpp stalls/observer.cpp stalls/page.cpp stalls/report.cpp stalls/rules.cpp
     stalls/gate_trace.cpp stalls/selection.cpp stalls/statistics.cpp stalls/stuck_disks.cpp stalls/watch.cpp
+    stalls/activity.cpp stalls/disk_layout.cpp stalls/http_probe.cpp stalls/outages.cpp stalls/probe_account.cpp
+    stalls/prober.cpp
     DEPENDS promtact::gates PRIVATE promtact::cli promtact::ebpf promtact::gate_peer)
-  promtact_test(gate_stalls FILES stalls/stalls_test.cpp DEPENDS promtact::gate_stalls)
+  promtact_test(gate_stalls FILES stalls/disk_layout_test.cpp stalls/probe_test.cpp stalls/stalls_test.cpp
+                DEPENDS promtact::gate_stalls)
+  promtact_fuzz(gate_stalls stalls/http_probe_fuzz.cpp DEPENDS promtact::gate_stalls)
   promtact_script_test(WatchAlerts.EachFiresOnlyOnItsProblem LABELS script gate_stalls
     COMMAND sh -c "command -v promtool || exit 77 && promtool test rules gates/stalls/alerts_test.yml")
 
@@ -71,7 +75,9 @@ if(PROMTACT_KERNEL)
     promtact_script_test(WatchedHosts.Sample KERNEL LABELS kernel COMMAND python3 -B
       gates/testing/etcd_hosts/watch_test.py $<TARGET_FILE:promtact_host> $<TARGET_FILE:promtact_model_disk>
       Causes.test_a_slow_disk_and_a_file_name_that_is_markup Waits.test_a_full_log_pipe Waits.test_a_page_fault
-      Waits.test_chosen_sleeps_are_no_stalls Requests.test_syncs_are_counted_and_timed Groups.test_a_unit_is_followed)
+      Waits.test_chosen_sleeps_are_no_stalls Requests.test_syncs_are_counted_and_timed Groups.test_a_unit_is_followed
+      Names.test_the_open_of_musl Names.test_the_slow_disk_of_a_mirror
+      Probes.test_outages_inside_the_server Probes.test_its_user_and_its_secrets)
     promtact_script_test(ModelledHosts.Sample KERNEL LABELS kernel COMMAND python3 -B
       gates/testing/etcd_hosts/hosts_test.py $<TARGET_FILE:promtact_host> $<TARGET_FILE:promtact_model_disk>
       Neighbours.test_a_resting_database_in_a_container_and_another_directory
@@ -86,7 +92,7 @@ if(PROMTACT_KERNEL)
     endforeach()
     promtact_script_test(WatchedHosts.SmallFiles KERNEL LABELS slow COMMAND python3 -B
       gates/testing/etcd_hosts/watch_test.py $<TARGET_FILE:promtact_host> $<TARGET_FILE:promtact_model_disk> SmallFiles)
-    foreach(case IN ITEMS Causes Counts Gates Groups Requests Waits)
+    foreach(case IN ITEMS Causes Counts Gates Groups Names Probes Requests Waits)
       promtact_script_test(WatchedHosts.${case} KERNEL LABELS kernel COMMAND python3 -B
         gates/testing/etcd_hosts/watch_test.py $<TARGET_FILE:promtact_host> $<TARGET_FILE:promtact_model_disk> ${case})
     endforeach()

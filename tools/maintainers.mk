@@ -48,10 +48,11 @@ test-diagnoses: ## check the diagnoses of the gates on 30 generated hosts; write
 	@python3 -B gates/testing/etcd_hosts/diagnose.py $(PROMTACT)-host build/release/gates/promtact_model_disk \
 	  --page docs/accuracy/watch.md $(if $(SEED),--seed '$(SEED)')
 
-test-watch: ## compare `gates watch` with the clients of 4 servers on 54 hosts; writes docs/accuracy/watch.md (root)
+test-watch: ## compare `gates watch` with the clients of 4 servers on 69 hosts; writes docs/accuracy/watch.md (root; PART=probed or campaign)
 	@$(MAKE) --no-print-directory build PRESET=release TARGET='promtact promtact_model_disk'
-	@python3 -B gates/testing/etcd_hosts/watch_campaign.py $(PROMTACT) build/release/gates/promtact_model_disk \
-	  --page docs/accuracy/watch.md
+	@code=0; for part in $(or $(PART),probed campaign); do python3 -B gates/testing/etcd_hosts/watch_$$part.py \
+	  $(PROMTACT) build/release/gates/promtact_model_disk --page docs/accuracy/watch.md || code=$$?; \
+	  [ $$code -le 1 ] || break; done; exit $$code
 
 bench-watch: host-binary ## measure what `gates watch` costs a busy etcd; writes docs/accuracy/watch.md (root)
 	@python3 -B gates/testing/etcd_hosts/watch_cost.py $(PROMTACT)-host --page docs/accuracy/watch.md

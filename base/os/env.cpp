@@ -52,6 +52,7 @@ constexpr std::array known{
         "use `promtact gates run durable_write_block --device`"},
     EnvVariable{
         "PROMTACT_PHASE6_OPERATIONS", EnvStatus::refused, "use `promtact raw-bench -operations`"},
+    EnvVariable{"PROMTACT_PROBE", EnvStatus::read, "default of gates watch --probe"},
     EnvVariable{"PROMTACT_RAFT_SEED", EnvStatus::reserved, "one seed for the random Raft tests"},
     EnvVariable{"PROMTACT_RAFT_SEEDS", EnvStatus::reserved, "number of seeds for them"},
     EnvVariable{

@@ -8,7 +8,18 @@
 #define TICK_NS_MAX (10 * MS)
 
 static __always_inline int may_be_timed(__u32 kind) {
-    return is_timed(kind) || kind >= PROMTACT_CALL_PWRITEV2;
+    return is_timed(kind) || (kind >= PROMTACT_CALL_PWRITEV2 && kind <= PROMTACT_CALL_AIO_EVENTS);
+}
+
+/* By inode number: those that the server made, or was reading when it was adopted. */
+TABLE(pipes, LRU_HASH, 4096, __u64, __u32);
+
+static __always_inline void note_own_pipe(struct file* file) {
+    struct inode* inode = BPF_CORE_READ(file, f_inode);
+    if (BPF_CORE_READ(inode, i_sb, s_magic) != MAGIC_PIPE) return;
+    const __u64 number = BPF_CORE_READ(inode, i_ino);
+    const __u32 present = 1;
+    bpf_map_update_elem(&promtact_pipes, &number, &present, BPF_ANY);
 }
 
 static __always_inline void
@@ -81,7 +92,8 @@ int promtact_exit(__u64* context) {
     const long result = context[1];
     const __u32 kind = kind_by_number(REGISTER(registers, orig_ax, syscallno));
     if (kind == PROMTACT_CALL_NONE || kind == PROMTACT_CALL_OUTPUT) return 0;
-    if (!may_be_timed(kind) && !is_host_error(-result)) return 0;
+    const int made_pipe = kind == PROMTACT_CALL_PIPE && result == 0;
+    if (!may_be_timed(kind) && !made_pipe && !is_host_error(-result)) return 0;
     struct task_struct* task = bpf_get_current_task_btf();
     struct promtact_open_call* call = thread_of(task);
     if (!call) return 0;
@@ -89,6 +101,10 @@ int promtact_exit(__u64* context) {
         note_aio_requests(registers, result > 0 ? result : 0, 1);
     } else if (kind == PROMTACT_CALL_AIO_EVENTS) {
         note_aio_events(registers, result > 0 ? result : 0);
+    } else if (made_pipe) {
+        __u32 fd = 0;
+        if (!bpf_probe_read_user(&fd, sizeof fd, (void*)REGISTER(registers, di, orig_x0)))
+            note_own_pipe(file_of(task, fd));
     } else if (!may_be_timed(kind)) {
         if (kind != PROMTACT_CALL_READ || uses_storage(task, registers)) count_error(-result);
     } else if (is_timed(call->timed.call)) {

@@ -56,7 +56,9 @@ int promtact_born(__u64* context) {
 static long note_descriptor(__u32 fd, struct task_struct** task) {
     struct file* file = file_of(*task, fd);
     struct inode* inode = BPF_CORE_READ(file, f_inode);
-    if (!(BPF_CORE_READ(file, f_flags) & OPEN_WRITES) || !is_storage(inode)) return 0;
+    const int writes = BPF_CORE_READ(file, f_flags) & OPEN_WRITES;
+    if (!writes) note_own_pipe(file);
+    if (!writes || !is_storage(inode)) return 0;
     struct super_block* superblock = BPF_CORE_READ(inode, i_sb);
     const __u32 disk = disk_of((__u64)superblock);
     if (disk) last_disk = disk;
@@ -94,6 +96,18 @@ static __always_inline void read_state(struct promtact_open_call* call, struct t
     leave_cpu(call, task, state);
 }
 
+/* The reader of a thread's full pipe may have been adopted after the thread itself. */
+static __always_inline int review_output(struct task_struct* task) {
+    struct promtact_open_call* call = thread_of(task);
+    if (!call || call->state != PROMTACT_THREAD_HELD || call->wait != PROMTACT_WAIT_OUTPUT)
+        return 0;
+    const __u32 fd = REGISTER((void*)bpf_task_pt_regs(task), di, orig_x0);
+    if (is_output(task, file_of(task, fd), fd)) return 0;
+    call->timed.call = PROMTACT_CALL_NONE;
+    call->state = PROMTACT_THREAD_IDLE;
+    return 0;
+}
+
 /* User space runs this on the threads of one process. A wait in progress counts from now. */
 SEC("iter/task")
 int promtact_adopt(__u64* context) {
@@ -101,7 +115,7 @@ int promtact_adopt(__u64* context) {
     if (!task) return 0;
     adopted = task->tgid;
     struct promtact_open_call* call = add_thread(task);
-    if (!call) return 0;
+    if (!call) return review_output(task);
     if (!own_syncs) note_files(task);
     const __u64 switches = switches_of(task);
     const int waits = !own_syncs && switches % 2 == 0;

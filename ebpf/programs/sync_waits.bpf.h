@@ -34,16 +34,26 @@ static __always_inline int lacks_memory(struct task_struct* task) {
 
 /*
  * True if the reader is another program of this host, as that of a log is. A slow peer on the
- * network is none, and nor is the next stage of a pipeline that the server runs.
+ * network is none, and nor is a child of the server or the next stage of a pipeline that it runs.
  */
 static __always_inline int is_output(struct task_struct* task, struct file* file, __u32 fd) {
     struct inode* inode = BPF_CORE_READ(file, f_inode);
     if ((BPF_CORE_READ(inode, i_mode) & MODE_TYPE) == MODE_SOCKET) {
         struct socket* socket = BPF_CORE_READ(file, private_data);
-        return fd <= 2 || BPF_CORE_READ(socket, sk, __sk_common.skc_family) == FAMILY_UNIX;
+        struct sock* sock = BPF_CORE_READ(socket, sk);
+        if (fd <= 2) return 1;
+        if (BPF_CORE_READ(sock, __sk_common.skc_family) != FAMILY_UNIX) return 0;
+        /* Some runtimes connect a child by a socket pair, whose peer is its maker. */
+        const char* peer = (void*)BPF_CORE_READ(sock, sk_peer_pid);
+        __u32 maker = 0;
+        bpf_probe_read_kernel(&maker, 4, peer + bpf_core_field_offset(((struct pid*)0)->numbers));
+        return !is_member(maker);
     }
+    if (BPF_CORE_READ(inode, i_sb, s_magic) != MAGIC_PIPE) return 1;
+    const __u64 number = BPF_CORE_READ(inode, i_ino);
+    if (fd > 2 && bpf_map_lookup_elem(&promtact_pipes, &number)) return 0;
     struct task_struct* parent = task->real_parent;
-    if (BPF_CORE_READ(inode, i_sb, s_magic) != MAGIC_PIPE || !is_watched(parent)) return 1;
+    if (!is_watched(parent)) return 1;
     struct file* inherited = file_of(parent, fd);
     return BPF_CORE_READ(inherited, f_inode) == inode;
 }
@@ -63,6 +73,9 @@ kind_of_sleep(struct task_struct* task, __u32 state, struct file** file) {
     const __u32 kind = kind_by_number(number);
     /* A program that opens a FIFO for reading waits by choice. */
     if (kind == PROMTACT_CALL_OPEN && (forced || REGISTER(registers, dx, regs[2]) & OPEN_WRITES))
+        return PROMTACT_CALL_METADATA;
+    if (kind == PROMTACT_CALL_OPEN_PATH &&
+        (forced || REGISTER(registers, si, regs[1]) & OPEN_WRITES))
         return PROMTACT_CALL_METADATA;
     if (kind == PROMTACT_CALL_METADATA) return kind;
     const int writes = kind == PROMTACT_CALL_WRITE || kind == PROMTACT_CALL_PWRITEV2 ||

@@ -2,13 +2,35 @@
 groups:
   - name: promtact-watch
     rules:
+      - alert: ServerOutage
+        expr: increase(promtact_watch_probe_outages_total{server!="restarting"}[5m]) > 0
+        labels: {severity: critical}
+        annotations: {summary: "The server failed its probe. Its state was: {{ $labels.server }}."}
+      # A server that shuts down refuses probes for some seconds before its restart shows.
+      - alert: ServerOutageNow
+        expr: >-
+          promtact_watch_probe_outage_seconds > 15
+          unless (promtact_watch_server_up == 0 or increase(promtact_watch_restarts_total[2m]) > 0)
+        labels: {severity: critical}
+        annotations: {summary: "The server is failing its probe now."}
+      # The history shows that the probe is right, even if the watch has restarted since.
+      - alert: ServerUnreachable
+        expr: promtact_watch_probe_up == 0 and max_over_time(promtact_watch_probe_up[1d]) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "The server has failed its probe for a minute."}
+      - alert: ProbeNeverSucceeded
+        expr: promtact_watch_probe_successes_total == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations: {summary: "The probe is wrong, or the server was down before the watch began."}
       - alert: ServerStalled
         expr: increase(promtact_watch_outages_total[5m]) > 0
-        labels: {severity: critical}
+        labels: {severity: warning}
         annotations: {summary: "The server stalled, and waited for {{ $labels.wait }}."}
       - alert: ServerStalledNow
         expr: promtact_watch_unfinished_seconds > 1 and promtact_watch_server_up == 1
-        labels: {severity: critical}
+        labels: {severity: warning}
         annotations: {summary: "A thread of the server is blocked now."}
       - alert: ServerSyncsSlow
         expr: >-

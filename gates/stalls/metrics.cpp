@@ -13,6 +13,22 @@ std::string seconds_text(std::uint64_t ns) {
     return std::to_string(ns / second_ns) + (fraction.empty() ? "" : "." + fraction);
 }
 
+void write_probe_metrics(MetricsText& out, const ProbeTotals& probe, std::uint64_t outage_ns) {
+    using Type = MetricsText::Type;
+    const auto family = [&](const char* suffix, Type type, const char* help) {
+        out.family(std::string("promtact_watch_probe_") + suffix, type, help);
+    };
+    family("up", Type::gauge, "1 from a probe's success until one fails or is late.");
+    out.sample(probe.successes > 0 && !probe.failure ? "1" : "0");
+    family("successes_total", Type::counter, "Probes that succeeded.");
+    out.sample(std::to_string(probe.successes));
+    family("outage_seconds", Type::gauge, "Age of the outage in progress.");
+    out.sample(seconds_text(outage_ns));
+    family("outages_total", Type::counter, "Outages that have ended, by what the server did.");
+    for (std::size_t at = 0; at < doing_names.size(); ++at)
+        out.sample(std::to_string(probe.by_doing[at]), {{"server", doing_names[at]}});
+}
+
 } // namespace
 
 std::string metrics_text(const Ledger& ledger, const Gauges& gauges) {
@@ -42,10 +58,15 @@ std::string metrics_text(const Ledger& ledger, const Gauges& gauges) {
     out.sample(std::to_string(gauges.restarts));
     family("blind_seconds_total", Type::counter, "Time in which the watch itself did not run.");
     out.sample(seconds_text(gauges.blind_ns));
+    const ProbeTotals* probe = gauges.probe;
+    if (probe != nullptr) write_probe_metrics(out, *probe, gauges.outage_ns);
     if (!gauges.traced) return out.text();
-    family("outages_total", Type::counter, "Stalls that were too long, alone or in a row.");
-    for (const Wait wait : waits)
-        out.sample(std::to_string(ledger.groups[wait].outages), {{"wait", info(wait).id}});
+    family(
+        "outages_total", Type::counter, "The probe's outages, or else stalls that were too long.");
+    for (const Wait wait : waits) {
+        const auto count = probe != nullptr ? probe->by_wait[wait] : ledger.groups[wait].outages;
+        out.sample(std::to_string(count), {{"wait", info(wait).id}});
+    }
     family("slow_calls_total", Type::counter, "Stalls that are syncs, writes or pauses.");
     out.sample(std::to_string(ledger.slow_calls));
     family("crashes_total", Type::counter, "Processes of the server that crashed or were killed.");

@@ -2,11 +2,9 @@
 // Copyright the Promtact authors
 #include <algorithm>
 #include <cstring>
-#include <map>
 #include <span>
 
 #include <promtact/base/clock.hpp>
-#include <promtact/base/list_directory.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/harness/word.hpp>
 
@@ -24,30 +22,13 @@ std::string kernel_text(std::span<const char> field) {
     return harness::printable({field.data(), ::strnlen(field.data(), field.size())});
 }
 
-// Disks that dm or md connect share one stack. A disk that is not listed is a stack by itself.
-std::map<DeviceNumber, DeviceNumber> read_stacks() {
-    std::map<DeviceNumber, DeviceNumber> stacks;
-    for (const std::string& name : list_directory("/sys/block").value_or({})) {
-        if (list_directory("/sys/block/" + name + "/slaves").value_or({}).empty()) continue;
-        const auto top = find_block_device(name);
-        if (!top) continue;
-        for (const std::string& lower : devices_below(*top)) {
-            const auto disk = find_block_device(lower);
-            if (!disk || disk->is_partition()) continue;
-            const DeviceNumber before = stacks.emplace(disk->number, disk->number).first->second;
-            for (auto& entry : stacks)
-                if (entry.second == before) entry.second = top->number;
-        }
-    }
-    return stacks;
-}
-
 } // namespace
 
 Observer::Observer(Options options)
-    : options_(std::move(options)), known_{
-                                        .slow_ns = options_.tracer.slow_ns,
-                                        .not_traced = options_.not_traced} {
+    : options_(std::move(options)),
+      layout_(options_.devices), known_{
+                                     .slow_ns = options_.tracer.slow_ns,
+                                     .not_traced = options_.not_traced} {
     ledger_.limits = options_.limits;
     for (const BlockDeviceFacts& top : options_.devices)
         add_disks_below(top);
@@ -60,6 +41,7 @@ Observer::Observer(Options options)
     if (!tracer_) sampled_ = read_statistics(options_.pid, disks_);
     began_ns_ = MonotonicClock{}.now_ns();
     main_ = adopt(options_.pid);
+    layout_.poll(0);
     if (tracer_) poll_disks();
 }
 
@@ -140,7 +122,7 @@ void Observer::note_exit(const promtact_exit& end) {
 
 Result<void> Observer::start_tracer() {
     PROMTACT_TRY_ASSIGN(ebpf::SyncTracer tracer, ebpf::SyncTracer::load(options_.tracer));
-    auto stacks = read_stacks();
+    auto stacks = layout_.stacks();
     for (const auto& [disk, stack] : stacks)
         PROMTACT_TRY(tracer.join(disk, stack));
     for (const BlockDeviceFacts& disk : disks_)
@@ -159,7 +141,7 @@ void Observer::add_disks_below(const BlockDeviceFacts& top) {
 
 std::string Observer::disk_name(std::uint32_t kernel_number) {
     if (kernel_number == 0) return "";
-    const DeviceNumber number{kernel_number >> 20, kernel_number & 0xfffff};
+    const DeviceNumber number = layout_.visible({kernel_number >> 20, kernel_number & 0xfffff});
     const auto known = std::ranges::find(disks_, number, &BlockDeviceFacts::number);
     if (known != disks_.end()) return known->name;
     const auto disk = read_block_device(number);
@@ -195,6 +177,13 @@ Stall Observer::stall_of(const promtact_timed_call& call) {
     return stall;
 }
 
+// Comes last, because the name of an array need not be that of a device.
+Stall Observer::named(Stall stall) {
+    stall.disk = layout_.name(stall);
+    stuck_.explain(stall);
+    return stall;
+}
+
 void Observer::add(const Stall& stall) {
     ledger_.add_stall(stall);
     options_.on_stall(stall);
@@ -211,6 +200,7 @@ void Observer::sample() {
 void Observer::poll() {
     known_.watched_ns = MonotonicClock{}.now_ns() - began_ns_;
     if (!tracer_) return sample();
+    layout_.poll(known_.watched_ns);
     const auto failed = tracer_->failed();
     known_.failed_calls = failed.calls;
     known_.first_errno = failed.first_errno;
@@ -219,7 +209,7 @@ void Observer::poll() {
             PROMTACT_ASSERT(call.call < PROMTACT_CALLS);
             if (call.call <= PROMTACT_CALL_RING)
                 ledger_.add_sync(static_cast<Call>(call.call), call.took_ns);
-            if (call.took_ns >= known_.slow_ns) add(stall_of(call));
+            if (call.took_ns >= known_.slow_ns) add(named(stall_of(call)));
         },
         [this](const promtact_exit& end) { note_exit(end); });
     poll_disks();
@@ -228,6 +218,7 @@ void Observer::poll() {
 void Observer::overslept(std::uint64_t ns) {
     overslept_from_ns_ = MonotonicClock{}.now_ns() - ns;
     overslept_ns_ = ns;
+    if (ns >= std::max(known_.slow_ns, ledger_.limits.crowded_ns())) known_.blind_ns += ns;
 }
 
 void Observer::read_limits() {
@@ -297,8 +288,10 @@ std::vector<Stall> Observer::open_stalls() {
         const auto request = oldest_request();
         if (request && request->main_wait() == device) open.push_back(*request);
     }
-    for (Stall& stall : open)
+    for (Stall& stall : open) {
+        stall = named(stall);
         stall.unfinished = true;
+    }
     return open;
 }
 

@@ -13,6 +13,7 @@
 
 #include <promtact/ebpf/sync_tracer.hpp>
 
+#include "disk_layout_internal.hpp"
 #include "rules_internal.hpp"
 #include "statistics_internal.hpp"
 #include "stuck_disks_internal.hpp"
@@ -54,28 +55,33 @@ class Observer {
     /// The last poll(). A slow call that is still in progress counts too.
     void finish();
 
+    /// The calls in progress that are slow.
+    std::vector<Stall> open_stalls();
     /// The oldest call in progress, if it is slow.
     [[nodiscard]] std::optional<Stall> unfinished();
     [[nodiscard]] ebpf::SyncTracer::Missed missed() const;
     [[nodiscard]] const Ledger& ledger() const { return ledger_; }
     [[nodiscard]] const Circumstances& known() const { return known_; }
+    /// The start of the watch on the monotonic clock.
+    [[nodiscard]] std::uint64_t began_ns() const { return began_ns_; }
 
   private:
     Result<void> start_tracer();
     void add_disks_below(const BlockDeviceFacts& top);
     std::string disk_name(std::uint32_t kernel_number);
     Stall stall_of(const promtact_timed_call& call);
+    Stall named(Stall stall);
     void add(const Stall& stall);
     void sample();
     void note_exit(const promtact_exit& end);
     void poll_disks();
     std::optional<Stall> oldest_request();
-    std::vector<Stall> open_stalls();
     void explain_by_limits(std::vector<Stall>& open) const;
     [[nodiscard]] std::optional<Stall> absence() const;
     [[nodiscard]] std::optional<Stall> earlier_requests() const;
 
     Options options_;
+    DiskLayout layout_;
     std::optional<ebpf::SyncTracer> tracer_{};
     std::vector<BlockDeviceFacts> disks_{};
     Statistics sampled_{};

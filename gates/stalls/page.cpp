@@ -93,7 +93,8 @@ std::string summary_page(const Watched& watched) {
         html += element("p", "Not timed: " + path);
     if (const std::string unseen = blind_spots_text(watched); !unseen.empty())
         html += element("p", unseen);
-    html += "</div>\n" + stacked_chart(watched);
+    html += "</div>\n" + html_table("The longest outages", outage_table(watched)) +
+            stacked_chart(watched);
     for (const Diagnosis& diagnosis : assessment.diagnoses) {
         html += element("h2", diagnosis.summary) + "<ul>";
         for (const std::string& line : diagnosis.evidence)

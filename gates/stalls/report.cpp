@@ -85,6 +85,44 @@ void write_stalls(JsonWriter& json, const Ledger& ledger) {
     json.end();
 }
 
+void write_probe(JsonWriter& json, const ProbeTotals& probe) {
+    json.object("probe");
+    json.field("timeout_ns", probe.times.timeout_ns);
+    json.field("interval_ns", probe.times.interval_ns);
+    json.field("count", probe.probes);
+    json.field("successes", probe.successes);
+    json.field("max_ns", probe.slowest_ns);
+    json.field("outages", probe.outages);
+    json.array("longest");
+    for (const Outage& outage : probe.longest) {
+        const Explanation& server = outage.server;
+        json.object_item();
+        json.field("at_ns", outage.at_ns);
+        json.field("took_ns", outage.took_ns);
+        json.field_bool("unfinished", outage.unfinished);
+        json.field("failure", outage.failure.text());
+        json.field("server", doing_names[static_cast<std::size_t>(server.doing)]);
+        if (server.doing == Doing::waiting_for_host) json.field("wait", info(server.wait).id);
+        if (server.thread != 0) {
+            json.field("thread", server.thread_name);
+            json.field("tid", server.thread);
+        }
+        json.field_bool("host_cleared", server.host_cleared);
+        json.field("summary", outage.text());
+        json.end();
+    }
+    json.end();
+    json.end();
+}
+
+std::vector<std::string> blind_spots_of(const Watched& watched) {
+    if (watched.probe == nullptr) return {blind_spots.begin(), blind_spots.end()};
+    const ProbeTimes& times = watched.probe->times;
+    return {
+        "requests unlike the probe's",
+        "delays under " + duration_text(times.interval_ns + times.timeout_ns)};
+}
+
 } // namespace
 
 Cells sync_cells(const Ledger& ledger) {
@@ -124,6 +162,21 @@ std::vector<std::string> stall_cells(const Stall& stall, std::int64_t started) {
         name_of(stall.call) + (stall.file.empty() ? "" : " " + stall.file), cause};
 }
 
+std::vector<std::string> outage_cells(const Outage& outage, std::int64_t started) {
+    return {
+        format_utc(started + static_cast<std::int64_t>(outage.at_ns / second_ns)),
+        duration_text(outage.took_ns) + (outage.unfinished ? " so far" : ""),
+        "the probe " + outage.failure.text(), outage.text()};
+}
+
+Cells outage_table(const Watched& watched) {
+    Cells cells{{"Outage", "Took", "Because", "Meanwhile"}};
+    if (watched.probe == nullptr) return cells;
+    for (const Outage& outage : watched.probe->longest)
+        cells.push_back(outage_cells(outage, watched.started));
+    return cells;
+}
+
 std::string server_text(const DiskUser& main, const std::string& cgroup) {
     return user_text(main) + (cgroup.empty() ? "" : " and all of " + cgroup);
 }
@@ -131,7 +184,7 @@ std::string server_text(const DiskUser& main, const std::string& cgroup) {
 std::string blind_spots_text(const Watched& watched) {
     if (watched.assessment.outcome != Assessment::pass) return "";
     return "A client may still wait for what the watch cannot see: " +
-           strings::joined(std::vector<std::string>(blind_spots.begin(), blind_spots.end())) + ".";
+           strings::joined(blind_spots_of(watched)) + ".";
 }
 
 std::string headline(const Watched& watched) {
@@ -145,6 +198,7 @@ std::string summary_text(const Watched& watched) {
         text += "not timed: " + path + "\n";
     if (const std::string unseen = blind_spots_text(watched); !unseen.empty())
         text += unseen + "\n";
+    text += plain_table(outage_table(watched));
     for (const Diagnosis& diagnosis : watched.assessment.diagnoses) {
         text += "\n" + diagnosis.summary + "\n";
         for (const std::string& line : diagnosis.evidence)
@@ -171,7 +225,7 @@ std::string summary_json(const Watched& watched) {
     json.field("slow_ns", watched.known.slow_ns);
     json.field_bool("traced", watched.known.not_traced.empty());
     json.strings("untimed", watched.known.untimed);
-    json.strings("cannot_see", std::vector<std::string>(blind_spots.begin(), blind_spots.end()));
+    json.strings("cannot_see", blind_spots_of(watched));
     json.array("diagnoses");
     for (const Diagnosis& diagnosis : watched.assessment.diagnoses) {
         json.object_item();
@@ -183,6 +237,7 @@ std::string summary_json(const Watched& watched) {
         json.end();
     }
     json.end();
+    if (watched.probe != nullptr) write_probe(json, *watched.probe);
     write_failures(json, watched.known);
     write_syncs(json, watched.ledger);
     write_stalls(json, watched.ledger);

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "rules_internal.hpp"
+#include "outages_internal.hpp"
 
 namespace promtact::gates::stalls {
 
@@ -25,6 +25,7 @@ struct Watched {
     Assessment assessment{};
     std::string cgroup{}; // that selected the server
     std::string profile{};
+    const ProbeTotals* probe = nullptr;
 };
 
 /// What can keep a client waiting although the watch passes.
@@ -37,6 +38,10 @@ Cells sync_cells(const Ledger& ledger);
 Cells wait_cells(const Ledger& ledger);
 /// Time, duration, call and cause.
 std::vector<std::string> stall_cells(const Stall& stall, std::int64_t started);
+/// Time, duration, the probe's failure, and what the server did.
+std::vector<std::string> outage_cells(const Outage& outage, std::int64_t started);
+/// The longest.
+Cells outage_table(const Watched& watched);
 std::string server_text(const DiskUser& main, const std::string& cgroup);
 /// Empty unless the watch passed.
 std::string blind_spots_text(const Watched& watched);
@@ -56,6 +61,8 @@ struct Gauges {
     std::uint64_t crashes = 0;
     std::uint64_t restarts = 0;
     std::uint64_t blind_ns = 0;
+    const ProbeTotals* probe = nullptr;
+    std::uint64_t outage_ns = 0;
 };
 /// In Prometheus's text format. No label holds a name from the host, so their number is fixed.
 std::string metrics_text(const Ledger& ledger, const Gauges& gauges);

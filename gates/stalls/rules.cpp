@@ -13,6 +13,7 @@
 #include <promtact/gates/disk_verdict.hpp>
 #include <promtact/gates/format.hpp>
 
+#include "outages_internal.hpp"
 #include "rules_internal.hpp"
 
 namespace promtact::gates::stalls {
@@ -28,7 +29,7 @@ constexpr std::array<WaitInfo, waits.size()> wait_infos{{
      "The server waits behind the I/O of "},
     {"own_io", "own bulk I/O", "#e3c027", Cause::device,
      "The disk is too slow for the log and the server's own bulk I/O together",
-     "give the log its own disk (etcd: --wal-dir)"},
+     "give the log its own disk"},
     {"discard", "discards", "#8d5b3a", Cause::filesystem,
      "Syncs queue behind discards of deleted blocks",
      "mount with nodiscard, and run fstrim at a quiet time",
@@ -131,6 +132,7 @@ Diagnosis& diagnosis_of(
         made.summary += ledger.users.empty() ? "another program" : user_text(ledger.users.front());
     if (ledger.groups[wait].longest.call > Call::pause && words.outside_syncs != nullptr)
         made.summary.replace(0, std::strlen(words.summary), words.outside_syncs);
+    if (wait == own_io && known.is_etcd) made.remedy += " (etcd: --wal-dir)";
     if (wait == io_limit && !known.io_limits.empty()) made.evidence.push_back(known.io_limits);
     if (wait == cpu_quota && !known.cpu_limit.empty()) made.evidence.push_back(known.cpu_limit);
     if (!known.not_traced.empty()) made.summary += " (estimated)";
@@ -200,6 +202,38 @@ Assessment assess_stalls(const Ledger& ledger, const Circumstances& known) {
     if (ledger.sync_count() == 0)
         return {Assessment::pass, "its waits kept their limits, and it made no sync"};
     return {Assessment::pass, "its syncs and waits kept their limits"};
+}
+
+Assessment
+assess_probe(const Ledger& ledger, const Circumstances& known, const ProbeTotals& probe) {
+    if (probe.outages > 0) {
+        Assessment made{
+            Assessment::fail, strings::counted(probe.outages, "outage") + "; the longest took " +
+                                  duration_text(probe.longest.front().took_ns)};
+        if (probe.successes == 0) made.reason += "; the probe never succeeded";
+        for (const Wait wait : ranked(probe.host_ns))
+            if (ledger.groups[wait].count > 0) diagnosis_of(wait, ledger, known, made.diagnoses);
+        return made;
+    }
+    if (probe.successes == 0) {
+        const std::string doubt = probe.failure
+                                      ? "the probe never succeeded: it " + probe.failure->text() +
+                                            ", so it is wrong or the server was down throughout"
+                                      : "no probe had ended yet";
+        Assessment made = assess_stalls(ledger, known);
+        if (made.outcome != Assessment::fail) return {Assessment::vacuous, doubt};
+        made.reason = doubt + "; " + made.reason;
+        return made;
+    }
+    if (probe.missed > 0 || known.blind_ns > 0)
+        return {Assessment::unsupported, "the watch or its probe did not run all the time"};
+    const bool traced = known.not_traced.empty();
+    if (!traced && (known.ended || known.restarts > 0))
+        return {Assessment::unsupported, "only tracing can tell whether it crashed"};
+    return {
+        Assessment::pass, "it answered " + strings::counted(probe.successes, "probe") +
+                              ", the slowest in " + duration_text(probe.slowest_ns) +
+                              (traced ? "" : "; storage errors and crashes were not traced")};
 }
 
 Diagnosis diagnosis_of_errors(const Circumstances& known) {
@@ -302,8 +336,9 @@ std::string errors_text(const Circumstances& known) {
            " failed: " + std::generic_category().message(known.first_errno);
 }
 
-Assessment assess(const Ledger& ledger, const Circumstances& known) {
-    Assessment made = assess_stalls(ledger, known);
+Assessment assess(const Ledger& ledger, const Circumstances& known, const ProbeTotals* probe) {
+    Assessment made =
+        probe != nullptr ? assess_probe(ledger, known, *probe) : assess_stalls(ledger, known);
     std::vector<std::string> reasons;
     if (known.failed_calls > 0) {
         reasons.push_back(errors_text(known));

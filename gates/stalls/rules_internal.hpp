@@ -55,6 +55,8 @@ struct Circumstances {
     std::uint64_t crashes = 0;
     std::optional<Exit> first_crash{};
     std::uint64_t restarts = 0;
+    std::uint64_t blind_ns = 0; // in which the watch did not run
+    bool is_etcd = false;
 };
 
 /// "other I/O 91 %, device 8 %"
@@ -89,6 +91,9 @@ struct Assessment {
     std::string reason{};
     std::vector<Diagnosis> diagnoses{}; // at most one for each cause, the largest first
 };
-Assessment assess(const Ledger& ledger, const Circumstances& known);
+struct ProbeTotals;
+/// With a probe, its outages take the place of the limits on stalls.
+Assessment
+assess(const Ledger& ledger, const Circumstances& known, const ProbeTotals* probe = nullptr);
 
 } // namespace promtact::gates::stalls

@@ -19,6 +19,8 @@ namespace {
 
 // Columns of /proc/PID/stat after the command. Source: proc_pid_stat(5)
 constexpr std::size_t parent_column = 1;
+constexpr std::size_t user_time_column = 11;
+constexpr std::size_t system_time_column = 12;
 constexpr std::size_t start_column = 19;
 
 std::optional<std::uint64_t> stat_column(std::uint32_t pid, std::size_t column) {
@@ -81,15 +83,40 @@ std::vector<std::string> unit_hierarchies() {
     return tops;
 }
 
+// An alias is a link to the unit's file, or to its template. Source: systemd.unit(5)
+std::string without_alias(const std::string& unit) {
+    const std::size_t at = unit.find('@');
+    const std::size_t dot = unit.rfind('.');
+    const std::string instance = at < dot ? unit.substr(at + 1, dot - at - 1) : "";
+    const std::string pattern = at < dot ? unit.substr(0, at + 1) + unit.substr(dot) : unit;
+    for (const std::string& name : {unit, pattern}) {
+        for (const char* folder :
+             {"/etc/systemd/system/", "/run/systemd/system/", "/run/systemd/generator/",
+              "/usr/local/lib/systemd/system/", "/usr/lib/systemd/system/",
+              "/lib/systemd/system/"}) {
+            std::error_code failed;
+            std::string target = std::filesystem::read_symlink(folder + name, failed).filename();
+            if (failed == std::errc::no_such_file_or_directory) continue;
+            if (!target.ends_with(unit.substr(dot))) return unit; // no link, or masked
+            const std::size_t gap = target.find("@.");
+            return gap == std::string::npos ? target : target.insert(gap + 1, instance);
+        }
+    }
+    return unit;
+}
+
 Result<std::string> cgroup_of_unit(std::string unit) {
     if (!unit.ends_with(".service") && !unit.ends_with(".scope") && !unit.ends_with(".slice"))
         unit += ".service";
+    std::set<std::string> names;
+    for (std::string name = unit; names.insert(name).second;)
+        name = without_alias(name);
     const auto enters = [&](const std::filesystem::path& group) {
-        return group.extension() == ".slice" || group.filename() == unit;
+        return group.extension() == ".slice" || names.contains(group.filename());
     };
     for (const std::string& top : unit_hierarchies()) {
         for (const auto& group : groups_below(top, enters))
-            if (group.filename() == unit) return group.string();
+            if (names.contains(group.filename())) return group.string();
     }
     return Error{
         Errc::invalid_argument, 0,
@@ -131,6 +158,36 @@ std::optional<DiskUser> oldest_of(const Processes& processes) {
     for (const auto& [start, pid] : by_start)
         if (const Result<DiskUser> found = find_process(pid)) return *found;
     return std::nullopt;
+}
+
+bool is_young(std::uint32_t pid) {
+    const std::string uptime = read_fact("/proc/uptime").value_or("");
+    const auto ticks = static_cast<std::uint64_t>(::sysconf(_SC_CLK_TCK));
+    return parse_number(uptime.substr(0, uptime.find('.'))).value_or(UINT64_MAX) <
+           stat_column(pid, start_column).value_or(0) / ticks + 60;
+}
+
+Threads read_threads(const Processes& processes) {
+    const std::uint64_t tick_ns = second_ns / static_cast<std::uint64_t>(::sysconf(_SC_CLK_TCK));
+    Threads threads;
+    for (const std::uint32_t pid : processes) {
+        const std::string tasks = "/proc/" + std::to_string(pid) + "/task/";
+        for (const std::string& id : list_directory(tasks).value_or({})) {
+            const std::string line = read_fact(tasks + id + "/stat").value_or("");
+            const std::size_t from = line.find('(') + 1;
+            const std::size_t to = line.rfind(") ");
+            if (to == std::string::npos) continue;
+            const std::string columns = line.substr(to + 2);
+            const std::string scheduled = read_fact(tasks + id + "/schedstat").value_or("");
+            threads[static_cast<std::uint32_t>(parse_number(id).value_or(0))] = {
+                .name = harness::printable(line.substr(from, to - from)),
+                .ran_ns = tick_ns * (number_in_column(columns, user_time_column).value_or(0) +
+                                     number_in_column(columns, system_time_column).value_or(0)),
+                .runnable_ns = number_in_column(scheduled, 1).value_or(0),
+                .blocked = columns.find_first_of("DTt") == 0};
+        }
+    }
+    return threads;
 }
 
 Processes Selection::processes() const {

@@ -11,7 +11,7 @@
 
 #include <promtact/gates/watch.hpp>
 
-#include "ledger_internal.hpp"
+#include "activity_internal.hpp"
 
 namespace promtact::gates::stalls {
 
@@ -31,5 +31,9 @@ Result<Selection> select_server(const WatchOptions& options);
 Result<DiskUser> find_process(std::uint32_t pid);
 /// The one that started first; nothing if all have ended.
 std::optional<DiskUser> oldest_of(const Processes& processes);
+/// True if the process started within the last minute.
+bool is_young(std::uint32_t pid);
+/// Any user may read them.
+Threads read_threads(const Processes& processes);
 
 } // namespace promtact::gates::stalls

@@ -16,6 +16,7 @@
 
 #include "metrics_server_internal.hpp"
 #include "observer_internal.hpp"
+#include "prober_internal.hpp"
 #include "report_internal.hpp"
 #include "selection_internal.hpp"
 
@@ -48,34 +49,39 @@ OpenFiles files_of(const Selection& server) {
 
 class Watch {
   public:
-    Watch(const WatchOptions& options, Selection server)
-        : options_(options), server_(std::move(server)), files_(files_of(server_)),
-          observer_(observer_options()) {
-        adopt(server_.processes());
-        // A process may have started a child just before it was adopted.
-        adopt(server_.processes());
+    Watch(const WatchOptions& options, Selection server, Prober& prober)
+        : options_(options), server_(std::move(server)), files_(files_of(server_)), prober_(prober),
+          outages_(prober.times(), is_young(server_.main.pid)), observer_(observer_options()) {
+        adopt(processes());
+        // A process may have started a child just before it was adopted, or be writing to one.
+        adopted_.clear();
+        adopt(processes());
     }
 
-    WatchReport run(MetricsServer& metrics) {
+    Result<WatchReport> run(MetricsServer& metrics) {
         const Circumstances& known = observer_.known();
         options_.on_notice(
             "watching " + server_text(server_.main, cgroup()) + " for stalls of " +
             duration_text(known.slow_ns) + " or more");
         if (!known.not_traced.empty()) options_.on_notice(estimate_caveat(known));
+        if (prober_.started()) begin_probing();
         const auto end_ns = static_cast<std::uint64_t>(options_.duration.count());
         peer::Time due = peer::now();
         while (!options_.interrupted() && (end_ns == 0 || known.watched_ns < end_ns)) {
             metrics.serve(due, [this] { return scrape(); });
             note_delay(peer::now() - due);
             due = peer::now() + poll_interval;
-            if (!follow()) break;
+            if (!follow() || prober_.lost()) break;
+            if (mistyped_) return *mistyped_;
             if (known.watched_ns < checked_ns_ + second_ns / 2) continue;
             checked_ns_ = known.watched_ns;
             announce();
             release_departed();
         }
-        await_open_call();
+        if (probe() == nullptr) await_open_call();
         follow();
+        if (mistyped_) return *mistyped_;
+        if (probe() != nullptr) outages_.finish({known, {}, observer_.open_stalls()});
         observer_.finish();
         return report();
     }
@@ -90,11 +96,75 @@ class Watch {
             .limits = limits,
             .devices = files_.devices,
             .not_traced = is_32_bit(server_.main.pid) ? "a 32-bit program cannot be traced" : "",
-            .on_stall = [this](const Stall& stall) { print(stall); },
+            .on_stall =
+                [this](const Stall& stall) {
+                    print(stall);
+                    if (prober_.started()) ended_stalls_.push_back(stall);
+                },
             .on_crash = [this](const Exit& crash) { options_.on_notice(crash.text()); }};
     }
 
     [[nodiscard]] std::string cgroup() const { return harness::printable(server_.cgroup); }
+
+    // The watch may run in the server's cgroup.
+    [[nodiscard]] Processes processes() const {
+        Processes listed = server_.processes();
+        std::erase_if(listed, [this](std::uint32_t pid) { return prober_.owns(pid); });
+        return listed;
+    }
+
+    [[nodiscard]] const ProbeTotals* probe() const {
+        return prober_.started() ? &outages_.totals() : nullptr;
+    }
+
+    void begin_probing() {
+        options_.on_notice(
+            "probing as user " + prober_.user() + " every " +
+            duration_text(prober_.times().interval_ns) + ", with a timeout of " +
+            duration_text(prober_.times().timeout_ns));
+        prober_.begin(observer_.began_ns());
+    }
+
+    // No server makes the shell miss a program, so these failures of the first probe are the
+    // user's.
+    void check_first_probe(const ProbeEvent& event) {
+        if (event.kind <= ProbeEvent::late || std::exchange(probed_, true)) return;
+        const bool unknown =
+            event.kind == ProbeEvent::exit_code && (event.code == 126 || event.code == 127);
+        if (unknown || event.kind == ProbeEvent::not_started) {
+            mistyped_ = Error{
+                Errc::invalid_argument, 0,
+                "--probe " + event.text() + ": a program is missing, or user " + prober_.user() +
+                    " may not run it"};
+        } else if (event.kind != ProbeEvent::succeeded) {
+            options_.on_notice(
+                "the first probe " + event.text() +
+                "; if the server is up, try the probe as user " + prober_.user());
+        }
+    }
+
+    void follow_probe(const std::vector<ProbeEvent>& events) {
+        const Circumstances& known = observer_.known();
+        for (const ProbeEvent& event : events)
+            check_first_probe(event);
+        const auto open = events.empty() ? std::vector<Stall>{} : observer_.open_stalls();
+        for (const Outage& outage : outages_.update(events, {known, ended_stalls_, open}))
+            print(outage);
+        ended_stalls_.clear();
+        if (outages_.wants_sample(known.watched_ns))
+            outages_.sample(read_threads(processes()), known.watched_ns);
+        const bool lasts = outages_.open_ns(known.watched_ns) >= prober_.times().timeout_ns;
+        if (lasts && std::exchange(announced_outage_, probe()->outages) != probe()->outages)
+            print(outages_.so_far(known.watched_ns, {known, {}, observer_.open_stalls()}));
+    }
+
+    // False if the server has ended for good.
+    bool follow() {
+        const std::vector<ProbeEvent> events = prober_.events();
+        const bool goes_on = follow_server();
+        if (prober_.started()) follow_probe(events);
+        return goes_on;
+    }
 
     void adopt(const Processes& listed) {
         std::erase_if(adopted_, [&](const auto& one) { return !listed.contains(one.first); });
@@ -103,9 +173,9 @@ class Watch {
     }
 
     // Takes in what happened, and which processes came and went. False if none can come any more.
-    bool follow() {
+    bool follow_server() {
         const bool by_pid = server_.cgroup.empty();
-        const Processes listed = by_pid ? Processes{} : server_.processes();
+        const Processes listed = by_pid ? Processes{} : processes();
         const std::uint32_t pid = server_.main.pid;
         const Result<DiskUser> main = find_process(pid);
         const bool lives = by_pid ? main.has_value() : listed.contains(pid);
@@ -140,14 +210,13 @@ class Watch {
     // In a pause of the whole machine, the threads of an idle server seem to stay idle.
     void note_delay(std::chrono::nanoseconds late) {
         if (late <= poll_interval) return;
-        const auto ns = static_cast<std::uint64_t>(late.count());
-        observer_.overslept(ns);
-        if (late >= options_.slow && ns >= observer_.ledger().limits.crowded_ns()) blind_ns_ += ns;
+        observer_.overslept(static_cast<std::uint64_t>(late.count()));
     }
 
     // By kind; empty where there is nothing to say.
     [[nodiscard]] std::array<std::string, 4> untimed_paths() const {
         const auto missed = observer_.missed();
+        const std::uint64_t blind_ns = observer_.known().blind_ns;
         const bool hidden = !observer_.known().not_traced.empty() && !files_.visible;
         return {
             missed.requests > 0
@@ -155,15 +224,19 @@ class Watch {
                 : "",
             missed.lost > 0 ? grouped(missed.lost) + " calls or threads, because a buffer was full"
                             : "",
-            blind_ns_ > 0
-                ? duration_text(blind_ns_) +
-                      " in which the watch did not run, as in a pause of the whole machine"
-                : "",
+            blind_ns > 0 ? duration_text(blind_ns) +
+                               " in which the watch did not run, as in a pause of the whole machine"
+                         : "",
             hidden ? "the server's disks, which only its own user and root can find" : ""};
     }
 
     void print(const Stall& stall) const {
         options_.on_stall(strings::joined(stall_cells(stall, started_), "  "));
+    }
+
+    void print(const Outage& outage) const {
+        const auto cells = outage_cells(outage, started_);
+        options_.on_stall(cells[0] + "  " + cells[1] + "  outage: " + cells[2] + ". " + cells[3]);
     }
 
     // What cannot wait for the summary, once each.
@@ -197,14 +270,17 @@ class Watch {
         follow();
         const auto missed = observer_.missed();
         return metrics_text(
-            observer_.ledger(), {.traced = observer_.known().not_traced.empty(),
-                                 .untimed_calls = missed.lost + missed.requests,
-                                 .unfinished_ns = observer_.unfinished().value_or(Stall{}).took_ns,
-                                 .failed_calls = observer_.known().failed_calls,
-                                 .up = !observer_.known().ended,
-                                 .crashes = observer_.known().crashes,
-                                 .restarts = observer_.known().restarts,
-                                 .blind_ns = blind_ns_});
+            observer_.ledger(),
+            {.traced = observer_.known().not_traced.empty(),
+             .untimed_calls = missed.lost + missed.requests + outages_.totals().missed,
+             .unfinished_ns = observer_.unfinished().value_or(Stall{}).took_ns,
+             .failed_calls = observer_.known().failed_calls,
+             .up = !observer_.known().ended,
+             .crashes = observer_.known().crashes,
+             .restarts = observer_.known().restarts,
+             .blind_ns = observer_.known().blind_ns,
+             .probe = probe(),
+             .outage_ns = outages_.open_ns(observer_.known().watched_ns)});
     }
 
     [[nodiscard]] WatchReport report() const {
@@ -213,7 +289,11 @@ class Watch {
         watched.profile = options_.profile.name;
         for (const std::string& path : untimed_paths())
             if (!path.empty()) watched.known.untimed.push_back(path);
-        watched.assessment = assess(watched.ledger, watched.known);
+        watched.known.is_etcd = server_.main.command == "etcd";
+        ProbeTotals totals = outages_.totals();
+        if (prober_.lost()) ++totals.missed;
+        if (prober_.started()) watched.probe = &totals;
+        watched.assessment = assess(watched.ledger, watched.known, watched.probe);
         return {
             outcome_exits[watched.assessment.outcome], summary_text(watched), summary_json(watched),
             summary_page(watched)};
@@ -222,11 +302,16 @@ class Watch {
     const WatchOptions& options_;
     Selection server_;
     OpenFiles files_;
+    Prober& prober_;
+    Outages outages_;
+    std::vector<Stall> ended_stalls_{}; // that outages_ has not seen yet
     Observer observer_;
     std::int64_t started_ = unix_seconds_now();
     std::map<std::uint32_t, std::uint32_t> adopted_{}; // our PIDs, and those on the host
     std::uint64_t checked_ns_ = 0;
-    std::uint64_t blind_ns_ = 0;
+    bool probed_ = false;
+    std::optional<Error> mistyped_{};
+    std::uint64_t announced_outage_ = UINT64_MAX;
     std::array<bool, 4> announced_{};
     bool announced_error_ = false;
     std::optional<std::uint64_t> announced_at_ns_{};
@@ -238,12 +323,15 @@ class Watch {
 Result<WatchReport> watch_server(const WatchOptions& options) {
     PROMTACT_ASSERT(options.slow.count() > 0);
     PROMTACT_TRY_ASSIGN(stalls::Selection server, stalls::select_server(options));
+    // First, so that its process holds neither the port nor the tracer.
+    stalls::Prober prober;
+    if (!options.probe.empty()) PROMTACT_TRY(prober.start(options, server.main.pid));
     stalls::MetricsServer metrics;
     if (!options.metrics_address.empty()) {
         PROMTACT_TRY_ASSIGN(const std::string bound, metrics.listen(options.metrics_address));
         options.on_notice("metrics: http://" + bound + "/metrics");
     }
-    return stalls::Watch(options, std::move(server)).run(metrics);
+    return stalls::Watch(options, std::move(server), prober).run(metrics);
 }
 
 } // namespace promtact::gates

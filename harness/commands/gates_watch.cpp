@@ -4,11 +4,15 @@
 // promtact gates watch
 #include "commands/gates_watch.hpp"
 
+#include <algorithm>
+#include <cerrno>
 #include <cstdio>
 
 #include <promtact/base/clock.hpp>
 #include <promtact/base/durations.hpp>
+#include <promtact/base/env.hpp>
 #include <promtact/base/error_text.hpp>
+#include <promtact/base/read_file.hpp>
 #include <promtact/gates/watch.hpp>
 #include <promtact/harness/flags.hpp>
 #include <promtact/harness/long_run.hpp>
@@ -23,15 +27,17 @@ namespace {
 constexpr std::string_view footer =
     R"(It prints each stall with its cause. It ends after --duration, on SIGINT or SIGTERM, or with the
 process of --pid. Tracing needs root and Linux 6.1; without it, the causes are only estimated.
+With --probe, the probe decides and the stalls only explain. Its text and output are never shown.
 
 examples:
   sudo promtact gates watch --pid 812 --duration 10m
+  sudo promtact gates watch --unit redis --probe 'redis-cli -e get probe'
   sudo promtact gates watch --unit consul --for consul --metrics 127.0.0.1:9420
 
 exit codes:
-  0   the server's syncs and waits kept their limits
-  1   they did not, there were too few syncs to tell, a call failed, or a process crashed
-  2   bad flag, server, address or output file
+  0   the server answered each probe in time; without one, its syncs and waits kept their limits
+  1   it did not, there was too little to tell, a call failed, or a process crashed
+  2   bad flag, server, probe, address or output file
   7   the summary or the page could not be written
   77  not everything could be timed
 )";
@@ -54,6 +60,81 @@ Result<std::chrono::nanoseconds> positive(const std::string& flag, const std::st
     if (!parsed) return Error{Errc::invalid_argument, 0, flag + ": " + parsed.error().context};
     if (parsed->count() > 0) return *parsed;
     return Error{Errc::invalid_argument, 0, flag + " must be greater than 0"};
+}
+
+struct ProbeFlags {
+    std::string timeout{};
+    std::string interval{};
+
+    void add_to(FlagSet& flags, gates::WatchOptions& options) {
+        flags.text(
+            "probe=COMMAND", options.probe,
+            "a shell command or an http:// URL that tests the server; default: PROMTACT_PROBE");
+        flags.text(
+            "probe-timeout=DURATION", timeout,
+            "a slower probe is an outage; default: the election timeout");
+        flags.text(
+            "probe-interval=DURATION", interval,
+            "the rest between probes; default: half the timeout");
+        flags.text(
+            "probe-user=USER", options.probe_user,
+            "who runs it; default: the server's user, if root runs the watch");
+    }
+
+    static Result<std::chrono::nanoseconds>
+    time_of(const std::string& flag, const std::string& text) {
+        if (text.empty()) return std::chrono::nanoseconds{};
+        PROMTACT_TRY_ASSIGN(const std::chrono::nanoseconds time, positive(flag, text));
+        if (time >= std::chrono::milliseconds{10} && time <= std::chrono::minutes{10}) return time;
+        return Error{Errc::invalid_argument, 0, flag + " must be between 10ms and 10m"};
+    }
+
+    Result<void> apply_to(gates::WatchOptions& options) const {
+        if (options.probe.empty()) options.probe = environment_value("PROMTACT_PROBE").value_or("");
+        if (options.probe.empty() && !(timeout + interval + options.probe_user).empty()) {
+            return Error{
+                Errc::invalid_argument, 0,
+                "--probe-timeout, --probe-interval and --probe-user need --probe"};
+        }
+        PROMTACT_TRY_ASSIGN(options.probe_timeout, time_of("--probe-timeout", timeout));
+        PROMTACT_TRY_ASSIGN(options.probe_interval, time_of("--probe-interval", interval));
+        return {};
+    }
+};
+
+bool is_probe_flag(std::string_view word) {
+    word = word.substr(0, word.find('='));
+    return word == "--probe" || word == "-probe";
+}
+
+// `ps` shows a process's arguments to every user, and journald stores them with each line.
+void blank_probe_argument() {
+    std::string line = read_text_file("/proc/self/cmdline", Bytes{4U << 20}).value_or("");
+    char* word = program_invocation_name; // argv[0], which the other arguments follow
+    bool is_value = false;
+    // Under an emulator or an explicit loader, the two differ.
+    for (std::size_t at = 0; at < line.size() && std::string_view(&line[at]) == word;) {
+        const std::string_view text(&line[at]);
+        const bool is_flag = !is_value && is_probe_flag(text);
+        const std::size_t value_at = is_flag ? text.find('=') + 1 : 0;
+        if (is_value || value_at > 0) std::fill(word + value_at, word + text.size(), 'x');
+        is_value = is_flag && value_at == 0;
+        word += text.size() + 1;
+        at += text.size() + 1;
+    }
+}
+
+// The parser quotes the word that it refuses, which may be a part of a probe that lacks its quotes.
+std::optional<int> parse_discreetly(FlagSet& flags, std::span<const std::string> arguments) {
+    if (std::ranges::none_of(arguments, is_probe_flag)) return flags.parse(arguments);
+    blank_probe_argument();
+    const FlagSet::Outcome outcome = flags.evaluate(arguments);
+    print(outcome.out, stdout);
+    if (outcome.err.empty()) return outcome.exit;
+    return fail(
+        "an argument is wrong, and is not shown because it may belong to the probe; give --probe "
+        "one quoted word, or leave it out to see the error",
+        2);
 }
 
 int run(gates::WatchOptions options, const std::string& html, bool json) {
@@ -106,11 +187,15 @@ int run_gates_watch(std::span<const std::string> arguments) {
     flags.text("duration=DURATION", duration, "end after this time");
     flags.text(
         "slow=DURATION", slow, "a sync that takes this long is a stall; default: 10ms for etcd");
+    gates_watch::ProbeFlags probe;
+    probe.add_to(flags, options);
     flags.text("metrics=ADDRESS", options.metrics_address, "serve Prometheus metrics on HOST:PORT");
     flags.text("html=FILE", html, "the page; default: promtact-watch-PID-TIME.html");
     flags.flag("json", json, "print the summary as JSON, and the stalls on stderr");
     flags.footer(gates_watch::footer);
-    if (const std::optional<int> code = flags.parse(arguments)) return *code;
+    if (const auto code = gates_watch::parse_discreetly(flags, arguments)) return *code;
+    if (const auto applied = probe.apply_to(options); !applied)
+        return fail(applied.error().context, 2);
     const int selected = int{pid != 0} + int{!options.unit.empty()} + int{!options.cgroup.empty()};
     if (selected == 0) return fail("--unit, --cgroup or --pid is required", 2);
     if (selected > 1) return fail("give only one of --unit, --cgroup and --pid", 2);

@@ -51,7 +51,8 @@ def make_data(server: str, copy: Path, promtact: Path, model_disk: Path) -> None
         if server == "postgres":
             run(*machine.inside("env", "-C", folder, POSTGRES / "initdb", "--no-sync",
                                 "--no-locale", "-Atrust", "-Upostgres", "--wal-segsize=4", folder))
-            (folder / "pg_hba.conf").write_text(f"host all all {PEER_ADDRESS}/32 trust\n")
+            (folder / "pg_hba.conf").write_text(
+                f"host all,replication all {PEER_ADDRESS}/32 trust\n")
             make_tables(machine, folder)
         else:
             process = machine.start(*machine.inside(*command(server, folder, promtact)),

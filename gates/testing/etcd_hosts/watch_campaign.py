@@ -19,7 +19,7 @@ import time
 from contextlib import ExitStack
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
+from typing import Any, Iterable
 
 import servers
 from clients import Client
@@ -61,8 +61,8 @@ class Result:
             return "**false pass**"
         if not self.incident.cause:
             return "right" if passed else "**false alarm**"
-        if not self.stalled():
-            return "not scored"
+        if passed:
+            return "right"
         return "right" if self.cause() == self.incident.cause else "**wrong cause**"
 
     def row(self) -> str:
@@ -171,17 +171,26 @@ def score(results: list[Result]) -> tuple[bool, str]:
     return not (passed or refused or broken or vacuous) and named * 10 >= len(stalled) * 8, text
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__)
+def describe_machine() -> str:
+    return (f"Linux {os.uname().release.split('-')[0]}, {os.cpu_count()} CPUs, load average "
+            f"{os.getloadavg()[0]:.1f} at the start.")
+
+
+def parse_options(description: str, hosts: Iterable[str]) -> argparse.Namespace:
+    parser = argparse.ArgumentParser(description=description)
     parser.add_argument("promtact", type=lambda name: Path(name).absolute(),
                         help="runs as promtactd, and by default as the watch")
     parser.add_argument("model_disk", type=Path)
     parser.add_argument("--watcher", type=Path, help="the binary whose watch to score")
-    parser.add_argument("--only", nargs="+", choices=INCIDENTS, metavar="HOST")
+    parser.add_argument("--only", nargs="+", choices=hosts, metavar="HOST")
     parser.add_argument("--work", type=Path, default=Path("build/watched-hosts"),
                         help="keeps each host's JSON and logs")
     parser.add_argument("--page", type=Path, help="the page whose table to replace")
-    options = parser.parse_args()
+    return parser.parse_args()
+
+
+def main() -> int:
+    options = parse_options(__doc__, INCIDENTS)
     isolate()
     if not all(map(shutil.which, ("etcd", str(servers.POSTGRES / "initdb"), "redis-server",
                                   "stress-ng", "strace", "mkfs.xfs", "mkfs.btrfs"))):
@@ -189,8 +198,7 @@ def main() -> int:
                           "strace, xfsprogs and btrfs-progs")
     defer_interrupts()
     options.work.mkdir(parents=True, exist_ok=True)
-    setup = (f"Linux {os.uname().release.split('-')[0]}, {os.cpu_count()} CPUs, load average "
-             f"{os.getloadavg()[0]:.1f} at the start.")
+    setup = describe_machine()
     print(setup, flush=True)
     with tempfile.TemporaryDirectory(dir="/dev/shm") as store:
         results = try_hosts(options, Path(store))

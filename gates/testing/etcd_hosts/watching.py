@@ -30,14 +30,14 @@ class Watch:
     """Has begun to watch when the constructor returns. With pid 0, the flags select the server."""
 
     def __init__(self, machine: Machine, pid: int, *flags: object,
-                 wrapper: tuple[object, ...] = ()) -> None:
+                 wrapper: tuple[object, ...] = (), address: str = "127.0.0.1:0") -> None:
         self.log = machine.scratch / "watch.log"
         self.page = machine.scratch / "watch.html"
         server = ("--pid", pid) if pid else ()
         with self.log.open("w") as log:
             self.process = machine.start(
                 *wrapper, machine.promtact, "gates", "watch", *server, "--json", "--html",
-                self.page, "--metrics", "127.0.0.1:0", *flags, stdout=subprocess.PIPE, stderr=log)
+                self.page, "--metrics", address, *flags, stdout=subprocess.PIPE, stderr=log)
         eventually(lambda: "watching" in self.log.read_text() or self.process.poll() is not None)
         said = self.log.read_text()
         if "watching" not in said or "verifier" in said:

@@ -50,7 +50,9 @@ enum promtact_call {
     PROMTACT_CALL_SOCKET,
     PROMTACT_CALL_PWRITEV2,
     PROMTACT_CALL_AIO_SUBMIT,
-    PROMTACT_CALL_AIO_EVENTS
+    PROMTACT_CALL_AIO_EVENTS,
+    PROMTACT_CALL_OPEN_PATH, /* open(2), which musl uses; its flags come before those of openat */
+    PROMTACT_CALL_PIPE
 };
 #define PROMTACT_CALLS 16
 #define PROMTACT_SYSCALLS 512

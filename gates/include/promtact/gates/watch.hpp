@@ -26,6 +26,10 @@ struct WatchOptions {
     std::function<bool()> interrupted{};
     std::function<void(const std::string& line)> on_stall{};
     std::function<void(const std::string& line)> on_notice{};
+    std::string probe{};                       // a shell command or an http:// URL; empty: none
+    std::string probe_user{};                  // empty: the server's if the caller is root
+    std::chrono::nanoseconds probe_timeout{};  // 0: the profile's election timeout
+    std::chrono::nanoseconds probe_interval{}; // 0: half of the timeout
 };
 
 /// The summary in each format.
@@ -36,7 +40,8 @@ struct WatchReport {
     std::string html{};
 };
 
-/// Writes no file. Errors, all before it starts: no such server; a bad or busy metrics address
+/// Writes no file. With a probe it forks, so call it before starting any thread.
+/// Errors, all at its start: no such server; a bad or busy metrics address; a probe that cannot run
 Result<WatchReport> watch_server(const WatchOptions& options);
 
 } // namespace promtact::gates
