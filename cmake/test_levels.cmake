@@ -23,7 +23,7 @@ set(PROMTACT_RELEASE_TESTS
   # ChaosWorkload, Compose.RunsADeployment and the other ChaosPrograms stay.
   "^ChaosSubjects[.]|^ChaosRoots[.]Command$|^ChaosPrograms[.]Workloads$"
   # These keep every other kernel test waiting. A sample, or shorter cases of each suite, stay.
-  "^WatchedHosts[.](Causes|Gates|Groups|Names|Probes|Requests|Waits)$"
+  "^WatchedHosts[.](Causes|Gates|Groups|Names|Requests|Waits)$"
   "^ModelledHosts[.](Neighbours|Profiles|Pauses)$|^GateHosts[.]BusyCpu$"
   "^GatePeerNetwork[.](TheTcpExchanges|ReportsEachDirections|CountsTheLoss|AConstantDelay)"
   "WhenKilledAtRandomTimes$|^GatePacketFault[.]NothingRemainsWhenKilled|^Types/WalFilesystem[.].*/btrfs$"

@@ -76,8 +76,9 @@ if(PROMTACT_KERNEL)
       gates/testing/etcd_hosts/watch_test.py $<TARGET_FILE:promtact_host> $<TARGET_FILE:promtact_model_disk>
       Causes.test_a_slow_disk_and_a_file_name_that_is_markup Waits.test_a_full_log_pipe Waits.test_a_page_fault
       Waits.test_chosen_sleeps_are_no_stalls Requests.test_syncs_are_counted_and_timed Groups.test_a_unit_is_followed
-      Names.test_the_open_of_musl Names.test_the_slow_disk_of_a_mirror
-      Probes.test_outages_inside_the_server Probes.test_its_user_and_its_secrets)
+      Names.test_the_open_of_musl Names.test_the_slow_disk_of_a_mirror)
+    promtact_script_test(WatchedHosts.Probes KERNEL LABELS kernel COMMAND python3 -B
+      gates/testing/etcd_hosts/watch_probe_test.py $<TARGET_FILE:promtact_host> $<TARGET_FILE:promtact_model_disk>)
     promtact_script_test(ModelledHosts.Sample KERNEL LABELS kernel COMMAND python3 -B
       gates/testing/etcd_hosts/hosts_test.py $<TARGET_FILE:promtact_host> $<TARGET_FILE:promtact_model_disk>
       Neighbours.test_a_resting_database_in_a_container_and_another_directory
@@ -92,7 +93,7 @@ if(PROMTACT_KERNEL)
     endforeach()
     promtact_script_test(WatchedHosts.SmallFiles KERNEL LABELS slow COMMAND python3 -B
       gates/testing/etcd_hosts/watch_test.py $<TARGET_FILE:promtact_host> $<TARGET_FILE:promtact_model_disk> SmallFiles)
-    foreach(case IN ITEMS Causes Counts Gates Groups Names Probes Requests Waits)
+    foreach(case IN ITEMS Causes Counts Gates Groups Names Requests Waits)
       promtact_script_test(WatchedHosts.${case} KERNEL LABELS kernel COMMAND python3 -B
         gates/testing/etcd_hosts/watch_test.py $<TARGET_FILE:promtact_host> $<TARGET_FILE:promtact_model_disk> ${case})
     endforeach()

@@ -66,10 +66,20 @@ std::string Outage::text() const {
     PROMTACT_UNREACHABLE();
 }
 
+// A prober that runs at all has something to tell well within this time.
+void Outages::note_silence(std::uint64_t until_ns) {
+    const std::uint64_t silence_ns =
+        totals_.times.interval_ns + totals_.times.timeout_ns + second_ns / 2;
+    if (totals_.failure || until_ns <= heard_ns_ + silence_ns) return;
+    ++totals_.missed;
+    heard_ns_ = until_ns;
+}
+
 std::optional<Outage> Outages::take(const ProbeEvent& event, const Seen& seen) {
     PROMTACT_ASSERT(in_flight_ == (event.kind != ProbeEvent::began));
     PROMTACT_ASSERT(event.at_ns >= began_ns_);
     in_flight_ = event.kind <= ProbeEvent::late;
+    if (event.kind == ProbeEvent::began) note_silence(event.at_ns);
     heard_ns_ = event.at_ns;
     if (event.kind == ProbeEvent::began) {
         began_ns_ = event.at_ns;
@@ -107,13 +117,7 @@ std::vector<Outage> Outages::update(std::span<const ProbeEvent> events, const Se
         if (const auto outage = take(event, seen)) ended.push_back(*outage);
     for (const Stall& stall : seen.ended)
         activity_.add(stall, UINT64_MAX);
-    // A prober that runs at all has something to tell well within this time.
-    const std::uint64_t silence_ns =
-        totals_.times.interval_ns + totals_.times.timeout_ns + second_ns / 2;
-    if (!totals_.failure && seen.known.watched_ns > heard_ns_ + silence_ns) {
-        ++totals_.missed;
-        heard_ns_ = seen.known.watched_ns;
-    }
+    note_silence(seen.known.watched_ns);
     return ended;
 }
 

@@ -95,6 +95,7 @@ class Outages {
 
   private:
     std::optional<Outage> take(const ProbeEvent& event, const Seen& seen);
+    void note_silence(std::uint64_t until_ns);
     void count(const Outage& outage);
 
     ProbeTotals totals_{};

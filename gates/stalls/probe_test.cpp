@@ -88,6 +88,9 @@ TEST_F(WatchProbe, OneThatStopsRunningNeverPasses) {
     known.watched_ns += 3 * second_ns;
     outages.update({}, {known});
     EXPECT_EQ(verdict().outcome, Assessment::unsupported);
+    known.watched_ns += 3 * second_ns;
+    probe(ProbeEvent::succeeded);
+    EXPECT_EQ(outages.totals().missed, 2U);
 }
 
 TEST_F(WatchProbe, SaysWhatTheServerDid) {

@@ -1,0 +1,128 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright the Promtact authors
+"""`gates watch --probe`. usage: watch_probe_test.py PROMTACT MODEL_DISK [CASE]"""
+import http.server
+import os
+import subprocess
+import threading
+import unittest
+from pathlib import Path
+from unittest import mock
+
+from machine import eventually
+from watch_test import PATIENT, PROGRAMS, Watched
+from watching import scrape
+
+
+class Probes(Watched):
+    def gone(self, file):
+        return not any(Path("/proc", pid).exists() for pid in file.read_text().split())
+
+    def refusal(self, *flags):
+        done = subprocess.run([PROGRAMS[0], "gates", "watch", "--pid", str(self.server.pid),
+                               "--html", "/dev/null", *flags], text=True, timeout=60,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+        self.assertEqual(done.returncode, 2, done.stdout)
+        self.assertNotIn("hunter2", done.stdout)
+        return done.stdout
+
+    def held_by(self, line, end):
+        """The outage while the server runs `line` under a lock that the probe needs."""
+        lock = self.machine.scratch / "lock"
+        self.tell(f"import fcntl; lock = open('{lock}', 'w'); fcntl.flock(lock, fcntl.LOCK_EX)")
+        self.tell(f"{line}; lock.close()", wait=False)
+        watch = self.watch("--probe", f"flock {lock} true", "--probe-timeout", "500ms")
+        self.await_metric(watch, "probe_outage_seconds", 1.2)
+        end()
+        self.server.stdout.readline()
+        self.await_metric(watch, "probe_successes_total", 1)
+        seen = watch.stop()
+        self.assertEqual(seen["verdict"], "fail")
+        outage = min(seen["probe"]["longest"], key=lambda one: one["at_ns"])
+        for output in watch.log, watch.page:
+            self.assertIn(outage["summary"][:20], output.read_text())
+        return outage
+
+    def test_outages_inside_the_server(self):
+        self.serve(cpu_percent=400)
+        slept = self.held_by("input()", lambda: self.tell("", wait=False))
+        self.assertEqual(slept["server"], "sleeping")
+        done = self.machine.scratch / "done"
+        ran = self.held_by(f"any(iter(lambda: os.path.exists('{done}'), 2))", done.touch)
+        if ran.get("wait") != "cpu":  # which is true on a busy machine
+            self.assertEqual((ran["server"], ran["tid"]), ("computing", self.server.pid))
+
+    def test_an_outage_that_the_disk_causes(self):
+        self.serve()
+        outage = self.held_by("append()", self.stop_disk())
+        self.assertEqual((outage["wait"], outage["host_cleared"]), ("device", False))
+
+    def test_a_stall_that_no_probe_notices_is_only_listed(self):
+        self.serve()
+        watch = self.watch("--probe", "true", "--probe-timeout", "1m", "--slow", "2s")
+        end = self.stop_disk()
+        self.tell("append()", wait=False)
+        self.await_metric(watch, "unfinished_seconds", 2)
+        end()
+        self.await_metric(watch, 'stalls_total{wait="device"}', 1)
+        self.assertNotRegex(scrape(watch.address), r"outages_total\S* [1-9]")
+        self.assertEqual(watch.stop()["verdict"], "pass")
+
+    def test_its_user_and_its_secrets(self):
+        self.build(disk=None, root=False)
+        self.server = self.machine.start("sleep", 600, user=65534)
+        facts = self.machine.scratch / "facts"
+        probe = (f"echo hunter2; echo hunter2 >&2; echo proxy=$http_proxy. >>{facts}; "
+                 f"cat /proc/$$/status /proc/$$/cmdline /proc/$PPID/cmdline >>{facts}; exit 3")
+        with mock.patch.dict(os.environ, http_proxy="http://127.0.0.1:1"):
+            watch = self.watch("--probe", probe, *PATIENT)
+        self.assertTrue(eventually(lambda: "first probe exited" in watch.log.read_text()))
+        shown = scrape(watch.address) + Path(f"/proc/{watch.process.pid}/cmdline").read_text()
+        seen = watch.stop()
+        self.assertEqual((seen["verdict"], seen["probe"]["outages"]), ("vacuous", 0))
+        files = "".join(file.read_text() for file in (watch.log, watch.page, facts))
+        self.assertNotIn("hunter2", shown + str(seen) + files)
+        for line in r"Uid:(\s65534){4}", r"Gid:(\s65534){4}", r"CapPrm:\s0+\n", r"proxy=\.":
+            self.assertRegex(facts.read_text(), line)
+        self.assertIn("code 127", self.refusal("--probe", "hunter2"))
+        self.assertIn("curl", self.refusal("--probe=https://a:hunter2@127.0.0.1"))
+        self.assertIn("quoted", self.refusal("--probe", "login", "hunter2"))
+        self.assertIn("no user", self.refusal("--probe", "hunter2", "--probe-user", "no one"))
+
+    def test_one_runs_at_a_time_and_none_outlives_the_watch(self):
+        self.serve()
+        pids, overlap = self.machine.scratch / "pids", self.machine.scratch / "overlap"
+        pids.touch()
+        probe = (f"exec 3<{pids}; flock -n 3 || touch {overlap}; "
+                 f"setsid sleep 600 & echo $$ $! >>{pids}; wait")
+        with mock.patch.dict(os.environ, PROMTACT_PROBE=probe):
+            watch = self.watch("--probe-timeout", "50ms")
+        self.assertTrue(eventually(lambda: len(pids.read_text().split()) >= 6))
+        watch.process.kill()
+        self.assertTrue(eventually(lambda: self.gone(pids)))
+        self.assertFalse(overlap.exists())
+
+    def test_a_url_follows_no_redirect_and_uses_no_proxy(self):
+        asked = []
+
+        class Handler(http.server.BaseHTTPRequestHandler):
+            def do_GET(self):
+                asked.append((self.path, self.headers["Authorization"]))
+                self.send_response_only(302 if len(asked) == 2 else 200)
+                self.send_header("Location", "/elsewhere")
+                self.end_headers()
+
+        self.serve()
+        web = self.machine.enter_context(http.server.HTTPServer(("127.0.0.1", 0), Handler))
+        threading.Thread(target=web.serve_forever).start()
+        self.addCleanup(web.shutdown)
+        address = f"127.0.0.1:{web.server_port}"
+        with mock.patch.dict(os.environ, http_proxy=f"http://{address}"):
+            watch = self.watch("--probe", f"http://a:b@{address}/ready", *PATIENT)
+        self.await_metric(watch, "probe_successes_total", 2)
+        [outage] = watch.stop()["probe"]["longest"]
+        self.assertIn("302", outage["failure"])
+        self.assertEqual(set(asked), {("/ready", "Basic YTpi")})
+
+
+unittest.main()
