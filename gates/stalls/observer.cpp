@@ -163,6 +163,9 @@ Stall Observer::stall_of(const promtact_timed_call& call) {
     std::ranges::copy(call.wait_ns, stall.split.begin());
     stall.split[unexplained] += stall.took_ns - std::min(stall.took_ns, total(stall.split));
     stuck_.explain(stall);
+    Stall on_member = named(stall);
+    stuck_.explain(on_member);
+    stall.split = on_member.split;
     if (call.began_ns <= overslept_from_ns_ &&
         call.began_ns + call.took_ns >= overslept_from_ns_ + overslept_ns_ * 9 / 10) {
         const std::uint64_t doubtful = std::min(stall.split[device], overslept_ns_);
@@ -177,10 +180,9 @@ Stall Observer::stall_of(const promtact_timed_call& call) {
     return stall;
 }
 
-// Comes last, because the name of an array need not be that of a device.
+// The result may not name a device, so limits and counters are looked up by the traced disk.
 Stall Observer::named(Stall stall) {
     stall.disk = layout_.name(stall);
-    stuck_.explain(stall);
     return stall;
 }
 
