@@ -62,7 +62,7 @@ struct Setting {
     std::string_view help;
 };
 
-constexpr std::array<Setting, 26> settings{{
+constexpr std::array<Setting, 27> settings{{
     {"writer", "COMMAND", "writer", "shell command that writes below {data} until it is killed"},
     {"checker", "COMMAND", "checker",
      "shell command that checks the acknowledged lines against {data}"},
@@ -95,7 +95,8 @@ constexpr std::array<Setting, 26> settings{{
     {"jobs", "NUMBER", "jobs", "crash states to check at once (default 0: one for each core)"},
     {"confirm", "LIST", "confirm",
      "where to try what posix finds: ext4, xfs, btrfs (default all three) or none"},
-    {"failed-syncs", "true|false", "failedSyncs",
+    {"recorder", "fuse|ptrace", "recorder", "what records the program (default: fuse, or ptrace without /dev/fuse or namespaces)"},
+{"failed-syncs", "true|false", "failedSyncs",
      "whether the model also lets a sync fail with EIO (default true)"},
     {"io-errors", "true|false", "ioErrors",
      "whether calls also come up short, or get ENOSPC or EIO (default: as --failed-syncs)"},
@@ -302,7 +303,7 @@ ContainerNeeds needs_of(const durability::Plan& plan) {
 Result<void> check_flags(const FlagSet& flags, bool has_command) {
     const auto other = flags.given_besides(
         {"recheck", "c", "config", "writer", "checker", "timeout", "memory", "json", "html",
-         "junit", "root", "share", "out"});
+         "junit", "root", "share", "out", "recorder"});
     if (flags.given("recheck") && (other || has_command)) {
         return Error{
             Errc::invalid_argument, 0, other.value_or("a command") + " has no use with --recheck"};

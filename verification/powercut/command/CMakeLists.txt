@@ -2,6 +2,7 @@
 # Copyright the Promtact authors
 promtact_library(durability UNIT verification/powercut/command
   SOURCES plan.cpp recheck.cpp rootless.cpp run.cpp search.cpp session.cpp verdict.cpp
+          backend/fuse_backend.cpp backend/ptrace_backend.cpp backend/refusals.cpp backend/workspace.cpp
           confirm/attempts.cpp confirm/confirm.cpp confirm/real_failures.cpp confirm/rerun.cpp
           cuts/controls.cpp cuts/cuts.cpp cuts/diagnosis.cpp cuts/sampler.cpp
           explain/accepted.cpp explain/explainer.cpp explain/findings.cpp explain/source.cpp explain/stray_line.cpp

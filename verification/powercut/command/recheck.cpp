@@ -4,6 +4,9 @@
 
 #include <sys/stat.h>
 
+#include <sys/stat.h>
+#include <unistd.h>
+
 #include <promtact/sandbox/rootless.hpp>
 
 #include "report/saved_case_internal.hpp"
@@ -21,6 +24,30 @@ Result<void> refuse_other_users(const posix::Tree& tree) {
     return Error{Errc::denied, 0, "checking a saved state with files of other users needs root"};
 }
 
+// The ptrace recorder's work directory depends on the host. This points symbolic links to the
+// present one, and returns a file that names another, if there is one.
+std::string move_state(posix::Image& disk, const std::string& work) {
+    constexpr std::string_view mark = "/promtact-powercut";
+    const posix::Tree saved = disk.tree;
+    posix::Arena& arena = disk.add_arena();
+    std::string stale;
+    saved.walk([&](const std::string& path, posix::Inode, std::string_view, posix::Inode inode) {
+        for (const posix::Extent& extent : saved[inode].content.extents()) {
+            const std::string_view text(extent.data, extent.data != nullptr ? extent.length : 0);
+            const std::size_t end = text.find("/disk/", text.find(mark));
+            if (end == std::string_view::npos || text.substr(0, end).ends_with(work)) continue;
+            if (!S_ISLNK(saved[inode].attributes.mode)) {
+                stale = path;
+            } else if (const auto target = arena.keep(work + std::string(text.substr(end)))) {
+                posix::Content& content = disk.tree.edit(inode).content;
+                content.put({0, target->size(), target->data()});
+                content.resize(target->size());
+            }
+        }
+    });
+    return stale;
+}
+
 class Recheck {
   public:
     Recheck(Session& session, const std::filesystem::path& directory, const SavedCase& saved)
@@ -36,10 +63,13 @@ class Recheck {
         // The checker might repair what the writer failed on, or need a store that does not exist
         // yet.
         PROMTACT_TRY_ASSIGN(Outcome outcome, test(saved_.writer_came_first && same_checker));
-        if (station_) station_->report_differences(report);
+        if (station_) PROMTACT_TRY(station_->conclude(report, session_.evidence));
         const std::string disk = rig_ ? "the saved disk" : "the saved state";
         if (!outcome.failed()) return Observation{Seen::accepted, disk + " was accepted"};
-        std::string where = " on " + disk;
+        if (!moved_.empty()) {
+report.warnings.push_back(moved_ + " names the directory of the first run, but {data} has another path now. If that is the failure, use the same recorder, user and TMPDIR");
+}
+std::string where = " on " + disk;
         if (rig_ && !plan_.checker.empty()) {
             report.failure = {
                 .run = saved_.run,
@@ -68,12 +98,13 @@ class Recheck {
   private:
     Result<void> open() {
         if (plan_.file_systems.empty()) {
-            PROMTACT_TRY_ASSIGN(const posix::Image disk, load_state(directory_ / "crash.state"));
-            if (sandbox::is_rootless() && !plan_.checker.empty())
+            PROMTACT_TRY_ASSIGN(posix::Image disk, load_state(directory_ / "crash.state"));
+            if ((sandbox::is_rootless() || ::geteuid() != 0) && !plan_.checker.empty())
                 PROMTACT_TRY(refuse_other_users(disk.tree));
             PROMTACT_TRY_ASSIGN(
                 Station station, Station::create(plan_, session_.options, session_.ledger));
-            trial_ = std::make_unique<ModelTrial>(
+            if (!plan_.checker.empty()) moved_ = move_state(disk, station.backend().work());
+trial_ = std::make_unique<ModelTrial>(
                 station_.emplace(std::move(station)), disk, saved_.outside);
             return {};
         }
@@ -110,6 +141,7 @@ class Recheck {
     const SavedCase& saved_;
     std::optional<Station> station_{};
     std::optional<Rig> rig_{};
+std::string moved_{};
     std::unique_ptr<Trial> trial_{};
 };
 

@@ -9,6 +9,9 @@ promtact_library(posix UNIT verification/powercut/posix
           address_space.cpp stack.cpp stack_reader.cpp unwind.cpp
           python_lines.cpp python_stack.cpp rare_work.cpp test_window.cpp
           accesses.cpp blocks.cpp hazard_states.cpp held_calls.cpp real_error.cpp
+          ptrace/boot.cpp ptrace/call_table.cpp ptrace/confinement.cpp ptrace/data_calls.cpp ptrace/name_calls.cpp
+          ptrace/places.cpp ptrace/process_guard.cpp ptrace/real_tree.cpp ptrace/socket_guard.cpp
+          ptrace/traced_directory.cpp ptrace/tracer.cpp
   DEPENDS promtact::base
   PRIVATE PkgConfig::FUSE Threads::Threads fmt::fmt)
 if(TARGET promtact_posix)

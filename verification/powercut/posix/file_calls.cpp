@@ -148,7 +148,7 @@ class Request {
         if (error == 0 && has(FUSE_SET_ATTR_SIZE)) recorder_.touch(inode);
         if (error == 0 && has(FUSE_SET_ATTR_SIZE)) {
             error = size == tree_[inode].content.size()
-                        ? release(inode, whole_pages(size), file_bytes_max)
+                        ? recorder_.release(inode, whole_pages(size), file_bytes_max, thread_)
                         : record({.call = Call::truncate, .inode = inode, .length = size});
         }
         const Attributes old = tree_[inode].attributes;
@@ -299,35 +299,11 @@ class Request {
     }
 
     void fallocate(Inode inode, int mode, off_t offset, off_t length, fuse_file_info* /*file*/) {
-        const auto from = static_cast<std::uint64_t>(offset);
-        const std::uint64_t end = from + static_cast<std::uint64_t>(length);
-        const std::uint64_t size = tree_[inode].content.size();
         session_.direct.drain(inode);
-        recorder_.touch(inode);
-        const bool punches = (mode & FALLOC_FL_PUNCH_HOLE) != 0;
-        if (punches) recorder_.differs(Difference::holes);
-        int error = end > file_bytes_max ? EFBIG : 0;
-        if (error == 0 && !punches) {
-            const bool grows = end > size && (mode & FALLOC_FL_KEEP_SIZE) == 0;
-            error = record(
-                {.call = grows ? Call::allocate : Call::reserve,
-                 .inode = inode,
-                 .offset = from,
-                 .length = grows ? end : end - from});
-        }
-        if (error == 0 && from < size && (punches || (mode & FALLOC_FL_ZERO_RANGE) != 0)) {
-            Op zeros{
-                .call = Call::write,
-                .inode = inode,
-                .mode = punches ? 0U : unsigned{FALLOC_FL_ZERO_RANGE},
-                .offset = from,
-                .length = std::min(end, size) - from};
-            error = recorder_.write(zeros, 0, thread_);
-        }
-        // A hole across the end of the file takes its last block, and none beyond.
-        if (error == 0 && punches && end > size && whole_pages(from) < size)
-            error = release(inode, size - size % page_bytes, whole_pages(size));
-        done(error);
+        if ((mode & FALLOC_FL_PUNCH_HOLE) != 0) recorder_.differs(Difference::holes);
+        done(recorder_.fallocate(
+            {inode, static_cast<std::uint64_t>(offset), static_cast<std::uint64_t>(length)}, mode,
+            thread_));
     }
 
     void fsync(Inode inode, int data_only, fuse_file_info* /*file*/) {
@@ -474,12 +450,6 @@ class Request {
                          Range{op.inode, op.offset, op.length}});
                 }
             });
-    }
-
-    int release(Inode inode, std::uint64_t from, std::uint64_t to) {
-        const std::vector<Extent>& reserved = tree_[inode].reserved.extents();
-        if (from == to || reserved.empty() || reserved.back().end() <= from) return 0;
-        return record({.call = Call::release, .inode = inode, .offset = from, .length = to - from});
     }
 
     int set_acl(Inode inode, std::optional<std::uint32_t> permissions) {

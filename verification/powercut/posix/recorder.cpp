@@ -15,6 +15,7 @@
 #include <promtact/base/durations.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/base/unique_fd.hpp>
+#include <promtact/posix/model.hpp>
 
 #include "recorder_internal.hpp"
 #include "threads_internal.hpp"
@@ -290,11 +291,16 @@ int Recorder::record_error(Op op, int error, int thread) {
 }
 
 int Recorder::attempt(const Op& op, int thread) {
+    const int error = intercept(op, thread);
+    return error != 0 ? error : record(op, thread);
+}
+
+int Recorder::intercept(const Op& op, int thread) {
     if (!active()) return ESTALE;
     if (const Result<void> allowed = test_.see(op); !allowed) return fail(allowed.error());
-    if (test_.hides(op.inode)) return append(op);
+    if (test_.hides(op.inode)) return 0;
     const auto refusal = errors_.refusal(op, tree_, false, thread);
-    return refusal ? record_error(op, refusal->error, thread) : record(op, thread);
+    return refusal ? record_error(op, refusal->error, thread) : 0;
 }
 
 void Recorder::join_split_write() {
@@ -320,14 +326,25 @@ int Recorder::receive(const Op& write, int thread) {
 int Recorder::write(Op& op, int flags, int thread) {
     if (op.offset > file_bytes_max || op.length > file_bytes_max - op.offset) return EFBIG;
     if (!active()) return ESTALE;
+    return write(op, flags, thread, refusal_of_write(op, thread));
+}
+
+bool Recorder::continues_write(const Op& op, int thread) const {
+    return last_writer_ == thread && !ops().empty() && is_rest_of(ops().back(), op);
+}
+
+std::optional<ErrorInjector::Refusal> Recorder::refusal_of_write(const Op& op, int thread) {
+    if (test_.hides(op.inode)) return std::nullopt;
+    return errors_.refusal(op, tree_, continues_write(op, thread), thread);
+}
+
+int Recorder::write(Op& op, int flags, int thread, std::optional<ErrorInjector::Refusal> refusal) {
     if (test_.is_channel(op.inode)) return receive(op, thread);
     if (test_.hides(op.inode)) return append(op);
-    const bool continues = last_writer_ == thread && !ops().empty() && is_rest_of(ops().back(), op);
-    const auto refusal = errors_.refusal(op, tree_, continues, thread);
     if (!refusal) return store(op, flags, thread);
     if (refusal->error != 0) return record_error(op, refusal->error, thread);
     Op whole = op;
-    if (continues) {
+    if (continues_write(op, thread)) {
         whole.offset = ops().back().offset;
         whole.length += ops().back().length;
     }
@@ -357,6 +374,44 @@ int Recorder::store(const Op& op, int flags, int thread) {
     const std::uint64_t from = continues ? last->offset : op.offset;
     note = {.ranges = {{op.inode, from, op.offset + op.length - from}}};
     return 0;
+}
+
+int Recorder::fallocate(const Range& range, int mode, int thread) {
+    const auto [inode, from, length] = range;
+    const std::uint64_t end = from + length;
+    const std::uint64_t size = tree_[inode].content.size();
+    touch(inode);
+    const bool punches = (mode & FALLOC_FL_PUNCH_HOLE) != 0;
+    int error = end > file_bytes_max ? EFBIG : 0;
+    if (error == 0 && !punches) {
+        const bool grows = end > size && (mode & FALLOC_FL_KEEP_SIZE) == 0;
+        error = attempt(
+            {.call = grows ? Call::allocate : Call::reserve,
+             .inode = inode,
+             .offset = from,
+             .length = grows ? end : end - from},
+            thread);
+    }
+    if (error == 0 && from < size && (punches || (mode & FALLOC_FL_ZERO_RANGE) != 0)) {
+        Op zeros{
+            .call = Call::write,
+            .inode = inode,
+            .mode = punches ? 0U : unsigned{FALLOC_FL_ZERO_RANGE},
+            .offset = from,
+            .length = std::min(end, size) - from};
+        error = write(zeros, 0, thread);
+    }
+    // A hole across the end of the file takes its last block, and none beyond.
+    if (error == 0 && punches && end > size && whole_pages(from) < size)
+        error = release(inode, size - size % page_bytes, whole_pages(size), thread);
+    return error;
+}
+
+int Recorder::release(Inode inode, std::uint64_t from, std::uint64_t to, int thread) {
+    const std::vector<Extent>& reserved = tree_[inode].reserved.extents();
+    if (from == to || reserved.empty() || reserved.back().end() <= from) return 0;
+    return attempt(
+        {.call = Call::release, .inode = inode, .offset = from, .length = to - from}, thread);
 }
 
 // What the thread's note says about its next sync of this file: at most one range.

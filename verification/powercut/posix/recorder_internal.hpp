@@ -79,6 +79,15 @@ class Recorder {
     int attempt(const Op& op, int thread);
     /// The same for a write with these open(2) flags. A short one reduces `op`.
     int write(Op& op, int flags, int thread);
+    /// The same for fallocate() with this mode.
+    int fallocate(const Range& range, int mode, int thread);
+    /// The same for giving up the reserved blocks between two offsets, if there are any.
+    int release(Inode inode, std::uint64_t from, std::uint64_t to, int thread);
+    /// attempt() and write() in two steps, between which a real file system makes the change.
+    /// record() follows an intercept() that returns 0.
+    int intercept(const Op& op, int thread);
+    std::optional<ErrorInjector::Refusal> refusal_of_write(const Op& op, int thread);
+    int write(Op& op, int flags, int thread, std::optional<ErrorInjector::Refusal> refusal);
     /// Empty if the call is to be held. `written` is the asynchronous write that the sync
     /// completes.
     std::optional<int> sync(Inode inode, bool data_only, int thread, std::optional<Range> written);
@@ -141,6 +150,7 @@ class Recorder {
     void count_unsynced(const Op& op);
     int store(const Op& op, int flags, int thread);
     int record_error(Op op, int error, int thread);
+    [[nodiscard]] bool continues_write(const Op& op, int thread) const;
     void join_split_write();
     int receive(const Op& write, int thread);
     std::string_view process_of(const Op& op, int thread);

@@ -109,14 +109,14 @@ bool is_in_node(const SourceFrame& frame) {
     return name == "node" || name == "nodejs" || name.starts_with("libnode.so");
 }
 
-Result<std::string> log_node_calls(const std::filesystem::path& files) {
+Result<std::string> log_node_calls(const std::filesystem::path& files, const std::string& work) {
     PROMTACT_TRY(write_file_atomic(files / "node-calls.cjs", node_module));
     PROMTACT_TRY(write_file_atomic(files / "node-calls", std::string_view()));
     ::chmod((files / "node-calls.cjs").c_str(), 0644);
     ::chmod((files / "node-calls").c_str(), 0666); // the program may drop its privileges
     const char* own = std::getenv("NODE_OPTIONS");
     return fmt::format(
-        "NODE_OPTIONS=--require {}/node-calls.cjs {}", work_directory, own != nullptr ? own : "");
+        "NODE_OPTIONS=--require {}/node-calls.cjs {}", work, own != nullptr ? own : "");
 }
 
 std::vector<SourceFrame>

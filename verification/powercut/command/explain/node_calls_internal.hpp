@@ -19,7 +19,7 @@ namespace promtact::durability {
 bool is_in_node(const SourceFrame& frame);
 /// Puts the module and an empty log into the work directory, which the caller reaches as `files`.
 /// Returns the environment variable that loads it.
-Result<std::string> log_node_calls(const std::filesystem::path& files);
+Result<std::string> log_node_calls(const std::filesystem::path& files, const std::string& work);
 /// The script's frames of the call that was in flight on the operation's file, without a binary.
 /// Empty if calls from several places were.
 std::vector<SourceFrame>

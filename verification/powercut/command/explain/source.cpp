@@ -41,7 +41,7 @@ Result<SameCall> repeat_call(
     allow_long_run(scenario, options, enough);
     if (scenario.long_time) {
         options.wants_stack = [&station, lines](const posix::Op&) {
-            return station.mount().status().lines + 100 >= lines; // other threads may be early
+            return station.backend().status().lines + 100 >= lines; // other threads may be early
         };
     }
     PROMTACT_TRY(station.boot(
@@ -193,7 +193,7 @@ void find_node_source(
     if (culprit > 0 && is_short(culprit)) --culprit;
     if (scenario.phase >= Phase::after_kill && culprit > scenario.first) return;
     const std::filesystem::path files = station.log(Role::writer).parent_path();
-    const Result<std::string> variable = log_node_calls(files);
+    const Result<std::string> variable = log_node_calls(files, station.backend().work());
     if (!variable) return;
     station.environment = {*variable};
     const auto same = call_source::repeat_call(station, subject, scenario, culprit);

@@ -224,7 +224,7 @@ record_fault(Station& station, const Subject& subject, const FirstRun& first, Fa
     enough.lines_after_error = lines_after_error(base.model);
     posix::RecordOptions options = options_for(fault, survey);
     allow_long_run(base, options, enough);
-    posix::Mount& mount = station.mount();
+    Backend& backend = station.backend();
     const bool reopens = base.parent != nullptr;
     PROMTACT_TRY(station.boot(
         reopens ? base.model.image({}) : subject.start,
@@ -236,18 +236,18 @@ record_fault(Station& station, const Subject& subject, const FirstRun& first, Fa
                                         base.run, base.earlier_lines, enough,
                                         kill ? fault.sync.kind : SyncFault::Kind::fail);
     if (outcome && subject.runs_once() && !outcome->failed() && !plan.test)
-        mount.add(posix::Call::acknowledge, success_line);
-    // After a failed sync of a directory, the file system needs a new mount.
+        backend.add(posix::Call::acknowledge, success_line);
+    // After a failed sync of a directory, the file system needs a new backend.
     const bool restarts =
         subject.restarts && (kill || plan.io_errors.value_or(true)) && call != posix::Call::sync;
-    if (outcome && restarts && mount.status().fault_fired) {
-        mount.add(posix::Call::kill);
-        outcome = station.write(base.run + 1, base.earlier_lines + mount.lines(), few_lines(plan));
+    if (outcome && restarts && backend.status().fault_fired) {
+        backend.add(posix::Call::kill, {});
+        outcome = station.write(base.run + 1, base.earlier_lines + backend.lines(), few_lines(plan));
     }
     PROMTACT_TRY_ASSIGN(posix::Recording recording, station.shut_down());
     if (!outcome) return outcome.error();
     // A test that the error has ended may have cleaned up without reaching its mark.
-    if (first.said_done && !mount.test_said_done()) {
+    if (first.said_done && !backend.test_said_done()) {
         while (!recording.ops.empty() && recording.ops.back().call == posix::Call::unlink)
             recording.ops.pop_back();
     }

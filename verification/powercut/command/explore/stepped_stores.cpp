@@ -89,6 +89,18 @@ class StoreKills {
 
 } // namespace
 
+bool stores_may_matter(const posix::Model& model, const FirstRun& first) {
+    std::set<std::string> discarded = first.discarded;
+    if (first.reopening) {
+        const posix::Recording& restart = first.reopening->model.recording();
+        for (const posix::Inode inode : restart.read)
+            discarded.erase(restart.start.tree.path_of(inode));
+    }
+    return std::ranges::any_of(model.recording().ops, [&](const posix::Op& op) {
+        return op.mapped && !discarded.contains(model.end().path_of(op.inode));
+    });
+}
+
 std::vector<Group> kills_at_stores_of(const Scenario& scenario) {
     PROMTACT_ASSERT(scenario.model.first_error() == posix::never);
     return StoreKills(scenario).groups();

@@ -53,4 +53,8 @@ Result<void> find_altered_files(
     Station& station, const Subject& subject, const FirstRun& first, const Fault& fault,
     Scenario& run);
 
+/// False if the recording stores only to files that recovery empties unread, as SQLite does with
+/// its shared memory.
+bool stores_may_matter(const posix::Model& model, const FirstRun& first);
+
 } // namespace promtact::durability

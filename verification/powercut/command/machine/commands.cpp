@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include <promtact/base/atomic_file.hpp>
+#include <promtact/base/bytes.hpp>
 #include <promtact/base/text.hpp>
 
 #include "machine/commands_internal.hpp"
@@ -91,12 +92,10 @@ void skip_shell(process::Options& options) {
 }
 
 // Paths survive a runner that captures output and closes descriptors.
-std::vector<std::string> variables_of_test(Role role) {
-    const std::string disk = data_directory().parent_path();
+std::vector<std::string> variables_of_test(Role role, const std::string& work) { const std::string disk = work + "/disk";
     if (role != Role::command) {
         return {
-            "PROMTACT_DATA=" + data_directory().string(),
-            "PROMTACT_ACKED=" + std::string(work_directory) + "/acks"};
+            "PROMTACT_DATA=" + disk + "/data", "PROMTACT_ACKED=" + work + "/acks"};
     }
     return {
         "TMPDIR=" + disk + "/tmp", "PROMTACT_READY=" + disk + "/ready",
@@ -187,38 +186,47 @@ BootImage::boot(const Plan& plan, const netns::Fabric& fabric, const sandbox::La
     return start();
 }
 
-Result<PreparedCommand> prepare_command(
-    const Plan& plan, const Start& start, const std::filesystem::path& files,
-    const chaos::Machine& machine, const BootImage& base) {
-    const Command& command = command_of(plan, start.role);
+Result<process::Options> command_options(const Plan& plan, const Start& start, const std::filesystem::path& files, const std::filesystem::path& work) {
+const Command& command = command_of(plan, start.role);
     const std::filesystem::path acks = files / "acks";
     const std::filesystem::path log = files / (name_of(start.role) + ".log");
-    PROMTACT_TRY(write_file_atomic(acks, start.lines));
-    ::chmod(acks.c_str(), 0644);
+    ::unlink(acks.c_str());
+const UniqueFd lines(::open(acks.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644));
+if (!lines) return Error::from_errno(errno, "create " + acks.string());
+PROMTACT_TRY(write_all(lines.get(), bytes_of(start.lines), acks.native()));
+::fchmod(lines.get(), 0644);
     ::unlink(log.c_str());
     const bool in_data = starts_in_data(plan, command);
     const std::filesystem::path data =
-        plan.volumes.empty() ? data_directory() : data_directory() / "data";
+        work / (plan.volumes.empty() ? "disk/data" : "disk/data/data");
     process::Options options{
         .argv = command,
         .directory = in_data ? data : plan.directory,
         .input = &command == &plan.checker ? acks : "/dev/null",
         .log = log};
-    if (plan.test) options.environment = variables_of_test(start.role);
+    if (plan.test) options.environment = variables_of_test(start.role, work);
     for (std::string& word : options.argv) {
         replace_all(word, "{data}", data.string());
-        replace_all(word, "{acks}", std::string(work_directory) + "/acks");
+        replace_all(word, "{acks}", work / "acks");
         replace_all(word, "{run}", std::to_string(start.run));
     }
     // Replacing {seed} would change commands that have a ${seed} of their own.
     options.environment.push_back("PROMTACT_POWERCUT_SEED=" + std::to_string(plan.seed));
-    if (start.role == Role::checker && !base.root && !in_data) skip_shell(options);
+    if (start.role == Role::checker && plan.root.empty() && !in_data) skip_shell(options);
     if (options.argv[0].find('/') != std::string::npos)
         options.program = (plan.directory / options.argv[0]).string();
-    machine.place(options);
+    return options;
+}
+
+Result<PreparedCommand> prepare_command(
+    const Plan& plan, const Start& start, const std::filesystem::path& files,
+    const chaos::Machine& machine, const BootImage& base) {
+    PROMTACT_TRY_ASSIGN(process::Options options, command_options(plan, start, files, work_directory));
+std::filesystem::path directory = options.directory;
+machine.place(options);
     options.directory.clear(); // it may exist only on the machine, which changes to it
     if (!base.root) return PreparedCommand{std::move(options), nullptr, shares_of(plan)};
-    std::filesystem::path directory = in_data ? data : sandbox::root_scenario_directory;
+    if (!starts_in_data(plan, command_of(plan, start.role))) directory = sandbox::root_scenario_directory;
     if (plan.as_image && (start.role == Role::writer || start.role == Role::command))
         directory = base.root->image.working_directory;
     auto rooted =

@@ -88,7 +88,7 @@ class UseProbe {
             if (std::ranges::none_of(parents_of(path), is_file)) given[path] = file;
         }
         PROMTACT_TRY_ASSIGN(second_, check(given));
-        events_ = station_.outside().events();
+        events_ = station_.backend().overlay()->events();
         for (const auto& [path, file] : given)
             if (files.contains(path) && file.mode != 0) note(path, use_of(path, file));
         for (const auto& [path, file] : given)
@@ -166,7 +166,7 @@ Result<void> find_uses(
     };
     OutsideLedger unused(plan);
     PROMTACT_TRY_ASSIGN(Station station, Station::create(plan, patient, unused));
-    station.outside().only_observe();
+    station.backend().overlay()->only_observe();
     for (const CheckSample& sample : samples)
         PROMTACT_TRY(UseProbe(station, sample, found).run(others));
     return {};

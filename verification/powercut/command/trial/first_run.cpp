@@ -37,7 +37,10 @@ class FirstRunner {
   public:
     FirstRunner(Station& station, Subject& subject, FirstRun& first, Report& report)
         : station_(station), subject_(subject), plan_(subject.plan), first_(first),
-          report_(report) {}
+          report_(report) { station_.notes_reads = true; }
+FirstRunner(const FirstRunner&) = delete;
+FirstRunner& operator=(const FirstRunner&) = delete;
+~FirstRunner() { station_.notes_reads = false; }
 
     Step prepare() {
         PROMTACT_TRY(set_up());
@@ -58,7 +61,8 @@ class FirstRunner {
         settled_ = model.size();
         end_ = model.image({settled_});
         lines_ = model.lines(model.size());
-        if (plan_.test) return controls_of_test();
+        if (!preview || !first_.stopped) PROMTACT_TRY(find_discarded_files());
+if (plan_.test) return controls_of_test();
         if (subject_.runs_once() && same_files(start_.tree, end_.tree))
             return Observation{Seen::nothing_to_test, "the command changed no file below {data}"};
         if (plan_.checker.empty()) return use_built_in_check(model.recording());
@@ -104,7 +108,26 @@ class FirstRunner {
         return trial.first->outcome;
     }
 
-    Step use_built_in_check(const posix::Recording& recording) {
+    // The end of the run cannot show this, because a program may remove such a file when it closes.
+Result<void> find_discarded_files() {
+    const Scenario& scenario = *first_.scenario;
+    posix::Index point = scenario.model.size();
+    if (station_.backend().abilities().steps_stores || plan_.checker.empty()) return {};
+    while (point > 0 && !scenario.model.op(point - 1).mapped)
+        --point;
+    if (point == 0) return {};
+    ModelTrial trial(station_, scenario.model.image({point}), scenario.outside.layers.at(point));
+    PROMTACT_TRY(trial.run_checker(scenario.run, scenario.lines(point)));
+    const posix::Recording& recovery = trial.first->recording;
+    for (const posix::Op& op : recovery.ops) {
+        const bool drops = op.call == posix::Call::unlink || op.call == posix::Call::truncate;
+        if (drops && recovery.start.tree.contains(op.inode) && !recovery.read.contains(op.inode))
+            first_.discarded.insert(recovery.start.tree.path_of(op.inode));
+    }
+    return {};
+}
+
+Step use_built_in_check(const posix::Recording& recording) {
         OldOrNew& files =
             subject_.files.emplace(OldOrNew{.old = start_, .fresh = end_, .ignored = plan_.ignore});
         files.find_roles(recording);
@@ -159,7 +182,7 @@ class FirstRunner {
     Step record_command() {
         PROMTACT_TRY(station_.boot(start_, subject_.after_setup, {.races = true, .stacks = true}));
         PROMTACT_TRY_ASSIGN(const Outcome outcome, station_.run(Role::command, 0));
-        station_.mount().add(posix::Call::acknowledge, success_line);
+        station_.backend().add(posix::Call::acknowledge, success_line);
         PROMTACT_TRY_ASSIGN(posix::Recording recording, shut_down());
         if (outcome.failed()) return broken(outcome);
         first_.scenario.emplace(
@@ -172,14 +195,14 @@ class FirstRunner {
         PROMTACT_TRY_ASSIGN(const Outcome outcome, station_.run(Role::command, 1));
         PROMTACT_TRY_ASSIGN(posix::Recording recording, shut_down());
         if (outcome.failed()) return broken(outcome);
-        if (station_.mount().status().lines == 0) {
+        if (station_.backend().status().lines == 0) {
             return Observation{
                 Seen::nothing_to_test,
                 "the test wrote no line to $PROMTACT_ACK. It may have been skipped, not selected, "
                 "or cached (go test needs -count=1)",
                 last_lines(station_.log(Role::command))};
         }
-        first_.said_done = station_.mount().test_said_done();
+        first_.said_done = station_.backend().test_said_done();
         start_ = recording.start;
         first_.scenario.emplace(Scenario{.model = {std::move(recording), plan_.sector_bytes}});
         return {};
@@ -241,7 +264,7 @@ class FirstRunner {
         const Enough brief{64, 100ms, 1s};
         PROMTACT_TRY_ASSIGN(
             const Outcome outcome, station_.write(1, "", preview ? brief : first_.enough));
-        const bool silent = station_.mount().status().lines == 0;
+        const bool silent = station_.backend().status().lines == 0;
         PROMTACT_TRY_ASSIGN(posix::Recording recording, shut_down());
         if (outcome.code.value_or(0) != 0) return broken(outcome);
         if (silent) {

@@ -21,7 +21,8 @@ struct FirstRun {
     std::vector<Observation> doubts{};   // controls that did not hold
     bool sound = true;             // the checker accepts the end, or else the last acknowledgement
     std::optional<Lead> lead{};    // the program fails although nothing was lost
-    std::set<posix::Inode> read{}; // by the checker, at the end of the recording
+    std::set<std::string> discarded{}; // mapped files that the checker empties unread
+std::set<posix::Inode> read{}; // by the checker, at the end of the recording
     std::chrono::microseconds check_cpu{}; // of that check
 };
 

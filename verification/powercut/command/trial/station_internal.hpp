@@ -17,7 +17,7 @@
 #include <promtact/netns/fabric.hpp>
 #include <promtact/posix/mount.hpp>
 
-#include "machine/commands_internal.hpp"
+#include "backend/backend_internal.hpp"
 
 namespace promtact::durability {
 
@@ -47,7 +47,7 @@ struct Enough {
 /// Used by one thread at a time, which may be any.
 class Station {
   public:
-    /// Requires: prepare_work_directory()
+    /// Requires: prepare_host()
     static Result<Station>
     create(const Plan& plan, const RunOptions& options, OutsideLedger& ledger);
 
@@ -57,15 +57,14 @@ class Station {
     Result<void> boot(
         posix::Image start, const sandbox::Layer& outside, posix::RecordOptions options = {},
         bool quiet_outside = false);
-    Result<posix::Recording> shut_down();
+    Result<posix::Recording> shut_down() { return backend_->shut_down(outside_); }
     /// What belongs to the recording that shut_down() has returned.
     OutsideHistory take_outside() { return std::move(outside_); }
-    /// Adds a warning for each difference of the recorder that a command has met.
-    void report_differences(Report& report) const;
-    [[nodiscard]] Outside& outside() const noexcept { return *base_.outside; }
-    [[nodiscard]] posix::Mount& mount() noexcept { return mount_; }
+    /// As Backend::conclude(), with a warning for each difference from a real file system.
+Result<void> conclude(Report& report, Evidence& evidence) const;
+[[nodiscard]] Backend& backend() const noexcept { return *backend_; }
 
-    /// Runs the setup, the checker or the command until it ends, or the timeout. Like write(), it
+/// Runs the setup, the checker or the command until it ends, or the timeout. Like write(), it
     /// returns `cancelled` after an interrupt.
     Result<Outcome> run(Role role, std::uint64_t run, std::string_view lines = {});
     /// Runs the writer. A held sync ends it at once; after a failed one, `enough` counts anew.
@@ -77,23 +76,19 @@ class Station {
 
     std::chrono::nanoseconds timeout;
     std::vector<std::string> environment{}; // further variables for the commands
+bool notes_reads = false; // see Execution
 
   private:
     Station(
-        const Plan& plan, const RunOptions& options, netns::Fabric fabric, posix::Mount mount,
-        BootImage base, UniqueFd files);
-    Result<Outcome> execute(
+        const Plan& plan, const RunOptions& options, std::unique_ptr<Backend> backend);
+Result<Outcome> execute(
         Role role, std::uint64_t run, std::string_view lines, const std::function<bool()>& stop);
-    [[nodiscard]] std::filesystem::path files() const;
+    
 
     const Plan& plan_;
     const RunOptions& options_;
-    netns::Fabric fabric_;
-    posix::Mount mount_;
-    BootImage base_;
-    UniqueFd files_; // the work directory of its mount namespace
-    std::optional<chaos::Machine> machine_{};
-    OutsideHistory outside_{};
+    std::unique_ptr<Backend> backend_;
+OutsideHistory outside_{};
     std::uint64_t silent_runs_ = 0; // whose writer neither printed nor exited after an error
 };
 

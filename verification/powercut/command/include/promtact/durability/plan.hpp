@@ -28,6 +28,9 @@ inline constexpr std::uint64_t states_default = 2000;
 /// What the program promises. With `atomic`, a crash may undo acknowledged changes.
 enum class Promise : std::uint8_t { durable, atomic };
 
+/// What records a program for the POSIX model. `ptrace` needs no privilege.
+enum class Recorder : std::uint8_t { fuse, ptrace };
+
 /// The settings of one test. docs/powercut/reference.md describes them.
 struct Plan {
     Command setup{}; // optional; runs once on each new disk
@@ -75,6 +78,8 @@ struct Plan {
     /// Accepts every cause, and adds the new ones to `accept`, which need not exist. A plan's file
     /// has no such field.
     bool write_accept = false;
+    /// If unset, adapt_to_user() chooses, and run() uses FUSE. A plan's file has no such field.
+    std::optional<Recorder> recorder{};
 
     friend bool operator==(const Plan&, const Plan&) = default;
 };

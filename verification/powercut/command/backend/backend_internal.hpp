@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// A recorder, with the machine on which its commands run.
+#pragma once
+
+#include <memory>
+
+#include <promtact/posix/mount.hpp>
+
+#include "machine/commands_internal.hpp"
+#include "verdict_internal.hpp"
+
+namespace promtact::durability {
+
+/// What a search may ask of a backend.
+struct Abilities {
+    bool parallel = true;     // several of them have the same paths and ports, without sharing them
+    bool steps_stores = true; // posix::RecordOptions::stepped_stores
+};
+
+/// One run of a command.
+struct Execution {
+    Start start;
+    const std::vector<std::string>& environment;
+    bool notes_reads; // otherwise posix::Recording::read may be incomplete
+    std::function<bool()> stop;
+};
+
+/// Used by one thread at a time.
+class Backend {
+  public:
+    virtual ~Backend() = default;
+
+    [[nodiscard]] virtual Abilities abilities() const = 0;
+    /// The directory with the disk, the logs and {acks}, as the commands and as we reach it.
+    [[nodiscard]] virtual std::filesystem::path work() const = 0;
+    [[nodiscard]] virtual std::filesystem::path files() const = 0;
+    /// Null if the commands cannot write to the host's paths.
+    [[nodiscard]] virtual Outside* overlay() const = 0;
+
+    virtual Result<void> boot(posix::Image start, const sandbox::Layer& outside, posix::RecordOptions options) = 0;
+    /// Returns the exit code, or nothing if the command was stopped.
+    virtual Result<std::optional<int>> execute(const Execution& execution) = 0;
+    virtual Result<posix::Recording> shut_down(OutsideHistory& outside) = 0;
+    /// Adds what the commands have met in all recordings, and what could not be observed.
+    /// Errors: unsupported, if the verdict may be the backend's doing
+    virtual Result<void> conclude(Report& report, Evidence& evidence) const = 0;
+
+    /// A clock for timeouts, which leaves out the time spent on stacks and on the files outside.
+    [[nodiscard]] virtual std::chrono::steady_clock::time_point now() const = 0;
+    // These are as in posix::Mount.
+    [[nodiscard]] virtual posix::Status status() const = 0;
+    [[nodiscard]] virtual std::chrono::nanoseconds stack_delay() const = 0;
+    [[nodiscard]] virtual std::set<posix::Difference> differences() const = 0;
+    virtual void add(posix::Call call, std::string_view line) = 0;
+    virtual std::string lines() = 0;
+    virtual bool test_said_done() = 0;
+};
+
+/// Requires: prepare_work_directory()
+Result<std::unique_ptr<Backend>> fuse_backend(const Plan& plan, OutsideLedger& ledger);
+/// Errors: unsupported, naming what the host lacks; those of creating a directory in $TMPDIR
+Result<std::unique_ptr<Backend>> ptrace_backend(const Plan& plan);
+
+} // namespace promtact::durability

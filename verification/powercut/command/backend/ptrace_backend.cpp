@@ -1,0 +1,150 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// Commands run on the host, in a temporary directory, under the ptrace recorder. Programs keep
+// absolute paths in their files and listen on fixed ports, so a search has only one of these.
+#include <algorithm>
+
+#include "backend/backend_internal.hpp"
+#include "backend/refusals_internal.hpp"
+#include "backend/workspace_internal.hpp"
+#include "machine/check_merge_internal.hpp"
+
+namespace promtact::durability {
+namespace {
+
+class PtraceBackend final : public Backend {
+  public:
+    PtraceBackend(const Plan& plan, Workspace workspace, posix::TracedDirectory disk)
+        : plan_(plan), workspace_(std::move(workspace)), disk_(std::move(disk)) {}
+
+    Abilities abilities() const override { return {.parallel = false, .steps_stores = false}; }
+    std::filesystem::path work() const override { return workspace_.path(); }
+    std::filesystem::path files() const override { return work(); }
+    Outside* overlay() const override { return nullptr; }
+
+    Result<void> boot(posix::Image start, const sandbox::Layer& outside, posix::RecordOptions options) override {
+        PROMTACT_ASSERT(options.stepped_stores == 0);
+        options.before_operation = [this](std::uint64_t index) {
+            next_point_ = std::min(next_point_, index); // the recorder may have joined two writes
+            scan();
+            next_point_ = index + 1;
+        };
+        error_hazard_ = options.error.mapped_page ? Hazard::full_disk : Hazard::disk_errors;
+        disk_.begin(std::move(start), options);
+        history_ = {};
+        history_.layers.add(next_point_ = 0, outside);
+        return workspace_.show(outside);
+    }
+
+    Result<std::optional<int>> execute(const Execution& execution) override {
+        role_ = execution.start.role;
+        PROMTACT_TRY_ASSIGN(process::Options options, command_options(plan_, execution.start, files(), work()));
+        if (role_ == Role::writer) options.out = disk_.output();
+        if (role_ == Role::command && plan_.test) disk_.await_test();
+        std::vector<std::string>& variables = options.environment;
+        variables.insert(variables.end(), execution.environment.begin(), execution.environment.end());
+        for (const std::string& variable : environment_) {
+            const std::string name = variable.substr(0, variable.find('=') + 1);
+            const auto sets = [&](const std::string& one) { return one.starts_with(name); };
+            if (std::ranges::none_of(variables, sets)) variables.push_back(variable);
+        }
+        const std::uint64_t lines_before = status().lines;
+        PROMTACT_TRY_ASSIGN(const posix::TracedRun run, disk_.run(options, execution.notes_reads, execution.stop));
+        scan();
+        if (run.missed_error && !status().fault_fired) unobserved_.insert(error_hazard_);
+        const bool checks = role_ == Role::checker;
+        const bool succeeded = role_ == Role::writer ? run.code.value_or(0) == 0 && status().lines > lines_before : run.code == 0;
+        const Result<void> noted = refusals_.note(run.refused, succeeded);
+        // A checker may reject an unused disk, so its next run decides.
+        if (!checks || !execution.start.lines.empty()) {
+            if (!noted) error_ = noted.error();
+            if (succeeded && (checks || (plan_.checker.empty() && role_ == Role::command && status().operations > 0))) {
+                refusals_.note_accepted();
+            }
+        }
+        return run.code;
+    }
+
+    Result<posix::Recording> shut_down(OutsideHistory& outside) override {
+        Result<posix::Recording> recording = disk_.end();
+        if (!recording && recording.error().code == Errc::unsupported) error_ = recording.error();
+        if (error_) return *error_;
+        if (const auto error = std::exchange(scan_error_, {})) return *error;
+        outside = std::move(history_);
+        return recording;
+    }
+
+    Result<void> conclude(Report& report, Evidence& evidence) const override {
+        report.recorder = Recorder::ptrace;
+        evidence.need_page_faults = unobserved_;
+        if (error_) return *error_;
+        PROMTACT_TRY_ASSIGN(const std::string warning, refusals_.conclude());
+        if (!warning.empty()) report.warnings.push_back(warning);
+        if (written_.empty()) return {};
+        report.outside_files.assign(written_.begin(), written_.end());
+        report.warnings.push_back(
+            "the program wrote to its private $HOME or $TMPDIR, where a cut loses nothing and a missing sync cannot show: " +
+            summary_of(report.outside_files) + ". The host's files were not changed. To test them, put them in the test directory");
+        return {};
+    }
+
+    std::chrono::steady_clock::time_point now() const override {
+        return std::chrono::steady_clock::now() - stack_delay() - scan_delay_.load();
+    }
+    posix::Status status() const override { return disk_.status(); }
+    std::chrono::nanoseconds stack_delay() const override { return disk_.stack_delay(); }
+    std::set<posix::Difference> differences() const override { return disk_.differences(); }
+    void add(posix::Call call, std::string_view line) override { disk_.add(call, line); }
+    std::string lines() override { return disk_.lines(); }
+    bool test_said_done() override { return disk_.test_said_done(); }
+
+  private:
+    // No call changes a file meanwhile, so this is one moment.
+    void scan() {
+        const posix::PrivateChanges changes = disk_.take_private_changes();
+        if (changes == posix::PrivateChanges::none || scan_error_) return;
+        const auto began = std::chrono::steady_clock::now();
+        const auto changed = workspace_.scan(changes == posix::PrivateChanges::by_stores,
+            plan_.memory_bytes - std::min(plan_.memory_bytes, history_.layers.bytes()));
+        if (!changed) {
+            scan_error_ = changed.error();
+        } else if (!changed->empty()) {
+            history_.layers.add(next_point_, workspace_.layer());
+            if (role_ != Role::checker) written_.insert(changed->begin(), changed->end());
+        }
+        scan_delay_ = scan_delay_.load() + (std::chrono::steady_clock::now() - began);
+    }
+
+    const Plan& plan_;
+    Workspace workspace_;
+    posix::TracedDirectory disk_;
+    const std::vector<std::string> environment_ = workspace_.environment();
+    Refusals refusals_{};
+    std::optional<Error> error_{}; // leaves the whole search without a verdict
+    std::set<Hazard> unobserved_{};
+    std::set<std::string> written_{};
+    std::atomic<std::chrono::nanoseconds> scan_delay_{};
+    // Of the current recording:
+    Role role_ = Role::setup;
+    Hazard error_hazard_ = Hazard::disk_errors;
+    OutsideHistory history_{};
+    std::uint64_t next_point_ = 0;
+    std::optional<Error> scan_error_{};
+};
+
+} // namespace
+
+Result<std::unique_ptr<Backend>> ptrace_backend(const Plan& plan) {
+    std::vector<std::string> shared;
+    for (const std::string& path : plan.share) {
+        std::error_code missing; // where a failure is checked again
+        const auto real = std::filesystem::canonical(plan.directory / path, missing);
+        if (!missing) shared.push_back(real);
+    }
+    PROMTACT_TRY_ASSIGN(Workspace workspace, Workspace::create());
+    PROMTACT_TRY_ASSIGN(auto disk, posix::TracedDirectory::create(workspace.path(), shared));
+    return std::unique_ptr<Backend>(std::make_unique<PtraceBackend>(plan, std::move(workspace), std::move(disk)));
+}
+
+} // namespace promtact::durability

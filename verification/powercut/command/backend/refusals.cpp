@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <promtact/posix/candidates.hpp>
+
+#include "backend/refusals_internal.hpp"
+
+namespace promtact::durability {
+namespace {
+
+Error error_for(const posix::RefusedCall& call) {
+    return {Errc::unsupported, 0, "the ptrace recorder refused " + call.what + ", so the program was not tested; " + call.remedy};
+}
+
+} // namespace
+
+Result<void> Refusals::note(const std::vector<posix::RefusedCall>& calls, bool succeeded) {
+    Result<void> result;
+    for (const posix::RefusedCall& call : calls) {
+        Entry& entry = entries_.try_emplace(posix::path_pattern(call.what), Entry{call}).first->second;
+        if (succeeded) entry.shown = std::max(entry.shown, Shown::tolerated);
+        if (entry.shown == Shown::nothing) result = error_for(call); // the last is the likeliest
+    }
+    return result;
+}
+
+void Refusals::note_accepted() {
+    for (auto& [key, entry] : entries_)
+        if (entry.shown == Shown::tolerated) entry.shown = Shown::harmless;
+}
+
+Result<std::string> Refusals::conclude() const {
+    constexpr std::size_t shown_max = 4;
+    std::map<std::string, std::string> by_remedy;
+    for (const auto& [key, entry] : entries_) {
+        if (entry.shown != Shown::harmless) return error_for(entry.call);
+        if (by_remedy.size() < shown_max) by_remedy.emplace(entry.call.remedy, entry.call.what);
+    }
+    if (entries_.empty()) return std::string();
+    std::string text = "the program went on after the ptrace recorder had refused these calls:";
+    for (const auto& [remedy, what] : by_remedy)
+        text += "\n  " + what + "; " + remedy;
+    const std::size_t more = entries_.size() - by_remedy.size();
+    return more == 0 ? text : text + "\n  and " + std::to_string(more) + " more";
+}
+
+} // namespace promtact::durability

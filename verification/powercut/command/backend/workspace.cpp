@@ -1,0 +1,182 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <chrono>
+#include <cstdlib>
+
+#include <fcntl.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <sys/xattr.h>
+#include <unistd.h>
+
+#include <fmt/format.h>
+
+#include <promtact/base/list_directory.hpp>
+#include <promtact/base/shell_word.hpp>
+#include <promtact/sandbox/delivery.hpp>
+
+#include "../../posix/ptrace/real_tree_internal.hpp"
+#include "backend/workspace_internal.hpp"
+
+namespace promtact::durability {
+namespace {
+
+using posix::traced::remove_tree;
+
+std::string inherited(const char* name) {
+    const char* value = std::getenv(name);
+    return value != nullptr ? value : "";
+}
+
+std::string content_of(const std::string& path, const struct stat& status) {
+    std::error_code ignored;
+    if (S_ISLNK(status.st_mode)) return std::filesystem::read_symlink(path, ignored);
+    std::string bytes(static_cast<std::size_t>(status.st_size), '\0');
+    const UniqueFd file = posix::traced::open_anyway(path.c_str(), O_RDONLY | O_NOFOLLOW);
+    const ssize_t got = ::read(file.get(), bytes.data(), bytes.size());
+    bytes.resize(got < 0 ? 0 : static_cast<std::size_t>(got));
+    return bytes;
+}
+
+} // namespace
+
+Workspace::Workspace(std::string path, UniqueFd lock) : path_(std::move(path)), lock_(std::move(lock)) {
+    std::error_code ignored;
+    home_ = std::filesystem::canonical(inherited("HOME"), ignored);
+    if (home_.size() <= 1 || home_ == "/tmp") home_ = "/home";
+}
+
+Workspace::~Workspace() {
+    if (lock_) static_cast<void>(remove_tree(AT_FDCWD, path_));
+}
+
+Result<Workspace> Workspace::create() {
+    constexpr int runs_max = 10'000;
+    std::error_code ignored;
+    std::filesystem::path parent = std::filesystem::canonical(inherited("TMPDIR"), ignored);
+    if (shell_word(parent.native()) != parent.native()) parent = "/tmp"; // {data} is not quoted
+    parent = std::filesystem::weakly_canonical(parent, ignored);
+    for (int number = 1; number <= runs_max; ++number) {
+        const std::string path = parent / fmt::format("promtact-powercut-{}-{}", ::geteuid(), number);
+        if (::mkdir(path.c_str(), S_IRWXU) != 0 && errno != EEXIST)
+            return Error::from_errno(errno, "create " + path + " (TMPDIR chooses another place)");
+        UniqueFd lock(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
+        struct stat status {};
+        if (!lock) continue;
+        if (::flock(lock.get(), LOCK_EX | LOCK_NB) != 0) {
+            if (errno == EWOULDBLOCK) continue;
+            return Error::from_errno(errno, "lock " + path + " (TMPDIR chooses another place)");
+        }
+        // Its previous run may just have removed it. One that others can read is not ours.
+        if (::fstat(lock.get(), &status) != 0 || status.st_uid != ::geteuid() || (status.st_mode & 066U) != 0 ||
+            status.st_ino != sandbox::link_status(path).st_ino) {
+            continue;
+        }
+        ::fchmod(lock.get(), S_IRWXU);
+        ::fremovexattr(lock.get(), "system.posix_acl_default");
+        for (const std::string& name : list_directory(path).value_or({}))
+            PROMTACT_TRY(remove_tree(lock.get(), name));
+        return Workspace(path, std::move(lock));
+    }
+    return Error{Errc::busy, 0, "no directory for the run is free in " + parent.string()};
+}
+
+std::vector<std::string> Workspace::environment() const {
+    std::vector<std::string> all{
+        "HOME=" + path_ + "/home", "TMPDIR=" + path_ + "/tmp", "XDG_RUNTIME_DIR=" + path_ + "/run",
+        "no_proxy=*", "NO_PROXY=*",
+        // These would write beside the sources.
+        "PYTHONDONTWRITEBYTECODE=1",
+        fmt::format("PYTEST_ADDOPTS=-o cache_dir={}/run {}", path_, inherited("PYTEST_ADDOPTS")),
+        // LeakSanitizer needs ptrace for itself.
+        "LSAN_OPTIONS=" + inherited("LSAN_OPTIONS") + ":detect_leaks=0"};
+    using Variable = std::pair<const char*, const char*>;
+    for (const auto& [name, place] : {Variable{"XDG_CACHE_HOME", ".cache"}, {"XDG_CONFIG_HOME", ".config"},
+          {"XDG_DATA_HOME", ".local/share"}, {"XDG_STATE_HOME", ".local/state"}}) {
+        if (!inherited(name).empty()) all.push_back(fmt::format("{}={}/home/{}", name, path_, place));
+    }
+    // Toolchains and packages stay readable where the user has installed them.
+    for (const auto& [name, place] : {Variable{"PYTHONUSERBASE", ".local"}, {"CARGO_HOME", ".cargo"},
+          {"RUSTUP_HOME", ".rustup"}, {"GOPATH", "go"}, {"GOCACHE", ".cache/go-build"}}) {
+        const std::string real = home_ + "/" + place;
+        if (inherited(name).empty() && file_kind(real) == FileKind::directory) all.push_back(name + ("=" + real));
+    }
+    return all;
+}
+
+Result<void> Workspace::show(const sandbox::Layer& layer) {
+    if (fresh_ && layer == layer_) return {};
+    const auto put = [&](const std::filesystem::path& path, sandbox::LayerFile file) {
+        if (file.user == 0) file.user = ::geteuid();
+        if (file.group == 0) file.group = ::getegid();
+        if (S_ISDIR(file.mode)) file.mode |= S_IRWXU;
+        return sandbox::put_file(lock_.get(), path, file);
+    };
+    for (const std::string name : {"home", "tmp", "run"}) {
+        PROMTACT_TRY(remove_tree(lock_.get(), name));
+        PROMTACT_TRY(put("/" + name, {.mode = S_IFDIR | (name == "tmp" ? 01777U : 0700U)}));
+    }
+    for (const auto& [key, file] : layer) {
+        const bool at_home = sandbox::is_within(key, home_);
+        if (!at_home && !sandbox::is_within(key, "/tmp")) {
+            return Error{Errc::unsupported, 0, "the saved failure includes " + key + ", which only the FUSE recorder can show"};
+        }
+        const std::filesystem::path path = at_home ? "/home" + key.substr(home_.size()) : key;
+        std::filesystem::path above;
+        for (const std::filesystem::path& name : path.parent_path()) {
+            if (file_kind(path_ + (above /= name).native()) == FileKind::absent)
+                PROMTACT_TRY(put(above, {.mode = S_IFDIR | 0755}));
+        }
+        PROMTACT_TRY(put(path, file));
+    }
+    layer_ = layer;
+    fresh_ = true;
+    settled_ns_ = 0;
+    return {};
+}
+
+Result<void> Workspace::read(const std::string& real, const std::string& key, sandbox::Layer& found, std::uint64_t& bytes_left) const {
+    if (!S_ISDIR(sandbox::link_status(real).st_mode)) return {};
+    for (const std::string& name : list_directory(real).value_or({})) {
+        const std::string path = real + "/" + name;
+        const std::string inner = key + "/" + name;
+        const struct stat status = sandbox::link_status(path);
+        const posix::Attributes own = posix::traced::attributes_of(status);
+        if (own.mode == 0) continue;
+        sandbox::LayerFile& file = found[inner] = {own.mode, own.uid, own.gid};
+        if (S_ISDIR(own.mode)) PROMTACT_TRY(read(path, inner, found, bytes_left));
+        if (!S_ISREG(own.mode) && !S_ISLNK(own.mode)) continue;
+        const auto size = static_cast<std::uint64_t>(status.st_size);
+        if (size > bytes_left) return Error{Errc::out_of_range, 0, "the files in $HOME and $TMPDIR reached the memory limit"};
+        bytes_left -= size;
+        if (S_ISREG(own.mode)) file.modified_ns = sandbox::nanoseconds_of(status.st_mtim);
+        const auto old = layer_.find(inner);
+        const bool same = old != layer_.end() && S_ISREG(own.mode) && old->second.modified_ns == file.modified_ns &&
+            old->second.bytes().size() == size && sandbox::nanoseconds_of(status.st_ctim) < settled_ns_;
+        // Shared with the earlier layers.
+        file.content = same ? old->second.content : std::make_shared<const std::string>(content_of(path, status));
+    }
+    return {};
+}
+
+Result<std::vector<std::string>> Workspace::scan(bool thorough, std::uint64_t bytes_max) {
+    constexpr std::chrono::milliseconds tick_max(20); // of the clock that gives files their times
+    const std::chrono::nanoseconds began = std::chrono::system_clock::now().time_since_epoch();
+    fresh_ = false;
+    if (thorough) settled_ns_ = 0;
+    sandbox::Layer found;
+    PROMTACT_TRY(read(path_ + "/home", home_, found, bytes_max));
+    PROMTACT_TRY(read(path_ + "/tmp", "/tmp", found, bytes_max));
+    settled_ns_ = (began - tick_max).count();
+    std::vector<std::string> changed;
+    for (const auto& [key, file] : found) {
+        const auto old = layer_.extract(key);
+        if (!old || old.mapped() != file) changed.push_back(key);
+    }
+    for (const auto& [key, file] : layer_)
+        changed.push_back(key);
+    layer_ = std::move(found);
+    return changed;
+}
+
+} // namespace promtact::durability

@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// The real directory in which commands run without namespaces, with their HOME and TMPDIR.
+#pragma once
+
+#include <promtact/base/unique_fd.hpp>
+#include <promtact/sandbox/layer.hpp>
+
+namespace promtact::durability {
+
+/// Used by one thread at a time. A layer has the files of HOME and TMPDIR under the user's home and
+/// /tmp, where the overlay has them too, so a saved failure suits both recorders.
+class Workspace {
+  public:
+    /// Locks the first free directory of a series in $TMPDIR. So most runs have the same paths, and
+    /// each removes what a killed one has left there.
+    static Result<Workspace> create();
+    Workspace(Workspace&& other) noexcept = default;
+    Workspace& operator=(Workspace&&) = delete;
+    ~Workspace();
+
+    [[nodiscard]] const std::string& path() const noexcept { return path_; }
+    /// The variables that send a command's other files here.
+    [[nodiscard]] std::vector<std::string> environment() const;
+    /// Errors: unsupported for a file elsewhere; by errno
+    Result<void> show(const sandbox::Layer& layer);
+    /// Updates layer(), and returns the paths that have changed. Unless `thorough`, it trusts the
+    /// times of files. Errors: out_of_range beyond `bytes_max`
+    Result<std::vector<std::string>> scan(bool thorough, std::uint64_t bytes_max);
+    [[nodiscard]] const sandbox::Layer& layer() const noexcept { return layer_; }
+
+  private:
+    Workspace(std::string path, UniqueFd lock);
+    Result<void> read(const std::string& real, const std::string& key, sandbox::Layer& found, std::uint64_t& bytes_left) const;
+
+    std::string path_;
+    UniqueFd lock_;
+    std::string home_; // in a layer
+    sandbox::Layer layer_{};
+    bool fresh_ = false; // nothing has changed since show()
+    std::int64_t settled_ns_ = 0; // layer_ has every file that last changed before this time
+};
+
+} // namespace promtact::durability

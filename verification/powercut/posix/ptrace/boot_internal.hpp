@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// What the handlers of calls share during one recording.
+#pragma once
+
+#include "../recorder_internal.hpp"
+#include "places_internal.hpp"
+#include "traced_directory_internal.hpp"
+
+namespace promtact::posix::traced {
+
+/// Where programs may write.
+struct Layout {
+    std::string work{};
+    std::string disk{};
+    std::vector<std::string> shared{};
+    std::string output{}; // the pipe for acknowledgements, as /proc shows it
+};
+
+enum class Area : std::uint8_t {
+    recorded,
+    work,
+    free, // shared, or without a name, or shared memory of this boot
+    host,
+};
+
+inline constexpr const char* use_fuse =
+    "that needs the FUSE recorder, with root or with /dev/fuse and user namespaces";
+
+/// Part of a file that a process has mapped as shared.
+struct Mapping {
+    Place place{};
+    ino_t number = 0;
+    std::uint64_t offset = 0;
+    std::uint64_t length = 0;
+};
+
+/// Those between two addresses.
+std::vector<Mapping>
+shared_mappings(int thread, std::uint64_t from = 0, std::uint64_t to = UINT64_MAX);
+
+/// Used under the tracer's lock while a command runs.
+class Boot {
+  public:
+    using Delay = std::atomic<std::chrono::nanoseconds>;
+
+    Boot(const Layout& paths, Recorder& owner, Delay& delay)
+        : layout(paths), recorder(owner), tree(owner.tree()), delay_(delay) {}
+    Boot(const Boot&) = delete;
+    Boot& operator=(const Boot&) = delete;
+    /// Removes the POSIX shared memory that programs have created.
+    ~Boot();
+
+    [[nodiscard]] Area area_of(const Place& place) const;
+    /// 0 if that is no recorded file.
+    [[nodiscard]] Inode inode_at(std::string_view path) const;
+    [[nodiscard]] Inode inode_of(const Place& place) const;
+    [[nodiscard]] Inode inode_of(const Mapping& mapping) const;
+
+    /// Fails the call, and notes it for the report.
+    void refuse(Stop& stop, int error, const std::string& object, const std::string& remedy);
+    /// Performs or refuses a change of a file that is not recorded.
+    std::optional<std::int64_t> change_other(Stop& stop, const Place& place);
+    /// Call this before a recorded change. False if an injected error has answered the call.
+    bool admit(Stop& stop, const Op& op);
+    /// Passes on a result. One that shows a fault of the host's disk ends the recording.
+    std::optional<std::int64_t> checked(std::optional<std::int64_t> result);
+    /// Records the file's mode and owner if they have changed.
+    void note_attributes(Stop& stop, const struct stat& real, Inode inode);
+    /// Gives the file the time of the recording, which it will have in crash states.
+    void stamp(int file, Inode inode) const;
+    /// A descriptor of ours for a recorded file, valid until the next call.
+    int reader(const Place& place, Inode inode);
+
+    /// The file has a shared mapping, which is or may become writable.
+    void note_mapping(Stop& stop, const Place& place, Inode inode, bool writable);
+    [[nodiscard]] bool is_mapped(Inode inode) const { return mapped_.contains(inode); }
+    [[nodiscard]] bool has_mappings() const { return !mapped_.empty(); }
+    /// Records the pages of mapped files that have changed.
+    void record_stores();
+    /// All processes have ended.
+    void forget_mappings() { mapped_.clear(); }
+
+    const Layout& layout;
+    Recorder& recorder;
+    const Tree& tree;
+    TracedRun run{};
+    PrivateChanges private_changes = PrivateChanges::none;
+    std::set<Inode> written{};        // opened for writing
+    std::set<Inode> emptied{};        // truncated, so that nothing of the old content can be read
+    std::map<ino_t, Inode> unnamed{}; // a descriptor may have a name that the file has lost
+
+  private:
+    struct MappedFile {
+        UniqueFd file{};
+        bool writable = false;
+    };
+
+    Delay& delay_;
+    std::set<std::string> shared_memory_{};
+    std::map<Inode, UniqueFd> readers_{};
+    std::map<Inode, MappedFile> mapped_{};
+};
+
+} // namespace promtact::posix::traced

@@ -1,0 +1,410 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// Calls that change names, sizes and attributes.
+#include <algorithm>
+
+#include <fcntl.h>
+#include <sys/ioctl.h>
+#include <sys/syscall.h>
+#include <sys/sysmacros.h>
+
+#include <fmt/format.h>
+
+#include <promtact/base/list_directory.hpp>
+#include <promtact/base/numbers.hpp>
+#include <promtact/posix/model.hpp>
+
+#include "../ext4_rules_internal.hpp"
+#include "handlers_internal.hpp"
+#include "real_tree_internal.hpp"
+
+namespace promtact::posix::traced {
+namespace {
+
+int number_in(std::string_view text) {
+    return static_cast<int>(parse_u64(text.substr(0, text.find('/'))).value_or(0));
+}
+
+bool is_own_terminal(const Stop& stop, unsigned index) {
+    for (const int thread : stop.tracer.threads()) {
+        for (const std::string& fd :
+             list_directory(fmt::format("/proc/{}/fd", thread)).value_or({}))
+            if (FdInfo(thread, number_in(fd)).field("tty-index") == index) return true;
+    }
+    return false;
+}
+
+// Source: Linux, Documentation/admin-guide/devices.txt
+bool is_harmless(const Stop& stop, const Place& place, const struct stat& file) {
+    constexpr std::string_view processes = "/proc/";
+    if (place.path.starts_with(processes))
+        return stop.tracer.owns(number_in(place.path.substr(processes.size())));
+    if (!S_ISCHR(file.st_mode)) return false;
+    // null, zero, full, random, urandom, tty and ptmx
+    const std::array devices{makedev(1, 3), makedev(1, 5), makedev(1, 7), makedev(1, 8),
+                             makedev(1, 9), makedev(5, 0), makedev(5, 2)};
+    constexpr unsigned terminals = 136;
+    if (major(file.st_rdev) == terminals) return is_own_terminal(stop, minor(file.st_rdev));
+    return std::ranges::count(devices, file.st_rdev) > 0;
+}
+
+std::int64_t ns_of(timespec time) {
+    constexpr std::int64_t ns_per_s = 1'000'000'000;
+    return std::clamp<std::int64_t>(time.tv_sec, 0, INT64_MAX / ns_per_s - 1) * ns_per_s +
+           time.tv_nsec;
+}
+
+class NameCall {
+  public:
+    NameCall(Boot& boot, Stop& stop) : boot_(boot), stop_(stop) {}
+
+    void handle() {
+        if (rule_.kind == Kind::open) return open();
+        const Place place = place_of(stop_, rule_.file);
+        if (place.error != 0) return stop_.answer(place.error);
+        if (rule_.kind <= Kind::symlink) {
+            const auto given = static_cast<std::uint32_t>(operand(0) & S_IFMT);
+            create(
+                place, rule_.kind == Kind::mkdir     ? S_IFDIR
+                       : rule_.kind == Kind::symlink ? S_IFLNK
+                                                     : given);
+            return;
+        }
+        if (!place.path.starts_with('/') && rule_.kind != Kind::link) return; // a pipe or a socket
+        const struct stat file = place.status();
+        if (file.st_mode == 0) return stop_.answer(ENOENT);
+        if (rule_.kind == Kind::link || rule_.kind == Kind::rename) return move(place, file);
+        if (rule_.kind == Kind::ioctl) return ioctl(place, file);
+        const Inode inode = recorded(place);
+        if (inode == 0) return;
+        if (rule_.kind == Kind::unlink || rule_.kind == Kind::rmdir)
+            return unlink(place, file, inode);
+        if (rule_.kind == Kind::truncate) return truncate(place, inode, operand(0));
+        // The thread's descriptor is gone if it is killed during the call.
+        const UniqueFd held(
+            ::open(place.reach(), O_PATH | O_CLOEXEC | (place.link.empty() ? O_NOFOLLOW : 0)));
+        const Place same{.link = fmt::format("/proc/self/fd/{}", held.get())};
+        rule_.kind >= Kind::set_xattr ? change_xattr(same, inode)
+                                      : change_status(same, file, inode);
+    }
+
+    bool create(const Place& place, std::uint32_t type) {
+        if (place.status().st_mode != 0) {
+            stop_.answer(rule_.kind == Kind::bind ? EADDRINUSE : EEXIST);
+            return false;
+        }
+        if (S_ISCHR(type) || S_ISBLK(type)) {
+            boot_.recorder.refuse("mknod() for a device", stop_.thread);
+            return false;
+        }
+        if (boot_.area_of(place) != Area::recorded) return boot_.change_other(stop_, place) >= 0;
+        const Op op{
+            .call = Call::create,
+            .inode = tree_.next_inode(),
+            .directory = boot_.inode_at(place.parent()),
+            .mode = type,
+            .name = place.name()};
+        if (!is_directory(op.directory)) return false;
+        if (!agrees(tree_.find(op.directory, op.name) == 0, place) || !boot_.admit(stop_, op))
+            return false;
+        boot_.checked(stop_.perform()); // open() can fail after it has created the file
+        return record_creation(op, place);
+    }
+
+  private:
+    // The arguments that follow the file.
+    [[nodiscard]] std::uint64_t operand(int index) const {
+        return stop_.word(std::max(rule_.file.fd, rule_.file.path) + 1 + index);
+    }
+
+    [[nodiscard]] bool is_directory(Inode inode) const {
+        return inode != 0 && tree_[inode].is_directory();
+    }
+
+    bool agrees(bool with_tree, const Place& place) {
+        if (with_tree) return true;
+        boot_.recorder.fail(
+            {Errc::unsupported, 0,
+             place.path + " changed in a way that the ptrace recorder did not see"});
+        return false;
+    }
+
+    // For an existing file. After 0, the call has been dealt with.
+    Inode recorded(const Place& place) {
+        if (boot_.area_of(place) != Area::recorded) {
+            boot_.change_other(stop_, place);
+            return 0;
+        }
+        const Inode inode = boot_.inode_of(place);
+        agrees(inode != 0 || place.status().st_mode == 0, place);
+        return inode;
+    }
+
+    bool record_creation(Op op, const Place& place) {
+        const struct stat file = place.status();
+        if (file.st_mode == 0) return false;
+        const Attributes made = attributes_of(file);
+        const std::string target = S_ISLNK(made.mode) ? link_target(AT_FDCWD, place.reach()) : "";
+        op.mode = made.mode;
+        op.uid = made.uid;
+        op.gid = made.gid;
+        op.data = target;
+        if (boot_.recorder.record(op, stop_.thread) != 0) return false;
+        boot_.unnamed.erase(file.st_ino);
+        if (op.directory == 0) boot_.unnamed[file.st_ino] = op.inode;
+        if (S_ISREG(op.mode)) boot_.stamp(boot_.reader(place, op.inode), op.inode);
+        return true;
+    }
+
+    void open_unnamed(const Place& directory) {
+        if (directory.path == "/tmp" || directory.path == "/dev/shm") return; // as tmpfile() does
+        const Op op{.call = Call::create, .inode = tree_.next_inode(), .mode = S_IFREG};
+        if (recorded(directory) == 0 || !boot_.admit(stop_, op)) return;
+        const std::int64_t fd = boot_.checked(stop_.perform()).value_or(-1);
+        if (fd >= 0) record_creation(op, place_of(stop_, static_cast<int>(fd)));
+        if (fd == -EOPNOTSUPP) lacks("O_TMPFILE");
+    }
+
+    // The program's fallback would be tested in place of what it does on ext4.
+    void lacks(const char* feature) {
+        boot_.refuse(stop_, EOPNOTSUPP, feature, "set TMPDIR to a file system that supports it");
+    }
+
+    void open() {
+        constexpr std::uint64_t resolve_in_root = 0x10;
+        int flags = rule_.flags < 0 ? O_WRONLY | O_CREAT | O_TRUNC : stop_.flags();
+        bool in_root = false;
+        if (stop_.is(SYS_openat2)) {
+            const auto how = stop_.value_at<std::array<std::uint64_t, 3>>(stop_.word(2));
+            if (!how) return stop_.answer(EFAULT);
+            flags = static_cast<int>((*how)[0]);
+            in_root = ((*how)[2] & resolve_in_root) != 0;
+        }
+        const auto has = [flags](int bits) { return (flags & bits) == bits; };
+        if (has(O_PATH)) return;
+        const bool writes = (flags & (O_ACCMODE | O_TRUNC)) != 0;
+        const Place place = place_of(
+            stop_, {rule_.file.fd, rule_.file.path, !has(O_NOFOLLOW) && !has(O_CREAT | O_EXCL)},
+            in_root);
+        const struct stat file = place.status();
+        if (place.error == 0 && has(O_CREAT) && (file.st_mode == 0 || has(O_EXCL))) {
+            create(place, S_IFREG);
+        } else if (file.st_mode == 0) {
+            if (writes || has(O_CREAT)) stop_.answer(place.error != 0 ? place.error : ENOENT);
+        } else if (has(O_TMPFILE)) {
+            open_unnamed(place);
+        } else if (S_ISDIR(file.st_mode) || S_ISLNK(file.st_mode) || has(O_DIRECTORY)) {
+            return; // it can only fail or read
+        } else if (const Area area = boot_.area_of(place); area != Area::recorded) {
+            if (writes &&
+                (area == Area::host ? !is_harmless(stop_, place, file) : S_ISREG(file.st_mode)))
+                boot_.change_other(stop_, place);
+        } else if (const Inode inode = S_ISREG(file.st_mode) ? recorded(place) : 0; inode != 0) {
+            if (writes) boot_.written.insert(inode);
+            if (const int error = boot_.recorder.open_call(inode, stop_.thread); error != 0)
+                return stop_.answer(error);
+            if (has(O_TRUNC)) truncate(place, inode, 0);
+        }
+    }
+
+    void truncate(const Place& place, Inode inode, std::uint64_t size) {
+        constexpr std::uint64_t stub_bytes = 3; // SQLite leaves these of its shared memory
+        if (!S_ISREG(tree_[inode].attributes.mode) || size > INT64_MAX) return;
+        if (size > file_bytes_max) return stop_.answer(EFBIG);
+        Op op{.call = Call::truncate, .inode = inode, .length = size};
+        bool changes = size != tree_[inode].content.size();
+        if (size <= stub_bytes && size < tree_[inode].content.size()) boot_.emptied.insert(inode);
+        if (!changes) {
+            const std::vector<Extent>& reserved = tree_[inode].reserved.extents();
+            op = {
+                .call = Call::release,
+                .inode = inode,
+                .offset = whole_pages(size),
+                .length = file_bytes_max - whole_pages(size)};
+            changes = !reserved.empty() && reserved.back().end() > op.offset;
+        }
+        if (changes && !boot_.admit(stop_, op)) return;
+        const int file = boot_.reader(place, inode);
+        struct stat now {};
+        if (boot_.checked(stop_.perform()).value_or(0) < 0 || ::fstat(file, &now) != 0 ||
+            static_cast<std::uint64_t>(now.st_size) != size) {
+            return;
+        }
+        boot_.recorder.touch(inode);
+        if (changes) boot_.recorder.record(op, stop_.thread);
+        boot_.note_attributes(stop_, now, inode);
+        boot_.stamp(file, inode);
+    }
+
+    // The call replaces or removes the file with the number `before`, or 0, at `place`.
+    void change_name(const Op& op, const Place& place, ino_t before) {
+        if (!boot_.admit(stop_, op)) return;
+        const std::optional<std::int64_t> result = boot_.checked(stop_.perform());
+        if (result ? *result == 0 : place.status().st_ino != before)
+            boot_.recorder.record(op, stop_.thread);
+    }
+
+    void unlink(const Place& place, const struct stat& file, Inode inode) {
+        const bool wants_directory =
+            (stop_.flags() & AT_REMOVEDIR) != 0 || rule_.kind == Kind::rmdir;
+        if (inode == root_inode) return stop_.answer(EBUSY);
+        if (wants_directory != is_directory(inode))
+            return stop_.answer(wants_directory ? ENOTDIR : EISDIR);
+        if (!tree_[inode].entries.empty()) return stop_.answer(ENOTEMPTY);
+        boot_.unnamed[file.st_ino] = inode;
+        change_name(
+            {.call = Call::unlink,
+             .inode = inode,
+             .directory = boot_.inode_at(place.parent()),
+             .name = place.name()},
+            place, file.st_ino);
+    }
+
+    // The recorded tree is a file system of its own, as under FUSE. A hard link to a file of the
+    // host would make that writable.
+    void move(const Place& from, const struct stat& file) {
+        const bool links = rule_.kind == Kind::link;
+        const Place to = place_of(stop_, rule_.target);
+        if (to.error != 0) return stop_.answer(to.error);
+        const struct stat replaced = to.status();
+        if (replaced.st_mode != 0 && (links || (stop_.flags() & RENAME_NOREPLACE) != 0))
+            return stop_.answer(EEXIST);
+        const Area source = boot_.area_of(from);
+        const Area target = boot_.area_of(to);
+        if ((source == Area::recorded) != (target == Area::recorded)) return stop_.answer(EXDEV);
+        if (source != Area::recorded) {
+            boot_.change_other(
+                stop_,
+                source == Area::host || (source == Area::work && target != Area::host) ? from : to);
+            return;
+        }
+        const Inode inode = recorded(from);
+        const Inode other = boot_.inode_of(to);
+        const Inode directory = boot_.inode_at(to.parent());
+        if (inode == root_inode || other == root_inode) return stop_.answer(EBUSY);
+        if (inode == 0 || !is_directory(directory)) return stop_.answer(ENOENT);
+        if (!agrees((other == 0) == (replaced.st_mode == 0), to)) return;
+        if (links)
+            return change_name(
+                {.call = Call::link, .inode = inode, .directory = directory, .name = to.name()}, to,
+                0);
+        if ((stop_.flags() & RENAME_WHITEOUT) != 0)
+            return boot_.recorder.refuse("renameat2() with RENAME_WHITEOUT", stop_.thread);
+        const bool exchanges = (stop_.flags() & RENAME_EXCHANGE) != 0;
+        if (other == inode) return stop_.answer(0);
+        if (exchanges && other == 0) return stop_.answer(ENOENT);
+        if (!exchanges && other != 0 && !tree_[other].entries.empty())
+            return stop_.answer(S_ISDIR(file.st_mode) ? ENOTEMPTY : EISDIR);
+        if (other != 0) boot_.unnamed[replaced.st_ino] = other;
+        change_name(
+            {.call = exchanges ? Call::exchange : Call::rename,
+             .inode = inode,
+             .other = other,
+             .directory = boot_.inode_at(from.parent()),
+             .to_directory = directory,
+             .name = from.name(),
+             .to_name = to.name()},
+            to, replaced.st_ino);
+    }
+
+    void change_status(const Place& place, const struct stat& old, Inode inode) {
+        struct stat wanted = old;
+        const auto first = static_cast<std::uint32_t>(operand(0));
+        const auto second = static_cast<std::uint32_t>(operand(1));
+        if (rule_.kind == Kind::chmod) wanted.st_mode = (old.st_mode & S_IFMT) | (first & 07777U);
+        if (rule_.kind == Kind::chown && first != UINT32_MAX) wanted.st_uid = first;
+        if (rule_.kind == Kind::chown && second != UINT32_MAX) wanted.st_gid = second;
+        const bool times = rule_.kind == Kind::set_time;
+        const Attributes next = attributes_of(wanted);
+        const Op op{
+            .call = times ? Call::set_time : Call::chmod,
+            .inode = inode,
+            .mode = next.mode,
+            .uid = next.uid,
+            .gid = next.gid};
+        const bool changes = times || wanted.st_mode != old.st_mode ||
+                             wanted.st_uid != old.st_uid || wanted.st_gid != old.st_gid;
+        if ((changes && !boot_.admit(stop_, op)) || stop_.perform().value_or(0) != 0) return;
+        const struct stat now = place.status();
+        if (!times) return boot_.note_attributes(stop_, now, inode);
+        boot_.recorder.record(
+            {.call = Call::set_time,
+             .inode = inode,
+             .offset = static_cast<std::uint64_t>(ns_of(now.st_atim)),
+             .time_ns = ns_of(now.st_mtim)},
+            stop_.thread);
+    }
+
+    void change_xattr(const Place& place, Inode inode) {
+        constexpr std::uint64_t value_bytes_max = 65536;
+        const bool sets = rule_.kind == Kind::set_xattr;
+        if (sets && operand(2) > value_bytes_max) return stop_.answer(E2BIG);
+        const std::optional<std::string> name = stop_.text_at(operand(0));
+        std::string value(sets ? operand(2) : 0, '\0');
+        if (!name || stop_.read(operand(1), value.data(), value.size()) != value.size())
+            return stop_.answer(EFAULT);
+        if (!is_attribute_name(*name)) return stop_.answer(EOPNOTSUPP);
+        if (sets && is_acl(*name) && !mode_of_acl(*name, value)) {
+            boot_.recorder.decline("setxattr() for an ACL");
+            boot_.recorder.differs(Difference::acl);
+            return stop_.answer(EOPNOTSUPP);
+        }
+        if (is_acl(*name)) {
+            boot_.record_stores();
+            stop_.perform();
+            return boot_.note_attributes(stop_, place.status(), inode);
+        }
+        if (!sets && !tree_[inode].attributes.extended.contains(*name))
+            return stop_.answer(ENODATA);
+        const Op op{
+            .call = sets ? Call::set_xattr : Call::remove_xattr,
+            .inode = inode,
+            .name = *name,
+            .data = value};
+        if (!boot_.admit(stop_, op)) return;
+        const std::int64_t result = stop_.perform().value_or(0);
+        if (result == 0) boot_.recorder.record(op, stop_.thread);
+        if (result == -EOPNOTSUPP) lacks("an extended attribute");
+    }
+
+    // Many of these change a file or a device through a descriptor that is only for reading.
+    void ioctl(const Place& place, const struct stat& file) {
+        constexpr std::uint32_t clone = _IOW(0x94, 9, int);
+        constexpr std::uint32_t clone_range = _IOC(_IOC_WRITE, 0x94, 13, 32);
+        constexpr std::uint32_t fiemap = _IOC(_IOC_READ | _IOC_WRITE, 'f', 11, 32);
+        const auto command = static_cast<std::uint32_t>(operand(0));
+        if (_IOC_DIR(command) == _IOC_READ || command == fiemap || is_harmless(stop_, place, file))
+            return;
+        const Area area = boot_.area_of(place);
+        if (area == Area::free) return;
+        const unsigned type = _IOC_TYPE(command);
+        if (area != Area::recorded) {
+            boot_.change_other(stop_, place);
+        } else if (command == clone || command == clone_range) {
+            boot_.recorder.decline("ioctl(FICLONE) for a reflink");
+            stop_.answer(EOPNOTSUPP);
+        } else if (type == 'f' || type == 'X' || type == 0x94 || type == 0xf5) {
+            boot_.recorder.refuse(fmt::format("ioctl({:#x})", command), stop_.thread);
+        } else {
+            stop_.answer(ENOTTY);
+        }
+    }
+
+    Boot& boot_;
+    Stop& stop_;
+    const Rule& rule_ = *stop_.rule;
+    const Tree& tree_ = boot_.tree;
+};
+
+} // namespace
+
+void handle_name_call(Boot& boot, Stop& stop) {
+    NameCall(boot, stop).handle();
+}
+
+bool create_file(Boot& boot, Stop& stop, const Place& place, std::uint32_t type) {
+    return NameCall(boot, stop).create(place, type);
+}
+
+} // namespace promtact::posix::traced

@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <charconv>
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <climits>
+#include <fmt/format.h>
+
+#include "places_internal.hpp"
+
+namespace promtact::posix::traced {
+
+bool lies_in(std::string_view path, std::string_view directory) {
+    return path.starts_with(directory) &&
+           (path.size() == directory.size() || path[directory.size()] == '/' || directory == "/");
+}
+
+std::string link_target(int directory, const char* path) {
+    std::array<char, PATH_MAX> text; // NOLINT: filled by readlinkat()
+    const ssize_t got = ::readlinkat(directory, path, text.data(), text.size());
+    return {text.data(), got < 0 ? 0 : static_cast<std::size_t>(got)};
+}
+
+struct stat Place::status() const {
+    struct stat found {};
+    ::fstatat(AT_FDCWD, reach(), &found, link.empty() ? AT_SYMLINK_NOFOLLOW : 0);
+    return found;
+}
+
+Place place_of(Stop& stop, int fd) {
+    Place place{
+        .link = fd == AT_FDCWD ? fmt::format("/proc/{}/cwd", stop.thread)
+                               : fmt::format("/proc/{}/fd/{}", stop.thread, fd)};
+    place.path = link_target(AT_FDCWD, place.link.c_str());
+    if (!place.path.empty()) return place;
+    if (errno != ENOENT) stop.hidden = true;
+    return {EBADF};
+}
+
+// The kernel cannot do this for us: /dev/stdout and /proc/self would lead to our own process.
+Place place_of(Stop& stop, int fd, std::string path, bool follows, bool in_root) {
+    constexpr int links_max = 40;
+    if (path.size() >= PATH_MAX) return {ENAMETOOLONG};
+    Place start = path.starts_with('/') && !in_root ? Place{.path = "/"} : place_of(stop, fd);
+    if (start.error != 0 || path.empty()) return start;
+    if (!start.path.starts_with('/')) return {ENOTDIR};
+    std::string at = start.path == "/" ? "" : start.path;
+    const std::string root = in_root ? at : "";
+    for (int links = 0; !path.erase(0, path.find_first_not_of('/')).empty();) {
+        std::string name = path.substr(0, path.find('/'));
+        const bool last = path.erase(0, name.size()).find_first_not_of('/') == std::string::npos;
+        if (name.size() > NAME_MAX) return {ENAMETOOLONG};
+        if (name == ".." && at != root) at.erase(at.rfind('/'));
+        if (name == "." || name == "..") continue;
+        if (at == "/proc" && (name == "self" || name == "thread-self"))
+            name = std::to_string(stop.thread);
+        const std::string next = at + "/" + name;
+        if (next.size() >= PATH_MAX) stop.hidden = true;
+        const std::string target = link_target(AT_FDCWD, next.c_str());
+        if (target.empty() && errno != EINVAL && (!last || errno != ENOENT)) return {errno};
+        if (target.empty() || (last && !follows)) {
+            at = next;
+            continue;
+        }
+        if (last && lies_in(at, "/proc") && at.ends_with("/fd")) return {0, target, next};
+        if (++links > links_max) return {ELOOP};
+        if (target.starts_with('/')) at = root;
+        path.insert(0, target);
+    }
+    return {0, at.empty() ? "/" : at};
+}
+
+Place place_of(Stop& stop, const FileArgument& file, bool in_root) {
+    const Kind kind = stop.rule->kind;
+    const int fd = file.fd < 0 ? AT_FDCWD : stop.integer(file.fd);
+    if (file.path < 0 || (kind == Kind::set_time && stop.word(file.path) == 0))
+        return place_of(stop, fd);
+    const std::optional<std::string> path = stop.text_at(stop.word(file.path));
+    if (!path) return {EFAULT};
+    const bool of_attributes = kind >= Kind::chmod;
+    const int flags = of_attributes || (kind == Kind::link && file.path <= 1) ? stop.flags() : 0;
+    if (path->empty() && (flags & AT_EMPTY_PATH) == 0) return {ENOENT};
+    const bool follows = (file.follows && (flags & AT_SYMLINK_NOFOLLOW) == 0) ||
+                         (flags & AT_SYMLINK_FOLLOW) != 0 ||
+                         ((of_attributes || kind == Kind::open) && path->ends_with('/'));
+    return place_of(stop, fd, *path, follows, in_root);
+}
+
+FdInfo::FdInfo(int thread, int fd) : text_(256, '\n') {
+    const std::string path = fmt::format("/proc/{}/fdinfo/{}", thread, fd);
+    const UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+    if (::read(file.get(), &text_[1], text_.size() - 1) < 0) text_.clear();
+}
+
+std::optional<std::int64_t> FdInfo::field(std::string_view name, int base) const {
+    const std::string label = fmt::format("\n{}:\t", name);
+    const std::size_t at = text_.find(label);
+    if (at == std::string::npos) return std::nullopt;
+    std::int64_t value = 0;
+    std::from_chars(&text_[at + label.size()], &text_[text_.size()], value, base);
+    return value;
+}
+
+} // namespace promtact::posix::traced
