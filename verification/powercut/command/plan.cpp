@@ -269,11 +269,11 @@ Result<void> set_field(Plan& plan, std::string_view name, std::string_view text)
         return error ? Result<void>(invalid("must name a directory or an image")) : Result<void>{};
     }
     if (name == "recorder") {
-if (text != "fuse" && text != "ptrace") return invalid("must be fuse or ptrace");
-plan.recorder = text == "fuse" ? Recorder::fuse : Recorder::ptrace;
-return {};
-}
-if (name == "ignore") return add_ignored(plan, text);
+        if (text != "fuse" && text != "ptrace") return invalid("must be fuse or ptrace");
+        plan.recorder = text == "fuse" ? Recorder::fuse : Recorder::ptrace;
+        return {};
+    }
+    if (name == "ignore") return add_ignored(plan, text);
     if (name == "fs" || name == "fileSystem") return set_file_systems(plan, text);
     if (name == "seed") return set_within<Number>(plan.seed, parse_seed(text), 0, UINT64_MAX, "");
     if (name == "cuts")

@@ -3,8 +3,6 @@
 #include <memory>
 
 #include <sys/stat.h>
-
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include <promtact/sandbox/rootless.hpp>
@@ -67,9 +65,11 @@ class Recheck {
         const std::string disk = rig_ ? "the saved disk" : "the saved state";
         if (!outcome.failed()) return Observation{Seen::accepted, disk + " was accepted"};
         if (!moved_.empty()) {
-report.warnings.push_back(moved_ + " names the directory of the first run, but {data} has another path now. If that is the failure, use the same recorder, user and TMPDIR");
-}
-std::string where = " on " + disk;
+            report.warnings.push_back(
+                moved_ + " names the directory of the first run, but {data} has another path now. "
+                         "If that is the failure, use the same recorder, user and TMPDIR");
+        }
+        std::string where = " on " + disk;
         if (rig_ && !plan_.checker.empty()) {
             report.failure = {
                 .run = saved_.run,
@@ -104,7 +104,7 @@ std::string where = " on " + disk;
             PROMTACT_TRY_ASSIGN(
                 Station station, Station::create(plan_, session_.options, session_.ledger));
             if (!plan_.checker.empty()) moved_ = move_state(disk, station.backend().work());
-trial_ = std::make_unique<ModelTrial>(
+            trial_ = std::make_unique<ModelTrial>(
                 station_.emplace(std::move(station)), disk, saved_.outside);
             return {};
         }
@@ -141,7 +141,7 @@ trial_ = std::make_unique<ModelTrial>(
     const SavedCase& saved_;
     std::optional<Station> station_{};
     std::optional<Rig> rig_{};
-std::string moved_{};
+    std::string moved_{};
     std::unique_ptr<Trial> trial_{};
 };
 

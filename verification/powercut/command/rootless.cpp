@@ -25,7 +25,8 @@ bool lacks_namespaces() {
     const long flags = CLONE_NEWNS | CLONE_NEWPID | (::geteuid() == 0 ? 0 : CLONE_NEWUSER);
     const auto child = static_cast<pid_t>(::syscall(SYS_clone, flags, 0L, 0L, 0L, 0L));
     if (child == 0) {
-        const bool mounted = ::mount(nullptr, "/proc", nullptr, MS_PRIVATE, nullptr) == 0 &&
+        const bool mounted =
+            ::mount(nullptr, "/proc", nullptr, MS_PRIVATE, nullptr) == 0 &&
             ::mount("proc", "/proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC, nullptr) == 0;
         ::syscall(SYS_exit_group, mounted ? 0 : 1);
     }
@@ -42,25 +43,29 @@ std::string use_model_alone(Plan& plan, const std::string& needed) {
     plan.file_systems.clear();
     plan.confirm.clear();
     if (!expects_real) return "";
-    return "this is the verdict of the POSIX model alone; confirmation on a real file system needs " + needed;
+    return "this is the verdict of the POSIX model alone; confirmation on a real file system "
+           "needs " +
+           needed;
 }
 
 } // namespace
 
 Result<std::string> adapt_to_user(Plan& plan, bool chosen) {
     const bool real = !plan.file_systems.empty();
-const bool needs_real = real && (chosen || plan.states == 0U);
-const bool traceable = !needs_real && plan.root.empty() && plan.volumes.empty();
-const bool has_disks = real && powercut::check_host(plan.file_systems[0]);
-if (!plan.recorder && traceable && (::geteuid() == 0 || !has_disks) && (!UniqueFd(::open("/dev/fuse", O_RDWR | O_CLOEXEC)) || lacks_namespaces())) {
-plan.recorder = Recorder::ptrace;
-}
-if (plan.recorder == Recorder::ptrace) return traceable ? use_model_alone(plan, "root and FUSE") : "";
-if (::geteuid() == 0) return std::string();
+    const bool needs_real = real && (chosen || plan.states == 0U);
+    const bool traceable = !needs_real && plan.root.empty() && plan.volumes.empty();
+    const bool has_disks = real && powercut::check_host(plan.file_systems[0]);
+    if (!plan.recorder && traceable && (::geteuid() == 0 || !has_disks) &&
+        (!UniqueFd(::open("/dev/fuse", O_RDWR | O_CLOEXEC)) || lacks_namespaces())) {
+        plan.recorder = Recorder::ptrace;
+    }
+    if (plan.recorder == Recorder::ptrace)
+        return traceable ? use_model_alone(plan, "root and FUSE") : "";
+    if (::geteuid() == 0) return std::string();
     if (plan.root.empty()) PROMTACT_TRY(check_plan(plan)); // an image may supply the command
-    if (has_disks) return std::string(); // through capabilities
-if (needs_real) {
-return Error{
+    if (has_disks) return std::string();                   // through capabilities
+    if (needs_real) {
+        return Error{
             Errc::denied, 0,
             "a power cut on " + std::string(to_string(plan.file_systems[0])) +
                 " needs root; the model (--fs posix) does not"};

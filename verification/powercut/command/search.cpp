@@ -40,9 +40,9 @@ class Search {
             report_.causes.clear();
         }
         for (const Station& station : stations_) {
-const Result<void> fair = station.conclude(report_, session_.evidence);
-if (!fair) ending = fair;
-}
+            const Result<void> fair = station.conclude(report_, session_.evidence);
+            if (!fair) ending = fair;
+        }
         return ending;
     }
 
@@ -54,7 +54,8 @@ if (!fair) ending = fair;
         options_.progress(0, "recording");
         const std::uint64_t jobs =
             plan_.jobs > 0 ? plan_.jobs : std::min<std::uint64_t>(default_jobs(), 256);
-        while (stations_.empty() || (stations_.size() < jobs && stations_[0].backend().abilities().parallel)) {
+        while (stations_.empty() ||
+               (stations_.size() < jobs && stations_[0].backend().abilities().parallel)) {
             PROMTACT_TRY_ASSIGN(Station station, Station::create(plan_, options_, subject_.ledger));
             stations_.push_back(std::move(station));
         }

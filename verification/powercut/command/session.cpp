@@ -30,10 +30,15 @@ void name_commands(const Plan& plan, Report& report) {
 
 Result<void> prepare_host(const Plan& plan) {
     PROMTACT_TRY(check_plan(plan));
-if (plan.recorder == Recorder::ptrace) {
-if (plan.file_systems.empty() && plan.confirm.empty() && plan.root.empty() && plan.volumes.empty()) return {};
-return Error{Errc::invalid_argument, 0, "--recorder ptrace has only the model: it takes no real file system, --root or --volumes"};
-}
+    if (plan.recorder == Recorder::ptrace) {
+        if (plan.file_systems.empty() && plan.confirm.empty() && plan.root.empty() &&
+            plan.volumes.empty())
+            return {};
+        return Error{
+            Errc::invalid_argument, 0,
+            "--recorder ptrace has only the model: it takes no real file system, --root or "
+            "--volumes"};
+    }
     for (const powercut::FileSystem kind : plan.file_systems)
         PROMTACT_TRY(powercut::check_host(kind));
     if (plan.posix) PROMTACT_TRY(posix::check_host());

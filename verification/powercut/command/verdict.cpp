@@ -74,7 +74,8 @@ HazardRow row_for(const Plan& plan, Hazard hazard, const Report& report, const E
     }
     add_causes(plan, hazard, report, row);
     if (row.status == Status::failed || row.checks == 0) return row;
-if (evidence.need_page_faults.contains(hazard)) row.reason = "only the FUSE recorder can make a page of a mapping fail";
+    if (evidence.need_page_faults.contains(hazard))
+        row.reason = "only the FUSE recorder can make a page of a mapping fail";
     if (tally.abandoned) row.reason = "another failure ended the search";
     if (tally.needs_store_order || evidence.need_store_order.contains(hazard))
         row.reason = "it depends on the order of stores to a mapping, which is not recorded";

@@ -50,8 +50,8 @@ struct Evidence {
     Tallies tallies{};
     /// Those that can leave a rejected state, unless the stores to a mapping had another order.
     std::set<Hazard> need_store_order{};
-/// Those with an error for a page of a mapping, which the recorder could not inject.
-std::set<Hazard> need_page_faults{};
+    /// Those with an error for a page of a mapping, which the recorder could not inject.
+    std::set<Hazard> need_page_faults{};
 };
 
 /// The report with its verdict, its reason and its rows. Requires: the cause that counts most is

@@ -39,7 +39,8 @@ class Backend {
     /// Null if the commands cannot write to the host's paths.
     [[nodiscard]] virtual Outside* overlay() const = 0;
 
-    virtual Result<void> boot(posix::Image start, const sandbox::Layer& outside, posix::RecordOptions options) = 0;
+    virtual Result<void>
+    boot(posix::Image start, const sandbox::Layer& outside, posix::RecordOptions options) = 0;
     /// Returns the exit code, or nothing if the command was stopped.
     virtual Result<std::optional<int>> execute(const Execution& execution) = 0;
     virtual Result<posix::Recording> shut_down(OutsideHistory& outside) = 0;

@@ -30,49 +30,53 @@ Result<void> forget_closed_sockets() {
     return {};
 }
 
-
 class FuseBackend final : public Backend {
   public:
-    FuseBackend(const Plan& plan, netns::Fabric fabric, posix::Mount mount, BootImage base, UniqueFd files)
-        : plan_(plan), fabric_(std::move(fabric)), mount_(std::move(mount)), base_(std::move(base)), files_(std::move(files)) {}
+    FuseBackend(
+        const Plan& plan, netns::Fabric fabric, posix::Mount mount, BootImage base, UniqueFd files)
+        : plan_(plan), fabric_(std::move(fabric)), mount_(std::move(mount)), base_(std::move(base)),
+          files_(std::move(files)) {}
 
     Abilities abilities() const override { return {}; }
     std::filesystem::path work() const override { return work_directory; }
-    std::filesystem::path files() const override { return "/proc/self/fd/" + std::to_string(files_.get()); }
+    std::filesystem::path files() const override {
+        return "/proc/self/fd/" + std::to_string(files_.get());
+    }
     Outside* overlay() const override { return base_.outside.get(); }
 
-    Result<void> boot(posix::Image start, const sandbox::Layer& outside, posix::RecordOptions options) override {
+    Result<void>
+    boot(posix::Image start, const sandbox::Layer& outside, posix::RecordOptions options) override {
         options.before_operation = [files = std::weak_ptr(base_.outside)](std::uint64_t index) {
-        if (const auto alive = files.lock()) alive->before_operation(index);
-    };
-    mount_.begin(std::move(start), options);
-    PROMTACT_TRY_ASSIGN(machine_, base_.boot(plan_, fabric_, outside));
-    return {};
-}
-
+            if (const auto alive = files.lock()) alive->before_operation(index);
+        };
+        mount_.begin(std::move(start), options);
+        PROMTACT_TRY_ASSIGN(machine_, base_.boot(plan_, fabric_, outside));
+        return {};
+    }
 
     Result<std::optional<int>> execute(const Execution& execution) override {
         const Role role = execution.start.role;
         PROMTACT_ASSERT(machine_.has_value());
-    PROMTACT_TRY_ASSIGN(
-        PreparedCommand prepared,
-        prepare_command(plan_, execution.start, files(), *machine_, base_));
-    process::Options& options = prepared.options;
-    if (role == Role::writer) options.out = mount_.output();
-    if (role == Role::command && plan_.test) mount_.await_test();
-    options.environment.insert(options.environment.end(), execution.environment.begin(), execution.environment.end());
-    options.namespaces = {fabric_.host(1).fd()};
-    // The host's HTTP proxy is unreachable from here.
-    options.environment.insert(options.environment.end(), {"no_proxy=*", "NO_PROXY=*"});
-    base_.outside->start(role == Role::checker);
-    sandbox::Launch sandbox;
-    const Result<void> started = sandbox.start(options, [&] {
-        int error = prepared.enter();
-        if (error == 0) error = mount_.watch_syncs();
-        return error != 0 ? error : prepared.exec();
-    });
-    if (!started) return prepared.explain(started.error());
-    PROMTACT_TRY(mount_.attach());
+        PROMTACT_TRY_ASSIGN(
+            PreparedCommand prepared,
+            prepare_command(plan_, execution.start, files(), *machine_, base_));
+        process::Options& options = prepared.options;
+        if (role == Role::writer) options.out = mount_.output();
+        if (role == Role::command && plan_.test) mount_.await_test();
+        options.environment.insert(
+            options.environment.end(), execution.environment.begin(), execution.environment.end());
+        options.namespaces = {fabric_.host(1).fd()};
+        // The host's HTTP proxy is unreachable from here.
+        options.environment.insert(options.environment.end(), {"no_proxy=*", "NO_PROXY=*"});
+        base_.outside->start(role == Role::checker);
+        sandbox::Launch sandbox;
+        const Result<void> started = sandbox.start(options, [&] {
+            int error = prepared.enter();
+            if (error == 0) error = mount_.watch_syncs();
+            return error != 0 ? error : prepared.exec();
+        });
+        if (!started) return prepared.explain(started.error());
+        PROMTACT_TRY(mount_.attach());
         std::optional<int> code;
         constexpr std::chrono::milliseconds tick(2);
         while (!code && !execution.stop())
@@ -97,7 +101,9 @@ class FuseBackend final : public Backend {
         return {};
     }
 
-    std::chrono::steady_clock::time_point now() const override { return base_.outside->now() - stack_delay(); }
+    std::chrono::steady_clock::time_point now() const override {
+        return base_.outside->now() - stack_delay();
+    }
     posix::Status status() const override { return mount_.status(); }
     std::chrono::nanoseconds stack_delay() const override { return mount_.stack_delay(); }
     std::set<posix::Difference> differences() const override { return mount_.differences(); }
@@ -134,6 +140,5 @@ Result<std::unique_ptr<Backend>> fuse_backend(const Plan& plan, OutsideLedger& l
             plan, std::move(fabric), std::move(mount), std::move(base), std::move(files)));
     });
 }
-
 
 } // namespace promtact::durability

@@ -23,7 +23,8 @@ class PtraceBackend final : public Backend {
     std::filesystem::path files() const override { return work(); }
     Outside* overlay() const override { return nullptr; }
 
-    Result<void> boot(posix::Image start, const sandbox::Layer& outside, posix::RecordOptions options) override {
+    Result<void>
+    boot(posix::Image start, const sandbox::Layer& outside, posix::RecordOptions options) override {
         PROMTACT_ASSERT(options.stepped_stores == 0);
         options.before_operation = [this](std::uint64_t index) {
             next_point_ = std::min(next_point_, index); // the recorder may have joined two writes
@@ -39,27 +40,33 @@ class PtraceBackend final : public Backend {
 
     Result<std::optional<int>> execute(const Execution& execution) override {
         role_ = execution.start.role;
-        PROMTACT_TRY_ASSIGN(process::Options options, command_options(plan_, execution.start, files(), work()));
+        PROMTACT_TRY_ASSIGN(
+            process::Options options, command_options(plan_, execution.start, files(), work()));
         if (role_ == Role::writer) options.out = disk_.output();
         if (role_ == Role::command && plan_.test) disk_.await_test();
         std::vector<std::string>& variables = options.environment;
-        variables.insert(variables.end(), execution.environment.begin(), execution.environment.end());
+        variables.insert(
+            variables.end(), execution.environment.begin(), execution.environment.end());
         for (const std::string& variable : environment_) {
             const std::string name = variable.substr(0, variable.find('=') + 1);
             const auto sets = [&](const std::string& one) { return one.starts_with(name); };
             if (std::ranges::none_of(variables, sets)) variables.push_back(variable);
         }
         const std::uint64_t lines_before = status().lines;
-        PROMTACT_TRY_ASSIGN(const posix::TracedRun run, disk_.run(options, execution.notes_reads, execution.stop));
+        PROMTACT_TRY_ASSIGN(
+            const posix::TracedRun run, disk_.run(options, execution.notes_reads, execution.stop));
         scan();
         if (run.missed_error && !status().fault_fired) unobserved_.insert(error_hazard_);
         const bool checks = role_ == Role::checker;
-        const bool succeeded = role_ == Role::writer ? run.code.value_or(0) == 0 && status().lines > lines_before : run.code == 0;
+        const bool succeeded = role_ == Role::writer
+                                   ? run.code.value_or(0) == 0 && status().lines > lines_before
+                                   : run.code == 0;
         const Result<void> noted = refusals_.note(run.refused, succeeded);
         // A checker may reject an unused disk, so its next run decides.
         if (!checks || !execution.start.lines.empty()) {
             if (!noted) error_ = noted.error();
-            if (succeeded && (checks || (plan_.checker.empty() && role_ == Role::command && status().operations > 0))) {
+            if (succeeded && (checks || (plan_.checker.empty() && role_ == Role::command &&
+                                         status().operations > 0))) {
                 refusals_.note_accepted();
             }
         }
@@ -84,8 +91,10 @@ class PtraceBackend final : public Backend {
         if (written_.empty()) return {};
         report.outside_files.assign(written_.begin(), written_.end());
         report.warnings.push_back(
-            "the program wrote to its private $HOME or $TMPDIR, where a cut loses nothing and a missing sync cannot show: " +
-            summary_of(report.outside_files) + ". The host's files were not changed. To test them, put them in the test directory");
+            "the program wrote to its private $HOME or $TMPDIR, where a cut loses nothing and a "
+            "missing sync cannot show: " +
+            summary_of(report.outside_files) +
+            ". The host's files were not changed. To test them, put them in the test directory");
         return {};
     }
 
@@ -105,7 +114,8 @@ class PtraceBackend final : public Backend {
         const posix::PrivateChanges changes = disk_.take_private_changes();
         if (changes == posix::PrivateChanges::none || scan_error_) return;
         const auto began = std::chrono::steady_clock::now();
-        const auto changed = workspace_.scan(changes == posix::PrivateChanges::by_stores,
+        const auto changed = workspace_.scan(
+            changes == posix::PrivateChanges::by_stores,
             plan_.memory_bytes - std::min(plan_.memory_bytes, history_.layers.bytes()));
         if (!changed) {
             scan_error_ = changed.error();
@@ -144,7 +154,8 @@ Result<std::unique_ptr<Backend>> ptrace_backend(const Plan& plan) {
     }
     PROMTACT_TRY_ASSIGN(Workspace workspace, Workspace::create());
     PROMTACT_TRY_ASSIGN(auto disk, posix::TracedDirectory::create(workspace.path(), shared));
-    return std::unique_ptr<Backend>(std::make_unique<PtraceBackend>(plan, std::move(workspace), std::move(disk)));
+    return std::unique_ptr<Backend>(
+        std::make_unique<PtraceBackend>(plan, std::move(workspace), std::move(disk)));
 }
 
 } // namespace promtact::durability

@@ -8,7 +8,10 @@ namespace promtact::durability {
 namespace {
 
 Error error_for(const posix::RefusedCall& call) {
-    return {Errc::unsupported, 0, "the ptrace recorder refused " + call.what + ", so the program was not tested; " + call.remedy};
+    return {
+        Errc::unsupported, 0,
+        "the ptrace recorder refused " + call.what + ", so the program was not tested; " +
+            call.remedy};
 }
 
 } // namespace
@@ -16,7 +19,8 @@ Error error_for(const posix::RefusedCall& call) {
 Result<void> Refusals::note(const std::vector<posix::RefusedCall>& calls, bool succeeded) {
     Result<void> result;
     for (const posix::RefusedCall& call : calls) {
-        Entry& entry = entries_.try_emplace(posix::path_pattern(call.what), Entry{call}).first->second;
+        Entry& entry =
+            entries_.try_emplace(posix::path_pattern(call.what), Entry{call}).first->second;
         if (succeeded) entry.shown = std::max(entry.shown, Shown::tolerated);
         if (entry.shown == Shown::nothing) result = error_for(call); // the last is the likeliest
     }

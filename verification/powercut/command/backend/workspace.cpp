@@ -40,7 +40,8 @@ std::string content_of(const std::string& path, const struct stat& status) {
 
 } // namespace
 
-Workspace::Workspace(std::string path, UniqueFd lock) : path_(std::move(path)), lock_(std::move(lock)) {
+Workspace::Workspace(std::string path, UniqueFd lock)
+    : path_(std::move(path)), lock_(std::move(lock)) {
     std::error_code ignored;
     home_ = std::filesystem::canonical(inherited("HOME"), ignored);
     if (home_.size() <= 1 || home_ == "/tmp") home_ = "/home";
@@ -57,7 +58,8 @@ Result<Workspace> Workspace::create() {
     if (shell_word(parent.native()) != parent.native()) parent = "/tmp"; // {data} is not quoted
     parent = std::filesystem::weakly_canonical(parent, ignored);
     for (int number = 1; number <= runs_max; ++number) {
-        const std::string path = parent / fmt::format("promtact-powercut-{}-{}", ::geteuid(), number);
+        const std::string path =
+            parent / fmt::format("promtact-powercut-{}-{}", ::geteuid(), number);
         if (::mkdir(path.c_str(), S_IRWXU) != 0 && errno != EEXIST)
             return Error::from_errno(errno, "create " + path + " (TMPDIR chooses another place)");
         UniqueFd lock(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
@@ -68,8 +70,8 @@ Result<Workspace> Workspace::create() {
             return Error::from_errno(errno, "lock " + path + " (TMPDIR chooses another place)");
         }
         // Its previous run may just have removed it. One that others can read is not ours.
-        if (::fstat(lock.get(), &status) != 0 || status.st_uid != ::geteuid() || (status.st_mode & 066U) != 0 ||
-            status.st_ino != sandbox::link_status(path).st_ino) {
+        if (::fstat(lock.get(), &status) != 0 || status.st_uid != ::geteuid() ||
+            (status.st_mode & 066U) != 0 || status.st_ino != sandbox::link_status(path).st_ino) {
             continue;
         }
         ::fchmod(lock.get(), S_IRWXU);
@@ -91,15 +93,24 @@ std::vector<std::string> Workspace::environment() const {
         // LeakSanitizer needs ptrace for itself.
         "LSAN_OPTIONS=" + inherited("LSAN_OPTIONS") + ":detect_leaks=0"};
     using Variable = std::pair<const char*, const char*>;
-    for (const auto& [name, place] : {Variable{"XDG_CACHE_HOME", ".cache"}, {"XDG_CONFIG_HOME", ".config"},
-          {"XDG_DATA_HOME", ".local/share"}, {"XDG_STATE_HOME", ".local/state"}}) {
-        if (!inherited(name).empty()) all.push_back(fmt::format("{}={}/home/{}", name, path_, place));
+    for (const auto& [name, place] :
+         {Variable{"XDG_CACHE_HOME", ".cache"},
+          {"XDG_CONFIG_HOME", ".config"},
+          {"XDG_DATA_HOME", ".local/share"},
+          {"XDG_STATE_HOME", ".local/state"}}) {
+        if (!inherited(name).empty())
+            all.push_back(fmt::format("{}={}/home/{}", name, path_, place));
     }
     // Toolchains and packages stay readable where the user has installed them.
-    for (const auto& [name, place] : {Variable{"PYTHONUSERBASE", ".local"}, {"CARGO_HOME", ".cargo"},
-          {"RUSTUP_HOME", ".rustup"}, {"GOPATH", "go"}, {"GOCACHE", ".cache/go-build"}}) {
+    for (const auto& [name, place] :
+         {Variable{"PYTHONUSERBASE", ".local"},
+          {"CARGO_HOME", ".cargo"},
+          {"RUSTUP_HOME", ".rustup"},
+          {"GOPATH", "go"},
+          {"GOCACHE", ".cache/go-build"}}) {
         const std::string real = home_ + "/" + place;
-        if (inherited(name).empty() && file_kind(real) == FileKind::directory) all.push_back(name + ("=" + real));
+        if (inherited(name).empty() && file_kind(real) == FileKind::directory)
+            all.push_back(name + ("=" + real));
     }
     return all;
 }
@@ -119,7 +130,9 @@ Result<void> Workspace::show(const sandbox::Layer& layer) {
     for (const auto& [key, file] : layer) {
         const bool at_home = sandbox::is_within(key, home_);
         if (!at_home && !sandbox::is_within(key, "/tmp")) {
-            return Error{Errc::unsupported, 0, "the saved failure includes " + key + ", which only the FUSE recorder can show"};
+            return Error{
+                Errc::unsupported, 0,
+                "the saved failure includes " + key + ", which only the FUSE recorder can show"};
         }
         const std::filesystem::path path = at_home ? "/home" + key.substr(home_.size()) : key;
         std::filesystem::path above;
@@ -135,7 +148,9 @@ Result<void> Workspace::show(const sandbox::Layer& layer) {
     return {};
 }
 
-Result<void> Workspace::read(const std::string& real, const std::string& key, sandbox::Layer& found, std::uint64_t& bytes_left) const {
+Result<void> Workspace::read(
+    const std::string& real, const std::string& key, sandbox::Layer& found,
+    std::uint64_t& bytes_left) const {
     if (!S_ISDIR(sandbox::link_status(real).st_mode)) return {};
     for (const std::string& name : list_directory(real).value_or({})) {
         const std::string path = real + "/" + name;
@@ -147,14 +162,19 @@ Result<void> Workspace::read(const std::string& real, const std::string& key, sa
         if (S_ISDIR(own.mode)) PROMTACT_TRY(read(path, inner, found, bytes_left));
         if (!S_ISREG(own.mode) && !S_ISLNK(own.mode)) continue;
         const auto size = static_cast<std::uint64_t>(status.st_size);
-        if (size > bytes_left) return Error{Errc::out_of_range, 0, "the files in $HOME and $TMPDIR reached the memory limit"};
+        if (size > bytes_left)
+            return Error{
+                Errc::out_of_range, 0, "the files in $HOME and $TMPDIR reached the memory limit"};
         bytes_left -= size;
         if (S_ISREG(own.mode)) file.modified_ns = sandbox::nanoseconds_of(status.st_mtim);
         const auto old = layer_.find(inner);
-        const bool same = old != layer_.end() && S_ISREG(own.mode) && old->second.modified_ns == file.modified_ns &&
-            old->second.bytes().size() == size && sandbox::nanoseconds_of(status.st_ctim) < settled_ns_;
+        const bool same = old != layer_.end() && S_ISREG(own.mode) &&
+                          old->second.modified_ns == file.modified_ns &&
+                          old->second.bytes().size() == size &&
+                          sandbox::nanoseconds_of(status.st_ctim) < settled_ns_;
         // Shared with the earlier layers.
-        file.content = same ? old->second.content : std::make_shared<const std::string>(content_of(path, status));
+        file.content = same ? old->second.content
+                            : std::make_shared<const std::string>(content_of(path, status));
     }
     return {};
 }

@@ -32,13 +32,15 @@ class Workspace {
 
   private:
     Workspace(std::string path, UniqueFd lock);
-    Result<void> read(const std::string& real, const std::string& key, sandbox::Layer& found, std::uint64_t& bytes_left) const;
+    Result<void> read(
+        const std::string& real, const std::string& key, sandbox::Layer& found,
+        std::uint64_t& bytes_left) const;
 
     std::string path_;
     UniqueFd lock_;
     std::string home_; // in a layer
     sandbox::Layer layer_{};
-    bool fresh_ = false; // nothing has changed since show()
+    bool fresh_ = false;          // nothing has changed since show()
     std::int64_t settled_ns_ = 0; // layer_ has every file that last changed before this time
 };
 

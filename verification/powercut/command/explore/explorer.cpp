@@ -97,11 +97,12 @@ Result<void> Explorer::add_stepped_runs(Station& station, Report& report) {
     for (const std::optional<Scenario>* base : {&first_.scenario, &first_.reopening}) {
         if (!*base || std::ranges::none_of((*base)->model.recording().ops, &posix::Op::mapped))
             continue;
-if (!station.backend().abilities().steps_stores) {
-for (const Hazard hazard : including(Hazard::kill))
-tallies_[row_of(hazard)].needs_store_order |= stores_may_matter((*base)->model, first_);
-continue;
-}
+        if (!station.backend().abilities().steps_stores) {
+            for (const Hazard hazard : including(Hazard::kill))
+                tallies_[row_of(hazard)].needs_store_order |=
+                    stores_may_matter((*base)->model, first_);
+            continue;
+        }
         PROMTACT_TRY_ASSIGN(
             auto run,
             record_fault(station, subject_, first_, {.base = &**base, .stepped_stores = stores}));

@@ -242,7 +242,8 @@ record_fault(Station& station, const Subject& subject, const FirstRun& first, Fa
         subject.restarts && (kill || plan.io_errors.value_or(true)) && call != posix::Call::sync;
     if (outcome && restarts && backend.status().fault_fired) {
         backend.add(posix::Call::kill, {});
-        outcome = station.write(base.run + 1, base.earlier_lines + backend.lines(), few_lines(plan));
+        outcome =
+            station.write(base.run + 1, base.earlier_lines + backend.lines(), few_lines(plan));
     }
     PROMTACT_TRY_ASSIGN(posix::Recording recording, station.shut_down());
     if (!outcome) return outcome.error();

@@ -92,10 +92,10 @@ void skip_shell(process::Options& options) {
 }
 
 // Paths survive a runner that captures output and closes descriptors.
-std::vector<std::string> variables_of_test(Role role, const std::string& work) { const std::string disk = work + "/disk";
+std::vector<std::string> variables_of_test(Role role, const std::string& work) {
+    const std::string disk = work + "/disk";
     if (role != Role::command) {
-        return {
-            "PROMTACT_DATA=" + disk + "/data", "PROMTACT_ACKED=" + work + "/acks"};
+        return {"PROMTACT_DATA=" + disk + "/data", "PROMTACT_ACKED=" + work + "/acks"};
     }
     return {
         "TMPDIR=" + disk + "/tmp", "PROMTACT_READY=" + disk + "/ready",
@@ -186,15 +186,17 @@ BootImage::boot(const Plan& plan, const netns::Fabric& fabric, const sandbox::La
     return start();
 }
 
-Result<process::Options> command_options(const Plan& plan, const Start& start, const std::filesystem::path& files, const std::filesystem::path& work) {
-const Command& command = command_of(plan, start.role);
+Result<process::Options> command_options(
+    const Plan& plan, const Start& start, const std::filesystem::path& files,
+    const std::filesystem::path& work) {
+    const Command& command = command_of(plan, start.role);
     const std::filesystem::path acks = files / "acks";
     const std::filesystem::path log = files / (name_of(start.role) + ".log");
     ::unlink(acks.c_str());
-const UniqueFd lines(::open(acks.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644));
-if (!lines) return Error::from_errno(errno, "create " + acks.string());
-PROMTACT_TRY(write_all(lines.get(), bytes_of(start.lines), acks.native()));
-::fchmod(lines.get(), 0644);
+    const UniqueFd lines(::open(acks.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644));
+    if (!lines) return Error::from_errno(errno, "create " + acks.string());
+    PROMTACT_TRY(write_all(lines.get(), bytes_of(start.lines), acks.native()));
+    ::fchmod(lines.get(), 0644);
     ::unlink(log.c_str());
     const bool in_data = starts_in_data(plan, command);
     const std::filesystem::path data =
@@ -221,12 +223,14 @@ PROMTACT_TRY(write_all(lines.get(), bytes_of(start.lines), acks.native()));
 Result<PreparedCommand> prepare_command(
     const Plan& plan, const Start& start, const std::filesystem::path& files,
     const chaos::Machine& machine, const BootImage& base) {
-    PROMTACT_TRY_ASSIGN(process::Options options, command_options(plan, start, files, work_directory));
-std::filesystem::path directory = options.directory;
-machine.place(options);
+    PROMTACT_TRY_ASSIGN(
+        process::Options options, command_options(plan, start, files, work_directory));
+    std::filesystem::path directory = options.directory;
+    machine.place(options);
     options.directory.clear(); // it may exist only on the machine, which changes to it
     if (!base.root) return PreparedCommand{std::move(options), nullptr, shares_of(plan)};
-    if (!starts_in_data(plan, command_of(plan, start.role))) directory = sandbox::root_scenario_directory;
+    if (!starts_in_data(plan, command_of(plan, start.role)))
+        directory = sandbox::root_scenario_directory;
     if (plan.as_image && (start.role == Role::writer || start.role == Role::command))
         directory = base.root->image.working_directory;
     auto rooted =

@@ -83,7 +83,9 @@ struct PreparedCommand {
 
 /// Writes {acks} and removes the previous log. `files` is how the caller reaches the directory
 /// that the command sees as `work`.
-Result<process::Options> command_options(const Plan& plan, const Start& start, const std::filesystem::path& files, const std::filesystem::path& work);
+Result<process::Options> command_options(
+    const Plan& plan, const Start& start, const std::filesystem::path& files,
+    const std::filesystem::path& work);
 /// The same, on a machine.
 Result<PreparedCommand> prepare_command(
     const Plan& plan, const Start& start, const std::filesystem::path& files,

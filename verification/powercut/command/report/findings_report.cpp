@@ -391,8 +391,9 @@ std::string to_html(const Report& report) {
     html += "<table>";
     for (const Hazard hazard : all_hazards)
         html += row_html(to_string(hazard), row_text(report.hazards[row_of(hazard)]));
-    if (report.recorder) html += row_html("Recorder", report.recorder == Recorder::fuse ? "fuse" : "ptrace");
-for (const auto& [role, command] : report.commands)
+    if (report.recorder)
+        html += row_html("Recorder", report.recorder == Recorder::fuse ? "fuse" : "ptrace");
+    for (const auto& [role, command] : report.commands)
         html += row_html(role, command);
     if (report.failure) html += row_html("Replay", replay_command(report.failure->directory));
     html += "</table>";

@@ -207,7 +207,7 @@ std::string to_text(const Report& report) {
     std::string text = hazards_text(report) +
                        (report.states ? states_text(*report.states, !report.causes.empty()) : "");
     if (report.recorder == Recorder::ptrace) text += "recorder      ptrace\n";
-if (report.replayed_cuts > 0) {
+    if (report.replayed_cuts > 0) {
         text +=
             fmt::format("replayed      {} cuts just after rare operations\n", report.replayed_cuts);
     }
@@ -231,8 +231,9 @@ std::string to_json(const Report& report) {
     json.field("schema", "promtact.powercut/1");
     json.field("verdict", to_string(report.verdict));
     json.field("reason", report.reason);
-    if (report.recorder) json.field("recorder", report.recorder == Recorder::fuse ? "fuse" : "ptrace");
-write_hazards(json, report);
+    if (report.recorder)
+        json.field("recorder", report.recorder == Recorder::fuse ? "fuse" : "ptrace");
+    write_hazards(json, report);
     json.field_bool("control_caught", report.control_caught);
     json.field("cuts", report.cuts);
     json.object("cuts_by_moment");

@@ -37,10 +37,12 @@ class FirstRunner {
   public:
     FirstRunner(Station& station, Subject& subject, FirstRun& first, Report& report)
         : station_(station), subject_(subject), plan_(subject.plan), first_(first),
-          report_(report) { station_.notes_reads = true; }
-FirstRunner(const FirstRunner&) = delete;
-FirstRunner& operator=(const FirstRunner&) = delete;
-~FirstRunner() { station_.notes_reads = false; }
+          report_(report) {
+        station_.notes_reads = true;
+    }
+    FirstRunner(const FirstRunner&) = delete;
+    FirstRunner& operator=(const FirstRunner&) = delete;
+    ~FirstRunner() { station_.notes_reads = false; }
 
     Step prepare() {
         PROMTACT_TRY(set_up());
@@ -62,7 +64,7 @@ FirstRunner& operator=(const FirstRunner&) = delete;
         end_ = model.image({settled_});
         lines_ = model.lines(model.size());
         if (!preview || !first_.stopped) PROMTACT_TRY(find_discarded_files());
-if (plan_.test) return controls_of_test();
+        if (plan_.test) return controls_of_test();
         if (subject_.runs_once() && same_files(start_.tree, end_.tree))
             return Observation{Seen::nothing_to_test, "the command changed no file below {data}"};
         if (plan_.checker.empty()) return use_built_in_check(model.recording());
@@ -109,25 +111,27 @@ if (plan_.test) return controls_of_test();
     }
 
     // The end of the run cannot show this, because a program may remove such a file when it closes.
-Result<void> find_discarded_files() {
-    const Scenario& scenario = *first_.scenario;
-    posix::Index point = scenario.model.size();
-    if (station_.backend().abilities().steps_stores || plan_.checker.empty()) return {};
-    while (point > 0 && !scenario.model.op(point - 1).mapped)
-        --point;
-    if (point == 0) return {};
-    ModelTrial trial(station_, scenario.model.image({point}), scenario.outside.layers.at(point));
-    PROMTACT_TRY(trial.run_checker(scenario.run, scenario.lines(point)));
-    const posix::Recording& recovery = trial.first->recording;
-    for (const posix::Op& op : recovery.ops) {
-        const bool drops = op.call == posix::Call::unlink || op.call == posix::Call::truncate;
-        if (drops && recovery.start.tree.contains(op.inode) && !recovery.read.contains(op.inode))
-            first_.discarded.insert(recovery.start.tree.path_of(op.inode));
+    Result<void> find_discarded_files() {
+        const Scenario& scenario = *first_.scenario;
+        posix::Index point = scenario.model.size();
+        if (station_.backend().abilities().steps_stores || plan_.checker.empty()) return {};
+        while (point > 0 && !scenario.model.op(point - 1).mapped)
+            --point;
+        if (point == 0) return {};
+        ModelTrial trial(
+            station_, scenario.model.image({point}), scenario.outside.layers.at(point));
+        PROMTACT_TRY(trial.run_checker(scenario.run, scenario.lines(point)));
+        const posix::Recording& recovery = trial.first->recording;
+        for (const posix::Op& op : recovery.ops) {
+            const bool drops = op.call == posix::Call::unlink || op.call == posix::Call::truncate;
+            if (drops && recovery.start.tree.contains(op.inode) &&
+                !recovery.read.contains(op.inode))
+                first_.discarded.insert(recovery.start.tree.path_of(op.inode));
+        }
+        return {};
     }
-    return {};
-}
 
-Step use_built_in_check(const posix::Recording& recording) {
+    Step use_built_in_check(const posix::Recording& recording) {
         OldOrNew& files =
             subject_.files.emplace(OldOrNew{.old = start_, .fresh = end_, .ignored = plan_.ignore});
         files.find_roles(recording);

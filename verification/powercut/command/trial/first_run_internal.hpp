@@ -19,10 +19,10 @@ struct FirstRun {
     bool stopped = false;                // it had not ended by then
     bool said_done = false;              // a test marked the start of its clean-up
     std::vector<Observation> doubts{};   // controls that did not hold
-    bool sound = true;             // the checker accepts the end, or else the last acknowledgement
-    std::optional<Lead> lead{};    // the program fails although nothing was lost
-    std::set<std::string> discarded{}; // mapped files that the checker empties unread
-std::set<posix::Inode> read{}; // by the checker, at the end of the recording
+    bool sound = true;          // the checker accepts the end, or else the last acknowledgement
+    std::optional<Lead> lead{}; // the program fails although nothing was lost
+    std::set<std::string> discarded{};     // mapped files that the checker empties unread
+    std::set<posix::Inode> read{};         // by the checker, at the end of the recording
     std::chrono::microseconds check_cpu{}; // of that check
 };
 

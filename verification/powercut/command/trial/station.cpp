@@ -27,8 +27,10 @@ Station::Station(const Plan& plan, const RunOptions& options, std::unique_ptr<Ba
 
 Result<Station>
 Station::create(const Plan& plan, const RunOptions& options, OutsideLedger& ledger) {
-    PROMTACT_TRY_ASSIGN(auto backend, plan.recorder == Recorder::ptrace ? ptrace_backend(plan) : fuse_backend(plan, ledger));
-return Station(plan, options, std::move(backend));
+    PROMTACT_TRY_ASSIGN(
+        auto backend,
+        plan.recorder == Recorder::ptrace ? ptrace_backend(plan) : fuse_backend(plan, ledger));
+    return Station(plan, options, std::move(backend));
 }
 
 std::filesystem::path Station::log(Role role) const {
@@ -44,7 +46,7 @@ Result<void> Station::boot(
 }
 
 Result<void> Station::conclude(Report& report, Evidence& evidence) const {
-const auto warn = [&](const std::string& warning) {
+    const auto warn = [&](const std::string& warning) {
         if (std::ranges::count(report.warnings, warning) == 0) report.warnings.push_back(warning);
     };
     for (const posix::Difference difference : backend_->differences())
@@ -53,17 +55,19 @@ const auto warn = [&](const std::string& warning) {
         warn("after an I/O error, the writer neither went on nor exited in time; what it would "
              "have done later was not tested");
     }
-return backend_->conclude(report, evidence);
+    return backend_->conclude(report, evidence);
 }
 
 Result<Outcome> Station::execute(
     Role role, std::uint64_t run, std::string_view lines, const std::function<bool()>& stop) {
     Outcome outcome{.role = role};
     const auto over = [&] { return backend_->status().ended || stop() || options_.interrupted(); };
-PROMTACT_TRY_ASSIGN(outcome.code, backend_->execute({{role, run, lines}, environment, notes_reads, over}));
-if (options_.interrupted()) {
-if (Outside* overlay = backend_->overlay()) static_cast<void>(overlay->files()); // for the ledger
-return Error{Errc::cancelled, 0, "interrupted"};
+    PROMTACT_TRY_ASSIGN(
+        outcome.code, backend_->execute({{role, run, lines}, environment, notes_reads, over}));
+    if (options_.interrupted()) {
+        if (Outside* overlay = backend_->overlay())
+            static_cast<void>(overlay->files()); // for the ledger
+        return Error{Errc::cancelled, 0, "interrupted"};
     }
     if (outcome.code.value_or(0) != 0) {
         outcome.symptom =
@@ -127,7 +131,8 @@ Result<Outcome> Station::write(
         return now - *since >= (done ? goal.least : most + backend_->stack_delay() - delay_before);
     };
     PROMTACT_TRY_ASSIGN(Outcome outcome, execute(Role::writer, run, lines, stop));
-    static_cast<void>(backend_->lines()); // status() does not count those that are still in the pipe
+    static_cast<void>(
+        backend_->lines()); // status() does not count those that are still in the pipe
     const posix::Status status = backend_->status();
     if (awaits_reaction && !outcome.code && !status.ended) ++silent_runs_;
     if (!outcome.code && status.lines == start.lines && status.fault_fired == start.fault_fired)

@@ -61,10 +61,10 @@ class Station {
     /// What belongs to the recording that shut_down() has returned.
     OutsideHistory take_outside() { return std::move(outside_); }
     /// As Backend::conclude(), with a warning for each difference from a real file system.
-Result<void> conclude(Report& report, Evidence& evidence) const;
-[[nodiscard]] Backend& backend() const noexcept { return *backend_; }
+    Result<void> conclude(Report& report, Evidence& evidence) const;
+    [[nodiscard]] Backend& backend() const noexcept { return *backend_; }
 
-/// Runs the setup, the checker or the command until it ends, or the timeout. Like write(), it
+    /// Runs the setup, the checker or the command until it ends, or the timeout. Like write(), it
     /// returns `cancelled` after an interrupt.
     Result<Outcome> run(Role role, std::uint64_t run, std::string_view lines = {});
     /// Runs the writer. A held sync ends it at once; after a failed one, `enough` counts anew.
@@ -76,19 +76,17 @@ Result<void> conclude(Report& report, Evidence& evidence) const;
 
     std::chrono::nanoseconds timeout;
     std::vector<std::string> environment{}; // further variables for the commands
-bool notes_reads = false; // see Execution
+    bool notes_reads = false;               // see Execution
 
   private:
-    Station(
-        const Plan& plan, const RunOptions& options, std::unique_ptr<Backend> backend);
-Result<Outcome> execute(
+    Station(const Plan& plan, const RunOptions& options, std::unique_ptr<Backend> backend);
+    Result<Outcome> execute(
         Role role, std::uint64_t run, std::string_view lines, const std::function<bool()>& stop);
-    
 
     const Plan& plan_;
     const RunOptions& options_;
     std::unique_ptr<Backend> backend_;
-OutsideHistory outside_{};
+    OutsideHistory outside_{};
     std::uint64_t silent_runs_ = 0; // whose writer neither printed nor exited after an error
 };
 

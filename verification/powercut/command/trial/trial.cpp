@@ -40,7 +40,8 @@ Result<Outcome> ModelTrial::run_checker(std::uint64_t run, const std::string& li
     PROMTACT_TRY(station_.boot(disk_, outside_));
     PROMTACT_TRY_ASSIGN(Outcome outcome, station_.run(Role::checker, run, lines));
     PROMTACT_TRY_ASSIGN(posix::Recording recording, station_.shut_down());
-    if (Outside* overlay = station_.backend().overlay(); overlay != nullptr && outcome.code) overlay->offer_sample([this] { return files(); }, lines, run);
+    if (Outside* overlay = station_.backend().overlay(); overlay != nullptr && outcome.code)
+        overlay->offer_sample([this] { return files(); }, lines, run);
     if (!first) first = {outcome, std::move(recording), station_.take_outside()};
     return outcome;
 }

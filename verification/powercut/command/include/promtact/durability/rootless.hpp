@@ -11,10 +11,10 @@
 namespace promtact::durability {
 
 /// Without FUSE or namespaces, it chooses the ptrace recorder and the model, if the plan allows.
-/// With them, it does nothing for root. Otherwise it limits the plan to the model, continues in a new process as
-/// sandbox::become_rootless() does, and returns a warning for the report. `chosen`: the user has
-/// named the plan's file systems. Errors: denied for a chosen real file system; denied or
-/// unsupported, naming what the host lacks; those of check_plan().
+/// With them, it does nothing for root. Otherwise it limits the plan to the model, continues in a
+/// new process as sandbox::become_rootless() does, and returns a warning for the report. `chosen`:
+/// the user has named the plan's file systems. Errors: denied for a chosen real file system; denied
+/// or unsupported, naming what the host lacks; those of check_plan().
 Result<std::string> adapt_to_user(Plan& plan, bool chosen);
 
 } // namespace promtact::durability

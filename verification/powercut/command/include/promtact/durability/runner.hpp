@@ -98,7 +98,7 @@ struct Report {
     std::vector<std::string> new_entries{}; // that Plan::write_accept added
     /// Words of a command that failed without a crash, each with what was probably meant.
     std::vector<std::pair<std::string, std::string>> corrections{};
-std::optional<Recorder> recorder{}; // if one was used
+    std::optional<Recorder> recorder{}; // if one was used
 };
 
 /// The caller's side of a run.

@@ -1,0 +1,293 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright the Promtact authors
+"""The ptrace recorder. Usage: ptrace_test.py PROMTACT
+
+The test runs in namespaces of its own, so a guard that fails reaches only what it has created."""
+
+import ctypes
+import json
+import os
+import pathlib
+import select
+import shutil
+import signal
+import socket
+import subprocess
+import sys
+import time
+
+HERE = pathlib.Path(__file__).resolve().parent
+sys.path.insert(0, str(HERE.parents[1] / "chaos/tests"))
+from script_fixture import PROMTACT, Case, main  # noqa: E402
+
+USER = 54322
+PYTHON = ("/usr/bin/python3", "-IS")
+SAVE = "echo new >t && sync t && mv t f && sync ."
+ONCE = ("--survives", "power-cut")
+# Each argument must raise an error.
+ATTEMPTS = """import ctypes, fcntl, os, resource, signal, sys
+from socket import *
+def c(name, *arguments):
+    if getattr(ctypes.CDLL(None), name)(*arguments) == -1: raise OSError()
+for attempt in sys.argv[1:]:
+    try: exec(attempt)
+    except OSError: continue
+    open('allowed: ' + attempt.replace('/', '|'), 'w').write('unsynced')
+""" + f"os.system('{SAVE}')"
+
+
+class Traced(Case):
+    def setUp(self):
+        super().setUp()
+        for name in ("tmp", "host", "."):
+            (self.home / name).mkdir(exist_ok=True)
+            os.chown(self.home / name, USER, USER)
+        self.host = self.home / "host"
+
+    def launch(self, *words, user=USER, before=()):
+        with open(PROMTACT, "rb") as program:  # the user may not be able to reach its directory
+            process = subprocess.Popen(
+                [*before, f"/proc/self/fd/{program.fileno()}", "powercut", "--recorder", "ptrace",
+                 *words], pass_fds=[program.fileno()], cwd=self.home, user=user, group=user,
+                text=True, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+                env={**os.environ, "PATH": "/usr/bin:/bin", "TMPDIR": f"{self.home}/tmp",
+                     "HOME": str(self.host)})
+        self.addCleanup(process.kill)
+        return process
+
+    def expect(self, code, *words, says="", **options):
+        process = self.launch(*words, **options)
+        output, errors = process.communicate(timeout=300)
+        self.assertEqual(process.returncode, code, output + errors)
+        self.assertRegex(output + errors, says)
+        self.assertEqual(os.listdir(self.home / "tmp"), [])
+        return output
+
+    def wait_for(self, condition):
+        deadline = time.monotonic() + 120
+        while not condition():
+            self.assertLess(time.monotonic(), deadline)
+            time.sleep(0.01)
+
+    def without(self, call):
+        source = HERE.parent / "subjects/testdata/without_call.c"
+        subprocess.run(["cc", f"-DCALL=SYS_{call}", "-o", self.home / call, source], check=True)
+        return [self.home / call]
+
+
+class Recording(Traced):
+    def test_every_way_to_write_and_to_sync(self):
+        names = ("sync syncfs dup append dsync rwf inherited passed copied sent spliced exec "
+                 "unlinked allocated openat2 mapped tmpfile").split()
+        script = shutil.copy(HERE / "testdata/file_calls.py", self.home)
+        setup = f"echo new >source; for f in {' '.join(names)}; do echo old >$f; done"
+        subprocess.run(f"{setup}; {' '.join(PYTHON)} {script} broken", shell=True, cwd=self.host,
+                       check=True)
+        # It logs what differs from that run after the command's success, and rejects only the
+        # control, which has lost even the new name.
+        checker = (f"read ended || exit 0; grep -q old tmpfile && exit 1; "
+                   f"diff -qr . {self.host} >>{self.home}/lost; true")
+        for variant, lost in (("broken", names), ("correct", [])):
+            (self.home / "lost").write_text("")
+            os.chown(self.home / "lost", USER, USER)
+            self.expect(1, *ONCE, "--states", "300", "--share", "lost", "--setup", setup,
+                        "--checker", checker, "--", *PYTHON, script, variant,
+                        says="vacuous: not tested: power-cut, because .* stores to a mapping")
+            lines = (self.home / "lost").read_text().splitlines()
+            self.assertEqual({line.split()[1][2:] for line in lines}, set(lost))
+
+    def test_seeded_calls_of_threads_under_signals_end_in_the_recorded_tree(self):
+        program = pathlib.Path(PROMTACT).parents[1] / "verification/powercut/posix"
+        program = shutil.copy(program / "posix_seeded_calls", self.home)
+        for seed in (0, 2, 4):
+            self.expect(0, *ONCE, "--setup", f"{program} {seed}", "--", "sh", "-c", SAVE)
+        self.expect(77, "--", program, "1", says="Linux AIO .* needs the FUSE recorder")
+
+    def test_a_change_that_no_traced_call_made_is_unsupported(self):
+        for name, text in (("f", "odd\n"), ("f", "longer\n"), ("g", "")):
+            go = self.home / "go"
+            process = self.launch("--setup", "echo old >f", "--", "sh", "-c",
+                                  f"sleep .03; : >ready; until [ -e {go} ]; do sleep .01; done")
+            data = self.home / f"tmp/promtact-powercut-{USER}-1/disk/data"
+            self.wait_for((data / "ready").exists)
+            (data / name).write_text(text)
+            go.touch()
+            self.assertIn("did not see", process.communicate()[1])
+            self.assertEqual(process.returncode, 77)
+            go.unlink()
+
+    def test_what_cannot_be_traced_is_unsupported(self):
+        self.expect(77, "--", "true", says="needs ptrace", user=0, before=self.without("ptrace"))
+        ring = "import ctypes; assert ctypes.CDLL(None).syscall(425, 1, bytes(120)) > 0"
+        self.expect(77, "--", *PYTHON, "-c", ring, says="io_uring_setup.* the FUSE recorder")
+        self.expect(77, "--setup", "chown 7 .", "--", "setpriv", "--reuid", "7", "touch", "f",
+                    user=0, before=["setpriv", "--bounding-set", "-sys_ptrace"],
+                    says="run Promtact as that user")
+        self.expect(2, "--fs", "ext4", "--", "true", says="only the model")
+
+    def test_32_bit_calls_are_unsupported(self):
+        source = 'int main() { int r; asm volatile("int $0x80" : "=a"(r) : "a"(20)); }'
+        if subprocess.run("cc -xc -o old - && ./old", shell=True, input=source, text=True,
+                          cwd=self.home, capture_output=True).returncode != 0:
+            self.skipTest("needs the 32-bit calls of x86")
+        self.expect(77, "--", "./old", says="32-bit")
+
+    def test_a_process_that_is_killed_inside_its_calls(self):
+        busy = ("import os, signal\nfor n in range(40):\n if os.fork(): os.wait(); continue\n"
+                " signal.setitimer(0, .002)\n while True:\n"
+                "  os.write(os.open('a', 0o1101), b'%d' % n * 99999); os.rename('a', 'b')")
+        self.expect(0, *ONCE, "--setup", f'{" ".join(PYTHON)} -c "{busy}"', "--", "sh", "-c", SAVE)
+
+    def test_errors_are_injected(self):
+        for call, write in (("read", "cat f | cat - >t; echo new >>t"),
+                            ("close", "exec 3>t; echo new >&3; exec 3>&-"),
+                            ("write", "seq 3000 >t || true")):
+            self.expect(1, "--setup", "echo old >f", "--", "sh", "-ec",
+                        write + "; sync t; mv t f; sync .", says=f'cause .* {call}\\("')
+
+    def test_a_failure_keeps_its_home_and_links_under_either_recorder(self):
+        checker = "grep -qx -e old -e new link"
+        report = self.expect(1, "--json", *ONCE, "--checker", checker + " || exit $(cat ~/key)",
+                             "--setup", "echo 7 >~/key; echo old >f; ln -s $PWD/f link", "--",
+                             "sed", "-i", "s/old/new/", "f")
+        self.assertEqual(json.loads(report)["recorder"], "ptrace")
+        self.assertEqual(os.listdir(self.host), [])
+        case = ("--recheck", "powercut-out/failure-1")
+        self.expect(1, *case, says="exited with code 7")
+        self.finish(self.start("powercut", *case, "--json", "--checker",
+                               f"test -e link -a -e {self.host}/key"), 0, '"fuse"')
+
+    def test_sqlite_discards_its_mapped_file(self):
+        sql = "sqlite3 db 'pragma journal_mode=wal; pragma synchronous={}; {}'"
+        checker = 'n=$(sqlite3 db "select count(*) from t") && { ! read ended || [ $n = 1 ]; }'
+        for mode, code, says in (("full", 0, "pass:"), ("off", 1, "fail:")):
+            self.expect(code, *ONCE, "--states", "30", "--checker", checker, "--setup",
+                        sql.format(mode, "create table t(a)"), "--", "sh", "-c",
+                        sql.format(mode, "insert into t values(1)"), says=says)
+
+
+class Guards(Traced):
+    def refuses(self, *attempts):
+        """As root and without Landlock, nothing but the tracer is in the way."""
+        self.expect(0, *ONCE, "--", *PYTHON, "-c", ATTEMPTS, *attempts, user=0,
+                    before=self.without("landlock_create_ruleset"), says="had refused these calls")
+
+    def test_files_of_the_host(self):
+        (self.host / "d").mkdir()
+        (self.host / "f").write_text("mine")
+        os.mkfifo(self.host / "p")
+        memory = pathlib.Path("/dev/shm/mine")
+        memory.write_text("mine")
+        self.addCleanup(memory.unlink)
+        terminal = os.ttyname(os.openpty()[1])
+        paths = [self.host, *self.host.iterdir(), memory]
+        before = [path.stat().st_ctime_ns for path in paths]
+        self.refuses(*(attempt.replace("H/", f"{self.host}/") for attempt in (
+            "open('H/f', 'a')", "open('H/new', 'x')", "os.open('H/f', os.O_TRUNC)",
+            "os.open('H/p', os.O_RDWR)", "open('../../../../host/f', 'w')", "os.truncate('H/f', 0)",
+            "os.unlink('H/f')", "os.rmdir('H/d')", "os.mkdir('H/e')", "os.mkfifo('H/q')",
+            "os.symlink('f', 'H/l')", "os.rename('H/f', 'H/g')", "os.rename('H/f', 'taken')",
+            "os.rename('H/f', '../../tmp/f')", "os.link('H/f', 'l')",
+            "os.link('H/f', '../../tmp/f')",
+            "os.mknod('../../run/n'); os.rename('../../run/n', 'H/f')",
+            "os.chmod('H/f', 0)", "os.chown('H/f', 7, 7)", "os.utime('H/f')",
+            "os.setxattr('H/f', 'user.a', b'')", "os.chmod(os.open('H/f', 0), 0)",
+            "os.utime(os.open('H/f', 0))", "open('/dev/fd/%d' % os.open('H/f', 0), 'w')",
+            "os.unlink('f', dir_fd=os.open('H/', 0))", "open('/proc/self/root/H/f', 'w')",
+            "os.symlink('H/', 'out'); open('out/f', 'w')", "os.lchown('out/', 7, 7)",
+            "os.symlink('H/new', 'dangling'); open('dangling', 'w')",
+            "fcntl.ioctl(os.open('H/f', 0), 0x40086602, b'\\x40\\0\\x08\\0')",  # chattr +d
+            "socket(AF_UNIX).bind('H/s')", f"open('{memory}', 'w')", f"os.unlink('{memory}')",
+            f"open('{terminal}', 'w')")))
+        self.assertEqual([path.stat().st_ctime_ns for path in paths], before)
+
+    def test_servers_of_the_host(self):
+        tcp = socket.create_server(("127.0.0.1", 7001), reuse_port=True)
+        udp = socket.socket(type=socket.SOCK_DGRAM)
+        udp.bind(("127.0.0.1", 7002))
+        servers = [tcp, udp, *(socket.create_server(name, family=socket.AF_UNIX)
+                               for name in (f"{self.host}/s", "\0mine"))]
+        for server in servers:
+            self.addCleanup(server.close)
+        self.refuses(
+            "socket().connect(('127.0.0.1', 7001))", "socket().connect(('0.0.0.0', 7001))",
+            "socket(AF_INET6).connect(('::ffff:127.0.0.1', 7001))",
+            "socket().sendto(b'x', MSG_FASTOPEN, ('127.0.0.1', 7001))",
+            "create_server(('127.0.0.1', 7001), reuse_port=True)",
+            "socket(type=SOCK_DGRAM).sendto(b'x', ('127.0.0.1', 7002))",
+            "socket(type=SOCK_DGRAM).sendmsg([b'x'], [], 0, ('127.0.0.1', 7002))",
+            "socket(type=SOCK_DGRAM).connect(('127.0.0.1', 7002))", "socket(AF_INET, SOCK_RAW, 17)",
+            f"os.symlink('{self.host}/s', 's'); socket(AF_UNIX).connect('s')",
+            "socket(AF_UNIX).connect('\\0mine')")
+        self.expect(77, "--writer", "bash -c 'echo set >/dev/tcp/127.0.0.1/7001'", "--checker",
+                    "true", says=r"refused connect\(127.0.0.1 port 7001\)")
+        self.assertEqual(select.select(servers, [], [], 0)[0], [])
+
+    def test_processes_and_shared_memory_of_the_host(self):
+        segment = ctypes.CDLL(None).shmget(77, 4096, 0o1600)
+        self.addCleanup(ctypes.CDLL(None).shmctl, segment, 0, None)
+        other = subprocess.Popen(["sleep", "600"], start_new_session=True)
+        self.addCleanup(other.wait)
+        self.addCleanup(other.kill)
+        self.refuses(*(attempt.replace("PID", str(other.pid)) for attempt in (
+            "os.kill(PID, 9)", "os.killpg(PID, 9)", "os.kill(-1, 9)", "os.kill(os.getppid(), 9)",
+            "c('tgkill', PID, PID, 9)", "c('sigqueue', PID, 9, 0)",
+            "signal.pidfd_send_signal(os.pidfd_open(PID), 9)", "os.setpriority(0, PID, 19)",
+            "signal.pidfd_send_signal(os.open('/proc/PID', 0), 9)",
+            "resource.prlimit(PID, 0, (1, 1))", "fcntl.fcntl(0, fcntl.F_SETOWN, PID)",
+            "open('/proc/PID/oom_score_adj', 'w')", "c('shmget', 77, 0, 0)",
+            f"c('shmat', {segment}, None, 0)", f"c('shmctl', {segment}, 0, None)")))
+        self.assertIsNone(other.poll())
+
+    def test_its_own_things_work_and_are_removed(self):
+        own = f"""import ctypes, os, subprocess
+from socket import *
+for name, family in (('127.0.0.1', 0), AF_INET), ('s', AF_UNIX), ('\\0own', AF_UNIX):
+    server = create_server(name, family=family); socket(family).connect(server.getsockname())
+one, two = socket(type=SOCK_DGRAM), socket(type=SOCK_DGRAM)
+one.bind(('127.0.0.1', 0)); two.sendto(b'x', one.getsockname()); one.sendto(*one.recvfrom(1))
+child = subprocess.Popen(['sleep', '600'], start_new_session=True)
+os.killpg(child.pid, 15); child.wait()
+assert ctypes.CDLL(None).shmget(78, 4096, 0o3600) >= 0 and ctypes.CDLL(None).tmpfile()
+open('/dev/shm/own', 'x'); open('/dev/null', 'w'); open(os.ttyname(os.openpty()[1]), 'w')
+open('{self.host}/log', 'a')
+os.system('{SAVE}; mkdir -p a/b; ln -s {self.host} a/b/l; chmod 0 a/b a f; sync')
+os.system('rmdir $HOME; ln -s {self.host} $HOME')"""
+        output = self.expect(0, "--share", "host", *ONCE, "--", *PYTHON, "-c", own)
+        self.assertNotIn("refused", output)
+        self.assertEqual((os.listdir("/dev/shm"), os.listdir(self.host)), ([], ["log"]))
+        self.assertEqual(ctypes.CDLL(None).shmget(78, 0, 0), -1)
+
+    def test_a_refusal_is_never_the_programs_failure(self):
+        says = f'refused openat\\("{self.host}/x"\\).* --share {self.host}'
+        self.expect(77, "--", "sh", "-c", f"echo >{self.host}/x", says=says)
+        self.expect(77, "--states", "9", "--writer", "echo >host/x; echo >{data}/f; sync; echo k",
+                    "--checker", "! read k || test -e host/x", says=says)
+        only_in_recovery = f"if [ -e t ]; then echo >{self.host}/x || exit; fi"
+        self.expect(77, "--checker", only_in_recovery + "; ! read k || test -s f", "--",
+                    "sh", "-c", SAVE, says=says)
+
+    def test_no_daemon_outlives_the_command(self):
+        def daemons():
+            return "S" in subprocess.getoutput("grep -hs '(sleep) S' /proc/[0-9]*/stat")
+
+        for number, code in ((signal.SIGINT, 130), (signal.SIGKILL, -9)):
+            process = self.launch("--timeout", "10m", "--", "sh", "-c",
+                                  "setsid -f sleep 600; exec tail -f /dev/null")
+            self.wait_for(daemons)
+            process.send_signal(number)
+            process.communicate()
+            self.assertEqual(process.returncode, code)
+            self.wait_for(lambda: not daemons())
+        self.expect(0, *ONCE, "--", "sh", "-c", "setsid -f sleep 600; " + SAVE)
+        self.assertFalse(daemons())
+
+
+if __name__ == "__main__":
+    if os.geteuid() == 0 and os.getpid() != 1:
+        isolate = ["unshare", "-mnpif", "--kill-child", "--mount-proc", "sh", "-ec",
+                   'ip link set lo up; mount -t tmpfs test /dev/shm; exec "$@"', "sh"]
+        if subprocess.run([*isolate, "true"]).returncode != 0:
+            sys.exit(77)
+        os.execvp("unshare", [*isolate, sys.executable, "-B", __file__, PROMTACT, *sys.argv[1:]])
+    main()
