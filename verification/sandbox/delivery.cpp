@@ -1,16 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
+#include <algorithm>
 #include <array>
 #include <csignal>
 #include <cstdio>
+#include <fstream>
 
-#include <sched.h>
+#include <sys/mman.h>
 #include <sys/sendfile.h>
 #include <sys/wait.h>
 
 #include <promtact/base/atomic_file.hpp>
 #include <promtact/base/bytes.hpp>
 #include <promtact/base/error_text.hpp>
+#include <promtact/base/numbers.hpp>
 #include <promtact/base/read_file.hpp>
 #include <promtact/sandbox/delivery.hpp>
 
@@ -208,29 +211,35 @@ class Transaction {
     std::uint64_t names_ = 0;
 };
 
-// The child has our memory and takes the place of this thread, which waits. It has a session of its
-// own and blocks every signal. ThreadSanitizer cannot follow such a child.
-Result<void> run_to_completion(std::function<void()> work) {
-#if defined(__SANITIZE_THREAD__)
-    work();
-#else
-    const auto start = [](void* argument) {
-        ::setsid();
-        (*static_cast<std::function<void()>*>(argument))();
-        return 0;
-    };
-    std::vector<char> stack(8U << 20); // a thread's, because copies recurse
+// Runs `work` in a child with a session of its own that blocks every signal, and returns its words.
+// A child that shared our memory could wait for ever for a lock of malloc() after we are killed.
+Result<std::vector<std::string>>
+run_to_completion(const std::function<std::vector<std::string>()>& work) {
+    const UniqueFd answer(::memfd_create("delivery", MFD_CLOEXEC));
+    if (!answer) return Error::from_errno(errno, "create a file in memory");
     sigset_t all;
     sigset_t before;
     ::sigfillset(&all);
     ::pthread_sigmask(SIG_BLOCK, &all, &before);
-    const pid_t child = ::clone(start, stack.data() + stack.size(), CLONE_VM | CLONE_VFORK, &work);
+    const pid_t child = ::fork();
+    if (child == 0) {
+        ::setsid();
+        std::string text;
+        for (const std::string& word : work())
+            text.append(word) += '\0';
+        ::_exit(write_all(answer.get(), bytes_of(text + "end"), "the answer") ? 0 : 1);
+    }
     const int error = errno;
-    if (child > 0) ::waitpid(child, nullptr, __WALL);
+    if (child > 0) ::waitpid(child, nullptr, 0);
     ::pthread_sigmask(SIG_SETMASK, &before, nullptr);
     if (child < 0) return Error::from_errno(error, "fork");
-#endif
-    return {};
+    std::vector<std::string> words;
+    std::ifstream text(descriptor_path(answer));
+    for (std::string word; std::getline(text, word, '\0');) {
+        if (text.eof() && word == "end") return words;
+        words.push_back(word);
+    }
+    return Error{Errc::corrupt, 0, "the delivery was killed"};
 }
 
 } // namespace
@@ -245,10 +254,30 @@ Result<void> create_file(const std::filesystem::path& at, const Delivery& delive
 }
 
 Result<std::vector<std::string>> deliver(const Deliveries& changes, KeptFiles& kept) {
-    Result<std::vector<std::string>> done = Error{Errc::corrupt, 0, "the delivery was killed"};
-    PROMTACT_TRY(
-        delivering::run_to_completion([&] { done = delivering::Transaction(kept).run(changes); }));
-    return done;
+    // The answer is the new state of `kept`, the outcome, and then the paths or the error.
+    const auto work = [&] {
+        const auto done = delivering::Transaction(kept).run(changes);
+        std::vector<std::string> words{kept.directory_};
+        words.insert(words.end(), kept.for_invoker_.begin(), kept.for_invoker_.end());
+        words.insert(words.end(), {"", done ? "done" : "failed"});
+        if (done) {
+            words.insert(words.end(), done->begin(), done->end());
+        } else {
+            const Error& error = done.error();
+            words.insert(
+                words.end(), {std::to_string(static_cast<int>(error.code)),
+                              std::to_string(error.sys_errno), error.context});
+        }
+        return words;
+    };
+    PROMTACT_TRY_ASSIGN(const auto words, delivering::run_to_completion(work));
+    const auto gap = std::find(words.begin() + 1, words.end(), "");
+    PROMTACT_ASSERT(words.end() - gap >= 2);
+    kept.directory_ = words[0];
+    kept.for_invoker_.assign(words.begin() + 1, gap);
+    if (gap[1] == "done") return std::vector<std::string>(gap + 2, words.end());
+    return Error{
+        static_cast<Errc>(*parse_u64(gap[2])), static_cast<int>(*parse_u64(gap[3])), gap[4]};
 }
 
 } // namespace promtact::sandbox

@@ -36,6 +36,8 @@ class KeptFiles {
     [[nodiscard]] const std::filesystem::path& directory() const noexcept { return directory_; }
 
   private:
+    friend Result<std::vector<std::string>> deliver(const Deliveries& changes, KeptFiles& kept);
+
     Result<void> create();
 
     std::filesystem::path stem_;
