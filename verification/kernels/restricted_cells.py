@@ -91,7 +91,11 @@ def check_flags(command: str, prints: str, exits: int, known: list[str]) -> list
 def podman_powercut() -> str:
     """Podman: `powercut` with the flags that it asks for, and without each"""
     name = image()
-    flags = check_flags(f"{name} {MODEL}", SED_BUG, 1, [])
+    for user in ("0", "$(id -u):$(id -g)"):  # the ptrace recorder asks for none
+        shell(f"{PODMAN} {TOOLS} --user {user} {name} {POWERCUT} --out /tmp/out {SED}",
+              SED_BUG, 1)
+    fuse = MODEL.replace(POWERCUT, f"{POWERCUT} --recorder fuse")
+    flags = check_flags(f"{name} {fuse}", SED_BUG, 1, [])
     check_flags(f"{name} {POWERCUT} --fs ext4 --cuts 2 {SYNCED}", PASS, 0, flags)
     return "bug found; pass"
 

@@ -18,8 +18,9 @@ PASS = "^result: pass"
 
 def powercut_user() -> str:
     """`powercut` on `sed -i`, and on a correct script"""
-    shell(f"promtact {POWERCUT} {SED}", SED_BUG, 1)
-    shell(f"promtact {POWERCUT} --survives power-cut {SYNCED}", PASS)
+    for recorder in ("fuse", "ptrace"):
+        shell(f"promtact {POWERCUT} --recorder {recorder} {SED}", SED_BUG, 1)
+        shell(f"promtact {POWERCUT} --recorder {recorder} --survives power-cut {SYNCED}", PASS)
     return "bug found; pass"
 
 

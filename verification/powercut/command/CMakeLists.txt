@@ -64,6 +64,8 @@ promtact_script_test(PowercutSuites.Command KERNEL TIMEOUT 900 LABELS kernel dur
   COMMAND python3 -B verification/powercut/command/suites_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(PowercutRootless.Command KERNEL TIMEOUT 900 LABELS kernel durability
   COMMAND python3 -B verification/powercut/command/rootless_test.py "$<TARGET_FILE:promtact>")
+promtact_script_test(PowercutPtrace.Command KERNEL TIMEOUT 900 LABELS kernel durability
+  COMMAND python3 -B verification/powercut/command/ptrace_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(PowercutSql.Command KERNEL TIMEOUT 900 LABELS kernel durability
   COMMAND python3 -B verification/powercut/command/sql_workload_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(PowercutKeyValue.Command KERNEL TIMEOUT 900 LABELS kernel durability

@@ -55,7 +55,7 @@ class Traced(Case):
         self.addCleanup(process.kill)
         return process
 
-    def expect(self, code, *words, says="", **options):
+    def expect(self, code, *words, says="pass|fail", **options):
         process = self.launch(*words, **options)
         output, errors = process.communicate(timeout=300)
         self.assertEqual(process.returncode, code, output + errors)
@@ -119,7 +119,8 @@ class Recording(Traced):
     def test_what_cannot_be_traced_is_unsupported(self):
         self.expect(77, "--", "true", says="needs ptrace", user=0, before=self.without("ptrace"))
         ring = "import ctypes; assert ctypes.CDLL(None).syscall(425, 1, bytes(120)) > 0"
-        self.expect(77, "--", *PYTHON, "-c", ring, says="io_uring_setup.* the FUSE recorder")
+        self.expect(77, "--", *PYTHON, "-c", ring, says="io_uring_setup.* the FUSE recorder",
+                    user=0, before=self.without("io_uring_setup"))
         self.expect(77, "--setup", "chown 7 .", "--", "setpriv", "--reuid", "7", "touch", "f",
                     user=0, before=["setpriv", "--bounding-set", "-sys_ptrace"],
                     says="run Promtact as that user")
@@ -146,7 +147,7 @@ class Recording(Traced):
                         write + "; sync t; mv t f; sync .", says=f'cause .* {call}\\("')
 
     def test_a_failure_keeps_its_home_and_links_under_either_recorder(self):
-        checker = "grep -qx -e old -e new link"
+        checker = f"touch {self.host}/log; grep -qx -e old -e new link"
         report = self.expect(1, "--json", *ONCE, "--checker", checker + " || exit $(cat ~/key)",
                              "--setup", "echo 7 >~/key; echo old >f; ln -s $PWD/f link", "--",
                              "sed", "-i", "s/old/new/", "f")

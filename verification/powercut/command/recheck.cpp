@@ -103,6 +103,7 @@ class Recheck {
                 PROMTACT_TRY(refuse_other_users(disk.tree));
             PROMTACT_TRY_ASSIGN(
                 Station station, Station::create(plan_, session_.options, session_.ledger));
+            station.backend().load(directory_);
             if (!plan_.checker.empty()) moved_ = move_state(disk, station.backend().work());
             trial_ = std::make_unique<ModelTrial>(
                 station_.emplace(std::move(station)), disk, saved_.outside);

@@ -114,14 +114,18 @@ class Rootless(OrdinaryUser):
         for words in (("--fs", "ext4", *store(":")), ("--fs", "posix,xfs", *SED), ("-c", "p.json")):
             self.expect(self.as_user("--json", *words), 77, '"denied"', "needs root", "--fs posix")
 
-    def test_what_the_host_lacks_is_named(self) -> None:
-        self.expect(self.as_user(*SED, mode="600"), 77, "permission to open /dev/fuse")
+    def test_what_the_host_lacks_is_named_or_done_without(self) -> None:
+        fuse = ("--recorder", "fuse", *SED)
+        self.expect(self.as_user(*fuse, mode="600"), 77, "permission to open /dev/fuse")
         self.expect(self.as_user("--writer", "true", mode="600"), 2, "give a writer and a checker")
         masked = "for p in $(findmnt -nlt proc -o TARGET); do mount -t tmpfs test $p/fs || :; done"
-        self.expect(self.as_user(*SED, more=masked), 77, "unprivileged user namespaces", "/proc")
+        self.expect(self.as_user(*fuse, more=masked), 77, "unprivileged user namespaces", "/proc")
         ubuntu = ("; mount -t tmpfs test /proc/sys/kernel;"
                   "echo 1 >/proc/sys/kernel/apparmor_restrict_unprivileged_userns")
-        self.expect(self.as_user(*SED, more=masked + ubuntu), 77, "AppArmor restricts them")
+        self.expect(self.as_user(*fuse, more=masked + ubuntu), 77, "AppArmor restricts them")
+        for lack in ({"mode": "600"}, {"more": masked},
+                     {"become": "setpriv --bounding-set -sys_admin"}):
+            self.expect(self.as_user(*SED, **lack), 1, "recorder      ptrace", ALONE)
 
     def test_saved_files_of_other_users_are_denied(self) -> None:
         self.finish(self.start("powercut", "--fs", "posix", "--confirm", "none", "--setup",

@@ -37,6 +37,11 @@ if(NOT PROMTACT_SANITIZE)
   promtact_script_test(PowercutSubjects.Generated KERNEL LABELS kernel durability TIMEOUT 900
     COMMAND python3 -B verification/powercut/subjects/generated_test.py "$<TARGET_FILE:promtact>" 0 1 4
             --twin-states 60)
+  set(recorders python3 -B verification/powercut/subjects/recorders_test.py "$<TARGET_FILE:promtact>")
+  promtact_script_test(PowercutRecorders.AgreeOnTwoStores KERNEL LABELS kernel durability TIMEOUT 900
+    COMMAND ${recorders} 13 1 --states 60)
+  promtact_script_test(PowercutRecorders.AgreeOnSixtyStores KERNEL LABELS slow durability TIMEOUT 3600
+    COMMAND ${recorders} 0 30)
   set(truth python3 -B verification/powercut/subjects/kernel_truth_test.py "$<TARGET_FILE:promtact>")
   promtact_script_test(PowercutTruth.AFewSeeds KERNEL LABELS kernel durability TIMEOUT 900
     COMMAND ${truth} 0 3 4 --runs 10 --states 60)

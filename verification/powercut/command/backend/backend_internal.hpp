@@ -39,14 +39,20 @@ class Backend {
     /// Null if the commands cannot write to the host's paths.
     [[nodiscard]] virtual Outside* overlay() const = 0;
 
-    virtual Result<void>
-    boot(posix::Image start, const sandbox::Layer& outside, posix::RecordOptions options) = 0;
+    /// See Station::boot().
+    virtual Result<void> boot(
+        posix::Image start, const sandbox::Layer& outside, posix::RecordOptions options,
+        bool quiet_outside) = 0;
     /// Returns the exit code, or nothing if the command was stopped.
     virtual Result<std::optional<int>> execute(const Execution& execution) = 0;
     virtual Result<posix::Recording> shut_down(OutsideHistory& outside) = 0;
     /// Adds what the commands have met in all recordings, and what could not be observed.
     /// Errors: unsupported, if the verdict may be the backend's doing
     virtual Result<void> conclude(Report& report, Evidence& evidence) const = 0;
+
+    /// What a recheck of the failure in this directory needs to know from the search.
+    virtual Result<void> save(const std::filesystem::path& /*directory*/) const { return {}; }
+    virtual void load(const std::filesystem::path& /*directory*/) {}
 
     /// A clock for timeouts, which leaves out the time spent on stacks and on the files outside.
     [[nodiscard]] virtual std::chrono::steady_clock::time_point now() const = 0;

@@ -44,10 +44,14 @@ class FuseBackend final : public Backend {
     }
     Outside* overlay() const override { return base_.outside.get(); }
 
-    Result<void>
-    boot(posix::Image start, const sandbox::Layer& outside, posix::RecordOptions options) override {
-        options.before_operation = [files = std::weak_ptr(base_.outside)](std::uint64_t index) {
-            if (const auto alive = files.lock()) alive->before_operation(index);
+    Result<void> boot(
+        posix::Image start, const sandbox::Layer& outside, posix::RecordOptions options,
+        bool quiet_outside) override {
+        options.before_operation = [this, quiet_outside,
+                                    files = std::weak_ptr(base_.outside)](std::uint64_t index) {
+            const auto alive = files.lock();
+            if (alive && (!quiet_outside || mount_.status().fault_fired))
+                alive->before_operation(index);
         };
         mount_.begin(std::move(start), options);
         PROMTACT_TRY_ASSIGN(machine_, base_.boot(plan_, fabric_, outside));

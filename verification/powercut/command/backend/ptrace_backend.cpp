@@ -23,8 +23,9 @@ class PtraceBackend final : public Backend {
     std::filesystem::path files() const override { return work(); }
     Outside* overlay() const override { return nullptr; }
 
-    Result<void>
-    boot(posix::Image start, const sandbox::Layer& outside, posix::RecordOptions options) override {
+    Result<void> boot(
+        posix::Image start, const sandbox::Layer& outside, posix::RecordOptions options,
+        bool /*quiet_outside*/) override {
         PROMTACT_ASSERT(options.stepped_stores == 0);
         options.before_operation = [this](std::uint64_t index) {
             next_point_ = std::min(next_point_, index); // the recorder may have joined two writes
@@ -64,7 +65,10 @@ class PtraceBackend final : public Backend {
         const Result<void> noted = refusals_.note(run.refused, succeeded);
         // A checker may reject an unused disk, so its next run decides.
         if (!checks || !execution.start.lines.empty()) {
-            if (!noted) error_ = noted.error();
+            if (!noted) {
+                error_ = noted.error();
+                (error_->context += "\n" + quoted_output(last_lines(options.log))).pop_back();
+            }
             if (succeeded && (checks || (plan_.checker.empty() && role_ == Role::command &&
                                          status().operations > 0))) {
                 refusals_.note_accepted();
@@ -96,6 +100,13 @@ class PtraceBackend final : public Backend {
             summary_of(report.outside_files) +
             ". The host's files were not changed. To test them, put them in the test directory");
         return {};
+    }
+
+    Result<void> save(const std::filesystem::path& directory) const override {
+        return refusals_.save(directory / "refused");
+    }
+    void load(const std::filesystem::path& directory) override {
+        refusals_.load(directory / "refused");
     }
 
     std::chrono::steady_clock::time_point now() const override {

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
+#include <fstream>
+
+#include <promtact/base/atomic_file.hpp>
 #include <promtact/posix/candidates.hpp>
 
 #include "backend/refusals_internal.hpp"
@@ -19,12 +22,26 @@ Error error_for(const posix::RefusedCall& call) {
 Result<void> Refusals::note(const std::vector<posix::RefusedCall>& calls, bool succeeded) {
     Result<void> result;
     for (const posix::RefusedCall& call : calls) {
-        Entry& entry =
-            entries_.try_emplace(posix::path_pattern(call.what), Entry{call}).first->second;
+        const std::string key = posix::path_pattern(call.what);
+        Entry& entry = entries_.try_emplace(key, Entry{call}).first->second;
+        if (loaded_.contains(key)) entry.shown = Shown::harmless;
         if (succeeded) entry.shown = std::max(entry.shown, Shown::tolerated);
         if (entry.shown == Shown::nothing) result = error_for(call); // the last is the likeliest
     }
     return result;
+}
+
+Result<void> Refusals::save(const std::filesystem::path& file) const {
+    std::string keys;
+    for (const auto& [key, entry] : entries_)
+        if (entry.shown == Shown::harmless) keys.append(key) += '\0';
+    return keys.empty() ? Result<void>() : write_file_atomic(file, keys);
+}
+
+void Refusals::load(const std::filesystem::path& file) {
+    std::ifstream keys(file);
+    for (std::string key; std::getline(keys, key, '\0');)
+        loaded_.insert(key);
 }
 
 void Refusals::note_accepted() {

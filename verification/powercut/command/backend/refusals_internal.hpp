@@ -22,6 +22,9 @@ class Refusals {
     /// Returns a warning, which may be empty. Errors: unsupported, unless each refusal was followed
     /// by the success of its command and then by note_accepted()
     [[nodiscard]] Result<std::string> conclude() const;
+    /// The file lists the harmless ones, each ended by a NUL. It is absent if there are none.
+    Result<void> save(const std::filesystem::path& file) const;
+    void load(const std::filesystem::path& file);
 
   private:
     enum class Shown : std::uint8_t { nothing, tolerated, harmless };
@@ -31,6 +34,7 @@ class Refusals {
     };
 
     std::map<std::string, Entry> entries_{}; // by the call without its numbers and random names
+    std::set<std::string> loaded_{};
 };
 
 } // namespace promtact::durability

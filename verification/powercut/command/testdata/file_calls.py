@@ -34,7 +34,7 @@ def passed(fd: int) -> None:
 def spliced(fd: int) -> None:
     source, sink = os.pipe()
     threading.Timer(0.01, os.write, (sink, DATA)).start()
-    os.splice(source, fd, 100)
+    LIBC.splice(source, None, fd, None, 100, 0)
 
 
 def exec_from_thread(fd: int) -> None:

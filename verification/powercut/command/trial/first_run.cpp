@@ -123,7 +123,7 @@ class FirstRunner {
         PROMTACT_TRY(trial.run_checker(scenario.run, scenario.lines(point)));
         const posix::Recording& recovery = trial.first->recording;
         for (const posix::Op& op : recovery.ops) {
-            const bool drops = op.call == posix::Call::unlink || op.call == posix::Call::truncate;
+            const bool drops = op.call == posix::Call::truncate;
             if (drops && recovery.start.tree.contains(op.inode) &&
                 !recovery.read.contains(op.inode))
                 first_.discarded.insert(recovery.start.tree.path_of(op.inode));

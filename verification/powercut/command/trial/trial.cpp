@@ -65,6 +65,7 @@ Result<void> ModelTrial::save(Plan& plan, const std::filesystem::path& directory
     plan.file_systems.clear();
     plan.posix = true;
     PROMTACT_TRY(write_file_atomic(directory / "crash.state", posix::encode(disk_.tree)));
+    PROMTACT_TRY(station_.backend().save(directory));
     return save_outside(plan, outside_, directory);
 }
 

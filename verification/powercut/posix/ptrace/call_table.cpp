@@ -162,6 +162,8 @@ std::vector<sock_filter> condition_of(const Rule& rule, const Extras& extras) {
                 allow};
     case SYS_prctl:
         return {load_argument(0), when(BPF_JEQ, PR_SET_DUMPABLE), stop, allow};
+    case SYS_io_uring_setup: // a container's errno would take precedence over a stop
+        return {{BPF_RET | BPF_K, 0, 0, SECCOMP_RET_TRAP}};
     case SYS_sendto:
         return any_bit(5, UINT32_MAX);
     case SYS_prlimit64:

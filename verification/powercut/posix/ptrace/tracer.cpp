@@ -135,12 +135,27 @@ void Tracer::present(int thread, bool deferred) {
     if (stop.resumes_) ::ptrace(PTRACE_CONT, thread, nullptr, nullptr);
 }
 
+// False if the SIGSYS is not that of our filter.
+bool Tracer::present_trap(int thread) {
+    constexpr int from_seccomp = 1;
+    siginfo_t signal{};
+    ::ptrace(PTRACE_GETSIGINFO, thread, nullptr, &signal);
+    if (signal.si_code != from_seccomp || signal.si_syscall != SYS_io_uring_setup) return false;
+    Stop stop(*this, thread);
+    stop.rule = rule_for(SYS_io_uring_setup);
+    stop.performed_ = true;
+    if (!hooks_.on_call(stop)) kill_all();
+    ::ptrace(PTRACE_CONT, thread, nullptr, nullptr);
+    return true;
+}
+
 void Tracer::handle(const Event& event) {
     const auto [thread, status] = event;
     if (stopping_) {
         if (WIFSTOPPED(status)) ::kill(thread, SIGKILL);
         return;
     }
+    if (WIFSTOPPED(status) && WSTOPSIG(status) == SIGSYS && present_trap(thread)) return;
     if (ignored_.take(thread, status)) return;
     if (!WIFSTOPPED(status)) {
         if (thread != first_) return;

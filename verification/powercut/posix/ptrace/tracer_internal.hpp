@@ -106,6 +106,7 @@ class Tracer {
     void note(const Event& event);
     void handle(const Event& event);
     void present(int thread, bool deferred);
+    bool present_trap(int thread);
     bool await_exit(int thread);
     void kill_all();
 
