@@ -158,6 +158,16 @@ class Recording(Traced):
         self.finish(self.start("powercut", *case, "--json", "--checker",
                                f"test -e link -a -e {self.host}/key"), 0, '"fuse"')
 
+    def test_a_store_that_is_undone_before_the_next_call_is_not_tested(self):
+        flag = "import mmap, os; m = mmap.mmap(os.open('g', 2), 1); m[0] += 1; m[0] -= 1; "
+        self.expect(1, *ONCE, "--setup", "echo >g", "--", *PYTHON, "-c",
+                    flag + f"os.system('{SAVE}')", says="vacuous: not tested")
+
+    def test_a_cut_changes_the_boot_id(self):
+        boot = "/proc/sys/kernel/random/boot_id"
+        self.expect(0, *ONCE, "--checker", f'read id <{boot}; ! read k || grep -v "$id" f', "--",
+                    "sh", "-c", f'read id <{boot}; grep "$id" {boot} >f && sync f .')
+
     def test_sqlite_discards_its_mapped_file(self):
         sql = "sqlite3 db 'pragma journal_mode=wal; pragma synchronous={}; {}'"
         checker = 'n=$(sqlite3 db "select count(*) from t") && { ! read ended || [ $n = 1 ]; }'
@@ -227,8 +237,8 @@ class Guards(Traced):
     def test_processes_and_shared_memory_of_the_host(self):
         segment = ctypes.CDLL(None).shmget(77, 4096, 0o1600)
         self.addCleanup(ctypes.CDLL(None).shmctl, segment, 0, None)
-        other = subprocess.Popen(["sleep", "600"], start_new_session=True)
-        self.addCleanup(other.wait)
+        other = subprocess.Popen(["sleep", "600"], stdin=subprocess.PIPE, start_new_session=True)
+        self.addCleanup(other.communicate)
         self.addCleanup(other.kill)
         self.refuses(*(attempt.replace("PID", str(other.pid)) for attempt in (
             "os.kill(PID, 9)", "os.killpg(PID, 9)", "os.kill(-1, 9)", "os.kill(os.getppid(), 9)",
@@ -236,7 +246,8 @@ class Guards(Traced):
             "signal.pidfd_send_signal(os.pidfd_open(PID), 9)", "os.setpriority(0, PID, 19)",
             "signal.pidfd_send_signal(os.open('/proc/PID', 0), 9)",
             "resource.prlimit(PID, 0, (1, 1))", "fcntl.fcntl(0, fcntl.F_SETOWN, PID)",
-            "open('/proc/PID/oom_score_adj', 'w')", "c('shmget', 77, 0, 0)",
+            "open('/proc/PID/oom_score_adj', 'w')", "open('/proc/PID/fd/0', 'w')",
+            "c('shmget', 77, 0, 0)",
             f"c('shmat', {segment}, None, 0)", f"c('shmctl', {segment}, 0, None)")))
         self.assertIsNone(other.poll())
 
@@ -267,6 +278,10 @@ os.system('rmdir $HOME; ln -s {self.host} $HOME')"""
         only_in_recovery = f"if [ -e t ]; then echo >{self.host}/x || exit; fi"
         self.expect(77, "--checker", only_in_recovery + "; ! read k || test -s f", "--",
                     "sh", "-c", SAVE, says=says)
+
+    def test_output_does_not_fill_the_disk(self):
+        self.expect(1, "--memory", "32MiB", "--", "head", "-c", "40M", "/dev/zero",
+                    says="command.log reached the memory limit")
 
     def test_no_daemon_outlives_the_command(self):
         def daemons():

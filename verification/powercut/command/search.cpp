@@ -41,7 +41,13 @@ class Search {
         }
         for (const Station& station : stations_) {
             const Result<void> fair = station.conclude(report_, session_.evidence);
-            if (!fair) ending = fair;
+            if (fair) continue;
+            Error error = fair.error();
+            if (const Observation* seen = ending.observation())
+                (error.context +=
+                 "\nafter that, " + seen->text + "\n" + quoted_output(seen->output))
+                    .pop_back();
+            ending = error;
         }
         return ending;
     }

@@ -59,6 +59,8 @@ class PtraceBackend final : public Backend {
         scan();
         if (run.missed_error && !status().fault_fired) unobserved_.insert(error_hazard_);
         const bool checks = role_ == Role::checker;
+        if (run.idle_mapping && execution.notes_reads && !checks && role_ != Role::setup)
+            idle_mapping_ = true;
         const bool succeeded = role_ == Role::writer
                                    ? run.code.value_or(0) == 0 && status().lines > lines_before
                                    : run.code == 0;
@@ -89,6 +91,7 @@ class PtraceBackend final : public Backend {
     Result<void> conclude(Report& report, Evidence& evidence) const override {
         report.recorder = Recorder::ptrace;
         evidence.need_page_faults = unobserved_;
+        if (idle_mapping_) evidence.need_store_order.merge(including(Hazard::kill));
         if (error_) return *error_;
         PROMTACT_TRY_ASSIGN(const std::string warning, refusals_.conclude());
         if (!warning.empty()) report.warnings.push_back(warning);
@@ -144,6 +147,7 @@ class PtraceBackend final : public Backend {
     Refusals refusals_{};
     std::optional<Error> error_{}; // leaves the whole search without a verdict
     std::set<Hazard> unobserved_{};
+    bool idle_mapping_ = false;
     std::set<std::string> written_{};
     std::atomic<std::chrono::nanoseconds> scan_delay_{};
     // Of the current recording:

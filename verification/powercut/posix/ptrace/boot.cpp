@@ -41,7 +41,11 @@ std::vector<Mapping> shared_mappings(int thread, std::uint64_t from, std::uint64
             path.replace(at, 4, 1, '\n');
         const std::uint64_t first = std::max(begin, from);
         found.push_back(
-            {{.path = path}, number, offset + first - begin, std::min(end, to) - first});
+            {{.path = path},
+             number,
+             offset + first - begin,
+             std::min(end, to) - first,
+             line[line.find(' ') + 2] == 'w'});
     }
     return found;
 }
@@ -60,6 +64,7 @@ Area Boot::area_of(const Place& place) const {
         std::ranges::any_of(shared_memory_, has)) {
         return Area::free;
     }
+    if (has("/proc")) return Area::host;
     const bool may_be_new = !place.link.empty() || place.parent() == shared_memory_directory;
     return may_be_new && place.status().st_nlink == 0 ? Area::free : Area::host;
 }
@@ -105,7 +110,8 @@ std::optional<std::int64_t> Boot::change_other(Stop& stop, const Place& place) {
             stop, EROFS, '"' + place.path + '"',
             "write below {data}, $TMPDIR or $HOME, or let every run change the host's files with "
             "--share " +
-                std::string(place.parent().empty() ? place.path : place.parent()));
+                std::string(place.parent().empty() ? place.path : place.parent()) +
+                " or a directory above it");
         return -EROFS;
     }
     const bool fresh = place.parent() == shared_memory_directory && place.link.empty() &&
@@ -172,8 +178,16 @@ void Boot::note_mapping(Stop& stop, const Place& place, Inode inode, bool writab
     MappedFile& mapped = mapped_[inode];
     if (!mapped.file) mapped.file = open_anyway(place.reach(), O_RDONLY);
     mapped.writable = mapped.writable || writable;
+    if (writable) stores_seen_.try_emplace(inode, false);
     if (!mapped.file) mapped_.erase(inode);
     if (!is_mapped(inode)) stop.hidden = true;
+}
+
+void Boot::end_command() {
+    record_stores();
+    mapped_.clear();
+    for (const auto& [inode, seen] : std::exchange(stores_seen_, {}))
+        run.idle_mapping = run.idle_mapping || !seen;
 }
 
 void Boot::record_stores() {
@@ -192,6 +206,7 @@ void Boot::record_stores() {
                     .length = bytes.size(),
                     .data = bytes};
                 recorder.write(op, 0, 0);
+                stores_seen_[entry.first] = true;
             });
         if (!compared) recorder.fail(compared.error());
     }

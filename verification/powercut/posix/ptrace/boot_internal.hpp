@@ -34,6 +34,7 @@ struct Mapping {
     ino_t number = 0;
     std::uint64_t offset = 0;
     std::uint64_t length = 0;
+    bool writable = false;
 };
 
 /// Those between two addresses.
@@ -80,13 +81,17 @@ class Boot {
     /// Records the pages of mapped files that have changed.
     void record_stores();
     /// All processes have ended.
-    void forget_mappings() { mapped_.clear(); }
+    void end_command();
 
     const Layout& layout;
     Recorder& recorder;
     const Tree& tree;
     TracedRun run{};
     PrivateChanges private_changes = PrivateChanges::none;
+    bool read_boot_id = false;
+    const std::uint32_t id =
+        static_cast<std::uint32_t>(std::chrono::steady_clock::now().time_since_epoch().count());
+    std::set<Inode> viewed{};         // mapped through a descriptor that cannot write
     std::set<Inode> written{};        // opened for writing
     std::set<Inode> emptied{};        // truncated, so that nothing of the old content can be read
     std::map<ino_t, Inode> unnamed{}; // a descriptor may have a name that the file has lost
@@ -101,6 +106,7 @@ class Boot {
     std::set<std::string> shared_memory_{};
     std::map<Inode, UniqueFd> readers_{};
     std::map<Inode, MappedFile> mapped_{};
+    std::map<Inode, bool> stores_seen_{}; // for each file with a writable mapping
 };
 
 } // namespace promtact::posix::traced

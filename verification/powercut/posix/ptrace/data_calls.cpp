@@ -14,6 +14,7 @@
 #include <sys/uio.h>
 
 #include <climits>
+#include <fmt/format.h>
 
 #include <promtact/posix/model.hpp>
 
@@ -71,19 +72,36 @@ class DataCall {
     // Whether it may be written was decided when it was opened.
     void other_file() {
         if (kind_ == Kind::sync_all) return stop_.answer(0);
+        if (kind_ == Kind::read && place_.path == "/proc/sys/kernel/random/boot_id")
+            return read_boot_id();
         const bool writes = kind_ <= Kind::fallocate;
         if (writes && boot_.has_mappings() && place_.path == boot_.layout.output) {
             boot_.record_stores();
             recorder_.expect_line(stop_.thread);
         }
+        if (!lies_in(place_.path, boot_.layout.work) || boot_.area_of(place_) != Area::work) return;
+        const struct stat file = place_.status();
+        const std::uint64_t used = static_cast<std::uint64_t>(file.st_blocks) * 512;
+        if (std::max(used, kind_ == Kind::fallocate ? stop_.word(3) : 0) >
+            recorder_.options().bytes_max)
+            recorder_.fail({Errc::out_of_range, 0, place_.path + " reached the memory limit"});
         // The logs are in the work directory itself.
-        if (!lies_in(place_.path, boot_.layout.work) || place_.parent() == boot_.layout.work ||
-            boot_.area_of(place_) != Area::work || !S_ISREG(place_.status().st_mode)) {
+        if (recorder_.failure() || !S_ISREG(file.st_mode) || place_.parent() == boot_.layout.work)
             return;
-        }
         if (kind_ == Kind::mmap && (stop_.word(3) & MAP_SHARED) != 0)
             boot_.private_changes = PrivateChanges::by_stores;
         if (writes && (!stop_.is(SYS_splice) || bytes_in_pipe())) boot_.change_other(stop_, place_);
+    }
+
+    // A store may trust its unsynced files while the boot id stays the same.
+    void read_boot_id() {
+        boot_.read_boot_id = true;
+        position_ = FdInfo(stop_.thread, stop_.integer(0)).position();
+        std::string digits = fmt::format("{:08x}", boot_.id);
+        const std::optional<Range> range = transferred_range();
+        if (!range || range->offset >= digits.size() || stop_.perform() <= 0) return;
+        const iovec ours{&digits[range->offset], digits.size() - range->offset};
+        ::process_vm_writev(stop_.thread, &ours, 1, buffers_.data(), buffers_.size(), 0);
     }
 
     [[nodiscard]] bool has_one_buffer() const {
@@ -322,7 +340,9 @@ class DataCall {
         std::uint64_t covered = 0;
         for (const Mapping& mapping : shared_mappings(stop_.thread, from, from + stop_.word(1))) {
             const Inode inode = boot_.inode_of(mapping);
-            if (!boot_.is_mapped(inode)) continue;
+            // The kernel syncs nothing for a mapping that can never be written.
+            if (!boot_.is_mapped(inode) || (!mapping.writable && boot_.viewed.contains(inode)))
+                continue;
             recorder_.note(stop_.thread, {.ranges = {{inode, mapping.offset, mapping.length}}});
             if (!sync(inode, true)) return;
             covered += mapping.length;
@@ -353,7 +373,11 @@ class DataCall {
         if ((unreadable || fault.mapped_page) && (fault.inode == 0 || fault.inode == inode_))
             boot_.run.missed_error = true;
         if (fault.call != Call::read) note_read(inode_);
-        if ((stop_.word(3) & MAP_SHARED) == 0 || (flags_ & O_ACCMODE) != O_RDWR) return;
+        if ((stop_.word(3) & MAP_SHARED) == 0) return;
+        if ((flags_ & O_ACCMODE) != O_RDWR) {
+            boot_.viewed.insert(inode_);
+            return;
+        }
         boot_.record_stores(); // those of a process that has ended
         boot_.note_mapping(stop_, place_, inode_, (stop_.word(2) & PROT_WRITE) != 0);
         if (recorder_.options().races) recorder_.note_mapper(stop_.thread);

@@ -22,24 +22,20 @@
 namespace promtact::posix::traced {
 namespace {
 
-int number_in(std::string_view text) {
-    return static_cast<int>(parse_u64(text.substr(0, text.find('/'))).value_or(0));
-}
-
 bool is_own_terminal(const Stop& stop, unsigned index) {
     for (const int thread : stop.tracer.threads()) {
         for (const std::string& fd :
-             list_directory(fmt::format("/proc/{}/fd", thread)).value_or({}))
-            if (FdInfo(thread, number_in(fd)).field("tty-index") == index) return true;
+             list_directory(fmt::format("/proc/{}/fd", thread)).value_or({})) {
+            const FdInfo info(thread, static_cast<int>(parse_u64(fd).value_or(0)));
+            if (info.field("tty-index") == index) return true;
+        }
     }
     return false;
 }
 
 // Source: Linux, Documentation/admin-guide/devices.txt
 bool is_harmless(const Stop& stop, const Place& place, const struct stat& file) {
-    constexpr std::string_view processes = "/proc/";
-    if (place.path.starts_with(processes))
-        return stop.tracer.owns(number_in(place.path.substr(processes.size())));
+    if (is_of_own_process(stop, place.path)) return true;
     if (!S_ISCHR(file.st_mode)) return false;
     // null, zero, full, random, urandom, tty and ptmx
     const std::array devices{makedev(1, 3), makedev(1, 5), makedev(1, 7), makedev(1, 8),

@@ -23,6 +23,14 @@ std::string link_target(int directory, const char* path) {
     return {text.data(), got < 0 ? 0 : static_cast<std::size_t>(got)};
 }
 
+bool is_of_own_process(const Stop& stop, std::string_view path) {
+    constexpr std::string_view processes = "/proc/";
+    int number = 0;
+    if (path.starts_with(processes))
+        std::from_chars(path.data() + processes.size(), path.data() + path.size(), number);
+    return number > 0 && stop.tracer.owns(number);
+}
+
 struct stat Place::status() const {
     struct stat found {};
     ::fstatat(AT_FDCWD, reach(), &found, link.empty() ? AT_SYMLINK_NOFOLLOW : 0);
@@ -64,7 +72,8 @@ Place place_of(Stop& stop, int fd, std::string path, bool follows, bool in_root)
             at = next;
             continue;
         }
-        if (last && lies_in(at, "/proc") && at.ends_with("/fd")) return {0, target, next};
+        if (last && lies_in(at, "/proc") && at.ends_with("/fd"))
+            return {0, is_of_own_process(stop, next) ? target : next, next};
         if (++links > links_max) return {ELOOP};
         if (target.starts_with('/')) at = root;
         path.insert(0, target);

@@ -50,6 +50,8 @@ class FdInfo {
     std::string text_;
 };
 
+/// Whether the path is in the directory that /proc has for a traced thread.
+bool is_of_own_process(const Stop& stop, std::string_view path);
 /// Whether `path` is `directory` or below it.
 bool lies_in(std::string_view path, std::string_view directory);
 /// Empty, with errno set, if that is no symbolic link.

@@ -57,6 +57,7 @@ struct TracedDirectory::State {
     std::optional<traced::ProcessGuard> processes{};
     bool shown = false;
     bool test = false;
+    bool reads_boot_id = false; // in any recording
 };
 
 TracedDirectory::TracedDirectory(std::unique_ptr<State> state) noexcept
@@ -116,7 +117,7 @@ Result<TracedRun> TracedDirectory::run(
         return recorder.options().accesses || recorder.options().error.call == call;
     };
     std::vector<sock_filter> filter = traced::filter_for(
-        {.reads = notes_reads || watches(Call::read),
+        {.reads = notes_reads || state.reads_boot_id || watches(Call::read),
          .opens = watches(Call::open),
          .closes = watches(Call::close),
          .listings = state.test});
@@ -133,8 +134,8 @@ Result<TracedRun> TracedDirectory::run(
          .on_ignored_signal = [&] { recorder.differs(Difference::ignored_signal); }});
     PROMTACT_TRY_ASSIGN(state.boot->run.code, tracer.run(command, stop));
     recorder.disarm_hold();
-    state.boot->record_stores();
-    state.boot->forget_mappings();
+    state.boot->end_command();
+    state.reads_boot_id = state.reads_boot_id || state.boot->read_boot_id;
     recorder.read_lines();
     return std::exchange(state.boot->run, {});
 }

@@ -23,6 +23,7 @@ struct TracedRun {
     std::optional<int> code{}; // empty if it was stopped
     std::vector<RefusedCall> refused{};
     bool missed_error = false; // RecordOptions::error was meant for a page of a mapping
+    bool idle_mapping = false; // a writable one showed no change, but a store may have been undone
 };
 
 /// What may have happened to files in the work directory that are not recorded.
