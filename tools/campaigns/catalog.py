@@ -82,6 +82,8 @@ def test_campaigns() -> list[Campaign]:
                  ("^tools/bare_debian", *CI)),
         on_modelled_hosts("test-watch", 45, "`gates watch` agrees with the clients of real servers",
                           "watch_campaign.py", PROMTACT),
+        on_modelled_hosts("test-watch-probed", 45, "the same for a watch with a probe",
+                          "watch_probed.py", PROMTACT),
         Campaign("mutant-tests", 30, "the mutants build, and a sample of them is killed",
                  (*MAKE, "mutants"), TESTS + VERBS),
         ci_step("asan", 120, "unit tests and searches under ASan and UBSan", TESTS),
