@@ -166,10 +166,14 @@ class LongRuns(Case):
         cause = self.report(1, *self.compacting("ignores-read", 256, "disk-errors"))["causes"][0]
         self.assertEqual((cause["call"], cause["file"]), ("read", "log"))
 
-    def test_an_accepted_cause_does_not_cancel_the_long_run(self):
+    def test_an_unsafe_first_start_does_not_cancel_the_long_run(self):
         flags = list(self.compacting("none", 256, "kill"))
         flags[-3] = ":>{data}/busy; rm {data}/busy; " + flags[-3]
         flags[-1] = "[ ! -e {data}/busy ] && " + flags[-1]
+        report = self.report(1, *flags)
+        self.assertEqual((report["causes"][0]["harm"], report["states"]["replaced"]),
+                         ("unusable", ["log"]))
+        self.assertGreater(report["states"]["long_run_states"], 0)
         (self.work / "known").write_text("destroyed not_atomic create busy")
         report = self.report(0, "--accept", "known", *flags)
         self.assertEqual((len(report["accepted"]), report["states"]["replaced"]), (1, ["log"]))

@@ -125,14 +125,15 @@ class Search {
         return {};
     }
 
-    // A portability risk leaves open whether the program survives on Linux, which is what most
-    // users came to learn.
+    // A portability risk or an unsafe first start leaves open whether the store keeps its data on
+    // Linux, which is what most users came to learn.
     [[nodiscard]] bool wants_long_run() const {
         const auto decides = [this](const Finding& cause) {
-            return fails_the_run(plan_, cause) && *cause.hazards.begin() != Hazard::posix;
+            return fails_the_run(plan_, cause) && *cause.hazards.begin() != Hazard::posix &&
+                   cause.harm != Harm::unusable;
         };
-        const bool decided = report_.failure || std::ranges::any_of(report_.causes, decides);
-        return long_run_waits_ && (plan_.keep_going || !decided);
+        return long_run_waits_ &&
+               (plan_.keep_going || std::ranges::none_of(report_.causes, decides));
     }
 
     // The everyday work has the first third of the budget to itself.

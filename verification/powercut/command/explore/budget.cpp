@@ -83,11 +83,11 @@ Budget::limit_after_failure(const Limits& limits, const Spent& spent, Lane lane,
     if (spent.stage == Stage::last_states ||
         depth > (lane.injects_errors() ? Depth::kind : Depth::group))
         return 0;
-    if (!spent.failed_rows.contains(lane.hazard()))
-        return limits.after_failure + (lane.injects_errors() ? 0 : spent.states_before_long_run);
+    const std::uint64_t earlier = lane.injects_errors() ? 0 : spent.states_before_long_run;
+    if (!spent.failed_rows.contains(lane.hazard())) return earlier + limits.after_failure;
     const auto failures = spent.failures.find({lane.phase, lane.hazard()});
     if (failures != spent.failures.end() && failures->second >= limits.failures) return 0;
-    return spent.grave ? limits.after_grave_failure : limits.after_failure_of_row;
+    return earlier + (spent.grave ? limits.after_grave_failure : limits.after_failure_of_row);
 }
 
 bool Budget::allows(const Spent& spent, Lane lane, Depth depth) const {
