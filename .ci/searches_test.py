@@ -107,7 +107,7 @@ class Searches(unittest.TestCase):
                 # A slow runner can miss a short window, and a cut counts only after a write.
                 own = [{"type": "delay", "base": "20ms"},
                        {"type": "power", "nodes": 1, "start": 290, "end": 291}]
-                flags = f"--search --kinds power --runs 4 --longest-run 3s --out {name}"
+                flags = f"--faults 20 --kinds power --runs 4 --longest-run 3s --out {name}"
                 result = self.chaos("pass", "correct", flags, own, disk={"fileSystem": name})
                 self.assertGreater(result["cuts"], result["kinds"][0]["fired"])
 

@@ -36,6 +36,7 @@ constexpr std::string_view footer = R"(examples:
   promtact chaos -c examples/chaos/smoke.json --yes-really --out chaos-out
   promtact chaos -c examples/chaos/etcd.json --yes-really -- bash
   promtact chaos -c my.json --yes-really --search --junit chaos.xml
+  promtact chaos -c my.json --yes-really --search -- pytest
   promtact chaos -c scenario.json --yes-really -- python3 node.py
   promtact chaos --maelstrom lin-kv --yes-really -- ruby raft.rb
   promtact-chaos --yes-really --delay 25ms --loss 10 -- ping -c 20 192.0.2.2
@@ -112,7 +113,7 @@ struct Job {
 // Standard output belongs to the JSON, or to a command after --.
 std::FILE* summary_stream(const Job& job) {
     if (job.json) return nullptr;
-    return job.run.command.empty() ? stdout : stderr;
+    return job.run.command.empty() || job.search ? stdout : stderr;
 }
 
 using Note = std::function<void(const std::string&)>;
@@ -172,6 +173,9 @@ Result<chaos::Report> run_with_progress(const chaos::Plan& plan, chaos::RunOptio
 Result<chaos::SearchReport> search_with_progress(chaos::SearchOptions options) {
     ChaosProgress progress;
     options.run.progress = [&progress](const std::string& line) { progress.print(line); };
+    options.status = [&progress](std::uint64_t run, const std::string& line) {
+        progress.note(run, line);
+    };
     return chaos::search(options);
 }
 
@@ -309,8 +313,7 @@ add_program(Job& job, bool node_program, const std::string& maelstrom, const std
 
 Result<void> add_search(Job& job, const ChaosSearchFlags& search, bool out_given) {
     if (!job.search) return {};
-    if (job.config.empty() || !job.run.command.empty())
-        return Error{Errc::invalid_argument, 0, "a search needs -c FILE, and no command after --"};
+    if (job.config.empty()) return Error{Errc::invalid_argument, 0, "a search needs -c FILE"};
     std::string out = out_given ? job.run.out.string() : "chaos-search";
     while (out.size() > 1 && out.ends_with('/'))
         out.pop_back();
@@ -372,7 +375,7 @@ int run(std::span<const std::string> arguments) {
          "html",       "yes-really",  "faults",      "runs",         "time",        "kinds",
          "weights",    "shard",       "shrink-time", "reruns",       "save",        "search",
          "jobs",       "no-feedback", "maelstrom",   "node-program", "consistency", "accept",
-         "keep-going", "longest-run"});
+         "keep-going", "longest-run", "no-checklist"});
     if (!job.config.empty() && link_flag)
         return misuse(*link_flag + " cannot be combined with a scenario; add a fault to the file");
     if (job.config.empty() && (job.json || flags.given("out")))

@@ -2,6 +2,8 @@
 // Copyright the Promtact authors
 #include "chaos_progress.hpp"
 
+#include <promtact/base/text.hpp>
+
 #include "chaos.hpp"
 
 namespace promtact::harness {
@@ -21,6 +23,12 @@ void ChaosProgress::print(const std::string& line) {
     printed_ = Clock::now();
 }
 
+void ChaosProgress::note(std::uint64_t run, const std::string& line) {
+    const std::lock_guard lock(mutex_);
+    latest_[run] = strings::trimmed(line);
+    if (line.empty()) latest_.erase(run);
+}
+
 void ChaosProgress::fill_silences() {
     constexpr std::chrono::seconds silence_max(8);
     std::unique_lock lock(mutex_);
@@ -28,7 +36,10 @@ void ChaosProgress::fill_silences() {
         if (Clock::now() < printed_ + silence_max) continue;
         printed_ = Clock::now();
         const auto seconds = (printed_ - began_) / std::chrono::seconds(1);
-        print_lines(stderr, "still running after " + std::to_string(seconds) + " s");
+        std::string text = "still running after " + std::to_string(seconds) + " s";
+        for (const auto& [run, line] : latest_)
+            text += "; run " + std::to_string(run) + ": " + line;
+        print_lines(stderr, text);
     }
 }
 

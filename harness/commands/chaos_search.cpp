@@ -8,7 +8,8 @@
 namespace promtact::harness {
 
 ChaosSearchFlags::ChaosSearchFlags(FlagSet& flags) : flags_(flags) {
-    flags.flag("search", search_, "search for a failure: --faults 20 --duration 10m, unless given");
+    flags.flag("search", search_, "try the basic faults, then search: --faults 20 --duration 10m");
+    flags.flag("no-checklist", no_checklist_, "search: skip the basic faults that open --search");
     flags.number("faults", faults_, 0, 32, "search: random faults to add to each run, at most");
     flags.number("runs", runs_, 1, 1'000'000, "search: number of runs, over all shards");
     flags.text(
@@ -46,7 +47,7 @@ Result<std::optional<chaos::SearchOptions>> ChaosSearchFlags::options() const {
     if (!search_ && !flags_.given("faults") && !flags_.given("runs") && time_.empty()) {
         for (const std::string name :
              {"shard", "shrink-time", "reruns", "save", "jobs", "no-feedback", "accept",
-              "keep-going", "longest-run"}) {
+              "keep-going", "longest-run", "no-checklist"}) {
             if (flags_.given(name)) {
                 return bad(
                     "--" + name + " needs a search: --search, --faults, --runs or --duration");
@@ -80,7 +81,8 @@ Result<std::optional<chaos::SearchOptions>> ChaosSearchFlags::options() const {
         .jobs = static_cast<std::uint32_t>(jobs_),
         .accept = accept_,
         .keep_going = keep_going_,
-        .longest_run = *longest_run};
+        .longest_run = *longest_run,
+        .checklist = search_ && !no_checklist_};
     options.save = path_for(save_, options);
     return std::optional(std::move(options));
 }

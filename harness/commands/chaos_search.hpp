@@ -27,6 +27,7 @@ class ChaosSearchFlags {
     const FlagSet& flags_;
     bool search_ = false;
     bool no_feedback_ = false;
+    bool no_checklist_ = false;
     std::uint64_t jobs_ = 0;
     std::uint64_t faults_ = 0;
     std::uint64_t runs_ = chaos::SearchOptions{}.runs;

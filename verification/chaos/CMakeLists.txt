@@ -18,7 +18,7 @@ promtact_library(chaos UNIT verification/chaos
           nodes/container_layer.cpp "${CMAKE_CURRENT_BINARY_DIR}/client_files.cpp"
           nodes/block_disk.cpp nodes/exits.cpp nodes/node.cpp nodes/node_checks.cpp nodes/node_disk.cpp
           nodes/container.cpp nodes/jobs.cpp nodes/node_container.cpp plan/container_plan.cpp
-          nodes/log_pipes.cpp nodes/stall_watch.cpp
+          nodes/command_files.cpp nodes/log_pipes.cpp nodes/stall_watch.cpp verdict/headline.cpp
           nodes/node_orders.cpp nodes/node_programs.cpp nodes/outside_files.cpp
           nodes/nodes.cpp nodes/posix_disk.cpp nodes/program_client.cpp nodes/readiness.cpp nodes/wall_clock.cpp
           faults/actions.cpp faults/connections.cpp faults/cue.cpp faults/event_shapes.cpp faults/events.cpp

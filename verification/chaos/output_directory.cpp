@@ -42,7 +42,8 @@ const Layout& layout_of(OutputKind kind) {
         "run",
         ".promtact-chaos",
         "report.json",
-        {"report.json", "report.html", "history.edn", "cluster.json", "data", "config"},
+        {"report.json", "report.html", "history.edn", "cluster.json", "data", "config",
+         "command-tmp"},
         {"logs", "disks"}};
     static const Layout search{
         "search",

@@ -79,10 +79,24 @@ class Compose(unittest.TestCase):
             fresh = subprocess.check_output([*words, "--format", "json"], text=True)
             self.assertEqual(self.cluster(fresh), self.cluster(recorded.read_text()))
 
+    def test_restart_policies_are_converted_or_refused(self):
+        def project(**fields):
+            return {"services": {"a": {"image": "a", "command": ["a"], **fields}}}
+
+        for fields, expected in (
+                ({"restart": "no"}, (None, None)),
+                ({"restart": "unless-stopped"}, ("always", None)),
+                ({"restart": "on-failure:3"}, ("on-failure", 3)),
+                ({"deploy": {"restart_policy": {"max_attempts": 2}}}, ("always", 2))):
+            container = self.cluster(project(**fields), "--strict")["overrides"][0]["container"]
+            self.assertEqual((container.get("restart"), container.get("maxRestarts")), expected)
+        for text in ("often", "on-failure:", "on-failure:-1", "always:2"):
+            self.assertIn("must be no, always", self.call(project(restart=text)).stderr)
+
     def test_names_exactly_what_differs(self):
         self.assertEqual(self.not_honoured(self.shop), {"services." + name for name in (
             "db.deploy.resources", "db.environment.SHOP_NEVER_SET", "db.volumes[1].read_only",
-            "web_app.privileged", "web_app.restart", "web_app.volumes[0]", "web_app.volumes[3]")})
+            "web_app.privileged", "web_app.volumes[0]", "web_app.volumes[3]")})
         self.assertEqual(self.call(self.shop, "--strict", "--out", "s.json").returncode, 1)
         self.assertFalse((self.home / "s.json").exists())
         roles = self.cluster((PATRONI / "compose.json").read_text(), "--strict")["roles"]

@@ -4,6 +4,7 @@
 // What a service runs, and when it starts.
 #include <algorithm>
 
+#include <promtact/base/numbers.hpp>
 #include <promtact/chaos/plan.hpp>
 
 #include "project_internal.hpp"
@@ -52,6 +53,31 @@ void add_health_check(Service& service) {
     service.has_health_check = true;
 }
 
+// Docker takes 0 attempts for no limit.
+void put_policy(Service& service, const char* name, std::uint32_t attempts) {
+    put(service.container, "restart", json_of(name));
+    if (attempts > 0) put(service.container, "maxRestarts", json_of(attempts));
+}
+
+void add_long_policy(Service& service, const Setting& policy) {
+    const std::string condition = policy["condition"].text();
+    if (!condition.empty() && condition != "any" && condition != "on-failure")
+        return policy["condition"].refuse("must be none, on-failure or any");
+    put_policy(
+        service, condition == "on-failure" ? "on-failure" : "always",
+        policy["max_attempts"].number(0));
+}
+
+void add_short_policy(Service& service, const Setting& restart) {
+    const std::string text = restart.text();
+    if (text == "always" || text == "unless-stopped") return put_policy(service, "always", 0);
+    const std::size_t colon = text.find(':');
+    const auto attempts = parse_u64(colon == std::string::npos ? "0" : text.substr(colon + 1));
+    if (text.substr(0, colon) != "on-failure" || !attempts || *attempts > UINT32_MAX)
+        return restart.refuse("must be no, always, unless-stopped, on-failure or on-failure:COUNT");
+    put_policy(service, "on-failure", static_cast<std::uint32_t>(*attempts));
+}
+
 void add_restart_policy(Service& service) {
     const Setting policy = service.source["deploy"]["restart_policy"];
     const Setting restart = service.source["restart"];
@@ -60,11 +86,11 @@ void add_restart_policy(Service& service) {
         policy ? policy["condition"].text() == "none" : short_form.empty() || short_form == "no";
     if (never) return;
     put(service.container, "retryStart", json_true());
-    if (service.job && !policy && short_form == "on-failure") return;
+    if (!service.job)
+        return policy ? add_long_policy(service, policy) : add_short_policy(service, restart);
+    if (!policy && short_form == "on-failure") return;
     (policy ? policy : restart)
-        .omit(
-            service.job ? "a job is repeated until it succeeds, for up to cluster.ready.timeout"
-                        : "after startup an exit fails the run, unless cluster.mayExit allows it");
+        .omit("a job is repeated until it succeeds, for up to cluster.ready.timeout");
 }
 
 struct Dependency {

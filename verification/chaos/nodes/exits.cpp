@@ -217,6 +217,14 @@ LogLine find_exit_line(std::string_view log) {
     return exits::exit_line(exits::records_of(without_colours(log)));
 }
 
+bool reports_bug(std::string_view log) {
+    const LogLine line = find_exit_line(log);
+    if (!line.crash) return false;
+    const LogRecord record = read_log_record(line.source);
+    if (exits::is_fatal_json(record)) return exits::has(line.source, R"("panic")");
+    return exits::has(line.text, "AssertionError") || !exits::abort_report({&record, 1}).empty();
+}
+
 std::string find_final_exception(std::string_view output) {
     const std::string text = without_colours(output);
     const std::vector<LogRecord> records = exits::records_of(text);

@@ -246,9 +246,13 @@ std::optional<DescribedExit> Node::unexpected_exit() {
                    matches_pattern("*" + part + "*", by_words);
         };
         const bool disk_fault = service.impaired || (disk_ && disk_->damaged());
+        const bool excused = disk_fault && plan_.cluster.disk->may_exit;
+        if (!excused && restart_by_policy(service, code, logged)) {
+            site_.allowed_exits.push_back(exit + ", and restarts by its policy" + note.message);
+            continue;
+        }
         const auto accepted = [&] {
-            return !(disk_fault && plan_.cluster.disk->may_exit) && site_.options.accepts_exit &&
-                   site_.options.accepts_exit(ended);
+            return !excused && site_.options.accepts_exit && site_.options.accepts_exit(ended);
         };
         const bool retries = !site_.started && is_container() && settings_.container->retry_start;
         if (retries || std::ranges::any_of(plan_.cluster.may_exit, explains) || accepted()) {

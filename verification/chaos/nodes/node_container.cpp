@@ -31,6 +31,22 @@ Result<void> Node::fill_directories() {
     return mounts_ ? mounts_->fill([this] { return seed_volumes(); }) : seed_volumes();
 }
 
+bool Node::restart_by_policy(Service& service, int code, std::string_view logged) {
+    if (!is_container() || !service.is(main_process) || !site_.started || ordered_down())
+        return false;
+    const Container& container = *settings_.container;
+    const bool wanted = container.restart == RestartPolicy::always ||
+                        (container.restart == RestartPolicy::on_failure && code != 0);
+    if (!wanted || is_crash_code(code) || reports_bug(logged)) return false;
+    std::uint64_t& count = site_.restarts[id_];
+    if (count == container.restarts_max) return false;
+    // The delay doubles as under Docker, but only to 1.6 s, so that a recovery does not look stuck.
+    const std::chrono::milliseconds delay(100 << std::min<std::uint64_t>(count++, 4));
+    service.enter(Stage::down);
+    service.next_start = std::chrono::steady_clock::now() + delay;
+    return true;
+}
+
 process::Options Node::job_program(const StartupJob& job) const {
     return program({}, job.settings.environment, placeholders(View::clients), "job-" + job.name);
 }

@@ -58,6 +58,7 @@ struct Site {
     LogPipes log_pipes{};
     std::optional<NameServer> names{}; // if serves_names()
     CpuLimits cpu{};
+    std::map<std::uint32_t, std::uint64_t> restarts{}; // as in Report
 
     [[nodiscard]] std::filesystem::path log(const std::string& name) const {
         return options.out / "logs" / (name + ".log");
@@ -254,6 +255,8 @@ class Node {
     Result<void> unmount_layer();
     /// Seeds the volumes and copies the writable mounts. Requires: the directories are empty
     Result<void> fill_directories();
+    /// Schedules a new start if the container's policy covers this exit. `logged`: since its start
+    bool restart_by_policy(Service& service, int code, std::string_view logged);
     /// Returns what is missing, like probe().
     Result<std::string> check_health(Service& service);
 

@@ -63,8 +63,11 @@ std::vector<Violation> Nodes::reported_violations() {
     return reported_;
 }
 
-Result<Sandbox> Nodes::start_command() const {
+Result<Sandbox> Nodes::start_command() {
+    PROMTACT_TRY(command_files_.open(*site_.clients, site_.fabric));
     process::Options program = foreground(site_.options.command);
+    if (site_.options.unattended)
+        program = {.argv = site_.options.command, .log = site_.log("command")};
     describe_run_to(program);
     site_.clients->place(program);
     return Sandbox::start(site_.fabric.host(Fabric::clients), std::move(program));
@@ -81,6 +84,9 @@ Result<void> Nodes::create_clients_machine() {
 }
 
 void Nodes::report_unmodelled(Report& report) {
+    report.restarts = site_.restarts;
+    if (report.command_end_ns)
+        command_files_.save(overlay_ ? &*overlay_ : nullptr, site_.options, report);
     report.tracing = {
         .only_observed = site_.traps.only_observe(), .displaced = site_.traps.saw_ptrace()};
     for (Node& node : nodes_) {

@@ -7,6 +7,7 @@
 #include <promtact/sandbox/overlay.hpp>
 #include <promtact/workload/client.hpp>
 
+#include "command_files_internal.hpp"
 #include "deployment/leaders_internal.hpp"
 #include "jobs_internal.hpp"
 #include "node_internal.hpp"
@@ -83,7 +84,7 @@ class Nodes {
     /// The client that asks the node whether it leads.
     std::unique_ptr<workload::Client> status_client(std::uint32_t id);
     /// Starts the command that replaces the workload.
-    Result<Sandbox> start_command() const;
+    Result<Sandbox> start_command();
     /// Starts a command on the clients' host, with the placeholders of node 1 and `files`.
     Result<Sandbox>
     start_check(const Command& words, const std::string& log_name, const Placeholders& files) const;
@@ -104,6 +105,7 @@ class Nodes {
     Leaders leaders_{site_.plan.cluster};
     std::deque<Node> nodes_{};
     Steps setup_{};
+    CommandFiles command_files_{};
     StartupJobs jobs_{site_, nodes_};
     std::mutex reported_mutex_; // guards reported_
     std::vector<Violation> reported_{};

@@ -96,6 +96,15 @@ std::optional<Container> SettingsReader::container(ObjectReader& owner) {
         .stop_signal = fields.optional_string("stopSignal"),
         .health_check = literal("healthcheck").value_or(Command{}),
         .retry_start = fields.optional_bool("retryStart").value_or(false)};
+    const std::string restart = fields.optional_string("restart").value_or("no");
+    if (restart == "always") all.restart = RestartPolicy::always;
+    if (restart == "on-failure") all.restart = RestartPolicy::on_failure;
+    if (restart != "no" && all.restart == RestartPolicy::no)
+        fields.complain("restart", R"(must be "no", "on-failure" or "always")");
+    if (const auto most = fields.optional_u64("maxRestarts", 1, UINT32_MAX)) {
+        all.restarts_max = *most;
+        if (restart == "no") fields.complain("maxRestarts", R"(needs a "restart" policy)");
+    }
     if (!all.working_directory.value_or("/").starts_with('/'))
         fields.complain("workingDir", "must be an absolute path");
     if (!stop_signal_named(all.stop_signal.value_or("")))
@@ -119,6 +128,8 @@ StartupJob SettingsReader::read_job(const JsonValue& value, const JsonValue& all
     job.settings.container = container(fields).value_or(Container{});
     if (!job.settings.container->health_check.empty())
         fields.complain("container", R"(of a job has no "healthcheck")");
+    if (job.settings.container->restart != RestartPolicy::no)
+        fields.complain("container", R"(of a job has no "restart"; use "retryStart")");
     job.settings.after = ids(fields, "after");
     job.before = ids(fields, "before").value_or(std::vector<std::uint32_t>{});
     if (const JsonValue* names = fields.optional_array("afterJobs"))

@@ -8,6 +8,7 @@
 #include "conclusion_internal.hpp"
 #include "faults/actions_internal.hpp"
 #include "mixes_internal.hpp"
+#include "output_internal.hpp"
 #include "verdict/coverage_internal.hpp"
 #include "verdict/workload_check_internal.hpp"
 
@@ -91,8 +92,12 @@ void conclude_run(
     }
     load.conclude(complete);
     conclude_actions(report, complete);
-    if (report.command_exit.value_or(0) != 0)
-        report.add(Verdict::fail, options.command[0] + " " + describe_exit(*report.command_exit));
+    if (report.command_exit.value_or(0) != 0) {
+        report.add(
+            Verdict::fail,
+            options.command[0] + " " + describe_exit(*report.command_exit) +
+                (options.unattended ? point_to_log(options.out / "logs/command.log") : ""));
+    }
     if (const std::uint64_t lost = report.network.unaccounted; lost > 0) {
         report.add(
             Verdict::invalid, fmt::format("the injector could not keep up with {} packets", lost));

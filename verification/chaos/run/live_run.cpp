@@ -38,6 +38,8 @@ class LiveRun {
             clock_.enter(&PhaseTimes::recovery_ns);
             const bool healed = monitor_.succeeded(nemesis_.heal(driver_.now_ns()));
             if (survived && healed && options_.command.empty()) recover();
+            if (survived && healed && report_.command_exit == 0 && options_.unattended)
+                finish_actions();
             report_.duration_ns = driver_.now_ns();
             if (options_.observe) report_.ports = ports_in_use(fabric_);
         }
@@ -85,6 +87,7 @@ class LiveRun {
             auto sandbox = nodes_.start_command();
             if (!monitor_.succeeded(sandbox)) return false;
             command.emplace(*std::move(sandbox));
+            report_.command_end_ns = driver_.now_ns();
         }
         const std::uint64_t tick = plan_.scenario.tick_ns;
         while (monitor_.healthy()) {
@@ -98,13 +101,25 @@ class LiveRun {
             load_->offer(now, step, monitor_.leader());
             for (const Event& event : actions_.take_events())
                 nemesis_.announce(event, driver_.now_ns());
-            if (command) report_.command_exit = command->exit_code();
+            if (command && !poll_command(*command)) return false;
             if (command ? report_.command_exit.has_value() : step.value() >= plan_.scenario.steps)
                 return true;
             const std::uint64_t to_next_step = tick - driver_.now_ns() % tick;
             nemesis_.wait(
                 std::clamp<std::uint64_t>(to_next_step, 500'000, 10'000'000), monitor_.leader());
         }
+        return false;
+    }
+
+    bool poll_command(Sandbox& command) {
+        report_.command_exit = command.exit_code();
+        const std::uint64_t now = report_.command_end_ns.emplace(driver_.now_ns());
+        if (report_.command_exit || !options_.command_grace) return true;
+        const auto grace_ns = static_cast<std::uint64_t>(options_.command_grace->count());
+        if (now < 2 * plan_.scenario.steps * plan_.scenario.tick_ns + grace_ns) return true;
+        report_.add(
+            Verdict::stuck, options_.command[0] + " had not exited after " +
+                                std::to_string(now / 1'000'000'000) + " s");
         return false;
     }
 

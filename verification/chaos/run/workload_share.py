@@ -31,7 +31,8 @@ def search(promtact: Path, source: Path, path: str, runs: int) -> Any:
         Path(folder, source.name).write_text(json.dumps(content.get("scenario", content)))
         ran = subprocess.run(
             [promtact.resolve(), "chaos", "-c", source.name, "--yes-really", "--json", "--search",
-             "--runs", str(runs), "--keep-going", "--shrink-time", "0s", "--reruns", "0"],
+             "--no-checklist", "--runs", str(runs), "--keep-going",
+             "--shrink-time", "0s", "--reruns", "0"],
             cwd=folder, env=os.environ | {"PATH": path}, stdout=subprocess.PIPE, check=False)
     report = json.loads(ran.stdout or "{}")
     if len(report.get("runs", [])) < runs:

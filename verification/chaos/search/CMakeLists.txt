@@ -4,6 +4,7 @@ promtact_library(chaos_search UNIT verification/chaos/search
   SOURCES draw.cpp episodes.cpp guide.cpp junit.cpp reduce.cpp schedule.cpp search.cpp shrink.cpp
           kinds.cpp outcomes.cpp saved_scenario.cpp summary.cpp trials.cpp
           headroom.cpp item.cpp moments.cpp pace.cpp program_scenario.cpp seats.cpp
+          baseline.cpp checklist.cpp
   DEPENDS promtact::base promtact::chaos
   PRIVATE promtact::cli promtact::engine promtact::lin promtact::scenario promtact::sim_main fmt::fmt)
 promtact_test(chaos_search FILES draw_test.cpp guide_test.cpp search_test.cpp shrink_test.cpp
@@ -12,3 +13,5 @@ promtact_script_test(ChaosSearch.Command KERNEL LABELS kernel chaos
   SAMPLE Command.test_a_search_finds_shrinks_and_saves_the_bug
          Command.test_a_correct_store_passes_and_the_summary_says_what_fired
   COMMAND python3 verification/chaos/search/command_test.py "$<TARGET_FILE:promtact>")
+promtact_script_test(ChaosSearch.Checklist KERNEL LABELS kernel chaos
+  COMMAND python3 -B verification/chaos/search/checklist_test.py "$<TARGET_FILE:promtact>")

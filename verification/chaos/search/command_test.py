@@ -199,7 +199,7 @@ class Command(unittest.TestCase):
             ("--time 0", "--time"),
             ("--runs 2 --shard 2/2", "--shard"),
             ("--runs 2 --shard 2/3", "no run for shard 2"),
-            ("--runs 2 -- true", "command after --"),
+            ("--no-checklist", "needs a search"),
             ("--runs 2 --save db/s.json", "is read by this command"),
             ("--junit db/node.py", "holds something else"),
         ]:

@@ -42,6 +42,12 @@ std::vector<NodeId> possible_leaders(const Plan& plan, const Seat& main) {
 
 } // namespace
 
+std::uint64_t failover_length_ns(const Cluster& cluster) {
+    PROMTACT_ASSERT(cluster.outage_max);
+    const auto length = *cluster.outage_max * 9 / 8 + cluster.client_timeout;
+    return whole_ms(static_cast<std::uint64_t>(length.count()));
+}
+
 Guide::Guide(const ScenarioFile& file, const std::vector<Kind>& kinds, const SearchOptions& options)
     : file_(file), kinds_(kinds), options_(options), seats_(seats_of(file.plan())),
       seen_(file.plan(), kinds, seats_), meter_(file.load_steps() * file.plan().scenario.tick_ns),
@@ -105,7 +111,11 @@ std::vector<Episode>
 Guide::openings(std::size_t kind, std::size_t room, bool early, Dice& dice) const {
     const Kind& one = kinds_[kind];
     std::array<std::vector<Episode>, pool_shares.size()> pools;
+    // A short test has ended before most events come.
+    const bool hurried = file_.test_steps() && *file_.test_steps() * file_.plan().scenario.tick_ns <
+                                                   meter_.pace().length_ns(first_long_level + 1);
     for (const auto& [key, moment] : seen_.moments) {
+        if (hurried && moment.on) continue;
         const bool observed = !moment.name.empty();
         const bool logged = observed && moment.on->kind == EventKind::log;
         if (observed && (!options_.feedback || one.sample.form == ItemForm::call)) continue;
@@ -253,11 +263,10 @@ void Guide::force_failover(Proposal& proposal, std::uint64_t step, Dice& dice) {
     const Pace pace = meter_.pace();
     const FaultChoice choice{static_cast<std::size_t>(kind - kinds_.begin()), 0, last_level};
     Item item = draw_item({file_, kinds_, seats_, seen_, pace, dice}, choice, {unforced_[0]});
-    const auto length = *plan.cluster.outage_max * 9 / 8 + plan.cluster.client_timeout;
     item.process.clear();
     item.fault.start = Step(step);
     item.timing.name = file_.unused_name({});
-    item.timing.length_ns = whole_ms(static_cast<std::uint64_t>(length.count()));
+    item.timing.length_ns = failover_length_ns(plan.cluster);
     item.slot_begin = step;
     item.slot_end = step + 1 + (item.timing.length_ns + pace.recovery_ns) / plan.scenario.tick_ns;
     if (!file_.fits(item.slot_end) || !is_survivable(file_, {item}) || !file_.accepts({item}))
@@ -297,6 +306,7 @@ Proposal Guide::propose(std::uint64_t seed) {
     const std::uint64_t steps = file_.load_steps();
     const std::uint64_t begin = file_.plan().scenario.workload.value_or(Workload{}).start.value();
     std::uint64_t step = begin + (steps - begin) * (calm ? 70 : dice.scale(10, 40)) / 100;
+    if (const auto test = file_.test_steps()) step = dice.below(1 + *test * 3 / 4);
     force_failover(proposal, step, dice);
     if (!proposal.items.empty()) step = proposal.items.back().slot_end;
     std::vector<double> due = turns_;
@@ -315,6 +325,7 @@ Proposal Guide::propose(std::uint64_t seed) {
         used += episode->faults();
         step = proposal.items.back().slot_end + dice.below(1 + steps / options_.faults / 2);
         if (!episode->moment->name.empty()) targets.push_back(episode->moment->name);
+        if (step >= file_.test_steps().value_or(UINT64_MAX)) break;
         if (!file_.fits(step + meter_.pace().length_ns(4) / file_.plan().scenario.tick_ns)) break;
     }
     add_maintenance(proposal, dice);

@@ -19,6 +19,9 @@ struct Proposal {
     std::string origin{}; // what it owes to earlier runs; empty if its seed alone decides it
 };
 
+/// A fault of this length outlasts maxOutage. Requires: the cluster has that limit
+std::uint64_t failover_length_ns(const Cluster& cluster);
+
 class Guide {
   public:
     /// Lifetime: the arguments outlive it.
@@ -32,6 +35,8 @@ class Guide {
     [[nodiscard]] const PaceMeter& meter() const { return meter_; }
     /// Whether the runs so far have kept each node that may lead away for longer than maxOutage.
     [[nodiscard]] bool has_forced_failovers() const { return unforced_.empty(); }
+    /// Says that a run of the checklist has done so for this node.
+    void note_forced(NodeId node) { std::erase(unforced_, node); }
 
   private:
     [[nodiscard]] bool is_neglected(std::size_t group, const Kind& kind) const;

@@ -130,6 +130,17 @@ void ScenarioFile::pin_hosting(bool has_leader) {
     plan_.cluster.status = has_leader;
 }
 
+void ScenarioFile::fit_to_test(std::uint64_t test_ns) {
+    for (std::uint64_t steps = test_ns / plan_.scenario.tick_ns; steps > plan_.scenario.steps;
+         steps /= 2) {
+        ScenarioFile longer = *this;
+        longer.plan_.scenario.steps = steps;
+        set_member(longer.root_, "steps", json_number(steps));
+        if (longer.accepts(schedule_.items)) *this = std::move(longer);
+    }
+    test_steps_ = std::min(test_ns / plan_.scenario.tick_ns, load_steps());
+}
+
 Result<ScenarioFile> ScenarioFile::read(std::string_view text, const fs::path& file) {
     ScenarioFile loaded;
     PROMTACT_TRY_ASSIGN(loaded.plan_, read_plan(text, file));

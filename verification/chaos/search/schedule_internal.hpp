@@ -26,6 +26,11 @@ class ScenarioFile {
     [[nodiscard]] ScenarioFile on_file_system(const std::string& name) const;
     /// For a hosted program: states what a run must not infer from its own faults.
     void pin_hosting(bool has_leader);
+    /// For a command that replaces the workload: lengthens the file's run to the command's time,
+    /// as far as the limits of a scenario allow.
+    void fit_to_test(std::uint64_t test_ns);
+    /// The whole steps for which that command runs without faults. Unset if there is none.
+    [[nodiscard]] std::optional<std::uint64_t> test_steps() const { return test_steps_; }
     /// Errors: format, with the causes but no positions, if chaos would refuse the items
     [[nodiscard]] Result<void>
     accepts(std::vector<Item> items, std::uint64_t steps_max = UINT64_MAX) const;
@@ -49,6 +54,7 @@ class ScenarioFile {
     Plan plan_{};
     Schedule schedule_{};
     std::uint64_t extra_max_ = 0;
+    std::optional<std::uint64_t> test_steps_{};
 };
 
 /// The layout of a saved scenario, by which is_saved_scenario() knows those of every release.

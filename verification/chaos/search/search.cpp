@@ -19,6 +19,7 @@
 #include <promtact/chaos_search/search.hpp>
 #include <promtact/sim/sweep.hpp>
 
+#include "baseline_internal.hpp"
 #include "chaos/hosted/control_internal.hpp"
 #include "chaos/verdict/coverage_internal.hpp"
 #include "chaos/verdict/node_names_internal.hpp"
@@ -47,9 +48,9 @@ class Searcher {
   public:
     Searcher(
         const SearchOptions& options, const ScenarioFile& file, std::vector<Kind> kinds,
-        std::vector<AcceptEntry> entries)
+        std::vector<AcceptEntry> entries, SearchReport begun)
         : options_(options), file_(file), kinds_(std::move(kinds)), guide_(file, kinds_, options),
-          trials_(options, jobs_for(options, file), std::move(entries)) {
+          trials_(options, jobs_for(options, file), std::move(entries)), report_(std::move(begun)) {
         report_.name = file.plan().scenario.name;
         report_.node_names = node_names_of(file.plan());
         report_.jobs = trials_.jobs();
@@ -57,9 +58,12 @@ class Searcher {
             on_ext4_ = file.on_file_system("ext4");
         for (const Kind& one : kinds_)
             report_.kinds.push_back({.kind = one.name});
+        for (const ChecklistEntry& entry : checklist_)
+            report_.checklist.push_back({entry.name});
     }
 
     Result<SearchReport> run() {
+        if (report_.verdict != Verdict::pass) return report_;
         options_.run.progress(fmt::format(
             "{}: searching with up to {} random faults in each run, {} at once", report_.name,
             options_.faults, strings::counted(trials_.jobs(), "run")));
@@ -86,7 +90,7 @@ class Searcher {
         report_.workload_ns = trials_.workload_ns();
         if (guide_.meter().measured()) report_.reaction_ns = guide_.meter().pace().reaction_ns;
         if (!report_.failure) conclude();
-        report_.duration_ns = watch_.ns();
+        report_.duration_ns += watch_.ns();
         return report_;
     }
 
@@ -94,7 +98,8 @@ class Searcher {
     struct Started {
         Schedule schedule{};
         Proposal proposal{};
-        std::uint64_t confirms = 0; // the failed run on `posix` that it repeats on ext4
+        std::uint64_t confirms = 0;         // the failed run on `posix` that it repeats on ext4
+        std::optional<std::size_t> entry{}; // of the checklist
     };
     struct Found {
         Schedule schedule{};
@@ -217,7 +222,15 @@ class Searcher {
     void start_run() {
         const std::uint64_t first = options_.seed.value_or(file_.schedule().seed) + options_.shard;
         Started run{.schedule = {first + started_++ * options_.shards, file_.schedule().items}};
-        run.proposal = guide_.propose(run.schedule.seed);
+        if (started_ <= checklist_.size()) {
+            const ChecklistEntry& entry = checklist_[run.entry.emplace(started_ - 1)];
+            options_.run.progress(
+                fmt::format("checklist {}/{}: {}", started_, checklist_.size(), entry.name));
+            if (!entry.items.empty()) run.schedule = {run.schedule.seed, {}, entry.steps_max};
+            run.proposal = {entry.items, SearchStrategy::checklist};
+        } else {
+            run.proposal = guide_.propose(run.schedule.seed);
+        }
         std::ranges::copy(run.proposal.items, std::back_inserter(run.schedule.items));
         if (!options_.feedback || options_.faults == 0) trials_.stop_observing_syncs();
         const std::uint64_t number = trials_.start(file_, run.schedule, true);
@@ -313,7 +326,19 @@ class Searcher {
         const bool kept =
             note_symptoms(on_ext4_ ? in_model_ : found_, run.schedule, trial, trial.number);
         record(run, trial, found, kept);
+        if (run.entry) record_row(*run.entry, trial, drawn);
         if (failed && on_ext4_) confirm_later(run.schedule, trial, found > 0, kept);
+    }
+
+    // Requires: the run is the last one recorded
+    void record_row(std::size_t index, const TrialRun& trial, std::span<const ItemOutcome> drawn) {
+        const ChecklistEntry& entry = checklist_[index];
+        const Scenario& scenario = file_.plan().scenario;
+        const std::uint64_t load = report_.runs.back().steps + file_.load_steps() - scenario.steps;
+        ChecklistRow& row = std::span(report_.checklist).last(checklist_.size())[index];
+        row = row_of(entry.name, trial, drawn, load * scenario.tick_ns);
+        if (entry.forced && row.verdict == Verdict::pass) guide_.note_forced(*entry.forced);
+        options_.run.progress("checklist: " + row_text(row));
     }
 
     void describe_items(
@@ -321,6 +346,7 @@ class Searcher {
         run.schedule = started.schedule.to_lines(false);
         run.actions = started.schedule.to_lines(true);
         run.steps = file_.plan().scenario.steps + file_.extra_steps(started.schedule.end());
+        run.steps = std::min(run.steps, started.schedule.steps_max);
         std::vector<ItemOutcome> faults_first(outcomes.begin(), outcomes.end());
         std::ranges::stable_sort(faults_first, {}, [](const auto& one) { return !one.fault; });
         for (const ItemOutcome& one : faults_first) {
@@ -340,7 +366,8 @@ class Searcher {
         }
     }
 
-    // The files of the first run with each verdict but `pass` are kept.
+    // The files of the first run with each verdict but `pass` are kept, as are a test's outputs
+    // under the checklist.
     void record(const Started& started, const TrialRun& trial, std::uint64_t found, bool failure) {
         const Report& result = trial.report;
         SearchRun run{
@@ -368,11 +395,13 @@ class Searcher {
             if (file.read_after_cut) spared_data_ = file.path;
         for (const auto& [goal, count] : result.program.value_or(ProgramCoverage{}).goals)
             goals_[goal] += count;
+        for (const auto& [node, count] : result.restarts)
+            report_.restarts[node] += count;
         if (!result.reasons.empty()) run.reason = result.reasons.front();
         const bool first = std::ranges::count(report_.runs, run.verdict, &SearchRun::verdict) == 0;
         if (failure || (first && run.verdict != Verdict::pass)) {
             run.kept = trial.directory;
-        } else {
+        } else if (!started.entry || report_.test.empty()) {
             Trials::discard(trial.directory);
         }
         options_.run.progress(fmt::format(
@@ -406,6 +435,10 @@ class Searcher {
             std::ranges::count(report_.symptoms, symptom.title, &SymptomGroup::violation) > 1;
         PROMTACT_TRY(
             reduce_failure(options_, file, trials_, schedule, trial, {symptoms, exact}, failure));
+        const bool implied = file.plan().faults.size() > file.schedule().items.size();
+        if (trial.report.command_exit && !implied && failure.faults.empty() &&
+            failure.actions.empty())
+            failure.reasons.emplace(failure.reasons.begin(), fails_without_faults);
         const Tracing& tracing = trial.report.tracing;
         const bool doubtful =
             tracing.only_observed ? failure.reruns.reproduced == 0 : tracing.changed_call;
@@ -448,6 +481,8 @@ class Searcher {
         if (gave_up())
             report_.reasons.emplace_back("the search stopped, since the cluster does not work");
         if (report_.verdict != Verdict::pass) return;
+        if (started_ <= checklist_.size())
+            warn("the search ended before its random faults; allow more, or give --no-checklist");
         if (options_.faults > 0 && !guide_.has_forced_failovers()) {
             warn(
                 "not every node that may lead was kept away for longer than maxOutage, so failover "
@@ -471,6 +506,7 @@ class Searcher {
     const SearchOptions& options_;
     const ScenarioFile& file_;
     std::vector<Kind> kinds_;
+    std::vector<ChecklistEntry> checklist_ = checklist_for(file_, kinds_, options_);
     Guide guide_;
     Trials trials_;
     std::uint64_t started_ = 0;
@@ -526,8 +562,17 @@ Result<SearchReport> search(const SearchOptions& options) {
         PROMTACT_TRY_ASSIGN(text, read_scenario_text(options.file, options.run.progress));
     }
     PROMTACT_TRY_ASSIGN(ScenarioFile file, ScenarioFile::read(text, options.file));
-    if (!file.plan().cluster.has_client())
-        return Error{Errc::invalid_argument, 0, "a search needs a cluster with a \"client\""};
+    const bool tests = !options.run.command.empty();
+    if (!file.plan().cluster.has_client() && !tests) {
+        return Error{
+            Errc::invalid_argument, 0,
+            "a search needs a cluster with a \"client\", or a test after --"};
+    }
+    if (file.plan().cluster.outage_max && tests) {
+        return Error{
+            Errc::invalid_argument, 0,
+            "cluster.maxOutage cannot be applied to a test after --; remove one of them"};
+    }
     if (options.time.count() == 0 && options.shard >= options.runs) {
         return Error{
             Errc::invalid_argument, 0,
@@ -536,13 +581,16 @@ Result<SearchReport> search(const SearchOptions& options) {
     std::vector<Kind> kinds;
     if (options.faults > 0) {
         PROMTACT_TRY_ASSIGN(kinds, choose_kinds(file, options.kinds));
+        std::erase_if(
+            kinds, [tests](const Kind& one) { return tests && one.effect == Effect::quiet; });
+        if (kinds.empty())
+            return Error{Errc::invalid_argument, 0, "quiet does not act on a test after --"};
     }
     std::string known;
     if (!options.accept.empty()) {
         PROMTACT_TRY_ASSIGN(known, read_text_file(options.accept, Bytes{1U << 20}));
     }
     PROMTACT_TRY_ASSIGN(const auto entries, read_accept_entries(known, options.accept.string()));
-    file.allow_length(options.longest_run);
     PROMTACT_TRY_ASSIGN(OutputDirectory directory, claim_search_output(options));
     if (file.plan().cluster.speaks != Dialect::none) {
         PROMTACT_TRY_ASSIGN(const bool leads, has_leader(file, options));
@@ -550,7 +598,12 @@ Result<SearchReport> search(const SearchOptions& options) {
     }
     SearchOptions used = options;
     used.feedback = options.feedback && !is_uniform(file, options.kinds);
-    PROMTACT_TRY_ASSIGN(SearchReport report, Searcher(used, file, std::move(kinds), entries).run());
+    SearchReport report;
+    if (tests) {
+        PROMTACT_TRY_ASSIGN(report, run_baseline(file, used));
+    }
+    file.allow_length(options.longest_run);
+    PROMTACT_TRY_ASSIGN(report, Searcher(used, file, std::move(kinds), entries, report).run());
     if (report.verdict == Verdict::pass) directory.keep_modes();
     if (report.failure && options.save.empty())
         PROMTACT_TRY(file.save_origin_of(report.failure->scenario));

@@ -158,7 +158,9 @@ class ScheduleShrinker {
             candidates.push_back(packed(episodes_of(all.subspan(at, 1))));
         candidates.push_back(episodes_of(all.first(1)));
         candidates.push_back(episodes_of(hooks_.suspects));
-        const bool smaller = attempt(candidates, 1) || attempt(races_of(all), 1);
+        // A schedule that is its own first candidate gets no run here, so nothing suggests a race.
+        const bool alone = key_of(candidates[0]) == key_of(best_);
+        const bool smaller = attempt(candidates, 1) || (!alone && attempt(races_of(all), 1));
         // Even if none fails, the first run has shown that what follows the evidence is not needed.
         if (!smaller && hooks_.cut_step) best_ = candidates.back();
         if (race && key_of(best_) == key_of(*race))

@@ -15,6 +15,7 @@
 #include "chaos/run/phases_internal.hpp"
 #include "chaos/verdict/node_names_internal.hpp"
 #include "chaos/verdict/outage_internal.hpp"
+#include "checklist_internal.hpp"
 
 namespace promtact::chaos {
 namespace {
@@ -23,6 +24,7 @@ using strings::counted;
 
 std::string_view strategy_name(SearchStrategy strategy) {
     if (strategy == SearchStrategy::drawn) return "drawn";
+    if (strategy == SearchStrategy::checklist) return "checklist";
     return strategy == SearchStrategy::aimed ? "aimed" : "calm";
 }
 
@@ -54,6 +56,28 @@ std::string behaviours_text(const SearchReport& report) {
         last_ns / 1'000'000'000, AimedRuns(report).runs);
 }
 
+std::string checklist_text(const SearchReport& report) {
+    std::string text = report.checklist.empty() ? "" : "checklist:\n";
+    for (const ChecklistRow& row : report.checklist)
+        text += "  " + with_names(row_text(row), report.node_names) + "\n";
+    return text;
+}
+
+void write_checklist(JsonWriter& json, const SearchReport& report) {
+    json.array("checklist");
+    for (const ChecklistRow& row : report.checklist) {
+        json.object_item();
+        json.field("name", row.name);
+        row.verdict ? json.field("verdict", to_string(*row.verdict)) : json.field_null("verdict");
+        if (row.verdict) json.field("run", row.run);
+        if (!row.reason.empty()) json.field("reason", row.reason);
+        if (row.test_ns) json.field("test_ns", *row.test_ns);
+        write_outage(json, row.outage, row.gap);
+        json.end();
+    }
+    json.end();
+}
+
 std::string covered_text(const SearchReport& report) {
     std::map<Verdict, std::uint64_t> verdicts;
     for (const SearchRun& run : report.runs)
@@ -64,6 +88,8 @@ std::string covered_text(const SearchReport& report) {
         counts.push_back(fmt::format("{} {}", count, to_string(verdict)));
     std::vector<std::string> fired;
     std::vector<std::string> missing;
+    for (const ChecklistRow& row : report.checklist)
+        if (row.verdict.value_or(Verdict::vacuous) == Verdict::vacuous) missing.push_back(row.name);
     for (const KindCoverage& kind : report.kinds) {
         if (kind.fired == 0) missing.push_back(kind.kind);
         if (kind.fired > 0)
@@ -72,7 +98,8 @@ std::string covered_text(const SearchReport& report) {
     std::string text = fmt::format(
         "covered: {} ({}), {}\n", counted(report.runs.size(), "run"),
         counts.empty() ? "none finished" : strings::joined(counts),
-        counted(report.operations, "completed operation"));
+        report.test.empty() ? counted(report.operations, "completed operation")
+                            : "by the test's exit code; no history was checked");
     if (report.kinds.empty()) text += "  no random faults were added; see --faults\n";
     if (!fired.empty()) text += "  fired/drawn: " + strings::joined(fired) + "\n";
     if (!missing.empty()) text += "  not covered: " + strings::joined(missing) + "\n";
@@ -86,6 +113,14 @@ std::string covered_text(const SearchReport& report) {
     }
     if (const std::uint64_t ms = report.reaction_ns / 1'000'000; ms > 0)
         text += fmt::format("  the cluster replaces a node in {} ms\n", ms);
+    for (const auto& [node, count] : report.restarts) {
+        text += with_names(
+                    fmt::format(
+                        "  node {} exited and restarted by its policy {}", node,
+                        counted(count, "time")),
+                    report.node_names) +
+                "\n";
+    }
     return text + behaviours_text(report);
 }
 
@@ -100,6 +135,10 @@ const SearchRun* run_with_longest(const SearchReport& report, RunPeriod period) 
 }
 
 std::string outage_text(const SearchReport& report) {
+    if (!report.test.empty()) {
+        return "the test's output and files: logs/command.log and command-tmp in " +
+               (report.test_outputs / "N").string() + "\n";
+    }
     std::string text;
     if (const SearchRun* run = run_with_longest(report, &SearchRun::gap))
         text = fmt::format("longest gap: {}, in run {}\n", describe_outage(run->gap), run->number);
@@ -115,7 +154,7 @@ std::optional<Outage> longest_of(const SearchReport& report, RunPeriod period) {
     return run != nullptr ? run->*period : std::nullopt;
 }
 
-std::string failure_text(const SearchFailure& failure) {
+std::string failure_text(const SearchFailure& failure, const Command& test) {
     std::string text = fmt::format(
         "found: {}{}, with seed {} after {} s\n", failure.violation,
         failure.file_system.empty() ? "" : " on " + failure.file_system, format_seed(failure.seed),
@@ -150,8 +189,8 @@ std::string failure_text(const SearchFailure& failure) {
                   shell_word(failure.accept_file.string());
     return text + fmt::format(
                       "rerun: promtact chaos -c {} --yes-really{}\nas drawn: {}\nreport: {}\n",
-                      shell_word(failure.scenario.string()), flags, failure.original.string(),
-                      (failure.report / "report.html").string());
+                      shell_word(failure.scenario.string()), flags + after_dashes(test),
+                      failure.original.string(), (failure.report / "report.html").string());
 }
 
 void write_failure(JsonWriter& json, const SearchFailure& failure) {
@@ -198,6 +237,16 @@ void write_findings(JsonWriter& json, const SearchReport& report) {
         }
         json.end();
     }
+    if (!report.test.empty()) json.strings("test", report.test);
+    write_checklist(json, report);
+    json.array("restarts");
+    for (const auto& [node, count] : report.restarts) {
+        json.object_item();
+        json.field("node", node);
+        json.field("count", count);
+        json.end();
+    }
+    json.end();
     json.strings("stale_entries", report.stale_entries);
     json.array("other_failures");
     for (const SearchFailure& failure : report.other_failures) {
@@ -213,11 +262,11 @@ void write_findings(JsonWriter& json, const SearchReport& report) {
 } // namespace
 
 std::string to_text(const SearchReport& report) {
-    std::string text = covered_text(report) + outage_text(report);
+    std::string text = checklist_text(report) + covered_text(report) + outage_text(report);
     if (!report.node_names.empty()) text += "nodes: " + names_legend(report.node_names) + "\n";
-    if (report.failure) text += failure_text(*report.failure);
+    if (report.failure) text += failure_text(*report.failure, report.test);
     for (const SearchFailure& failure : report.other_failures)
-        text += failure_text(failure);
+        text += failure_text(failure, report.test);
     if (!report.symptoms.empty()) text += "symptoms:\n";
     for (const SymptomGroup& group : report.symptoms) {
         text += fmt::format(

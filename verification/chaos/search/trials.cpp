@@ -20,6 +20,13 @@ bool Trials::accept(const Symptom& symptom, std::vector<Symptom>& accepted) cons
     return true;
 }
 
+std::string after_dashes(const Command& command) {
+    std::string text = command.empty() ? "" : " --";
+    for (const std::string& word : command)
+        text += " " + shell_word(word);
+    return text;
+}
+
 Result<OutputDirectory> claim_search_output(const SearchOptions& options) {
     const std::filesystem::path& out = options.run.out;
     std::error_code ignored;
@@ -45,9 +52,10 @@ std::uint64_t Trials::start(const ScenarioFile& file, const Schedule& schedule, 
     const std::uint64_t number = ++count_;
     RunOptions options = options_.run;
     options.out = directory_of(number);
-    options.progress = [](const std::string&) {};
+    options.progress = [this, number](const std::string& line) { options_.status(number, line); };
     options.interrupted = [this] { return cancelled_ || options_.run.interrupted(); };
-    options.command_line = "promtact chaos -c " + shell_word(scenario.string()) + " --yes-really";
+    options.command_line = "promtact chaos -c " + shell_word(scenario.string()) + " --yes-really" +
+                           after_dashes(options.command);
     options.observe = observe;
     options.observe_syncs = observe_syncs_;
     options.repeated = true;
@@ -68,6 +76,7 @@ std::uint64_t Trials::start(const ScenarioFile& file, const Schedule& schedule, 
         const Result<Plan> plan = load_plan(scenario);
         Ended ended{number, plan ? options_.runner(*plan, options) : Result<Report>(plan.error())};
         ended.accepted = std::move(accepted);
+        options_.status(number, "");
         const std::lock_guard lock(mutex_);
         ended_.push_back(std::move(ended));
         run_ended_.notify_one();

@@ -30,6 +30,9 @@ class Stopwatch {
     std::chrono::steady_clock::time_point start_ = std::chrono::steady_clock::now();
 };
 
+/// The end of a command line that runs `command`, quoted for a shell. Empty if that is.
+std::string after_dashes(const Command& command);
+
 /// Creates and locks the directory, and removes what an earlier search wrote there.
 /// Errors: refused if it has other content, or if the scenario would be removed; busy
 Result<OutputDirectory> claim_search_output(const SearchOptions& options);

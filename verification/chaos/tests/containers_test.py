@@ -90,13 +90,23 @@ class Containers(Case):
             self.assertEqual(self.log("node-3")[4], "{id} $1 front changed changed secret")
             self.assertEqual(self.log("node-3")[-4:], start)
 
-    def test_a_restart_policy_excuses_an_exit_only_at_startup(self):
-        script = ("[ -e /tried ] || { : >/tried; exit 1; }; : >/up; "
-                  "until [ -e /run/promtact-node/config/go ]; do sleep 0.1; done; exit 6")
-        service = {"image": "tiny", "command": [script], "restart": "always",
-                   "healthcheck": {"test": ["CMD", "cat", "/up"]}}
-        self.run_project({"services": {"a": service}}, ": >../config/1/go; sleep 100", 1,
-                         "exited with code 6", "result: fail")
+    def test_a_restart_policy_covers_an_exit_but_no_bug(self):
+        trace = "printf 'Traceback (most recent call last):\\n  File x\\n%s\\n'"
+        for policy, end, code, phrase in (
+                ("always", f"{trace} OSError; exit 6", 0, "code 6, and restarts by its policy"),
+                ("always", f"{trace} AssertionError; exit 1", 1, "AssertionError"),
+                ("always", "ulimit -c 0; kill -SEGV $$$$", 1, "SIGSEGV"),
+                ("on-failure", "exit 0", 1, "exited with code 0"),
+                ("on-failure:1", "exit 6", 1, "restarts by its policy")):
+            # It exits once at startup, and twice after that.
+            script = ("[ -e /tried ] || { : >/tried; exit 1; }; : >/up; "
+                      "cd /run/promtact-node/config; until [ -e go ]; do sleep 0.05; done; "
+                      f"for n in 1 2; do [ -e $$n ] || {{ : >$$n; {end}; }}; done; "
+                      ": >back; sleep 600")
+            service = {"image": "tiny", "command": [script], "restart": policy,
+                       "healthcheck": {"test": ["CMD", "cat", "/up"]}}
+            test = "cd ../config/1; : >go; until [ -e back ]; do sleep 0.05; done"
+            self.run_project({"services": {"a": service}}, test, code, phrase)
 
     def test_any_text_arrives_as_it_was_written(self):
         seed = int(os.environ.get("SEED", "1"))

@@ -71,6 +71,7 @@ class Finder {
             explain_exit(exit);
         for (const Violation& violation : report_.violations)
             explain_property(violation);
+        if (report_.command_exit.value_or(0) != 0) explain_command();
         if (report_.verdict == Verdict::stuck) explain_stuck();
         return std::move(sentences_);
     }
@@ -137,8 +138,51 @@ class Finder {
         return titles.empty() ? "" : "; actions between these: " + strings::joined(titles);
     }
 
+    // Null if the history is right.
+    [[nodiscard]] const Operation* first_wrong_answer() const {
+        const auto end_of = [this](std::size_t one) { return all_[one].end_ns; };
+        std::vector<std::size_t> wrong;
+        const auto add_last_of = [&](const std::vector<std::size_t>& conflict) {
+            if (!conflict.empty()) wrong.push_back(std::ranges::max(conflict, {}, end_of));
+        };
+        add_last_of(report_.analysis.conflict);
+        if (report_.workload && report_.workload->checked) {
+            for (const auto& anomaly : report_.workload->checked->report.anomalies)
+                add_last_of(anomaly.operations);
+        }
+        for (const LostWrite& lost : report_.lost_writes)
+            wrong.push_back(lost.first_missing.value_or(lost.read));
+        return wrong.empty() ? nullptr : &all_[std::ranges::min(wrong, {}, end_of)];
+    }
+
+    // A fault that began after the first wrong answer did not cause it, so it must not come first.
+    void lead_up_to(const Window& window) {
+        const Operation* wrong = first_wrong_answer();
+        if (wrong == nullptr || wrong->end_ns >= window.end_ns) return;
+        const FaultReport* last = last_before(any_node, wrong->end_ns, false);
+        if (last == last_before(any_node, window.end_ns, false)) return;
+        say_last_fault(
+            fmt::format(
+                "the first wrong answer came from node {} at {}", wrong->node,
+                instant(wrong->end_ns)),
+            last);
+    }
+
+    void say_last_fault(const std::string& event, const FaultReport* last) {
+        if (last == nullptr) return sentences_.push_back(event + "; no fault had started");
+        sentences_.push_back(event + "; the last fault to start was " + titled(*last));
+        list_changes(*last, any_node);
+    }
+
+    void explain_command() {
+        const std::uint64_t end_ns = report_.command_end_ns.value_or(report_.duration_ns);
+        say_last_fault(
+            "the command exited at " + instant(end_ns), last_before(any_node, end_ns, false));
+    }
+
     // Ends the sentence with the faults of the window, and follows it with what their cuts changed.
     void say(std::string sentence, const Window& window) {
+        if (!std::exchange(led_, true)) lead_up_to(window);
         const std::string where =
             window.node == any_node ? "" : fmt::format(" on node {}", window.node);
         std::vector<const FaultReport*> faults;
@@ -321,6 +365,7 @@ class Finder {
     std::vector<std::string> sentences_{};
     std::set<std::pair<const FaultReport*, std::uint32_t>> listed_{};
     std::vector<const FaultReport*> cited_{};
+    bool led_ = false;
 };
 
 } // namespace

@@ -99,6 +99,18 @@ TEST(ChaosCauses, AStaleReadGetsTheFaultsOfItsConflictOrNone) {
         ElementsAre(testing::EndsWith("between these, no fault was active")));
 }
 
+TEST(ChaosCauses, TheLastFaultBeforeTheFirstWrongAnswerComesFirst) {
+    const Report report = failed(
+        {at(5, 1, Function::write, "7"), at(20, 2, Function::read, {}),
+         at(50, 1, Function::write, "8"), at(100, 2, Function::read, "7")},
+        {cut(2, 2, "early"), cut(2, 10, "cause"), cut(2, 60, "later")});
+    EXPECT_EQ(
+        find_causes({}, report).at(0),
+        "the first wrong answer came from node 2 at 20.000 s; the last fault to start was power 2 "
+        "from 10.000 s to 11.000 s");
+    EXPECT_EQ(cited_faults(report).at(0)->begin_ns, 10 * second);
+}
+
 TEST(ChaosCauses, AWindowNamesItsActions) {
     Report report = failed({at(5, 1, Function::write, "7"), at(100, 2, Function::read, {})}, {});
     for (const std::uint64_t time : {1 * second, 9 * second})

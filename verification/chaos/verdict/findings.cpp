@@ -192,7 +192,6 @@ changes_by_node(const FaultReport& cut, std::size_t listed_max) {
 }
 
 void add_findings(history::Run& page, const Report& report) {
-    page.notes = report.causes;
     findings::add_lost_writes(page, report);
     findings::add_cut_changes(page, report);
     findings::add_leader_overlaps(page, report);

@@ -25,6 +25,29 @@ NodeMask mask(const NodeRole& role) {
     return all;
 }
 
+bool are_peers(const Cluster& cluster, std::uint32_t one, std::uint32_t other) {
+    if (!cluster.roles.empty()) return role_of(cluster, one) == role_of(cluster, other);
+    const NodeSettings a = settings_of(cluster, one);
+    const NodeSettings b = settings_of(cluster, other);
+    return a.command == b.command && (!a.command.empty() || a.root == b.root);
+}
+
+// Those that clients talk to, and their peers. Any node may be behind a proxy.
+NodeMask serving_nodes(const Plan& plan) {
+    const Cluster& cluster = plan.cluster;
+    if (cluster.client_groups.empty() || std::ranges::any_of(cluster.roles, &NodeRole::proxy))
+        return every_node_mask;
+    std::vector<std::uint32_t> used = cluster.named_client.value_or(NamedClient{}).sentinels;
+    for (const ClientGroup& group : cluster.client_groups)
+        used.insert(used.end(), group.nodes.begin(), group.nodes.end());
+    NodeMask serving = 0;
+    for (std::uint32_t node = 1; node <= plan.scenario.nodes; ++node) {
+        const auto is_peer = [&](std::uint32_t one) { return are_peers(cluster, node, one); };
+        if (std::ranges::any_of(used, is_peer)) serving |= node_bit(node);
+    }
+    return serving;
+}
+
 // What an ordinary network does too must not excuse an outage.
 bool is_mild(const Plan& plan, const Fault& fault) {
     const auto is_short = [&plan](const FaultDuration& time) {
@@ -130,6 +153,11 @@ Quorums::Quorums(const std::vector<NodeRole>& roles) : needs_(1) {
 
 Quorums::Quorums(const Plan& plan) : Quorums(plan.cluster.roles) {
     if (plan.cluster.roles.empty()) needs_[0] = {every_node_mask, plan.cluster.quorum};
+    if (needs_[0].count) return;
+    const NodeMask serving = health::serving_nodes(plan);
+    bystanders_ =
+        std::countr_zero(needs_[0].nodes & ~serving) < static_cast<int>(plan.scenario.nodes);
+    needs_[0].nodes &= serving;
 }
 
 bool Quorums::met_by(NodeMask group, NodeMask members) const {
@@ -172,8 +200,9 @@ health_limits(const Plan& plan, const Report& report, std::span<const Census> ce
         }
     }
     const std::vector<HealthLimit> inner = all;
+    const Quorums quorums(plan);
     for (std::uint32_t node = 1; node <= plan.scenario.nodes; ++node) {
-        const auto away = health::absences_of(node, inner, Quorums(plan), censuses.back().members);
+        const auto away = health::absences_of(node, inner, quorums, censuses.back().members);
         for (const health::Cut& cut : in_front)
             if ((cut.behind & node_bit(node)) != 0) health::add_uncovered(cut.limit, away, all);
     }

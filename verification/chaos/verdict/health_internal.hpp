@@ -27,7 +27,8 @@ struct Census {
     NodeMask running = 0;
 };
 
-/// The nodes that a cluster needs. Guessed roles without a quorum count as one role.
+/// The nodes that a cluster needs. Guessed roles without a quorum count as one role, as do all
+/// nodes if there are no roles. Of those, a plan needs only the ones that serve its clients.
 class Quorums {
   public:
     explicit Quorums(const Plan& plan);
@@ -38,6 +39,8 @@ class Quorums {
     /// The majority of 1 or 2 nodes is all of them. In the result, such a role can spare one,
     /// unless it states its quorum.
     [[nodiscard]] Quorums with_spares() const;
+    /// Whether a node was left out because it serves no client.
+    [[nodiscard]] bool has_bystanders() const { return bystanders_; }
 
   private:
     struct Need {
@@ -46,6 +49,7 @@ class Quorums {
     };
     std::vector<Need> needs_{};
     bool spares_ = false;
+    bool bystanders_ = false;
 };
 
 /// During this time a healthy group lies within one of the sides, and has every quorum.

@@ -68,12 +68,15 @@ std::vector<Attempt> through_any_node(std::vector<Attempt> attempts) {
     return attempts;
 }
 
-std::vector<Attempt>
-attempts_of(const Plan& plan, const Report& report, std::span<const workload::Call> calls) {
+// A replica can answer a read without a majority, so one that succeeds counts only if it has kept
+// its client waiting for longer than `slow_ns`.
+std::vector<Attempt> attempts_of(
+    const Plan& plan, const Report& report, std::span<const workload::Call> calls,
+    std::uint64_t slow_ns = UINT64_MAX) {
     const std::vector<ClientSeat> seats = client_seats(plan);
     std::vector<Attempt> all;
     const auto add = [&](const history::Operation& one, bool served) {
-        if (one.completed() && !served) return; // a replica can answer that without a majority
+        if (one.completed() && !served && one.end_ns - one.begin_ns <= slow_ns) return;
         if (one.client < seats.size() && seats[one.client].read_only) return;
         all.push_back(
             {one.begin_ns, one.end_ns, node_bit(parse_u64(one.node).value_or(0)), served});
@@ -296,7 +299,8 @@ std::string in_words(const Outage& outage, std::string_view lacking) {
 
 std::string quorum_hint(const Plan& plan) {
     const auto is_pooled = [](const NodeRole& role) { return role.guessed && !role.quorum; };
-    if (std::ranges::count_if(plan.cluster.roles, is_pooled) < 2) return {};
+    if (std::ranges::count_if(plan.cluster.roles, is_pooled) < 2 && !Quorums(plan).has_bystanders())
+        return {};
     return "; if those are not enough to serve, give each role its quorum";
 }
 
@@ -333,7 +337,7 @@ std::optional<Outage>
 find_longest_gap(const Plan& plan, const Report& report, std::span<const workload::Call> calls) {
     const HealthLimit none{0, UINT64_MAX, {every_node_mask}, every_node_mask};
     std::optional<Outage> gap = outages::longest_gap(
-        plan, report, outages::attempts_of(plan, report, calls),
+        plan, report, outages::attempts_of(plan, report, calls, outages::pause_max_ns),
         outages::with_holds({none}, plan, calls), Quorums(plan));
     if (gap) gap->healthy.clear();
     return gap;

@@ -297,6 +297,19 @@ TEST_F(ChaosOutage, AQuietPeriodExcusesOnlyItsOwnTime) {
     }
 }
 
+TEST_F(ChaosOutage, AGapIncludesReadsThatWaitedForTheRecovery) {
+    record("");
+    auto& all = report.history.operations;
+    std::erase_if(all, [](const auto& one) { return one.begin_ns / tick / 10 == 8; });
+    all.push_back(
+        {.function = Function::read,
+         .outcome = Outcome::ok,
+         .begin_ns = 80 * tick,
+         .end_ns = 90 * tick,
+         .node = "1"});
+    EXPECT_EQ(find_longest_gap(plan, report, {})->length_ns(), 80 * tick);
+}
+
 TEST_F(ChaosOutage, APassSaysThatALongerGapWasExcused) {
     record(R"({"type": "crash", "nodes": [1, 2], "end": 70})");
     ASSERT_EQ(steps(), 20U);
@@ -317,6 +330,25 @@ TEST_F(ChaosOutage, GuessedRolesChangeNoVerdict) {
             ASSERT_EQ(verdict(), expected) << down << " " << grouping;
         }
     }
+}
+
+TEST_F(ChaosOutage, ADashboardExcusesAnOutageOnlyByADeclaredRole) {
+    record(R"({"type": "crash", "end": 85, "nodes": [1, 4]})", 4);
+    plan.cluster.client_groups = {{3, {1, 2, 3}}};
+    EXPECT_EQ(verdict(), Verdict::pass) << "node 4 runs the same server";
+    plan.cluster.settings.push_back({.nodes = {4}, .command = {"dashboard"}});
+    EXPECT_EQ(verdict(), Verdict::fail);
+    plan.cluster.roles = {{.nodes = {1, 2, 3}, .guessed = true}, {.nodes = {4}, .guessed = true}};
+    EXPECT_EQ(verdict(), Verdict::fail);
+    plan.cluster.roles[1].quorum = 1;
+    EXPECT_EQ(verdict(), Verdict::pass);
+}
+
+TEST_F(ChaosOutage, DashboardsMakeNoMajorityOfAMinority) {
+    record(R"({"type": "crash", "end": 85, "nodes": [1, 2]})", 5);
+    plan.cluster.client_groups = {{3, {1, 2, 3}}};
+    plan.cluster.settings.push_back({.nodes = {4, 5}, .command = {"dashboard"}});
+    EXPECT_EQ(verdict(), Verdict::pass);
 }
 
 TEST_F(ChaosOutage, ALoneNodeExcusesAGapOnlyByItsStatedQuorum) {

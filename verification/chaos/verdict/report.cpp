@@ -20,6 +20,7 @@
 #include "deployment_report_internal.hpp"
 #include "faults/actions_internal.hpp"
 #include "findings_internal.hpp"
+#include "headline_internal.hpp"
 #include "hosted/session_internal.hpp"
 #include "node_names_internal.hpp"
 #include "outage_internal.hpp"
@@ -368,7 +369,6 @@ std::string report_html(const Plan& plan, const RunOptions& options, const Repor
     history::Run page{
         .title = plan.scenario.name,
         .verdict = std::string(to_string(report.verdict)),
-        .reason = with_names(strings::joined(report.reasons, "; "), report.node_names),
         .facts =
             {{"Command", options.command_line},
              {"Seed", format_seed(plan.scenario.seed)},
@@ -412,6 +412,9 @@ std::string report_html(const Plan& plan, const RunOptions& options, const Repor
         if (!check.empty())
             page.logs.push_back({fmt::format("Readiness check of node {}", id), std::move(check)});
     }
+    if (options.unattended)
+        page.logs.push_back({"Command", log_tail(options.out / "logs/command.log")});
+    add_headline(page, report);
     add_actions(page, report, options.out);
     add_findings(page, report);
     draw_violations(page, report);

@@ -17,19 +17,21 @@ namespace promtact::chaos {
 namespace {
 
 // The first are in the order of ViolationKind.
-constexpr std::array<std::string_view, 13> symptom_words{"client",
-                                                         "check",
-                                                         "log",
-                                                         "outage",
-                                                         "property",
-                                                         "recovery",
-                                                         "exit",
-                                                         "anomaly",
-                                                         "stuck",
-                                                         "lost_writes",
-                                                         "not_linearizable",
-                                                         "wrong_read_back",
-                                                         "two_lock_holders"};
+constexpr std::array<std::string_view, 14> symptom_words{
+    "client",
+    "check",
+    "log",
+    "outage",
+    "property",
+    "recovery",
+    "exit",
+    "anomaly",
+    "stuck",
+    "lost_writes",
+    "not_linearizable",
+    "wrong_read_back",
+    "two_lock_holders",
+    "test"};
 
 // Times, ids and addresses differ from run to run.
 std::string without_numbers(std::string_view text) {
@@ -79,7 +81,8 @@ Symptom symptom_of(const NodeExit& exit) {
 }
 
 std::vector<Symptom> symptoms_of(const Report& report) {
-    if (report.history.operations.empty() && report.violations.empty() && !report.program)
+    if (report.history.operations.empty() && report.violations.empty() && !report.program &&
+        !report.command_end_ns)
         return {};
     if (report.verdict == Verdict::stuck) return {{"stuck", "stuck"}};
     if (report.verdict != Verdict::fail) return {};
@@ -103,6 +106,8 @@ std::vector<Symptom> symptoms_of(const Report& report) {
         if (one.kind != ViolationKind::outage) add(symptom_of(one));
     for (const NodeExit& one : report.exits)
         add(symptom_of(one));
+    if (const int code = report.command_exit.value_or(0); code != 0)
+        add({"a failed test", entry_of("test", std::to_string(code))});
     // Any other failure can cause an outage, and a broken client can make a cluster look stuck.
     for (const Violation& one : report.violations)
         add(symptom_of(one));

@@ -61,6 +61,9 @@ struct ContainerMount {
     std::uint32_t group = 0;
 };
 
+/// Which exits of a container are followed by a new start.
+enum class RestartPolicy : std::uint8_t { no, on_failure, always };
+
 /// Runs a root as a container engine would. What is set replaces the image's own setting. No text
 /// here has placeholders.
 struct Container {
@@ -71,7 +74,9 @@ struct Container {
     std::optional<std::string> stop_signal{};
     Command health_check{};
     std::vector<ContainerMount> mounts{};
-    bool retry_start = false; // an exit during the cluster's startup is no error
+    bool retry_start = false;                  // an exit during the cluster's startup is no error
+    RestartPolicy restart = RestartPolicy::no; // after the cluster's startup
+    std::uint64_t restarts_max = UINT64_MAX;
 };
 
 /// How nodes are set up and started. What is empty or unset leaves earlier settings as they are.

@@ -263,6 +263,9 @@ struct Report {
     /// The longest time in which clients tried and no update succeeded, whatever was healthy.
     std::optional<Outage> gap{};
     std::vector<std::string> node_names{}; // from node 1; empty unless the scenario names them
+    /// When RunOptions::command exited or was killed. Unset if it never started.
+    std::optional<std::uint64_t> command_end_ns{};
+    std::map<std::uint32_t, std::uint64_t> restarts{}; // by node, for its Container::restart
 
     /// Records a reason not to pass.
     void add(Verdict found, std::string reason);
@@ -286,6 +289,10 @@ struct RunOptions {
     /// Likewise, and the process is started again.
     std::function<bool(const NodeExit&)> accepts_exit{};
     std::set<std::size_t> optional_faults{}; // indices of those that need not fire
+    /// `command` gets no input and writes to logs/command.log, and the actions finish after it.
+    bool unattended = false;
+    /// If set, the run is `stuck` once `command` has taken this much more than twice the steps.
+    std::optional<std::chrono::nanoseconds> command_grace{};
 };
 
 /// Writes report.json, report.html and history.edn, whatever the verdict.

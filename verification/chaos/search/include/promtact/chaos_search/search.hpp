@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <filesystem>
 #include <functional>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -31,6 +32,7 @@ struct SearchOptions {
     std::uint64_t reruns = 5;                                       // of the saved scenario
     std::filesystem::path save{}; // by default failure.json in run.out
     /// `out` is the directory of the whole search, and `progress` gets one line for each run.
+    /// With a `command`, that is the workload, and its exit code decides.
     RunOptions run{};
     std::function<Result<Report>(const Plan&, const RunOptions&)> runner = chaos::run;
     bool feedback = true; // aim faults at what earlier runs have shown
@@ -42,13 +44,19 @@ struct SearchOptions {
     bool keep_going = false;        // after a failure too
     /// How far a run may be lengthened. 0: to 4 times the file's, or to 1 minute if that is more.
     std::chrono::nanoseconds longest_run{};
+    bool checklist = false; // the first runs have one basic fault each, unless `kinds` is "uniform"
+    /// Gets the number of a run and its latest fault or phase, and an empty text when it has ended.
+    /// It is called on the run's thread.
+    std::function<void(std::uint64_t, const std::string&)> status = [](std::uint64_t,
+                                                                       const std::string&) {};
 };
 
 /// How the schedule of a run was chosen.
 enum class SearchStrategy : std::uint8_t {
     drawn, // at moments that every cluster has
     aimed, // some of them at events of earlier runs
-    calm   // after a long stretch without faults
+    calm,  // after a long stretch without faults
+    checklist
 };
 
 /// One run with a drawn schedule.
@@ -126,6 +134,19 @@ struct SymptomGroup {
     std::vector<std::uint64_t> runs{};
 };
 
+/// One of the basic tests that open a search.
+struct ChecklistRow {
+    std::string name{};               // "kill the leader"
+    std::optional<Verdict> verdict{}; // unset if the search ended first
+    std::string reason{};             // of a verdict other than `pass`
+    bool accepted = false;            // its run showed an accepted symptom
+    std::uint64_t run = 0;
+    std::optional<Outage> outage{};
+    std::optional<Outage> gap{};
+    bool gap_open = false;                  // the load ended before the gap did
+    std::optional<std::uint64_t> test_ns{}; // how long the command ran
+};
+
 /// The result of a search.
 struct SearchReport {
     Verdict verdict = Verdict::pass;
@@ -146,6 +167,10 @@ struct SearchReport {
     std::uint64_t reaction_ns = 0; // the cluster's time to replace a node; 0 if it never did
     std::uint64_t workload_ns = 0; // of all runs, including those that shrink and rerun
     std::vector<std::string> node_names{}; // as in Report
+    std::vector<ChecklistRow> checklist{};
+    std::vector<std::string> test{};      // the command that replaced the workload
+    std::filesystem::path test_outputs{}; // holds a directory for each of its runs that is kept
+    std::map<std::uint32_t, std::uint64_t> restarts{}; // as in Report, of all `runs`
 };
 
 /// Writes search.json to the output directory, whatever the verdict.

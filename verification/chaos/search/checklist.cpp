@@ -1,0 +1,206 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <fmt/core.h>
+
+#include "checklist_internal.hpp"
+
+namespace promtact::chaos {
+namespace checklist {
+namespace {
+
+constexpr std::uint64_t ms = 1'000'000;
+// Each phase is a share of the file's load, up to these times. 10 s outlast the usual election
+// timeouts several times, and keep the whole list near 2 minutes.
+constexpr std::uint64_t warm_up_max_ns = 3000 * ms;
+constexpr std::uint64_t fault_max_ns = 10'000 * ms;
+constexpr std::uint64_t recovery_max_ns = 5000 * ms;
+
+struct Target {
+    std::string name{};
+    std::vector<NodeId> nodes{};
+    std::size_t seat = 0;
+};
+
+class Builder {
+  public:
+    Builder(const ScenarioFile& file, const std::vector<Kind>& kinds) : file_(file), kinds_(kinds) {
+        for (const std::uint32_t node : members_of(plan_))
+            all_.nodes.emplace_back(node);
+    }
+
+    // The faults of all nodes must not wait until each node of a large cluster has had its turn.
+    std::vector<ChecklistEntry> build() {
+        if (!file_.schedule().items.empty()) entries_.push_back({"the scenario's own faults"});
+        const std::vector<Target> targets = leaders();
+        add_leader(targets.at(0));
+        // Nothing happens while all nodes are down, so most of the time goes to their recovery.
+        const bool persists = plan_.cluster.disk || file_.has_own_data();
+        if (all_.nodes.size() > 1 && persists)
+            add("kill all nodes", item_of("crash", all_, fault_ns_ / 10));
+        add("cut all power", item_of("power", all_, fault_ns_ / 10));
+        add_bad_network();
+        for (const Target& target : std::span(targets).subspan(1))
+            add_leader(target);
+        return std::move(entries_);
+    }
+
+  private:
+    [[nodiscard]] std::vector<Target> leaders() const {
+        std::vector<Target> targets;
+        for (std::size_t at = 0; at < seats_.size(); ++at) {
+            const Seat& seat = seats_[at];
+            if (!seat.led || seat.rank != Rank::leader) continue;
+            targets.push_back(
+                {seat.role.empty() ? "the leader" : "the leader of " + seat.role,
+                 {scenario::role_leader},
+                 at});
+        }
+        if (!targets.empty()) return targets;
+        for (const NodeId node : all_.nodes)
+            targets.push_back({fmt::format("node {}", node.value()), {node}});
+        return targets;
+    }
+
+    // Empty if the search does not draw the kind.
+    [[nodiscard]] std::vector<Item>
+    item_of(std::string_view name, const Target& target, std::uint64_t length_ns) const {
+        const auto kind = std::ranges::find(kinds_, name, &Kind::name);
+        if (kind == kinds_.end()) return {};
+        Item item = kind->sample;
+        item.fault.a = target.nodes;
+        item.role = seats_[target.seat].role;
+        item.timing.length_ns = whole_ms(length_ns);
+        item.choice = FaultChoice{
+            static_cast<std::size_t>(kind - kinds_.begin()), target.seat,
+            length_ns < fault_ns_ ? 0 : first_long_level + 1};
+        return {item};
+    }
+
+    void add_leader(const Target& target) {
+        const bool limited = plan_.cluster.outage_max && all_.nodes.size() > 1;
+        const std::uint64_t long_ns =
+            limited ? std::max(fault_ns_, failover_length_ns(plan_.cluster)) : 0;
+        for (const auto& [verb, kind] :
+             {std::pair{"kill ", "crash"}, {"isolate ", "isolate"}, {"pause ", "pause"}}) {
+            if (!limited || !add(verb + target.name, item_of(kind, target, long_ns))) {
+                add(verb + target.name, item_of(kind, target, fault_ns_));
+            } else if (target.seat == 0) {
+                entries_.back().forced = target.nodes[0];
+            }
+        }
+    }
+
+    // A poor link between two regions, on which a cluster should still serve.
+    void add_bad_network() {
+        std::vector<Item> items = item_of("delay", all_, fault_ns_);
+        std::string name = "add ";
+        if (!items.empty()) {
+            items[0].fault.params = DelayParams{{FaultDuration::Unit::nanoseconds, 25 * ms}};
+            name += "25 ms delay";
+        }
+        for (Item& loss : item_of("loss", all_, fault_ns_)) {
+            loss.fault.params = LossParams{Ppm(Ppm::one / 20)};
+            name += items.empty() ? "5% loss" : " and 5% loss";
+            items.push_back(std::move(loss));
+        }
+        for (Item& item : items)
+            item.fault.b = all_.nodes;
+        add(name, items);
+    }
+
+    // Returns false if there is no item, or no room for them.
+    bool add(const std::string& name, const std::vector<Item>& items) {
+        if (items.empty()) return false;
+        const std::uint64_t length_ns = std::max(items[0].timing.length_ns, fault_ns_);
+        const auto limit = plan_.cluster.outage_max.value_or(std::chrono::nanoseconds{});
+        const std::uint64_t recovery_ns =
+            std::min(load_ns_ / 4, recovery_max_ns) + static_cast<std::uint64_t>(limit.count());
+        const std::uint64_t start =
+            file_.test_steps() ? *file_.test_steps() / 4
+                               : begin_ + std::min(load_ns_ / 4, warm_up_max_ns) / tick_ns_;
+        const std::uint64_t healed = start + 1 + length_ns / tick_ns_;
+        const std::uint64_t end = healed + recovery_ns / tick_ns_;
+        if (length_ns > fault_ns_ && !file_.fits(healed)) return false;
+        ChecklistEntry entry{name};
+        for (Item item : items) {
+            item.timing.name = file_.unused_name(entry.items);
+            item.fault.start = Step(start);
+            item.slot_begin = start;
+            item.slot_end = file_.fits(end) ? end : healed;
+            entry.items.push_back(std::move(item));
+        }
+        // Actions, a program's goals and the time to converge after the load need the whole run.
+        const bool may_end_early =
+            file_.actions().empty() && plan_.cluster.speaks == Dialect::none &&
+            file_.load_steps() == plan_.scenario.steps && !file_.test_steps();
+        if (may_end_early && file_.accepts(entry.items, end)) entry.steps_max = end;
+        if (!file_.accepts(entry.items, entry.steps_max)) return false;
+        entries_.push_back(std::move(entry));
+        return true;
+    }
+
+    const ScenarioFile& file_;
+    const std::vector<Kind>& kinds_;
+    const Plan& plan_ = file_.plan();
+    const std::vector<Seat> seats_ = seats_of(plan_);
+    const std::uint64_t tick_ns_ = plan_.scenario.tick_ns;
+    const std::uint64_t begin_ = plan_.scenario.workload.value_or(Workload{}).start.value();
+    const std::uint64_t load_ns_ = (file_.load_steps() - begin_) * tick_ns_;
+    const std::uint64_t fault_ns_ = whole_ms(std::min(load_ns_ / 2, fault_max_ns));
+    Target all_{};
+    std::vector<ChecklistEntry> entries_{};
+};
+
+} // namespace
+} // namespace checklist
+
+std::vector<ChecklistEntry> checklist_for(
+    const ScenarioFile& file, const std::vector<Kind>& kinds, const SearchOptions& options) {
+    std::vector<ChecklistEntry> share;
+    if (!options.checklist || kinds.empty() || is_uniform(file, options.kinds)) return share;
+    std::vector<ChecklistEntry> all = checklist::Builder(file, kinds).build();
+    for (std::uint64_t at = options.shard; at < all.size(); at += options.shards)
+        share.push_back(std::move(all[at]));
+    return share;
+}
+
+ChecklistRow row_of(
+    std::string name, const TrialRun& trial, std::span<const ItemOutcome> outcomes,
+    std::uint64_t load_ns) {
+    const Report& report = trial.report;
+    ChecklistRow row{
+        .name = std::move(name),
+        .verdict = report.verdict,
+        .reason = report.reasons.empty() ? "" : report.reasons.front(),
+        .accepted = !trial.accepted.empty(),
+        .run = trial.number,
+        .outage = report.outage,
+        .gap = report.gap,
+        // Clients pause between their attempts, so the last one ends a little before the load.
+        .gap_open = report.gap && report.gap->end_ns + 200 * checklist::ms >= load_ns,
+        .test_ns = report.command_end_ns};
+    if (!trial.symptoms.empty()) row.reason = trial.symptoms.front().title;
+    const auto idle = std::ranges::find(outcomes, false, &ItemOutcome::fired);
+    if (report.verdict <= Verdict::vacuous && idle != outcomes.end()) {
+        row.verdict = Verdict::vacuous;
+        row.reason = idle->title + " never fired";
+    }
+    return row;
+}
+
+std::string row_text(const ChecklistRow& row) {
+    if (!row.verdict) return fmt::format("{:<28} not covered", row.name);
+    std::string text =
+        fmt::format("{:<28} {:<7} run {}", row.name, to_string(*row.verdict), row.run);
+    if (row.gap) {
+        text += fmt::format(
+            "; no update for {}{:.2f} s", row.gap_open ? "at least " : "",
+            static_cast<double>(row.gap->length_ns()) / 1e9);
+    }
+    if (row.test_ns)
+        text += fmt::format("; the test ran for {:.2f} s", static_cast<double>(*row.test_ns) / 1e9);
+    if (row.accepted) text += "; an accepted symptom";
+    return row.reason.empty() ? text : text + "; " + row.reason;
+}
+
+} // namespace promtact::chaos

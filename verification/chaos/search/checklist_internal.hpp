@@ -1,0 +1,32 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// The basic faults with which a search opens. Each has a run of its own, so that its verdict and
+// its outage belong to it alone.
+#pragma once
+
+#include "guide_internal.hpp"
+#include "trials_internal.hpp"
+
+namespace promtact::chaos {
+
+struct ChecklistEntry {
+    std::string name{};
+    std::vector<Item> items{}; // empty: the file's own faults
+    std::uint64_t steps_max = UINT64_MAX;
+    std::optional<NodeId> forced{}; // it keeps this node away for longer than maxOutage
+};
+
+/// The entries of this shard that the cluster and `kinds` allow. Empty unless `options` ask for it.
+std::vector<ChecklistEntry> checklist_for(
+    const ScenarioFile& file, const std::vector<Kind>& kinds, const SearchOptions& options);
+
+/// `outcomes`: of the entry's items
+ChecklistRow row_of(
+    std::string name, const TrialRun& trial, std::span<const ItemOutcome> outcomes,
+    std::uint64_t load_ns);
+
+/// One line, without its end.
+std::string row_text(const ChecklistRow& row);
+
+} // namespace promtact::chaos

@@ -1,0 +1,111 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright the Promtact authors
+"""The checklist of a search, and a test as its workload. Usage: checklist_test.py PROMTACT"""
+import json
+import pathlib
+import shlex
+import sys
+import tempfile
+
+sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / "tests"))
+from script_fixture import Case, main  # noqa: E402
+
+SERVER = {"command": ["sh", "-c", "echo >>{data}/starts; exec sleep 600"],
+          "ready": {"command": ["test", "-s", "{data}/starts"], "timeout": "100s"}}
+# These wait for the restart of node 1 if their run has a crash, so that no timing decides.
+CALM = 'grep -qs crash "$CHAOS_OUT.json" || exit 0; '
+AWAIT = CALM + 'until [ $(wc -l <"$CHAOS_OUT/data/1/starts") -gt 1 ]; do sleep 0.02; done; '
+
+
+class Checklist(Case):
+    def search(self, flags, code, *phrases, test="", cluster=SERVER, **fields):
+        (self.home / "s.json").write_text(json.dumps(
+            {"seed": "1", "nodes": 1, "tick": "10ms", "steps": 20, "cluster": cluster, **fields}))
+        words = f"chaos -c s.json --yes-really --out out --search --jobs 1 {flags}".split()
+        words += ["--", "sh", "-c", test] if test else []
+        self.output = self.finish(self.start(*words), code, *phrases)
+        return json.loads((self.out / "search.json").read_text()) if code != 2 else None
+
+    @staticmethod
+    def rows(result):
+        return [(row["name"], row["verdict"]) for row in result["checklist"]]
+
+    def test_a_test_is_judged_and_its_failure_is_saved(self):
+        result = self.search("--reruns 1", 1, "no history was checked",
+                             "which ends: it's gone", "the last fault to start was crash 1",
+                             test=AWAIT + 'echo "it\'s gone"; exit 3')
+        self.assertEqual(self.rows(result),
+                         [("no faults", "pass"), ("kill node 1", "fail"), ("pause node 1", None)])
+        failure = result["failure"]
+        self.assertEqual((failure["accept"], failure["reproduced"]), ("test 3", 1))
+        self.assertEqual([fault.get("times") for fault in failure["faults"]], [None])
+        self.assertIn("<strong>fail</strong><p>The command failed.</p>",
+                      (self.home / failure["report"] / "report.html").read_text().replace("\n", ""))
+        (self.home / "chaos-out.json").write_text("crash")
+        rerun = self.output.partition("rerun: promtact ")[2].splitlines()[0]
+        self.finish(self.start(*shlex.split(rerun)), 3, "it's gone")
+
+    def test_a_test_that_always_fails_blames_no_fault(self):
+        result = self.search("", 1, "also fails without faults", test="exit 4")
+        self.assertEqual((result["runs"], result["failure"]), ([], None))
+        self.assertFalse((self.out / "failure.json").exists())
+        self.search("", 2, "maxOutage", test=":", cluster={**SERVER, "maxOutage": "1s"})
+
+    def test_a_test_that_hangs_is_stuck(self):
+        cluster = {"command": ["sleep", "600"], "ready": {"timeout": "1s"}}
+        result = self.search("--shrink-time 0 --reruns 0", 1, "had not exited",
+                             test=CALM + "sleep 600", cluster=cluster)
+        self.assertEqual(result["failure"]["violation"], "stuck")
+
+    def test_a_search_keeps_what_its_test_leaves(self):
+        old = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(dir="/tmp")))
+        (old / "unchanged").touch()
+        script = f"echo said; echo 1 >{old}/report; echo 2 >{old}.new; {AWAIT}"
+        (self.home / "t.sh").write_text(script)
+        for test in (script, ". ./t.sh"):  # the first has a view of the host's /tmp
+            self.search("--runs 1", 0, "not covered: pause node 1", test=test)
+            for run in (self.out / "runs/0", self.out / "runs/1"):
+                self.assertEqual((run / "logs/command.log").read_text(), "said\n")
+                kept = {path.name: path.read_text() for path in run.glob("command-tmp/**/*")
+                        if path.is_file()}
+                self.assertEqual(kept, {"report": "1\n", old.name + ".new": "2\n"})
+            self.assertFalse((old / "report").exists())
+
+    def test_a_run_keeps_the_files_in_its_tmp_and_follows_no_link(self):
+        script = "cd $(mktemp -d -p /tmp); echo 1 >report; ln -s /etc link; truncate -s 2G big"
+        for _ in range(2):
+            self.finish(self.chaos(SERVER, script), 0, "out/command-tmp", "the limit is 1 GiB")
+            [folder] = (self.out / "command-tmp").iterdir()
+            self.assertEqual({path.name: path.is_symlink() for path in folder.iterdir()},
+                             {"report": False, "link": True})
+
+    def test_the_rows_follow_the_scenario_and_the_flags(self):
+        def names(flags, **fields):
+            result = self.search(flags, 1, test="false", nodes=2, **fields)
+            return "; ".join(name for name, _ in self.rows(result)[1:])
+
+        self.assertEqual(
+            names(""), "kill node 1; isolate node 1; pause node 1; kill all nodes; "
+            "add 25 ms delay and 5% loss; kill node 2; isolate node 2; pause node 2")
+        self.assertEqual(names("--weights power,loss", faults=[{"type": "pause", "nodes": 1}]),
+                         "the scenario's own faults; cut all power; add 5% loss")
+        self.assertEqual(names("--weights crash", cluster={"command": ["sleep", "600"]}),
+                         "kill node 1; kill node 2")
+        self.assertEqual(names("--weights crash --shard 1/2"), "kill all nodes")
+        for flags in ("--weights uniform", "--no-checklist"):
+            self.assertEqual(names(flags), "")
+
+    def test_a_store_that_needs_one_live_copy_fails_when_all_are_killed(self):
+        script = ("cd {data}/..; [ ! -e up{id} ] || : >again{id}; "
+                  "[ -e again1 -a -e again2 ] && rm -f key-*; : >up{id}; exec sleep 600")
+        cluster = {"command": ["sh", "-c", script],
+                   "ready": {"command": ["test", "-e", "{data}/../up{id}"], "timeout": "100s"},
+                   "client": {"command": ["sh", "client.sh", "{data}/..", "/"], "timeout": "100s",
+                              "rate": 30, "minOperations": 20, "freshKeys": True}}
+        result = self.search("--weights crash --shrink-time 0 --reruns 0", 1, "no update for",
+                             cluster=cluster, nodes=2, steps=400)
+        self.assertEqual(self.rows(result), [("kill node 1", "pass"), ("kill all nodes", "fail"),
+                                             ("kill node 2", None)])
+
+
+main()
