@@ -70,17 +70,19 @@ class Containers(Case):
         shop = json.loads(SHOP.read_text().replace('"/project', f'"{self.project}'))
         for file_system in ("ext4", "posix"):
             shop["x-promtact"] = {"roles": {"db": ["db", "web_app"]}, "scenario": {
-                "steps": 3000, "faults": [{"type": "power", "nodes": 3, "end": 2}],
+                "steps": 3000, "faults": [
+                    {"type": "power", "nodes": 3, "end": 2},
+                    {"type": "restart", "nodes": 2, "on": {"event": "end", "of": "last"}}],
                 "cluster": {"disk": {"fs": file_system}, "actions": [
                     {"type": "restart", "nodes": 1, "grace": "60s"},
                     {"type": "run", "retry": True, "command": [
                         "grep", "-q", "changed", str(self.out / "logs/node-3.log")]},
-                    {"type": "wipe", "nodes": 3},
-                    {"type": "run", "command": ["touch", "{config}/done"]}]}}}
-            self.run_project(shop, "until [ -e ../config/1/done ]; do sleep 0.1; done", 0)
+                    {"type": "wipe", "nodes": 3, "name": "last"}]}}}
+            # The second start of node 2 shows that the runner has seen the last action end.
+            self.run_project(shop, "until [ $(wc -l <node-2.log) = 4 ]; do sleep 0.1; done", 0)
             text = '$HOME ${id} {id} {{id}} {peers:db} {"a":{other}} $$'
             self.assertEqual(self.log("node-2"),
-                             ["0 shop-db-2 4201 4300 /store image default made", text])
+                             ["0 shop-db-2 4201 4300 /store image default made", text] * 2)
             self.assertIn("stopped", self.log("node-1"))
             self.assertEqual(sorted(line.split()[0] for line in self.log("job-migrate")),
                              ["172.18.0.2", "172.18.0.3", "attempt", "attempt"])
