@@ -108,7 +108,7 @@ promtact_merge(promtact_sim_main COLD commands)
 promtact_merge(promtact_sim_main COLD reports audit.cpp case_edits.cpp crash_handler.cpp crash_probe.cpp
                failure_text.cpp folds.cpp history_report.cpp processes.cpp recording.cpp report.cpp search_bounds.cpp
                search_file.cpp shrink_near.cpp sim_main.cpp skeleton.cpp skeleton_files.cpp story.cpp sweep_file.cpp
-               timeline.cpp viewer.cpp viewer_page.cpp workloads_json.cpp)
+               timeline.cpp viewer.cpp viewer_page.cpp workloads_json.cpp failure_groups.cpp stall.cpp)
 promtact_merge(promtact_wal core format legacy storage)
 promtact_merge(promtact_wal_uring runtime legacy)
 include(test_groups)

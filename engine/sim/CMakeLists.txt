@@ -70,7 +70,8 @@ promtact_library(sim_main UNIT engine/sim SOURCES
   call_log.cpp model_report.cpp node/calls.cpp workloads.cpp workloads_json.cpp folds.cpp idle_gaps.cpp
   commands/sweep_ending.cpp commands/program_arguments.cpp program/child.cpp program/node.cpp program/protocol.cpp
   program/audit.cpp program/failure_text.cpp program/plain_json.cpp program/run.cpp program/wire.cpp
-  program/audit_cache.cpp commands/build_identity.cpp
+  program/audit_cache.cpp commands/build_identity.cpp commands/case_cache.cpp commands/miniatures.cpp
+  failure_groups.cpp stall.cpp
   DEPENDS promtact::cli promtact::consistency promtact::engine promtact::lin promtact::scenario PRIVATE fmt::fmt)
 if(TARGET promtact_sim_main)
   target_include_directories(promtact_sim_main PRIVATE "${CMAKE_CURRENT_SOURCE_DIR}")
@@ -110,6 +111,8 @@ promtact_fuzz(sim program/answer_fuzz.cpp DEPENDS promtact::sim_main)
 if(PROMTACT_TOOLS AND NOT PROMTACT_SANITIZE)
   promtact_script_test(NodeProgram.AuditCache LABELS unit script sim
     COMMAND python3 -B engine/sim/program/audit_cache_test.py "$<TARGET_FILE:promtact>")
+  promtact_script_test(NodeProgram.Reports LABELS unit script sim
+    COMMAND python3 -B engine/sim/program/reports_test.py "$<TARGET_FILE:promtact>")
   promtact_script_test(NodeProgram.Page LABELS unit script sim
     COMMAND python3 -B engine/sim/program/guide_test.py "$<TARGET_FILE:promtact>")
   foreach(suite IN ITEMS Commands Errors Determinism HostClocks Lookahead Features)

@@ -62,7 +62,9 @@ void add_fault(Case& run, Fault fault) {
 Case without_node(const Case& all, NodeId node) {
     Case run = all;
     --run.scenario.nodes;
-    const auto moved = [node](NodeId id) { return id > node ? NodeId(id.value() - 1) : id; };
+    const auto moved = [node](NodeId id) {
+        return id > node && !scenario::is_role(id) ? NodeId(id.value() - 1) : id;
+    };
     keep_faults(run, [&](Fault& fault) {
         const bool named = !fault.a.empty();
         const bool named_too = !fault.b.empty();

@@ -128,6 +128,20 @@ TEST_F(Explain, ShrinkingStopsWhenNothingGetsSmaller) {
     EXPECT_THAT(ran.out, ContainsRegex("shrunk: .* in [12]?[0-9]{1,4} runs\n"));
 }
 
+TEST_F(Explain, AClusterSizeThatNeverReturnsDoesNotEndTheShrinking) {
+    scenario.nodes = 3;
+    scenario.steps = 90;
+    RegisterParts parts;
+    parts.after_step = [](auto& engine, auto& cluster) {
+        for (volatile bool alone = cluster.nodes().size() == 1; alone;) {
+        }
+        if (cluster.nodes().size() == 3 && engine.now() == Step(9)) engine.violate("early", {});
+    };
+    const Ran ran =
+        run(run_sweep, disk_register({}, parts), {"--shrink-runs", "200", "--shrink-time", "1h"});
+    EXPECT_THAT(ran.out, ContainsRegex("shrunk: .*commands [0-9]+ -> 0,"));
+}
+
 TEST_F(Explain, CrashesAreShrunkAndHaveTheirStep) {
     scenario.nodes = 1;
     const std::pair<void (*)(), const char*> crashes[]{

@@ -5,20 +5,12 @@
 
 #include "case_edits_internal.hpp"
 #include "liveness_premise_internal.hpp"
+#include "node/progress_internal.hpp"
 #include "slow_network_internal.hpp"
+#include "stall_internal.hpp"
 
 namespace promtact::sim {
 namespace {
-
-/// The bound that stopped the run. Names need not be unique, so it is told by its state too.
-const PropertyCount* missed_bound(const RunReport& report) {
-    if (report.verdict != engine::Verdict::stuck || !report.stop || !report.stop->violation)
-        return nullptr;
-    const auto found = std::ranges::find_if(report.properties, [&](const PropertyCount& one) {
-        return one.from && one.unchecked.empty() && one.name == report.stop->violation->property;
-    });
-    return found == report.properties.end() ? nullptr : &*found;
-}
 
 auto crash_count(const Case& run) {
     return std::ranges::count_if(run.scenario.faults, [](const Fault& fault) {
@@ -56,11 +48,39 @@ bool LivenessPremise::holds(const Case& candidate, const RunReport& report) {
     if (bound == nullptr) return false;
     // Slow messages outlast the fault that made them, and would make a correct protocol miss it.
     if (slowest_from(candidate, *bound->from) > delay_max_) return false;
+    if (candidate.scenario.workload != failing_.scenario.workload &&
+        !stalls_for_good(candidate, report))
+        return false;
     // A crash can help: it frees the waiting clients, and may be what the bound is about.
     if (*bound->from >= from_ && crash_count(candidate) == crash_count(failing_)) return true;
     const auto [known, added] = met_undisturbed_.try_emplace(*bound->from);
     if (added) known->second = is_met_undisturbed(*bound);
     return known->second;
+}
+
+bool LivenessPremise::allows_other_workloads() const {
+    return bound_ == detail::progress_property;
+}
+
+/// A correct protocol may drop a request while it starts, recovers or loses messages, and fewer
+/// clients may then all wait. So the nodes must have served this workload, and then stop for good.
+bool LivenessPremise::stalls_for_good(Case candidate, const RunReport& report) const {
+    const Step failure = failure_step(report);
+    candidate.scenario.steps = failure.value() + 3 * Clients::patience;
+    candidate.scenario.workload->end = end_of_run;
+    const Timeline timeline = timeline_of(*protocol_, candidate);
+    if (failure_step(timeline.report) != failure || !is_lasting(timeline, stall_of(timeline)))
+        return false;
+    Step calm = *missed_bound(report)->from;
+    const Causes causes = causes_of(timeline);
+    if (candidate.scenario.workload->clients < failing_.scenario.workload->clients &&
+        !causes.moments.empty())
+        calm = std::max(calm, timeline.moments[causes.moments.back()].event.time);
+    return std::ranges::any_of(timeline.operations, [&](const auto& entry) {
+        const ClientSpan& span = entry.second;
+        return span.answer && span.answer->done && span.begin_step >= calm &&
+               span.end_step <= failure;
+    });
 }
 
 /// The control: if the same workload meets the same deadline without any disturbance, then those

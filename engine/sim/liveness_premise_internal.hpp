@@ -19,16 +19,19 @@ namespace promtact::sim {
 class LivenessPremise {
   public:
     /// Nothing unless the run missed a bound that depends on its workload. Then the shrinker must
-    /// keep the workload, operations and nodes, and may only remove disturbances.
+    /// keep the operations and nodes, and may remove disturbances but no single request.
     /// Lifetime: the protocol outlives it.
     static std::optional<LivenessPremise>
     of(const Protocol& protocol, const Case& failing, const RunReport& report);
 
     /// Whether a candidate with fewer disturbances, which misses the same bound, still owes it.
     bool holds(const Case& candidate, const RunReport& report);
+    /// Whether holds() can accept a candidate with a smaller workload.
+    [[nodiscard]] bool allows_other_workloads() const;
 
   private:
     LivenessPremise(const Protocol& protocol, Case failing, const PropertyCount& bound);
+    [[nodiscard]] bool stalls_for_good(Case candidate, const RunReport& report) const;
     bool is_met_undisturbed(const PropertyCount& bound);
 
     const Protocol* protocol_;

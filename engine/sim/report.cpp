@@ -10,6 +10,7 @@
 #include "coverage_internal.hpp"
 #include "folds_internal.hpp"
 #include "report_internal.hpp"
+#include "stall_internal.hpp"
 #include "suspects_internal.hpp"
 
 namespace promtact::sim {
@@ -163,10 +164,11 @@ std::string failure_text(
     const Step step = failure_step(report);
     text += fmt::format("place     seed {}, step {}", format_seed(report.end.seed), step.value());
     text += step == report.end.step ? fmt::format(", after event {}\n", report.end.event) : "\n";
-    text += causes_text(timeline);
+    const Stall stall = stall_of(timeline);
+    text += stall_text(timeline, stall) + causes_text(timeline);
     constexpr std::size_t trail_min = 20;
     constexpr std::size_t trail_room = 26;
-    if (!verbose && !timeline.report.clients.history.conflict.empty() &&
+    if (!verbose && (stall.owed_to_clients || !timeline.report.clients.history.conflict.empty()) &&
         timeline.failure_end > trail_min) {
         return text + "\n" + trail_text(timeline, trail_room) + nodes_text(report) +
                commands_text(command);
@@ -270,6 +272,8 @@ void write_failure(
     for (const std::size_t index : causes_of(timeline).moments)
         causes.push_back(line_of(timeline.moments[index]));
     json.strings("causes", causes);
+    if (const Stall stall = stall_of(timeline); !stall.requests.empty())
+        json.strings("stalled_requests", stall_lines(timeline, stall));
     json.strings("last_events", last_events(timeline, true));
     write_nodes(json, report.nodes);
     json.field("again", command);

@@ -28,7 +28,8 @@ class Shrinker {
     Shrinker(
         const Protocol& protocol, const Case& failing, const ShrinkOptions& options, bool by_index)
         : protocol_(protocol), options_(options), by_index_(by_index), share_(by_index ? 100 : 50) {
-        const RunReport first = run_case(protocol, failing);
+        engine::FateRecorder fates;
+        const RunReport first = run_case(protocol, failing, {.editor = &fates});
         ++runs_;
         wanted_ = outcome_of(first);
         PROMTACT_ASSERT(
@@ -37,7 +38,8 @@ class Shrinker {
         premise_ = LivenessPremise::of(protocol, failing, first);
         commands_ = first.commands;
         restarts_ = first.restarts;
-        before_ = size_of(with_fates(protocol, failing));
+        before_ = size_of(failing);
+        before_.fates = fates.book().size();
         best_ = failing;
         accept(first);
     }
@@ -58,8 +60,9 @@ class Shrinker {
     }
 
   private:
-    /// Takes nothing from the workload, and makes no fault or fate worse.
+    /// Removes no single request, and makes no fault or fate worse.
     void shrink_disturbances() {
+        shrink_stalled_workload();
         make_fates_explicit();
         CaseSize size;
         do {
@@ -69,6 +72,7 @@ class Shrinker {
             shrink_fates();
             shrink_pairs_of_fates();
             shorten_windows();
+            shrink_stalled_workload();
         } while ((size_of(best_) != size || cut_idle_steps()) && !exhausted());
     }
     void shrink_everything() {
@@ -160,7 +164,9 @@ class Shrinker {
         if (commands_max_ &&
             numbers(report.commands, candidate.without_commands).size() > *commands_max_)
             return false;
-        if (premise_ && !premise_->holds(candidate, report)) return false;
+        if (premise_ &&
+            (!is_light_enough(candidate, report) || !premise_->holds(candidate, report)))
+            return false;
         best_ = std::move(candidate);
         requests_ = std::move(requests);
         accept(report);
@@ -169,6 +175,13 @@ class Shrinker {
             std::erase_if(*requests_, [last](const auto& one) { return one.step > last; });
         }
         return true;
+    }
+
+    /// Undisturbed clients send more requests, which must not outweigh what was removed.
+    [[nodiscard]] bool is_light_enough(const Case& candidate, const RunReport& report) const {
+        CaseSize size = size_of(candidate);
+        size.commands = numbers(report.commands, candidate.without_commands).size();
+        return size.weight() <= before_.weight();
     }
 
     template <class Item, class Fails>
@@ -276,6 +289,7 @@ class Shrinker {
 
     /// From here on fates say what chance and faults of links said.
     void make_fates_explicit() {
+        if (exhausted()) return;
         const Case recorded = by_index_ ? with_fates_by_index() : with_fates(protocol_, best_);
         if (!try_case(recorded)) return;
         Case bare = recorded;
@@ -351,6 +365,27 @@ class Shrinker {
             };
             if (!std::any_of(smaller.begin(), smaller.end(), fails)) return;
         }
+    }
+    void shrink_stalled_workload() {
+        if (!premise_->allows_other_workloads() || exhausted()) return;
+        const auto stalls_sooner = [this](const Workload& workload) {
+            Case candidate = best_;
+            candidate.scenario.workload = workload;
+            // Fewer clients take longer to get there.
+            candidate.scenario.steps = std::min(before_.steps, 2 * best_.scenario.steps);
+            if (exhausted() || !protocol_.problems(candidate).empty()) return false;
+            ++runs_;
+            const RunReport report =
+                run_case(protocol_, candidate, {.until_kept = bound_of(wanted_)});
+            if (!same_failure(outcome_of(report), wanted_)) return false;
+            commands_max_ = std::max<std::size_t>(size_of(best_).commands, 1) - 1;
+            return try_case(truncated(candidate, report.stop->place.step));
+        };
+        static_cast<void>(try_case(best_)); // counts the requests up to the stall
+        while (std::ranges::any_of(
+            workloads_for_stall(*best_.scenario.workload, best_.scenario.steps), stalls_sooner)) {
+        }
+        commands_max_.reset();
     }
     void shrink_operations() {
         for (std::size_t i = best_.scenario.operations.size(); i > 0; --i) {
@@ -531,6 +566,8 @@ ShrinkReport shrink(const Protocol& protocol, const Case& failing, const ShrinkO
     ShrinkOptions half = options;
     half.runs_max = (options.runs_max + 1) / 2;
     ShrinkReport a = shrink_once(protocol, failing, half, false);
+    const auto is_over = [&options] { return options.give_up && options.give_up(100); };
+    if (is_over()) return a;
     // Where one way was short, a long one leads nowhere.
     if (a.finished) half.runs_max = std::min(half.runs_max, 2 * a.runs + 1000);
     // Planned requests have come too far to start again.
@@ -546,8 +583,9 @@ ShrinkReport shrink(const Protocol& protocol, const Case& failing, const ShrinkO
     ShrinkReport b = shrink_once(protocol, failing, half, true);
     ShrinkReport& smaller = is_smaller(b.after, a.after) ? b : a;
     smaller.runs = a.runs + b.runs;
+    if (&smaller == &a || is_over()) return std::move(smaller);
     const Case named = with_fates_by_time(protocol, smaller.small.run);
-    if (&smaller == &a || !same_failure(outcome_of(run_case(protocol, named)), a.small.outcome))
+    if (!same_failure(outcome_of(run_case(protocol, named)), a.small.outcome))
         return std::move(smaller);
     ShrinkOptions rest = options;
     rest.runs_max = options.runs_max - std::min(options.runs_max, smaller.runs);

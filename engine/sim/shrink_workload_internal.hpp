@@ -32,4 +32,18 @@ inline std::vector<Workload> smaller_workloads(const Workload& all, std::uint64_
     return smaller;
 }
 
+/// Workloads that may reach a stall with fewer requests. All go on to the end, as its bound needs.
+inline std::vector<Workload> workloads_for_stall(const Workload& all, std::uint64_t steps) {
+    std::vector<Workload> others = smaller_workloads(all, steps);
+    std::erase_if(others, [&all](const Workload& one) { return one.end != all.end; });
+    const Step end = std::min(all.end, Step(steps));
+    for (std::uint64_t later = end > all.start ? (end - all.start) / 2 : 0; later > 0; later /= 2)
+        others.emplace_back(all).start = all.start + later;
+    // Mostly one kind of request leads to the stall. No kind is added that the scenario lacks.
+    if (all.reads == Ppm{} || all.reads == Ppm(Ppm::one)) return others;
+    for (const Ppm reads : {Ppm(100'000), Ppm(900'000)})
+        if (reads != all.reads) others.emplace_back(all).reads = reads;
+    return others;
+}
+
 } // namespace promtact::sim

@@ -8,6 +8,7 @@
 
 #include "folds_internal.hpp"
 #include "report_internal.hpp"
+#include "stall_internal.hpp"
 #include "suspects_internal.hpp"
 #include "trail_internal.hpp"
 
@@ -114,10 +115,15 @@ std::string story_of(const Timeline& timeline, bool verbose) {
     text += nodes_text(report);
     if (report.stop) text += causes_text(timeline);
     const auto lines = static_cast<std::size_t>(std::ranges::count(text, '\n'));
-    if (report.stop && !verbose && lines > screen_lines) {
+    const Stall stall = stall_of(timeline);
+    // What goes on during a stall, such as heartbeats, says little about it.
+    if (report.stop && !verbose &&
+        lines > (stall.owed_to_clients ? last_events_shown : screen_lines)) {
         text = trail_text(timeline, trail_lines) + "  (replay --story --verbose shows all)\n" +
                nodes_text(report);
     }
+    if (const std::string stalled = stall_text(timeline, stall); !stalled.empty())
+        text = stalled.substr(1) + "\n" + text;
     text += fmt::format("\nstep {}  {}", failure_step(report).value(), to_string(report.verdict));
     const std::string why = headline(report);
     return text + (why.empty() ? "" : ": ") + why + "\n";

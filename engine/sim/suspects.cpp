@@ -20,6 +20,7 @@
 #include <promtact/harness/long_run.hpp>
 #include <promtact/sim/apart.hpp>
 
+#include "cpu_time_internal.hpp"
 #include "forwarding_session_internal.hpp"
 #include "node/progress_internal.hpp"
 #include "program/program_internal.hpp"
@@ -206,9 +207,11 @@ Suspects decoded(const std::string& text) {
 
 class Search {
   public:
-    Search(const Protocol& protocol, Case run, const Timeline& timeline)
+    Search(
+        const Protocol& protocol, Case run, const Timeline& timeline,
+        std::chrono::nanoseconds cpu_time)
         : protocol_(protocol), run_(std::move(run)), timeline_(timeline),
-          is_program_(protocol.name.starts_with(program::name_prefix)) {
+          is_program_(protocol.name.starts_with(program::name_prefix)), cpu_time_(cpu_time) {
         const Step last = failure_step(timeline.report);
         protocol_.start = [start = protocol.start, last](const Case& one) {
             return std::make_unique<EndsAfter>(start(one), last);
@@ -222,6 +225,7 @@ class Search {
     void run(const Tell& tell) {
         relevance_ = relevance_of(timeline_, {});
         tell(encoded(result()));
+        if (processor_time() >= cpu_time_) return;
         relevance_ = relevance_of(timeline_, StateWatch(timeline_).run(protocol_, run_, network_));
         tell(encoded(result()));
         // isolated() repeats a crash whatever becomes of the messages.
@@ -258,6 +262,10 @@ class Search {
 
     std::string failure_without(std::span<const std::size_t> moments) {
         PROMTACT_ASSERT(replays_left_ > 0);
+        if (processor_time() >= cpu_time_) {
+            replays_left_ = 0;
+            return {};
+        }
         --replays_left_;
         std::set<std::uint64_t> messages;
         for (const std::size_t moment : moments)
@@ -350,6 +358,7 @@ class Search {
     Case run_;
     const Timeline& timeline_;
     bool is_program_;
+    std::chrono::nanoseconds cpu_time_;
     std::uint64_t replays_left_ = 0;
     Withholder network_{};
     Relevance relevance_{};
@@ -372,7 +381,9 @@ void prepare_child() {
 } // namespace
 } // namespace suspects
 
-void add_suspects(Timeline& timeline, const Protocol& protocol, const Case& run) {
+void add_suspects(
+    Timeline& timeline, const Protocol& protocol, const Case& run,
+    std::chrono::nanoseconds cpu_time) {
     const RunReport& report = timeline.report;
     const Outcome outcome = outcome_of(report);
     const bool damaged = outcome.property.empty() ? report.verdict == engine::Verdict::error
@@ -384,7 +395,7 @@ void add_suspects(Timeline& timeline, const Protocol& protocol, const Case& run)
     const auto child = apart(
         [&](const Tell& tell) {
             suspects::prepare_child();
-            suspects::Search(protocol, run, timeline).run(tell);
+            suspects::Search(protocol, run, timeline, cpu_time).run(tell);
         },
         harness::InterruptGuard::seen);
     StepWatch::note();

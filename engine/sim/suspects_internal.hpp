@@ -9,6 +9,8 @@
 // would take the place of a withheld message.
 #pragma once
 
+#include <chrono>
+
 #include "timeline_internal.hpp"
 
 namespace promtact::sim {
@@ -18,7 +20,10 @@ inline constexpr std::size_t last_events_shown = 12;
 
 /// Sets Timeline::suspects if a longer run violated a property or crashed. The replays run in a
 /// child process, so one that crashes, hangs or prints does not affect the report.
+/// No replay begins after `cpu_time`.
 /// Requires: the timeline is that of the case; no other thread is running
-void add_suspects(Timeline& timeline, const Protocol& protocol, const Case& run);
+void add_suspects(
+    Timeline& timeline, const Protocol& protocol, const Case& run,
+    std::chrono::nanoseconds cpu_time = std::chrono::nanoseconds::max());
 
 } // namespace promtact::sim

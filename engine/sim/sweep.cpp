@@ -23,6 +23,7 @@
 
 #include "active_time_internal.hpp"
 #include "crash_probe_internal.hpp"
+#include "failure_groups_internal.hpp"
 #include "processes_internal.hpp"
 #include "program/child_internal.hpp"
 #include "program/program_internal.hpp"
@@ -326,7 +327,7 @@ class Sweep {
             report_.failures.begin(), report_.failures.end(),
             [](const SweepFailure& a, const SweepFailure& b) { return a.seed == b.seed; });
         report_.failures.erase(twice, report_.failures.end());
-        if (report_.failures.size() > failures_max) report_.failures.resize(failures_max);
+        limit_failures(report_.failures);
     }
     Result<SweepReport> finished() {
         collect();

@@ -13,6 +13,7 @@
 #include <promtact/sim/sweep.hpp>
 
 #include "coverage_internal.hpp"
+#include "failure_groups_internal.hpp"
 #include "report_internal.hpp"
 #include "sweep_file_internal.hpp"
 
@@ -382,7 +383,7 @@ Result<SweepReport> merge(const std::vector<SweepReport>& reports) {
         [&](const SweepFailure& a, const SweepFailure& b) {
             return a.seed - sum.first < b.seed - sum.first;
         });
-    if (sum.failures.size() > failures_max) sum.failures.resize(failures_max);
+    limit_failures(sum.failures);
     return sum;
 }
 

@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
+#include <map>
 #include <optional>
 #include <set>
+#include <utility>
 
 #include <promtact/base/assert.hpp>
 
+#include "stall_internal.hpp"
 #include "trail_internal.hpp"
 
 namespace promtact::sim {
@@ -71,12 +74,61 @@ bool is_fault_edge(const Moment& moment) {
            moment.disk == DiskActivity::error;
 }
 
+/// The request, its answers, and the last few messages that followed from it.
+void keep_effects(
+    const Timeline& timeline, const StalledRequest& request, std::set<std::size_t>& kept) {
+    constexpr std::size_t hops_max = 6; // a longer exchange has a life of its own
+    constexpr std::size_t effects_shown = 4;
+    std::map<std::size_t, std::size_t> hops{{request.moment, 0}};
+    for (std::size_t i = request.moment + 1; i < timeline.failure_end; ++i) {
+        const Moment& moment = timeline.moments[i];
+        if (moment.operation == request.span->request.id) hops[i] = 0;
+        if (moment.event.message == 0) continue;
+        const auto cause = hops.find(trigger_of(timeline, i).value_or(i));
+        if (cause != hops.end() && cause->second < hops_max) hops.emplace(i, cause->second + 1);
+    }
+    kept.insert(request.moment);
+    std::size_t left = effects_shown;
+    for (auto one = hops.rbegin(); one != hops.rend() && left > 0; ++one, --left)
+        kept.insert(one->first);
+}
+
+std::vector<std::size_t>
+stall_trail(const Timeline& timeline, const Stall& stall, std::size_t room) {
+    std::set<std::size_t> kept = timeline.suspects.messages;
+    for (std::size_t n = 0; n < std::min(stall.requests.size(), stalled_requests_shown); ++n) {
+        std::set<std::size_t> more = kept;
+        keep_effects(timeline, stall.requests[n], more);
+        if (more.size() <= room) kept = std::move(more);
+    }
+    const auto keep_before = [&](std::size_t end, std::size_t most, const auto& matters) {
+        for (std::size_t i = end; i-- > 0 && most > 0 && kept.size() < room;)
+            most -= matters(timeline.moments[i]) && kept.insert(i).second ? 1U : 0U;
+    };
+    const std::size_t onset = stall.requests.front().moment;
+    keep_before(onset, 1, [&](const Moment& one) {
+        return one.event.kind == Kind::answer && one.operation > 0 &&
+               timeline.operations.at(one.operation).answer->done;
+    });
+    keep_before(timeline.failure_end, room / 4, is_fault_edge);
+    keep_before(onset, 2, [](const Moment& one) {
+        return one.event.kind == Kind::lose || one.event.kind == Kind::cut;
+    });
+    keep_before(onset, 2, [&](const Moment& one) {
+        return one.event.kind == Kind::deliver &&
+               one.event.to == timeline.moments[onset].event.from;
+    });
+    return {kept.begin(), kept.end()};
+}
+
 } // namespace
 
 std::vector<std::size_t> trail_of(const Timeline& timeline, std::size_t room) {
     constexpr std::size_t chain_max = 8;
     const Suspects& suspects = timeline.suspects;
     PROMTACT_ASSERT(suspects.messages.size() < room);
+    if (const Stall stall = stall_of(timeline); stall.owed_to_clients)
+        return stall_trail(timeline, stall, room);
     std::set<std::size_t> kept;
     const auto keep_latest = [&](std::size_t most, const auto& matters) {
         for (std::size_t i = timeline.failure_end; i-- > 0 && most > 0 && kept.size() < room;)

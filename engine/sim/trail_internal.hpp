@@ -13,8 +13,9 @@ namespace promtact::sim {
 
 /// At most `room` ascending indices of moments: the suspects, the conflicting operations, recent
 /// inputs of the node that answered last, the chain of messages that triggered each, and the latest
-/// faults. Without a conflict, the chains lead to the last events. A message's trigger is taken to
-/// be the sender's latest input, if that is recent. Requires: room for the suspects
+/// faults. For a stall, they follow the oldest stalled requests forwards, after the last success.
+/// Otherwise the chains lead to the last events. A message's trigger is taken to be the sender's
+/// latest input, if that is recent. Requires: room for the suspects
 std::vector<std::size_t> trail_of(const Timeline& timeline, std::size_t room);
 
 } // namespace promtact::sim

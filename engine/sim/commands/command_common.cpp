@@ -23,6 +23,26 @@
 #include "step_watch_internal.hpp"
 
 namespace promtact::sim {
+namespace {
+
+/// What `promtact chaos` would run for a scenario's "cluster".
+enum class Servers : std::uint8_t { none, promtactd, own };
+
+Servers servers_of(const std::string& path) {
+    const auto text = read_text_file(path, Bytes{16U << 20});
+    if (!text) return Servers::none;
+    JsonProblems problems;
+    const std::size_t start = std::min(text->find('{'), text->size()); // after a byte order mark
+    const auto root =
+        parse_json(std::string_view(*text).substr(start), problems, {.bytes_max = text->size()});
+    const JsonValue* cluster = root ? root->find("cluster") : nullptr;
+    if (cluster == nullptr) return Servers::none;
+    for (const std::string_view key : {"command", "roles", "root"})
+        if (cluster->find(key) != nullptr) return Servers::own;
+    return Servers::promtactd;
+}
+
+} // namespace
 
 int refuse(const Tool& tool, const std::string& text) {
     std::fputs(fmt::format("{}: {}\n", tool.program, text).c_str(), stderr);
@@ -114,13 +134,7 @@ std::string unknown_protocol(const Tool& tool, const std::string& name) {
 }
 
 std::string cluster_note(const std::string& path, const std::string& protocol) {
-    const auto text = read_text_file(path, Bytes{16U << 20});
-    if (!text) return {};
-    JsonProblems problems;
-    const std::size_t start = std::min(text->find('{'), text->size()); // after a byte order mark
-    const auto root =
-        parse_json(std::string_view(*text).substr(start), problems, {.bytes_max = text->size()});
-    if (!root || root->find("cluster") == nullptr) return {};
+    if (servers_of(path) == Servers::none) return {};
     return "the verdict is about the simulated protocol " + protocol +
            "; the servers under \"cluster\" did not run, and need `promtact chaos`";
 }
@@ -129,6 +143,15 @@ Result<Scenario> scenario_for(
     const Tool& tool, std::string& name, const std::string& path, const std::string& seed,
     std::uint64_t step_seconds, LookedFor goals, Roles roles) {
     PROMTACT_TRY_ASSIGN(Scenario scenario, scenario::load_scenario(path));
+    if (name.empty() && scenario.protocol.empty() && servers_of(path) == Servers::own) {
+        return Error{
+            Errc::invalid_argument, 0,
+            fmt::format(
+                "{}: the simulator cannot run the servers under \"cluster\"; test them with "
+                "`promtact chaos -c {} --search`, or say what to simulate with --protocol or -- "
+                "COMMAND",
+                path, shell_word(path))};
+    }
     if (name.empty()) {
         name = scenario.protocol.empty() ? tool.protocols.front().name : scenario.protocol;
         if (find_protocol(tool, name) == nullptr) {

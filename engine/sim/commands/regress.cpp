@@ -24,11 +24,14 @@
 #include "processes_internal.hpp"
 #include "program_arguments_internal.hpp"
 #include "report_internal.hpp"
+#include "small_case_internal.hpp"
 
 namespace promtact::sim {
 namespace {
 
 constexpr std::uint64_t extra_steps_max = 1'000'000;
+/// A saved case has no other sign that its property is a check().
+constexpr std::string_view saved_check_prefix = "violated on node ";
 
 struct RegressFlags {
     std::vector<std::string> paths{};
@@ -42,6 +45,7 @@ struct Regression {
     std::string text{};
     bool unusable = false;                      // the file, as opposed to the protocol, is at fault
     std::optional<std::uint64_t> evaluations{}; // of the property that the case violated
+    bool unreached = false;                     // that property is a check(), and no node called it
 };
 
 Regression unusable_case(const Error& error) {
@@ -126,6 +130,16 @@ Regression regression_of(const Outcome& saved, const RunReport& report) {
         // A shrunk case ends at its failure, often before the goals of its scenario can be reached.
         if (one.text.empty() && now.verdict == engine::Verdict::vacuous)
             one.text = "no longer fails, but note: " + now.text;
+        // Not vacuous, because a fix leaves a check(false, ...) unreached for good.
+        if (own == nullptr && one.verdict == engine::Verdict::pass &&
+            saved.text.starts_with(saved_check_prefix)) {
+            one.unreached = true;
+            one.evaluations = 0;
+            one.text = fmt::format(
+                "warning: \"{}\" was never evaluated; unless the fix avoids its check(), this case "
+                "no longer tests it",
+                saved.property);
+        }
     } else if (now.verdict != engine::Verdict::pass) {
         one.text =
             fmt::format("step {}: {}", now.step, headline(now.verdict, now.property, now.text));
@@ -186,7 +200,9 @@ rerun_apart(const Tool& tool, const RegressFlags& flags, const std::string& path
         const Result<Regression> result = rerun(tool, flags, path);
         const Regression one = result ? *result : unusable_case(result.error());
         tell(
-            std::string{static_cast<char>(one.verdict), static_cast<char>(one.unusable)} +
+            std::string{
+                static_cast<char>(one.verdict), static_cast<char>(one.unusable),
+                static_cast<char>(one.unreached)} +
             (one.evaluations ? std::to_string(*one.evaluations) : "") + " " + one.text);
     };
     ActiveTime active(::getpid(), ActiveTime::Root::excluded);
@@ -194,9 +210,10 @@ rerun_apart(const Tool& tool, const RegressFlags& flags, const std::string& path
     const auto late = [&] { return flags.case_seconds > 0 && active.elapsed() >= limit; };
     PROMTACT_TRY_ASSIGN(const Apart child, apart(work, late));
     if (const std::string& told = child.told; !told.empty()) {
-        const std::size_t space = told.find(' ', 2);
+        const std::size_t space = told.find(' ', 3);
         Regression one{static_cast<engine::Verdict>(told[0]), told.substr(space + 1), told[1] != 0};
-        if (const auto count = parse_u64(told.substr(2, space - 2))) one.evaluations = *count;
+        one.unreached = told[2] != 0;
+        if (const auto count = parse_u64(told.substr(3, space - 3))) one.evaluations = *count;
         return one;
     }
     if (late()) {
@@ -217,6 +234,7 @@ int run_cases(const Tool& tool, const RegressFlags& flags, const std::vector<std
     json.array("cases");
     engine::Verdict verdict = files.empty() ? engine::Verdict::vacuous : engine::Verdict::pass;
     std::uint64_t passed = 0;
+    std::uint64_t unreached = 0;
     bool unusable = false;
     for (const std::string& file : files) {
         const Result<Regression> one = rerun_apart(tool, flags, file);
@@ -224,6 +242,7 @@ int run_cases(const Tool& tool, const RegressFlags& flags, const std::vector<std
         unusable = unusable || one->unusable;
         if (one->verdict == engine::Verdict::pass) {
             ++passed;
+            unreached += one->unreached ? 1U : 0U;
         } else if (exit_of(verdict) != 1 || outranks_vacuous(one->verdict, verdict)) {
             verdict = one->verdict;
         }
@@ -237,6 +256,9 @@ int run_cases(const Tool& tool, const RegressFlags& flags, const std::vector<std
         std::string detail = one->text.empty() ? "" : "\n          " + one->text;
         if (one->evaluations && one->verdict == engine::Verdict::pass)
             detail += fmt::format("\n          evaluations of its property: {}", *one->evaluations);
+        if (can_be_shrunk(one->verdict) && !one->unusable && flags.protocol.empty())
+            detail += fmt::format(
+                "\ndebug:    {} replay {}{}", called(tool), shell_word(file), tool.command_suffix);
         std::fputs(
             fmt::format("{:<9} {}{}\n", to_string(one->verdict), shell_word(file), detail).c_str(),
             stdout);
@@ -244,9 +266,11 @@ int run_cases(const Tool& tool, const RegressFlags& flags, const std::vector<std
     json.end();
     json.field("passed", passed);
     json.field("verdict", to_string(verdict));
-    const std::string summary = files.empty()
-                                    ? "no .json files found"
-                                    : fmt::format("{} of {} cases passed", passed, files.size());
+    std::string summary = files.empty()
+                              ? "no .json files found"
+                              : fmt::format("{} of {} cases passed", passed, files.size());
+    if (unreached > 0)
+        summary += fmt::format(", {} of them without evaluating the property", unreached);
     const std::string text = fmt::format("verdict   {}: {}\n", to_string(verdict), summary);
     std::fputs((flags.json ? json.finish() : text).c_str(), stdout);
     return unusable ? exit_usage : exit_of(verdict);

@@ -12,6 +12,7 @@
 
 #include "processes_internal.hpp"
 #include "small_case_internal.hpp"
+#include "suspects_internal.hpp"
 
 namespace promtact::sim {
 namespace {
@@ -37,7 +38,14 @@ void SmallCases::hear(const ShrinkState& state, std::uint64_t before) {
          .finished = false});
 }
 
-void SmallCases::pass(const ShrinkReport& report, bool last) {
+void SmallCases::pass(const ShrinkReport& report, std::chrono::nanoseconds cpu_time) {
+    if (report.runs == 0) return pass_story(report, {});
+    Timeline timeline = timeline_of(protocol_, report.small.run);
+    add_suspects(timeline, protocol_, report.small.run, cpu_time);
+    pass_story(report, timeline);
+}
+
+void SmallCases::pass_story(const ShrinkReport& report, const Timeline& timeline) {
     bar_.clear();
     weight_ = report.after.weight();
     passed_at_ = clock_.now();
@@ -50,9 +58,7 @@ void SmallCases::pass(const ShrinkReport& report, bool last) {
             seed == *first_seed_ ? ""
                                  : fmt::format(" (same failure as {})", format_seed(*first_seed_)),
             sizes_text(report.before, report.after), report.runs,
-            report.finished ? "" : " (limit reached; `shrink` can continue)",
-            last ? story_of(protocol_, report.small)
-                 : story_of(timeline_of(protocol_, report.small.run)));
+            report.finished ? "" : " (limit reached; `shrink` can continue)", story_of(timeline));
     }
     pass_(one);
 }

@@ -35,12 +35,16 @@ class SmallCases {
     /// For ShrinkOptions::progress. before: runs spent until then
     void hear(const ShrinkState& state, std::uint64_t before = 0);
     /// A case that may yet become smaller. Its story has no suspects, which take many runs to find.
-    void pass_interim(const ShrinkReport& report) { pass(report, false); }
-    /// The end.
-    void pass(const ShrinkReport& report) { pass(report, true); }
+    void pass_interim(const ShrinkReport& report) {
+        pass_story(report, timeline_of(protocol_, report.small.run));
+    }
+    /// The end. cpu_time: what is left for finding suspects
+    void pass(
+        const ShrinkReport& report,
+        std::chrono::nanoseconds cpu_time = std::chrono::nanoseconds::max());
 
   private:
-    void pass(const ShrinkReport& report, bool last);
+    void pass_story(const ShrinkReport& report, const Timeline& timeline);
 
     const Protocol& protocol_;
     const Clock& clock_;

@@ -24,10 +24,8 @@ struct ShrinkBudget {
     std::function<bool()> interrupted{};
 };
 
-/// The failure of a seed, made small. Seeds that fail alike do not shrink alike: within the budget,
-/// of which none may use more than a quarter, others that come after it are tried, too, and the
-/// smallest is returned; nothing when the first does not fail again. `cases` hears of them on the
-/// way.
+/// The smallest case with the same failure that the budget finds, of this seed, another one or a
+/// miniature of the scenario. Nothing if the seed does not fail again. `cases` hears of progress.
 std::optional<ShrinkReport> smallest_failure(
     const Protocol& protocol, const Scenario& scenario, const StrategyOptions& strategy,
     const SweepFailure& first, const ShrinkBudget& budget, SmallCases& cases);

@@ -24,9 +24,12 @@
 #include <promtact/sim/viewer.hpp>
 
 #include "build_identity_internal.hpp"
+#include "case_cache_internal.hpp"
 #include "case_edits_internal.hpp"
 #include "command_common_internal.hpp"
+#include "cpu_time_internal.hpp"
 #include "exhaustive_internal.hpp"
+#include "failure_groups_internal.hpp"
 #include "program_arguments_internal.hpp"
 #include "shard_internal.hpp"
 #include "smallest_failure_internal.hpp"
@@ -123,9 +126,9 @@ std::string again(const Tool& tool, const SweepFlags& flags, std::uint64_t seed)
 }
 
 /// The run as the sweep met it, as a file; empty when its seed does not lead there.
-std::string
-as_met(const Protocol& protocol, const SweepReport& report, const StrategyOptions& strategy) {
-    const SweepFailure& failure = report.failures.front();
+std::string as_met(
+    const Protocol& protocol, const SweepReport& report, const SweepFailure& failure,
+    const StrategyOptions& strategy) {
     if (!failure.case_text.empty() || strategy.kind == StrategyKind::guided)
         return failure.case_text;
     // Planning it again could end this process, too.
@@ -137,12 +140,18 @@ as_met(const Protocol& protocol, const SweepReport& report, const StrategyOption
         {.protocol = protocol.name, .run = numbered(run), .outcome = failure.outcome});
 }
 
-/// The first failure, shrunk if that is possible. reran: set if the returned case ran to its end.
-Result<SmallCase> first_failure(
+/// A failure to explain.
+struct Chosen {
+    const SweepFailure& failure;
+    std::chrono::nanoseconds time{}; // its share of --shrink-time
+};
+
+/// The failure, shrunk if that is possible. reran: set if the returned case ran to its end.
+Result<SmallCase> shrunk_failure(
     const SweepFlags& flags, const SweepOptions& options, const Protocol& protocol,
-    const SweepReport& report, bool& reran) {
-    const SweepFailure& failure = report.failures.front();
-    const std::string met = as_met(protocol, report, options.strategy);
+    const SweepReport& report, const Chosen& chosen, bool& reran) {
+    const SweepFailure& failure = chosen.failure;
+    const std::string met = as_met(protocol, report, failure, options.strategy);
     const bool crashes = is_crash(failure.outcome);
     if (!can_be_shrunk(failure.outcome.verdict))
         return SmallCase{.file = met, .words = "not shrunk: no property was violated\n"};
@@ -153,18 +162,18 @@ Result<SmallCase> first_failure(
     if (!why.empty() && !hangs) return SmallCase{.file = met, .words = unshrunk};
     if (failure.ended_process && !crashes)
         return SmallCase{.file = met, .words = "not shrunk: the run does not terminate\n"};
-    PROMTACT_TRY_ASSIGN(const std::chrono::nanoseconds time, parse_duration(flags.shrink_time));
+    const std::chrono::nanoseconds time = chosen.time;
     const auto work = [&](const Protocol& subject, const SmallCases::Pass& pass) {
         const MonotonicClock clock;
         SmallCases cases(subject, clock, pass);
         const auto small = smallest_failure(
             subject, report.scenario, options.strategy, failure,
             {.runs = time.count() == 0 || hangs ? 0 : flags.shrink_runs,
-             .time = time,
+             .time = time - time / 10, // the rest is for the explanation
              .run_seconds = flags.seed_seconds,
              .interrupted = InterruptGuard::seen},
             cases);
-        if (small) cases.pass(*small);
+        if (small) cases.pass(*small, time - processor_time());
     };
     PROMTACT_TRY_ASSIGN(
         std::optional<SmallCase> small, make_small(protocol, crashes, flags.seed_seconds, work));
@@ -180,18 +189,23 @@ Result<SmallCase> first_failure(
     return *std::move(small);
 }
 
-/// Tells of the first failure, then keeps it: a full disk must not take the words away.
+/// Tells of a failure, then keeps it: a full disk must not take the words away.
 Result<void> keep_failure(
     const Tool& tool, const SweepFlags& flags, const SweepOptions& options,
-    const Protocol& protocol, const SweepReport& report, harness::Conclusion& conclusion) {
+    const Protocol& protocol, const SweepReport& report, const Chosen& chosen,
+    harness::Conclusion& conclusion) {
     bool reran = false;
     PROMTACT_TRY_ASSIGN(
-        const SmallCase kept, first_failure(flags, options, protocol, report, reran));
+        const SmallCase kept, shrunk_failure(flags, options, protocol, report, chosen, reran));
     conclusion.output += "\n" + kept.words;
     std::FILE* out = flags.json ? stderr : stdout;
     std::fputs(("\n" + kept.words).c_str(), out);
-    const std::uint64_t seed = report.failures.front().seed;
+    const std::uint64_t seed = chosen.failure.seed;
     std::string next = "\nagain:    " + again(tool, flags, seed) + "\n";
+    const auto replay = [&tool](const std::filesystem::path& path) {
+        return fmt::format(
+            "{} replay {}{}", called(tool), shell_word(path.string()), tool.command_suffix);
+    };
     if (!flags.corpus.empty() && !kept.file.empty()) {
         // Of one name for one sweep, and of another for every other.
         const std::string sweep = scenario::write_scenario(report.scenario) + report.draws;
@@ -200,16 +214,45 @@ Result<void> keep_failure(
             std::filesystem::path(flags.corpus) /
             fmt::format("{}-{}-{}.json", protocol.name, format_seed(seed), name);
         PROMTACT_TRY(harness::replace_output({path, harness::marked_with(case_mark)}, kept.file));
-        next = commands_text(fmt::format(
-            "{} replay {}{}", called(tool), shell_word(path.string()), tool.command_suffix));
+        next = commands_text(replay(path));
+    } else if (!kept.file.empty()) {
+        const auto path = cache_case(kept.file);
+        next +=
+            "debug:    " + (path ? replay(*path) : "add --corpus DIR for a case to replay") + "\n";
     }
     std::fputs(next.c_str(), out);
     conclusion.output += next;
-    if (flags.reports.html.empty() || !reran) return {};
+    std::fflush(out);
+    if (flags.reports.html.empty() || !reran || &chosen.failure != &leading_failure(report))
+        return {};
     PROMTACT_TRY_ASSIGN(const Recording shrunk, read_recording(kept.file, "the shrunk case"));
     conclusion.page = render_page(
         is_crash(shrunk.outcome) ? isolated(protocol) : protocol, shrunk.run,
         again(tool, flags, seed));
+    return {};
+}
+
+/// With --keep-going, that for the first failure of each property.
+Result<void> keep_failures(
+    const Tool& tool, const SweepFlags& flags, const SweepOptions& options,
+    const Protocol& protocol, const SweepReport& report, harness::Conclusion& conclusion) {
+    constexpr std::size_t groups_max = 10; // a property's name may have a number in it
+    std::vector<FailureGroup> groups{FailureGroup{&leading_failure(report)}};
+    if (flags.keep_going) groups = failure_groups(report.failures);
+    groups.resize(std::min(groups.size(), groups_max));
+    PROMTACT_TRY_ASSIGN(const std::chrono::nanoseconds time, parse_duration(flags.shrink_time));
+    for (const FailureGroup& group : groups) {
+        const Chosen chosen{*group.front(), time / std::ssize(groups)};
+        if (groups.size() > 1) {
+            const Outcome& outcome = chosen.failure.outcome;
+            const std::string title = fmt::format(
+                "\n== seed {}, {}{}{}\n", format_seed(chosen.failure.seed),
+                to_string(outcome.verdict), outcome.property.empty() ? "" : ": ", outcome.property);
+            conclusion.output += title;
+            std::fputs(title.c_str(), flags.json ? stderr : stdout);
+        }
+        PROMTACT_TRY(keep_failure(tool, flags, options, protocol, report, chosen, conclusion));
+    }
     return {};
 }
 
@@ -239,7 +282,7 @@ int put_together(
         const auto saved = harness::write_output(flags.out, write_sweep(*sum));
         if (!saved) return refuse(tool, saved.error());
     }
-    return exit_of(sum->verdict());
+    return exit_of(leading_verdict(*sum));
 }
 
 /// The bar with its rate and when it will be over; both are renewed now and then only.
@@ -360,7 +403,8 @@ int sweep_seeds(
     if (InterruptGuard::seen() && !flags.json) std::fputs(go_on(flags, *report).c_str(), stdout);
     std::fflush(stdout);
     if (!report->failures.empty()) {
-        const auto kept = keep_failure(tool, flags, *options, protocol, *report, ending.conclusion);
+        const auto kept =
+            keep_failures(tool, flags, *options, protocol, *report, ending.conclusion);
         if (!kept) return refuse(tool, kept.error());
     }
     if (!saved) return refuse(tool, saved.error());
@@ -371,7 +415,7 @@ int sweep_seeds(
         // Another shard may reach what this one missed, and mpirun ends all ranks when one fails.
         if (report->shard.of > 1 && report->verdict() == engine::Verdict::vacuous) return 0;
     }
-    return exit_of(report->verdict());
+    return exit_of(leading_verdict(*report));
 }
 
 int sweep_command(const Tool& tool, std::span<const std::string> arguments, SweepEnding& ending) {

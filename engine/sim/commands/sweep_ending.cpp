@@ -8,6 +8,7 @@
 #include <promtact/sim/shard.hpp>
 
 #include "command_common_internal.hpp"
+#include "failure_groups_internal.hpp"
 #include "sweep_ending_internal.hpp"
 #include "sweep_file_internal.hpp"
 #include "sweep_text_internal.hpp"
@@ -33,8 +34,8 @@ Result<void> SweepEnding::claim(const SweepFlags& flags, const Shard& shard) {
 }
 
 void SweepEnding::print(const SweepReport& report, const SweepFlags& flags) {
-    conclusion.verdict = to_string(report.verdict());
-    conclusion.reasons = {report.text()};
+    conclusion.verdict = to_string(leading_verdict(report));
+    conclusion.reasons = {leading_text(report)};
     conclusion.output = text_of(report, flags.verbose);
     const bool cut_short = conclusion.verdict == "pass" && harness::InterruptGuard::seen();
     const std::string verdict = cut_short ? "invalid" : conclusion.verdict;

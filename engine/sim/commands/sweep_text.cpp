@@ -9,6 +9,7 @@
 #include <promtact/sim/run.hpp>
 
 #include "coverage_internal.hpp"
+#include "failure_groups_internal.hpp"
 #include "program/program_internal.hpp"
 #include "report_internal.hpp"
 #include "sweep_text_internal.hpp"
@@ -41,6 +42,31 @@ std::string sweep_goals_text(const SweepReport& report, bool verbose) {
         const bool expected = std::ranges::count(report.scenario.expect.goals, goal.sentence) > 0;
         if (verbose || expected || !goal.seldom)
             text += fmt::format("goal      {}: reached {} times\n", goal.sentence, goal.times);
+    }
+    return text;
+}
+
+std::string failure_line(const SweepFailure& failure) {
+    const Outcome& outcome = failure.outcome;
+    // A history is checked after the last step; its text has the steps that matter.
+    const bool of_history = outcome.property == history_property || outcome.key == "history";
+    return fmt::format(
+        "failure   seed {}{}: {}\n", format_seed(failure.seed),
+        of_history ? "" : fmt::format(", step {}", outcome.step),
+        headline(outcome.verdict, outcome.property, outcome.text));
+}
+
+std::string failures_text(const SweepReport& report) {
+    const std::vector<FailureGroup> groups = failure_groups(report.failures);
+    const std::size_t shown = groups.size() == 1 ? failures_shown : 1;
+    std::string text;
+    for (const FailureGroup& group : groups) {
+        for (std::size_t i = 0; i < std::min(shown, group.size()); ++i)
+            text += failure_line(*group[i]);
+        if (group.size() <= shown) continue;
+        text += fmt::format(
+            "          and {}{} more of this kind\n",
+            report.failures.size() < failures_max ? "" : "at least ", group.size() - shown);
     }
     return text;
 }
@@ -80,30 +106,18 @@ std::string text_of(const SweepReport& report, bool verbose) {
     }
     if (report.strategy_faults > 0 || by_priorities) text += struck_text(totals);
     text += coverage_text(totals.properties, totals.seeds);
-    for (std::size_t i = 0; i < report.failures.size() && i < failures_shown; ++i) {
-        const SweepFailure& failure = report.failures[i];
-        const std::string& property = failure.outcome.property;
-        // A history is checked after the last step; its text has the steps that matter.
-        const std::string step = property == history_property || failure.outcome.key == "history"
-                                     ? ""
-                                     : fmt::format(", step {}", failure.outcome.step);
-        text += fmt::format(
-            "failure   seed {}{}: {}\n", format_seed(failure.seed), step,
-            headline(failure.outcome.verdict, property, failure.outcome.text));
-    }
-    if (report.failures.size() > failures_shown)
-        text += fmt::format("          and {} more\n", report.failures.size() - failures_shown);
+    text += failures_text(report);
     if (!report.merged.empty() && !report.failures.empty()) {
         text += fmt::format(
             "next      shrink it: repeat the sweep without --shard, with --from {} --seeds 1\n",
-            format_seed(report.failures.front().seed));
+            format_seed(leading_failure(report).seed));
     }
     if (report.vacuous && report.failures.empty()) {
         text += fmt::format(
             "vacuous   first at seed {}: {}\n", format_seed(report.vacuous->seed),
             report.vacuous->text);
     }
-    std::string why = report.text();
+    std::string why = leading_text(report);
     // The failure's line above has the details of a node program.
     if (why.starts_with(program::failure_property)) why = why.substr(0, why.find('\n'));
     const auto passes = totals.verdicts[static_cast<std::size_t>(engine::Verdict::pass)];
@@ -111,9 +125,9 @@ std::string text_of(const SweepReport& report, bool verbose) {
     if (why.empty() && passes < totals.seeds) {
         why = fmt::format("{} of {} runs passed and the rest were vacuous", passes, totals.seeds);
     }
-    return text +
-           fmt::format(
-               "verdict   {}{}{}\n", to_string(report.verdict()), why.empty() ? "" : ": ", why);
+    return text + fmt::format(
+                      "verdict   {}{}{}\n", to_string(leading_verdict(report)),
+                      why.empty() ? "" : ": ", why);
 }
 
 } // namespace promtact::sim

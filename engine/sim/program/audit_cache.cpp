@@ -8,7 +8,6 @@
 #include <sstream>
 
 #include <fcntl.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include <promtact/base/atomic_file.hpp>
@@ -18,6 +17,7 @@
 #include <promtact/base/unique_fd.hpp>
 
 #include "audit_cache_internal.hpp"
+#include "user_cache_internal.hpp"
 
 namespace promtact::sim::program {
 namespace {
@@ -25,23 +25,11 @@ namespace {
 /// Keys share these files, which bounds the cache without any eviction.
 constexpr std::uint64_t audit_cache_files = 1024;
 
-std::filesystem::path audit_cache_directory() {
-    std::filesystem::path cache = environment_value("XDG_CACHE_HOME").value_or("");
-    if (!cache.is_absolute()) {
-        // Under sudo, it may be another user's.
-        const std::filesystem::path home = environment_value("HOME").value_or("");
-        struct stat owner {};
-        if (::stat(home.c_str(), &owner) != 0 || owner.st_uid != ::geteuid()) return {};
-        cache = home / ".cache";
-    }
-    return cache / "promtact/audits";
-}
-
 } // namespace
 
 AuditCacheEntry::AuditCacheEntry(const Options& options, const Digest128& transcripts)
     : key_(transcripts) {
-    const std::filesystem::path directory = audit_cache_directory();
+    const std::filesystem::path directory = user_cache_directory("audits");
     const auto boot = read_text_file("/proc/sys/kernel/random/boot_id", Bytes{64});
     const auto executable = process::find_program(options.argv.front());
     std::error_code error;

@@ -169,6 +169,10 @@ run(Subject, "kv", workloads={"own": Own})
     ESCAPES = (("await asyncio.to_thread(print)", "a thread"),
                ("open('kept', 'w')", "real file"), ("os.rename('kept', 'made')", "real file"),
                ("import sqlite3; sqlite3.connect('made')", "real file"),
+               ("import sqlite3; sqlite3.connect(':memory:').execute('attach ? as a', ['made'])",
+                "real file"),
+               ("import sqlite3; sqlite3.connect(':memory:').execute('vacuum into ?', ['made'])",
+                "real file"),
                ("await asyncio.create_subprocess_exec('touch', 'made')", "process"),
                ("await asyncio.start_unix_server(print, 'made')", "real socket"),
                ("import _socket; _socket.socket()", "real socket"),
@@ -178,6 +182,10 @@ run(Subject, "kv", workloads={"own": Own})
     BACKGROUND_ERROR = "asyncio.get_running_loop().call_later(0.1, int, 'unheard')"
     SYNC = "done = asyncio.Event(); self.files.sync_directory_async(done.set); await done.wait()"
     FIRST_TOKEN, SLEEP = 1, "time.sleep(1)"
+
+    def test_sqlite_works_in_memory(self) -> None:
+        self.output(0, *self.subject("sqlite3.connect(':memory:').executescript('create table t(a);"
+                                     "vacuum')", "import sqlite3"), events=[start(1)])
 
     def test_a_set_of_objects_has_one_order_wherever_they_are_in_memory(self) -> None:
         program = self.subject("""
@@ -242,6 +250,16 @@ await run(Subject, { name: "kv", workloads: { own: Own } });
     BACKGROUND_ERROR = "setTimeout(async () => { throw new Error('unheard'); }, 100)"
     SYNC = "await this.files.syncDirectoryAsync()"
     FIRST_TOKEN, SLEEP = 0, "await new Promise((done) => setTimeout(done, 1));"
+
+    def test_sqlite_works_only_in_memory(self) -> None:
+        if self.output(0, self.INTERPRETER, "-p", "!process.versions.sqlite") == "true\n":
+            self.skipTest("this Node.js has no node:sqlite; set PROMTACT_TEST_NODE")
+        top = "import { DatabaseSync as D, backup } from 'node:sqlite'; let d = new D(':memory:');"
+        self.output(0, *self.subject("d.exec('create table t(a); vacuum')", top), events=[start(1)])
+        for code in ("new D('made')", "d.exec(`attach 'made' as a`)", "backup(d, 'made')",
+                     "d.prepare('VACUUM INTO ?').run('made')"):
+            self.assertIn("real file", self.output(1, *self.subject(code, top), events=[start(1)]))
+        self.assertFalse((self.project / "made").exists())
 
 
 if __name__ == "__main__":
