@@ -19,9 +19,11 @@ auto crash_count(const Case& run) {
 }
 
 /// The longest delay of a message that is sent when the bound counts.
-std::uint64_t slowest_from(const Case& run, Step from) {
+std::uint64_t slowest_from(const Protocol& protocol, const Case& run, Step from) {
     std::uint64_t slowest = 0;
-    if (!run.fates || run.scenario.key != DecisionKey::time_and_ordinal) return slowest;
+    if (!run.fates || run.fates->empty()) return slowest;
+    if (run.scenario.key == DecisionKey::index) // which does not say when a message is sent
+        return slowest_from(protocol, with_fates_by_time(protocol, run), from);
     for (const auto& [key, fate] : *run.fates)
         if (step_of(key) >= from.value()) slowest = std::max(slowest, fate.delay);
     return slowest;
@@ -33,7 +35,8 @@ LivenessPremise::LivenessPremise(const Protocol& protocol, Case failing, const P
     : protocol_(&protocol), failing_(std::move(failing)), bound_(bound.name), from_(*bound.from) {
     if (!has_fixed_bounds(protocol)) return;
     delay_max_ = std::max(
-        failing_.scenario.max_delay.value, slowest_from(with_fates(protocol, failing_), from_));
+        failing_.scenario.max_delay.value,
+        slowest_from(protocol, with_fates(protocol, failing_), from_));
 }
 
 std::optional<LivenessPremise>
@@ -47,7 +50,8 @@ bool LivenessPremise::holds(const Case& candidate, const RunReport& report) {
     const PropertyCount* bound = missed_bound(report);
     if (bound == nullptr) return false;
     // Slow messages outlast the fault that made them, and would make a correct protocol miss it.
-    if (slowest_from(candidate, *bound->from) > delay_max_) return false;
+    if (delay_max_ != UINT64_MAX && slowest_from(*protocol_, candidate, *bound->from) > delay_max_)
+        return false;
     if (candidate.scenario.workload != failing_.scenario.workload &&
         !stalls_for_good(candidate, report))
         return false;
