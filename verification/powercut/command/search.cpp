@@ -43,10 +43,10 @@ class Search {
             const Result<void> fair = station.conclude(report_, session_.evidence);
             if (fair) continue;
             Error error = fair.error();
-            if (const Observation* seen = ending.observation())
-                (error.context +=
-                 "\nafter that, " + seen->text + "\n" + quoted_output(seen->output))
-                    .pop_back();
+            if (const Observation* seen = ending.observation()) {
+                error.context += "\nafter that, " + seen->text + "\n" + quoted_output(seen->output);
+                error.context.pop_back();
+            }
             ending = error;
         }
         return ending;

@@ -162,9 +162,10 @@ Result<void> Workspace::read(
         if (S_ISDIR(own.mode)) PROMTACT_TRY(read(path, inner, found, bytes_left));
         if (!S_ISREG(own.mode) && !S_ISLNK(own.mode)) continue;
         const auto size = static_cast<std::uint64_t>(status.st_size);
-        if (size > bytes_left)
+        if (size > bytes_left) {
             return Error{
                 Errc::out_of_range, 0, "the files in $HOME and $TMPDIR reached the memory limit"};
+        }
         bytes_left -= size;
         if (S_ISREG(own.mode)) file.modified_ns = sandbox::nanoseconds_of(status.st_mtim);
         const auto old = layer_.find(inner);

@@ -98,9 +98,10 @@ Result<void> Explorer::add_stepped_runs(Station& station, Report& report) {
         if (!*base || std::ranges::none_of((*base)->model.recording().ops, &posix::Op::mapped))
             continue;
         if (!station.backend().abilities().steps_stores) {
-            for (const Hazard hazard : including(Hazard::kill))
+            for (const Hazard hazard : including(Hazard::kill)) {
                 tallies_[row_of(hazard)].needs_store_order |=
                     stores_may_matter((*base)->model, first_);
+            }
             continue;
         }
         PROMTACT_TRY_ASSIGN(

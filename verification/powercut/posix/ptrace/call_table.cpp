@@ -107,7 +107,7 @@ constexpr auto rules = std::to_array<Rule>({
 #endif
 });
 
-constexpr sock_filter stop{BPF_RET | BPF_K, 0, 0, SECCOMP_RET_TRACE};
+constexpr sock_filter to_tracer{BPF_RET | BPF_K, 0, 0, SECCOMP_RET_TRACE};
 constexpr sock_filter allow{BPF_RET | BPF_K, 0, 0, SECCOMP_RET_ALLOW};
 constexpr sock_filter absent{BPF_RET | BPF_K, 0, 0, SECCOMP_RET_ERRNO | ENOSYS};
 
@@ -130,7 +130,7 @@ sock_filter when(int comparison, std::uint32_t value, std::size_t count = 1) {
 std::vector<sock_filter> condition_of(const Rule& rule, const Extras& extras) {
     using Code = std::vector<sock_filter>;
     const auto any_bit = [](int index, std::uint32_t bits) {
-        return Code{load_argument(index), when(BPF_JSET, bits), stop, allow};
+        return Code{load_argument(index), when(BPF_JSET, bits), to_tracer, allow};
     };
     constexpr std::uint32_t escapes =
         CLONE_UNTRACED | CLONE_NEWNS | CLONE_NEWUSER | CLONE_NEWPID | CLONE_NEWNET | CLONE_NEWIPC;
@@ -144,7 +144,7 @@ std::vector<sock_filter> condition_of(const Rule& rule, const Extras& extras) {
             when(BPF_JSET, MAP_ANONYMOUS),
             allow,
             when(BPF_JSET, extras.reads ? MAP_SHARED | MAP_PRIVATE : MAP_SHARED),
-            stop,
+            to_tracer,
             allow};
     case SYS_ioctl: // not those of terminals
         return {
@@ -152,16 +152,13 @@ std::vector<sock_filter> condition_of(const Rule& rule, const Extras& extras) {
             {BPF_ALU | BPF_AND | BPF_K, 0, 0, 0xff00},
             when(BPF_JEQ, 'T' << 8),
             allow,
-            stop};
+            to_tracer};
     case SYS_fcntl:
-        return {load_argument(1),
-                when(BPF_JEQ, F_SETOWN),
-                stop,
-                when(BPF_JEQ, F_SETOWN_EX),
-                stop,
-                allow};
+        return {load_argument(1), when(BPF_JEQ, F_SETOWN),
+                to_tracer,        when(BPF_JEQ, F_SETOWN_EX),
+                to_tracer,        allow};
     case SYS_prctl:
-        return {load_argument(0), when(BPF_JEQ, PR_SET_DUMPABLE), stop, allow};
+        return {load_argument(0), when(BPF_JEQ, PR_SET_DUMPABLE), to_tracer, allow};
     case SYS_io_uring_setup: // a container's errno would take precedence over a stop
         return {{BPF_RET | BPF_K, 0, 0, SECCOMP_RET_TRAP}};
     case SYS_sendto:
@@ -188,7 +185,7 @@ std::vector<sock_filter> filter_for(const Extras& extras) {
     std::vector<sock_filter> code{
         load(offsetof(seccomp_data, arch)),
         {BPF_JMP | BPF_JEQ | BPF_K, 1, 0, process::native_architecture},
-        stop,
+        to_tracer,
         load(offsetof(seccomp_data, nr)),
         when(BPF_JGT, last_known_number),
         absent,
@@ -211,7 +208,7 @@ std::vector<sock_filter> filter_for(const Extras& extras) {
     auto to_stop = static_cast<std::uint8_t>(always.size());
     for (const std::uint32_t number : always)
         code.push_back({BPF_JMP | BPF_JEQ | BPF_K, to_stop--, 0, number});
-    code.insert(code.end(), {allow, stop});
+    code.insert(code.end(), {allow, to_tracer});
     return code;
 }
 

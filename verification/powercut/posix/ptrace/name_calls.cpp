@@ -281,10 +281,11 @@ class NameCall {
         if (inode == root_inode || other == root_inode) return stop_.answer(EBUSY);
         if (inode == 0 || !is_directory(directory)) return stop_.answer(ENOENT);
         if (!agrees((other == 0) == (replaced.st_mode == 0), to)) return;
-        if (links)
+        if (links) {
             return change_name(
                 {.call = Call::link, .inode = inode, .directory = directory, .name = to.name()}, to,
                 0);
+        }
         if ((stop_.flags() & RENAME_WHITEOUT) != 0)
             return boot_.recorder.refuse("renameat2() with RENAME_WHITEOUT", stop_.thread);
         const bool exchanges = (stop_.flags() & RENAME_EXCHANGE) != 0;

@@ -133,9 +133,10 @@ Result<void> compare_pages(
     std::uint64_t run_end = UINT64_MAX;
     for (std::uint64_t at = 0; at < content.size(); at += chunk_bytes) {
         const off_t data = at == 0 ? 0 : ::lseek(file, static_cast<off_t>(at), SEEK_DATA);
-        if (static_cast<std::uint64_t>(data) > at && (data >= 0 || errno == ENXIO))
+        if (static_cast<std::uint64_t>(data) > at && (data >= 0 || errno == ENXIO)) {
             at = std::min(static_cast<std::uint64_t>(data), next_data(content, at)) / page_bytes *
                  page_bytes;
+        }
         const std::uint64_t size = std::min(chunk_bytes, content.size() - at);
         errno = EIO; // for a short count
         if (::pread(file, chunk.data(), size, static_cast<off_t>(at)) != static_cast<ssize_t>(size))
@@ -174,9 +175,10 @@ RealTree::create(int directory, const std::string& path, const Node& node, Inode
             S_ISDIR(mode) ? ::mkdirat(directory, name, 0755) : ::mknodat(directory, name, mode, 0);
     }
     for (const auto& [key, value] : node.attributes.extended) {
-        if (result == 0)
+        if (result == 0) {
             result =
                 ::lsetxattr(path.c_str(), std::string(key).c_str(), value.data(), value.size(), 0);
+        }
     }
     if (result != 0) return Error::from_errno(errno, "create " + path);
     return {};

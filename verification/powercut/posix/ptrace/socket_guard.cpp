@@ -37,9 +37,10 @@ bool is_this_host(const std::string& host) {
     ifaddrs* all = nullptr;
     if (::getifaddrs(&all) != 0) return false;
     bool found = false;
-    for (const ifaddrs* one = all; one != nullptr && !found; one = one->ifa_next)
+    for (const ifaddrs* one = all; one != nullptr && !found; one = one->ifa_next) {
         found =
             one->ifa_addr != nullptr && host_of(one->ifa_addr, one->ifa_addr->sa_family) == host;
+    }
     ::freeifaddrs(all);
     return found;
 }
@@ -164,9 +165,10 @@ void SocketGuard::handle(Stop& stop) {
     if (stop.rule->kind == Kind::socket) {
         constexpr int multipath_tcp = 262; // Go tries it first; its listeners are hard to tell
         constexpr std::array families{AF_UNIX, AF_INET, AF_INET6, AF_NETLINK, AF_ALG};
-        if (std::ranges::count(families, stop.integer(0)) == 0)
+        if (std::ranges::count(families, stop.integer(0)) == 0) {
             return boot_.refuse(
                 stop, EAFNOSUPPORT, fmt::format("family {}", stop.integer(0)), use_fuse);
+        }
         if (stop.integer(2) == multipath_tcp) stop.answer(EPROTONOSUPPORT);
         return;
     }

@@ -77,9 +77,10 @@ TracedDirectory::create(const std::string& work, std::vector<std::string> shared
             "the ptrace recorder needs Linux 5.3 with seccomp and pages of 4 KiB, on x86-64 or "
             "arm64"};
     }
-    if (traced::link_target(AT_FDCWD, "/proc/self") != std::to_string(::getpid()))
+    if (traced::link_target(AT_FDCWD, "/proc/self") != std::to_string(::getpid())) {
         return Error{
             Errc::unsupported, 0, "the ptrace recorder needs the /proc of its own PID namespace"};
+    }
     std::array<int, 2> pipe{};
     if (::pipe2(pipe.data(), O_CLOEXEC) != 0) return Error::from_errno(errno, "create a pipe");
     ::fcntl(pipe[0], F_SETFL, O_NONBLOCK);
