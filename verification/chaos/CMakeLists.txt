@@ -13,6 +13,7 @@ configure_file(nodes/client_files.cpp.in client_files.cpp @ONLY)
 promtact_library(chaos UNIT verification/chaos
   SOURCES mixes.cpp output.cpp output_directory.cpp run.cpp
           run/conclusion.cpp run/hosted_workload.cpp run/live_run.cpp run/monitor.cpp run/phases.cpp run/workload.cpp
+          run/contact.cpp
           plan/actions_plan.cpp plan/plan.cpp plan/settings.cpp plan/timing_plan.cpp plan/workload_plan.cpp
           plan/procedures_plan.cpp plan/client_plan.cpp plan/network_plan.cpp
           nodes/container_layer.cpp "${CMAKE_CURRENT_BINARY_DIR}/client_files.cpp"

@@ -107,6 +107,7 @@ class PlanReader {
         settings_.read_properties(fields);
         cluster_.install = fields.optional_string("install").value_or("");
         cluster_.hold_calls = fields.optional_bool("holdCalls").value_or(true);
+        cluster_.await_contact = fields.optional_bool("awaitContact").value_or(false);
         if (const JsonValue* lines = fields.optional_array("mayExit")) read_may_exit(*lines);
         if (const JsonValue* ready = fields.optional_object("ready")) read_ready(*ready);
         if (const JsonValue* client = fields.optional_object("client")) read_client(*client);

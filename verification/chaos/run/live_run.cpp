@@ -31,6 +31,7 @@ class LiveRun {
     Result<void> run() {
         PROMTACT_TRY(nodes_.open_traps());
         PROMTACT_TRY(nodes_.open_deployment());
+        if (awaits_contact_) PROMTACT_TRY(contact_.open(fabric_));
         for (Node& node : nodes_)
             if (plan_.cluster.disk) PROMTACT_TRY(node.create_disk());
         if (start()) {
@@ -60,7 +61,7 @@ class LiveRun {
             std::string client = driver_.waiting_for();
             return client.empty() && load_->needs_leader() ? nodes_.leaders().missing() : client;
         };
-        const auto add_clients = [this] { return load_->add_clients(); };
+        const auto add_clients = [this] { return load_->add_clients(contact_); };
         if (!monitor_.succeeded(nodes_.prepare())) return false;
         clock_.enter(&PhaseTimes::startup_ns);
         return monitor_.succeeded(nodes_.start_missing()) &&
@@ -75,24 +76,24 @@ class LiveRun {
         options_.progress("the cluster is ready");
         for (Node& node : nodes_)
             node.outside().begin_load();
-        // Faults that start at step 0 are in force before the first request.
+        std::optional<Sandbox> command;
+        if (awaits_contact_ && !await_contact(command)) {
+            load_->begin();
+            return report_.verdict == Verdict::pass;
+        }
+        // Without that wait, faults that start at step 0 are in force before the first request.
         const bool started = monitor_.succeeded(nemesis_.advance(0, monitor_.leader()));
         clock_.enter(&PhaseTimes::workload_ns);
         load_->begin();
         monitor_.begin();
         live::ClusterControl control(context_, network_);
         if (!started || !monitor_.succeeded(control.open())) return false;
-        std::optional<Sandbox> command;
-        if (!options_.command.empty()) {
-            auto sandbox = nodes_.start_command();
-            if (!monitor_.succeeded(sandbox)) return false;
-            command.emplace(*std::move(sandbox));
-            report_.command_end_ns = driver_.now_ns();
-        }
+        if (!options_.command.empty() && !command && !start_command(command)) return false;
         const std::uint64_t tick = plan_.scenario.tick_ns;
         while (monitor_.healthy()) {
             monitor_.track_leader();
             const std::uint64_t now = driver_.now_ns();
+            note_contact(now);
             load_->pace(now);
             const Step step = nemesis_.step_at(now);
             if (!monitor_.succeeded(nemesis_.advance(now, monitor_.leader()))) return false;
@@ -101,7 +102,10 @@ class LiveRun {
             load_->offer(now, step, monitor_.leader());
             for (const Event& event : actions_.take_events())
                 nemesis_.announce(event, driver_.now_ns());
-            if (command && !poll_command(*command)) return false;
+            if (command &&
+                !poll_command(*command, report_.command_end_ns.emplace(driver_.now_ns())))
+                return false;
+            if (report_.command_exit) note_contact(driver_.now_ns());
             if (command ? report_.command_exit.has_value() : step.value() >= plan_.scenario.steps)
                 return true;
             const std::uint64_t to_next_step = tick - driver_.now_ns() % tick;
@@ -111,9 +115,47 @@ class LiveRun {
         return false;
     }
 
-    bool poll_command(Sandbox& command) {
+    bool start_command(std::optional<Sandbox>& command) {
+        auto sandbox = nodes_.start_command();
+        if (!monitor_.succeeded(sandbox)) return false;
+        command.emplace(*std::move(sandbox));
+        report_.command_end_ns = awaits_contact_ ? 0 : driver_.now_ns();
+        return true;
+    }
+
+    // Also returns false if the command exits without any contact.
+    bool await_contact(std::optional<Sandbox>& command) {
+        clock_.enter(&PhaseTimes::workload_ns);
+        const std::uint64_t began_ns = driver_.now_ns();
+        contact_.begin();
+        if (!start_command(command)) return false;
+        for (; monitor_.healthy(); std::this_thread::sleep_for(std::chrono::milliseconds(2))) {
+            monitor_.track_leader();
+            report_.command_lead_ns = driver_.now_ns() - began_ns;
+            if (!monitor_.succeeded(nodes_.start_missing())) return false;
+            if (!poll_command(*command, report_.command_lead_ns)) return false;
+            if (!contact_.take().empty()) {
+                report_.contacts_ns = {0};
+                return true;
+            }
+            if (report_.command_exit) break;
+        }
+        return false;
+    }
+
+    // For a fault on `ready`, the runner probes each node that starts.
+    void note_contact(std::uint64_t now_ns) {
+        const auto on_ready = [](const auto& timing) {
+            return timing.second.on && timing.second.on->kind == EventKind::ready;
+        };
+        const auto probed = [&](std::uint32_t id) {
+            return nodes_[id].any_starting() && std::ranges::any_of(plan_.timings, on_ready);
+        };
+        if (!std::ranges::all_of(contact_.take(), probed)) report_.contacts_ns.push_back(now_ns);
+    }
+
+    bool poll_command(Sandbox& command, std::uint64_t now) {
         report_.command_exit = command.exit_code();
-        const std::uint64_t now = report_.command_end_ns.emplace(driver_.now_ns());
         if (report_.command_exit || !options_.command_grace) return true;
         const auto grace_ns = static_cast<std::uint64_t>(options_.command_grace->count());
         if (now < 2 * plan_.scenario.steps * plan_.scenario.tick_ns + grace_ns) return true;
@@ -186,6 +228,7 @@ class LiveRun {
         clock_.enter(&PhaseTimes::check_ns);
         report_.network = network_.statistics();
         conclude_run(context_, *load_, monitor_, actions_.with_stops(nemesis_.kills_ns()));
+        if (awaits_contact_ && report_.command_exit == 0) require_contact(plan_, report_);
         if (own_checks) {
             monitor_.succeeded(run_checks(
                 plan_, options_, nodes_, [this] { monitor_.note_exits(); }, report_));
@@ -218,6 +261,8 @@ class LiveRun {
     Report& report_;
     const netns::Fabric& fabric_ = network_.fabric();
     Nodes nodes_{plan_, options_, fabric_};
+    const bool awaits_contact_ = plan_.cluster.await_contact && !options_.command.empty();
+    ContactWatch contact_{};
     workload::Driver driver_{plan_.scenario.seed};
     Nemesis nemesis_{plan_, options_, network_, nodes_, driver_};
     Actions actions_{

@@ -14,11 +14,11 @@ std::unique_ptr<RunWorkload> RunWorkload::create(const RunContext& run) {
     return std::make_unique<RunWorkload>(run);
 }
 
-Result<void> RunWorkload::add_clients() {
+Result<void> RunWorkload::add_clients(ContactWatch& contact) {
     const std::uint32_t count = run_.plan.scenario.nodes;
     for (std::uint32_t id = 1; id <= count; ++id) {
         if (has_status(run_.plan.cluster, id))
-            run_.driver.add_observer(run_.nodes.status_client(id), id);
+            run_.driver.add_observer(contact.without(run_.nodes.status_client(id), id), id);
     }
     if (!run_.options.command.empty()) return {};
     if (run_.plan.workload) run_.driver.use(*run_.plan.workload);

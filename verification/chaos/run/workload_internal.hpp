@@ -7,6 +7,7 @@
 #include <functional>
 #include <memory>
 
+#include "contact_internal.hpp"
 #include "faults/nemesis_internal.hpp"
 
 namespace promtact::chaos {
@@ -38,7 +39,7 @@ class RunWorkload {
     virtual ~RunWorkload() = default;
 
     /// Requires: the thread is in the clients' network namespace
-    Result<void> add_clients();
+    Result<void> add_clients(ContactWatch& contact);
     /// Whether the load must wait for a leader.
     [[nodiscard]] virtual bool needs_leader() const { return run_.plan.cluster.status; }
     /// Returns whether the run can go on, as `healthy` does.

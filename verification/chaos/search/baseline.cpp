@@ -9,6 +9,7 @@ Result<SearchReport> run_baseline(ScenarioFile& file, SearchOptions& options) {
     const Stopwatch watch;
     PROMTACT_TRY_ASSIGN(Plan plan, read_plan(file.text({}, options.file), options.file));
     plan.faults.clear(); // those that dropPermille and the like stand for
+    plan.cluster.await_contact = true;
     options.run.unattended = true;
     RunOptions run = options.run;
     run.out /= "runs/0";
@@ -35,8 +36,8 @@ Result<SearchReport> run_baseline(ScenarioFile& file, SearchOptions& options) {
         return report;
     }
     options.run.progress("checklist: " + row_text(report.checklist[0]));
-    const std::uint64_t test_ns = result.command_end_ns.value_or(0);
-    file.fit_to_test(test_ns);
+    const std::uint64_t test_ns = result.command_lead_ns + result.command_end_ns.value_or(0);
+    file.fit_to_test(result.contacts_ns);
     // Later runs are traced and share the host, and a test may wait for a whole recovery.
     options.run.command_grace =
         std::chrono::nanoseconds(3 * test_ns) + 3 * plan.cluster.ready_timeout;

@@ -11,7 +11,7 @@ namespace promtact::chaos {
 inline constexpr const char* fails_without_faults =
     "the test also fails without faults, so no fault is to blame";
 
-/// Runs options.run.command as run 0, and fits `file` and `options` to the time that it took.
+/// Runs options.run.command as run 0, and fits `file` and `options` to its traffic and its time.
 /// Returns the beginning of the search's report, whose verdict is `pass` if the search can go on.
 /// Errors: those of the runner
 Result<SearchReport> run_baseline(ScenarioFile& file, SearchOptions& options);

@@ -115,8 +115,9 @@ class Builder {
         const auto limit = plan_.cluster.outage_max.value_or(std::chrono::nanoseconds{});
         const std::uint64_t recovery_ns =
             std::min(load_ns_ / 4, recovery_max_ns) + static_cast<std::uint64_t>(limit.count());
+        // A test should have written something by then, and still have work left.
         const std::uint64_t start =
-            file_.test_steps() ? *file_.test_steps() / 4
+            file_.test_steps() ? std::min(file_.contact_step(25) + 1, file_.contact_step(50))
                                : begin_ + std::min(load_ns_ / 4, warm_up_max_ns) / tick_ns_;
         const std::uint64_t healed = start + 1 + length_ns / tick_ns_;
         const std::uint64_t end = healed + recovery_ns / tick_ns_;
@@ -179,6 +180,7 @@ ChecklistRow row_of(
         // Clients pause between their attempts, so the last one ends a little before the load.
         .gap_open = report.gap && report.gap->end_ns + 200 * checklist::ms >= load_ns,
         .test_ns = report.command_end_ns};
+    if (row.test_ns) *row.test_ns += report.command_lead_ns;
     if (!trial.symptoms.empty()) row.reason = trial.symptoms.front().title;
     const auto idle = std::ranges::find(outcomes, false, &ItemOutcome::fired);
     if (report.verdict <= Verdict::vacuous && idle != outcomes.end()) {

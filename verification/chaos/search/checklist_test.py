@@ -13,8 +13,14 @@ from script_fixture import Case, main  # noqa: E402
 SERVER = {"command": ["sh", "-c", "echo >>{data}/starts; exec sleep 600"],
           "ready": {"command": ["test", "-s", "{data}/starts"], "timeout": "100s"}}
 # These wait for the restart of node 1 if their run has a crash, so that no timing decides.
-CALM = 'grep -qs crash "$CHAOS_OUT.json" || exit 0; '
+SEND = 'bash -c "echo >/dev/udp/192.0.2.1/9"; '
+CALM = SEND + 'grep -qs crash "$CHAOS_OUT.json" || exit 0; '
 AWAIT = CALM + 'until [ $(wc -l <"$CHAOS_OUT/data/1/starts") -gt 1 ]; do sleep 0.02; done; '
+TALK = AWAIT.replace("sleep 0.02; done; ", f"{SEND}sleep 0.02; done; {SEND}")
+# A leader probe that sends to its node from a new port each time.
+PROBE = """while read -r line; do
+  echo >/dev/udp/192.0.2.1/9; echo >>"$1/probes"; echo '{"type": "ok", "leader": true}'
+done"""
 
 
 class Checklist(Case):
@@ -45,6 +51,37 @@ class Checklist(Case):
         rerun = self.output.partition("rerun: promtact ")[2].splitlines()[0]
         self.finish(self.start(*shlex.split(rerun)), 3, "it's gone")
 
+    def test_faults_wait_for_a_slow_test_also_in_the_saved_failure(self):
+        # Only runs with faults are slow, so no measurement of run 0 can place the fault.
+        slow = ('! grep -qs crash "$CHAOS_OUT.json" || sleep 1; '
+                '[ $(wc -l <"$CHAOS_OUT/data/1/starts") = 1 ] || exit 0; ')
+        result = self.search("--runs 1 --shrink-time 0 --reruns 0", 1, test=slow + AWAIT + "exit 3")
+        self.assertEqual(self.rows(result)[1], ("kill node 1", "fail"))
+        (self.home / "chaos-out.json").write_text("crash")
+        rerun = self.output.partition("rerun: promtact ")[2].splitlines()[0]
+        self.finish(self.start(*shlex.split(rerun)), 3)
+
+    def test_a_fault_after_the_last_contact_is_no_pass(self):
+        result = self.search("--runs 1", 1, "crash 1 came when the test had no contact", test=AWAIT)
+        self.assertEqual(self.rows(result)[:2], [("no faults", "pass"), ("kill node 1", "vacuous")])
+
+    def test_probes_and_loopback_are_no_contact(self):
+        (self.home / "probe.sh").write_text(PROBE)
+        client = {"command": ["bash", "probe.sh", "{data}"], "status": True, "timeout": "100s"}
+        test = (SEND.replace("192.0.2.1", "127.0.0.1") + 'cd "$CHAOS_OUT/data/1"; : >probes; '
+                "until [ $(wc -l <probes) -gt 2 ]; do sleep 0.02; done")
+        result = self.search("--runs 1", 1, "the test sent nothing to a node", test=test,
+                             cluster={**SERVER, "client": client})
+        self.assertEqual(self.rows(result)[0], ("no faults", "vacuous"))
+
+    def test_a_fault_that_met_nothing_is_not_blamed(self):
+        faults = [{"type": "crash", "nodes": 1, "for": "10ms", "name": "first"},
+                  {"type": "isolate", "nodes": 1, "on": {"event": "end", "of": "first"}}]
+        script = "until [ $(wc -l <data/1/starts) -gt 1 ]; do sleep 0.02; done; exit 3"
+        self.finish(self.chaos(SERVER, script, nodes=2, steps=6000, faults=faults), 3,
+                    "the last fault to start was crash 1")
+        self.assertTrue(self.report()["faults"][1]["started"])
+
     def test_a_test_that_always_fails_blames_no_fault(self):
         result = self.search("", 1, "also fails without faults", test="exit 4")
         self.assertEqual((result["runs"], result["failure"]), ([], None))
@@ -60,7 +97,7 @@ class Checklist(Case):
     def test_a_search_keeps_what_its_test_leaves(self):
         old = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(dir="/tmp")))
         (old / "unchanged").touch()
-        script = f"echo said; echo 1 >{old}/report; echo 2 >{old}.new; {AWAIT}"
+        script = f"echo said; echo 1 >{old}/report; echo 2 >{old}.new; {TALK}"
         (self.home / "t.sh").write_text(script)
         for test in (script, ". ./t.sh"):  # the first has a view of the host's /tmp
             self.search("--runs 1", 0, "not covered: pause node 1", test=test)

@@ -306,7 +306,7 @@ Proposal Guide::propose(std::uint64_t seed) {
     const std::uint64_t steps = file_.load_steps();
     const std::uint64_t begin = file_.plan().scenario.workload.value_or(Workload{}).start.value();
     std::uint64_t step = begin + (steps - begin) * (calm ? 70 : dice.scale(10, 40)) / 100;
-    if (const auto test = file_.test_steps()) step = dice.below(1 + *test * 3 / 4);
+    if (file_.test_steps()) step = file_.contact_step(dice.below(76));
     force_failover(proposal, step, dice);
     if (!proposal.items.empty()) step = proposal.items.back().slot_end;
     std::vector<double> due = turns_;

@@ -130,7 +130,14 @@ void ScenarioFile::pin_hosting(bool has_leader) {
     plan_.cluster.status = has_leader;
 }
 
-void ScenarioFile::fit_to_test(std::uint64_t test_ns) {
+void ScenarioFile::fit_to_test(std::vector<std::uint64_t> contacts_ns) {
+    if (contacts_ns.empty()) contacts_ns = {0}; // from a runner that does not report them
+    const std::uint64_t test_ns = contacts_ns.back();
+    const JsonValue* given = root_.find("cluster");
+    JsonValue cluster = given != nullptr ? *given : JsonValue{.kind = JsonKind::object};
+    set_member(cluster, "awaitContact", {.kind = JsonKind::boolean, .truth = true});
+    set_member(root_, "cluster", std::move(cluster));
+    plan_.cluster.await_contact = true;
     for (std::uint64_t steps = test_ns / plan_.scenario.tick_ns; steps > plan_.scenario.steps;
          steps /= 2) {
         ScenarioFile longer = *this;
@@ -139,6 +146,15 @@ void ScenarioFile::fit_to_test(std::uint64_t test_ns) {
         if (longer.accepts(schedule_.items)) *this = std::move(longer);
     }
     test_steps_ = std::min(test_ns / plan_.scenario.tick_ns, load_steps());
+    contacts_ns_ = std::move(contacts_ns);
+    std::erase_if(contacts_ns_, [this](std::uint64_t ns) {
+        return ns / plan_.scenario.tick_ns > load_steps();
+    });
+}
+
+std::uint64_t ScenarioFile::contact_step(std::uint64_t percent) const {
+    PROMTACT_ASSERT(!contacts_ns_.empty() && percent < 100);
+    return contacts_ns_[(contacts_ns_.size() - 1) * percent / 100] / plan_.scenario.tick_ns;
 }
 
 Result<ScenarioFile> ScenarioFile::read(std::string_view text, const fs::path& file) {

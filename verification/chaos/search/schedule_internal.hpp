@@ -26,10 +26,12 @@ class ScenarioFile {
     [[nodiscard]] ScenarioFile on_file_system(const std::string& name) const;
     /// For a hosted program: states what a run must not infer from its own faults.
     void pin_hosting(bool has_leader);
-    /// For a command that replaces the workload: lengthens the file's run to the command's time,
-    /// as far as the limits of a scenario allow.
-    void fit_to_test(std::uint64_t test_ns);
-    /// The whole steps for which that command runs without faults. Unset if there is none.
+    /// For a command that replaces the workload: counts the steps from its first contact, and
+    /// lengthens the file's run to its last, as far as the limits of a scenario allow.
+    void fit_to_test(std::vector<std::uint64_t> contacts_ns);
+    /// The step in which that command has had this share of its contacts, without faults.
+    [[nodiscard]] std::uint64_t contact_step(std::uint64_t percent) const;
+    /// The whole steps from its first contact to its last. Unset if there is no command.
     [[nodiscard]] std::optional<std::uint64_t> test_steps() const { return test_steps_; }
     /// Errors: format, with the causes but no positions, if chaos would refuse the items
     [[nodiscard]] Result<void>
@@ -55,6 +57,7 @@ class ScenarioFile {
     Schedule schedule_{};
     std::uint64_t extra_max_ = 0;
     std::optional<std::uint64_t> test_steps_{};
+    std::vector<std::uint64_t> contacts_ns_{};
 };
 
 /// The layout of a saved scenario, by which is_saved_scenario() knows those of every release.

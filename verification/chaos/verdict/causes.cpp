@@ -44,9 +44,15 @@ std::uint32_t node_of(const Operation& operation) {
     return static_cast<std::uint32_t>(parse_u64(operation.node).value_or(any_node));
 }
 
+// A power cut that finds no write still kills, and a jump may reach only some of its clocks.
+bool met_nothing(const FaultReport& report) {
+    return report.fired == 0 && report.injected == 0 && report.disk != DiskAction::power &&
+           report.fault.kind != FaultKind::clock;
+}
+
 bool touches(const FaultReport& report, std::uint32_t node) {
     const Fault& fault = report.fault;
-    if (!report.started || scenario::is_quiet(fault)) return false;
+    if (!report.started || scenario::is_quiet(fault) || met_nothing(report)) return false;
     const auto names = [node](const std::vector<NodeId>& nodes) {
         return nodes.empty() || std::ranges::count(nodes, NodeId(node)) > 0;
     };

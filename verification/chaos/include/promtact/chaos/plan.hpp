@@ -258,6 +258,8 @@ struct Cluster {
     /// Of a container "network", by host with the clients first. Otherwise empty.
     std::vector<netns::TestAddress> addresses{};
     std::optional<NamedClient> named_client{}; // `client_command` and the last of `setup` run it
+    /// Whether the run's time starts only when RunOptions::command first contacts a node.
+    bool await_contact = false;
 
     /// Whether the nodes run promtactd.
     [[nodiscard]] bool built_in() const { return command.empty() && !has_roots && roles.empty(); }

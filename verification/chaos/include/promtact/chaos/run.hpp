@@ -266,6 +266,10 @@ struct Report {
     /// When RunOptions::command exited or was killed. Unset if it never started.
     std::optional<std::uint64_t> command_end_ns{};
     std::map<std::uint32_t, std::uint64_t> restarts{}; // by node, for its Container::restart
+    /// With Cluster::await_contact: how long the command had run at time 0.
+    std::uint64_t command_lead_ns = 0;
+    /// Likewise: when it exchanged packets with a node, ascending and to about 10 ms.
+    std::vector<std::uint64_t> contacts_ns{};
 
     /// Records a reason not to pass.
     void add(Verdict found, std::string reason);
