@@ -18,6 +18,7 @@
 
 #include <promtact/base/clock.hpp>
 #include <promtact/base/unique_fd.hpp>
+#include <promtact/harness/long_run.hpp>
 #include <promtact/sim/crash.hpp>
 #include <promtact/sim/sweep.hpp>
 
@@ -91,7 +92,7 @@ class Sweep {
             wait_for_failures();
             PROMTACT_TRY(reap());
             end_late_seeds();
-            if (is_over()) shared_.control().stop = true;
+            if (is_over()) stop();
             if (options_.progress) options_.progress(seeds_done(), total());
             next_round();
         }
@@ -123,6 +124,15 @@ class Sweep {
         if (options_.time.count() > 0 && clock_.now() - begin_ >= options_.time) return true;
         if (options_.interrupted && options_.interrupted()) return true;
         return control.limit >= to_do() && control.next >= to_do();
+    }
+
+    /// A report that is saved or has all its seeds could be merged into a pass.
+    void stop() {
+        SweepControl& control = shared_.control();
+        const bool seeds_remain = control.next + workers_.size() < total(); // each may take one
+        if (seeds_remain && !options_.checkpoint && harness::InterruptGuard::seen())
+            control.abandoned = true;
+        control.stop = true;
     }
 
     Result<void> start(std::uint32_t n) {

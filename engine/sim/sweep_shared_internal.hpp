@@ -93,6 +93,7 @@ struct SweepControl {
     SharedCount limit{};                 // handed out so far only below
     SharedCount last{~std::uint64_t{0}}; // nothing from here on is run
     std::atomic<bool> stop{false};       // hand out nothing more
+    std::atomic<bool> abandoned{false};  // no pass can follow, so the last audit is not needed
 };
 
 /// The mapping. Counts of faults and goals follow the slots.

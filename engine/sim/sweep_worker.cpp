@@ -212,6 +212,7 @@ void audit_passes(const SweepControl& control, SweepSlot& slot, int failures_fd)
         count(count(engine::Verdict::pass) > 0 ? engine::Verdict::pass : engine::Verdict::vacuous);
     if (control.last != ~std::uint64_t{0} || passed == 0 || count(engine::Verdict::error) > 0)
         return;
+    if (control.abandoned) program::end_audits();
     const std::optional<program::FailedAudit> failed = program::run_postponed_audit();
     if (!failed) return;
     --passed;

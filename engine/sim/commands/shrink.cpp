@@ -84,6 +84,7 @@ int shrink_given(const Tool& tool, const ShrinkFlags& flags) {
         return refuse(tool, saved.error());
     const std::string replay = called(tool) + " replay " + shell_word(flags.out);
     std::fputs(commands_text(replay + tool.command_suffix).c_str(), stdout);
+    std::fputs(shrink_command_text(tool, found, flags.out).c_str(), stdout);
     return InterruptGuard::seen() ? exit_interrupted : 0;
 }
 

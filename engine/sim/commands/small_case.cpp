@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include <promtact/base/numbers.hpp>
+#include <promtact/base/shell_word.hpp>
 #include <promtact/sim/crash.hpp>
 
 #include "processes_internal.hpp"
@@ -50,6 +51,7 @@ void SmallCases::pass_story(const ShrinkReport& report, const Timeline& timeline
     weight_ = report.after.weight();
     passed_at_ = clock_.now();
     SmallCase one{.file = write_recording(report.small)};
+    one.unfinished = report.runs > 0 && !report.finished;
     const std::uint64_t seed = report.small.run.scenario.seed;
     if (!first_seed_) first_seed_ = seed;
     if (report.runs > 0) {
@@ -58,9 +60,17 @@ void SmallCases::pass_story(const ShrinkReport& report, const Timeline& timeline
             seed == *first_seed_ ? ""
                                  : fmt::format(" (same failure as {})", format_seed(*first_seed_)),
             sizes_text(report.before, report.after), report.runs,
-            report.finished ? "" : " (limit reached; `shrink` can continue)", story_of(timeline));
+            report.finished ? "" : " (limit reached)", story_of(timeline));
     }
     pass_(one);
+}
+
+std::string shrink_command_text(const Tool& tool, const SmallCase& small, const std::string& path) {
+    if (!small.unfinished) return {};
+    // `shrink` does not replace the file that it reads.
+    const char* out = path.ends_with("shrunk.json") ? " --out smaller.json" : "";
+    return fmt::format(
+        "smaller:  {} shrink {}{}{}\n", called(tool), shell_word(path), out, tool.command_suffix);
 }
 
 bool can_be_shrunk(engine::Verdict verdict) {
@@ -73,7 +83,7 @@ Result<std::optional<SmallCase>> make_small(
     const auto carried_out = [&](const Tell& tell) {
         static_cast<void>(std::signal(SIGALRM, SIG_DFL));
         work(crashes ? isolated(protocol) : protocol, [&tell](const SmallCase& one) {
-            tell(one.file + between + one.words);
+            tell(one.file + between + (one.unfinished ? '1' : '0') + one.words);
         });
     };
     PROMTACT_TRY_ASSIGN(const Apart apart, sim::apart(carried_out, InterruptGuard::seen));
@@ -83,7 +93,8 @@ Result<std::optional<SmallCase>> make_small(
     if (at == std::string::npos && apart.ended.empty()) return std::optional<SmallCase>{};
     SmallCase small{
         .file = apart.told.substr(0, at),
-        .words = at == std::string::npos ? "" : apart.told.substr(at + 1)};
+        .words = at == std::string::npos ? "" : apart.told.substr(at + 2),
+        .unfinished = at != std::string::npos && apart.told[at + 1] == '1'};
     if (!apart.ended.empty()) {
         small.words +=
             apart.timed_out

@@ -20,8 +20,9 @@ namespace promtact::sim {
 
 /// The smallest case so far.
 struct SmallCase {
-    std::string file{};  // its text
-    std::string words{}; // how much smaller it became, and its story
+    std::string file{};      // its text
+    std::string words{};     // how much smaller it became, and its story
+    bool unfinished = false; // a limit ended the shrinking
 };
 
 /// Hears of every smaller case, shows how far it got, and passes on what is worth keeping.
@@ -54,6 +55,9 @@ class SmallCases {
     std::optional<std::size_t> weight_{};       // of the smallest that was passed on
     std::chrono::nanoseconds passed_at_{};
 };
+
+/// The line with the command that shrinks the saved case further; empty if that is finished.
+std::string shrink_command_text(const Tool& tool, const SmallCase& small, const std::string& path);
 
 /// Whether a run with this verdict has a failure to shrink.
 bool can_be_shrunk(engine::Verdict verdict);

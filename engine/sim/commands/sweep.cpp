@@ -6,6 +6,7 @@
 #include <cerrno>
 #include <filesystem>
 #include <system_error>
+#include <utility>
 
 #include <unistd.h>
 
@@ -214,11 +215,12 @@ Result<void> keep_failure(
             std::filesystem::path(flags.corpus) /
             fmt::format("{}-{}-{}.json", protocol.name, format_seed(seed), name);
         PROMTACT_TRY(harness::replace_output({path, harness::marked_with(case_mark)}, kept.file));
-        next = commands_text(replay(path));
+        next = commands_text(replay(path)) + shrink_command_text(tool, kept, path.string());
     } else if (!kept.file.empty()) {
         const auto path = cache_case(kept.file);
         next +=
             "debug:    " + (path ? replay(*path) : "add --corpus DIR for a case to replay") + "\n";
+        if (path) next += shrink_command_text(tool, kept, std::string(*path));
     }
     std::fputs(next.c_str(), out);
     conclusion.output += next;
@@ -300,9 +302,15 @@ class SweepProgress {
             next_ = ran + renew_;
             const double seconds = std::chrono::duration<double>(ran).count();
             const double rate = static_cast<double>(done - before_) / std::max(seconds, 0.001);
-            words_ = fmt::format("{:.0f} seeds/s", rate);
+            words_ = done > before_ ? rate_text(rate) + " seeds/s" : "starting";
             if (total > done && rate > 0)
                 words_ += fmt::format(", {:.0f} s left", static_cast<double>(total - done) / rate);
+        }
+        // One update later, when the workers have been told.
+        if (std::exchange(interrupted_, InterruptGuard::seen())) {
+            words_ = "stopping; interrupt again to quit now";
+        } else if (!words_.empty() && total > 0 && done == total) {
+            words_ = "final checks";
         }
         if (!words_.empty()) bar_.update(done, words_);
     }
@@ -314,6 +322,7 @@ class SweepProgress {
     std::chrono::nanoseconds renew_;
     std::chrono::nanoseconds next_{std::chrono::seconds(1)};
     std::string words_{};
+    bool interrupted_ = false;
     Progress bar_;
 };
 

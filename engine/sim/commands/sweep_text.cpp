@@ -19,9 +19,9 @@ namespace {
 
 constexpr std::size_t failures_shown = 10;
 
-std::uint64_t per_second(std::uint64_t count, std::chrono::nanoseconds wall) {
+std::string per_second(std::uint64_t count, std::chrono::nanoseconds wall) {
     const auto ns = static_cast<std::uint64_t>(std::max<std::int64_t>(wall.count(), 1));
-    return static_cast<std::uint64_t>(static_cast<double>(count) * 1e9 / static_cast<double>(ns));
+    return rate_text(static_cast<double>(count) * 1e9 / static_cast<double>(ns));
 }
 
 /// Of every kind that struck, those that were drawn too.
@@ -72,6 +72,10 @@ std::string failures_text(const SweepReport& report) {
 }
 
 } // namespace
+
+std::string rate_text(double rate) {
+    return rate < 10 ? fmt::format("{:.2g}", rate) : fmt::format("{:.0f}", rate);
+}
 
 std::string text_of(const SweepReport& report, bool verbose) {
     const SweepTotals& totals = report.totals;

@@ -257,7 +257,8 @@ void postpone_audits() {
 
 std::optional<FailedAudit> run_postponed_audit() {
     PROMTACT_ASSERT(postponed.has_value());
-    if (postponed->failed || postponed->program == nullptr) return postponed->failed;
+    if (postponed->failed || postponed->program == nullptr || audits_ended)
+        return postponed->failed;
     Audit audit(*postponed->program);
     audit.add(postponed->first);
     audit.add(postponed->latest);

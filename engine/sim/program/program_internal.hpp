@@ -33,7 +33,7 @@ inline constexpr std::string_view nondeterminism_key = "nondeterminism";
 /// not answer as it must
 Result<Protocol> protocol_of(const Options& options);
 
-/// Ends the audits of this process, which goes on to shrink a failure that has been audited.
+/// Ends the audits of this process, which shrinks an audited failure or will give no verdict.
 void end_audits();
 /// While set, a missed liveness bound is not audited as a failure, because another run decides it.
 void expect_stalls(bool expected);

@@ -5,6 +5,8 @@ import json
 import os
 import pathlib
 import re
+import signal
+import subprocess
 import unittest
 
 from program_test import NODE, Project
@@ -77,6 +79,32 @@ class Reports(Project):
                          (400, int(re.search(r"(?m)^step (\d+)  fail", output)[1])))
         self.expect(output, " in 2 runs (limit reached")
         self.assertNotIn("did not repeat without", output)
+        for _ in range(2):
+            output = self.shell(self.printed("smaller", output).replace(" -- ", " --runs 3 -- "))
+
+    def test_an_interrupt_is_acknowledged_and_only_a_saved_sweep_is_still_audited(self):
+        os.mkfifo("gate")
+        self.node("""
+            def on_start(self):
+                self.check(True, "it starts")
+                with open("pids", "a") as pids:
+                    print(os.getpid(), file=pids)
+                if os.path.exists("closed"):
+                    open("gate").read()
+            """, nodes=1)
+        for flags, processes in (("", 1), ("--out saved.json", 2)):
+            for name in ("pids", "closed"):
+                pathlib.Path(name).write_text("")
+            command = f"promtact sweep -c s.json --jobs 1 --runs 20 {flags} {NODE}"
+            with subprocess.Popen(command.split(), env=self.environment, text=True,
+                                  stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as sweep:
+                with open("gate", "w"):
+                    os.remove("closed")
+                    sweep.send_signal(signal.SIGINT)
+                    self.assertTrue(any("interrupt again" in line for line in sweep.stdout))
+                self.expect(sweep.stdout.read(), "vacuous: only 1 of 20 seeds were run")
+            self.assertEqual(sweep.returncode, 130)
+            self.assertEqual(len(set(pathlib.Path("pids").read_text().split())), processes)
 
     def test_a_stall_leads_with_its_requests_and_loses_most_of_its_workload(self):
         self.server(HANGS)
