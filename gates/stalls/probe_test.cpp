@@ -83,6 +83,14 @@ TEST_F(WatchProbe, OneThatNeverSucceededIsAnOutageOnceItSucceedsOrHangs) {
     }
 }
 
+TEST_F(WatchProbe, AWrongOneDoesNotHideTheCauseOfAStall) {
+    probe(ProbeEvent::exit_code, 20, 0, 0, {stall(frozen, 2000)});
+    for (int round = 0; round < 100; ++round)
+        probe(ProbeEvent::exit_code);
+    EXPECT_EQ(verdict().outcome, Assessment::fail);
+    EXPECT_EQ(verdict().diagnoses.at(0).cause, Cause::filesystem);
+}
+
 TEST_F(WatchProbe, OneThatStopsRunningNeverPasses) {
     probe(ProbeEvent::succeeded);
     known.watched_ns += 3 * second_ns;

@@ -210,9 +210,12 @@ assess_probe(const Ledger& ledger, const Circumstances& known, const ProbeTotals
         Assessment made{
             Assessment::fail, strings::counted(probe.outages, "outage") + "; the longest took " +
                                   duration_text(probe.longest.front().took_ns)};
-        if (probe.successes == 0) made.reason += "; the probe never succeeded";
         for (const Wait wait : ranked(probe.host_ns))
             if (ledger.groups[wait].count > 0) diagnosis_of(wait, ledger, known, made.diagnoses);
+        if (probe.successes > 0) return made;
+        // A wrong probe stretches the outage over the whole watch, which dilutes its cause.
+        made.reason += "; the probe never succeeded, so it may be wrong and the outage shorter";
+        if (made.diagnoses.empty()) made.diagnoses = assess_stalls(ledger, known).diagnoses;
         return made;
     }
     if (probe.successes == 0) {

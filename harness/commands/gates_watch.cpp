@@ -133,7 +133,7 @@ std::optional<int> parse_discreetly(FlagSet& flags, std::span<const std::string>
     if (outcome.err.empty()) return outcome.exit;
     return fail(
         "an argument is wrong, and is not shown because it may belong to the probe; give --probe "
-        "one quoted word, or leave it out to see the error",
+        "one quoted word that is not empty, or leave it out to see the error",
         2);
 }
 
