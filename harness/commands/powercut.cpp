@@ -219,7 +219,7 @@ class LiveStatus {
 };
 
 Result<durability::Report>
-execute(durability::Plan plan, bool chosen_fs, const std::string& saved, const std::string& out) {
+execute(durability::Plan& plan, bool chosen_fs, const std::string& saved, const std::string& out) {
     PROMTACT_TRY_ASSIGN(const std::string warning, durability::adapt_to_user(plan, chosen_fs));
     LiveStatus status;
     const durability::RunOptions options{
@@ -232,6 +232,13 @@ execute(durability::Plan plan, bool chosen_fs, const std::string& saved, const s
         saved.empty() ? durability::run(plan, options) : durability::recheck(plan, saved, options);
     if (report && saved.empty() && !warning.empty()) report->warnings.push_back(warning);
     return report;
+}
+
+void advise_container(const ContainerNeeds& needs, std::optional<durability::Recorder> recorder) {
+    std::string advice = container_advice(needs);
+    if (!advice.empty() && recorder == durability::Recorder::ptrace)
+        advice = "only if you need the FUSE recorder: " + advice;
+    print_lines(stderr, advice);
 }
 
 // CI services merge test cases of one name, so a test without a name gets what tells it apart.
@@ -372,11 +379,12 @@ int run(std::span<const std::string> all) {
     const InterruptGuard guard;
     const std::vector<UniqueFd> disks = hold_mounted_disks();
     const auto began = std::chrono::steady_clock::now();
-    const Result<durability::Report> report = execute(*plan, chosen, saved, out);
+    durability::Plan adapted = *plan;
+    const Result<durability::Report> report = execute(adapted, chosen, saved, out);
     const std::string next = report && saved.empty() ? next_steps(*plan, *report, all) : "";
     const int code =
         finish(test, report, std::chrono::steady_clock::now() - began, reports, json, next);
-    if (!report && code != 2) print_lines(stderr, container_advice(needs_of(*plan)));
+    if (!report && code != 2) advise_container(needs_of(*plan), adapted.recorder);
     return code;
 }
 
