@@ -278,7 +278,8 @@ class Search {
         const bool cases_left = std::ranges::any_of(report_.not_reached, has_cases);
         if (failed && !complete) {
             report_.warnings.emplace_back(
-                "the search was interrupted, so there may be more causes");
+                options_.interrupted() ? "the search was interrupted, so there may be more causes"
+                                       : "the search could not go on, so there may be more causes");
         } else if (failed && cases_left && !plan_.keep_going) {
             report_.warnings.emplace_back(
                 "the search stopped early; --keep-going looks for more causes");

@@ -285,7 +285,8 @@ class Request {
         }
         const int error = size == 0 ? 0 : recorder_.write(op, file->flags, thread_);
         if (error == 0 && op.length == size) return written(0, size);
-        const bool injected = recorder_.options().error.kind != CallFault::Kind::none;
+        const bool injected =
+            recorder_.killing || recorder_.options().error.kind != CallFault::Kind::none;
         const bool named =
             tree_[inode].links > 0 && tree_.find(tree_[inode].parent, tree_[inode].name) == inode;
         if (!named || !injected || op.mapped || op.direct) return written(error, op.length);

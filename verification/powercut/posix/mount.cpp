@@ -90,10 +90,12 @@ struct Mount::State {
     }
 
     // Runs `work` on the server's thread, once it has answered the requests that are waiting.
-    void call(const std::function<void(FileCalls&)>& work) {
+    void
+    call(const std::function<void(FileCalls&)>& work, const std::function<void()>& meanwhile = {}) {
         const std::lock_guard lock(calling);
         order = &work;
         ::eventfd_write(wake.get(), 1);
+        if (meanwhile) meanwhile();
         obeyed.acquire();
     }
 
@@ -219,6 +221,33 @@ std::set<Difference> Mount::differences() const {
 
 void Mount::release() {
     state_->call([](FileCalls& calls) { calls.release(); });
+}
+
+// The model tears writes on purpose. One that this kill tore would pass for the program's own, and
+// its harm would be blamed on whichever error the run had injected.
+void Mount::kill_between_writes(
+    const std::function<void()>& send_kill, const std::function<void()>& await_exit) {
+    constexpr int tries_max = 500; // a whole write can look like the first part of one
+    Recorder& recorder = state_->recorder;
+    PROMTACT_ASSERT(!recorder.killing);
+    for (int tries = 0; !recorder.killing; ++tries) {
+        if (tries > 0) serve(std::chrono::milliseconds(1));
+        std::promise<bool> inside;
+        std::promise<void> resume;
+        state_->call(
+            [&](FileCalls&) {
+                inside.set_value(recorder.may_be_inside_write());
+                resume.get_future().wait();
+            },
+            [&] {
+                recorder.killing = !inside.get_future().get() || tries == tries_max;
+                if (recorder.killing) send_kill();
+                resume.set_value();
+            });
+    }
+    release();
+    await_exit();
+    recorder.killing = false;
 }
 
 void Mount::gate_syncs(SyncGate wanted) noexcept {

@@ -41,12 +41,16 @@ std::string thread_name(int thread) {
 
 // The kernel ends a request after a page that it has cached only in part, and at 1 MiB. The rest of
 // the call follows as another.
-bool is_rest_of(const Op& start, const Op& rest) {
+bool may_have_rest(const Op& start) {
     const std::uint64_t end = start.offset + start.length;
     const bool split =
         end % 4096 == 0 && (start.length < 4096 ? !start.direct : start.length > (1U << 20) - 4096);
-    return split && start.call == Call::write && !start.mapped && !rest.mapped &&
-           start.inode == rest.inode && rest.offset == end && !start.data.empty();
+    return split && start.call == Call::write && !start.mapped && !start.data.empty();
+}
+
+bool is_rest_of(const Op& start, const Op& rest) {
+    return may_have_rest(start) && !rest.mapped && start.inode == rest.inode &&
+           rest.offset == start.offset + start.length;
 }
 
 } // namespace
@@ -326,7 +330,14 @@ int Recorder::receive(const Op& write, int thread) {
 int Recorder::write(Op& op, int flags, int thread) {
     if (op.offset > file_bytes_max || op.length > file_bytes_max - op.offset) return EFBIG;
     if (!active()) return ESTALE;
+    if (killing && may_have_rest(op)) return EINTR; // the rest would never come
     return write(op, flags, thread, refusal_of_write(op, thread));
+}
+
+bool Recorder::may_be_inside_write() const {
+    if (ops().empty() || !may_have_rest(ops().back())) return false;
+    return is_runnable(last_writer_) ||
+           blocked_call(last_writer_).value_or(BlockedCall{}).transfers();
 }
 
 bool Recorder::continues_write(const Op& op, int thread) const {

@@ -79,6 +79,8 @@ class Recorder {
     int attempt(const Op& op, int thread);
     /// The same for a write with these open(2) flags. A short one reduces `op`.
     int write(Op& op, int flags, int thread);
+    /// Whether the last operation may be the first part of a call that FUSE has split.
+    [[nodiscard]] bool may_be_inside_write() const;
     /// The same for fallocate() with this mode.
     int fallocate(const Range& range, int mode, int thread);
     /// The same for giving up the reserved blocks between two offsets, if there are any.
@@ -123,6 +125,8 @@ class Recorder {
     [[nodiscard]] std::set<Difference> differences();
     /// A program of this recording has set up Linux AIO or io_uring.
     std::atomic<bool> asynchronous_io{false};
+    /// SIGKILL is pending for every process, so none can act on an error.
+    std::atomic<bool> killing{false};
     /// The kernel passes O_TMPFILE on to FUSE.
     std::atomic<bool> has_tmpfile{false};
     /// A sync of the root directory by this thread stands for sync().

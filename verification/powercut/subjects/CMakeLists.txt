@@ -40,6 +40,9 @@ if(NOT PROMTACT_SANITIZE)
   set(recorders python3 -B verification/powercut/subjects/recorders_test.py "$<TARGET_FILE:promtact>")
   promtact_script_test(PowercutRecorders.AgreeOnTwoStores KERNEL LABELS kernel durability TIMEOUT 900
     COMMAND ${recorders} 13 1 --states 60)
+  # This store spends its time in large writes, and cannot recover from a torn one.
+  promtact_script_test(PowercutRecorders.StoppingAWriterTearsNoWrite KERNEL LABELS kernel durability TIMEOUT 900
+    COMMAND ${recorders} 15 1 --states 100)
   promtact_script_test(PowercutRecorders.AgreeOnSixtyStores KERNEL LABELS slow durability TIMEOUT 3600
     COMMAND ${recorders} 0 30)
   set(truth python3 -B verification/powercut/subjects/kernel_truth_test.py "$<TARGET_FILE:promtact>")

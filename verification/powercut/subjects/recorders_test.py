@@ -60,13 +60,8 @@ def main():
             print(f"seed {seed} ({store}), {'broken' if broken else 'twin'}",
                   cpu if options.cpu else "", flush=True)
             for name, status in ptrace.items():
-                kind = "not tested" if maps and status == "not_tested" else "wrong"
-                # Under FUSE, the SIGKILL that ends a run can split a write. This store's bug
-                # then counts for the error that came earlier in that run.
-                if broken and (getattr(store, "bug", ""), name, fuse[name], status) == (
-                        "REJECTS_TORN_END", "disk-errors", "failed", "survived"):
-                    kind = "torn by FUSE"
-                total["same" if status == fuse[name] else kind] += 1
+                excused = maps and status == "not_tested"
+                total["same" if status == fuse[name] else "not tested" if excused else "wrong"] += 1
                 if status != fuse[name]:
                     print(f"  {name}: {fuse[name]} under FUSE, {status} under ptrace")
     print("rows:", dict(total))

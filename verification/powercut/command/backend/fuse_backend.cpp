@@ -85,11 +85,8 @@ class FuseBackend final : public Backend {
         constexpr std::chrono::milliseconds tick(2);
         while (!code && !execution.stop())
             code = sandbox.exit_code(mount_.serve(tick) ? std::chrono::milliseconds() : tick);
-        if (!code) {
-            if (mount_.status().fault_fired) sandbox.send_kill();
-            mount_.release();
-        }
-        sandbox.kill();
+        if (!code)
+            mount_.kill_between_writes([&] { sandbox.send_kill(); }, [&] { sandbox.kill(); });
         base_.outside->note_exit(code);
         return code;
     }

@@ -139,6 +139,10 @@ class Mount {
     [[nodiscard]] std::set<Difference> differences() const;
     /// Answers a held sync, and holds no later one. Send SIGKILL first.
     void release();
+    /// Ends the programs without tearing a write. `send_kill` must return once SIGKILL is pending
+    /// for all of them, and must not use this file system. `await_exit` runs after release().
+    void kill_between_writes(
+        const std::function<void()>& send_kill, const std::function<void()>& await_exit);
     /// `open` only ends a hold, and `hold_next` only follows `open`. Any thread may call these two,
     /// and status(). Requires: `wanted` is not `holding`
     void gate_syncs(SyncGate wanted) noexcept;
