@@ -39,9 +39,10 @@ bool is_answered_by(const ClientSpan& span, Step step) {
 /// The median, in steps, of the requests that were answered by then.
 std::uint64_t usual_wait(const std::vector<StalledRequest>& requests, Step step) {
     std::vector<std::uint64_t> waits;
-    for (const StalledRequest& one : requests)
+    for (const StalledRequest& one : requests) {
         if (is_answered_by(*one.span, step))
             waits.push_back(one.span->end_step - one.span->begin_step);
+    }
     std::ranges::sort(waits);
     return waits.empty() ? 0 : waits[waits.size() / 2];
 }

@@ -25,13 +25,15 @@ std::optional<std::filesystem::path> cache_case(std::string_view text) {
     for (const std::string& name : *names) {
         const bool ours =
             name.find_first_not_of("0123456789abcdef") == digits && name.substr(digits) == ".json";
-        if (ours)
+        if (ours) {
             by_age.emplace(
                 std::filesystem::last_write_time(directory / name, ignored), directory / name);
+        }
     }
-    for (; by_age.size() >= cases_max; by_age.erase(by_age.begin()))
+    for (; by_age.size() >= cases_max; by_age.erase(by_age.begin())) {
         if (is_case(by_age.begin()->second))
             std::filesystem::remove(by_age.begin()->second, ignored);
+    }
     std::filesystem::path path =
         directory / (to_hex(digest128(std::as_bytes(std::span(text)))).substr(0, digits) + ".json");
     if (!harness::replace_output({path, is_case}, text)) return std::nullopt;

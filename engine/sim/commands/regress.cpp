@@ -256,9 +256,10 @@ int run_cases(const Tool& tool, const RegressFlags& flags, const std::vector<std
         std::string detail = one->text.empty() ? "" : "\n          " + one->text;
         if (one->evaluations && one->verdict == engine::Verdict::pass)
             detail += fmt::format("\n          evaluations of its property: {}", *one->evaluations);
-        if (can_be_shrunk(one->verdict) && !one->unusable && flags.protocol.empty())
+        if (can_be_shrunk(one->verdict) && !one->unusable && flags.protocol.empty()) {
             detail += fmt::format(
                 "\ndebug:    {} replay {}{}", called(tool), shell_word(file), tool.command_suffix);
+        }
         std::fputs(
             fmt::format("{:<9} {}{}\n", to_string(one->verdict), shell_word(file), detail).c_str(),
             stdout);
