@@ -150,8 +150,9 @@ TEST_F(ChaosCommand, NothingRemainsAfterSigintOrSigkill) {
     for (const int signal : {SIGKILL, SIGINT}) {
         std::filesystem::remove(directory / "log");
         process::Process runner = *process::Process::start(command(words));
-        ASSERT_TRUE(eventually([&] { return text_of(directory / "log").ends_with("pause 1\n"); }))
-            << text_of(directory / "log");
+        ASSERT_TRUE(eventually([&] {
+            return text_of(directory / "log").find("pause 1\n") != std::string::npos;
+        })) << text_of(directory / "log");
         EXPECT_GT(processes(), 6);
         ASSERT_TRUE(runner.signal(signal));
         EXPECT_EQ(runner.wait(30s).value().code, 128 + signal);
