@@ -17,7 +17,7 @@ namespace promtact::gates {
 inline constexpr const char* estimate_parameter = "estimated";
 
 inline constexpr std::string_view separate_log_remedy =
-    "use a faster volume, or give the log its own disk (etcd: --wal-dir) and test that layout with "
+    "use a faster volume, or give the log its own disk and test that layout with "
     "--directory LOG --snapshot-directory DATA";
 
 inline bool is_estimate(const GateRecord& record) {
