@@ -60,7 +60,8 @@ std::string container_advice(const ContainerNeeds& needs) {
     for (const char* name : {"SYS_ADMIN", "NET_ADMIN", "SYS_CHROOT"})
         flags += for_capability(name);
     flags += for_apparmor();
-    if (needs.relay) flags += for_capability("NET_RAW") + for_device("/dev/net/tun");
+    if (needs.relay || needs.packets) flags += for_capability("NET_RAW");
+    if (needs.relay) flags += for_device("/dev/net/tun");
     if (needs.fuse) flags += for_device("/dev/fuse");
     if (needs.loop) flags += for_loop_devices();
     if (needs.handles) flags += for_capability("DAC_READ_SEARCH");

@@ -15,6 +15,7 @@ struct ContainerNeeds {
     bool loop = false;    // loop devices
     bool sysctls = false; // those of its own namespaces
     bool handles = false; // open_by_handle_at(2), to replay a recording on a real file system
+    bool packets = false; // a packet socket alone
 };
 
 /// A line that ends with the flags. Empty outside a container, and if nothing is missing.

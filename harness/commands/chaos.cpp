@@ -249,7 +249,8 @@ ContainerNeeds needs_of(const Job& job) {
     return {
         .relay = job.search || std::ranges::any_of(plan->faults, relayed),
         .fuse = disks,
-        .loop = disks && plan->cluster.disk->file_system != "posix"};
+        .loop = disks && plan->cluster.disk->file_system != "posix",
+        .packets = plan->cluster.await_contact};
 }
 
 int report_with_advice(const Error& error, const ContainerNeeds& needs) {
