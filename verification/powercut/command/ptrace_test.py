@@ -163,6 +163,10 @@ class Recording(Traced):
         self.expect(1, *ONCE, "--setup", "echo >g", "--", *PYTHON, "-c",
                     flag + f"os.system('{SAVE}')", says="vacuous: not tested")
 
+    def test_a_hard_link_in_a_directory_that_the_crash_loses(self):
+        self.expect(0, "--setup", "echo old >f", "--checker", "! read x || test -s snap/f",
+                    "--", "sh", "-ec", "mkdir snap; ln f snap/f; sync snap .")
+
     def test_a_cut_changes_the_boot_id(self):
         boot = "/proc/sys/kernel/random/boot_id"
         self.expect(0, *ONCE, "--checker", f'read id <{boot}; ! read k || grep -v "$id" f', "--",
@@ -269,6 +273,13 @@ os.system('rmdir $HOME; ln -s {self.host} $HOME')"""
         self.assertNotIn("refused", output)
         self.assertEqual((os.listdir("/dev/shm"), os.listdir(self.host)), ([], ["log"]))
         self.assertEqual(ctypes.CDLL(None).shmget(78, 0, 0), -1)
+
+    def test_its_own_group_takes_a_signal_after_its_leader_has_exited(self):
+        self.expect(0, *ONCE, "--", *PYTHON, "-c", f"""import os
+child = os.posix_spawn("/bin/true", ["true"], os.environ, setsid=True)
+os.waitid(os.P_PID, child, os.WEXITED | os.WNOWAIT)
+os.killpg(child, 15)
+os.system("{SAVE}")""")
 
     def test_a_refusal_is_never_the_programs_failure(self):
         says = f'refused openat\\("{self.host}/x"\\).* --share {self.host}'

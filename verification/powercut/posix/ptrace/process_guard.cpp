@@ -10,6 +10,7 @@
 #include <sys/shm.h>
 #include <sys/syscall.h>
 
+#include <climits>
 #include <fmt/format.h>
 
 #include "handlers_internal.hpp"
@@ -57,6 +58,8 @@ void ProcessGuard::check_target(Stop& stop, int target, bool probes) {
             : target != every_process && std::ranges::any_of(stop.tracer.threads(), is_member)) {
         return;
     }
+    // A leader that has exited keeps its group until its parent waits for it.
+    if (target < every_process && target != INT_MIN && stop.tracer.owns(-target)) return;
     if (probes || (target != every_process && ::kill(target, 0) != 0 && errno == ESRCH))
         return stop.answer(ESRCH);
     boot_.refuse(

@@ -250,7 +250,7 @@ Result<void> RealTree::verify_file(
             PROMTACT_TRY(verify_file((path + "/").append(name.text), tree, child, written));
         return {};
     }
-    if (real.st_nlink != node.links) return differs("links");
+    if (real.st_nlink != name_counts_.at(inode)) return differs("links");
     if (S_ISLNK(real.st_mode) && link_target(AT_FDCWD, path.c_str()) != target_of(node))
         return differs("target");
     if (!S_ISREG(real.st_mode)) return {};
@@ -266,6 +266,11 @@ Result<void> RealTree::verify_file(
 
 Result<void> RealTree::verify(Image recorded, const std::set<Inode>& written) {
     PROMTACT_ASSERT(!shown_);
+    // Node::links also counts the names in a directory that a crash has left unreachable.
+    name_counts_.clear();
+    recorded.tree.walk([this](const std::string&, Inode, std::string_view, Inode inode) {
+        ++name_counts_[inode];
+    });
     PROMTACT_TRY(verify_file(path_, recorded.tree, root_inode, written));
     shown_ = std::move(recorded);
     return {};

@@ -46,6 +46,7 @@ class RealTree {
     std::optional<Image> shown_{};
     std::map<Inode, std::string> first_names_{}; // of files with hard links
     std::map<Inode, std::int64_t> change_times_{};
+    std::map<Inode, std::uint64_t> name_counts_{};
 };
 
 } // namespace promtact::posix::traced
