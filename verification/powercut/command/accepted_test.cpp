@@ -116,5 +116,12 @@ TEST(IgnoredFiles, AGlobWithoutASlashMatchesAtAnyDepth) {
         EXPECT_FALSE(glob_matches(glob, "a/logs/x.log")) << glob;
 }
 
+TEST(IgnoredFiles, OnlyTwoStarsMatchASlash) {
+    for (const char* glob : {"*/*/cache/**", "a/**/db", "a/**/b/**/d?", "**/cache/**", "a**", "**"})
+        EXPECT_TRUE(glob_matches(glob, "a/b/cache/db")) << glob;
+    for (const char* glob : {"*/cache/**", "a/**/b*db", "a/**/ache", "a?b/**", "**/db/**", ""})
+        EXPECT_FALSE(glob_matches(glob, "a/b/cache/db")) << glob;
+}
+
 } // namespace accepted_test
 } // namespace promtact::durability

@@ -66,7 +66,8 @@ class Triage(unittest.TestCase):
                       *once(f"echo start >>{log}; {SAVE}; echo done >>{log}"))
         self.assertIn("lost", self.causes(
             "harm", *CRASHES, *once("echo a >>app.log; sync app.log; echo b >>app.log")))
-        for script in ("printf a >>app.log; echo b >>app.log", "echo a >new; echo b >>new"):
+        for script in ("printf a >>app.log; echo b >>app.log", "echo a >new; echo b >>new",
+                       "echo 0 >>state; echo 2 | dd of=state bs=2 seek=1 conv=notrunc"):
             self.assertEqual(self.causes("harm", "--survives", "kill", *once(script)),
                              ["destroyed"])
 
@@ -140,6 +141,15 @@ class Triage(unittest.TestCase):
         self.assertEqual(self.known.read_text(), (self.work / "other").read_text())
         self.assertRegex(self.known.read_text(), r"(?s)create tmp\.\* .*mkdir db .*mkdir db/\* ")
         self.text(0, "--accept", "known", "--seed", "3", *store("fe"))
+
+    def test_a_file_that_resembles_a_generated_name_gets_no_wildcard(self):
+        flags = ("--survives", "kill", "--setup", "echo old | tee db.sqlite db.conf", "--", "sh",
+                 "-ec")
+        script = "rm $(mktemp db.XXXXXX); echo new >db.sqlite"
+        self.text(0, "--write-accept", "known", *flags, script)
+        self.assertEqual(
+            self.causes("file", "--accept", "known", *flags, script + "; echo new >db.conf"),
+            ["db.conf"])
 
     def test_a_baseline_keeps_what_the_user_wrote(self):
         own = b"\xef\xbb\xbf# caf\xe9\r\nlost unsynced_name rename * # ours\r\nlost ordering a b"

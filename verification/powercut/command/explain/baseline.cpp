@@ -55,6 +55,10 @@ std::filesystem::path behind_links(const std::filesystem::path& path) {
 } // namespace
 
 void GeneratedNames::add_run(const posix::Model& model) {
+    model.recording().start.tree.walk(
+        [this](const std::string&, posix::Inode, std::string_view name, posix::Inode) {
+            existing_.emplace(name);
+        });
     std::set<std::pair<std::uint64_t, std::string>> names;
     for (posix::Index index = 0; index < model.size(); ++index) {
         const posix::Op& op = model.op(index);
@@ -69,6 +73,7 @@ void GeneratedNames::add_run(const posix::Model& model) {
 
 std::string GeneratedNames::pattern_of_name(const std::string& name) const {
     std::string pattern = posix::path_pattern(as_one_word(name));
+    if (existing_.contains(name)) return pattern;
     std::size_t longest = 0;
     for (const auto& [origin, runs] : created_) {
         if (origin.second != name.size()) continue;

@@ -27,7 +27,8 @@ class GeneratedNames {
   private:
     [[nodiscard]] std::string pattern_of_name(const std::string& name) const;
 
-    std::set<std::string> sharded_{}; // directories like objects/
+    std::set<std::string> sharded_{};  // directories like objects/
+    std::set<std::string> existing_{}; // names that were there before the program ran
     /// By call stack and length: each new name, and in how many runs it was given.
     std::map<std::pair<std::uint64_t, std::size_t>, std::map<std::string, int>> created_{};
 };

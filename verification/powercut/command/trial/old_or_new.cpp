@@ -7,6 +7,7 @@
 #include <cstring>
 #include <map>
 #include <set>
+#include <utility>
 
 #include <fnmatch.h>
 #include <sys/stat.h>
@@ -73,8 +74,13 @@ bool only_gained_lines(const posix::Node* old, const posix::Node* file) {
 // Any new file starts empty and grows, so there only the name tells a log from an output.
 std::set<std::string> find_logs(const OldOrNew& check, const posix::Recording& recording) {
     std::map<posix::Inode, std::uint64_t> steps;
+    std::map<posix::Inode, std::uint64_t> ends; // of the last write
     std::set<posix::Inode> rewritten;
     for (const posix::Op& op : recording.ops) {
+        if (op.call == posix::Call::write &&
+            op.offset < std::exchange(ends[op.inode], op.offset + op.data.size())) {
+            rewritten.insert(op.inode);
+        }
         if (op.call == posix::Call::write || op.call == posix::Call::create) {
             ++steps[op.inode];
         } else if (op.changes_data() || op.changes_names()) {
@@ -212,20 +218,40 @@ Files new_files_of(const Scenario& rerun, const Files& before, Files after) {
     return after;
 }
 
+// Where in `path` a glob without ** can end, if it begins at one of `starts`.
+std::set<std::size_t>
+match_ends(const std::string& glob, const std::string& path, const std::set<std::size_t>& starts) {
+    std::set<std::size_t> ends;
+    for (const std::size_t start : starts) {
+        for (std::size_t end = start; end <= path.size(); ++end) {
+            if (::fnmatch(glob.c_str(), path.substr(start, end - start).c_str(), FNM_PATHNAME) == 0)
+                ends.insert(end);
+        }
+    }
+    return ends;
+}
+
 } // namespace
 
 bool glob_matches(std::string glob, const std::string& path) {
     while (glob.ends_with('/'))
         glob.pop_back();
-    const bool any_depth = glob.starts_with("**/") || glob.find('/') == std::string::npos;
-    for (const std::string_view start : {"{data}/", "./", "**/"})
+    if (glob.find('/') == std::string::npos) glob.insert(0, "**/");
+    for (const std::string_view start : {"{data}/", "./"})
         if (glob.starts_with(start)) glob.erase(0, start.size());
-    const int flags = FNM_LEADING_DIR | (glob.find("**") == std::string::npos ? FNM_PATHNAME : 0);
-    for (std::size_t at = 0; at < path.size(); ++at) {
-        const bool starts = at == 0 || (any_depth && path[at - 1] == '/');
-        if (starts && ::fnmatch(glob.c_str(), &path[at], flags) == 0) return true;
+    std::set<std::size_t> starts{0}; // where the rest of the glob may begin
+    for (std::size_t stars = 0; (stars = glob.find("**")) != std::string::npos;) {
+        if (stars > 0) starts = match_ends(glob.substr(0, stars), path, starts);
+        if (starts.empty()) return false;
+        // Between slashes, ** stands for any number of directories, or for none.
+        const bool directories = (stars == 0 || glob[stars - 1] == '/') && glob[stars + 2] == '/';
+        for (std::size_t at = *starts.begin() + 1; at <= path.size(); ++at)
+            if (!directories || path[at - 1] == '/') starts.insert(at);
+        glob.erase(0, stars + (directories ? 3 : 2));
     }
-    return false;
+    return std::ranges::any_of(starts, [&](std::size_t at) {
+        return ::fnmatch(glob.c_str(), &path[at], FNM_PATHNAME | FNM_LEADING_DIR) == 0;
+    });
 }
 
 bool OldOrNew::ignores(const std::string& path) const {
