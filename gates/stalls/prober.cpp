@@ -69,6 +69,8 @@ class ProbeLoop {
         ::send(channel_, &error, sizeof error, MSG_NOSIGNAL);
         if (error != 0 || ::recv(channel_, &origin_ns_, sizeof origin_ns_, 0) <= 0) ::_exit(0);
         while (!dismissed_) {
+            // A suspended watch reads no events. Waiting for it must not count as a probe's time.
+            if (!ready_by({channel_, POLLOUT, 0}, now_ns() + second_ns) || dismissed_) continue;
             began_ns_ = now_ns();
             late_ = false;
             tell(ProbeEvent::began);

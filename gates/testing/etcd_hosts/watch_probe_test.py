@@ -3,8 +3,10 @@
 """`gates watch --probe`. usage: watch_probe_test.py PROMTACT MODEL_DISK [CASE]"""
 import http.server
 import os
+import signal
 import subprocess
 import threading
+import time
 import unittest
 from pathlib import Path
 from unittest import mock
@@ -67,6 +69,22 @@ class Probes(Watched):
         self.await_metric(watch, 'stalls_total{wait="device"}', 1)
         self.assertNotRegex(scrape(watch.address), r"outages_total\S* [1-9]")
         self.assertEqual(watch.stop()["verdict"], "pass")
+
+    def test_no_probe_waits_for_a_suspended_watch(self):
+        self.serve(disk=None)
+        calls = self.machine.scratch / "calls"
+        watch = self.watch("--probe", f"echo $PPID >>{calls}", "--probe-interval", "10ms",
+                           "--election-timeout", "1m")
+        self.await_metric(watch, "probe_successes_total", 1)
+        watch.process.send_signal(signal.SIGSTOP)
+        pids = []
+        while pids != (pids := calls.read_text().split()):
+            time.sleep(0.5)
+        waits_in = Path("/proc", pids[0], "wchan").read_text()
+        watch.process.send_signal(signal.SIGCONT)
+        self.assertNotIn("send", waits_in)
+        self.await_metric(watch, "probe_successes_total", len(pids) + 2)
+        self.assertEqual(watch.stop()["probe"]["outages"], 0)
 
     def test_its_user_and_its_secrets(self):
         self.build(disk=None, root=False)
