@@ -108,6 +108,11 @@ class PlanReader {
         cluster_.install = fields.optional_string("install").value_or("");
         cluster_.hold_calls = fields.optional_bool("holdCalls").value_or(true);
         cluster_.await_contact = fields.optional_bool("awaitContact").value_or(false);
+        if (const auto text = fields.optional_string("commandGrace")) {
+            const auto grace = parse_duration(*text);
+            if (!grace) fields.complain("commandGrace", "says " + grace.error().context);
+            if (grace) cluster_.command_grace = *grace;
+        }
         if (const JsonValue* lines = fields.optional_array("mayExit")) read_may_exit(*lines);
         if (const JsonValue* ready = fields.optional_object("ready")) read_ready(*ready);
         if (const JsonValue* client = fields.optional_object("client")) read_client(*client);

@@ -131,8 +131,11 @@ void ContactWatch::see(std::span<const std::uint8_t> packet) {
 
 void require_contact(const Plan& plan, Report& report) {
     if (report.contacts_ns.empty()) {
-        return report.add(
-            Verdict::vacuous, "the test sent nothing to a node; CHAOS_NODES has their addresses");
+        std::string reason = "the test sent nothing to a node; CHAOS_NODES has their addresses";
+        if (plan.cluster.status)
+            reason +=
+                R"(. A slow leader probe can hide a few requests, so also try "status": false)";
+        return report.add(Verdict::vacuous, reason);
     }
     const FaultReport* missed = nullptr;
     for (std::size_t index = 0; index < report.faults.size(); ++index) {

@@ -38,9 +38,8 @@ class LiveRun {
             const bool survived = inject();
             clock_.enter(&PhaseTimes::recovery_ns);
             const bool healed = monitor_.succeeded(nemesis_.heal(driver_.now_ns()));
-            if (survived && healed && options_.command.empty()) recover();
-            if (survived && healed && report_.command_exit == 0 && options_.unattended)
-                finish_actions();
+            const bool test_passed = awaits_contact_ && report_.command_exit == 0;
+            if (survived && healed && (options_.command.empty() || test_passed)) recover();
             report_.duration_ns = driver_.now_ns();
             if (options_.observe) report_.ports = ports_in_use(fabric_);
         }
@@ -156,8 +155,8 @@ class LiveRun {
 
     bool poll_command(Sandbox& command, std::uint64_t now) {
         report_.command_exit = command.exit_code();
-        if (report_.command_exit || !options_.command_grace) return true;
-        const auto grace_ns = static_cast<std::uint64_t>(options_.command_grace->count());
+        if (report_.command_exit || !plan_.cluster.command_grace) return true;
+        const auto grace_ns = static_cast<std::uint64_t>(plan_.cluster.command_grace->count());
         if (now < 2 * plan_.scenario.steps * plan_.scenario.tick_ns + grace_ns) return true;
         report_.add(
             Verdict::stuck, options_.command[0] + " had not exited after " +
@@ -183,7 +182,8 @@ class LiveRun {
     // connection resumes after a partition only at its next retransmission.
     void recover() {
         if (!finish_actions()) return;
-        options_.progress("all faults healed; reading back");
+        options_.progress(
+            awaits_contact_ ? "all faults healed" : "all faults healed; reading back");
         const auto stalled = stalled_connections(fabric_);
         if (!monitor_.succeeded(stalled)) return;
         monitor_.be_patient(time_to_notice(*stalled));
@@ -200,7 +200,7 @@ class LiveRun {
             return nodes_.waiting_for();
         };
         // A node may still lose data while it starts, so the read-back waits for all of them.
-        if (!monitor_.await(when, nodes)) return;
+        if (!monitor_.await(when, nodes) || !options_.command.empty()) return;
         report_.load_end_ns = driver_.now_ns();
         clock_.enter(&PhaseTimes::read_back_ns);
         load_->read_back([&](const Pending& pending) { return monitor_.await(when, pending); });

@@ -37,10 +37,9 @@ Result<SearchReport> run_baseline(ScenarioFile& file, SearchOptions& options) {
     }
     options.run.progress("checklist: " + row_text(report.checklist[0]));
     const std::uint64_t test_ns = result.command_lead_ns + result.command_end_ns.value_or(0);
-    file.fit_to_test(result.contacts_ns);
     // Later runs are traced and share the host, and a test may wait for a whole recovery.
-    options.run.command_grace =
-        std::chrono::nanoseconds(3 * test_ns) + 3 * plan.cluster.ready_timeout;
+    const auto grace = std::chrono::nanoseconds(3 * test_ns) + 3 * plan.cluster.ready_timeout;
+    file.fit_to_test(result.contacts_ns, std::chrono::ceil<std::chrono::seconds>(grace));
     return report;
 }
 

@@ -93,6 +93,20 @@ class Checklist(Case):
         result = self.search("--shrink-time 0 --reruns 0", 1, "had not exited",
                              test=CALM + "sleep 600", cluster=cluster)
         self.assertEqual(result["failure"]["violation"], "stuck")
+        (self.home / "chaos-out.json").write_text("crash")
+        rerun = self.output.partition("rerun: promtact ")[2].splitlines()[0]
+        self.finish(self.start(*shlex.split(rerun)), 1, "had not exited")
+        self.search("", 2, "commandGrace", test=":", cluster={**cluster, "commandGrace": "-1s"})
+
+    def test_a_node_must_come_back_although_the_test_has_passed_without_it(self):
+        cluster = {"command": ["sh", "-c", "mkdir {data}/once || exit 9; "
+                               "exec flock {data}/lock sleep 600"],
+                   "ready": {"command": ["sh", "-c", "! flock -n {data}/lock true"],
+                             "timeout": "100s"}}
+        test = CALM + 'flock "$CHAOS_OUT/data/1/lock" sleep 0.1; ' + SEND
+        result = self.search("--runs 1 --shrink-time 0 --reruns 0", 1, "exited with code 9",
+                             test=test, cluster=cluster, steps=2000)
+        self.assertEqual(self.rows(result)[1], ("kill node 1", "fail"))
 
     def test_a_search_keeps_what_its_test_leaves(self):
         old = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(dir="/tmp")))

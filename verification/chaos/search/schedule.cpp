@@ -130,12 +130,16 @@ void ScenarioFile::pin_hosting(bool has_leader) {
     plan_.cluster.status = has_leader;
 }
 
-void ScenarioFile::fit_to_test(std::vector<std::uint64_t> contacts_ns) {
+void ScenarioFile::fit_to_test(std::vector<std::uint64_t> contacts_ns, std::chrono::seconds grace) {
     if (contacts_ns.empty()) contacts_ns = {0}; // from a runner that does not report them
     const std::uint64_t test_ns = contacts_ns.back();
     const JsonValue* given = root_.find("cluster");
     JsonValue cluster = given != nullptr ? *given : JsonValue{.kind = JsonKind::object};
     set_member(cluster, "awaitContact", {.kind = JsonKind::boolean, .truth = true});
+    if (!plan_.cluster.command_grace) {
+        set_member(cluster, "commandGrace", json_text(std::to_string(grace.count()) + "s"));
+        plan_.cluster.command_grace = grace;
+    }
     set_member(root_, "cluster", std::move(cluster));
     plan_.cluster.await_contact = true;
     for (std::uint64_t steps = test_ns / plan_.scenario.tick_ns; steps > plan_.scenario.steps;

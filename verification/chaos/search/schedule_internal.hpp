@@ -28,7 +28,7 @@ class ScenarioFile {
     void pin_hosting(bool has_leader);
     /// For a command that replaces the workload: counts the steps from its first contact, and
     /// lengthens the file's run to its last, as far as the limits of a scenario allow.
-    void fit_to_test(std::vector<std::uint64_t> contacts_ns);
+    void fit_to_test(std::vector<std::uint64_t> contacts_ns, std::chrono::seconds grace);
     /// The step in which that command has had this share of its contacts, without faults.
     [[nodiscard]] std::uint64_t contact_step(std::uint64_t percent) const;
     /// The whole steps from its first contact to its last. Unset if there is no command.

@@ -258,8 +258,11 @@ struct Cluster {
     /// Of a container "network", by host with the clients first. Otherwise empty.
     std::vector<netns::TestAddress> addresses{};
     std::optional<NamedClient> named_client{}; // `client_command` and the last of `setup` run it
-    /// Whether the run's time starts only when RunOptions::command first contacts a node.
+    /// Whether the run's time starts only when RunOptions::command first contacts a node. After
+    /// that command has succeeded, the actions must then finish and every node must be ready.
     bool await_contact = false;
+    /// If set, the run is `stuck` once that command has taken this much more than twice the steps.
+    std::optional<std::chrono::nanoseconds> command_grace{};
 
     /// Whether the nodes run promtactd.
     [[nodiscard]] bool built_in() const { return command.empty() && !has_roots && roles.empty(); }

@@ -293,10 +293,8 @@ struct RunOptions {
     /// Likewise, and the process is started again.
     std::function<bool(const NodeExit&)> accepts_exit{};
     std::set<std::size_t> optional_faults{}; // indices of those that need not fire
-    /// `command` gets no input and writes to logs/command.log, and the actions finish after it.
+    /// `command` gets no input and writes to logs/command.log.
     bool unattended = false;
-    /// If set, the run is `stuck` once `command` has taken this much more than twice the steps.
-    std::optional<std::chrono::nanoseconds> command_grace{};
 };
 
 /// Writes report.json, report.html and history.edn, whatever the verdict.
