@@ -26,6 +26,7 @@ struct TaskStat {
     int parent = 0;
     char state = 'S';
     std::int64_t ticks = 0; // with those of its reaped children
+    std::int64_t own_ticks = 0;
 };
 
 /// The processes of /proc, or the threads of /proc/PID/task.
@@ -42,8 +43,10 @@ std::vector<TaskStat> tasks_in(const std::string& folder) {
         std::istringstream fields(text->substr(text->rfind(')') + 1));
         fields >> task.state >> task.parent;
         std::int64_t value = 0;
-        for (int field = 5; field <= 17 && fields >> value; ++field) // numbered as in proc(5)
+        for (int field = 5; field <= 17 && fields >> value; ++field) { // numbered as in proc(5)
             task.ticks += field >= 14 ? value : 0;
+            if (field == 15) task.own_ticks = task.ticks;
+        }
         tasks.push_back(task);
     }
     return tasks;
@@ -54,23 +57,33 @@ struct TreeLoad {
     bool runnable = false;
 };
 
-TreeLoad load_of(int root, bool with_root) {
+std::chrono::nanoseconds clock_tick() {
+    return std::chrono::nanoseconds(1'000'000'000 / ::sysconf(_SC_CLK_TCK));
+}
+
+/// The root, and then its descendants.
+std::vector<TaskStat> process_tree(int root, const std::vector<TaskStat>& processes) {
     std::multimap<int, TaskStat> by_parent;
     std::vector<TaskStat> tree;
-    for (const TaskStat& process : tasks_in("/proc")) {
+    for (const TaskStat& process : processes) {
         if (process.id == root) {
             tree.push_back(process);
         } else {
             by_parent.emplace(process.parent, process);
         }
     }
-    const std::chrono::nanoseconds tick(1'000'000'000 / ::sysconf(_SC_CLK_TCK));
-    TreeLoad load;
     for (std::size_t i = 0; i < tree.size(); ++i) {
         while (const auto child = by_parent.extract(tree[i].id))
             tree.push_back(child.mapped());
-        if (i == 0 && !with_root) continue;
-        load.cpu += tree[i].ticks * tick;
+    }
+    return tree;
+}
+
+TreeLoad load_of(int root, bool with_root) {
+    const std::vector<TaskStat> tree = process_tree(root, tasks_in("/proc"));
+    TreeLoad load;
+    for (std::size_t i = with_root ? 0 : 1; i < tree.size(); ++i) {
+        load.cpu += tree[i].ticks * clock_tick();
         for (const TaskStat& thread : tasks_in("/proc/" + std::to_string(tree[i].id) + "/task"))
             load.runnable = load.runnable || thread.state == 'R' || thread.state == 'D';
     }
@@ -98,6 +111,16 @@ std::chrono::nanoseconds ActiveTime::elapsed() {
     cpu_ = load.cpu;
     sampled_ = own_now();
     return elapsed_;
+}
+
+std::vector<std::chrono::nanoseconds> descendants_cpu_time(const std::vector<int>& processes) {
+    const std::vector<TaskStat> all = tasks_in("/proc");
+    std::vector<std::chrono::nanoseconds> times(processes.size());
+    for (std::size_t i = 0; i < processes.size(); ++i) {
+        for (const TaskStat& one : process_tree(processes[i], all))
+            times[i] += (one.ticks - (one.id == processes[i] ? one.own_ticks : 0)) * clock_tick();
+    }
+    return times;
 }
 
 std::chrono::nanoseconds run_queue_time() noexcept {

@@ -8,6 +8,7 @@
 #include <chrono>
 #include <cstdint>
 #include <optional>
+#include <vector>
 
 namespace promtact::sim {
 
@@ -28,6 +29,9 @@ class ActiveTime {
     std::optional<std::chrono::nanoseconds> cpu_{}; // at that time
     std::chrono::nanoseconds elapsed_{};
 };
+
+/// For each process, the CPU time of its descendants, running or reaped. It reads all of /proc.
+std::vector<std::chrono::nanoseconds> descendants_cpu_time(const std::vector<int>& processes);
 
 /// How long the main thread has waited for a CPU; 0 if the kernel does not say. Async-signal-safe.
 std::chrono::nanoseconds run_queue_time() noexcept;

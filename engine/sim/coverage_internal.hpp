@@ -21,6 +21,8 @@ inline constexpr std::string_view unchecked_prefix = "property not checked: ";
 inline constexpr std::string_view invariant_text = "the invariant does not hold";
 /// Its key, if the predicate gave a text of its own.
 inline constexpr std::string_view invariant_key = "invariant";
+/// Counts the calls of check() whose names came too late to get a count of their own.
+inline constexpr std::string_view other_checks_property = "other calls of check()";
 /// Of sim::Node with a workload. A sweep needs only one run that checks it.
 inline constexpr std::string_view reads_after_faults_property = "data survives the faults";
 inline constexpr std::string_view reads_after_faults_advice =

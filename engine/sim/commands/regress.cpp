@@ -133,6 +133,13 @@ Regression regression_of(const Outcome& saved, const RunReport& report) {
         // Not vacuous, because a fix leaves a check(false, ...) unreached for good.
         if (own == nullptr && one.verdict == engine::Verdict::pass &&
             saved.text.starts_with(saved_check_prefix)) {
+            if (find_property(report.properties, other_checks_property) != nullptr) {
+                one.text = fmt::format(
+                    "no longer fails, but note: check() has too many names to tell whether \"{}\" "
+                    "was evaluated",
+                    saved.property);
+                return one;
+            }
             one.unreached = true;
             one.evaluations = 0;
             one.text = fmt::format(

@@ -6,6 +6,7 @@
 #include <exception>
 #include <utility>
 
+#include "coverage_internal.hpp"
 #include "host_internal.hpp"
 #include "invariants_internal.hpp"
 
@@ -33,7 +34,7 @@ void count_check(std::vector<PropertyCount>& checks, std::string_view property) 
         ++known->evaluations;
     } else {
         const bool named = checks.size() < names_max;
-        checks.push_back(safety_count(std::string(named ? property : "other calls of check()"), 1));
+        checks.push_back(safety_count(std::string(named ? property : other_checks_property), 1));
     }
 }
 

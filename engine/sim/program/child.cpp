@@ -220,6 +220,25 @@ std::chrono::nanoseconds Child::cpu_time() const {
     return std::chrono::seconds(time.tv_sec) + std::chrono::nanoseconds(time.tv_nsec);
 }
 
+// Reading /proc can cost more than a run, so it gets at most 1/50 of the time.
+void Child::sample_descendants() {
+    static steady_clock::time_point due;
+    std::vector<Child*> running;
+    std::vector<int> processes;
+    for (Child* child : all_children()) {
+        if (!child->usable()) continue;
+        running.push_back(child);
+        processes.push_back(child->process_->pid());
+    }
+    if (running.empty() || steady_clock::now() < due) return;
+    const std::clock_t before = std::clock();
+    const auto times = descendants_cpu_time(processes);
+    for (std::size_t i = 0; i < running.size(); ++i)
+        running[i]->descendants_time_ = times[i];
+    const std::chrono::microseconds cost((std::clock() - before) / (CLOCKS_PER_SEC / 1'000'000));
+    due = steady_clock::now() + 50 * cost;
+}
+
 Child::Reply Child::silent() {
     std::string text = fmt::format(
         "did not answer within {} s (--event-timeout){}", limit_.count(),
@@ -279,8 +298,9 @@ void end_children() {
 std::chrono::nanoseconds children_cpu_time() {
     const OwnClockReads own;
     std::chrono::nanoseconds sum{};
+    Child::sample_descendants();
     for (const Child* child : all_children())
-        sum += child->cpu_time();
+        if (child->usable()) sum += child->cpu_time() + child->descendants_time_;
     return sum;
 }
 

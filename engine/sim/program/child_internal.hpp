@@ -76,6 +76,7 @@ class Child {
     bool exchange(std::chrono::milliseconds time);
     void collect_errors(std::chrono::milliseconds time);
     [[nodiscard]] std::chrono::nanoseconds cpu_time() const;
+    static void sample_descendants();
     Reply ended();
     Reply silent();
     void end();
@@ -85,6 +86,7 @@ class Child {
     std::chrono::seconds limit_;
     Traced* traced_ = nullptr; // a mapping that is shared with the tracer
     std::chrono::nanoseconds step_ = std::chrono::seconds(1);
+    std::chrono::nanoseconds descendants_time_{}; // their CPU time at the last sample
     std::optional<process::Process> process_{};
     UniqueFd input_{};
     UniqueFd input_reader_{}; // held, so that writing to a dead program raises no SIGPIPE
@@ -106,7 +108,7 @@ void pin_here();
 
 /// Kills and reaps all children of this process. Call it before _exit(), which leaves zombies.
 void end_children();
-/// Of those that are running; getrusage() counts the others.
+/// Of those that are running, with their descendants; getrusage() counts the others.
 std::chrono::nanoseconds children_cpu_time();
 
 } // namespace promtact::sim::program

@@ -43,6 +43,18 @@ def on_start(self):
 def on_request(self, r):
     pass
 """
+# Each run takes 200 ms of CPU time, in a grandchild of the program.
+BUSY = """
+import asyncio, resource
+from promtact_asyncio import Node, run
+class Busy(Node):
+    async def on_start(self):
+        while sum(resource.getrusage(resource.RUSAGE_SELF)[:2]) < 0.2:
+            sum(range(100_000))
+        await asyncio.sleep(0.2)
+        self.check(False, "it never wakes")
+run(Busy, "busy")
+"""
 
 
 def clients(count):
@@ -81,6 +93,15 @@ class Reports(Project):
         self.assertNotIn("did not repeat without", output)
         for _ in range(2):
             output = self.shell(self.printed("smaller", output).replace(" -- ", " --runs 3 -- "))
+
+    def test_the_time_for_shrinking_includes_what_a_program_forks(self):
+        self.shell("promtact new p --template asyncio")
+        os.chdir("p")
+        pathlib.Path("node.py").write_text(BUSY)
+        pathlib.Path("s.json").write_text(json.dumps({"seed": 1, "nodes": 1, "steps": 40}))
+        output = self.shell("promtact sweep -c s.json --jobs 1 --shrink-time 250ms"
+                            " -- /usr/bin/python3 promtact_asyncio node.py", 1)
+        self.assertLess(int(re.search(r" in (\d+) runs \(limit reached", output)[1]), 10, output)
 
     def test_an_interrupt_is_acknowledged_and_only_a_saved_sweep_is_still_audited(self):
         os.mkfifo("gate")
@@ -179,6 +200,10 @@ class Reports(Project):
                     '"counts are small" was never evaluated', "1 of them without evaluating")
         report = json.loads(self.shell(f"promtact regress found --json {NODE}"))
         self.assertEqual(report["cases"][0]["evaluations"], 0)
+        self.ring("for name in [*range(40), 'counts are small']: self.check(True, str(name))")
+        output = self.shell(f"promtact regress found {NODE}")
+        self.expect(output, "too many names to tell")
+        self.assertNotRegex(output, "never evaluated|without evaluating")
 
     def test_a_chaos_project_is_simulated_only_if_a_protocol_is_named(self):
         self.shell("promtact new db --template chaos")

@@ -114,6 +114,10 @@ class Runtime:
         self.assertEqual(json.loads(report)["verdict"], "error")
         self.assertIn("unheard", report)
 
+    def test_an_endless_exchange_within_a_node_keeps_its_order_and_lets_time_pass(self) -> None:
+        self.assertIn("it has finished", self.promtact(0, "simulate", self.subject(self.ECHO),
+                                                       {**ALONE, "steps": 5}))
+
     def test_files_timers_messages_operations_and_models_of_the_helper_still_work(self) -> None:
         answers = self.output(0, *self.subject(self.SYNC), events=[
             start(1), {"seq": 2, "event": "disk", "now": 2, "token": self.FIRST_TOKEN},
@@ -182,6 +186,43 @@ run(Subject, "kv", workloads={"own": Own})
     BACKGROUND_ERROR = "asyncio.get_running_loop().call_later(0.1, int, 'unheard')"
     SYNC = "done = asyncio.Event(); self.files.sync_directory_async(done.set); await done.wait()"
     FIRST_TOKEN, SLEEP = 1, "time.sleep(1)"
+    ECHO = """
+        own, count = socket.socket(type=socket.SOCK_DGRAM), 0
+        own.bind(("localhost", 7))
+        for number in range(3): own.sendto(b"%d" % number, ("localhost", 7))
+        while self.now < 3:
+            assert int(own.recv(9)) == count
+            own.sendto(b"%d" % (count + 3), ("localhost", 7))
+            count += 1"""
+    FAIL = """
+async def fail(kind): raise kind("unheard")
+async def grouped(kind):
+    async with asyncio.TaskGroup() as group: group.create_task(fail(kind))
+async def cyclic(): own = asyncio.current_task(); await fail(KeyError)"""
+
+    def test_a_bug_in_a_task_that_is_still_held_ends_the_run(self) -> None:
+        for body in ("self.task = asyncio.create_task(fail(AssertionError))",
+                     "self.task = asyncio.create_task(grouped(TypeError))",
+                     "self.both = asyncio.gather(fail(NameError), asyncio.sleep(9))",
+                     "asyncio.create_task(cyclic())",
+                     "await asyncio.start_server(lambda *_: fail(KeyError), port=7);"
+                     "self.ends = await asyncio.open_connection('node1', 7)"):
+            with self.subTest(body):
+                report = self.promtact(1, "simulate --json", self.subject(body, self.FAIL), ALONE)
+                self.assertEqual(json.loads(report)["verdict"], "error")
+                self.assertIn("Error: unheard", report.replace("'", ""))
+
+    def test_a_failed_task_may_be_awaited_later_or_excused(self) -> None:
+        self.assertIn("it has finished", self.promtact(0, "simulate", self.subject("""
+        self.kept = [asyncio.create_task(work(ConnectionError)) for work in (fail, grouped)]
+        late = asyncio.create_task(fail(KeyError))
+        await asyncio.sleep(0.8)
+        with contextlib.suppress(KeyError): await late
+        with contextlib.suppress(TypeError):
+            await asyncio.wait_for(asyncio.shield(asyncio.gather(fail(TypeError))), 1)
+        await asyncio.sleep(0.05)
+        asyncio.get_running_loop().set_exception_handler(lambda *_: None)
+        self.task = asyncio.create_task(fail(AssertionError))""", self.FAIL), ALONE))
 
     def test_sqlite_works_in_memory(self) -> None:
         self.output(0, *self.subject("sqlite3.connect(':memory:').executescript('create table t(a);"
@@ -250,6 +291,15 @@ await run(Subject, { name: "kv", workloads: { own: Own } });
     BACKGROUND_ERROR = "setTimeout(async () => { throw new Error('unheard'); }, 100)"
     SYNC = "await this.files.syncDirectoryAsync()"
     FIRST_TOKEN, SLEEP = 0, "await new Promise((done) => setTimeout(done, 1));"
+    ECHO = """
+        const own = require("dgram").createSocket("udp4").bind(7);
+        let count = 0;
+        for (const number of "012") own.send(number, 7, "localhost");
+        for await (const [data] of require("events").on(own, "message")) {
+            require("assert").equal(Number(data), count);
+            if (this.now >= 3) break;
+            own.send(String(count++ + 3), 7, "localhost");
+        }"""
 
     def test_sqlite_works_only_in_memory(self) -> None:
         if self.output(0, self.INTERPRETER, "-p", "!process.versions.sqlite") == "true\n":
