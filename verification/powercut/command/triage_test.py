@@ -130,6 +130,33 @@ class Triage(unittest.TestCase):
         self.assertEqual(self.causes("file", "--accept", "known", *flags,
                                      *once(script.replace("sync t", ":"))), ["t"])
 
+    def test_an_accepted_rewrite_still_needs_its_sync(self):
+        for save in ("echo newer >state", "seq 4000 >state"):
+            self.known.write_text("")
+            self.text(0, "--write-accept", "known", *CRASHES, *once(f"{save}; sync state"))
+            flags = ("--accept", "known", *CRASHES, *once(save))
+            self.assertEqual(set(self.causes("kind", *flags)), {"unsynced_data"})
+            self.text(0, "--promise", "atomic", *flags)
+
+    def test_losing_the_end_of_an_accepted_window_breaks_only_durability(self):
+        self.known.write_text("destroyed not_atomic unlink f\n")
+        flags = ("--accept", "known", "--survives", "power-cut")
+        move = "echo new >t; sync t; rm f; mv t f"
+        self.assertEqual(self.causes("kind", *flags, *once(move)), ["unsynced_name"])
+        for script in (move, f"{move}; echo 1 1<>state", "rm f; seq 4000 >f"):
+            self.text(0, "--promise", "atomic", *flags, *once(script))
+        self.text(1, "--promise", "atomic", *flags, *once("rm f; echo new >t; mv t f"))
+
+    def test_many_stranded_files_hide_none_with_another_cause(self):
+        fill = "for i in $(seq 30); do echo %s >f$i; done"
+        flags = ("--confirm", "none", "--survives", "full-disk", "--setup",
+                 "echo old >f99; " + fill % "old", "--", "sh", "-ec")
+        script = "rm f? f[1-3]?; echo >t; rm t; " + fill % "new"
+        self.text(0, "--write-accept", "known", *flags, script)
+        self.text(0, "--accept", "known", "--seed", "2", *flags, script)
+        self.assertIn("f99", self.causes(
+            "file", "--accept", "known", *flags, f":>f99; {script}; echo new >>f99"))
+
     def test_a_baseline_does_not_depend_on_generated_names(self):
         def store(shard):
             return (*CRASHES, "--checker",
@@ -178,6 +205,19 @@ class Triage(unittest.TestCase):
         for command in (("sh", "save.sh", "f"), ("sh", "-c", "sh ./save.sh f; exit")):
             text = self.text(1, *CRASHES, *once("")[:-3], *command)
             self.assertIn("result: fail", self.follow(1, "try", text))
+
+    def test_the_corrected_command_leaves_the_hosts_data_alone(self):
+        (self.work / "save.sh").write_text('echo new >"$1"')
+        (self.work / "db").write_text("old")
+        flags = (*CRASHES, "--confirm", "none", "--share", ".", "--")
+        for command in (("sh", "save.sh", "db"), ("sh", "-c", ":; X=1 sh -e save.sh db")):
+            self.assertIn("result: fail", self.follow(1, "try", self.text(1, *flags, *command)))
+            self.assertEqual((self.work / "db").read_text(), "old")
+        edit = (*flags, "sed", "-i", "s/new/newer/", "save.sh")
+        text = self.text(1, *edit)
+        self.assertNotIn("\ntry ", text)
+        setup = shlex.split(re.search("as in (--setup .*)", text)[1])
+        self.assertIn("result: fail", self.text(1, *setup, *edit))
 
 
 if __name__ == "__main__":

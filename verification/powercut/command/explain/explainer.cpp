@@ -4,6 +4,7 @@
 #include <utility>
 
 #include <promtact/posix/candidates.hpp>
+#include <promtact/posix/hash.hpp>
 
 #include "confirm/real_failures_internal.hpp"
 #include "explain/explainer_internal.hpp"
@@ -70,6 +71,23 @@ void raise_stake(Stake& stake, const Subject& subject, const posix::Recording& f
     }
 }
 
+// For each path, a hash of the calls that led to its state, and of which the crash lost.
+std::map<std::string, std::uint64_t> file_histories(const Lead& lead) {
+    const posix::Model& model = lead.scenario->model;
+    std::map<std::string, std::uint64_t> histories;
+    for (posix::Index index = 0; index < lead.crash.point; ++index) {
+        const posix::Facts& facts = model.facts(index);
+        const bool moved = model.op(index).call == posix::Call::rename;
+        const bool lost =
+            std::ranges::binary_search(lead.crash.losses, index, {}, &posix::Loss::op);
+        std::uint64_t& history = histories[model.path(facts.path)];
+        history = posix::mixed(
+            {history, facts.site, lost, index == model.first_error(),
+             moved ? histories[model.path(facts.from_path)] : 0});
+    }
+    return histories;
+}
+
 } // namespace
 
 Stake Explainer::stake_of(const Finding& cause) const {
@@ -108,9 +126,15 @@ Step Explainer::explain(Lead lead) {
 // Otherwise the damage to one file could shrink to that of another, which may be accepted.
 Step Explainer::explain_each_file(const Lead& lead) {
     constexpr std::size_t causes_max = 3; // one state may damage thousands of files
-    const std::size_t known = report_.causes.size();
+    constexpr std::size_t few_files = 10; // cheap enough to shrink them all
     PROMTACT_TRY_ASSIGN(const Outcome outcome, subject_.test(station_, lead));
+    const bool samples =
+        outcome.damaged.size() > few_files && lead.scenario->model.first_error() < lead.crash.point;
+    std::map<std::string, std::uint64_t> histories;
+    if (samples) histories = file_histories(lead);
+    const std::size_t known = report_.causes.size();
     for (const std::string& file : outcome.damaged) {
+        if (samples && !add_to_sample(lead, outcome, file, histories[file])) continue;
         subject_.watched_file = file;
         Step explained = explain({lead.scenario, lead.crash, lead.check});
         subject_.watched_file.clear();
@@ -119,6 +143,33 @@ Step Explainer::explain_each_file(const Lead& lead) {
         if (session_.failed() && report_.causes.size() >= known + causes_max) break;
     }
     return {};
+}
+
+// No repair rules out an I/O error, so every error would be shrunk again for every file that it
+// strands. A few files stand for all with such a name, such a history and such an error.
+bool Explainer::add_to_sample(
+    const Lead& lead, const Outcome& outcome, const std::string& file, std::uint64_t history) {
+    constexpr std::size_t files_max = 3;
+    const posix::Model& model = lead.scenario->model;
+    // An error that damages its own file is named through that file, whose history has the error.
+    const posix::Facts& error = model.facts(model.first_error());
+    const std::uint64_t site = outcome.damaged.contains(model.path(error.path)) ? 0 : error.site;
+    const std::uint64_t circumstances = posix::mixed(
+        {history, site, static_cast<std::uint64_t>(model.op(model.first_error()).attempt),
+         static_cast<std::uint64_t>(lead.scenario->hazard_of(lead.crash)),
+         model.acknowledged(lead.crash.point)});
+    std::set<std::string>& files = sampled_[{posix::path_pattern(file), circumstances}];
+    return files.size() < files_max && files.insert(file).second;
+}
+
+// Whether a known window accounts for the crash. It never excuses the loss of what was promised.
+bool Explainer::is_excused(const Scenario& scenario, const posix::Crash& crash) const {
+    const posix::Model& model = scenario.model;
+    if (repairs_.in_window(scenario, crash.point, subject_.watched_file)) return true;
+    const bool breaks_promise =
+        plan_.promise == Promise::durable && !crash.losses.empty() &&
+        model.facts(crash.losses.front().op).acknowledged < model.acknowledged(crash.point);
+    return !breaks_promise && repairs_.reopens_window(scenario, crash, subject_.watched_file);
 }
 
 // A loss of acknowledged data must not shrink to a known fault of the first start.
@@ -145,8 +196,7 @@ Result<posix::Cause> Explainer::shrink(Lead& lead, bool on_linux, bool avoids_wi
     const posix::Cause cause = posix::shrink(
         scenario.model, lead.crash, shrink_floor(lead),
         [&](const posix::Crash& tried, posix::Index lines) {
-            if (avoids_windows && repairs_.in_window(scenario, tried.point, subject_.watched_file))
-                return false;
+            if (avoids_windows && is_excused(scenario, tried)) return false;
             if (error || ++checks > checks_max) return false;
             const posix::Crash crash = state_of(tried);
             const Result<Checked> checked = subject_.test(
@@ -248,14 +298,13 @@ Step Explainer::look_behind_window(Lead found, const posix::Cause& window) {
     const posix::Model& model = scenario.model;
     if (plan_.accept.empty() && !plan_.keep_going) return {};
     std::erase_if(found.crash.losses, [&](const posix::Loss& loss) {
-        const bool beyond_repair = window.emptied != posix::never &&
+        const bool beyond_repair = plan_.promise == Promise::atomic &&
+                                   window.emptied != posix::never &&
                                    model.op(loss.op).inode == model.op(window.emptied).inode;
         return beyond_repair ||
                model.facts(loss.op).acknowledged == model.acknowledged(found.crash.point);
     });
-    if (found.crash.losses.empty() ||
-        repairs_.in_window(scenario, found.crash.point, subject_.watched_file))
-        return {};
+    if (found.crash.losses.empty() || is_excused(scenario, found.crash)) return {};
     PROMTACT_TRY_ASSIGN(found.outcome, subject_.test(station_, found));
     return found.outcome.failed() ? find_cause(found, true) : Step{};
 }

@@ -7,6 +7,7 @@
 #include <map>
 #include <set>
 #include <string>
+#include <utility>
 
 #include "explore/repairs_internal.hpp"
 #include "session_internal.hpp"
@@ -36,6 +37,9 @@ class Explainer {
 
   private:
     Step explain_each_file(const Lead& lead);
+    bool add_to_sample(
+        const Lead& lead, const Outcome& outcome, const std::string& file, std::uint64_t history);
+    [[nodiscard]] bool is_excused(const Scenario& scenario, const posix::Crash& crash) const;
     Signature name_cause(const Lead& lead, const posix::Cause& cause, Finding& finding);
     [[nodiscard]] posix::Index shrink_floor(const Lead& lead) const;
     Result<posix::Cause> shrink(Lead& lead, bool on_linux, bool avoids_windows);
@@ -57,6 +61,7 @@ class Explainer {
     Repairs repairs_{!is_wanted(plan_, Hazard::posix)};
     std::map<std::string, std::string> known_{}; // signatures, and that of the cause that is listed
     std::set<std::string> retried_{};
+    std::map<std::pair<std::string, std::uint64_t>, std::set<std::string>> sampled_{};
     std::map<std::string, Stake> stakes_{}; // by signature
     bool knows_first_start_ = false;        // a cause is limited to it
 };

@@ -25,6 +25,7 @@ enum Tag : std::uint64_t {
     dropped,
     dropped_before_restart,
     overtaken,
+    closes_window,
     crash_after,
     crash_at_line_after
 };
@@ -100,6 +101,17 @@ bool Repairs::in_window(const Scenario& scenario, Index point, std::string_view 
     return last > 0 &&
            Lookup(*this, scenario, point, false)(
                at_line ? crash_at_line_after : crash_after, model.facts(last - 1), file_key(file));
+}
+
+bool Repairs::reopens_window(
+    const Scenario& scenario, const posix::Crash& crash, std::string_view file) const {
+    const posix::Model& model = scenario.model;
+    return std::ranges::any_of(model.closed(crash).losses, [&](const posix::Loss& loss) {
+        const Lookup known(*this, scenario, loss.op, false);
+        return in_window(scenario, loss.op, file) &&
+               (loss.op + 1 == crash.point ||
+                known(closes_window, model.facts(loss.op), file_key(file)));
+    });
 }
 
 std::optional<posix::Crash>
@@ -198,6 +210,10 @@ void Repairs::assume(const Scenario& scenario, const posix::Cause& cause, const 
             repair(crash_after, model.facts(index));
             if (!reach.least || has_line) repair(crash_at_line_after, model.facts(index));
         }
+        if (cause.witness == posix::never) return;
+        const posix::Op& last = model.op(end);
+        for (Index index = last.changes_data() ? cause.culprit + 1 : end; index <= end; ++index)
+            if (model.op(index).inode == last.inode) repair(closes_window, model.facts(index));
     }
 }
 

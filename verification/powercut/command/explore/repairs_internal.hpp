@@ -37,6 +37,10 @@ class Repairs {
     apply(const Scenario& scenario, posix::Crash crash, std::string_view file = {}) const;
     [[nodiscard]] bool
     in_window(const Scenario& scenario, posix::Index point, std::string_view file = {}) const;
+    /// Whether the crash loses the operation that closed a known window. If that is a write, the
+    /// window's other operations on the same file count too.
+    [[nodiscard]] bool reopens_window(
+        const Scenario& scenario, const posix::Crash& crash, std::string_view file) const;
 
   private:
     class Lookup;

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 
 #include <promtact/base/cores.hpp>
+#include <promtact/base/shell_word.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/posix/image.hpp>
 
@@ -89,10 +90,19 @@ class FirstRunner {
         return blame(Seen::broken, outcome, reason + correct_paths(outcome.role));
     }
     std::string correct_paths(Role role) {
-        report_.corrections = absolute_words(plan_, role, start_.tree);
-        if (report_.corrections.empty()) return "";
-        return ". It starts in the test directory, so your own files need an absolute path: " +
-               report_.corrections[0].second;
+        const PathAdvice advice = advise_on_paths(plan_, role, start_.tree);
+        report_.corrections = advice.corrections;
+        std::string text;
+        if (!advice.corrections.empty()) {
+            text =
+                ". It starts in the test directory, so your own programs need an absolute path: " +
+                advice.corrections[0].second;
+        }
+        if (!advice.copy.empty()) {
+            text += ". The test directory starts empty, so copy your files there, as in --setup " +
+                    shell_word(advice.copy);
+        }
+        return text;
     }
     Result<posix::Recording> shut_down() {
         Result<posix::Recording> recording = station_.shut_down();

@@ -14,9 +14,14 @@
 
 namespace promtact::durability {
 
-/// The command's words that name such a file, each with a version that has the absolute path.
+/// Only code may stay on the host. Data there would not be tested, and could be overwritten.
+struct PathAdvice {
+    /// The words that name a program or a script, each with a version that has the absolute path.
+    std::vector<std::pair<std::string, std::string>> corrections{};
+    std::string copy{}; // a shell command that brings the first other file to the test directory
+};
+
 /// `disk` is what the command found.
-std::vector<std::pair<std::string, std::string>>
-absolute_words(const Plan& plan, Role role, const posix::Tree& disk);
+PathAdvice advise_on_paths(const Plan& plan, Role role, const posix::Tree& disk);
 
 } // namespace promtact::durability
