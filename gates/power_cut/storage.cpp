@@ -121,7 +121,7 @@ class LogWorkload final : public Workload {
         wal::LogConfig config{
             .log = {.open = wal::LogOptions::Open::either, .segment_bytes = small_segment_bytes},
             .only = engines[boot % engines.size()]};
-        if (large_) { // only the engines with a ring write a group in parts
+        if (large_) {
             config.log.segment_bytes = 2U << 20;
             config.only = boot % 2 == 1 ? wal::Engine::inline_sync : wal::Engine::ring_sync;
         }
@@ -193,8 +193,7 @@ class LogWorkload final : public Workload {
         return {};
     }
 
-    // One callback appends a group, whose callbacks append the next. From the second group on, the
-    // log writes them in parts.
+    // One callback appends a group, whose callbacks append the next.
     Result<void> append_from_callbacks() {
         PROMTACT_TRY(chain(0));
         std::unique_lock lock(mutex_);

@@ -19,7 +19,7 @@ namespace promtact::gates::power_cut {
 
 /// Appends, truncation, rotation and release on wal::Log, with each of its engines in turn.
 Result<void> cut_log(Rig& rig, std::uint64_t cuts, bool omit_syncs);
-/// The same with records that threads copy at once, and groups that are written in parts.
+/// The same with records that threads copy at once, and large groups from callbacks.
 Result<void> cut_large_groups(Rig& rig, std::uint64_t cuts);
 /// Term, vote, entries and incarnation in raft_store::WalStore, on io_uring and pwrite in turn.
 Result<void> cut_store(Rig& rig, std::uint64_t cuts);

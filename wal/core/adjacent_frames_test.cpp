@@ -52,7 +52,7 @@ TEST(WalAdjacentFrames, AnyPartOfTheWriteRecoversAsAPrefix) {
     }
 }
 
-// As the threaded log writes a large group: each part is submitted before the next is encoded.
+// Each part is submitted before the next is encoded.
 TEST(WalGroupInParts, AnySubsetOfItsBlocksRecoversAsAPrefix) {
     disk::Pool pool(4096);
     LogDriver driver(pool);

@@ -30,12 +30,6 @@ class OpenFrame {
         return slot;
     }
 
-    /// Bytes of the records in the open frame, or 0 unless it is the only one of its write.
-    [[nodiscard]] std::size_t lone_bytes() const noexcept {
-        const bool lone = core_.open_buffer_ && core_.run_.frames == 0;
-        return lone ? RecordSlot::bytes_taken(core_.builder_) : 0;
-    }
-
   private:
     LogCore& core_;
 };

@@ -22,11 +22,6 @@ class RecordSlot {
         return builder.body_at_ + builder.body_bytes_ + record_body_bytes(payload_bytes) <= room;
     }
 
-    /// Bytes of the slots taken so far.
-    static std::size_t bytes_taken(const FrameBuilder& builder) noexcept {
-        return builder.body_bytes_;
-    }
-
     /// Requires: fits(), which never holds in layout fixed
     RecordSlot(FrameBuilder& builder, std::size_t payload_bytes) noexcept
         : frame_(builder.buffer_), begin_(builder.body_at_ + builder.body_bytes_),

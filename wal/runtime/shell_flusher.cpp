@@ -17,9 +17,6 @@ namespace {
 constexpr std::uint64_t storage_wait_ns = 100'000'000; // an answer always ends it earlier
 constexpr std::uint64_t never_ns = ~std::uint64_t{0};
 constexpr std::uint64_t recheck_ns = 10'000'000; // the default delay of a watermark
-// Encoding this much takes about 30 us, which is more than a further write costs. Parts of half the
-// size were slower than one write.
-constexpr std::uint64_t part_bytes_min = 128U << 10;
 
 std::uint64_t now_ns() {
     return MonotonicClock{}.now_ns();
@@ -289,10 +286,12 @@ void Log::Flusher::work(std::unique_lock<std::mutex>& lock) {
     const bool in_flight = mailbox_->in_flight() > 0;
     // A callback may append: look at the core before waiting for the disk.
     const bool waits = in_flight && !mailbox_->has_mail() && calls_.empty();
-    const std::size_t parts = calls_.empty() ? 1 : plan_parts();
     unlock_and_wake(lock);
     if (in_flight) submit_requests();
-    run_callbacks(lock, parts);
+    // No buffer is freed during the callbacks, so closing a frame early would cost them room.
+    for (const Entry& call : calls_)
+        if (call.callback) call.callback(call.lsn, call.outcome);
+    calls_.clear();
     if (in_flight) {
         Storage& storage = *opened_.storage;
         const std::size_t count =
@@ -309,49 +308,6 @@ void Log::Flusher::submit_requests() {
     while (taken < requests_.size() && opened_.storage->submit(requests_[taken]))
         ++taken;
     requests_.erase(requests_.begin(), requests_.begin() + static_cast<std::ptrdiff_t>(taken));
-}
-
-/// Callbacks often append a group like the last one. If that was large, this one is written in
-/// parts, so that the device works on the first while the callbacks encode the rest.
-std::size_t Log::Flusher::plan_parts() {
-    const std::uint64_t written = core_->stats().bytes_written;
-    const std::uint64_t parts =
-        (written - std::exchange(written_at_plan_, written)) / part_bytes_min;
-    if (parts < 2) [[likely]]
-        return 1;
-    // Other engines may write on this thread, and a busy device needs no more work.
-    const bool has_ring = engine() == Engine::inline_sync || engine() == Engine::ring_sync;
-    if (!has_ring || !entries_.empty()) return 1;
-    return std::min<std::uint64_t>(parts, config_.log.pipeline_depth);
-}
-
-/// Requires: the lock is not held
-void Log::Flusher::run_callbacks(std::unique_lock<std::mutex>& lock, std::size_t parts) {
-    const std::size_t part = parts == 1 ? calls_.size() : (calls_.size() + parts - 1) / parts;
-    for (std::size_t i = 0, part_end = part; i < calls_.size(); ++i) {
-        if (i == part_end) {
-            write_early(lock);
-            part_end += part;
-        }
-        if (const Entry& call = calls_[i]; call.callback) call.callback(call.lsn, call.outcome);
-    }
-    calls_.clear();
-}
-
-/// Starts to write what has been appended, if that is much. It takes no completion, so the core
-/// learns of all parts of the group before it syncs them together.
-void Log::Flusher::write_early(std::unique_lock<std::mutex>& lock) {
-    lock.lock();
-    const bool writes = OpenFrame(*core_).lone_bytes() >= part_bytes_min / 2;
-    if (writes) {
-        copies_.wait();
-        core_->pump(now_ns()); // the next turn settles, since calls_ is in use
-        mailbox_->take_requests(requests_);
-    }
-    lock.unlock();
-    if (!writes) return;
-    submit_requests();
-    static_cast<void>(opened_.storage->poll({}));
 }
 
 /// Sleeps until it is called or due_ns() has come, and for as long as a caller commits.

@@ -86,9 +86,6 @@ class Log::Flusher {
     void pump(LogCore::Group group);
     void settle(const AppendDone& done);
     void submit_requests();
-    std::size_t plan_parts();
-    void run_callbacks(std::unique_lock<std::mutex>& lock, std::size_t parts);
-    void write_early(std::unique_lock<std::mutex>& lock);
     void begin_gathering();
     bool gather(std::unique_lock<std::mutex>& lock);
     void add_entry(Lsn lsn, BlockedAppend* blocked, Callback&& callback);
@@ -119,7 +116,6 @@ class Log::Flusher {
     ScanReport report_{};
     // Used only by the flusher thread, also without the lock, or by a caller that commits.
     std::vector<Entry> calls_{};
-    std::uint64_t written_at_plan_ = 0; // LogStats::bytes_written
     std::array<IoDone, 64> answers_{};
 
     mutable std::mutex mutex_{};      // guards all below and core_, mailbox_

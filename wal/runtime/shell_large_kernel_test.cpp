@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// Large records, which are copied without the lock, and large groups, which are written in parts.
+// Large records, which are copied without the lock, and large groups from callbacks.
 #include <algorithm>
 #include <array>
 #include <atomic>
@@ -44,10 +44,9 @@ TEST(WalCopies, WaitReturnsAfterTheLastEnd) {
 
 class WalLarge : public ::testing::TestWithParam<Engine> {
   protected:
-    static constexpr std::uint32_t group = 32; // of 16 KiB, which makes 4 parts
+    static constexpr std::uint32_t group = 32;
 
     void SetUp() override {
-        config.log.segment_bytes = 2U << 20;
         config.log.watermark_delay_ns = 3'600'000'000'000;
         auto opened = Log::open(where.path(), config);
         if (!opened &&
@@ -59,7 +58,7 @@ class WalLarge : public ::testing::TestWithParam<Engine> {
 
     /// A record's schema is its id.
     std::span<const std::byte> payload(std::uint32_t id) const {
-        return std::span(source).subspan(id % 251, 16384 + id % 13);
+        return std::span(source).subspan(id % 251, kib_of(id) * 1024 + id % 13);
     }
 
     /// Appends one group from a single callback, and a second from the callbacks of the first.
@@ -93,30 +92,32 @@ class WalLarge : public ::testing::TestWithParam<Engine> {
         return intact;
     }
 
-    const std::vector<std::byte> source = testing::payload_of(1, 17'000);
+    const std::vector<std::byte> source = testing::payload_of(1, 210'000);
+    std::function<std::uint32_t(std::uint32_t)> kib_of = [](std::uint32_t) { return 16U; };
     test_support::TemporaryDirectory where;
-    LogConfig config{.log = {.open = LogOptions::Open::either}, .only = GetParam()};
+    LogConfig config{
+        .log = {.open = LogOptions::Open::either, .segment_bytes = 2U << 20}, .only = GetParam()};
     std::vector<Log::Outcome> outcomes;
     std::promise<void> answered;
     std::unique_ptr<Log> log;
 };
 
-TEST_P(WalLarge, AGroupFromCallbacksTakesFourWritesAndOneSync) {
+TEST_P(WalLarge, AGroupFromCallbacksTakesOneFrameAndOneSync) {
     LogStats before;
     append_two_groups([&] { before = log->stats(); });
-    EXPECT_EQ(log->stats().frames, before.frames + 4);
+    EXPECT_EQ(log->stats().frames, before.frames + 1);
     EXPECT_EQ(log->stats().syncs, before.syncs + 1);
     EXPECT_EQ(outcomes, std::vector(1 + 2 * group, Log::Outcome::durable));
     EXPECT_EQ(intact_after_reopening(), 1 + 2 * group);
 }
 
-TEST_P(WalLarge, AFailedPartLeavesItsWholeGroupUnacknowledged) {
+TEST_P(WalLarge, AShortWriteLeavesItsWholeGroupUnacknowledged) {
     rlimit before{};
     ASSERT_EQ(::getrlimit(RLIMIT_FSIZE, &before), 0);
     const auto handler = std::signal(SIGXFSZ, SIG_IGN);
     append_two_groups([&] {
-        const rlimit two_parts{log->stats().bytes_written + 66 * block_bytes, before.rlim_max};
-        ::setrlimit(RLIMIT_FSIZE, &two_parts);
+        const rlimit half{log->stats().bytes_written + 66 * block_bytes, before.rlim_max};
+        ::setrlimit(RLIMIT_FSIZE, &half);
     });
     const bool closed = log->close().has_value();
     ASSERT_EQ(::setrlimit(RLIMIT_FSIZE, &before), 0);
@@ -124,8 +125,7 @@ TEST_P(WalLarge, AFailedPartLeavesItsWholeGroupUnacknowledged) {
     EXPECT_FALSE(closed);
     EXPECT_EQ(std::ranges::count(outcomes, Log::Outcome::durable), 1 + group);
     EXPECT_EQ(outcomes.size(), 1 + 2 * group);
-    // The last part is `failed` if the error arrives before it is submitted.
-    EXPECT_GE(std::ranges::count(outcomes, Log::Outcome::indeterminate), group / 4 * 3);
+    EXPECT_EQ(std::ranges::count(outcomes, Log::Outcome::indeterminate), group);
     EXPECT_GE(intact_after_reopening(), 1 + group);
 }
 
@@ -146,6 +146,21 @@ TEST_P(WalLarge, RecordsOfManyThreadsAreIntactAfterAClose) {
     EXPECT_EQ(intact_after_reopening(), acknowledged);
 }
 
+class WalRoom : public WalLarge {
+  protected:
+    WalRoom() { config.log.segment_bytes = LogOptions{}.segment_bytes; }
+};
+
+TEST_P(WalRoom, AGroupThatEndsInLargeRecordsFitsAgain) {
+    kib_of = [](std::uint32_t id) { return id > 0 && (id - 1) % group >= 24 ? 200U : 16U; };
+    append_two_groups([] {});
+    EXPECT_EQ(outcomes, std::vector(1 + 2 * group, Log::Outcome::durable));
+    EXPECT_EQ(intact_after_reopening(), 1 + 2 * group);
+}
+
+INSTANTIATE_TEST_SUITE_P(
+    Engines, WalRoom, ::testing::Values(Engine::inline_sync, Engine::ring_sync),
+    [](const auto& engine) { return std::string(to_string(engine.param)); });
 INSTANTIATE_TEST_SUITE_P(
     Engines, WalLarge, ::testing::Values(Engine::inline_sync, Engine::ring_sync),
     [](const auto& engine) { return std::string(to_string(engine.param)); });

@@ -19,7 +19,7 @@ struct KillOptions {
     std::uint64_t seed = 1;
     /// The negative control: a writer that calls a record durable as soon as it was taken.
     bool acknowledges_at_once = false;
-    /// Records that are copied without the lock, and groups that are written in parts.
+    /// Records that are copied without the lock, and large groups from callbacks.
     bool large = false;
 };
 
