@@ -174,6 +174,30 @@ TEST(DiskAtWorkEstimate, OneHiccupDecidesNothing) {
     }
 }
 
+TEST(DiskAtWorkEstimate, TwoPausesAreNotTakenForSlowDiscards) {
+    QueueingDisk disk{ms};
+    disk.extra_ns = [](std::uint64_t n) { return n == 1 || n == 3 ? 210 * ms : 0; };
+    EXPECT_EQ(disk.result(), CheckResult::unknown);
+    EXPECT_EQ(disk.rounds().size(), 2U);
+    for (std::uint64_t second = 1; second < 40; ++second) {
+        for (std::uint64_t first = 0; first < second; ++first) {
+            disk.extra_ns = [=](std::uint64_t n) {
+                return n == first || n == second ? 210 * ms : 0;
+            };
+            if (disk.rounds().back().abandoned) continue; // 2 slow pieces, as after burst credit
+            ASSERT_NE(disk.result(), CheckResult::fail) << first << " and " << second;
+        }
+    }
+}
+
+TEST(DiskAtWorkEstimate, SlowDiscardsNeverPass) {
+    for (std::uint64_t ns = 4 * ms; ns < 1000 * ms; ns += 7 * ms) {
+        const bool like_two_pauses = ns >= 200 * ms && ns < 900 * ms;
+        const QueueingDisk disk{ms, ns};
+        EXPECT_EQ(disk.result(), like_two_pauses ? CheckResult::unknown : CheckResult::fail) << ns;
+    }
+}
+
 TEST(DiskAtWorkEstimate, AStallThatRecursInEachFileIsNoHiccup) {
     const Round round{
         .bytes = 32 * mebibyte,

@@ -57,6 +57,25 @@ void explain_estimate(std::span<const Round> rounds, const Profile& profile, Che
     check.remedy = stall_remedy(estimate.phase());
 }
 
+// A deletion is timed for long enough to meet an unrelated pause, and 2 of those end the load. Slow
+// discards also show in a third file, at least in the one before the last step.
+bool may_fail_by_hiccups(std::span<const Round> rounds, const Profile& profile) {
+    constexpr std::size_t slow_files_min = 3;
+    const Estimate estimate = estimate_of(rounds);
+    const auto fails = [&](std::uint64_t ns_per_mib) {
+        const Estimate alone{estimate.fixed_ns, ns_per_mib};
+        return alone.stall_ns(profile.snapshot_bytes) >= stall_ns_max(profile);
+    };
+    if (fails(estimate.write_ns_per_mib) || !fails(estimate.delete_ns_per_mib)) return false;
+    const std::size_t recent = std::max(slow_files_min, last_step(rounds).size() + 1);
+    std::size_t slow_files = 0;
+    for (const Round& round : rounds.last(std::min(recent, rounds.size()))) {
+        const std::uint64_t ns = round.log.delete_ns;
+        if (fails((ns - std::min(ns, estimate.fixed_ns)) / (round.bytes / mebibyte))) ++slow_files;
+    }
+    return slow_files < slow_files_min;
+}
+
 Check stall_check(std::span<const Round> rounds, const Profile& profile) {
     const std::uint64_t stall_ns_advised = profile.election_timeout_ns / 2;
     Check check{
@@ -67,6 +86,13 @@ Check stall_check(std::span<const Round> rounds, const Profile& profile) {
     const Round& worst = worst_round(rounds);
     const std::uint64_t wanted = profile.snapshot_bytes;
     const bool estimated = is_estimated(rounds, profile);
+    if (estimated && may_fail_by_hiccups(rounds, profile)) {
+        check.value = duration_text(worst.slowest.took_ns);
+        check.result = CheckResult::unknown;
+        check.detail = "the load ended too early to tell slow discards from unrelated pauses";
+        check.remedy = "run it again; or stop the disk's other users, and add --bulk-io force";
+        return check;
+    }
     const std::uint64_t stall =
         std::max(worst.slowest.took_ns, estimated ? estimate_of(rounds).stall_ns(wanted) : 0);
     check.value = duration_text(stall);
