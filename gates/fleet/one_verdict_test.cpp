@@ -252,6 +252,12 @@ TEST_F(OneVerdict, AnEstimateNeitherBindsNorClears) {
     run_disk();
     run({stall(CheckResult::fail, true, "full")});
     expect_everywhere(Fitness::no, "disk_at_work failed");
+    for (const GateRecord& undecided :
+         {ended("disk_at_work", Verdict::unsupported), stall(CheckResult::unknown, true),
+          stall(CheckResult::unknown, false), ended("disk_at_work", Verdict::unsupported)}) {
+        run({undecided});
+        expect_everywhere(Fitness::no, "disk_at_work failed");
+    }
     run({stall(CheckResult::pass, true)});
     expect_everywhere(Fitness::yes);
     EXPECT_THAT(served().reason, HasSubstr("is an estimate"));

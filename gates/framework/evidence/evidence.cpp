@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
+#include <map>
 #include <set>
 #include <system_error>
 #include <tuple>
@@ -13,6 +14,7 @@
 #include "checkout_path_internal.hpp"
 #include "evidence_files_internal.hpp"
 #include "evidence_pages_internal.hpp"
+#include "framework/record/roles_internal.hpp"
 
 namespace promtact::gates {
 namespace {
@@ -129,6 +131,32 @@ void keep_for_verdict(const HostEvidence& host, std::set<CampaignName>& kept) {
     }
 }
 
+void keep_standing(const HostEvidence& host, std::set<CampaignName>& kept) {
+    for (const StandingResult& result : host.results) {
+        for (const AcceptedCampaign* one : {result.accepted, result.latest().accepted})
+            kept.insert({one->campaign.host, one->campaign.name});
+    }
+}
+
+// The host's verdict is that of one layout, but the snapshot checks of the others still count.
+void keep_for_layouts(const HostEvidence& host, std::set<CampaignName>& kept) {
+    std::map<std::string, HostEvidence> layouts;
+    for (const AcceptedCampaign* one : host.campaigns) {
+        for (std::size_t i = 0; i < one->campaign.records.size(); ++i) {
+            const GateRecord& record = one->campaign.records[i];
+            if (role_of(record.id).kind != GateRole::Kind::snapshot) continue;
+            HostEvidence& layout = layouts[recorded_profile(record.parameters).snapshot_filesystem];
+            layout.campaigns.push_back(one);
+            add_newer(layout.results, {one, i});
+        }
+    }
+    if (layouts.size() < 2) return;
+    for (const auto& [filesystem, layout] : layouts) {
+        keep_standing(layout, kept);
+        keep_for_verdict(layout, kept);
+    }
+}
+
 } // namespace
 
 Evidence load_evidence(
@@ -181,10 +209,8 @@ Findings accept_campaigns(const fs::path& root, History& history) {
     if (!findings.problems.empty()) return findings;
     std::set<CampaignName> kept;
     for (const HostEvidence& host : hosts_of(candidates)) {
-        for (const StandingResult& result : host.results) {
-            for (const AcceptedCampaign* one : {result.accepted, result.latest().accepted})
-                kept.insert({one->campaign.host, one->campaign.name});
-        }
+        keep_standing(host, kept);
+        keep_for_layouts(host, kept);
         keep_for_verdict(host, kept);
     }
     for (const CampaignName& name : kept) {

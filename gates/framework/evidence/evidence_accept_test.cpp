@@ -39,6 +39,17 @@ class EvidenceAccept : public testing::Test {
         tree.write("results/accepted.json", to_json(std::vector<CampaignName>{}));
         return name;
     }
+    CampaignName snapshot_check(Verdict verdict, const std::vector<Parameter>& parameters = {}) {
+        const auto edit = [&](GateRecord& result) {
+            result.id = "disk_at_work";
+            result.verdict = verdict;
+            result.parameters = parameters;
+            if (verdict == Verdict::fail) result.reason = "the log stalled";
+        };
+        CampaignName name = tree.add(1000, edit, false);
+        tree.write("results/accepted.json", to_json(std::vector<CampaignName>{}));
+        return name;
+    }
     // The campaigns that are on disk after accepting.
     std::vector<CampaignName> accept() {
         findings = accept_campaigns(tree.root(), history);
@@ -121,6 +132,30 @@ TEST_F(EvidenceAccept, ASkippedGateLeavesItsLastMeasuredResult) {
         EXPECT_THAT(accept(), ElementsAre(measured));
         EXPECT_EQ(tree.read("results/EVIDENCE.md") + tree.read("README.md"), before);
     }
+}
+
+TEST_F(EvidenceAccept, NoEstimateReplacesAMeasuredFailure) {
+    const CampaignName measured = snapshot_check(Verdict::fail);
+    for (const Verdict verdict : {Verdict::pass, Verdict::fail, Verdict::pass}) {
+        snapshot_check(verdict, {{"estimated", true}});
+        EXPECT_THAT(accept(), Contains(measured));
+        EXPECT_THAT(tree.read("results/EVIDENCE.md"), HasSubstr("**fail**"));
+    }
+    const CampaignName cleared = snapshot_check(Verdict::pass);
+    EXPECT_THAT(accept(), ElementsAre(cleared));
+}
+
+TEST_F(EvidenceAccept, EachLayoutKeepsItsSnapshotCheck) {
+    const Parameter apart{"profile_snapshot_filesystem", std::string("another")};
+    const CampaignName together = snapshot_check(Verdict::fail);
+    CampaignName other;
+    for (const Verdict verdict : {Verdict::pass, Verdict::fail}) {
+        other = snapshot_check(verdict, {apart});
+        EXPECT_THAT(accept(), ElementsAre(together, other));
+        EXPECT_THAT(tree.read("results/EVIDENCE.md"), HasSubstr("**fail**"));
+    }
+    const CampaignName cleared = snapshot_check(Verdict::pass);
+    EXPECT_THAT(accept(), ElementsAre(other, cleared));
 }
 
 TEST_F(EvidenceAccept, ASquashedHistoryKeepsWhatWasAcceptedAndAdmitsNoUnrelatedCommit) {

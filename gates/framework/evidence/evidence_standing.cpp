@@ -7,10 +7,13 @@
 #include <vector>
 
 #include <promtact/base/counted.hpp>
+#include <promtact/gates/check.hpp>
 #include <promtact/gates/standing.hpp>
 #include <promtact/gates/text_table.hpp>
 
 #include "evidence_pages_internal.hpp"
+#include "framework/record/roles_internal.hpp"
+#include "framework/record/snapshot_check_internal.hpp"
 
 namespace promtact::gates {
 namespace {
@@ -34,10 +37,20 @@ bool never_ran(const GateRecord& record) {
            std::ranges::all_of(record.measurements, is_zero);
 }
 
+bool leaves_snapshot_failure(const GateRecord& newer, const GateRecord& older) {
+    if (older.verdict != Verdict::fail || role_of(older.id).kind != GateRole::Kind::snapshot)
+        return false;
+    if (of_another_layout(newer, recorded_profile(older.parameters))) return true;
+    if (is_estimate(newer) && !is_estimate(older)) return true;
+    const std::vector<Check> checks = recorded_checks(newer.parameters);
+    return newer.verdict == Verdict::pass &&
+           std::ranges::count(checks, CheckResult::unknown, &Check::result) > 0;
+}
+
 // A weaker run must not make an unwelcome result disappear.
 bool is_weaker(const GateRecord& newer, const GateRecord& older) {
     if (never_ran(older)) return false;
-    if (never_ran(newer)) return true;
+    if (never_ran(newer) || leaves_snapshot_failure(newer, older)) return true;
     if (newer.sample == "full" || older.sample != "full") return false;
     if (newer.verdict == Verdict::fail) return older.verdict == Verdict::fail;
     return newer.verdict == Verdict::pass || !is_decided(older);

@@ -2,6 +2,7 @@
 // Copyright the Promtact authors
 #include <algorithm>
 #include <map>
+#include <utility>
 
 #include <promtact/base/clock.hpp>
 #include <promtact/gates/check.hpp>
@@ -135,11 +136,12 @@ struct Entry {
                    now->result == CheckResult::not_run;
         });
     }
+    [[nodiscard]] bool covers(const Entry& older) const {
+        return answers || result_covers(*record, recorded_profile(older.record->parameters));
+    }
     [[nodiscard]] bool clears(const Entry& older) const {
         PROMTACT_ASSERT(older.failed());
-        if (failed() || other_layout || is_estimate(*record)) return false;
-        if (!answers && !result_covers(*record, recorded_profile(older.record->parameters)))
-            return false;
+        if (failed() || other_layout || is_estimate(*record) || !covers(older)) return false;
         if (role_of(record->id).kind == Kind::latency) {
             const bool relaxed = max_p99_ns == 0 || max_p99_ns > older.max_p99_ns;
             if (older.fast != false && older.max_p99_ns > 0 && relaxed) return true;
@@ -149,6 +151,13 @@ struct Entry {
         const bool smaller = older.record->sample == "full" && record->sample != "full";
         return record->verdict == Verdict::pass && duration_ns >= older.duration_ns && !smaller &&
                !has(CheckResult::unknown) && !skips_a_failure_of(older);
+    }
+    [[nodiscard]] bool replaces(const Entry& older) const {
+        if (older.binds()) return clears(older);
+        if (older.other_layout || !older.failed()) return true;
+        // A failed estimate yields to any run that answers the same question.
+        return failed() ||
+               (record->verdict == Verdict::pass && !has(CheckResult::unknown) && covers(older));
     }
 
     const GateRecord* record;
@@ -170,7 +179,7 @@ void add_newest(std::vector<Entry>& kept, Entry newest) {
     if (kind == Kind::power_cut && !decided) return; // it saw no power cut
     if (newest.other_layout && !std::ranges::all_of(kept, &Entry::other_layout)) return;
     if (kind != Kind::paths) {
-        std::erase_if(kept, [&](const Entry& old) { return !old.binds() || newest.clears(old); });
+        std::erase_if(kept, [&](const Entry& old) { return newest.replaces(old); });
     } else if (is_grey(record.verdict) && newest.place != nullptr) {
         return; // it had no peer
     }
@@ -320,10 +329,10 @@ Standing standing_result(const RunOutcome& outcome, const std::string& gate) {
     }
     const bool overruled =
         kept.size() > 1 && !kept.back().binds() && role_of(gate).kind != GateRole::Kind::paths;
+    const auto weight = [](const Entry& one) { return std::pair(one.binds(), one.duration_ns); };
     const Entry& chosen =
-        overruled
-            ? *std::ranges::max_element(kept.rbegin() + 1, kept.rend(), {}, &Entry::duration_ns)
-            : kept.back();
+        overruled ? *std::ranges::max_element(kept.rbegin() + 1, kept.rend(), {}, weight)
+                  : kept.back();
     PROMTACT_ASSERT(!overruled || chosen.failed());
     const bool earlier = chosen.place != nullptr;
     Standing standing{{gate, *chosen.record, earlier ? *chosen.place : outcome.campaign}, earlier};

@@ -274,7 +274,8 @@ void date_earlier_failures(Finding& finding, const Profile& profile) {
         if (then != profile && finding.role.bound != GateRole::Bound::nothing)
             row.detail += " for " + then.text();
         if (kind != Kind::volume) row.remedy += "; then repeat " + how_to_clear(record, profile);
-        if (finding.source.weaker && is_estimate(*finding.source.weaker))
+        const bool estimated = is_estimate(record) && row.id == "snapshot_stall";
+        if (!estimated && finding.source.weaker && is_estimate(*finding.source.weaker))
             row.detail += "; an estimate cannot clear that, so add --bulk-io force at a quiet time";
     }
 }
