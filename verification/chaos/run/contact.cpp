@@ -132,9 +132,10 @@ void ContactWatch::see(std::span<const std::uint8_t> packet) {
 void require_contact(const Plan& plan, Report& report) {
     if (report.contacts_ns.empty()) {
         std::string reason = "the test sent nothing to a node; CHAOS_NODES has their addresses";
-        if (plan.cluster.status)
+        if (plan.cluster.status) {
             reason +=
                 R"(. A slow leader probe can hide a few requests, so also try "status": false)";
+        }
         return report.add(Verdict::vacuous, reason);
     }
     const FaultReport* missed = nullptr;
