@@ -105,6 +105,10 @@ class Release(unittest.TestCase):
             self.assertIn(f"DIRTY {dirty}", header)
         self.assertIn("not a git checkout", self.shell("build/tools/run_dist.sh", 1))
 
+    def test_a_copy_of_the_examples_has_no_broken_link(self):
+        shutil.copytree(SOURCE / "examples", self.top / "examples", symlinks=True)
+        self.assertEqual(self.shell("find examples -xtype l"), "")
+
     def test_dist_names_uncommitted_files_but_not_new_results(self):
         self.write("results/hosts/a/host.json", "")
         self.write("new.cpp", "")

@@ -3,7 +3,7 @@
 # The named clients become part of the program, so that it finds them wherever it is installed.
 set(client_rows "")
 foreach(client IN ITEMS chaos etcd named nats postgres redis)
-  set(path "${CMAKE_CURRENT_SOURCE_DIR}/clients/${client}_client.py")
+  set(path "${PROJECT_SOURCE_DIR}/examples/chaos/${client}_client.py")
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${path}")
   file(READ "${path}" text)
   string(APPEND client_rows "{\"${client}_client.py\", R\"promtact(${text})promtact\"},\n")

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// The sources of the named clients, which the build takes from verification/chaos/clients.
+// The sources of the named clients, which the build takes from examples/chaos.
 #pragma once
 
 #include <map>

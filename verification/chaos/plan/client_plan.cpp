@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// Turns the "name" of a client into the commands that run clients/named_client.py.
+// Turns the "name" of a client into the commands that run examples/chaos/named_client.py.
 #include <algorithm>
 #include <array>
 
