@@ -64,10 +64,13 @@ findings: binary ## show the bugs of docs/findings.md, installing those from Deb
 published-bugs: binary ## run powercut on the releases of docs/accuracy/storage-bugs.md and update its table (root; BUG=name, CACHE=dir)
 	@python3 -B verification/findings/published.py --promtact $(PROMTACT) $(if $(CACHE),--cache '$(CACHE)') $(BUG)
 
+REFUSE_BINARY = $(if $(BINARY),$(error $@ tests this checkout; run it in the checkout of BINARY instead))
 powercut-scores: ## test powercut on planted bugs, generated stores and a mutant of LMDB (root)
+	$(REFUSE_BINARY)
 	@$(MAKE) --no-print-directory test FILTER='^Powercut(Subjects|Truth)[.]'
 
 chaos-scores: ## test chaos on generated bugs and their correct twins (root)
+	$(REFUSE_BINARY)
 	@$(MAKE) --no-print-directory test FILTER='^ChaosSubjects[.]' SEEDS=
 
 published-cluster-bugs: binary ## search the releases of docs/accuracy/cluster-bugs.md and update its tables (root; BUG=name, STEPS=list, CACHE=dir, FLAGS=options)
