@@ -118,7 +118,8 @@ TEST_F(GatesPeer, AnMtuBlackHoleDecidesTheVerdictBesideADeadPeer) {
          token_},
         1);
     EXPECT_THAT(text, ContainsRegex("to 192.0.2.3\n +ERROR .*to 192.0.2.2\n.*round trip +p50"));
-    EXPECT_THAT(text, HasSubstr("network: 192.0.2.2: MTU black hole"));
+    EXPECT_THAT(text, HasSubstr("192.0.2.2: MTU black hole"));
+    EXPECT_THAT(text, HasSubstr("NOT qualified: see \"Path MTU, 192.0.2.2\" above"));
     EXPECT_EQ(text.find("This host is qualified"), std::string::npos);
     EXPECT_EQ(text.find("durable_write_file  "), std::string::npos);
 }
