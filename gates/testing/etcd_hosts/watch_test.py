@@ -98,10 +98,10 @@ class Watched(unittest.TestCase):
 
 
 class Causes(Watched):
-    def diagnose(self, wait, *problem, **options):
+    def diagnose(self, wait, *problem, work="append()", **options):
         self.serve(*problem)
         self.problem.apply(self.machine)
-        self.tell("while True: append()", wait=False)
+        self.tell(f"while True: {work}", wait=False)
         watch = self.watch(**options)
         name = f'promtact_watch_stalled_seconds_total{{wait="{wait}"}}'
         self.assertTrue(eventually(lambda: metrics(watch.address)[name] > 0.7, 30),
@@ -128,7 +128,9 @@ class Causes(Watched):
         self.assertIn("stopped", self.diagnose("stopped", "pause", 900))
 
     def test_a_cpu_quota(self):
-        self.assertIn("3 % of a CPU", self.diagnose("cpu_quota", "cpu_quota", 3))
+        # On a slow disk, a server that only syncs would stay under its quota.
+        work = "append(); sum(range(200_000))"
+        self.assertIn("3 % of a CPU", self.diagnose("cpu_quota", "cpu_quota", 3, work=work))
 
     def test_without_bpf_there_is_an_estimate_and_no_verdict(self):
         said = self.diagnose("device", "slow_flush", 60, wrapper=NO_BPF)
