@@ -2,6 +2,8 @@
 // Copyright the Promtact authors
 #include <algorithm>
 
+#include <promtact/base/assert.hpp>
+
 #include "framework/host/host_text_internal.hpp"
 #include "stuck_disks_internal.hpp"
 
@@ -18,8 +20,10 @@ void StuckDisks::poll(const std::string& disk, std::uint64_t now_ns) {
     } else if (!known.busy_since_ns || completed != known.completed) {
         known.busy_since_ns = now_ns;
     } else {
-        known.from_ns = *known.busy_since_ns;
-        known.to_ns = now_ns;
+        if (known.stuck.empty() || known.stuck.back().from_ns != *known.busy_since_ns)
+            known.stuck.push_back({.from_ns = *known.busy_since_ns});
+        known.stuck.back().to_ns = now_ns;
+        if (known.stuck.size() > periods_max) known.stuck.pop_front();
     }
     known.completed = completed;
 }
@@ -27,8 +31,12 @@ void StuckDisks::poll(const std::string& disk, std::uint64_t now_ns) {
 void StuckDisks::explain(Stall& stall) const {
     const auto disk = disks_.find(stall.disk);
     if (disk == disks_.end()) return;
-    const std::uint64_t to = std::min(stall.at_ns + stall.took_ns, disk->second.to_ns);
-    const std::uint64_t stuck = to - std::min(to, std::max(stall.at_ns, disk->second.from_ns));
+    std::uint64_t stuck = 0;
+    for (const Period& period : disk->second.stuck) {
+        const std::uint64_t to = std::min(stall.at_ns + stall.took_ns, period.to_ns);
+        stuck += to - std::min(to, std::max(stall.at_ns, period.from_ns));
+    }
+    PROMTACT_ASSERT(stuck <= stall.took_ns);
     const std::uint64_t explained = total(stall.split) - stall.split[unexplained];
     const std::uint64_t ns = std::min(stall.split[unexplained], stuck - std::min(stuck, explained));
     stall.split[unexplained] -= ns;
@@ -38,8 +46,10 @@ void StuckDisks::explain(Stall& stall) const {
 std::optional<Stall> StuckDisks::initial() const {
     Stall longest{.call = Call::other};
     for (const auto& [name, disk] : disks_) {
-        if (disk.from_ns > 0 || disk.to_ns <= longest.took_ns) continue;
-        longest.took_ns = longest.split[device] = disk.to_ns;
+        if (disk.stuck.empty()) continue;
+        const Period& last = disk.stuck.back();
+        if (last.from_ns > 0 || last.to_ns <= longest.took_ns) continue;
+        longest.took_ns = longest.split[device] = last.to_ns;
         longest.disk = name;
         longest.unfinished = disk.busy_since_ns == 0;
     }

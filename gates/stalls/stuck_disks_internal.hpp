@@ -5,7 +5,9 @@
 // than itself, or that was already in flight when another one completed.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <optional>
 #include <string>
@@ -25,11 +27,18 @@ class StuckDisks {
     [[nodiscard]] std::optional<Stall> initial() const;
 
   private:
+    // A disk that resumes can be stuck again before the stall behind it ends. A period takes 2
+    // polls, so these cover about a minute.
+    static constexpr std::size_t periods_max = 256;
+
+    struct Period {
+        std::uint64_t from_ns = 0;
+        std::uint64_t to_ns = 0;
+    };
     struct Disk {
         std::uint64_t completed = 0;
         std::optional<std::uint64_t> busy_since_ns{}; // without a completion
-        std::uint64_t from_ns = 0;                    // of the last time that it was stuck
-        std::uint64_t to_ns = 0;
+        std::deque<Period> stuck{};                   // the latest is last; none overlap
     };
     std::map<std::string, Disk> disks_{};
 };

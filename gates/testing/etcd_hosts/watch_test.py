@@ -230,6 +230,22 @@ class Waits(Watched):
         self.serve()
         self.blocks("mmap.mmap(log, 1)[0]", self.cold_and_stopped, "device", "page_fault")
 
+    def test_a_disk_that_resumes_slowly_explains_the_whole_wait(self):
+        self.serve(disk=Disk(size_mib=320, iops=8))
+        other = self.machine.data / "other"
+        run("dd", "if=/dev/zero", f"of={other}", "bs=4k", "count=1", "conv=fsync", "status=none")
+        device = os.stat(other).st_dev
+        queue = Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/inflight")
+        self.uncached(4096)
+        self.machine.impair()
+        end = self.stop_disk()
+        self.machine.start("dd", f"if={other}", "of=/dev/null", "bs=4k", "iflag=direct",
+                           "status=none")
+        self.assertTrue(eventually(lambda: queue.read_text().split()[0] != "0"))
+        self.tell("print(flush=True); mmap.mmap(log, 1)[0]")
+        stall = self.outage(self.watch("--slow", "200ms"), "device", end)
+        self.assertGreater(stall["wait_ns"]["device"], stall["took_ns"] / 2, stall)
+
     def test_a_frozen_file_system(self):
         self.serve()
         self.blocks("append()", self.freeze, "frozen", "write")
