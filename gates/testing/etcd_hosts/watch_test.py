@@ -239,8 +239,7 @@ class Waits(Watched):
         self.uncached(4096)
         self.machine.impair()
         end = self.stop_disk()
-        self.machine.start("dd", f"if={other}", "of=/dev/null", "bs=4k", "iflag=direct",
-                           "status=none")
+        self.machine.start("dd", f"if={other}", "of=/dev/null", "bs=4k", "iflag=direct")
         self.assertTrue(eventually(lambda: queue.read_text().split()[0] != "0"))
         self.tell("print(flush=True); mmap.mmap(log, 1)[0]")
         stall = self.outage(self.watch("--slow", "200ms"), "device", end)
