@@ -150,6 +150,16 @@ std::string Observer::disk_name(std::uint32_t kernel_number) {
     return disk->name;
 }
 
+std::uint64_t Observer::paused_ns(const promtact_timed_call& call) const {
+    std::uint64_t ns = 0;
+    for (const Pause& pause : pauses_) {
+        if (call.began_ns <= pause.from_ns &&
+            call.began_ns + call.took_ns >= pause.from_ns + pause.took_ns * 9 / 10)
+            ns += pause.took_ns;
+    }
+    return ns;
+}
+
 Stall Observer::stall_of(const promtact_timed_call& call) {
     Stall stall{
         .call = static_cast<Call>(call.call),
@@ -166,12 +176,9 @@ Stall Observer::stall_of(const promtact_timed_call& call) {
     Stall on_member = named(stall);
     stuck_.explain(on_member);
     stall.split = on_member.split;
-    if (call.began_ns <= overslept_from_ns_ &&
-        call.began_ns + call.took_ns >= overslept_from_ns_ + overslept_ns_ * 9 / 10) {
-        const std::uint64_t doubtful = std::min(stall.split[device], overslept_ns_);
-        stall.split[device] -= doubtful;
-        stall.split[unexplained] += doubtful;
-    }
+    const std::uint64_t doubtful = std::min(stall.split[device], paused_ns(call));
+    stall.split[device] -= doubtful;
+    stall.split[unexplained] += doubtful;
     if (call.neighbour == 0 || stall.split[neighbour] < stall.took_ns / 10) return stall;
     const promtact_disk_user names = tracer_->user(call.neighbour);
     stall.user = {
@@ -218,8 +225,9 @@ void Observer::poll() {
 }
 
 void Observer::overslept(std::uint64_t ns) {
-    overslept_from_ns_ = MonotonicClock{}.now_ns() - ns;
-    overslept_ns_ = ns;
+    PROMTACT_ASSERT(ns > 0);
+    pauses_.push_back({.from_ns = MonotonicClock{}.now_ns() - ns, .took_ns = ns});
+    if (pauses_.size() > pauses_max) pauses_.pop_front();
     if (ns >= std::max(known_.slow_ns, ledger_.limits.crowded_ns())) known_.blind_ns += ns;
 }
 

@@ -4,7 +4,9 @@
 // Collects the stalls of one server: from the kernel's tracer, or else from statistics.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <optional>
 #include <set>
@@ -66,9 +68,18 @@ class Observer {
     [[nodiscard]] std::uint64_t began_ns() const { return began_ns_; }
 
   private:
+    // A call can span several pauses. Each takes at least 2 polls, so these cover about a minute.
+    static constexpr std::size_t pauses_max = 256;
+
+    struct Pause {
+        std::uint64_t from_ns = 0; // of the monotonic clock
+        std::uint64_t took_ns = 0;
+    };
+
     Result<void> start_tracer();
     void add_disks_below(const BlockDeviceFacts& top);
     std::string disk_name(std::uint32_t kernel_number);
+    [[nodiscard]] std::uint64_t paused_ns(const promtact_timed_call& call) const;
     Stall stall_of(const promtact_timed_call& call);
     Stall named(Stall stall);
     void add(const Stall& stall);
@@ -88,8 +99,7 @@ class Observer {
     Ledger ledger_{};
     Circumstances known_{};
     std::uint64_t began_ns_ = 0;
-    std::uint64_t overslept_from_ns_ = 0;
-    std::uint64_t overslept_ns_ = 0;
+    std::deque<Pause> pauses_{}; // in which the caller did not run; the latest is last
     StuckDisks stuck_{};
     bool earlier_requests_ended_ = false;
     std::uint32_t main_ = 0; // on the host

@@ -150,27 +150,26 @@ class Causes(Watched):
     def test_a_disk_that_never_answers(self):
         self.serve("disk_stall")
         watch = self.watch()
-        self.machine.disk.send_signal(signal.SIGSTOP)
-        self.addCleanup(self.machine.disk.send_signal, signal.SIGCONT)
+        self.stop_disk()
         self.tell("append()", wait=False)
         self.assertTrue(eventually(lambda: "so far" in watch.log.read_text()))
         self.assertRegex(watch.log.read_text(), r"so far .*wal  device")
         self.assertGreater(metrics(watch.address)["promtact_watch_unfinished_seconds"], 1)
 
-    def test_a_pause_of_the_whole_machine_is_not_blamed_on_the_disk(self):
+    def test_pauses_of_the_whole_machine_are_not_blamed_on_the_disk(self):
         self.serve()
         watch = self.watch()
-        self.machine.disk.send_signal(signal.SIGSTOP)
-        self.addCleanup(self.machine.disk.send_signal, signal.SIGCONT)
+        end = self.stop_disk()
         self.tell("append()", wait=False)
         name = "promtact_watch_unfinished_seconds"
         self.assertTrue(eventually(lambda: metrics(watch.address)[name]))
-        watch.process.send_signal(signal.SIGSTOP)
-        time.sleep(1)
-        watch.process.send_signal(signal.SIGCONT)
-        scrape(watch.address)
-        self.machine.disk.send_signal(signal.SIGCONT)
-        self.assertGreater(watch.stop()["wait_ns"]["unexplained"], 0.5e9)
+        for seconds in 1, 0.3:
+            watch.process.send_signal(signal.SIGSTOP)
+            time.sleep(seconds)
+            watch.process.send_signal(signal.SIGCONT)
+            scrape(watch.address)
+        end()
+        self.assertGreater((seen := watch.stop())["wait_ns"]["unexplained"], 0.5e9, seen)
 
     def test_a_seed_draws_every_kind(self):
         self.assertEqual({one.kind for one in draw(1, 30)}, set(KINDS))
@@ -477,7 +476,8 @@ class Names(Watched):
             loops += run("losetup", "-f", "--show", self.machine.scratch / name / "disk").split()
             self.addCleanup(run, "losetup", "-d", loops[-1])
         for order in loops, loops[::-1]:
-            run("mkfs.btrfs", "-qfKM", "-draid1", "-mraid1", *order)
+            run("wipefs", "-a", *order)  # over an old mirror, mkfs reads every disk of the host
+            run("mkfs.btrfs", "-qKM", "-draid1", "-mraid1", *order)
             run("mount", f"-onodiscard,device={order[1]}", order[0], self.machine.data)
             try:
                 self.start()
