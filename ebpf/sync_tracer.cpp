@@ -149,6 +149,26 @@ promtact_timed_call so_far(const promtact_open_call& call, std::uint64_t now) {
     return open;
 }
 
+// Returns a time at which `call` was the thread's record, or nothing if the thread is not slow.
+// The kernel changes the record at each wake-up, even during a copy, so two copies must agree.
+std::optional<std::uint64_t>
+confirm_slow(const promtact_syncs& skeleton, std::uint32_t thread, promtact_open_call& call) {
+    constexpr int copies_max = 16; // a copy takes less time than a sleep and its wake-up
+    const int threads = bpf_map__fd(skeleton.maps.promtact_threads);
+    for (int copies = 1; copies < copies_max; ++copies) {
+        const std::uint64_t now = MonotonicClock{}.now_ns();
+        const promtact_timed_call open = so_far(call, now);
+        const bool in_call = open.call <= PROMTACT_CALL_PAUSE;
+        if (open.took_ns < (in_call ? skeleton.rodata->slow_ns : skeleton.rodata->slow_wait_ns))
+            break;
+        promtact_open_call again{};
+        if (bpf_map_lookup_elem(threads, &thread, &again) != 0) break;
+        if (again.since_ns == call.since_ns && again.timed.call == call.timed.call) return now;
+        call = again;
+    }
+    return std::nullopt;
+}
+
 } // namespace
 
 struct SyncTracer::State {
@@ -284,19 +304,11 @@ void SyncTracer::drain(const Receiver& receive, const ExitReceiver& receive_exit
 void SyncTracer::open_calls(const Receiver& receive) const {
     const promtact_syncs& skeleton = *state_->skeleton;
     const bpf_map* threads = skeleton.maps.promtact_threads;
-    const std::uint64_t now = MonotonicClock{}.now_ns();
     for_each_record<std::uint32_t>(threads, [&](std::uint32_t thread, promtact_open_call call) {
-        const std::uint32_t kind = call.timed.call;
+        const std::optional<std::uint64_t> read_at = confirm_slow(skeleton, thread, call);
+        if (!read_at) return;
+        const std::uint64_t now = *read_at;
         call.timed = so_far(call, now);
-        const bool in_call = call.timed.call <= PROMTACT_CALL_PAUSE;
-        if (call.timed.took_ns <
-            (in_call ? skeleton.rodata->slow_ns : skeleton.rodata->slow_wait_ns))
-            return;
-        // The kernel may have changed the record while it was copied.
-        promtact_open_call again{};
-        if (bpf_map_lookup_elem(bpf_map__fd(threads), &thread, &again) != 0 ||
-            again.since_ns != call.since_ns || again.timed.call != kind)
-            return;
         PROMTACT_ASSERT(call.wait < PROMTACT_WAITS);
         std::uint64_t left = now - call.since_ns;
         if (call.state == PROMTACT_THREAD_ASLEEP) {

@@ -79,6 +79,8 @@ if(PROMTACT_KERNEL)
       Names.test_the_open_of_musl Names.test_the_slow_disk_of_a_mirror)
     promtact_script_test(WatchedHosts.Probes KERNEL LABELS kernel COMMAND python3 -B
       gates/testing/etcd_hosts/watch_probe_test.py $<TARGET_FILE:promtact_host> $<TARGET_FILE:promtact_model_disk>)
+    promtact_script_test(WatchedHosts.OpenCalls KERNEL LABELS kernel COMMAND python3 -B
+      gates/testing/etcd_hosts/watch_open_call_test.py $<TARGET_FILE:promtact_host> $<TARGET_FILE:promtact_model_disk>)
     promtact_script_test(ModelledHosts.Sample KERNEL LABELS kernel COMMAND python3 -B
       gates/testing/etcd_hosts/hosts_test.py $<TARGET_FILE:promtact_host> $<TARGET_FILE:promtact_model_disk>
       Neighbours.test_a_resting_database_in_a_container_and_another_directory

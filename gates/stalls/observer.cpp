@@ -206,21 +206,30 @@ void Observer::sample() {
     sampled_ = std::move(now);
 }
 
-void Observer::poll() {
-    known_.watched_ns = MonotonicClock{}.now_ns() - began_ns_;
-    if (!tracer_) return sample();
-    layout_.poll(known_.watched_ns);
+// Takes in the calls that have ended, and removes them from `open`.
+void Observer::drain(std::vector<Stall>& open) {
     const auto failed = tracer_->failed();
     known_.failed_calls = failed.calls;
     known_.first_errno = failed.first_errno;
     tracer_->drain(
-        [this](const promtact_timed_call& call) {
+        [&](const promtact_timed_call& call) {
             PROMTACT_ASSERT(call.call < PROMTACT_CALLS);
             if (call.call <= PROMTACT_CALL_RING)
                 ledger_.add_sync(static_cast<Call>(call.call), call.took_ns);
-            if (call.took_ns >= known_.slow_ns) add(named(stall_of(call)));
+            if (call.took_ns < known_.slow_ns) return;
+            const Stall ended = named(stall_of(call));
+            std::erase_if(open, [&](const Stall& one) { return one.at_ns == ended.at_ns; });
+            add(ended);
         },
         [this](const promtact_exit& end) { note_exit(end); });
+}
+
+void Observer::poll() {
+    known_.watched_ns = MonotonicClock{}.now_ns() - began_ns_;
+    if (!tracer_) return sample();
+    layout_.poll(known_.watched_ns);
+    std::vector<Stall> none;
+    drain(none);
     poll_disks();
 }
 
@@ -249,9 +258,12 @@ void Observer::note_end() {
 
 void Observer::finish() {
     poll();
+    // A call may end at any moment, so the open ones are read before the last that have ended.
+    std::vector<Stall> open = open_stalls();
+    if (tracer_) drain(open);
     // The last sleep of such a call is split only roughly, so a short one would add noise.
-    for (const Stall& open : open_stalls())
-        if (open.took_ns >= second_ns || open.split[absent] > 0) add(open);
+    for (const Stall& stall : open)
+        if (stall.took_ns >= second_ns || stall.split[absent] > 0) add(stall);
     const auto request = oldest_request();
     if (request && request->main_wait() != device &&
         request->took_ns >= ledger_.limits.stall_ns(device))

@@ -84,6 +84,7 @@ class Observer {
     Stall named(Stall stall);
     void add(const Stall& stall);
     void sample();
+    void drain(std::vector<Stall>& open);
     void note_exit(const promtact_exit& end);
     void poll_disks();
     std::optional<Stall> oldest_request();
