@@ -198,28 +198,31 @@ class Properties(Programs):
         self.assertGreaterEqual(self.report()["properties"][1]["count"], 9)
 
     def test_a_replica_must_keep_an_update_after_the_recovery(self):
-        # The load only updates, so the first read after an update is a final one.
+        # The load only updates, so the first read after an update is a final one. The clock orders
+        # the updates, because a client may send its value after another has written a larger one.
         node = """
+            from time import monotonic_ns
             def on_start(self):
-                self.elements, self.ended = [], False
+                self.updates, self.ended = [], False
             def on_request(self, request):
+                update = [self.monotonic_ns(), request.value]
                 if request.f == "read":
-                    self.ended = bool(self.elements)
+                    self.ended = bool(self.updates)
                 elif self.ended and self.id == 2:
                     %s
                 else:
-                    self.broadcast(request.value)
-                self.reply(request.id, self.elements if %r == "set" else
-                           max(self.elements, default=None))
+                    self.broadcast(update)
+                values = [value for _, value in sorted(self.updates)]
+                self.reply(request.id, values if %r == "set" else [None, *values][-1])
             def on_message(self, sender, message):
-                self.elements.append(message)
+                self.updates.append(message)
             """
         registers = {"type": "register", "keys": 1, "clients": 2, "compareAndSets": 0}
         for load, habit, code, text in (
                 ({"type": "set"}, "pass", 1, "lack the update that node 2 acknowledged"),
                 ({"type": "set"}, "return self.reject(request.id)", 1, "node 2 to take an update"),
-                (registers, "self.elements.append(request.value)", 1, "of node 2 to reach"),
-                (registers, "self.broadcast(request.value)", 0, "verdict: pass")):
+                (registers, "self.updates.append(update)", 1, "of node 2 to reach"),
+                (registers, "self.broadcast(update)", 0, "verdict: pass")):
             with self.subTest(habit):
                 self.program(node % (habit, load["type"]), consistency="eventual")
                 self.finish(self.run_with(
