@@ -124,21 +124,12 @@ class Rig:
 
     def limit_memory(self, spare_mib: int, sidecar: str = "") -> None:
         """Leaves this much above the memory that cannot be reclaimed."""
-        self._set_memory(self._pinned_bytes() + (spare_mib << 20))
-        self.undo.callback(self._set_memory, MEMORY_BYTES)
+        self._lower_memory(self._pinned_bytes() + (spare_mib << 20))
         if sidecar:
             self._sidecar(sidecar)
 
     def cap_memory(self, mib: int) -> None:
-        def accepted() -> bool:
-            with suppress(OSError):  # cgroup v1 refuses while a query uses more
-                self._set_memory(mib << 20)
-                return True
-            return False
-
-        if not eventually(accepted, 10):
-            raise RuntimeError(f"the server always uses more than {mib} MiB")
-        self.undo.callback(self._set_memory, MEMORY_BYTES)
+        self._lower_memory(mib << 20)
 
     def hold_memory(self, spare_mib: int) -> None:
         """At this limit the server waits, and is not killed."""
@@ -184,6 +175,18 @@ class Rig:
         return self.machine.control(
             "memory", {"memory.swappiness": 0, "memory.limit_in_bytes": limit},
             {"memory.swap.max": 0, "memory.max": limit}, name=name)
+
+    def _lower_memory(self, limit: int) -> None:
+        # cgroup v1 refuses while a query uses more, or while pages that are being read do.
+        def accepted() -> bool:
+            with suppress(OSError):
+                self._set_memory(limit)
+                return True
+            return False
+
+        if not eventually(accepted, 10):
+            raise RuntimeError(f"the server always uses more than {limit >> 20} MiB")
+        self.undo.callback(self._set_memory, MEMORY_BYTES)
 
     def _pinned_bytes(self) -> int:
         stat = dict(line.split() for line in (self.memory / "memory.stat").read_text().splitlines())
