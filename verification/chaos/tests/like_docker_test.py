@@ -16,6 +16,9 @@ FOREVER = "; exec sleep 600"
 AWAIT_GO = "until [ -e /run/promtact-node/config/go ]; do sleep 0.05; done; : >/used; echo now"
 UP = {"test": ["CMD-SHELL", "[ -e /up ]"]}
 ON_GO = {"event": "log", "match": "now"}
+# A script that exits before the runner has seen the last action end makes the run vacuous. The
+# second start of node 2 shows that it has.
+AFTER_LAST = {"type": "restart", "nodes": 2, "on": {"event": "end", "of": "last"}}
 HELPERS = """cd "$CHAOS_OUT"
 go() { : >config/$1/go; }
 await() { until "$@"; do sleep 0.05; done; }
@@ -69,11 +72,12 @@ class LikeDocker(Case):
             gone 172.18.0.3; [ $(count) = 2 ]""", faults)
 
     def test_a_name_returns_with_its_container(self):
-        def run(script):
-            return {"type": "run", "command": ["sh", "-c", script]}
-        self.run_project({"a": service(), "b": service()}, "await [ -e config/1/done ]", actions=[
-            {"type": "stop", "nodes": 2}, run("! getent hosts b"), {"type": "start", "nodes": 2},
-            run("getent hosts b && : >{config}/done")], disk=None)
+        def run(script, **fields):
+            return {"type": "run", "command": ["sh", "-c", script], **fields}
+        actions = [{"type": "stop", "nodes": 1}, run("! getent hosts a"),
+                   {"type": "start", "nodes": 1}, run("getent hosts a", name="last")]
+        self.run_project({"a": service(), "b": service("echo up; : >/up", healthcheck=UP)},
+                         "await logged 2 up 2", [AFTER_LAST], actions=actions, disk=None)
 
     def test_a_scenario_without_a_network_keeps_its_addresses_and_names(self):
         self.run_project({"a": service(), "b": service()}, "getent hosts b | grep ^192.0.2.2",
@@ -99,10 +103,9 @@ class LikeDocker(Case):
                   ": >/up$(cat /version)")
         check = {"test": ["CMD-SHELL", "cat /up$$(cat /version)"]}
         self.run_project({"a": service(script, healthcheck=check, scale=3)},
-                         "await [ -e config/1/done ]",
+                         "await logged 2 found 2", [AFTER_LAST],
                          actions=[{"type": "restart", "nodes": 1, "root": "next"},
-                                  {"type": "wipe", "nodes": 1},
-                                  {"type": "run", "command": ["touch", "{config}/done"]}])
+                                  {"type": "wipe", "nodes": 1, "name": "last"}])
         self.assertEqual(self.log("node-1"), ["found 1", "found 2 mine", "found 2"])
 
     def test_a_container_comes_back_from_a_cut_during_a_disk_fault(self):
