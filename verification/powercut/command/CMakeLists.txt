@@ -52,6 +52,7 @@ promtact_script_test(PowercutErrors.Command KERNEL TIMEOUT 900 LABELS kernel dur
 promtact_script_test(PowercutHazards.Command KERNEL TIMEOUT 900 LABELS kernel durability
   SAMPLE Hazards.test_every_report_has_the_rows_and_a_pass_what_it_left_out
          Hazards.test_a_reopening_gets_errors
+         Hazards.test_a_loss_in_a_restart_that_does_not_repeat_is_found_and_ends_no_search
   COMMAND python3 -B verification/powercut/command/hazards_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(PowercutSource.Command KERNEL TIMEOUT 900 LABELS kernel durability
   SAMPLE Source.test_c

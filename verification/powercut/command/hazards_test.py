@@ -122,6 +122,20 @@ class Hazards(unittest.TestCase):
             "echo 1 >v; sync v", "[ -s {data}/v ] || exit; " + LOGGED))
         self.assertEqual(rows(report), "FFFFF")
 
+    def test_a_loss_in_a_restart_that_does_not_repeat_is_found_and_ends_no_search(self):
+        sometimes = ("if [ {run} = 2 ] && ! grep -aqsx 1-3 log && [ $(shuf -n 1 -i 1-4) = 1 ]; "
+                     "then echo 2-0; fi")
+        causes = []
+        for _ in range(6):
+            done = subprocess.run([PROMTACT, "powercut", "--json", *MODEL, "--survives", "kill",
+                                   "--keep-going", "--jobs", "1", *store(sometimes)],
+                                  cwd=self.work, capture_output=True, text=True, check=False)
+            report = json.loads(done.stdout)
+            self.assertEqual(report["verdict"], "fail" if report["causes"] else "pass", done.stdout)
+            self.assertNotIn("could not go on", done.stdout)
+            causes += report["causes"]
+        self.assertTrue(causes)
+
     def test_a_program_that_rebuilds_its_cache_passes_only_if_the_checker_reads_that(self):
         for verdict, checker in (("pass", "grep -q old cache || grep -q old f"),
                                  ("vacuous", "grep -q old f"), ("vacuous", "cat cache f; true")):

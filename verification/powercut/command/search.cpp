@@ -108,7 +108,12 @@ class Search {
     Step follow(const Lead& lead) {
         options_.progress(explorer_->spent.states, "crash states; shrinking");
         PROMTACT_TRY_ASSIGN(const bool repeated, fails_alone(lead));
-        return repeated ? explainer_->explain(lead) : use_one_job(lead.outcome);
+        if (repeated) return explainer_->explain(lead);
+        if (lead.restarted == nullptr) return use_one_job(lead.outcome);
+        // A writer need not do the same twice, but its recording still has the rejected files.
+        PROMTACT_ASSERT(lead.restarted->parent == lead.scenario);
+        return follow(
+            {lead.restarted, {lead.restarted->model.size()}, Check::checker, lead.outcome});
     }
 
     Step add_long_run(const Budget& budget) {
@@ -252,6 +257,12 @@ class Search {
         return {};
     }
 
+    static std::string obstacle_of(const Step& ending) {
+        PROMTACT_ASSERT(!ending);
+        const Error* error = ending.host_error();
+        return error != nullptr ? describe(*error) : ending.observation()->text;
+    }
+
     Step conclude(Step ending, bool aims) {
         Tallies& tallies = session_.evidence.tallies = explorer_->summarise(report_);
         if (subject_.focus) return ending;
@@ -265,10 +276,7 @@ class Search {
         for (const Observation& doubt : first_->doubts)
             if (!aims || doubt.seen == Seen::undecided) session_.note(doubt);
         if (!complete && in_errors && !options_.interrupted()) {
-            const Error* error = ending.host_error();
-            const std::string why =
-                "I/O errors were tested only in part: " +
-                (error != nullptr ? describe(*error) : ending.observation()->text);
+            const std::string why = "I/O errors were tested only in part: " + obstacle_of(ending);
             report_.warnings.push_back(why);
             ending = needs_real_failure(plan_) ? Step{} : Observation{Seen::broken, why};
         }
@@ -277,9 +285,10 @@ class Search {
         const auto has_cases = [](const Gap& gap) { return gap.total > 0; };
         const bool cases_left = std::ranges::any_of(report_.not_reached, has_cases);
         if (failed && !complete) {
-            report_.warnings.emplace_back(
+            report_.warnings.push_back(
                 options_.interrupted() ? "the search was interrupted, so there may be more causes"
-                                       : "the search could not go on, so there may be more causes");
+                                       : "the search could not go on, so there may be more causes" +
+                                             (in_errors ? "" : ": " + obstacle_of(ending)));
         } else if (failed && cases_left && !plan_.keep_going) {
             report_.warnings.emplace_back(
                 "the search stopped early; --keep-going looks for more causes");

@@ -256,11 +256,15 @@ Result<bool> Explorer::survives(Station& station, const Turn& turn, Lead lead) {
         return !repairs_.apply(scenario, lead.crash, file);
     };
     if (!damaged.empty() && std::ranges::all_of(damaged, is_known)) return true;
+    const bool can_keep =
+        scenario.phase == Phase::run && scenario.outside.is_sure(lead.crash.point);
     if (checked.outcome.failed()) {
         if (!is_wanted(subject_.plan, turn.group->lane.hazard())) return false;
         ++turn.group->failures;
         ++spent.failures[{turn.group->lane.phase, turn.group->lane.hazard()}];
-        lead.outcome = std::move(checked.outcome);
+        lead.outcome = checked.outcome;
+        if (can_keep && lead.check == Check::restart && lead.outcome.role == Role::checker)
+            lead.restarted = &scenarios_.emplace_back(subject_.recovery(lead, std::move(checked)));
         leads_.insert_or_assign(turn.number, std::move(lead));
         return false;
     }
@@ -269,10 +273,8 @@ Result<bool> Explorer::survives(Station& station, const Turn& turn, Lead lead) {
     const bool wanted =
         restart || (lead.check == Check::checker && recoveries_.size() < recordings_max);
     lock.unlock();
-    if (!wanted || scenario.phase != Phase::run || !scenario.outside.is_sure(lead.crash.point) ||
-        std::ranges::none_of(checked.recording.ops, &posix::Op::mutates)) {
+    if (!wanted || !can_keep || std::ranges::none_of(checked.recording.ops, &posix::Op::mutates))
         return true;
-    }
     std::list<Scenario> recovery;
     const std::uint64_t changes =
         hash_of_changes(recovery.emplace_back(subject_.recovery(lead, std::move(checked))));

@@ -92,6 +92,8 @@ struct Lead {
     posix::Crash crash{};
     Check check = Check::checker;
     Outcome outcome{};
+    /// The run of the restarted writer, if the checker rejected the files that it left.
+    const Scenario* restarted = nullptr;
 };
 
 /// What the controls have learnt about the plan's commands. Threads may share it.
