@@ -57,15 +57,16 @@ function(promtact_test_target_name name kind result)
   endif()
 endfunction()
 
-# promtact_test(<unit> [KIND unit|kernel|campaign|slow] [SLOW regex] FILES ... DEPENDS ... [TIMEOUT s])
+# promtact_test(<unit> [KIND unit|kernel|campaign|slow] [SLOW regex] [WAITS] FILES ... DEPENDS ... [TIMEOUT s])
 # Makes the gtest program <unit>_tests or <unit>_<kind>_tests. Every case becomes a ctest test named Suite.Case and
 # labelled with its kind and unit; a case that skips exits 77 with its reason. kernel_lock.cmake says which kernel
 # tests overlap. Cases whose name matches SLOW are labelled slow instead, which puts them in the release level.
+# WAITS says that the cases mostly wait for timers, so each takes 2 job slots instead of the 3 of a CPU.
 function(promtact_test unit)
   if(NOT PROMTACT_TESTS)
     return()
   endif()
-  cmake_parse_arguments(PARSE_ARGV 1 arg "" "KIND;SLOW;TIMEOUT" "FILES;DEPENDS")
+  cmake_parse_arguments(PARSE_ARGV 1 arg "WAITS" "KIND;SLOW;TIMEOUT" "FILES;DEPENDS")
   if(NOT arg_KIND)
     set(arg_KIND unit)
   endif()
@@ -84,6 +85,9 @@ function(promtact_test unit)
   if(PROMTACT_SANITIZE STREQUAL "thread") # which slows the copying of crash images most
     math(EXPR arg_TIMEOUT "${arg_TIMEOUT} * 4")
   endif()
+  if(PROMTACT_SANITIZE) # instrumented code needs the whole CPU
+    set(arg_WAITS FALSE)
+  endif()
   promtact_test_target_name(${unit} ${arg_KIND} target)
   promtact_test_program(${target} ${arg_KIND} ${arg_FILES})
   promtact_use(PRIVATE ${target} ${arg_DEPENDS})
@@ -98,7 +102,7 @@ function(promtact_test unit)
   set(script "${CMAKE_CURRENT_BINARY_DIR}/${target}.cmake")
   file(GENERATE OUTPUT "${script}" CONTENT "include(\"${CMAKE_CURRENT_FUNCTION_LIST_DIR}/discover_tests.cmake\")
 discover_tests(PROGRAM \"$<TARGET_FILE:${target}>\" UNIT ${unit} KIND ${arg_KIND} TIMEOUT ${arg_TIMEOUT}
-  SLOW [==[${arg_SLOW}]==] EMULATOR [==[${CMAKE_CROSSCOMPILING_EMULATOR}]==] FILES [==[${files}]==]
+  WAITS ${arg_WAITS} SLOW [==[${arg_SLOW}]==] EMULATOR [==[${CMAKE_CROSSCOMPILING_EMULATOR}]==] FILES [==[${files}]==]
   GROUP \"$<TARGET_PROPERTY:${target},PROMTACT_GROUP_PROGRAM>\"
   OTHER_FILES \"$<TARGET_PROPERTY:${target},PROMTACT_OTHER_FILES>\")
 ")

@@ -29,7 +29,7 @@ endfunction()
 # Of the unit's own PROGRAM and its GROUP program, the cases run in the one that was built last. In a group, the
 # first unit gets OTHER_FILES and takes every case that those do not define, so no case is left out.
 function(discover_tests)
-  cmake_parse_arguments(arg "" "PROGRAM;GROUP;UNIT;KIND;SLOW;TIMEOUT" "EMULATOR;FILES;OTHER_FILES" ${ARGN})
+  cmake_parse_arguments(arg "" "PROGRAM;GROUP;UNIT;KIND;SLOW;TIMEOUT;WAITS" "EMULATOR;FILES;OTHER_FILES" ${ARGN})
   get_filename_component(target "${arg_PROGRAM}" NAME)
   get_filename_component(directory "${arg_PROGRAM}" DIRECTORY)
   set(level ci)
@@ -64,6 +64,9 @@ function(discover_tests)
     set_tests_properties("${name}" PROPERTIES WORKING_DIRECTORY "${directory}" SKIP_RETURN_CODE 77
                          TIMEOUT ${arg_TIMEOUT})
     promtact_label_test("${name}" ${level} ${kind} ${arg_UNIT})
+    if(arg_WAITS)
+      set_tests_properties("${name}" PROPERTIES PROCESSORS 2)
+    endif()
     if(arg_KIND STREQUAL "kernel")
       promtact_kernel_lock("${name}" "${case}")
     endif()

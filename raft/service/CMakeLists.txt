@@ -50,7 +50,7 @@ if(PROJECT_IS_TOP_LEVEL AND TARGET promtact_service_sim)
 endif()
 promtact_fuzz(raft disk/lineage_fuzz.cpp DEPENDS promtact::raft_service)
 promtact_test(service_sim FILES sim/service_sim_test.cpp DEPENDS promtact::service_sim TIMEOUT 300)
-promtact_test(raft_service TIMEOUT 180 FILES
+promtact_test(raft_service WAITS TIMEOUT 180 FILES
   tests/divergence_test.cpp tests/founding_test.cpp tests/quota_test.cpp tests/released_test.cpp tests/retries_test.cpp
   tests/client_ring_test.cpp tests/network_test.cpp tests/tls_test.cpp tests/rollback_test.cpp
   tests/bad_input_test.cpp tests/peers_test.cpp tests/requests_test.cpp tests/storage_test.cpp
