@@ -46,8 +46,9 @@ class RecordSlot {
             header, 0,
             payload.size() | std::uint64_t{tag.type} << 32 | std::uint64_t{tag.flags} << 48);
         store_le<std::uint32_t>(header, 12, tag.schema);
-        // Reading the copy would wait for its stores, whose cache lines the device last read.
-        store_le<std::uint32_t>(header, 8, record_crc(lsn_, header, payload));
+        // The caller's bytes may have changed by now, as in a page that another process shares.
+        const std::span copy(out + record_header_bytes, payload.size());
+        store_le<std::uint32_t>(header, 8, record_crc(lsn_, header, copy));
     }
 
     /// After fill(), enters the checksums of the blocks that hold nothing else into the table.

@@ -83,5 +83,18 @@ TEST(WalRecordSlot, AFinishedFrameCanGrowAndBeFinishedAgain) {
     }
 }
 
+// The payload lies where the record's header goes, so it changes just after it has been copied.
+TEST(WalRecordSlot, APayloadThatChangesDuringItsAppendGivesAnIntactRecord) {
+    std::vector<std::byte> buffer(block_bytes);
+    FrameBuilder builder;
+    builder.start(buffer, Layout::variable, 1);
+    const auto record = std::span(buffer).subspan(frame_header_bytes + table_bytes_for(1));
+    const auto payload = record.first(record_header_bytes);
+    ASSERT_TRUE(builder.append(payload, {1, 2, 3}));
+    ASSERT_FALSE(std::ranges::equal(payload, record.subspan(record_header_bytes, payload.size())));
+    builder.finish({});
+    expect_intact(buffer);
+}
+
 } // namespace record_slot_test
 } // namespace promtact::wal

@@ -2,6 +2,7 @@
 // Copyright the Promtact authors
 #include <array>
 #include <iterator>
+#include <vector>
 
 #include <fmt/format.h>
 
@@ -43,7 +44,9 @@ Result<void> ExportWriter::begin(const ExportHeader& header) {
 Result<void> ExportWriter::record(const RecordView& record) {
     if (record.lsn < tally_.next_lsn) return {};
     PROMTACT_TRY(skip_to(record.lsn));
-    const std::uint32_t crc = export_checksum(record.lsn, record.tag, record.payload);
+    // The checksum and the text must agree even if the caller's bytes change meanwhile.
+    const std::vector<std::byte> payload(record.payload.begin(), record.payload.end());
+    const std::uint32_t crc = export_checksum(record.lsn, record.tag, payload);
     std::array<std::byte, 4> bytes{};
     store_le<std::uint32_t>(bytes, 0, crc);
     digest_ = crc32c_extend(digest_, bytes);
@@ -52,7 +55,7 @@ Result<void> ExportWriter::record(const RecordView& record) {
     tally_.next_lsn = record.lsn + 1;
     return line(fmt::format(
         R"({{"lsn":{},"type":{},"flags":{},"schema":{},"crc":{},"payload":"{}"}})", record.lsn,
-        record.tag.type, record.tag.flags, record.tag.schema, crc, base64(record.payload)));
+        record.tag.type, record.tag.flags, record.tag.schema, crc, base64(payload)));
 }
 
 Result<void> ExportWriter::truncation(Lsn lsn, Lsn keep) {
