@@ -121,6 +121,32 @@ class Setup(unittest.TestCase):
             settings.write('APT::Get::AutomaticRemove "true";\n')
         self.finish(self.start(["promtact-new 2"]), 0, ["promtact-new", "promtact-old"])
 
+    def offer_an_upgrade_under_needrestart(self):
+        """Returns the file in which apt's hook notes what needrestart's hook would be told."""
+        self.finish(self.start(["promtact-old 1"]), 0, ["promtact-old"])
+        (self.root / "repository/Packages").write_text(
+            self.package("promtact-old", "3:1.1")
+            + self.package("promtact-new", "2.0", "Depends: promtact-old (= 3:1.1)\n"))
+        self.env.pop("NEEDRESTART_SUSPEND", None)
+        with open(self.root / "apt.conf", "a") as settings:
+            settings.write(f'DPkg::Post-Invoke {{"echo $NEEDRESTART_SUSPEND >{self.root}/hook";}};')
+        return self.root / "hook"
+
+    def test_names_an_upgrade_first_and_suspends_needrestart(self):
+        hook = self.offer_an_upgrade_under_needrestart()
+        output = self.finish(self.start(["promtact-new 2"]), 0, ["promtact-new", "promtact-old"])
+        self.assertRegex(output, "(?s)upgrade these installed packages: promtact-old\n.*Unpacking")
+        self.assertEqual(hook.read_text(), "1\n")
+
+    def test_the_printed_command_suspends_needrestart_too(self):
+        hook = self.offer_an_upgrade_under_needrestart()
+        subprocess.run(["apt-get", "-qq", "update"], env=self.env, check=True)
+        output = self.start(["promtact-new 2"], "--check").stdout.read()
+        self.assertIn("upgrade these installed packages: promtact-old\n", output)
+        subprocess.run(output.splitlines()[-1] + " -y", shell=True, env=self.env, check=True,
+                       capture_output=True)
+        self.assertEqual(hook.read_text(), "1\n")
+
     def test_shows_root_the_error_of_apt(self):
         output = self.finish(self.start(["promtact-absent 1"]), 1, [])
         self.assertRegex(output, "(?s)Unable to locate package.*apt could not install")
