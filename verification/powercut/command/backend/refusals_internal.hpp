@@ -7,7 +7,7 @@
 
 #include <map>
 
-#include "../../posix/ptrace/traced_directory_internal.hpp"
+#include "../../ptrace/traced_directory_internal.hpp"
 
 namespace promtact::durability {
 

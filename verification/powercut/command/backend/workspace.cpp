@@ -15,7 +15,7 @@
 #include <promtact/base/shell_word.hpp>
 #include <promtact/sandbox/delivery.hpp>
 
-#include "../../posix/ptrace/real_tree_internal.hpp"
+#include "../../ptrace/real_tree_internal.hpp"
 #include "backend/workspace_internal.hpp"
 
 namespace promtact::durability {

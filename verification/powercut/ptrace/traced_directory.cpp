@@ -10,7 +10,7 @@
 #include <promtact/base/registers.hpp>
 #include <promtact/posix/model.hpp>
 
-#include "../watched_calls_internal.hpp"
+#include "../recorder/watched_calls_internal.hpp"
 #include "confinement_internal.hpp"
 #include "handlers_internal.hpp"
 #include "real_tree_internal.hpp"

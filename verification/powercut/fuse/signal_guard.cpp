@@ -28,10 +28,10 @@
 #include <promtact/base/registers.hpp>
 #include <promtact/base/seccomp_filter.hpp>
 
-#include "held_calls_internal.hpp"
+#include "../recorder/held_calls_internal.hpp"
+#include "../recorder/threads_internal.hpp"
+#include "../recorder/watched_calls_internal.hpp"
 #include "signal_guard_internal.hpp"
-#include "threads_internal.hpp"
-#include "watched_calls_internal.hpp"
 
 namespace promtact::posix {
 namespace {

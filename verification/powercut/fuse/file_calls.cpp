@@ -24,9 +24,9 @@
 #include <promtact/base/bytes.hpp>
 #include <promtact/posix/model.hpp>
 
-#include "ext4_rules_internal.hpp"
+#include "../recorder/ext4_rules_internal.hpp"
+#include "../recorder/threads_internal.hpp"
 #include "file_calls_internal.hpp"
-#include "threads_internal.hpp"
 
 namespace promtact::posix {
 

@@ -17,8 +17,8 @@
 
 #include <promtact/posix/mount.hpp>
 
+#include "../stacks/stack_reader_internal.hpp"
 #include "error_injector_internal.hpp"
-#include "stack_reader_internal.hpp"
 #include "test_window_internal.hpp"
 
 namespace promtact::posix {

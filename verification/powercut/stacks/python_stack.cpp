@@ -10,9 +10,9 @@
 
 #include <promtact/posix/tree.hpp>
 
+#include "../recorder/threads_internal.hpp"
 #include "address_space_internal.hpp"
 #include "python_lines_internal.hpp"
-#include "threads_internal.hpp"
 
 namespace promtact::posix {
 namespace python {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
+#include "../recorder/threads_internal.hpp"
 #include "direct_io_internal.hpp"
-#include "threads_internal.hpp"
 
 namespace promtact::posix {
 

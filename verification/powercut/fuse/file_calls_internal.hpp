@@ -6,8 +6,8 @@
 
 #include <memory>
 
+#include "../recorder/recorder_internal.hpp"
 #include "direct_io_internal.hpp"
-#include "recorder_internal.hpp"
 #include "store_barrier_internal.hpp"
 
 namespace promtact::posix {

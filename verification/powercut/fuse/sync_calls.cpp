@@ -22,9 +22,9 @@
 #include <promtact/base/read_file.hpp>
 #include <promtact/posix/model.hpp>
 
-#include "held_calls_internal.hpp"
+#include "../recorder/held_calls_internal.hpp"
+#include "../recorder/watched_calls_internal.hpp"
 #include "sync_calls_internal.hpp"
-#include "watched_calls_internal.hpp"
 
 namespace promtact::posix {
 

@@ -15,7 +15,7 @@
 #include <promtact/base/numbers.hpp>
 #include <promtact/posix/model.hpp>
 
-#include "../ext4_rules_internal.hpp"
+#include "../recorder/ext4_rules_internal.hpp"
 #include "handlers_internal.hpp"
 #include "real_tree_internal.hpp"
 

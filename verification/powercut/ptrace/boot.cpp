@@ -11,7 +11,7 @@
 
 #include <promtact/base/read_file.hpp>
 
-#include "../ext4_rules_internal.hpp"
+#include "../recorder/ext4_rules_internal.hpp"
 #include "boot_internal.hpp"
 #include "real_tree_internal.hpp"
 

@@ -13,7 +13,7 @@
 #include <promtact/base/list_directory.hpp>
 #include <promtact/posix/model.hpp>
 
-#include "../ext4_rules_internal.hpp"
+#include "../recorder/ext4_rules_internal.hpp"
 #include "places_internal.hpp"
 #include "real_tree_internal.hpp"
 

@@ -10,8 +10,8 @@
 #include <promtact/base/assert.hpp>
 #include <promtact/posix/hash.hpp>
 
+#include "../recorder/threads_internal.hpp"
 #include "stack_reader_internal.hpp"
-#include "threads_internal.hpp"
 
 namespace promtact::posix {
 

@@ -16,7 +16,7 @@
 
 #include <promtact/base/unique_fd.hpp>
 
-#include "recorder_internal.hpp"
+#include "../recorder/recorder_internal.hpp"
 #include "signal_guard_internal.hpp"
 #include "store_barrier_internal.hpp"
 

@@ -97,7 +97,7 @@ class Recording(Traced):
             self.assertEqual({line.split()[1][2:] for line in lines}, set(lost))
 
     def test_seeded_calls_of_threads_under_signals_end_in_the_recorded_tree(self):
-        program = pathlib.Path(PROMTACT).parents[1] / "verification/powercut/posix"
+        program = pathlib.Path(PROMTACT).parents[1] / "verification/powercut"
         program = shutil.copy(program / "posix_seeded_calls", self.home)
         for seed in (0, 2, 4):
             self.expect(0, *ONCE, "--setup", f"{program} {seed}", "--", "sh", "-c", SAVE)

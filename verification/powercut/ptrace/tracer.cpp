@@ -16,7 +16,7 @@
 #include <promtact/base/registers.hpp>
 #include <promtact/base/seccomp_filter.hpp>
 
-#include "../threads_internal.hpp"
+#include "../recorder/threads_internal.hpp"
 #include "tracer_internal.hpp"
 
 namespace promtact::posix::traced {

@@ -18,7 +18,7 @@
 
 #include <promtact/posix/model.hpp>
 
-#include "../held_calls_internal.hpp"
+#include "../recorder/held_calls_internal.hpp"
 #include "handlers_internal.hpp"
 #include "real_tree_internal.hpp"
 

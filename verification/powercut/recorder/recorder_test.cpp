@@ -106,8 +106,7 @@ TEST_F(PosixRecorder, AnswersSeededCallsAsExt4DoesUnderSignalsAndThreads) {
     const int first = given != nullptr ? std::stoi(given) : 0;
     for (int seed = first; seed < first + 12; ++seed) {
         const std::vector<std::string> argv{
-            test_build_path("verification/powercut/posix/posix_seeded_calls"),
-            std::to_string(seed)};
+            test_build_path("verification/powercut/posix_seeded_calls"), std::to_string(seed)};
         std::filesystem::create_directory(ext4.data() / argv[1]);
         const auto real = process::run({.argv = argv, .directory = ext4.data() / argv[1]});
         ASSERT_TRUE(real && real->exit_code == 0);
