@@ -14,6 +14,7 @@ CLASS ?= quick
 GATE ?=
 DIRECTORY ?=
 SNAPSHOT_DIRECTORY ?=
+SNAPSHOT_SIZE ?=
 MAX_P99 ?=
 BULK_IO ?=
 DURATION ?=
@@ -71,7 +72,7 @@ help:
 	@$(call list_verbs,Makefile,9)
 	@printf '%s\n' '' 'Variables of `make gates`:' \
 	  '  DIRECTORY=/data SNAPSHOT_DIRECTORY=/bulk HOST_ONLY=1 FOR=consul DURATION=10m MAX_P99=10ms' \
-	  '  BULK_IO=skip PEER=host:port TOKEN=t CLASS=full GATE=id HOST=name OUT=folder' \
+	  '  SNAPSHOT_SIZE=64MiB BULK_IO=force PEER=host:port TOKEN=t CLASS=full GATE=id HOST=name OUT=folder' \
 	  '' '`make help-all` also lists the verbs for working on Promtact.'
 
 help-all: help
@@ -79,13 +80,14 @@ help-all: help
 	@$(call list_verbs,tools/maintainers.mk,22)
 
 # Lets the gates word their advice for make.
-gates evidence-update: export PROMTACT_MAKE_COMMAND = $(strip make $@ $(filter-out TOKEN=% BULK_IO=%,$(MAKEOVERRIDES)))
+gates evidence-update: export PROMTACT_MAKE_COMMAND = make $@
 gates: $(if $(GATE),binary,host-binary) ## qualify this host and record the result
 	@$(if $(TOKEN),PROMTACT_TOKEN="$$TOKEN") \
 	  $(RUN_GATES) gates run $(GATE) --class $(CLASS) $(if $(HOST),--host '$(HOST)') --out '$(OUT)' \
 	  $(foreach peer,$(PEER),--peer '$(peer)') $(if $(BULK_IO),--bulk-io '$(BULK_IO)') $(if $(FOR),--for "$$FOR") \
 	  $(if $(DIRECTORY),--directory "$$DIRECTORY") $(if $(MAX_P99),--max-p99 "$$MAX_P99") \
 	  $(if $(SNAPSHOT_DIRECTORY),--snapshot-directory "$$SNAPSHOT_DIRECTORY") \
+	  $(if $(SNAPSHOT_SIZE),--snapshot-size "$$SNAPSHOT_SIZE") \
 	  $(if $(DURATION),--duration "$$DURATION") $(if $(filter-out 0,$(HOST_ONLY)),--host-only)
 
 test: build ## build and run the quick tests (LEVEL=ci, LABEL=kind, FILTER=regex, SEEDS=n)

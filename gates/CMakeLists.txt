@@ -68,7 +68,7 @@ if(PROMTACT_KERNEL)
   set(group host)
   promtact_gate(host_health HOST KIND unit SOURCES host_health/readings.cpp host_health/rules.cpp host_health/watch.cpp)
   promtact_gate(disk_at_work HOST KIND unit
-                SOURCES disk_at_work/estimate.cpp disk_at_work/ramp.cpp disk_at_work/rules.cpp
+                SOURCES disk_at_work/safe_size.cpp disk_at_work/ramp.cpp disk_at_work/rules.cpp
                 disk_at_work/workload.cpp)
   if(PROJECT_IS_TOP_LEVEL)
     promtact_executable(promtact_model_disk SOURCES testing/etcd_hosts/model_disk.cpp DEPENDS PkgConfig::FUSE)
@@ -85,7 +85,7 @@ if(PROMTACT_KERNEL)
       gates/testing/etcd_hosts/hosts_test.py $<TARGET_FILE:promtact_host> $<TARGET_FILE:promtact_model_disk>
       Neighbours.test_a_resting_database_in_a_container_and_another_directory
       Neighbours.test_logs_and_its_own_output_are_no_neighbours)
-    foreach(case IN ITEMS Disks Estimates Neighbours Volumes Profiles Limits Pauses)
+    foreach(case IN ITEMS Disks SafeSizes Neighbours Volumes Profiles Limits Pauses)
       promtact_script_test(ModelledHosts.${case} KERNEL LABELS kernel COMMAND python3 -B
         gates/testing/etcd_hosts/hosts_test.py $<TARGET_FILE:promtact_host> $<TARGET_FILE:promtact_model_disk> ${case})
     endforeach()

@@ -15,9 +15,10 @@
 #include <promtact/gates/format.hpp>
 #include <promtact/gates/storage_stack.hpp>
 
-#include "disk_at_work/estimate_internal.hpp"
 #include "disk_at_work/ramp_internal.hpp"
 #include "disk_at_work/rules_internal.hpp"
+#include "disk_at_work/safe_size_internal.hpp"
+#include "framework/host/disk_users_internal.hpp"
 #include "framework/record/snapshot_check_internal.hpp"
 #include "stalls/gate_trace_internal.hpp"
 #include "storage_support/checklist_internal.hpp"
@@ -113,10 +114,10 @@ std::optional<Load> load_after(
     const GateOptions& options = context.options();
     const std::vector<std::uint64_t> sizes = snapshot_sizes(options);
     if (!options.disk_user.empty() && !is_trial(options)) {
+        if (elapsed > growth_time) return std::nullopt;
         const Allowance allowed{
-            .file_bytes = affordable_bytes(context, sizes.back(), rounds),
-            .total_bytes = std::reduce(sizes.begin(), sizes.end()),
-            .late = elapsed > growth_time};
+            .file_bytes = affordable_bytes(context, sizes.back(), {}),
+            .total_bytes = std::reduce(sizes.begin(), sizes.end())};
         return next_load(rounds, allowed, options.profile);
     }
     const std::size_t next = rounds.size();
@@ -145,48 +146,73 @@ Result<std::vector<Round>> run_rounds(const GateContext& context, const Profile&
     return rounds;
 }
 
-void add_estimate(std::span<const Round> rounds, const Profile& profile, GateReport& report) {
-    const Estimate estimate = estimate_of(rounds);
-    const char* const method = "log syncs beside the gradual load, scaled in proportion to size";
-    report.parameters.push_back({estimate_parameter, true});
-    report.measurements.push_back(
-        {"estimated_stall", "ns", method, Scalar{estimate.stall_ns(profile.snapshot_bytes)}});
-    report.measurements.push_back(
-        {"estimated_snapshot_max", "bytes", method,
-         Scalar{estimate.bytes_max(stall_ns_max(profile))}});
-    SampleSeries pieces{"piece_size", "bytes"};
-    SampleSeries stalls{"log_sync_beside_piece", "ns"};
-    for (const Round& round : rounds) {
-        stalls.values.insert(
-            stalls.values.end(), round.log.piece_ns.begin(), round.log.piece_ns.end());
-        pieces.values.resize(stalls.values.size(), round.load.piece_bytes);
-    }
-    report.samples.insert(report.samples.end(), {pieces, stalls});
+Layout layout_of(const GateContext& context) {
+    const StorageStack log = inspect_storage(target_directory(context));
+    const StorageStack snapshots = inspect_storage(snapshot_directory(context));
+    const bool one_disk = log.device && snapshots.device &&
+                          disk_users::share_a_disk(log.device->name, snapshots.device->name);
+    const Profile placed = with_layout(context.options().profile, target_directory(context));
+    return {
+        .discards = snapshots.mount.options.find(",discard") != std::string::npos,
+        .log_apart = !placed.snapshot_filesystem.empty() && !one_disk};
 }
 
-GateReport checks_report(std::span<const Round> rounds, const Profile& profile) {
-    const std::vector<Check> checks = check_rounds(rounds, profile);
+void add_stream(
+    std::span<const Round> rounds, const Profile& profile, const Layout& layout,
+    GateReport& report) {
+    const std::uint64_t rate = bottleneck_of(rounds, layout).bytes_per_second;
+    report.parameters.push_back({estimate_parameter, true});
+    report.measurements.push_back(
+        {"estimated_stall", "ns", "upper bound: the time for a snapshot at the stream's rate",
+         Scalar{profile.snapshot_bytes * 1'000'000 / rate * 1000}});
+    report.measurements.push_back(
+        {"estimated_snapshot_max", "bytes", "85 % of the limit, at the stream's rate",
+         Scalar{safe_bytes_at(rate, profile)}});
+    SampleSeries sizes{"piece_size", "bytes"};
+    SampleSeries times{"piece_time", "ns"};
+    SampleSeries stalls{"log_sync_beside_piece", "ns"};
+    for (const Round& round : rounds) {
+        for (const Piece& piece : round.pieces) {
+            sizes.values.push_back(piece.bytes);
+            times.values.push_back(piece.took_ns);
+            stalls.values.push_back(piece.log_ns);
+        }
+    }
+    report.samples.insert(report.samples.end(), {sizes, times, stalls});
+}
+
+GateReport
+checks_report(std::span<const Round> rounds, const Profile& profile, const Layout& layout) {
+    const std::vector<Check> checks = check_rounds(rounds, profile, layout);
     GateReport report = checklist_report(checks);
     const Bandwidth speed = bandwidth(rounds);
-    const std::uint64_t piece_bytes = rounds.back().load.piece_bytes;
-    const std::string syncs =
-        piece_bytes > 0 ? "an fsync every " + size_text(piece_bytes) : "one fsync";
+    const std::string writes =
+        rounds.back().load.streamed()
+            ? "one write at a time, direct where possible, and an fsync every " +
+                  size_text(rounds.back().window.piece_bytes)
+            : "buffered writes of 1 MiB and one fsync";
     report.measurements = {
-        {"write_bandwidth", "bytes_per_second", "buffered writes of 1 MiB and " + syncs,
-         Scalar{speed.write}},
+        {"write_bandwidth", "bytes_per_second", writes, Scalar{speed.write}},
         {"read_bandwidth", "bytes_per_second", "buffered reads of 1 MiB from an emptied cache",
          Scalar{speed.read}}};
+    if (const auto bytes = safe_size(rounds, profile, layout)) {
+        report.measurements.push_back(
+            {safe_size_measurement, "bytes", "computed from the disk's rate; at most the profile's",
+             Scalar{*bytes}});
+    }
     report.summary = " at " + checks[1].value +
                      (speed.read > 0 ? ", read at " + checks[2].value : "") +
-                     ", slowest log sync " + checks[0].value;
+                     ", slowest log sync " + duration_text(worst_round(rounds).slowest.took_ns);
+    if (rounds.back().load.streamed()) report.summary.insert(0, " as a harmless stream");
     return report;
 }
 
 GateReport
-report_of(std::span<const Round> rounds, const GateOptions& options, const Profile& profile) {
-    GateReport report = checks_report(rounds, profile);
-    if (!options.disk_user.empty())
-        report.parameters.push_back({"gradual_load", options.disk_user});
+report_of(std::span<const Round> rounds, const GateContext& context, const Profile& profile) {
+    const Layout layout = layout_of(context);
+    GateReport report = checks_report(rounds, profile, layout);
+    if (const std::string& user = context.options().disk_user; !user.empty())
+        report.parameters.push_back({gradual_parameter, user});
     for (const Phase phase : phases) {
         Histogram latency;
         for (const Round& round : rounds)
@@ -204,21 +230,15 @@ report_of(std::span<const Round> rounds, const GateOptions& options, const Profi
         report.samples[1].values.push_back(round.slowest.took_ns);
     }
     report.measurements.push_back(bytes_written(total));
-    if (is_estimated(rounds, profile)) add_estimate(rounds, profile, report);
+    if (is_computed(rounds, profile)) add_stream(rounds, profile, layout, report);
     report.summary.insert(0, "wrote " + size_text(total));
     return report;
 }
 
-stalls::Rows traced_rows(const std::vector<Round>& rounds, const Profile& profile) {
-    const auto took = [](const Round& round) { return round.slowest.took_ns; };
-    const LogSync& slowest = std::ranges::max_element(rounds, {}, took)->slowest;
+stalls::Rows traced_rows(const std::vector<Round>& rounds) {
+    const LogSync& slowest = worst_round(rounds).slowest;
     stalls::Rows rows{.frequent = {"write_bandwidth"}};
-    // The longest stall of a gradual load may be the hiccup that its estimate ignores.
-    if (is_estimated(rounds, profile)) {
-        rows.frequent.emplace_back("snapshot_stall");
-    } else {
-        rows.add_stall("snapshot_stall", slowest.paused_ns > slowest.took_ns / 2);
-    }
+    rows.add_stall(snapshot_row, slowest.paused_ns > slowest.took_ns / 2);
     return rows;
 }
 
@@ -247,7 +267,7 @@ const GateInfo disk_at_work_info{
     .establishes =
         "while a file of up to the snapshot size was written, synced, read and deleted, no sync of "
         "a log beside it took long enough to start an election; where the disk may have other "
-        "users, that is estimated from a load in small pieces",
+        "users, the rate of a harmless stream of writes gives the size that is safe",
     .does_not_establish = "the same for larger snapshots, or after a volume's burst credit ends",
     .control = "stall_sync",
     .control_breaks = "one sync of the log is held for an election timeout",
@@ -276,8 +296,8 @@ Result<GateReport> run_disk_at_work(const GateContext& context) {
         context, target_directory(context), stalls::GateTrace::Timed::other_threads);
     const auto series = disk_at_work::run_rounds(context, profile);
     if (series) {
-        GateReport report = disk_at_work::report_of(*series, options, profile);
-        trace.record(report, disk_at_work::traced_rows(*series, profile));
+        GateReport report = disk_at_work::report_of(*series, context, profile);
+        trace.record(report, disk_at_work::traced_rows(*series));
         return report;
     }
     const Errc code = series.error().code;

@@ -7,10 +7,10 @@
 
 #include <promtact/gates/bulk_io.hpp>
 
-#include "disk_at_work/estimate_internal.hpp"
 #include "disk_at_work/gate.hpp"
 #include "disk_at_work/ramp_internal.hpp"
 #include "disk_at_work/rules_internal.hpp"
+#include "framework/record/snapshot_check_internal.hpp"
 #include "storage_support/checklist_internal.hpp"
 #include "storage_support/storage_gate_test_internal.hpp"
 
@@ -42,7 +42,10 @@ TEST(DiskAtWorkRules, GradesTheSlowestSyncOfAnyRound) {
 TEST(DiskAtWorkRules, NamesTheCause) {
     EXPECT_THAT(stall_of({round_with({2000 * ms, 0, syncing})}).remedy, HasSubstr("own disk"));
     EXPECT_THAT(stall_of({round_with({2000 * ms, 0, reading})}).detail, HasSubstr("the read"));
-    EXPECT_THAT(stall_of({round_with({2000 * ms, 0, deleting})}).remedy, HasSubstr("discard"));
+    const std::vector deletion{round_with({2000 * ms, 0, deleting})};
+    EXPECT_THAT(
+        check_rounds(deletion, {}, {.discards = true}).front().remedy, HasSubstr("discard"));
+    EXPECT_THAT(stall_of(deletion).remedy, ::testing::Not(HasSubstr("discard")));
     const Check paused = stall_of({round_with({2000 * ms, 1900 * ms, deleting})});
     EXPECT_EQ(paused.result, CheckResult::fail);
     EXPECT_THAT(paused.detail, HasSubstr("the host paused"));
@@ -84,153 +87,168 @@ TEST(DiskAtWorkRules, FollowsTheProfile) {
     EXPECT_EQ(result(ms, snapshot_bytes), CheckResult::unknown);
 }
 
-// A sync waits for what is queued, up to `queue_mib`, or for the discard of the whole file.
+TEST(DiskAtWorkRules, AMeasuredFailureNamesTheSizeThatFitsIfItsSizeWasTheCause) {
+    Round slow = round_with({2000 * ms, 0, syncing});
+    EXPECT_THAT(stall_of({slow}).detail, HasSubstr("--snapshot-size 90MiB would fit"));
+    EXPECT_EQ(safe_size(std::vector{round_with({100 * ms}), slow}, {}, {}), 0U);
+    EXPECT_EQ(safe_size(std::vector{round_with({2000 * ms, 1900 * ms})}, {}, {}), 0U);
+    slow.took_ns[reading] = 4000 * ms; // its burst has ended
+    EXPECT_EQ(safe_size(std::vector{slow}, {}, {}), 44 * mebibyte);
+}
+
+// A sync waits for the write in flight, or for the discard of the whole file.
 struct QueueingDisk {
     std::uint64_t ns_per_mib = 0;
     std::uint64_t discard_ns_per_mib = 0;
-    std::uint64_t queue_mib = UINT64_MAX;
-    std::uint64_t fixed_ns = 0;
-    std::function<std::uint64_t(std::uint64_t)> extra_ns{}; // by the number of the stall
+    std::uint64_t burst_bytes = 0; // of each file, which take no time
+    std::uint64_t room_bytes = UINT64_MAX;
+    std::function<std::uint64_t(std::uint64_t)>
+        extra_ns{}; // by the number of the piece or deletion
     bool log_elsewhere = false;
 
-    Round take(const Load& load, std::uint64_t& stalls) const {
-        Round round{.load = load, .beside = {.fixed_ns = fixed_ns}};
-        const auto stall = [&](std::uint64_t ns) {
-            ns += fixed_ns + (extra_ns ? extra_ns(stalls++) : 0);
-            round.beside.slowest_ns = std::max(round.beside.slowest_ns, ns);
-            return ns;
+    Round take(const Load& load, std::uint64_t& events) const {
+        Round round{.load = load, .window = load.window};
+        const auto wait = [&](std::uint64_t ns, Phase phase) {
+            const std::uint64_t extra = extra_ns ? extra_ns(events++) : 0;
+            if (ns + extra >= load.slow_ns) round.abandoned = ++round.stalls > 1;
+            const std::uint64_t log_ns = log_elsewhere ? 0 : ns + extra;
+            round.log_ns[phase].record(log_ns);
+            round.slowest.took_ns = std::max(round.slowest.took_ns, log_ns);
+            return extra;
         };
-        for (std::uint64_t slow = 0; round.bytes < load.bytes && !round.abandoned;) {
-            round.bytes += load.piece_bytes;
-            const auto ns = stall(std::min(load.piece_bytes / mebibyte, queue_mib) * ns_per_mib);
-            round.beside.piece_ns.push_back(ns);
-            round.abandoned = ns >= load.slow_ns && ++slow > load.slow_allowed;
+        Window& window = round.window;
+        while (round.bytes < load.bytes && !round.abandoned &&
+               round.took_ns[writing] < load.phase_ns_max) {
+            const std::uint64_t bytes = std::min(window.piece_bytes, load.bytes - round.bytes);
+            const std::uint64_t pace = round.bytes < burst_bytes ? 0 : ns_per_mib;
+            const std::uint64_t write_ns = window.write_bytes * pace / mebibyte;
+            round.pieces.push_back({bytes, bytes * pace / mebibyte + wait(write_ns, writing)});
+            round.bytes += bytes;
+            round.took_ns[writing] += round.pieces.back().took_ns;
+            window = {
+                next_write_bytes(window.write_bytes, write_ns, load),
+                next_piece_bytes(window.piece_bytes, 0, load, true)};
         }
-        round.beside.delete_ns = stall(round.bytes / mebibyte * discard_ns_per_mib);
-        round.log = log_elsewhere ? Waits{} : round.beside;
-        round.log.piece_ns.resize(round.beside.piece_ns.size());
-        round.slowest.took_ns = round.log.slowest_ns;
+        round.delete_ns = round.file_bytes() / mebibyte * discard_ns_per_mib;
+        round.delete_ns += wait(round.delete_ns, deleting);
         return round;
     }
 
     [[nodiscard]] std::vector<Round> rounds(const Profile& profile = {}) const {
         const auto told = snapshot_sizes({.duration = std::chrono::seconds{1}, .profile = profile});
-        const Allowance allowed{told.back(), std::reduce(told.begin(), told.end())};
+        const Allowance allowed{
+            std::min(told.back(), room_bytes), std::reduce(told.begin(), told.end())};
         std::vector<Round> all;
-        std::uint64_t stalls = 0;
+        std::uint64_t events = 0;
         std::uint64_t written = 0;
         while (const auto load = next_load(all, allowed, profile)) {
-            EXPECT_LE(load->bytes, all.empty() ? mebibyte : 2 * all.back().bytes);
-            EXPECT_LE(load->bytes, allowed.file_bytes);
-            written += all.emplace_back(take(*load, stalls)).bytes;
+            EXPECT_LE(load->file_bytes, all.empty() ? mebibyte : 2 * all.back().file_bytes());
+            EXPECT_LE(load->file_bytes, allowed.file_bytes);
+            written += all.emplace_back(take(*load, events)).bytes;
         }
         EXPECT_LE(written, allowed.total_bytes);
         return all;
     }
+    [[nodiscard]] std::uint64_t mib(const Profile& profile = {}, const Layout& layout = {}) const {
+        return safe_size(rounds(profile), profile, layout).value_or(0) / mebibyte;
+    }
     [[nodiscard]] CheckResult result() const { return stall_of(rounds()).result; }
 };
 
-void expect_harmless_and_right(const QueueingDisk& disk, const Profile& profile) {
+void expect_harmless_and_safe(QueueingDisk disk, Profile profile) {
     const std::vector<Round> rounds = disk.rounds(profile);
-    for (const Round& round : rounds)
-        EXPECT_LT(round.beside.slowest_ns, std::min(profile.election_timeout_ns / 5, 200 * ms));
-    const std::uint64_t per_mib = std::max(disk.ns_per_mib, disk.discard_ns_per_mib);
-    const auto truth = disk.log_elsewhere ? 0 : per_mib * (profile.snapshot_bytes / mebibyte);
-    EXPECT_EQ(estimate_of(rounds).stall_ns(profile.snapshot_bytes), truth);
-    const CheckResult result = check_rounds(rounds, profile).front().result;
-    EXPECT_NE(result, CheckResult::unknown);
-    EXPECT_EQ(result == CheckResult::fail, truth >= stall_ns_max(profile));
+    EXPECT_LT(
+        worst_round(rounds).slowest.took_ns, std::min(profile.election_timeout_ns / 5, 200 * ms));
+    const std::uint64_t fitting =
+        stall_ns_max(profile) / std::max(disk.ns_per_mib, disk.discard_ns_per_mib);
+    const std::uint64_t mib = disk.mib(profile);
+    const std::uint64_t wanted = profile.snapshot_bytes / mebibyte;
+    EXPECT_LE(mib, fitting);
+    EXPECT_GE(mib, fitting < 48 ? 0 : std::min(wanted, fitting * 7 / 10));
+    EXPECT_EQ(
+        check_rounds(rounds, profile).front().result,
+        mib == wanted ? CheckResult::pass : CheckResult::unknown);
+    if (mib == 0 || mib == wanted) return;
+    profile.snapshot_bytes = mib * mebibyte;
+    disk.ns_per_mib += disk.ns_per_mib / 20;
+    EXPECT_EQ(disk.mib(profile), mib) << "stating the size passes, even on a slower day";
 }
 
-TEST(DiskAtWorkRamp, DecidesEveryDiskWithinAFifthOfTheTimeoutAndTheAnnouncedBytes) {
+TEST(DiskAtWorkStream, FindsASafeSizeWithinAFifthOfTheTimeoutAndTheAnnouncedBytes) {
     for (const std::uint64_t timeout : {400 * ms, 1000 * ms, 60'000 * ms}) {
-        for (const std::uint64_t mib : {16U, 17U, 256U, 1000U}) {
+        for (const std::uint64_t mib : {16U, 17U, 129U, 256U, 1000U}) {
             const Profile profile{.election_timeout_ns = timeout, .snapshot_bytes = mib * mebibyte};
-            for (std::uint64_t ns = ms / 10; ns < 80 * ms; ns *= 3) {
+            for (std::uint64_t ns = ms / 10; ns < 80 * ms; ns *= 2) {
                 SCOPED_TRACE(profile.text() + ", ns per MiB " + std::to_string(ns));
-                expect_harmless_and_right({ns}, profile);
-                expect_harmless_and_right({ms, ns}, profile);
-                expect_harmless_and_right({.ns_per_mib = ns, .log_elsewhere = true}, profile);
+                expect_harmless_and_safe({ns}, profile);
+                expect_harmless_and_safe({ms, ns}, profile);
             }
         }
     }
 }
 
-TEST(DiskAtWorkEstimate, IsLabelledAndNamesTheLargestSnapshot) {
+TEST(DiskAtWorkStream, NamesBothNextStepsAndOffersNoTinySize) {
     const Check check = stall_of(QueueingDisk{8 * ms}.rounds());
-    EXPECT_THAT(check.value, ::testing::MatchesRegex("about 2.0. s .estimate."));
-    EXPECT_THAT(check.detail, HasSubstr("up to 112 MiB; --bulk-io force"));
-    EXPECT_THAT(check.remedy, HasSubstr("--snapshot-directory"));
-    EXPECT_THAT(stall_of(QueueingDisk{ms, 8 * ms}.rounds()).remedy, HasSubstr("discard"));
+    EXPECT_EQ(check.value, "safe up to 85 MiB");
+    EXPECT_THAT(check.remedy, ::testing::ContainsRegex("--snapshot-size 85MiB.*--bulk-io force"));
+    EXPECT_EQ(QueueingDisk{22 * ms}.mib(), 32U);
+    EXPECT_EQ(QueueingDisk{25 * ms}.mib(), 0U);
+    EXPECT_EQ(QueueingDisk{25 * ms}.result(), CheckResult::unknown);
 }
 
-TEST(DiskAtWorkEstimate, OneHiccupDecidesNothing) {
+TEST(DiskAtWorkStream, OneHiccupDecidesNothing) {
     for (const std::uint64_t hiccup : {40 * ms, 147 * ms, 450 * ms}) {
-        for (std::uint64_t at = 0; at < 110; ++at) {
-            QueueingDisk disk{3 * ms / 2};
+        for (std::uint64_t at = 0; at < 70; ++at) {
+            QueueingDisk disk{2 * ms};
             disk.extra_ns = [&](std::uint64_t n) { return n == at ? hiccup : 0; };
-            EXPECT_LE(disk.result(), CheckResult::warning) << hiccup << " ns at " << at;
+            EXPECT_EQ(disk.result(), CheckResult::pass) << hiccup << " ns at " << at;
         }
     }
 }
 
-TEST(DiskAtWorkEstimate, TwoPausesAreNotTakenForSlowDiscards) {
-    QueueingDisk disk{ms};
-    disk.extra_ns = [](std::uint64_t n) { return n == 1 || n == 3 ? 210 * ms : 0; };
-    EXPECT_EQ(disk.result(), CheckResult::unknown);
-    EXPECT_EQ(disk.rounds().size(), 2U);
-    for (std::uint64_t second = 1; second < 40; ++second) {
-        for (std::uint64_t first = 0; first < second; ++first) {
-            disk.extra_ns = [=](std::uint64_t n) {
-                return n == first || n == second ? 210 * ms : 0;
-            };
-            if (disk.rounds().back().abandoned) continue; // 2 slow pieces, as after burst credit
-            ASSERT_NE(disk.result(), CheckResult::fail) << first << " and " << second;
-        }
-    }
-}
-
-TEST(DiskAtWorkEstimate, SlowDiscardsNeverPass) {
-    for (std::uint64_t ns = 4 * ms; ns < 1000 * ms; ns += 7 * ms) {
-        const bool like_two_pauses = ns >= 200 * ms && ns < 900 * ms;
-        const QueueingDisk disk{ms, ns};
-        EXPECT_EQ(disk.result(), like_two_pauses ? CheckResult::unknown : CheckResult::fail) << ns;
-    }
-}
-
-TEST(DiskAtWorkEstimate, AStallThatRecursInEachFileIsNoHiccup) {
-    const Round round{
-        .bytes = 32 * mebibyte,
-        .load = {32 * mebibyte, 8 * mebibyte},
-        .log = {.piece_ns = {10 * ms, 10 * ms, 170 * ms, 10 * ms}}};
-    EXPECT_EQ(estimate_of(std::vector(2, round)).stall_ns(snapshot_bytes), 1600 * ms);
-}
-
-TEST(DiskAtWorkEstimate, AStallThatDoesNotGrowIsNotMultiplied) {
-    EXPECT_LE((QueueingDisk{.ns_per_mib = 8 * ms, .queue_mib = 8}.result()), CheckResult::warning);
-    EXPECT_EQ((QueueingDisk{.ns_per_mib = ms, .fixed_ns = 30 * ms}.result()), CheckResult::pass);
-    QueueingDisk slow_flushes{.ns_per_mib = ms / 2, .fixed_ns = 100 * ms};
-    slow_flushes.extra_ns = [](std::uint64_t) { return 10 * ms; };
-    EXPECT_LE(slow_flushes.result(), CheckResult::warning);
-}
-
-TEST(DiskAtWorkEstimate, FindsTheEndOfBurstCreditAndAThrottleThatDelaysFewPieces) {
-    for (std::uint64_t end = 10; end < 105; ++end) {
+TEST(DiskAtWorkStream, ASecondStallEndsItWithoutASize) {
+    for (std::uint64_t first = 0; first < 55; ++first) {
         QueueingDisk disk{ms};
-        disk.extra_ns = [&](std::uint64_t n) { return n >= end ? 270 * ms : 0; };
-        EXPECT_EQ(disk.result(), CheckResult::fail) << end;
-        EXPECT_EQ(disk.rounds().back().load.piece_bytes, 8 * mebibyte) << end;
+        disk.extra_ns = [=](std::uint64_t n) {
+            return n == first || n == first + 1 ? 210 * ms : 0;
+        };
+        EXPECT_TRUE(ended_by_stalls(disk.rounds())) << first;
+        EXPECT_EQ(disk.result(), CheckResult::unknown) << first;
+        EXPECT_EQ(disk.mib(), 0U) << first;
+    }
+}
+
+TEST(DiskAtWorkStream, UsesTheLaterRateAndSeesAThrottleThatDelaysFewPieces) {
+    for (std::uint64_t end = 10; end < 57; ++end) {
+        QueueingDisk disk{ms};
+        disk.extra_ns = [&](std::uint64_t n) { return n >= end ? 112 * ms : 0; };
+        EXPECT_LE(disk.mib(), QueueingDisk{8 * ms}.mib()) << end;
     }
     QueueingDisk throttled{ms};
-    throttled.extra_ns = [](std::uint64_t n) { return n > 20 && n % 3 == 0 ? 150 * ms : 0; };
-    EXPECT_EQ(throttled.result(), CheckResult::fail);
+    throttled.extra_ns = [](std::uint64_t n) { return n % 3 == 0 ? 150 * ms : 0; };
+    EXPECT_EQ(throttled.result(), CheckResult::unknown);
 }
 
-TEST(DiskAtWorkEstimate, AMeasuredStallIsNoEstimate) {
-    const std::vector<Round> rounds = QueueingDisk{900 * ms}.rounds();
-    EXPECT_EQ(rounds.size(), 1U);
-    EXPECT_FALSE(is_estimated(rounds, {}));
-    EXPECT_EQ(stall_of(rounds).result, CheckResult::fail);
+TEST(DiskAtWorkStream, OutlastsATokenBucketEvenInASmallFile) {
+    const QueueingDisk disk{
+        .ns_per_mib = 8 * ms, .burst_bytes = 128 * mebibyte, .room_bytes = 64 * mebibyte};
+    EXPECT_EQ(disk.mib(), QueueingDisk{8 * ms}.mib());
+    const std::vector<Round> rounds = disk.rounds();
+    EXPECT_LE(safe_size(std::span(rounds).first(7), {}, {}), 64 * mebibyte) << "it ended early";
+}
+
+TEST(DiskAtWorkStream, ALogIsApartOnlyIfTheKernelAndItsSyncsAgree) {
+    const QueueingDisk elsewhere{.ns_per_mib = 8 * ms, .log_elsewhere = true};
+    EXPECT_EQ(elsewhere.mib({}, {.log_apart = true}), 256U);
+    EXPECT_EQ(elsewhere.mib(), 85U);
+    EXPECT_EQ(QueueingDisk{8 * ms}.mib({}, {.log_apart = true}), 85U);
+}
+
+TEST(DiskAtWorkStream, OnlyAMeasuredStallFails) {
+    for (std::uint64_t ns = 4 * ms; ns < 1000 * ms; ns += 7 * ms) {
+        const QueueingDisk disk{ms, ns};
+        EXPECT_EQ(disk.result(), ns < 900 * ms ? CheckResult::unknown : CheckResult::fail) << ns;
+    }
 }
 
 class DiskAtWorkGate : public testing::StorageGate {};

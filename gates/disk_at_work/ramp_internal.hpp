@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// How the load rises on a disk that another program may use. Reads no clock and no file.
+// How the stream rises on a disk that another program may use. Reads no clock and no file.
 #pragma once
 
 #include <cstdint>
@@ -12,14 +12,27 @@
 
 namespace promtact::gates::disk_at_work {
 
+/// Keeps a fast disk busy. If burst credit ends at 30 MB/s, it holds the disk for 70 ms.
+inline constexpr std::uint32_t write_bytes_max = 2U << 20;
+
+/// The size of the next write, after one of `bytes` that took so long.
+std::uint64_t next_write_bytes(std::uint64_t bytes, std::uint64_t took_ns, const Load& load);
+/// The size of the next piece, after one of `bytes` whose sync took so long.
+std::uint64_t
+next_piece_bytes(std::uint64_t bytes, std::uint64_t sync_ns, const Load& load, bool direct);
+
 /// What the gate can still afford.
 struct Allowance {
-    std::uint64_t file_bytes = 0;  // at most the snapshot size
-    std::uint64_t total_bytes = 0; // of all files, including the earlier ones
-    bool late = false;             // only finish the present step
+    std::uint64_t file_bytes = 0;
+    std::uint64_t total_bytes = 0; // of all rounds, including the earlier ones
 };
 
-/// The next file; nothing if the estimate is complete, or if more could stall another program.
+/// True if the stream had to stop, because it may have been what stalled the disk.
+bool ended_by_stalls(std::span<const Round> rounds);
+/// The rounds at the end that were to write as much as the last. Requires: there is a round
+std::span<const Round> last_step(std::span<const Round> rounds);
+
+/// The next round; nothing if the rate is known, or if more could stall another program.
 std::optional<Load>
 next_load(std::span<const Round> earlier, const Allowance& allowed, const Profile& profile);
 

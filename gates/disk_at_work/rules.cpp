@@ -6,8 +6,9 @@
 #include <promtact/gates/bulk_io.hpp>
 #include <promtact/gates/format.hpp>
 
-#include "disk_at_work/estimate_internal.hpp"
+#include "disk_at_work/ramp_internal.hpp"
 #include "disk_at_work/rules_internal.hpp"
+#include "disk_at_work/safe_size_internal.hpp"
 #include "framework/record/snapshot_check_internal.hpp"
 #include "storage_support/checklist_internal.hpp"
 
@@ -24,120 +25,129 @@ std::uint64_t largest_bytes(std::span<const Round> rounds) {
     return std::ranges::max_element(rounds, {}, &Round::bytes)->bytes;
 }
 
-const Round& worst_round(std::span<const Round> rounds) {
-    return *std::ranges::max_element(
-        rounds, {}, [](const Round& one) { return one.slowest.took_ns; });
+std::string speed_text(std::uint64_t bytes_per_second) {
+    return grouped(bytes_per_second / 1'000'000) + " MB/s";
 }
 
-std::string stall_remedy(Phase phase) {
-    return phase == deleting ? "mount without discard, and run fstrim at a quiet time"
-                             : std::string(separate_log_remedy);
+std::string stall_remedy(Phase phase, const Layout& layout) {
+    return phase == deleting && layout.discards
+               ? "mount without discard, and run fstrim at a quiet time"
+               : std::string(separate_log_remedy);
 }
 
-void explain_stall(const Round& round, Check& check) {
+std::string size_flag(std::uint64_t bytes) {
+    return "--snapshot-size " + std::to_string(bytes / mebibyte) + "MiB";
+}
+
+void explain_stall(const Round& round, const Layout& layout, Check& check) {
     const LogSync& sync = round.slowest;
-    const std::string during =
-        std::string("the ") + phase_names[sync.phase] + " of a " + size_text(round.bytes) + " file";
+    const std::string during = std::string("the ") + phase_names[sync.phase] + " of a " +
+                               size_text(round.file_bytes()) + " file";
     if (sync.paused_ns > sync.took_ns / 2) {
         check.detail = "the host paused this process for " + duration_text(sync.paused_ns) +
                        " during " + during + "; the disk is not the cause";
         check.remedy = "look for a CPU quota, swapping, or pauses of the virtual machine";
         return;
     }
-    check.detail = "the log stalled behind " + during;
-    check.remedy = stall_remedy(sync.phase);
-}
-
-void explain_estimate(std::span<const Round> rounds, const Profile& profile, Check& check) {
-    const Estimate estimate = estimate_of(rounds);
-    check.value = "about " + check.value + " (estimate)";
-    check.detail = "scaled up from a harmless load, which allows snapshots of up to " +
-                   size_text(estimate.bytes_max(stall_ns_max(profile))) +
-                   "; --bulk-io force measures it in full";
-    check.remedy = stall_remedy(estimate.phase());
-}
-
-// A deletion is timed for long enough to meet an unrelated pause, and 2 of those end the load. Slow
-// discards also show in a third file, at least in the one before the last step.
-bool may_fail_by_hiccups(std::span<const Round> rounds, const Profile& profile) {
-    constexpr std::size_t slow_files_min = 3;
-    const Estimate estimate = estimate_of(rounds);
-    const auto fails = [&](std::uint64_t ns_per_mib) {
-        const Estimate alone{estimate.fixed_ns, ns_per_mib};
-        return alone.stall_ns(profile.snapshot_bytes) >= stall_ns_max(profile);
-    };
-    if (fails(estimate.write_ns_per_mib) || !fails(estimate.delete_ns_per_mib)) return false;
-    const std::size_t recent = std::max(slow_files_min, last_step(rounds).size() + 1);
-    std::size_t slow_files = 0;
-    for (const Round& round : rounds.last(std::min(recent, rounds.size()))) {
-        const std::uint64_t ns = round.log.delete_ns;
-        if (fails((ns - std::min(ns, estimate.fixed_ns)) / (round.bytes / mebibyte))) ++slow_files;
+    if (round.load.streamed()) {
+        check.detail = "the disk stalled under a light load, during " + during;
+        check.remedy = "run it again; if the stall returns, " + stall_remedy(sync.phase, layout);
+        return;
     }
-    return slow_files < slow_files_min;
+    check.detail = "the log stalled behind " + during;
+    check.remedy = stall_remedy(sync.phase, layout);
 }
 
-Check stall_check(std::span<const Round> rounds, const Profile& profile) {
+// A stream can show that a size is safe, but not that a larger one is harmful.
+void apply_safe_size(
+    std::span<const Round> rounds, const Profile& profile, const Layout& layout, Check& check) {
+    const std::uint64_t bytes = size_after_stream(rounds, profile, layout);
+    if (bytes == profile.snapshot_bytes) {
+        if (check.result == CheckResult::pass) check.value = "safe for " + size_text(bytes);
+        return;
+    }
+    const std::string in_full =
+        "measure in full with --bulk-io force, which can stall the disk's other users for seconds";
+    check.result = CheckResult::unknown;
+    if (ended_by_stalls(rounds)) {
+        check.detail = "the disk stalled repeatedly, so the load ended to protect its other users";
+        check.remedy = "run it again; or " + in_full;
+        return;
+    }
+    const Bottleneck slowest = bottleneck_of(rounds, layout);
+    check.value = bytes == 0 ? "no safe size" : "safe up to " + size_text(bytes);
+    check.detail = std::string("under a harmless load, the disk ") +
+                   (slowest.phase == deleting ? "deleted " : "wrote ") +
+                   speed_text(slowest.bytes_per_second);
+    if (bytes > 0) {
+        check.remedy = "state your size, at most " + size_flag(bytes) + "; or " + in_full;
+        return;
+    }
+    check.detail += ", which is too slow to vouch for snapshots of " +
+                    size_text(std::min(offered_bytes_min, profile.snapshot_bytes));
+    check.remedy = in_full + "; or " + stall_remedy(slowest.phase, layout);
+}
+
+// A stall grows with the file, so a smaller file must stay under a smaller limit.
+void require_large_file(std::span<const Round> rounds, const Profile& profile, Check& check) {
+    const std::uint64_t wanted = profile.snapshot_bytes;
+    const std::uint64_t bytes = largest_bytes(rounds);
+    const std::uint64_t stall = worst_round(rounds).slowest.took_ns;
+    if (bytes >= wanted / 4 &&
+        stall * (wanted / mebibyte) / (bytes / mebibyte) < stall_ns_max(profile))
+        return;
+    check.result = CheckResult::unknown;
+    check.detail = "a file of " + size_text(bytes) + " is too small to judge this disk";
+    check.remedy = "use the default --duration, with " + size_text(4 * wanted) +
+                   " free, on a disk that writes a snapshot in under 1 min";
+}
+
+Check stall_check(std::span<const Round> rounds, const Profile& profile, const Layout& layout) {
     const std::uint64_t stall_ns_advised = profile.election_timeout_ns / 2;
     Check check{
-        .id = "snapshot_stall",
+        .id = snapshot_row,
         .title = "Log sync during a snapshot",
         .limit = "under " + duration_text(stall_ns_max(profile))};
     if (rounds.empty()) return check;
     const Round& worst = worst_round(rounds);
-    const std::uint64_t wanted = profile.snapshot_bytes;
-    const bool estimated = is_estimated(rounds, profile);
-    if (estimated && may_fail_by_hiccups(rounds, profile)) {
-        check.value = duration_text(worst.slowest.took_ns);
-        check.result = CheckResult::unknown;
-        check.detail = "the load ended too early to tell slow discards from unrelated pauses";
-        check.remedy = "run it again; or stop the disk's other users, and add --bulk-io force";
-        return check;
-    }
-    const std::uint64_t stall =
-        std::max(worst.slowest.took_ns, estimated ? estimate_of(rounds).stall_ns(wanted) : 0);
+    const std::uint64_t stall = worst.slowest.took_ns;
     check.value = duration_text(stall);
     check.result = grade(stall >= stall_ns_max(profile), stall >= stall_ns_advised);
-    if (estimated) {
-        explain_estimate(rounds, profile, check);
-    } else if (check.result != CheckResult::pass) {
-        explain_stall(worst, check);
+    if (check.result != CheckResult::pass) explain_stall(worst, layout, check);
+    if (is_computed(rounds, profile)) {
+        apply_safe_size(rounds, profile, layout, check);
+    } else if (check.result != CheckResult::fail) {
+        require_large_file(rounds, profile, check);
+    } else if (const std::uint64_t bytes = safe_size(rounds, profile, layout).value_or(0)) {
+        check.detail += "; at this speed, " + size_flag(bytes) + " would fit";
     }
-    if (check.result == CheckResult::fail) return check;
-    // A stall grows with the file, so a smaller file must stay under a smaller limit.
-    const std::uint64_t bytes = largest_bytes(rounds);
-    const bool enough =
-        estimated ? bytes >= wanted / 4 || piece_count(last_step(rounds)) >= samples_wanted
-                  : bytes >= wanted / 4 &&
-                        stall * (wanted / mebibyte) / (bytes / mebibyte) < stall_ns_max(profile);
-    if (!enough) {
-        check.result = CheckResult::unknown;
-        check.detail = "a file of " + size_text(bytes) + " is too small to judge this disk";
-        check.remedy = "use the default --duration, with " + size_text(4 * wanted) +
-                       " free, on a disk that writes a snapshot in under 1 min";
-        if (estimated) check.remedy = "stop the disk's other users, and add --bulk-io force";
-    } else if (check.result == CheckResult::warning) {
+    if (check.result == CheckResult::warning)
         check.limit = "under " + duration_text(stall_ns_advised) + " advised";
-    }
     return check;
 }
 
 Check bandwidth_check(Check check, std::uint64_t Bandwidth::*field, std::span<const Round> rounds) {
-    const auto text = [](std::uint64_t speed) { return grouped(speed / 1'000'000) + " MB/s"; };
-    check.limit = "at least " + text(bandwidth_min);
+    check.limit = "at least " + speed_text(bandwidth_min);
     if (rounds.empty()) return check;
     const std::uint64_t speed = bandwidth(rounds).*field;
-    check.value = text(speed);
+    check.value = speed_text(speed);
     if (largest_bytes(rounds) < snapshot_bytes / 16 || speed == 0) {
         check.detail = "the file was too small to judge";
         return check;
     }
     check.result = grade(speed < bandwidth_min, speed < bandwidth_advised);
-    if (check.result == CheckResult::warning) check.limit = text(bandwidth_advised) + " advised";
+    if (check.result == CheckResult::warning)
+        check.limit = speed_text(bandwidth_advised) + " advised";
     check.remedy = "raise the volume's or the cgroup's throughput limit, or use a faster disk";
     return check;
 }
 
 } // namespace
+
+const Round& worst_round(std::span<const Round> rounds) {
+    return *std::ranges::max_element(
+        rounds, {}, [](const Round& one) { return one.slowest.took_ns; });
+}
 
 std::uint64_t
 round_bytes(std::uint64_t wanted, std::uint64_t room, std::span<const Round> earlier) {
@@ -162,21 +172,27 @@ Bandwidth bandwidth(std::span<const Round> rounds) {
         write_ns += round.took_ns[writing] + round.took_ns[syncing];
         read_ns += round.took_ns[reading];
     }
-    const auto per_second = [](std::uint64_t count, std::uint64_t ns) {
-        return count * 1'000'000 / std::max<std::uint64_t>(1, ns / 1000);
-    };
-    return {per_second(bytes, write_ns), per_second(bytes - unread, read_ns)};
+    return {rate_of(bytes, write_ns), bytes == unread ? 0 : rate_of(bytes - unread, read_ns)};
 }
 
-bool is_estimated(std::span<const Round> rounds, const Profile& profile) {
-    return !rounds.empty() && rounds.back().load.piece_bytes > 0 &&
+bool is_computed(std::span<const Round> rounds, const Profile& profile) {
+    return !rounds.empty() && rounds.back().load.streamed() &&
            worst_round(rounds).slowest.took_ns < stall_ns_max(profile);
 }
 
-std::vector<Check> check_rounds(std::span<const Round> rounds, const Profile& profile) {
+std::optional<std::uint64_t>
+safe_size(std::span<const Round> rounds, const Profile& profile, const Layout& layout) {
+    if (ended_by_stalls(rounds)) return std::nullopt;
+    if (is_computed(rounds, profile)) return size_after_stream(rounds, profile, layout);
+    if (rounds.back().slowest.took_ns < stall_ns_max(profile)) return std::nullopt;
+    return rounds.back().load.streamed() ? 0 : size_after_failure(rounds, profile);
+}
+
+std::vector<Check>
+check_rounds(std::span<const Round> rounds, const Profile& profile, const Layout& layout) {
     const std::string disk = profile.snapshot_directory.empty() ? "Disk" : "Snapshot disk";
     return {
-        stall_check(rounds, profile),
+        stall_check(rounds, profile, layout),
         bandwidth_check({"write_bandwidth", disk + " write bandwidth"}, &Bandwidth::write, rounds),
         bandwidth_check({"read_bandwidth", disk + " read bandwidth"}, &Bandwidth::read, rounds)};
 }

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <vector>
 
@@ -14,10 +15,8 @@
 
 namespace promtact::gates::disk_at_work {
 
-/// The election timeout less one heartbeat. An etcd leader sends none while it syncs.
-inline std::uint64_t stall_ns_max(const Profile& profile) {
-    return profile.election_timeout_ns - profile.heartbeat_ns();
-}
+/// The one with the slowest sync. Requires: there is a round
+const Round& worst_round(std::span<const Round> rounds);
 
 /// `wanted`, or less if it would take over half of `room` or, at the pace of the earlier rounds,
 /// too long. A whole number of MiB, which may be 0.
@@ -31,10 +30,16 @@ struct Bandwidth {
 /// Requires: there is a round
 Bandwidth bandwidth(std::span<const Round> rounds);
 
-/// True after a gradual load, unless a sync that it measured was itself too slow.
-bool is_estimated(std::span<const Round> rounds, const Profile& profile);
+/// True after a stream, unless a sync that it measured was itself too slow.
+bool is_computed(std::span<const Round> rounds, const Profile& profile);
+
+/// The size of snapshot to offer, at most the profile's, or 0. Nothing if the full load kept the
+/// limit, or if stalls ended the stream. Requires: there is a round
+std::optional<std::uint64_t>
+safe_size(std::span<const Round> rounds, const Profile& profile, const Layout& layout);
 
 /// The rows for the stall, and for writing and reading. Without rounds they are not run.
-std::vector<Check> check_rounds(std::span<const Round> rounds, const Profile& profile = {});
+std::vector<Check>
+check_rounds(std::span<const Round> rounds, const Profile& profile = {}, const Layout& layout = {});
 
 } // namespace promtact::gates::disk_at_work

@@ -16,7 +16,9 @@
 #include <promtact/base/clock.hpp>
 #include <promtact/base/file_storage.hpp>
 #include <promtact/gates/bulk_io.hpp>
+#include <promtact/uring/direct_file.hpp>
 
+#include "disk_at_work/ramp_internal.hpp"
 #include "disk_at_work/workload_internal.hpp"
 #include "storage_support/append_log_internal.hpp"
 #include "storage_support/checklist_internal.hpp"
@@ -29,44 +31,41 @@ namespace {
 using PhaseSpans = std::array<TimeSpan, phases.size()>;
 
 constexpr std::chrono::milliseconds append_rest{10};
-// A fast disk writes a piece in a few milliseconds, which the log must not sleep through.
-constexpr std::chrono::microseconds piece_rest{250};
+// The flushes of a busier log would take much of the disk's time from the stream.
+constexpr std::chrono::milliseconds stream_rest{100};
 constexpr std::size_t block_bytes = 4096;
 // Discards start after the journal commit that frees the blocks.
 constexpr std::chrono::milliseconds discard_wait{500};
 
 // The log that is judged and, if that may be on another disk, a second one beside the snapshot.
 struct Logs {
-    struct Slowest {
-        std::uint64_t log_ns = 0;
-        std::uint64_t beside_ns = 0;
-    };
-
     void set_rest(std::chrono::nanoseconds rest) {
         log.set_rest(rest);
         if (beside) beside->set_rest(rest);
     }
-    Slowest take_slowest() {
-        const std::uint64_t ns = log.take_slowest_ns();
-        return {ns, beside ? std::max(ns, beside->take_slowest_ns()) : ns};
+    std::uint64_t take_slowest_ns() {
+        return std::max(log.take_slowest_ns(), beside ? beside->take_slowest_ns() : 0);
     }
 
     BackgroundLog log;
     std::optional<BackgroundLog> beside{};
 };
 
-// Goes through the page cache and (unless it has pieces) is synced once, as etcd's snapshots are.
+// Goes through the page cache and is synced once, as etcd's snapshots are, unless it is streamed.
 class Snapshot {
   public:
-    Snapshot(const GateContext& context, ScratchFile file, Logs& logs, Round& round)
-        : context_(context), file_(std::move(file)), logs_(logs), round_(round) {
-        fill_pattern(chunk_, context.options().seed, MonotonicClock{}.now_ns());
+    Snapshot(
+        const GateContext& context, ScratchFile file, std::span<std::byte> buffer, Logs& logs,
+        Round& round)
+        : context_(context), file_(std::move(file)), buffer_(buffer), logs_(logs), round_(round) {
+        fill_pattern(buffer_, context.options().seed, clock_.now_ns());
     }
 
     Result<void> run(Phase phase) {
+        began_ns_ = clock_.now_ns();
         switch (phase) {
         case writing:
-            return in_pieces() ? write_pieces() : write(round_.load.bytes);
+            return load_.streamed() ? stream() : write_at_once();
         case syncing:
             return sync();
         case reading:
@@ -77,61 +76,84 @@ class Snapshot {
         PROMTACT_UNREACHABLE();
     }
 
-    // Every sync makes the log wait for a journal commit and a flush, whatever its size.
-    Result<void> measure_fixed_cost() {
-        if (!in_pieces()) return {};
-        PROMTACT_TRY_ASSIGN(const auto small, ScratchFile::create(snapshot_directory(context_)));
-        logs_.set_rest(piece_rest);
-        std::array<Logs::Slowest, 5> samples{};
-        for (Logs::Slowest& sample : samples) {
-            // Like the sync of a piece, this one must come too late to share the log's commit.
-            std::this_thread::sleep_for(4 * piece_rest);
-            PROMTACT_TRY(write_all(small.fd(), std::span(chunk_).first(block_bytes), "a block"));
-            if (::fsync(small.fd()) != 0) return Error::from_errno(errno, "sync a block");
-            sample = logs_.take_slowest();
-        }
-        std::ranges::sort(samples, {}, &Logs::Slowest::log_ns);
-        round_.log.fixed_ns = samples[samples.size() / 2].log_ns;
-        std::ranges::sort(samples, {}, &Logs::Slowest::beside_ns);
-        round_.beside.fixed_ns = samples[samples.size() / 2].beside_ns;
-        return {};
-    }
-
   private:
-    [[nodiscard]] bool in_pieces() const { return round_.load.piece_bytes > 0; }
-
-    Logs::Slowest take_slowest() {
-        if (!in_pieces()) return {};
-        const Logs::Slowest slowest = logs_.take_slowest();
-        round_.log.slowest_ns = std::max(round_.log.slowest_ns, slowest.log_ns);
-        round_.beside.slowest_ns = std::max(round_.beside.slowest_ns, slowest.beside_ns);
-        return slowest;
+    [[nodiscard]] bool may_go_on() const {
+        return !round_.abandoned && clock_.now_ns() - began_ns_ < load_.phase_ns_max;
     }
 
-    Result<void> write(std::uint64_t bytes) {
-        for (std::uint64_t done = 0; done < bytes; done += chunk_.size()) {
-            // No two blocks are alike, so that storage cannot deduplicate them.
-            for (std::size_t block = 0; block < chunk_.size(); block += block_bytes)
-                store_le<std::uint64_t>(chunk_, block, round_.bytes);
-            PROMTACT_TRY(write_all(file_->fd(), chunk_, "the snapshot"));
-            round_.bytes += chunk_.size();
+    void note_wait(std::uint64_t ns) {
+        if (ns >= load_.slow_ns) ++round_.stalls;
+        round_.abandoned = round_.abandoned || round_.stalls > 1 || ns >= load_.fatal_ns;
+    }
+
+    // After a slow call it waits for the logs, so that one stall of the disk counts once.
+    void note_call(std::uint64_t took_ns, Piece& piece) {
+        const auto slowest = [&](BackgroundLog& log) {
+            return took_ns >= load_.slow_ns ? log.take_slowest_ns() : log.poll_slowest_ns();
+        };
+        const std::uint64_t log_ns = slowest(logs_.log);
+        piece.took_ns += took_ns;
+        piece.log_ns = std::max(piece.log_ns, log_ns);
+        note_wait(std::max({took_ns, log_ns, logs_.beside ? slowest(*logs_.beside) : 0}));
+    }
+
+    // Writes at the file's position, which must be `at`.
+    Result<void> write(std::uint64_t at, std::size_t bytes) {
+        PROMTACT_ASSERT(bytes <= buffer_.size());
+        // No two blocks are alike, so that storage cannot deduplicate them.
+        for (std::size_t block = 0; block < bytes; block += block_bytes) {
+            store_le<std::uint64_t>(buffer_, block, at + block);
+            store_le<std::uint64_t>(buffer_, block + sizeof at, round_.bytes);
         }
+        PROMTACT_TRY(write_all(file_->fd(), buffer_.first(bytes), "the snapshot"));
+        round_.bytes += bytes;
         return {};
     }
 
-    Result<void> write_pieces() {
-        const Load& load = round_.load;
-        PROMTACT_ASSERT(load.bytes % load.piece_bytes == 0);
-        for (std::uint64_t slow = 0; round_.bytes < load.bytes && !round_.abandoned;) {
-            PROMTACT_TRY(write(load.piece_bytes));
-            PROMTACT_TRY(sync());
-            const Logs::Slowest slowest = take_slowest();
-            round_.log.piece_ns.push_back(slowest.log_ns);
-            round_.beside.piece_ns.push_back(slowest.beside_ns);
-            if (slowest.beside_ns >= load.slow_ns) ++slow;
-            round_.abandoned = slow > load.slow_allowed || slowest.beside_ns >= load.fatal_ns;
-        }
+    Result<void> write_at_once() {
+        while (round_.bytes < load_.bytes)
+            PROMTACT_TRY(write(round_.bytes, mebibyte));
+        return {};
+    }
+
+    Result<Piece> write_piece() {
+        Piece piece;
+        Window& window = round_.window;
+        const std::uint64_t end = std::min(load_.bytes, round_.bytes + window.piece_bytes);
+        do {
+            const std::uint64_t at = round_.bytes % load_.file_bytes;
+            if (at == 0 && ::lseek(file_->fd(), 0, SEEK_SET) != 0)
+                return Error::from_errno(errno, "rewind the snapshot");
+            const std::uint64_t bytes =
+                std::min({window.write_bytes, end - round_.bytes, load_.file_bytes - at});
+            const std::uint64_t before = clock_.now_ns();
+            PROMTACT_TRY(write(at, bytes));
+            const std::uint64_t took_ns = clock_.now_ns() - before;
+            if (bytes == window.write_bytes)
+                window.write_bytes = next_write_bytes(bytes, took_ns, load_);
+            piece.bytes += bytes;
+            note_call(took_ns, piece);
+        } while (round_.bytes < end && may_go_on());
+        const std::uint64_t before = clock_.now_ns();
+        PROMTACT_TRY(sync());
+        const std::uint64_t took_ns = clock_.now_ns() - before;
+        if (piece.bytes == window.piece_bytes)
+            window.piece_bytes = next_piece_bytes(piece.bytes, took_ns, load_, direct_);
+        note_call(took_ns, piece);
+        return piece;
+    }
+
+    Result<void> stream() {
+        // Some filesystems refuse the flag, and others ignore it.
+        direct_ = ::fcntl(file_->fd(), F_SETFL, O_DIRECT) == 0 &&
+                  uring::direct_io_alignment(file_->fd()).has_value();
+        logs_.set_rest(stream_rest);
+        do {
+            PROMTACT_TRY_ASSIGN(round_.pieces.emplace_back(), write_piece());
+        } while (round_.bytes < load_.bytes && may_go_on());
         logs_.set_rest(append_rest);
+        if (::fcntl(file_->fd(), F_SETFL, 0) != 0)
+            return Error::from_errno(errno, "end direct I/O");
         return {};
     }
 
@@ -143,39 +165,46 @@ class Snapshot {
     Result<void> read() {
         static_cast<void>(::posix_fadvise(file_->fd(), 0, 0, POSIX_FADV_DONTNEED));
         // Read-ahead can queue tens of MiB, which would hold a disk that has just slowed down.
-        const int advice = in_pieces() ? POSIX_FADV_RANDOM : POSIX_FADV_SEQUENTIAL;
+        const int advice = load_.streamed() ? POSIX_FADV_RANDOM : POSIX_FADV_SEQUENTIAL;
         static_cast<void>(::posix_fadvise(file_->fd(), 0, 0, advice));
         round_.unread_bytes = round_.bytes;
-        for (std::uint64_t at = 0; at < round_.bytes && !round_.abandoned; at += chunk_.size()) {
+        const std::span<std::byte> chunk = buffer_.first(mebibyte);
+        for (std::uint64_t at = 0; at + mebibyte <= round_.file_bytes() && may_go_on();
+             at += mebibyte) {
             const std::uint64_t before = clock_.now_ns();
-            const std::int64_t got = transfer_at(file_->fd(), IoKind::read, chunk_, at);
+            const std::int64_t got = transfer_at(file_->fd(), IoKind::read, chunk, at);
             if (got < 0) return Error::from_errno(static_cast<int>(-got), "read the snapshot");
-            if (got != std::ssize(chunk_) || load_le<std::uint64_t>(chunk_, 0) != at)
+            if (got != std::ssize(chunk) || load_le<std::uint64_t>(chunk, 0) != at)
                 return Error{Errc::io, 0, "the snapshot differs at byte " + std::to_string(at)};
-            round_.unread_bytes -= chunk_.size();
-            if (clock_.now_ns() - before >= round_.load.slow_ns) break;
+            round_.unread_bytes -= chunk.size();
+            if (clock_.now_ns() - before >= load_.slow_ns) break;
         }
         return {};
     }
 
     Result<void> remove() {
-        take_slowest(); // of the read
+        note_wait(logs_.take_slowest_ns()); // of the read
+        const std::uint64_t idle_ns = logs_.take_slowest_ns();
+        note_wait(idle_ns);
         file_.reset();
         // host_health reports a filesystem that cannot do this.
         static_cast<void>(sync_directory(snapshot_directory(context_)).has_value());
         if (!is_trial(context_.options())) std::this_thread::sleep_for(discard_wait);
-        const Logs::Slowest slowest = take_slowest();
-        round_.log.delete_ns = slowest.log_ns;
-        round_.beside.delete_ns = slowest.beside_ns;
+        const std::uint64_t ns = logs_.take_slowest_ns();
+        round_.delete_ns = ns - std::min(ns, idle_ns);
+        note_wait(ns);
         return {};
     }
 
     const GateContext& context_;
     std::optional<ScratchFile> file_;
+    std::span<std::byte> buffer_;
     Logs& logs_;
     Round& round_;
+    const Load& load_ = round_.load;
     MonotonicClock clock_{};
-    std::vector<std::byte> chunk_ = std::vector<std::byte>(mebibyte);
+    std::uint64_t began_ns_ = 0; // the present phase
+    bool direct_ = false;
 };
 
 void add_syncs(
@@ -205,13 +234,13 @@ Result<Round> run_round(const GateContext& context, const Load& load) {
     const MonotonicClock clock;
     const PauseWatch watch;
     Logs logs{{std::move(log_file), {.rest = append_rest, .injected = load.injected}}};
-    if (load.piece_bytes > 0 && !context.options().profile.snapshot_directory.empty()) {
+    if (load.streamed() && !context.options().profile.snapshot_directory.empty()) {
         PROMTACT_TRY_ASSIGN(ScratchFile second, ScratchFile::create(snapshot_directory(context)));
         logs.beside.emplace(std::move(second), BackgroundLog::Pace{.rest = append_rest});
     }
-    Round round{.load = load};
-    Snapshot snapshot(context, std::move(file), logs, round);
-    PROMTACT_TRY(snapshot.measure_fixed_cost());
+    PROMTACT_TRY_ASSIGN(const auto buffer, uring::AlignedBuffer::allocate(1, write_bytes_max));
+    Round round{.load = load, .window = load.window};
+    Snapshot snapshot(context, std::move(file), buffer.all(), logs, round);
     PhaseSpans spans{};
     for (const Phase phase : phases) {
         spans[phase].from_ns = clock.now_ns();

@@ -4,6 +4,7 @@
 // Syncs a log while a snapshot is written, synced, read and deleted.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <chrono>
 #include <cstddef>
@@ -27,24 +28,32 @@ struct LogSync {
     Phase phase = writing;       // that it overlapped most
 };
 
+/// How much a stream leaves for a sync of another program to wait behind.
+struct Window {
+    std::uint64_t write_bytes = 0; // in flight at once
+    std::uint64_t piece_bytes = 0; // between two syncs
+};
+
 /// How to write one snapshot.
 struct Load {
     std::uint64_t bytes = 0;
-    /// The gradual load syncs after each piece of this size, and times the log for each. 0: the
-    /// file is synced once, and the limits below do not apply.
-    std::uint64_t piece_bytes = 0;
-    std::uint64_t slow_ns = UINT64_MAX;  // a piece is slow if it holds its disk for this long
-    std::uint64_t slow_allowed = 0;      // one more slow piece abandons the file...
-    std::uint64_t fatal_ns = UINT64_MAX; // ...and so does one that is this slow
-    std::chrono::nanoseconds injected{}; // delays the log's first sync
+    /// A stream writes a file of this size over and over. 0: the snapshot is queued at once, and
+    /// only `injected` applies.
+    std::uint64_t file_bytes = 0;
+    Window window{};                     // at the start
+    std::uint64_t slow_ns = UINT64_MAX;  // the second stall of this length abandons the stream...
+    std::uint64_t fatal_ns = UINT64_MAX; // ...and so does the first of this length
+    std::uint64_t phase_ns_max = UINT64_MAX; // writing and reading each end after this
+    std::chrono::nanoseconds injected{};     // delays the log's first sync
+
+    [[nodiscard]] bool streamed() const { return file_bytes > 0; }
 };
 
-/// The slowest syncs of one log during one file of the gradual load.
-struct Waits {
-    std::uint64_t fixed_ns = 0;            // beside a sync of one block, which no size multiplies
-    std::vector<std::uint64_t> piece_ns{}; // beside each piece
-    std::uint64_t delete_ns = 0;
-    std::uint64_t slowest_ns = 0; // in any phase
+/// The writes of a stream between two of its syncs.
+struct Piece {
+    std::uint64_t bytes = 0;
+    std::uint64_t took_ns = 0; // including the sync
+    std::uint64_t log_ns = 0;  // the slowest sync of the log that ended meanwhile, if any
 };
 
 /// One snapshot.
@@ -55,11 +64,22 @@ struct Round {
     LogSync slowest{};
     Load load{};
     std::uint64_t unread_bytes = 0;
+    // The rest is only of a stream.
+    std::vector<Piece> pieces{};
+    Window window{};             // at the end
+    std::uint64_t stalls = 0;    // of at least load.slow_ns, on either disk
+    std::uint64_t delete_ns = 0; // what the deletion added to a sync, on either disk
     bool abandoned = false;
-    Waits log{};
-    /// Of a log beside the snapshot, which stands for the other users of that disk. It equals `log`
-    /// unless the snapshots have their own directory.
-    Waits beside{};
+
+    [[nodiscard]] std::uint64_t file_bytes() const {
+        return load.streamed() ? std::min(bytes, load.file_bytes) : bytes;
+    }
+};
+
+/// What the kernel says about the storage of the snapshots.
+struct Layout {
+    bool discards = false;  // it is mounted with `discard`
+    bool log_apart = false; // it is not known to share a disk with the log
 };
 
 /// The profile's, or else that of the log.

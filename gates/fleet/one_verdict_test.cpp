@@ -239,7 +239,7 @@ TEST_F(OneVerdict, ASkippedGateOrRowClearsNoFailure) {
     }
 }
 
-TEST_F(OneVerdict, AnEstimateNeitherBindsNorClears) {
+TEST_F(OneVerdict, AnEstimateOfAnOlderReleaseNeitherBindsNorClears) {
     const auto stall = [](CheckResult result, bool estimated, std::string sample = "quick") {
         GateReport report;
         add_check(report, {"snapshot_stall", "Stall", "2 s", "1 s", result, "move it"});
@@ -260,7 +260,7 @@ TEST_F(OneVerdict, AnEstimateNeitherBindsNorClears) {
     }
     run({stall(CheckResult::pass, true)});
     expect_everywhere(Fitness::yes);
-    EXPECT_THAT(served().reason, HasSubstr("is an estimate"));
+    EXPECT_THAT(served().reason, HasSubstr("used a harmless load"));
     run({stall(CheckResult::fail, false)});
     run({stall(CheckResult::fail, true)});
     run({stall(CheckResult::pass, true, "full")});
@@ -268,6 +268,98 @@ TEST_F(OneVerdict, AnEstimateNeitherBindsNorClears) {
     EXPECT_THAT(reported_.checks.front().detail, HasSubstr("--bulk-io force"));
     run({stall(CheckResult::pass, false)});
     expect_everywhere(Fitness::yes);
+}
+
+constexpr std::uint64_t mib = 1 << 20;
+
+// A snapshot check of a disk on which `safe_mib` are safe.
+GateRecord snapshot_check(
+    bool streamed, CheckResult result, std::uint64_t safe_mib, const Profile& profile = {}) {
+    GateReport report;
+    add_check(report, {"snapshot_stall", "Stall", "2 s", "1 s", result, "move it"});
+    GateRecord record = with_row("disk_at_work", result);
+    record.parameters = report.parameters;
+    add_profile(record.parameters, profile);
+    if (streamed) record.parameters.push_back({"gradual_load", std::string("a database")});
+    if (streamed && result != CheckResult::fail) record.parameters.push_back({"estimated", true});
+    record.measurements = {
+        {"write_bandwidth", "bytes_per_second", "made up", Scalar{safe_mib * mib * 4 / 3}},
+        {"estimated_snapshot_max", "bytes", "made up", Scalar{safe_mib * mib}}};
+    if (streamed != (result == CheckResult::fail))
+        record.measurements.push_back(
+            {"safe_snapshot_size", "bytes", "made up", Scalar{safe_mib * mib}});
+    return record;
+}
+
+TEST_F(OneVerdict, ASafeSizeQualifiesOnlyForThatSize) {
+    const auto fit_for = [&](const Profile& profile) {
+        return qualify_storage_for(profile, root_.path(), hosts_).qualified;
+    };
+    const std::string partly = "qualified for snapshots of up to 90 MiB; 256 MiB was not measured";
+    const Profile stated{.snapshot_bytes = 90 * mib};
+    run({ended("direct_wal"), disk_with(ms), snapshot_check(true, CheckResult::unknown, 90)});
+    expect_everywhere(Fitness::unknown, partly);
+    EXPECT_EQ(reported_.headline(), "This host is " + partly);
+    EXPECT_EQ(stored_verdict_from_json(to_json(StoredVerdict{reported_}), "")->verdict, reported_);
+    EXPECT_TRUE(fit_for(stated));
+    EXPECT_FALSE(fit_for({.snapshot_bytes = 91 * mib}));
+    EXPECT_FALSE(fit_for({.election_timeout_ns = 900 * ms, .snapshot_bytes = 90 * mib}));
+    for (const GateRecord& weaker :
+         {snapshot_check(true, CheckResult::pass, 90, stated),
+          ended("disk_at_work", Verdict::unsupported)}) {
+        run({weaker});
+        expect_everywhere(Fitness::unknown, partly);
+    }
+    run({with_row("host_health", CheckResult::unknown)});
+    EXPECT_THAT(reported_.headline(), HasSubstr("This host is undecided"));
+    run({with_row("host_health", CheckResult::fail)});
+    EXPECT_THAT(reported_.headline(), HasSubstr("This host is NOT qualified"));
+}
+
+TEST_F(OneVerdict, AFullLoadOutweighsASafeSize) {
+    const Profile stated{.snapshot_bytes = 90 * mib};
+    run({ended("direct_wal"), disk_with(ms), snapshot_check(false, CheckResult::pass, 90)});
+    run({snapshot_check(true, CheckResult::unknown, 90)});
+    expect_everywhere(Fitness::yes);
+    run({snapshot_check(true, CheckResult::unknown, 60)});
+    expect_everywhere(Fitness::unknown, "up to 60 MiB"); // the disk has become slower
+    run({snapshot_check(false, CheckResult::fail, 90)});
+    run({snapshot_check(true, CheckResult::pass, 90, stated)});
+    EXPECT_TRUE(qualify_storage_for(stated, root_.path(), hosts_).qualified);
+    run({snapshot_check(true, CheckResult::pass, 256)});
+    expect_everywhere(Fitness::no, "disk_at_work failed");
+}
+
+TEST_F(OneVerdict, ARerunClearsAPauseAlsoIfItFindsOnlyASafeSize) {
+    run({ended("direct_wal"), disk_with(ms), snapshot_check(true, CheckResult::fail, 0)});
+    run({snapshot_check(true, CheckResult::unknown, 90)});
+    expect_everywhere(Fitness::unknown, "up to 90 MiB");
+}
+
+TEST_F(OneVerdict, AClearedFailureIsAWarningFor30Days) {
+    const std::vector<std::pair<GateRecord, GateRecord>> reruns{
+        {disk_with(20 * ms), disk_with(ms)},
+        {snapshot_check(true, CheckResult::fail, 0), snapshot_check(true, CheckResult::pass, 256)},
+        {with_row("host_health", CheckResult::fail), with_row("host_health", CheckResult::pass)},
+        {network_with({{"x", Verdict::fail}}), network_with({{"x"}})}};
+    for (const auto& [failure, pass] : reruns) {
+        for (const std::int64_t days : {29, 31}) {
+            fs::remove_all(hosts_[0]);
+            time_ = unix_seconds_now() - days * 24 * 60 * 60;
+            run_disk();
+            const std::string warning =
+                failure.id + ": failed on " + format_utc(time_).substr(0, 10);
+            run({failure});
+            expect_everywhere(Fitness::no);
+            for (int rerun = 0; rerun < 2; ++rerun) {
+                run({pass});
+                expect_everywhere(Fitness::yes);
+                for (const std::string& text :
+                     {reported_.headline(), served().reason, fleet_text(summary())})
+                    EXPECT_EQ(text.find(warning) != std::string::npos, days < 30) << text;
+            }
+        }
+    }
 }
 
 TEST_F(OneVerdict, ASnapshotCheckCountsOnlyForItsLayout) {

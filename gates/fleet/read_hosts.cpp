@@ -80,7 +80,7 @@ class HostReader {
             skipped.push_back(place.string());
         }
         std::ranges::reverse(runs_);
-        HostVerdict verdict = verdict_of_runs_for(profile, runs_);
+        HostVerdict verdict = verdict_of_runs_for(profile, runs_, age.now_s);
         for (const std::string& place : skipped) {
             verdict.add(
                 {"damaged", "Damaged older result", place, "none", CheckResult::warning,

@@ -69,6 +69,12 @@ std::uint64_t BackgroundLog::take_slowest_ns() {
     std::unique_lock lock(mutex_);
     const std::size_t before = syncs_.size();
     changed_.wait(lock, [&] { return ended_ || syncs_.size() > before; });
+    lock.unlock();
+    return poll_slowest_ns();
+}
+
+std::uint64_t BackgroundLog::poll_slowest_ns() {
+    const std::scoped_lock lock(mutex_);
     if (ended_) return UINT64_MAX;
     std::uint64_t slowest = 0;
     for (; taken_ < syncs_.size(); ++taken_)

@@ -55,6 +55,8 @@ class BackgroundLog {
     /// Waits for one more append, and returns the time of the slowest since the previous call.
     /// Returns UINT64_MAX if the log has failed, which finish() reports.
     std::uint64_t take_slowest_ns();
+    /// The same without the wait; 0 if no append has ended.
+    std::uint64_t poll_slowest_ns();
 
     /// Waits for one more append, and returns when each one ran. Call it once.
     Result<std::vector<TimeSpan>> finish();

@@ -48,7 +48,7 @@ case $2 in
     expect 0 'control observed +fail' promtact gates explain durable_write_file
     expect 0 'scratch loop device' promtact gates run durable_write_block
     expect 77 '"p99_ns": [1-9].*"qualified": false.*too short' "${durable[@]}" --max-p99 1m --json
-    expect 1 'NOT qualified: .*p99 .* exceeds' promtact gates run direct_io --max-p99 1ns --duration 200ms
+    expect 1 'p99 .* exceeds.*NOT qualified: ' promtact gates run direct_io --max-p99 1ns --duration 200ms
     ;;
   OneVerdict)
     disk ext4 rw

@@ -180,7 +180,8 @@ void add_run_flags(FlagSet& flags, RunOptions& options) {
         "fail if durable writes stall, or their p99 latency exceeds this, e.g. 10ms");
     flags.choice(
         "bulk-io", options.bulk_io, {"auto", "skip", "force"},
-        "write snapshots, which can stall a live database; auto: estimate where they might");
+        "write snapshots, which can stall a live database; auto: find a safe size where they "
+        "might");
     flags.text("device=DEVICE", options.device, "block device for durable_write_block; ERASES IT");
     flags.text(
         "confirm-destroy=ERASE:DEVICE", options.confirm_destroy,
@@ -194,7 +195,7 @@ void add_run_flags(FlagSet& flags, RunOptions& options) {
     flags.positionals("GATE", options.gates, 0, 64, "gates to run; default: all of the class");
     flags.common(
         {"host-only", "directory", "for", "duration", "require-qualified", "peer", "token",
-         "bulk-io", "verbose"});
+         "snapshot-size", "bulk-io", "verbose"});
     flags.footer(run_footer);
 }
 
@@ -402,6 +403,15 @@ void announce_bulk_io(
     std::fputs(text.c_str(), stderr);
 }
 
+// Nothing if the run continues no campaign. run_gates() reports one that cannot be read.
+std::optional<gates::HostVerdict> verdict_so_far(const fs::path& continued) {
+    if (continued.empty()) return std::nullopt;
+    const auto campaign = gates::load_campaign(continued);
+    if (!campaign) return std::nullopt;
+    const auto stored = gates::stored_verdict_from_json(campaign->stored_verdict, "");
+    return stored ? std::optional(stored->verdict) : std::nullopt;
+}
+
 int run_command(std::span<const std::string> arguments) {
     RunOptions options;
     FlagSet flags("promtact gates run", "Runs gates and writes a campaign of results.");
@@ -431,6 +441,12 @@ int run_command(std::span<const std::string> arguments) {
     config->continued = *continued;
 
     if (continued->empty()) announce_bulk_io(*plan, config->options);
+    const SummaryOptions summary{
+        .dirty = config->run.dirty || config->run.commit == "unknown",
+        .verbose = options.verbose,
+        .unfinished = !options.checkpoint.empty() && continued->empty(),
+        .must_qualify = options.require_qualified,
+        .shown = verdict_so_far(*continued)};
     Printer printer(plan->size(), longest_id(*plan), !options.json);
     const Result<gates::RunOutcome> outcome = gates::run_gates(*config, printer);
     printer.clear();
@@ -439,12 +455,10 @@ int run_command(std::span<const std::string> arguments) {
         static_cast<void>(fail("run", "stopped by a signal; nothing was written", 0));
         return 128 + outcome->stopped_by;
     }
-    const bool dirty = config->run.dirty || config->run.commit == "unknown";
     const gates::HostVerdict verdict = gates::host_verdict(*outcome);
     const int code = exit_code_of(options, outcome->records, verdict.overall().answer);
-    const std::string text = options.json
-                                 ? outcome_json(*outcome, verdict, dirty, code)
-                                 : outcome_summary(*outcome, verdict, dirty, options.verbose);
+    const std::string text = options.json ? outcome_json(*outcome, verdict, summary.dirty, code)
+                                          : outcome_summary(*outcome, verdict, summary);
     if (print_text(text) != 0) return 1;
     const Result<void> saved = write_checkpoint(options.checkpoint, outcome->campaign);
     return saved ? code : fail("run", "--checkpoint: " + describe(saved.error()), 1);

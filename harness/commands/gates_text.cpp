@@ -11,7 +11,6 @@
 #include <promtact/base/durations.hpp>
 #include <promtact/base/env.hpp>
 #include <promtact/base/json_writer.hpp>
-#include <promtact/base/shell_word.hpp>
 #include <promtact/base/terminal.hpp>
 #include <promtact/gates/format.hpp>
 #include <promtact/gates/network_summary.hpp>
@@ -47,21 +46,22 @@ Colour colour_of(gates::Verdict verdict) {
     return gates::is_grey(verdict) ? Colour::grey : Colour::red;
 }
 
-// The Makefile passes its own command line, because make takes variables in place of our flags.
-std::string make_command() {
-    return environment_value("PROMTACT_MAKE_COMMAND").value_or("");
-}
-
+// make takes variables in place of our flags.
 std::string as_the_user_types(std::string advice) {
-    if (make_command().empty()) return advice;
+    if (environment_value("PROMTACT_MAKE_COMMAND").value_or("").empty()) return advice;
     constexpr std::pair<std::string_view, std::string_view> spellings[] = {
         {"--bulk-io ", "BULK_IO="},
+        {"--snapshot-size ", "SNAPSHOT_SIZE="},
         {"--directory LOG --snapshot-directory DATA", "DIRECTORY=LOG SNAPSHOT_DIRECTORY=DATA"}};
+    // A whole command at the end of the advice keeps its flags.
+    const std::string command =
+        advice.substr(std::min(advice.size(), advice.find("promtact gates")));
+    advice.resize(advice.size() - command.size());
     for (const auto& [flag, variable] : spellings) {
         for (auto at = advice.find(flag); at != std::string::npos; at = advice.find(flag, at))
             advice.replace(at, flag.size(), variable);
     }
-    return advice;
+    return advice + command;
 }
 
 // A text of several lines, each under the first.
@@ -87,7 +87,6 @@ struct Counts {
     std::size_t errors = 0;
     std::size_t vacuous = 0;
     std::size_t grey = 0;
-    std::string grey_names{};
 };
 
 Counts count(const std::vector<GateRecord>& records) {
@@ -97,8 +96,6 @@ Counts count(const std::vector<GateRecord>& records) {
             ++counts.passed;
         } else if (gates::is_grey(record.verdict)) {
             ++counts.grey;
-            counts.grey_names +=
-                (counts.grey_names.empty() ? ": " : ", ") + record.id + " " + verdict_word(record);
         } else if (record.verdict == gates::Verdict::error) {
             ++counts.errors;
         } else if (record.verdict == gates::Verdict::vacuous) {
@@ -236,6 +233,21 @@ std::string rows_text(const std::vector<gates::Check>& checks, const gates::Diag
     return text;
 }
 
+// Without what the gates' own lines, or the first part of the campaign, have already said.
+gates::HostVerdict news_of(
+    gates::HostVerdict verdict, const gates::RunOutcome& outcome, const SummaryOptions& options) {
+    std::erase_if(verdict.checks, [&](const gates::Check& row) {
+        const bool gate_not_run = row.result == gates::CheckResult::not_run &&
+                                  std::ranges::count(outcome.records, row.id, &GateRecord::id) > 0;
+        return row.id == gates::other_gates_row || gate_not_run ||
+               (options.shown && std::ranges::count(options.shown->checks, row) > 0);
+    });
+    std::erase_if(verdict.diagnoses, [&](const gates::Diagnosis& diagnosis) {
+        return options.shown && std::ranges::count(options.shown->diagnoses, diagnosis) > 0;
+    });
+    return verdict;
+}
+
 std::string checklist_text(const gates::HostVerdict& verdict, bool verbose) {
     const auto rows_under = [&](const gates::Diagnosis* diagnosis) {
         std::vector<gates::Check> rows = verdict.checks;
@@ -262,10 +274,7 @@ std::string checklist_text(const gates::HostVerdict& verdict, bool verbose) {
     std::vector<std::string> not_run;
     for (const gates::Check& check : verdict.checks)
         if (check.result == gates::CheckResult::not_run) not_run.push_back(printable(check.title));
-    if (!verbose && !not_run.empty()) {
-        rest += (rest.empty() ? "\n  " : "  ") + padded("not run", result_width) + joined(not_run) +
-                "\n";
-    }
+    if (!verbose && !not_run.empty()) rest += "\n  Not checked: " + joined(not_run) + "\n";
     return text + (text.empty() || rest.empty() ? "" : "\nOther checks") + rest;
 }
 
@@ -283,44 +292,56 @@ section_text(const std::string& title, const std::vector<gates::NamedFact>& line
     return text;
 }
 
-std::string estimate_text(const gates::RunOutcome& outcome) {
-    for (const GateRecord& record : outcome.records) {
-        const auto largest = std::ranges::find(
-            record.measurements, "estimated_snapshot_max", &gates::Measurement::name);
-        if (largest == record.measurements.end()) continue;
-        const auto* bytes = std::get_if<gates::Scalar>(&largest->value);
-        if (bytes == nullptr) continue;
-        const std::string command = make_command().empty()
-                                        ? "promtact gates run " + record.id + " --directory " +
-                                              shell_word(outcome.directory.string()) +
-                                              outcome.profile.flags()
-                                        : make_command();
-        return section_text(
-            "Snapshots",
-            {{"estimate", "the log keeps up with snapshots of up to about " +
-                              gates::grouped(bytes->value >> 20) + " MiB"},
-             {"because", gates::parameter_of(record, "gradual_load")},
-             {"to measure", command + as_the_user_types(" --bulk-io force")},
-             {"", "(that can stall the other users of the disk for seconds)"}},
-            true);
+std::string measurements_text(const gates::RunOutcome& outcome, bool verbose) {
+    std::string text;
+    const gates::RunOutcome shown = gates::with_standing_measurements(outcome);
+    for (gates::StorageSummary& summary : gates::summarize_storage(shown)) {
+        const bool in_verdict = !verbose && summary.qualification;
+        if (in_verdict && summary.power_loss_safe != true) summary.power_loss.clear();
+        std::vector<gates::NamedFact> lines = summary.lines();
+        if (in_verdict) lines.pop_back(); // whether the disk suits a consensus log
+        for (const GateRecord& record : outcome.records) {
+            const std::string user = gates::parameter_of(record, "gradual_load");
+            if (summary.qualification && !user.empty()) lines.push_back({"may be shared", user});
+        }
+        text += section_text("Storage", lines, verbose);
     }
-    return {};
+    for (const auto& section : gates::summarize_network(shown).sections())
+        text += section_text(section.title, section.lines, verbose);
+    return text;
 }
 
 // The checklist has given the reasons, so this names only the rows that decide.
 std::string last_line(const gates::HostVerdict& verdict) {
     const gates::Fitness answer = verdict.overall().answer;
-    if (answer == gates::Fitness::yes) return verdict.headline();
+    if (!verdict.partial_text().empty()) return verdict.headline();
+    if (answer == gates::Fitness::yes) {
+        const bool warned = verdict.checks.front().result == gates::CheckResult::warning;
+        const std::string skipped = verdict.not_run_text();
+        return std::string("This host is qualified: no check failed") +
+               (warned ? ", but see the warnings above" : "") +
+               (skipped.empty() ? "" : "; " + skipped);
+    }
     std::vector<std::string> titles;
-    for (const gates::Check& row : verdict.checks)
-        if (row.result == verdict.checks.front().result) titles.push_back('"' + row.title + '"');
+    for (const gates::Check& row : verdict.checks) {
+        const std::string title = '"' + row.title + '"';
+        if (row.result == verdict.checks.front().result && std::ranges::count(titles, title) == 0)
+            titles.push_back(title);
+    }
     return "This host is " + gates::answer_text(answer) + ": see " + joined(titles) + " above";
 }
 
 // "0 failed" would seem to contradict "NOT qualified".
-std::string why_not_qualified(const Counts& counts, const gates::HostVerdict& verdict) {
+std::string
+why_not_qualified(const Counts& counts, const gates::HostVerdict& verdict, bool must_qualify) {
     const gates::Fitness answer = verdict.overall().answer;
     if (counts.failed > 0 || answer == gates::Fitness::yes) return {};
+    if (!verdict.partial_text().empty()) {
+        return must_qualify
+                   ? "\n         --require-qualified asks about the whole profile, for which "
+                     "the host is undecided"
+                   : "";
+    }
     return std::string("\n         no gate failed in this run, but at least one of the host's "
                        "checks above ") +
            (answer == gates::Fitness::no ? "failed" : "is undecided") +
@@ -358,31 +379,30 @@ std::string gate_line(const GateRecord& record, std::size_t id_width, bool colou
 }
 
 std::string outcome_summary(
-    const gates::RunOutcome& outcome, const gates::HostVerdict& verdict, bool dirty, bool verbose) {
-    const Counts counts = count(outcome.records);
+    const gates::RunOutcome& outcome, const gates::HostVerdict& verdict,
+    const SummaryOptions& options) {
+    const bool verbose = options.verbose;
     const std::string headline =
         "\n" + printable(verbose ? verdict.headline() : last_line(verdict)) + "\n";
-    std::string text = "\n" + verdict.short_headline() + "\nProfile: " + verdict.profile.text() +
-                       "\n" + checklist_text(verdict, verbose);
-    const gates::RunOutcome shown = gates::with_standing_measurements(outcome);
-    for (gates::StorageSummary& summary : gates::summarize_storage(shown)) {
-        if (!verbose && summary.qualification && !summary.qualification->qualified)
-            summary.reason_in_checklist = true;
-        text += section_text("Storage", summary.lines(), verbose);
+    std::string text = checklist_text(news_of(verdict, outcome, options), verbose);
+    if (!options.shown || verbose) text += measurements_text(outcome, verbose);
+    if (!options.unfinished) {
+        const Counts counts = count(outcome.records);
+        text += "\ngates:   " + std::to_string(counts.passed) + " passed, " +
+                std::to_string(counts.failed) + " failed" +
+                (counts.errors > 0 ? ", " + std::to_string(counts.errors) + " in error" : "") +
+                (counts.vacuous > 0 ? ", " + std::to_string(counts.vacuous) + " vacuous" : "") +
+                (counts.grey > 0 ? ", " + std::to_string(counts.grey) + " not run" : "") +
+                why_not_qualified(counts, verdict, options.must_qualify);
     }
-    text += estimate_text(outcome);
-    for (const auto& section : gates::summarize_network(shown).sections())
-        text += section_text(section.title, section.lines, verbose);
-    text += "\ngates:   " + std::to_string(counts.passed) + " passed, " +
-            std::to_string(counts.failed) + " failed, " +
-            (counts.errors > 0 ? std::to_string(counts.errors) + " in error, " : "") +
-            (counts.vacuous > 0 ? std::to_string(counts.vacuous) + " vacuous, " : "") +
-            std::to_string(counts.grey) + " not run" + counts.grey_names +
-            why_not_qualified(counts, verdict) +
-            "\nresults: " + printable(outcome.campaign.string()) +
-            "\nreport:  " + printable((outcome.campaign / "report.html").string()) + "\n";
+    if (!options.shown) {
+        text += "\nprofile: " + verdict.profile.text() +
+                "\nresults: " + printable(outcome.campaign.string());
+    }
+    text += "\nreport:  " + printable((outcome.campaign / "report.html").string()) + "\n";
+    if (options.shown) return text + headline;
     if (!verbose) text += "         it has every check and measurement; --verbose prints them\n";
-    if (dirty) {
+    if (options.dirty) {
         text += "note: this build does not match a commit, so the results cannot be accepted as "
                 "evidence\n";
     }

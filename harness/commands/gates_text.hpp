@@ -22,11 +22,19 @@ namespace promtact::harness {
 /// of their own unless it passed or the checklist will give them.
 std::string gate_line(const gates::GateRecord& record, std::size_t id_width, bool coloured);
 
-/// The verdict, the storage and network summaries, the counts of gates, where the results are, and
-/// the verdict again as the last line. Unless verbose, only what needs attention and the main
-/// figures.
+/// How to print the summary of a run.
+struct SummaryOptions {
+    bool dirty = false;
+    bool verbose = false;    // otherwise only what needs attention, and the main measurements
+    bool unfinished = false; // a later run will add gates to the campaign, and count them all
+    bool must_qualify = false;
+    std::optional<gates::HostVerdict> shown{}; // by the run that this one continues
+};
+/// The checks, the storage and network summaries, the count of gates, where the results are, and
+/// the verdict as the last line.
 std::string outcome_summary(
-    const gates::RunOutcome& outcome, const gates::HostVerdict& verdict, bool dirty, bool verbose);
+    const gates::RunOutcome& outcome, const gates::HostVerdict& verdict,
+    const SummaryOptions& options);
 std::string outcome_json(
     const gates::RunOutcome& outcome, const gates::HostVerdict& verdict, bool dirty, int exit_code);
 

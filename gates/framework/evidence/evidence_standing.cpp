@@ -41,7 +41,7 @@ bool leaves_snapshot_failure(const GateRecord& newer, const GateRecord& older) {
     if (older.verdict != Verdict::fail || role_of(older.id).kind != GateRole::Kind::snapshot)
         return false;
     if (of_another_layout(newer, recorded_profile(older.parameters))) return true;
-    if (is_estimate(newer) && !is_estimate(older)) return true;
+    if (is_estimate(newer) && !is_light_load(older)) return true;
     const std::vector<Check> checks = recorded_checks(newer.parameters);
     return newer.verdict == Verdict::pass &&
            std::ranges::count(checks, CheckResult::unknown, &Check::result) > 0;

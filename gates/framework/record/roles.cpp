@@ -18,7 +18,7 @@ constexpr GateRole plain{};
 constexpr GateRole table[] = {
     {"writable_volume", Kind::volume, Part::disk},
     {"plug_pull", Kind::power_cut, Part::disk, Presence::expected, Bound::nothing,
-     "Power cut", "no synced block lost",
+     "Plug-pull test", "no synced block lost",
      "run promtact gates plug-pull before the host holds data"},
     {"durable_write_file", Kind::latency, Part::disk, Presence::required, Bound::nothing,
      "Durable writes", "flushed and read back"},

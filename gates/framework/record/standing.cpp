@@ -2,9 +2,11 @@
 // Copyright the Promtact authors
 #include <algorithm>
 #include <map>
+#include <tuple>
 #include <utility>
 
 #include <promtact/base/clock.hpp>
+#include <promtact/base/text.hpp>
 #include <promtact/gates/check.hpp>
 #include <promtact/gates/disk_fingerprint.hpp>
 #include <promtact/gates/disk_verdict.hpp>
@@ -107,7 +109,8 @@ struct Entry {
         : record(&result), place(campaign), checks(recorded_checks(result.parameters)),
           duration_ns(number_of(result, duration_parameter)),
           max_p99_ns(number_of(result, "max_p99_ns")), answers(result_covers(result, asked)),
-          other_layout(of_another_layout(result, asked)) {
+          other_layout(of_another_layout(result, asked)),
+          fits(safe_size_for(result, asked) >= asked.snapshot_bytes) {
         if (role_of(result.id).kind != Kind::latency) return;
         const DiskMeasurement disk = read_disk_measurement(result.measurements, result.samples);
         duration_ns = disk.duration_ns;
@@ -126,7 +129,7 @@ struct Entry {
         if (other_layout) return false;
         if (!is_estimate(*record)) return failed();
         return std::ranges::any_of(checks, [](const Check& row) {
-            return row.result == CheckResult::fail && row.id != "snapshot_stall";
+            return row.result == CheckResult::fail && row.id != snapshot_row;
         });
     }
     [[nodiscard]] bool skips_a_failure_of(const Entry& older) const {
@@ -139,9 +142,33 @@ struct Entry {
     [[nodiscard]] bool covers(const Entry& older) const {
         return answers || result_covers(*record, recorded_profile(older.record->parameters));
     }
+    // A harmless load that ran to its end, whatever size it found.
+    [[nodiscard]] bool has_safe_size() const {
+        return is_estimate(*record) &&
+               find_measurement(record->measurements, safe_size_measurement) != nullptr;
+    }
+    // A harmless load that could not vouch for the size that is asked about.
+    [[nodiscard]] bool falls_short() const {
+        return is_estimate(*record) && !fits && (failed() || has(CheckResult::unknown));
+    }
+    // The failure of a full load says nothing against the size that it found to fit.
+    [[nodiscard]] bool as_heavy_as(const Entry& older) const {
+        return !is_estimate(*record) || is_light_load(*older.record) || older.fits;
+    }
+    // A pass of the full load outweighs a safe size, unless the disk has lost a quarter of its
+    // speed.
+    [[nodiscard]] bool outweighs(const Entry& newer) const {
+        const bool passed = record->verdict == Verdict::pass && !has(CheckResult::unknown);
+        if (!passed || !answers || other_layout || is_light_load(*record)) return false;
+        if (!newer.falls_short() || !newer.has_safe_size() || newer.failed()) return false;
+        const std::uint64_t then = safe_bytes_at(
+            recorded_scalar(*record, "write_bandwidth"),
+            recorded_profile(newer.record->parameters));
+        return then > 0 && recorded_scalar(*newer.record, "estimated_snapshot_max") >= then / 4 * 3;
+    }
     [[nodiscard]] bool clears(const Entry& older) const {
         PROMTACT_ASSERT(older.failed());
-        if (failed() || other_layout || is_estimate(*record) || !covers(older)) return false;
+        if (failed() || other_layout || !as_heavy_as(older) || !covers(older)) return false;
         if (role_of(record->id).kind == Kind::latency) {
             const bool relaxed = max_p99_ns == 0 || max_p99_ns > older.max_p99_ns;
             if (older.fast != false && older.max_p99_ns > 0 && relaxed) return true;
@@ -150,14 +177,16 @@ struct Entry {
         }
         const bool smaller = older.record->sample == "full" && record->sample != "full";
         return record->verdict == Verdict::pass && duration_ns >= older.duration_ns && !smaller &&
-               !has(CheckResult::unknown) && !skips_a_failure_of(older);
+               (!has(CheckResult::unknown) || has_safe_size()) && !skips_a_failure_of(older);
     }
     [[nodiscard]] bool replaces(const Entry& older) const {
         if (older.binds()) return clears(older);
-        if (older.other_layout || !older.failed()) return true;
-        // A failed estimate yields to any run that answers the same question.
-        return failed() ||
-               (record->verdict == Verdict::pass && !has(CheckResult::unknown) && covers(older));
+        if (older.other_layout || !older.falls_short()) return true;
+        if (falls_short() && (has_safe_size() || !older.failed())) return true;
+        // A run that skips the check must not qualify a disk that was found to be slow.
+        const bool passed =
+            record->verdict == Verdict::pass && (fits || !has(CheckResult::unknown));
+        return failed() || (passed && covers(older));
     }
 
     const GateRecord* record;
@@ -167,19 +196,34 @@ struct Entry {
     std::uint64_t max_p99_ns;
     bool answers; // its profile is at least as strict as the one that is asked about
     bool other_layout;
+    bool fits; // it found the snapshots that are asked about to be safe
     std::optional<bool> fast{};
     bool borrowed = false; // of the same disk, but from another setup or machine
 };
 
+// The results of one gate.
+struct History {
+    void drop_if(const auto& superseded) {
+        for (const Entry& old : kept)
+            if (old.binds() && superseded(old)) cleared = old;
+        std::erase_if(kept, superseded);
+    }
+
+    std::vector<Entry> kept{};      // those that still count, oldest first
+    std::optional<Entry> cleared{}; // the last failure that no longer does
+};
+
 // Of peer_network every run is kept, because standing_paths() decides path by path.
-void add_newest(std::vector<Entry>& kept, Entry newest) {
+void add_newest(History& history, Entry newest) {
+    std::vector<Entry>& kept = history.kept;
     const GateRecord& record = *newest.record;
     const bool decided = record.verdict == Verdict::pass || record.verdict == Verdict::fail;
     const Kind kind = role_of(record.id).kind;
     if (kind == Kind::power_cut && !decided) return; // it saw no power cut
     if (newest.other_layout && !std::ranges::all_of(kept, &Entry::other_layout)) return;
+    if (kept.size() == 1 && kept.back().outweighs(newest)) return;
     if (kind != Kind::paths) {
-        std::erase_if(kept, [&](const Entry& old) { return newest.replaces(old); });
+        history.drop_if([&](const Entry& old) { return newest.replaces(old); });
     } else if (is_grey(record.verdict) && newest.place != nullptr) {
         return; // it had no peer
     }
@@ -188,28 +232,33 @@ void add_newest(std::vector<Entry>& kept, Entry newest) {
 
 // A disk keeps its failures under a new kernel, filesystem or machine, but no pass, which also
 // depends on those. A failure that was blamed on the host stays with that host.
-void add_borrowed(std::vector<Entry>& kept, Entry newest, bool same_machine) {
-    std::erase_if(kept, [&](const Entry& old) { return old.borrowed && newest.clears(old); });
+void add_borrowed(History& history, Entry newest, bool same_machine) {
+    history.drop_if([&](const Entry& old) { return old.borrowed && newest.clears(old); });
     const std::vector<Diagnosis> causes = recorded_diagnoses(newest.record->parameters);
     const auto main = std::ranges::max_element(causes, {}, &Diagnosis::share_ppm);
     const bool by_the_host = main != causes.end() && clears_the_disk(main->cause);
     if (!newest.binds() || (by_the_host && !same_machine)) return;
     newest.borrowed = true;
-    add_newest(kept, std::move(newest));
+    add_newest(history, std::move(newest));
 }
 
-std::vector<Entry> entries_of(const RunOutcome& outcome, std::string_view gate) {
-    std::vector<Entry> kept;
+History history_of(const RunOutcome& outcome, std::string_view gate) {
+    History history;
     for (const DiskResult& result : outcome.earlier) {
-        if (result.gate == gate && result.record)
-            add_newest(kept, {*result.record, &result.campaign, outcome.profile});
+        if (result.gate != gate || !result.record) continue;
+        Entry entry(*result.record, &result.campaign, outcome.profile);
+        if (result.cleared) {
+            history.cleared = std::move(entry);
+        } else {
+            add_newest(history, std::move(entry));
+        }
     }
-    if (role_of(gate).kind == Kind::volume && !outcome.records.empty()) kept.clear();
+    if (role_of(gate).kind == Kind::volume && !outcome.records.empty()) history = {};
     for (const GateRecord& record : outcome.records) {
         if (record.id == gate && parameter_of(record, shown_parameter).empty())
-            add_newest(kept, {record, nullptr, outcome.profile});
+            add_newest(history, {record, nullptr, outcome.profile});
     }
-    return kept;
+    return history;
 }
 
 std::int64_t start_s(const Entry& entry) {
@@ -274,7 +323,7 @@ std::string other_machine(const Origin& origin, const PastRun& run, const GateRe
 }
 
 std::vector<DiskResult> results_for(const Subject& subject, std::span<const PastRun> runs) {
-    std::map<std::string, std::vector<standing_rules::Entry>> kept;
+    std::map<std::string, standing_rules::History> kept;
     std::map<std::string, std::string> misfits;
     for (const GateRole& role : gate_roles()) {
         if (role.presence == GateRole::Presence::required || role.kind == GateRole::Kind::power_cut)
@@ -311,9 +360,12 @@ std::vector<DiskResult> results_for(const Subject& subject, std::span<const Past
     }
     std::vector<DiskResult> results;
     for (const auto& [gate, why] : misfits)
-        if (kept[gate].empty()) results.push_back({.gate = gate, .why_none = why});
-    for (const auto& [gate, entries] : kept) {
-        for (const standing_rules::Entry& entry : entries)
+        if (kept[gate].kept.empty()) results.push_back({.gate = gate, .why_none = why});
+    for (const auto& [gate, history] : kept) {
+        if (const auto& old = history.cleared)
+            results.push_back(
+                {.gate = gate, .record = *old->record, .campaign = *old->place, .cleared = true});
+        for (const standing_rules::Entry& entry : history.kept)
             results.push_back({gate, *entry.record, *entry.place});
     }
     return results;
@@ -321,28 +373,50 @@ std::vector<DiskResult> results_for(const Subject& subject, std::span<const Past
 
 Standing standing_result(const RunOutcome& outcome, const std::string& gate) {
     using standing_rules::Entry;
-    const std::vector<Entry> kept = standing_rules::entries_of(outcome, gate);
+    const std::vector<Entry> kept = standing_rules::history_of(outcome, gate).kept;
     if (kept.empty()) {
         const auto found = std::ranges::find(outcome.earlier, gate, &DiskResult::gate);
-        const bool known = found != outcome.earlier.end();
+        const bool known = found != outcome.earlier.end() && !found->cleared;
         return {{.gate = gate, .why_none = known ? found->why_none : gate + " was not run"}};
     }
     const bool overruled =
         kept.size() > 1 && !kept.back().binds() && role_of(gate).kind != GateRole::Kind::paths;
-    const auto weight = [](const Entry& one) { return std::pair(one.binds(), one.duration_ns); };
+    const auto weight = [](const Entry& one) {
+        return std::tuple(one.binds(), one.failed(), one.duration_ns);
+    };
     const Entry& chosen =
         overruled ? *std::ranges::max_element(kept.rbegin() + 1, kept.rend(), {}, weight)
                   : kept.back();
-    PROMTACT_ASSERT(!overruled || chosen.failed());
+    PROMTACT_ASSERT(!overruled || chosen.failed() || chosen.falls_short());
     const bool earlier = chosen.place != nullptr;
     Standing standing{{gate, *chosen.record, earlier ? *chosen.place : outcome.campaign}, earlier};
     if (overruled) standing.weaker = *kept.back().record;
     return standing;
 }
 
+std::optional<GateRecord> cleared_failure(const RunOutcome& outcome, const std::string& gate) {
+    const standing_rules::History history = standing_rules::history_of(outcome, gate);
+    if (history.cleared) return *history.cleared->record;
+    if (role_of(gate).kind != GateRole::Kind::paths) return std::nullopt;
+    for (std::size_t i = history.kept.size(); i-- > 0;) {
+        std::vector<std::string> reasons;
+        for (const PeerSummary& peer : recorded_peers(*history.kept[i].record)) {
+            if (peer.verdict == Verdict::fail &&
+                standing_rules::path_cleared(history.kept, i, peer))
+                reasons.push_back(peer.address + ": " + peer.reason);
+        }
+        if (reasons.empty()) continue;
+        GateRecord record = *history.kept[i].record;
+        record.reason = strings::joined(reasons, "; ");
+        return record;
+    }
+    return std::nullopt;
+}
+
 std::vector<PeerSummary> standing_paths(const RunOutcome& outcome) {
     namespace rules = standing_rules;
-    const std::vector<rules::Entry> runs = rules::entries_of(outcome, gate_for(rules::Kind::paths));
+    const std::vector<rules::Entry> runs =
+        rules::history_of(outcome, gate_for(rules::Kind::paths)).kept;
     if (runs.empty()) return {};
     std::vector<PeerSummary> paths = recorded_peers(*runs.back().record);
     for (std::size_t i = runs.size() - 1; i-- > 0;) {

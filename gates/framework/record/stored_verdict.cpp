@@ -172,6 +172,8 @@ void write_assessment(JsonWriter& json, const Assessment& assessment) {
 
 void write_checks(JsonWriter& json, const HostVerdict& verdict) {
     stored_verdict::write_profile(json, verdict.profile);
+    if (verdict.safe_snapshot_bytes > 0)
+        json.field("safe_snapshot_bytes", verdict.safe_snapshot_bytes);
     stored_verdict::write_diagnoses(json, verdict.diagnoses);
     json.strings("warnings", verdict.warnings);
     json.array("checks");
@@ -244,6 +246,7 @@ Result<StoredVerdict> stored_verdict_from_json(std::string_view text, std::strin
         }
     }
     verdict.profile = stored_verdict::read_profile(reader.optional_object("profile"), problems);
+    verdict.safe_snapshot_bytes = reader.optional_u64("safe_snapshot_bytes").value_or(0);
     verdict.diagnoses =
         stored_verdict::read_diagnoses(reader.optional_array("diagnoses"), problems);
     stored_verdict::read_checks(reader, verdict, problems);

@@ -3,6 +3,7 @@
 //
 // The rows of a host's verdict: their order, their age and their count.
 #include <algorithm>
+#include <set>
 
 #include <promtact/base/clock.hpp>
 #include <promtact/base/counted.hpp>
@@ -19,8 +20,56 @@ namespace {
 constexpr std::int64_t day_s = std::int64_t{24} * 60 * 60;
 constexpr std::uint64_t fresh_days_max = 30;
 
+std::int64_t started_s(const GateRecord& record) {
+    return parse_utc(record.run.started_at).value_or(0);
+}
+
+Check cleared_row(const GateRecord& failure, const Profile& asked) {
+    const GateRole& role = role_of(failure.id);
+    std::string reason = role.kind == GateRole::Kind::latency
+                             ? latency_finding(failure, asked).reason
+                             : failure.reason;
+    const Profile then = recorded_profile(failure.parameters);
+    if (then != asked && role.bound != GateRole::Bound::nothing) reason += ", for " + then.text();
+    return {
+        .id = failure.id + "_failed_earlier",
+        .title = "Earlier run of " + failure.id,
+        .value = "failed on " + failure.run.started_at.substr(0, 10),
+        .limit = "no failure in 30 days",
+        .result = CheckResult::warning,
+        .remedy =
+            "a later run passed; unless you removed the cause, measure again to see if it returns",
+        .detail = std::move(reason)};
+}
+
 } // namespace
 } // namespace checklist
+
+std::vector<Check>
+cleared_failure_rows(const RunOutcome& outcome, const HostFindings& findings, std::int64_t now_s) {
+    std::set<std::string> gates;
+    for (const GateRecord& record : outcome.records)
+        now_s = std::max(now_s, checklist::started_s(record));
+    for (const DiskResult& result : outcome.earlier) {
+        if (!result.record) continue;
+        now_s = std::max(now_s, checklist::started_s(*result.record));
+        const GateRole::Kind kind = role_of(result.gate).kind;
+        if (kind != GateRole::Kind::own_logic && kind != GateRole::Kind::power_cut)
+            gates.insert(result.gate);
+    }
+    for (const Finding& finding : findings.all)
+        if (finding.worst() == CheckResult::fail)
+            gates.erase(finding.source.gate); // it fails again
+    const std::int64_t oldest_s =
+        now_s - checklist::day_s * std::int64_t{checklist::fresh_days_max};
+    std::vector<Check> rows;
+    for (const std::string& gate : gates) {
+        const std::optional<GateRecord> failure = cleared_failure(outcome, gate);
+        if (failure && checklist::started_s(*failure) >= oldest_s)
+            rows.push_back(checklist::cleared_row(*failure, outcome.profile));
+    }
+    return rows;
+}
 
 void HostVerdict::add(Check check) {
     if (check.result == CheckResult::warning) warnings.push_back(check.title + ": " + check.value);
@@ -72,7 +121,19 @@ std::string HostVerdict::not_run_text() const {
     return titles.empty() ? "" : "not run: " + strings::joined(titles);
 }
 
+std::string HostVerdict::partial_text() const {
+    const auto open = [](const Check& row) {
+        return row.result >= (row.id == snapshot_row ? CheckResult::fail : CheckResult::unknown);
+    };
+    if (safe_snapshot_bytes == 0 || disk.answer != Fitness::unknown ||
+        network.answer >= Fitness::unknown || std::ranges::any_of(checks, open))
+        return {};
+    return "qualified for snapshots of up to " + grouped(safe_snapshot_bytes >> 20) + " MiB; " +
+           grouped(profile.snapshot_bytes >> 20) + " MiB was not measured";
+}
+
 std::string HostVerdict::short_headline() const {
+    if (!partial_text().empty()) return headline();
     const auto count = [&](CheckResult result) {
         return static_cast<std::size_t>(std::ranges::count(checks, result, &Check::result));
     };

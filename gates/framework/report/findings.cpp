@@ -93,6 +93,9 @@ void add_recorded_rows(Finding& finding, const Profile& profile) {
     // Release 0.4.0 recorded a check that it skipped on a busy disk as not run.
     if (rows.back().id == "disk_in_use" && rows.front().result == CheckResult::not_run)
         rows.front().result = CheckResult::unknown;
+    if (rows.front().result == CheckResult::unknown && rows.front().id == snapshot_row &&
+        safe_size_for(record, profile) >= profile.snapshot_bytes)
+        rows.front().result = CheckResult::pass;
     if (record.verdict != Verdict::pass || result_covers(record, profile)) return;
     rows.push_back(
         {record.id + "_profile", std::string(finding.role.title), "another profile", "this profile",
@@ -274,9 +277,9 @@ void date_earlier_failures(Finding& finding, const Profile& profile) {
         if (then != profile && finding.role.bound != GateRole::Bound::nothing)
             row.detail += " for " + then.text();
         if (kind != Kind::volume) row.remedy += "; then repeat " + how_to_clear(record, profile);
-        const bool estimated = is_estimate(record) && row.id == "snapshot_stall";
-        if (!estimated && finding.source.weaker && is_estimate(*finding.source.weaker))
-            row.detail += "; an estimate cannot clear that, so add --bulk-io force at a quiet time";
+        if (!is_light_load(record) && finding.source.weaker && is_estimate(*finding.source.weaker))
+            row.detail +=
+                "; a lighter load cannot clear that, so add --bulk-io force at a quiet time";
     }
 }
 

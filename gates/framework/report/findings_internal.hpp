@@ -39,6 +39,11 @@ struct HostFindings {
 
 HostFindings collect_findings(const RunOutcome& outcome, const StorageStack& stack);
 
+/// A warning for each gate whose failure was cleared, until that is 30 days old. It is now `now_s`,
+/// or the time of the newest result if that is later.
+std::vector<Check>
+cleared_failure_rows(const RunOutcome& outcome, const HostFindings& findings, std::int64_t now_s);
+
 /// Gives each row at most one cause, whose remedy replaces its own. Changes no result.
 std::vector<Diagnosis> diagnose_rows(std::span<Finding> findings, const Profile& profile);
 

@@ -81,11 +81,11 @@ void add_rows(const HostFindings& findings, HostVerdict& verdict) {
     }
     if (passed == 0) return;
     verdict.add(
-        {"other_gates", "Other gates", grouped(passed) + " passed", "none fails",
+        {other_gates_row, "Other gates", grouped(passed) + " passed", "none fails",
          CheckResult::pass});
 }
 
-HostVerdict decide(const RunOutcome& outcome, const HostFindings& findings) {
+HostVerdict decide(const RunOutcome& outcome, const HostFindings& findings, std::int64_t now_s) {
     const StorageFacts& storage = outcome.facts.storage;
     HostVerdict verdict{
         .kernel = outcome.facts.kernel.release,
@@ -109,6 +109,13 @@ HostVerdict decide(const RunOutcome& outcome, const HostFindings& findings) {
         }
     }
     add_rows(findings, verdict);
+    for (Check& row : cleared_failure_rows(outcome, findings, now_s))
+        verdict.add(std::move(row));
+    const auto& snapshots = findings.of(Kind::snapshot).source.record;
+    if (snapshots && !of_another_layout(*snapshots, outcome.profile)) {
+        const std::uint64_t bytes = safe_size_for(*snapshots, outcome.profile);
+        if (bytes < outcome.profile.snapshot_bytes) verdict.safe_snapshot_bytes = bytes;
+    }
     PROMTACT_ASSERT(verdict.overall().answer == assess({.rows = verdict.checks}).answer);
     return verdict;
 }
@@ -133,7 +140,8 @@ Assessment assess_disk(const HostFindings& findings) {
     if (disk.answer != Fitness::yes) return disk;
     disk.reason = findings.of(GateRole::Kind::latency).reason;
     const auto& snapshots = findings.of(GateRole::Kind::snapshot).source.record;
-    if (snapshots && is_estimate(*snapshots)) disk.reason += "; the snapshot check is an estimate";
+    if (snapshots && is_estimate(*snapshots))
+        disk.reason += "; the snapshot check used a harmless load";
     if (!findings.of(GateRole::Kind::power_cut).source.record)
         disk.reason += "; power-loss safety is untested";
     return disk;
@@ -210,6 +218,8 @@ Assessment HostVerdict::overall() const {
     }
     Assessment worst = verdict_rules::worst_of(parts);
     PROMTACT_ASSERT(worst.answer != Fitness::untested);
+    if (const std::string partly = partial_text(); !partly.empty())
+        worst.reason = "it is " + partly;
     if (profile != Profile{}) worst.reason += "; judged for " + profile.text();
     const auto explained = std::ranges::find_if(checks, [&](const Check& row) {
         return row.result == CheckResult::fail && diagnosis_of(row) != nullptr;
@@ -225,20 +235,21 @@ Assessment HostVerdict::overall() const {
 }
 
 std::string HostVerdict::headline() const {
+    if (const std::string partly = partial_text(); !partly.empty()) return "This host is " + partly;
     const Assessment all = overall();
     return "This host is " + answer_text(all.answer) + ": " + all.reason;
 }
 
 HostVerdict host_verdict(const RunOutcome& outcome) {
     const HostFindings findings = collect_findings(outcome, inspect_storage(outcome.directory));
-    HostVerdict verdict = verdict_rules::decide(outcome, findings);
+    HostVerdict verdict = verdict_rules::decide(outcome, findings, unix_seconds_now());
     verdict.disk.reason = disk_qualification(findings, outcome).reason;
     if (findings.of(GateRole::Kind::latency).source.earlier) verdict.add_age(unix_seconds_now());
     return verdict;
 }
 
-HostVerdict recorded_host_verdict(const RunOutcome& outcome) {
-    return verdict_rules::decide(outcome, collect_findings(outcome, {}));
+HostVerdict recorded_host_verdict(const RunOutcome& outcome, std::int64_t now_s) {
+    return verdict_rules::decide(outcome, collect_findings(outcome, {}), now_s);
 }
 
 } // namespace promtact::gates

@@ -209,6 +209,21 @@ TEST(HostVerdict, TheReportIsNotGreenWithAFailedNetwork) {
         HasSubstr("verdict bad\">This host is NOT qualified: 1 check failed, "));
 }
 
+TEST(HostVerdict, TheReportOpensWithARowForEachGateByArea) {
+    RunOutcome run = run_with(20 * ms, {ended("bpf_load"), ended("uring_probe")});
+    for (GateRecord& record : run.records)
+        record.tier = record.id == "bpf_load"      ? "network"
+                      : record.id == "uring_probe" ? "kernel"
+                                                   : "storage";
+    const std::string page = html_report(run);
+    EXPECT_THAT(
+        page,
+        ::testing::ContainsRegex("io_uring</h3>.*pass</b><code>uring_probe.*Storage</h3>.*fail</"
+                                 "b><code>durable_write_file.*"
+                                 "namespaces</h3>.*pass</b><code>bpf_load.*Checks of the host"));
+    EXPECT_EQ(page.find("Other gates"), std::string::npos);
+}
+
 TEST(HostVerdict, TheReportOfANetworkRunShowsTheEarlierDiskAndItsReasonOnce) {
     const std::string page = html_report(
         {.records = {network_with({{"<a>"}})},

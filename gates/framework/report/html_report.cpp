@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
+#include <algorithm>
+
 #include <promtact/base/markup.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/gates/format.hpp>
@@ -9,6 +11,7 @@
 #include <promtact/gates/standing.hpp>
 #include <promtact/gates/svg_chart.hpp>
 
+#include "findings_internal.hpp"
 #include "latency_plot_internal.hpp"
 
 namespace promtact::gates {
@@ -20,9 +23,11 @@ constexpr std::string_view gate_report_css = R"(table { width: 100%; margin: 8px
 th { width: 25%; font-weight: 500; color: #566070 }
 th, td, summary { overflow-wrap: anywhere }
 details { border-top: 1px solid #e2e5ea }
-summary { padding: 6px 0 }
-summary b { display: inline-block; width: 120px }
-summary code { display: inline-block; width: 192px }
+summary { display: grid; grid-template-columns: 110px 180px 1fr; padding: 4px 0; cursor: pointer }
+summary .note { display: block }
+summary code::before { content: "▸ " }
+details[open] summary code::before { content: "▾ " }
+h3 { margin: 14px 0 4px }
 .verdict { font-size: 18px }
 .diagnosis { border-left: 4px solid #b35900; background: #fdf8f1; padding: 1px 16px;
              margin: 16px 0; overflow-wrap: anywhere }
@@ -33,6 +38,8 @@ summary code { display: inline-block; width: 192px }
 .checks td:first-child { font-weight: 600; white-space: nowrap }
 .checks td:last-child { width: 38%; overflow-wrap: anywhere }
 @media (max-width: 700px) {
+  summary { grid-template-columns: 110px 1fr }
+  summary > span { grid-column: 1 / 3 }
   .checks tr { display: grid; grid-template-columns: 72px 1fr 1fr 1fr;
                border-bottom: 1px solid #e2e5ea }
   .checks th, .checks td { border: 0; padding-right: 8px; min-width: 0 }
@@ -64,7 +71,7 @@ std::string checklist_table(const HostVerdict& verdict, const Diagnosis* diagnos
         html += element("th", head);
     html += "</tr>\n";
     for (const Check& check : verdict.checks) {
-        if (verdict.diagnosis_of(check) != diagnosis) continue;
+        if (verdict.diagnosis_of(check) != diagnosis || check.id == other_gates_row) continue;
         html += "<tr>" + element("td", to_string(check.result), check_style(check.result)) +
                 element("td", check.title) + element("td", check.value) +
                 element("td", check.limit) + "<td>";
@@ -102,9 +109,20 @@ std::string storage_section(const StorageSummary& summary) {
     return html + markup::figure(cdf_svg(curves, "Cumulative distribution", "ns"));
 }
 
-std::string gate_section(const GateRecord& record) {
+// A slow disk works correctly, so its gate passes. The row must not hide the check that failed.
+std::string gate_result(const GateRecord& record, const HostFindings& findings) {
+    if (record.verdict != Verdict::pass)
+        return element("b", to_string(record.verdict), is_grey(record.verdict) ? "grey" : "bad");
+    for (const Finding& finding : findings.all) {
+        if (finding.source.gate != record.id || finding.worst() < CheckResult::warning) continue;
+        return element("b", to_string(finding.worst()), check_style(finding.worst()));
+    }
+    return element("b", "pass", "good");
+}
+
+std::string gate_section(const GateRecord& record, const HostFindings& findings) {
     std::vector<NamedFact> rows{
-        {"reason", record.reason},
+        {"the gate's own verdict", std::string(to_string(record.verdict))},
         {"remedy", remedy_is_in_checklist(record) ? "" : record.remedy},
         {"a pass shows", record.establishes},
         {"it does not show", record.does_not_establish},
@@ -118,12 +136,33 @@ std::string gate_section(const GateRecord& record) {
         rows.push_back({measurement.name, measurement_text(measurement)});
     for (const std::string& note : record.notes)
         rows.push_back({"note", note});
-    const bool bad = exit_code(record.verdict) == 1;
-    const std::string style = bad ? "bad" : is_grey(record.verdict) ? "grey" : "good";
-    return std::string(bad ? "<details open>" : "<details>") + "<summary>" +
-           element("b", to_string(record.verdict), style) + element("code", record.id) +
-           markup::escaped(record.verdict == Verdict::pass ? record.summary : record.reason) +
-           "</summary>\n" + table_of(rows) + "</details>\n";
+    const std::string& found = record.verdict == Verdict::pass ? record.summary : record.reason;
+    return "<details><summary>" + gate_result(record, findings) + element("code", record.id) +
+           "<span>" + markup::escaped(record.title) + element("span", found, "note") +
+           "</span></summary>\n" + table_of(rows) + "</details>\n";
+}
+
+std::string gates_by_area(const RunOutcome& outcome) {
+    constexpr std::pair<Tier, const char*> areas[] = {
+        {Tier::kernel, "Kernel and io_uring"},
+        {Tier::storage, "Storage"},
+        {Tier::network, "Network, XDP/TC and namespaces"},
+        {Tier::protocol, "Simulator and Raft"},
+        {Tier::model, "TLA+ model"}};
+    const HostFindings findings = collect_findings(outcome, inspect_storage(outcome.directory));
+    const auto area_of = [&](const GateRecord& record) -> std::string_view {
+        for (const auto& [tier, title] : areas)
+            if (record.tier == to_string(tier)) return title;
+        return areas[0].second;
+    };
+    std::string html = element("h2", "Gates");
+    for (const auto& area : areas) {
+        std::string rows;
+        for (const GateRecord& record : outcome.records)
+            if (area_of(record) == area.second) rows += gate_section(record, findings);
+        if (!rows.empty()) html += element("h3", area.second) + rows;
+    }
+    return html;
 }
 
 std::string host_section(const RunOutcome& outcome) {
@@ -153,6 +192,7 @@ std::string html_report(const RunOutcome& outcome) {
         : answer == Fitness::no ? "verdict bad"
                                 : "verdict undecided");
     html += element("p", "Profile: " + verdict.profile.text(), "note");
+    html += gates_by_area(outcome) + element("h2", "Checks of the host");
     for (const Diagnosis& diagnosis : verdict.diagnoses)
         html += diagnosis_section(verdict, diagnosis);
     html += checklist_table(verdict, nullptr);
@@ -162,9 +202,6 @@ std::string html_report(const RunOutcome& outcome) {
         html += storage_section(summary);
     for (const auto& section : summarize_network(shown).sections())
         html += element("h2", section.title) + table_of(section.lines);
-    html += element("h2", "Gates");
-    for (const GateRecord& record : outcome.records)
-        html += gate_section(record);
     return markup::page(
         "Gate report: " + outcome.host, gate_report_css, html + host_section(outcome));
 }

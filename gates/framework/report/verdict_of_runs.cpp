@@ -104,8 +104,8 @@ HostVerdict verdict_on_snapshot_disk(
     return verdict;
 }
 
-HostVerdict
-verdict_on_disk_of(const PastRun& newest, std::span<const PastRun> runs, Profile profile) {
+HostVerdict verdict_on_disk_of(
+    const PastRun& newest, std::span<const PastRun> runs, Profile profile, std::int64_t now_s) {
     profile.snapshot_filesystem = snapshot_filesystem_of(newest, runs);
     const Campaign& campaign = *newest.campaign;
     const Subject subject{
@@ -114,7 +114,8 @@ verdict_on_disk_of(const PastRun& newest, std::span<const PastRun> runs, Profile
         {.facts = campaign.facts,
          .directory = "DIR",
          .earlier = results_for(subject, runs),
-         .profile = profile});
+         .profile = profile},
+        now_s);
     const Result<StoredVerdict> stored = stored_verdict_from_json(campaign.stored_verdict, "");
     // An earlier release may have taken what it did not measure from another machine.
     const bool complete = stored && !subject.origin.machine.empty() &&
@@ -149,10 +150,11 @@ HostVerdict verdict_of_runs(std::span<const PastRun> runs) {
     return verdict_of_runs_for({}, runs);
 }
 
-HostVerdict verdict_of_runs_for(const Profile& profile, std::span<const PastRun> runs) {
+HostVerdict
+verdict_of_runs_for(const Profile& profile, std::span<const PastRun> runs, std::int64_t now_s) {
     PROMTACT_ASSERT(!runs.empty());
     const std::vector<const PastRun*> disks = past_runs::newest_of_each_disk(runs);
-    HostVerdict verdict = past_runs::verdict_on_disk_of(*disks.front(), runs, profile);
+    HostVerdict verdict = past_runs::verdict_on_disk_of(*disks.front(), runs, profile, now_s);
     verdict.kernel = runs.back().campaign->facts.kernel.release;
     bool shared = false;
     for (const PastRun* run : std::span(disks).subspan(1)) {
@@ -164,7 +166,7 @@ HostVerdict verdict_of_runs_for(const Profile& profile, std::span<const PastRun>
             !twin && !snapshots.empty() && origin_of(*run->campaign).filesystem == snapshots;
         const HostVerdict other = without_log
                                       ? past_runs::verdict_on_snapshot_disk(*run, runs, profile)
-                                      : past_runs::verdict_on_disk_of(*run, runs, profile);
+                                      : past_runs::verdict_on_disk_of(*run, runs, profile, now_s);
         Assessment fitness = twin ? other.overall() : past_runs::assess_other_disk(other, verdict);
         if (fitness.answer == Fitness::yes) continue;
         const std::string id = twin ? "other_machine" : "other_disk";

@@ -5,6 +5,7 @@
 A busy machine only adds latency, so these tests assert harm and never its absence.
 """
 import json
+import re
 import shutil
 import signal
 import subprocess
@@ -37,6 +38,7 @@ class Modelled(unittest.TestCase):
         record = json.loads(file.read_text())
         self.rows = record["parameters"]
         self.values = {one["name"]: one.get("value") for one in record["measurements"]}
+        self.slowest = max(one.get("max", 0) for one in [{}, *record["measurements"]])
 
     def expect(self, result, *checks):
         for check in checks:
@@ -77,7 +79,7 @@ class Disks(Modelled):
 
 
 class Shared(Modelled):
-    # The first file is too much for this timeout, so a gradual load ends at once.
+    # A few MiB are too much for this timeout, so a stream ends early.
     SLOW, STRICT = Disk(size_mib=200, mb_per_s=50), ("--election-timeout", "100ms")
 
     def neighbour(self, code, *prefix):
@@ -92,7 +94,9 @@ class Shared(Modelled):
     def expect_stopped(self, why, flags=STRICT):
         self.gate("disk_at_work", *flags)
         self.assertRegex(self.rows["gradual_load"], why)
-        self.expect("fail", "snapshot_stall")
+        # Only a sync that really took 90 % of the timeout may fail the disk.
+        stalled = self.slowest >= self.rows["profile_election_timeout_ns"] * 9 // 10
+        self.expect("fail" if stalled else "unknown", "snapshot_stall")
 
 
 class Neighbours(Shared):
@@ -123,7 +127,7 @@ class Neighbours(Shared):
                         "unshare", "-m", "sh", "-c", 'mount --bind . /mnt && exec "$@"', "sh")
         self.machine.data /= "lost+found"
         self.expect_stopped(r"pid \d+. has db open for writing")
-        self.assertLessEqual(self.values["bytes_written"], 16 << 20)
+        self.assertLessEqual(self.values["bytes_written"], 32 << 20)
 
     def test_a_resting_database_of_another_user(self):
         self.build(self.SLOW, root=False)
@@ -154,19 +158,42 @@ class Neighbours(Shared):
         self.assertEqual(self.answer["exit_code"], 0)
 
 
-class Estimates(Shared):
-    def test_the_advice_for_a_slow_volume_is_worded_for_make_and_can_be_followed(self):
+class SafeSizes(Shared):
+    def make_gates(self, *flags):
+        machine = self.machine
+        done = subprocess.run([machine.promtact, "gates", "run", "disk_at_work", "--dir",
+                               machine.data, "--out", "out", *flags], cwd=machine.scratch,
+                              text=True, stdout=subprocess.PIPE,
+                              env={"PROMTACT_MAKE_COMMAND": "make gates"})
+        self.assertEqual(done.returncode, 0, done.stdout)
+        return done.stdout
+
+    def test_a_token_bucket_neither_passes_nor_fails_and_the_advice_is_worded_for_make(self):
+        self.build(Disk(size_mib=200, mb_per_s=150, burst_us=600_000))
+        self.machine.hold_a_file()
+        text = self.make_gates()
+        self.assertRegex(text, r"UNKNOWN +Log sync.*\n.*\n.*BULK_IO=force")
+        self.assertNotRegex(text, "--bulk-io|--snapshot-|NOT qualified")
+        for size in re.findall(r"SNAPSHOT_SIZE=(\d+)MiB", text):
+            self.assertLess(int(size) << 20, 150e6 * 0.9)
+        for once in ("meta.db", "This host is", " passed", "Plug-pull"):
+            self.assertEqual(text.count(once), 1, text)
+
+    def test_a_filesystem_without_direct_io_is_streamed_too(self):
+        self.build(Disk(size_mib=200, mb_per_s=100))
+        run("umount", self.machine.data)
+        run("mount", "-o", "loop,data=journal,noinit_itable", self.machine.scratch / "fuse/disk",
+            self.machine.data)
+        self.machine.hold_a_file()
+        self.gate("disk_at_work", "--snapshot-size", "16MiB", "--election-timeout", "10s")
+        self.assertIn("estimated_snapshot_max", self.values)
+        self.assertLess(self.values["write_bandwidth"], 105e6)
+
+    def test_snapshots_go_to_their_own_disk(self):
         # The limit of 9 s for the log's own disk leaves room for a busy machine.
         self.build(self.SLOW, log_disk=self.SLOW)
         machine = self.machine
         machine.hold_a_file()
-        done = subprocess.run([machine.promtact, "gates", "run", "disk_at_work", "--dir",
-                               machine.data, "--out", "out"], cwd=machine.scratch, text=True,
-                              stdout=subprocess.PIPE, env={"PROMTACT_MAKE_COMMAND": "make gates"})
-        self.assertRegex(done.stdout, r"(?s)NOT qualified.*FAIL +Log sync.*[(]estimate[)].*"
-                                      r"make gates BULK_IO=force")
-        self.assertNotRegex(done.stdout, "--bulk-io|--snapshot-directory")
-        self.assertEqual(done.stdout.count("meta.db"), 1)
 
         def written():
             name = Path(run("findmnt", "-no", "SOURCE", machine.data).strip()).name
@@ -269,7 +296,7 @@ class QuietEtcd(Shared):
         self.expect_stopped("etcd", flags=())
         self.assertTrue(follower.put(1))
         self.assertEqual(follower.status()["raftTerm"], term)
-        self.assertIn("--bulk-io force", self.rows["check_snapshot_stall_detail"])
+        self.assertIn("--bulk-io force", self.rows["check_snapshot_stall_remedy"])
         return term
 
     def test_a_slow_disk_costs_the_leader_only_by_force(self):
@@ -281,6 +308,14 @@ class QuietEtcd(Shared):
         term = self.beside_etcd(Disk(mb_per_s=125), log_disk=Disk(mb_per_s=125))
         self.machine.log = self.second_disk
         self.gate("disk_at_work")
+        self.expect("pass", "snapshot_stall")
+        self.assertEqual(etcd.OTHERS[0].status()["raftTerm"], term)
+
+    def test_stating_the_size_of_a_cloud_volume_passes(self):
+        term = self.beside_etcd(Disk(mb_per_s=125))
+        size = self.values["safe_snapshot_size"]
+        self.assertGreaterEqual(size, 64 << 20)
+        self.gate("disk_at_work", "--snapshot-size", size)
         self.expect("pass", "snapshot_stall")
         self.assertEqual(etcd.OTHERS[0].status()["raftTerm"], term)
 

@@ -86,6 +86,9 @@ struct FailedGate {
     friend bool operator==(const FailedGate&, const FailedGate&) = default;
 };
 
+/// The row of the JSON that counts the plain gates that passed. People are shown each gate instead.
+inline constexpr const char* other_gates_row = "other_gates";
+
 /// What one run says about its host.
 struct HostVerdict {
     std::string kernel{};
@@ -102,6 +105,8 @@ struct HostVerdict {
     std::vector<std::string> warnings{}; // of the checks, except those that `paths` have
     std::vector<Diagnosis> diagnoses{};  // one for each cause, the weightiest first
     Profile profile{};
+    /// A size of snapshot that the disk can take, if the profile's is not known to be one; else 0.
+    std::uint64_t safe_snapshot_bytes = 0;
 
     /// Inserts a row in its place, and notes it if it is a warning.
     void add(Check check);
@@ -111,7 +116,9 @@ struct HostVerdict {
     /// The worst of disk, network and failed gates; never `untested`. An untested disk makes it
     /// `unknown`. An untested network is named in the reason.
     [[nodiscard]] Assessment overall() const;
-    /// "This host is qualified: ...", with answer_text() and the reason.
+    /// "qualified for snapshots of up to ..." if only their size leaves it undecided; else empty.
+    [[nodiscard]] std::string partial_text() const;
+    /// "This host is qualified: ...", with answer_text() and the reason, or with partial_text().
     [[nodiscard]] std::string headline() const;
     /// "This host is NOT qualified: 2 checks failed, 1 warning, 3 not run".
     [[nodiscard]] std::string short_headline() const;
@@ -124,8 +131,8 @@ struct HostVerdict {
 
 /// For a run on this host: also inspects the mount of its directory.
 HostVerdict host_verdict(const RunOutcome& outcome);
-/// From the results alone, on any host.
-HostVerdict recorded_host_verdict(const RunOutcome& outcome);
+/// From the results alone, on any host. Without `now_s`, it is the time of the newest result.
+HostVerdict recorded_host_verdict(const RunOutcome& outcome, std::int64_t now_s = 0);
 
 /// As HostVerdict::device gives it.
 std::string disk_name(const StorageFacts& storage);
@@ -135,7 +142,8 @@ Assessment assess_paths(std::span<const PathVerdict> paths);
 
 /// Adds the fields "answer" and "reason" to the open object.
 void write_assessment(JsonWriter& json, const Assessment& assessment);
-/// Adds the object "profile" and the arrays "diagnoses", "warnings" and "checks".
+/// Adds the object "profile", any "safe_snapshot_bytes", and the arrays "diagnoses", "warnings" and
+/// "checks".
 void write_checks(JsonWriter& json, const HostVerdict& verdict);
 /// Adds the object "metrics".
 void write_metrics(JsonWriter& json, const MetricValues& metrics);

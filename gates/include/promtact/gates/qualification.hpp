@@ -51,6 +51,7 @@ struct DiskResult {
     std::optional<GateRecord> record{};
     std::filesystem::path campaign{};
     std::string why_none{}; // without a record: what was found instead
+    bool cleared = false;   // a failure that a later run has cleared; it is only worth a warning
 };
 
 /// The recorded results that decide whether a disk is qualified: direct_wal and durable_write_file

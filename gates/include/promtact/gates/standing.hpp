@@ -54,8 +54,8 @@ bool concerns_one_disk(const GateRecord& record);
 /// Why the result is not one of that machine; empty if it is.
 std::string other_machine(const Origin& origin, const PastRun& run, const GateRecord& record);
 
-/// For RunOutcome::earlier: of each gate, the failures that no later run has cleared and the newest
-/// result, oldest first. Requires: `runs` are oldest first
+/// For RunOutcome::earlier: of each gate, the last failure that was cleared, and then, oldest
+/// first, the results that no later run has replaced. Requires: `runs` are oldest first
 std::vector<DiskResult> results_for(const Subject& subject, std::span<const PastRun> runs);
 /// The same from the folders of this machine. `host`: its name in results, if known.
 std::vector<DiskResult> local_results(
@@ -69,6 +69,9 @@ struct Standing : DiskResult {
 };
 /// A failure stands until a run that measures as much passes; otherwise the newest result does.
 Standing standing_result(const RunOutcome& outcome, const std::string& gate);
+/// The newest failure of a gate that a later run has cleared. For peer_network its reason names
+/// only the paths that were cleared.
+std::optional<GateRecord> cleared_failure(const RunOutcome& outcome, const std::string& gate);
 /// The paths of the standing run of peer_network, and those that earlier runs add.
 std::vector<PeerSummary> standing_paths(const RunOutcome& outcome);
 /// For display: adds the standing measurements of disk and network that the run itself lacks.
@@ -77,7 +80,8 @@ RunOutcome with_standing_measurements(RunOutcome outcome);
 /// The verdict over all runs that were recorded under one host name. It reads nothing of this
 /// machine. The worst of their machines and disks decides. Requires: oldest first, at least one
 HostVerdict verdict_of_runs(std::span<const PastRun> runs);
-/// The same for another profile than the default.
-HostVerdict verdict_of_runs_for(const Profile& profile, std::span<const PastRun> runs);
+/// The same for another profile than the default. `now_s`: as for recorded_host_verdict().
+HostVerdict
+verdict_of_runs_for(const Profile& profile, std::span<const PastRun> runs, std::int64_t now_s = 0);
 
 } // namespace promtact::gates
