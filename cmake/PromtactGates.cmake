@@ -1,9 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
 #
-# Gates: a folder gates/<id>/ with gate.hpp, gate.cpp, README.md and gate_test.cpp, one promtact_gate() line in
-# gates/CMakeLists.txt and one line in gates/catalog.cpp. Configure refuses any two of these that disagree, since a gate
-# that silently never runs would look like a host that was qualified.
+# A gate is a folder gates/<id>/ and one promtact_gate() line in gates/CMakeLists.txt. Every list of gates is generated
+# from those lines, since a gate that silently never runs would look like a host that was qualified.
 include_guard()
 
 # The versions of the kernel libraries this build was linked with, as results state them.
@@ -20,11 +19,15 @@ function(promtact_library_versions target)
 endfunction()
 
 # promtact_gate(<id> [HOST] [KIND unit|kernel|slow] [SLOW regex of slow cases] [SOURCES more files of the body...]
-#               [DEPENDS exactly what it qualifies...])
+#               [GROUP name] [DEPENDS exactly what it qualifies...])
 # Adds the body to promtact::gate_catalog and its test as gate_<id>_<kind>_tests (kind kernel by default).
-# A HOST gate is also in promtact-host and gates/host_catalog.cpp. It may use only what promtact_host_gates links.
+# A HOST gate is also part of --host-only and promtact-host. It may use only what promtact_host_gates links.
+# The gates of one GROUP are compiled as one translation unit.
 function(promtact_gate id)
-  cmake_parse_arguments(PARSE_ARGV 1 arg HOST "KIND;SLOW" "SOURCES;DEPENDS")
+  cmake_parse_arguments(PARSE_ARGV 1 arg HOST "GROUP;KIND;SLOW" "SOURCES;DEPENDS")
+  if(arg_UNPARSED_ARGUMENTS)
+    message(FATAL_ERROR "promtact_gate(${id}) does not take ${arg_UNPARSED_ARGUMENTS}")
+  endif()
   if(NOT arg_KIND)
     set(arg_KIND kernel)
   endif()
@@ -36,9 +39,10 @@ function(promtact_gate id)
   set(target promtact_gate_catalog)
   if(arg_HOST)
     set(target promtact_host_gates)
+    set_property(GLOBAL APPEND PROPERTY PROMTACT_HOST_GATES ${id})
   endif()
   target_sources(${target} PRIVATE ${id}/gate.cpp ${arg_SOURCES})
-  set_source_files_properties(${id}/gate.cpp ${arg_SOURCES} PROPERTIES UNITY_GROUP "${group}")
+  set_source_files_properties(${id}/gate.cpp ${arg_SOURCES} PROPERTIES UNITY_GROUP "${arg_GROUP}")
   promtact_use(PRIVATE promtact_gate_catalog ${arg_DEPENDS})
   set_property(GLOBAL APPEND PROPERTY PROMTACT_LINKS_gate_catalog ${arg_DEPENDS})
   set_property(GLOBAL APPEND PROPERTY PROMTACT_GATES ${id})
@@ -46,36 +50,28 @@ function(promtact_gate id)
                 DEPENDS promtact::gate_catalog promtact::gates promtact::base ${arg_DEPENDS})
 endfunction()
 
-# Compares folders, promtact_gate() lines and catalog.cpp.
-function(promtact_check_gates)
-  get_property(registered GLOBAL PROPERTY PROMTACT_GATES)
-  file(STRINGS "${CMAKE_CURRENT_SOURCE_DIR}/catalog.cpp" lines REGEX "^ *{&[a-z_0-9]+_info, &run_[a-z_0-9]+},$")
-  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/catalog.cpp")
-  set(listed)
-  foreach(line IN LISTS lines)
-    string(REGEX REPLACE "^ *{&([a-z_0-9]+)_info, &run_([a-z_0-9]+)},$" "\\1" info "${line}")
-    string(REGEX REPLACE "^ *{&([a-z_0-9]+)_info, &run_([a-z_0-9]+)},$" "\\2" body "${line}")
-    if(NOT info STREQUAL body)
-      message(FATAL_ERROR "gates/catalog.cpp pairs ${info}_info with run_${body}")
-    endif()
-    list(APPEND listed ${info})
+# Writes <name>.cpp into the build tree. Its function <name>() returns the gates of a global property.
+function(promtact_write_catalog name property)
+  get_property(ids GLOBAL PROPERTY ${property})
+  set(includes)
+  set(entries)
+  foreach(id IN LISTS ids)
+    string(APPEND includes "#include \"${id}/gate.hpp\"\n")
+    string(APPEND entries "\n        {&${id}_info, &run_${id}},")
   endforeach()
+  configure_file(catalog.cpp.in ${name}.cpp @ONLY)
+endfunction()
+
+# Called after the last promtact_gate(). Refuses a gate's folder that has no such line.
+function(promtact_write_catalogs)
+  get_property(registered GLOBAL PROPERTY PROMTACT_GATES)
   file(GLOB bodies RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}" CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/*/gate.cpp")
   foreach(body IN LISTS bodies)
     cmake_path(GET body PARENT_PATH id)
-    if(NOT id IN_LIST listed)
-      message(FATAL_ERROR "gates/${id}/gate.cpp has no line in gates/catalog.cpp: add {&${id}_info, &run_${id}},")
-    endif()
     if(NOT id IN_LIST registered)
       message(FATAL_ERROR "gates/${id}/gate.cpp has no promtact_gate(${id}) line in gates/CMakeLists.txt")
     endif()
   endforeach()
-  foreach(id IN LISTS listed registered)
-    if(NOT EXISTS "${CMAKE_CURRENT_SOURCE_DIR}/${id}/gate.cpp")
-      message(FATAL_ERROR "gate ${id} is listed but gates/${id}/gate.cpp does not exist")
-    endif()
-    if(NOT id IN_LIST listed OR NOT id IN_LIST registered)
-      message(FATAL_ERROR "gate ${id} must be named in both gates/catalog.cpp and gates/CMakeLists.txt")
-    endif()
-  endforeach()
+  promtact_write_catalog(catalog PROMTACT_GATES)
+  promtact_write_catalog(host_catalog PROMTACT_HOST_GATES)
 endfunction()

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
 #
-# The framework, then the gates in run order: one line here, one in catalog.cpp, one folder.
+# The framework, then the gates in run order. Each has one folder and one promtact_gate() line.
 include(PromtactGates)
 add_subdirectory(framework)
 
@@ -20,10 +20,10 @@ if(PROMTACT_KERNEL)
     COMMAND sh -c "command -v promtool || exit 77 && promtool test rules gates/stalls/alerts_test.yml")
 
   # The library all gates are compiled into, and what several of them share.
-  promtact_library(gate_catalog UNIT gates SOURCES catalog.cpp DEPENDS promtact::gates)
+  promtact_library(gate_catalog UNIT gates SOURCES "${CMAKE_CURRENT_BINARY_DIR}/catalog.cpp" DEPENDS promtact::gates)
   set(examples "${PROJECT_SOURCE_DIR}/examples")
   target_include_directories(promtact_gate_catalog PRIVATE "${CMAKE_CURRENT_SOURCE_DIR}" "${examples}")
-  promtact_part(promtact_host_gates OF promtact_gate_catalog SOURCES
+  promtact_part(promtact_host_gates OF promtact_gate_catalog SOURCES "${CMAKE_CURRENT_BINARY_DIR}/host_catalog.cpp"
     storage_support/direct_target.cpp storage_support/durable_write.cpp storage_support/flush_evidence.cpp
     storage_support/guarded_path.cpp storage_support/node_storage.cpp storage_support/sync_writer.cpp
     storage_support/append_log.cpp storage_support/checklist.cpp storage_support/pause_watch.cpp
@@ -58,16 +58,26 @@ if(PROMTACT_KERNEL)
   promtact_script_test(FleetPlaybook.FindsASlowDiskABadLinkAndAnUnreachableHost KERNEL LABELS campaign TIMEOUT 1800
                        COMMAND python3 gates/fleet/playbook_test.py $<TARGET_FILE:promtact>)
 
-  # The gates of one group are compiled together.
-  set(group storage_support)
-  promtact_gate(uring_probe HOST DEPENDS promtact::uring)
-  promtact_gate(direct_io HOST DEPENDS promtact::uring)
-  promtact_gate(direct_wal HOST DEPENDS promtact::wal_uring promtact::uring)
-  promtact_gate(durable_write_file HOST DEPENDS promtact::gate_stalls promtact::uring)
-
-  set(group host)
-  promtact_gate(host_health HOST KIND unit SOURCES host_health/readings.cpp host_health/rules.cpp host_health/watch.cpp)
-  promtact_gate(disk_at_work HOST KIND unit
+  # The gates run in the order of these lines.
+  promtact_gate(uring_probe HOST GROUP storage_support DEPENDS promtact::uring)
+  promtact_gate(direct_io HOST GROUP storage_support DEPENDS promtact::uring)
+  promtact_gate(direct_wal HOST GROUP storage_support DEPENDS promtact::wal_uring promtact::uring)
+  promtact_gate(storage_faults GROUP storage SLOW KilledAtEachPoint SOURCES storage_faults/session.cpp
+                DEPENDS promtact::wal_uring promtact::uring)
+  promtact_gate(crash_images GROUP storage KIND unit DEPENDS promtact::wal_crash)
+  promtact_gate(wal_throughput GROUP storage SLOW KilledAtEachPoint
+                SOURCES wal_throughput/ceiling.cpp wal_throughput/interval.cpp wal_throughput/same_cpu.cpp
+                        wal_throughput/frame_loop.cpp wal_throughput/xxh3_avx2.cpp
+                DEPENDS promtact::wal_uring promtact::uring)
+  if(CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
+    set_source_files_properties(wal_throughput/xxh3_avx2.cpp PROPERTIES COMPILE_OPTIONS "-mavx2;-O3"
+                                SKIP_PRECOMPILE_HEADERS ON)
+  endif()
+  promtact_gate(durable_write_file HOST GROUP storage_support DEPENDS promtact::gate_stalls promtact::uring)
+  promtact_gate(host_health HOST GROUP host KIND unit
+                SOURCES host_health/readings.cpp host_health/rules.cpp host_health/watch.cpp)
+  promtact_gate(durable_write_block GROUP storage SLOW WhenKilled DEPENDS promtact::uring)
+  promtact_gate(disk_at_work HOST GROUP host KIND unit
                 SOURCES disk_at_work/safe_size.cpp disk_at_work/ramp.cpp disk_at_work/rules.cpp
                 disk_at_work/workload.cpp)
   if(PROJECT_IS_TOP_LEVEL)
@@ -101,57 +111,40 @@ if(PROMTACT_KERNEL)
     endforeach()
   endif()
 
-  set(group storage)
-  promtact_gate(storage_faults SLOW KilledAtEachPoint SOURCES storage_faults/session.cpp
-                DEPENDS promtact::wal_uring promtact::uring)
-  promtact_gate(crash_images KIND unit DEPENDS promtact::wal_crash)
-  promtact_gate(wal_throughput SLOW KilledAtEachPoint
-                SOURCES wal_throughput/ceiling.cpp wal_throughput/interval.cpp wal_throughput/same_cpu.cpp
-                        wal_throughput/frame_loop.cpp wal_throughput/xxh3_avx2.cpp
-                DEPENDS promtact::wal_uring promtact::uring)
-  if(CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
-    set_source_files_properties(wal_throughput/xxh3_avx2.cpp PROPERTIES COMPILE_OPTIONS "-mavx2;-O3"
-                                SKIP_PRECOMPILE_HEADERS ON)
-  endif()
-  promtact_gate(durable_write_block SLOW WhenKilled DEPENDS promtact::uring)
-
-  set(group network)
-  promtact_gate(netns_lifecycle HOST DEPENDS promtact::netns)
-  promtact_gate(bpf_load HOST DEPENDS promtact::ebpf)
-  promtact_gate(packet_fault HOST SOURCES packet_fault/flow.cpp DEPENDS promtact::ebpf promtact::netns)
-  promtact_gate(link_delay HOST SLOW NothingRemains SOURCES link_delay/delay.cpp
+  promtact_gate(netns_lifecycle HOST GROUP network DEPENDS promtact::netns)
+  promtact_gate(bpf_load HOST GROUP network DEPENDS promtact::ebpf)
+  promtact_gate(packet_fault HOST GROUP network SOURCES packet_fault/flow.cpp DEPENDS promtact::ebpf promtact::netns)
+  promtact_gate(link_delay HOST GROUP network SLOW NothingRemains SOURCES link_delay/delay.cpp
                 DEPENDS promtact::chaos promtact::ebpf promtact::netns)
 
-  set(group protocol)
-  promtact_gate(engine_equivalence KIND unit DEPENDS promtact::engine_reference)
-  promtact_gate(determinism_twin KIND unit DEPENDS promtact::sim_main)
-  promtact_gate(seed_sweep KIND slow DEPENDS promtact::sim_main)
-  promtact_gate(raft_sweep KIND slow DEPENDS promtact::raft_sim promtact::sim_main)
-  promtact_gate(raft_equivalence KIND unit DEPENDS promtact::raft_equivalence)
-  promtact_gate(hot_path_allocations KIND unit SOURCES hot_path_allocations/counting_new.cpp DEPENDS promtact::raft)
-  promtact_gate(tla_model KIND slow DEPENDS promtact::model)
-  # Replaces operator new, so it keeps an object file of its own.
-  set_source_files_properties(hot_path_allocations/counting_new.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
-
-  set(group cluster_failover)
-  promtact_gate(cluster_failover DEPENDS promtact::cluster)
-  promtact_gate(linearizability SLOW PassesLive DEPENDS promtact::chaos promtact::cluster)
-
   # These two need a listener on a second host, and run only on request.
-  set(group peer)
   promtact_library(gate_peer UNIT gates SOURCES peer_support/listener.cpp peer_support/responder.cpp
     peer_support/session.cpp peer_support/socket.cpp peer_support/wire.cpp DEPENDS promtact::gates)
   promtact_test(gate_peer FILES peer_support/listener_test.cpp peer_support/wire_test.cpp DEPENDS promtact::gate_peer)
   promtact_fuzz(gate_peer peer_support/listener_fuzz.cpp DEPENDS promtact::gate_peer)
-  promtact_gate(peer_network HOST SOURCES peer_network/heartbeats.cpp peer_network/path.cpp peer_network/prober.cpp
+  promtact_gate(peer_network HOST GROUP peer
+                SOURCES peer_network/heartbeats.cpp peer_network/path.cpp peer_network/prober.cpp
                 peer_network/exchanges.cpp peer_network/reach.cpp
                 DEPENDS promtact::gate_peer promtact::chaos)
-  promtact_gate(plug_pull HOST KIND unit SOURCES plug_pull/files.cpp plug_pull/writer.cpp DEPENDS promtact::gate_peer)
+  promtact_gate(plug_pull HOST GROUP peer KIND unit
+                SOURCES plug_pull/files.cpp plug_pull/writer.cpp DEPENDS promtact::gate_peer)
 
-  set(group power_cut)
+  promtact_gate(engine_equivalence GROUP protocol KIND unit DEPENDS promtact::engine_reference)
+  promtact_gate(determinism_twin GROUP protocol KIND unit DEPENDS promtact::sim_main)
+  promtact_gate(seed_sweep GROUP protocol KIND slow DEPENDS promtact::sim_main)
+  promtact_gate(raft_sweep GROUP protocol KIND slow DEPENDS promtact::raft_sim promtact::sim_main)
+  promtact_gate(raft_equivalence GROUP protocol KIND unit DEPENDS promtact::raft_equivalence)
+  promtact_gate(hot_path_allocations GROUP protocol KIND unit
+                SOURCES hot_path_allocations/counting_new.cpp DEPENDS promtact::raft)
+  # Replaces operator new, so it keeps an object file of its own.
+  set_source_files_properties(hot_path_allocations/counting_new.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+
+  promtact_gate(cluster_failover DEPENDS promtact::cluster)
+  promtact_gate(linearizability GROUP cluster_failover SLOW PassesLive DEPENDS promtact::chaos promtact::cluster)
   promtact_gate(power_cut SLOW PassesAndNames
                 SOURCES power_cut/operations.cpp power_cut/rig.cpp power_cut/service.cpp power_cut/storage.cpp
                 DEPENDS promtact::cluster promtact::powercut promtact::wal_uring promtact::uring)
+  promtact_gate(tla_model GROUP protocol KIND slow DEPENDS promtact::model)
 
-  promtact_check_gates()
+  promtact_write_catalogs()
 endif()

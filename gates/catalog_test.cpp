@@ -8,6 +8,7 @@
 #include <gtest/gtest.h>
 
 #include <promtact/gates/gate.hpp>
+#include <promtact/gates/host_catalog.hpp>
 
 #include "test_paths.hpp"
 
@@ -22,6 +23,16 @@ TEST(GateCatalog, NamesEachGateOnceAndAfterWhatItRequires) {
         EXPECT_TRUE(earlier.insert(entry.info->id).second) << entry.info->id;
     }
     EXPECT_GE(earlier.size(), 9U);
+}
+
+TEST(GateCatalog, HostGatesRequireOnlyEarlierHostGates) {
+    std::set<std::string_view> earlier;
+    for (const GateEntry& entry : host_catalog()) {
+        for (const std::string_view needed : entry.info->requires_gates)
+            EXPECT_TRUE(earlier.contains(needed)) << entry.info->id << " requires " << needed;
+        earlier.insert(entry.info->id);
+    }
+    EXPECT_FALSE(earlier.empty());
 }
 
 TEST(GateCatalog, LeavesNoTextOutAndNoGateWithoutAControl) {

@@ -106,7 +106,7 @@ if(PROMTACT_KERNEL)
                 DEPENDS promtact::build_info promtact::cli promtact::gate_fleet promtact::gate_peer promtact::gates
                         promtact::gate_stalls promtact::netns fmt::fmt)
   # What `make gates` builds first.
-  promtact_executable(promtact_host SOURCES promtact_host.cpp ../gates/host_catalog.cpp
+  promtact_executable(promtact_host SOURCES promtact_host.cpp
                       DEPENDS promtact_chaos_network promtact_gates_commands promtact_host_gates)
   set_target_properties(promtact_host PROPERTIES OUTPUT_NAME promtact-host
                                                  RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/bin")

@@ -6,8 +6,13 @@
 #include <string>
 #include <vector>
 
+#include <promtact/gates/host_catalog.hpp>
 #include <promtact/harness/command.hpp>
 #include <promtact/harness/umbrella.hpp>
+
+std::span<const promtact::gates::GateEntry> promtact::gates::catalog() {
+    return host_catalog();
+}
 
 int main(int argc, char** argv) {
     namespace harness = promtact::harness;

@@ -58,8 +58,7 @@ Result<GateReport> run_probe(const GateContext& context) {
 }
 """
 GATE_FILES = {"gates/probe/gate.cpp": GATE, "gates/probe/README.md": "# Probe\n",
-              "gates/probe/gate_test.cpp": HEAD, "gates/catalog.cpp": HEAD + "// list\n"
-              "const GateEntry entries[] = {\n    {&probe_info, &run_probe},\n};\n"}
+              "gates/probe/gate_test.cpp": HEAD}
 HPP = HEAD + "//\n// Words.\n#pragma once\n"
 BASE_HEADER = "base/include/promtact/base/x.hpp"
 MUTEX = "#include <mutex>\nclass A {\n    std::mutex mutex_;{}\n};\n"
@@ -171,7 +170,6 @@ CASES = [
      "before the body"),
     ("gate", GATE_FILES, "gates/probe/gate.cpp", GATE.replace("run_probe", "run_other"),
      "0 definitions"),
-    ("gate", GATE_FILES, "gates/catalog.cpp", HEAD, "no line in the catalog"),
     ("format", {"base/x.cpp": HEAD + "int x = 0;\n", ".clang-format": None},
      "base/x.cpp", HEAD + "int   x = 0 ;\n", "make fmt"),
     ("shell", {"a.sh": SHELL_HEAD + 'echo "$1"\n'}, "a.sh", SHELL_HEAD + "cd $1\n", "quote"),

@@ -24,6 +24,7 @@
 #include <promtact/gates/bulk_io.hpp>
 #include <promtact/gates/campaign.hpp>
 #include <promtact/gates/compare.hpp>
+#include <promtact/gates/host_catalog.hpp>
 #include <promtact/gates/qualification.hpp>
 #include <promtact/gates/runner.hpp>
 #include <promtact/harness/command.hpp>
@@ -108,11 +109,6 @@ constexpr std::string_view look_exits =
 constexpr std::chrono::hours full_campaign_max{24};
 constexpr std::chrono::seconds quick_duration{15};
 constexpr std::chrono::seconds full_duration{60};
-
-// The gates whose answer depends on the host rather than on the build.
-constexpr std::array<std::string_view, 10> host_gates{
-    "uring_probe",  "direct_io",       "direct_wal", "durable_write_file", "host_health",
-    "disk_at_work", "netns_lifecycle", "bpf_load",   "packet_fault",       "link_delay"};
 constexpr std::chrono::milliseconds host_sampling_max{1500};
 
 struct RunOptions {
@@ -329,7 +325,10 @@ config_of(const RunOptions& options, std::span<const std::string> arguments) {
     if (config.gate_class == gates::GateClass::full) config.limit = full_campaign_max;
     PROMTACT_TRY_ASSIGN(config.options.seed, parse_seed(options.seed));
     if (options.host_only) {
-        config.selected.insert(config.selected.end(), host_gates.begin(), host_gates.end());
+        PROMTACT_TRY_ASSIGN(
+            const auto host_gates, gates::plan_gates(gates::host_catalog(), {}, config.gate_class));
+        for (const gates::GateEntry* gate : host_gates)
+            config.selected.emplace_back(gate->info->id);
         if (config.gate_class == gates::GateClass::quick)
             config.options.sampling_max = host_sampling_max;
     }

@@ -45,6 +45,9 @@ class HostBuild(unittest.TestCase):
             verdicts = {gate["id"]: gate["verdict"] for gate in json.loads(run.stdout)["gates"]}
         self.assertNotIn("error", verdicts.values(), run.stdout)
         wanted = {*verdicts, "peer_network", "plug_pull"}
+        lines = re.findall(r"promtact_gate\((\w+)([^)]*)", Path("gates/CMakeLists.txt").read_text())
+        self.assertEqual(wanted, {gate for gate, words in lines if "HOST" in words.split()})
+        self.assertEqual([gate["id"] for gate in catalog("promtact")], [gate for gate, _ in lines])
         self.assertEqual(catalog("promtact-host"),
                          [gate for gate in catalog("promtact") if gate["id"] in wanted])
 

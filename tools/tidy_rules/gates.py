@@ -44,7 +44,6 @@ def _check_info(source, gate, code):
 
 
 def check_gates(tree):
-    catalog = tree.file("gates/catalog.cpp").code if tree.exists("gates/catalog.cpp") else ""
     for gate in gate_ids(tree):
         source = tree.file(f"gates/{gate}/gate.cpp")
         yield from _check_info(source, gate, source.code_with_strings)
@@ -65,5 +64,3 @@ def check_gates(tree):
         for name in ("README.md", "gate_test.cpp"):
             if not tree.exists(f"gates/{gate}/{name}"):
                 yield Finding(source.path, 1, "gate", f"gates/{gate}/{name} is missing")
-        if not re.search(rf"\b{gate}_info\b", catalog):
-            yield Finding("gates/catalog.cpp", 1, "gate", f"{gate} has no line in the catalog")

@@ -166,7 +166,7 @@ struct GateEntry {
     GateBody body = nullptr;
 };
 
-/// All gates in run order: gates/catalog.cpp, one line each. Defined by promtact::gate_catalog.
+/// All gates in run order, as gates/CMakeLists.txt has them. Defined by promtact::gate_catalog.
 std::span<const GateEntry> catalog();
 
 } // namespace promtact::gates
