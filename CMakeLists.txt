@@ -87,7 +87,7 @@ promtact_cold(promtact promtact_cli promtact_gates promtact_harness promtact_sce
               raft_mutants)
 promtact_cold(promtact_chaos promtact_chaos_search promtact_cluster promtact_durability promtact_ebpf promtact_gate_peer
               promtact_netns promtact_posix promtact_powercut promtact_sandbox promtact_wal_tools promtact_workload)
-promtact_cold(promtact_compose)
+promtact_cold(promtact_compose promtact_probe)
 promtact_cold(promtact_chaos_network promtact_gate_fleet promtact_gates_commands promtact_host promtact_node_host)
 promtact_cold(promtact_gate_stalls promtact_raft_equivalence example_ping example_raft_group)
 # The simulated hosts and clients of the service: at -Og a sweep takes a third longer, at -O1 3 %.
@@ -99,7 +99,6 @@ promtact_merge(promtact_base os core json markup process)
 promtact_merge(chaos_kernel_tests tests faults nodes verdict)
 promtact_merge(promtact_gate_catalog COLD cluster_failover gates power_cut)
 promtact_merge(promtact_gates record evidence report runner)
-promtact_merge(promtact_harness harness probe)
 promtact_merge(promtact_harness_bench bench service)
 promtact_merge(promtact_host_gates COLD network peer gates)
 promtact_merge(promtact_model model trace)

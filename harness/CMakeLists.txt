@@ -76,9 +76,6 @@ endif()
 set(sources)
 set(units promtact::base promtact::cli promtact::gates promtact::sim_main promtact::wal_tools)
 if(PROMTACT_KERNEL)
-  list(APPEND sources probe/bpf.cpp probe/cgroups.cpp probe/devices.cpp probe/io_uring.cpp probe/kernel.cpp
-       probe/network.cpp probe/privileges.cpp probe/report.cpp probe/report_json.cpp probe/report_text.cpp
-       probe/roots.cpp probe/storage.cpp)
   list(APPEND sources container_flags.cpp git_history.cpp)
   add_subdirectory(bench)
   list(APPEND units promtact::ebpf promtact::netns promtact::uring)
@@ -94,8 +91,8 @@ else()
   promtact_library(harness UNIT base/cli INTERFACE DEPENDS ${units})
 endif()
 set(gates_commands ${commands})
-list(FILTER gates_commands INCLUDE REGEX "^commands/gates")
-list(FILTER commands EXCLUDE REGEX "^commands/gates")
+list(FILTER gates_commands INCLUDE REGEX "^commands/(gates|probe)")
+list(FILTER commands EXCLUDE REGEX "^commands/(gates|probe)")
 promtact_umbrella(promtact SOURCES promtact.cpp linkage.cpp ${commands} LINKS ${links}
                   DEPENDS promtact::harness promtact::history promtact::build_info example_paxos example_multipaxos
                   promtact::raft_service promtact::raft_sim promtact::service_sim promtact::cluster promtact::model
@@ -104,12 +101,19 @@ set_source_files_properties(linkage.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON
 if(PROMTACT_KERNEL)
   promtact_part(promtact_gates_commands OF promtact SOURCES ${gates_commands}
                 DEPENDS promtact::build_info promtact::cli promtact::gate_fleet promtact::gate_peer promtact::gates
-                        promtact::gate_stalls promtact::netns fmt::fmt)
-  # What `make gates` builds first.
+                        promtact::gate_stalls promtact::netns promtact::uring fmt::fmt)
+  promtact_part(promtact_probe OF promtact_harness SOURCES probe/bpf.cpp probe/cgroups.cpp probe/devices.cpp
+                probe/io_uring.cpp probe/kernel.cpp probe/network.cpp probe/privileges.cpp probe/report.cpp
+                probe/report_json.cpp probe/report_text.cpp probe/roots.cpp probe/storage.cpp
+                DEPENDS promtact::cli promtact::ebpf promtact::gates promtact::netns promtact::uring fmt::fmt)
+  # What `make gates` builds first. It is promtact-probe until the full program takes that link over.
   promtact_executable(promtact_host SOURCES promtact_host.cpp
-                      DEPENDS promtact_chaos_network promtact_gates_commands promtact_host_gates)
+                      DEPENDS promtact_chaos_network promtact_gates_commands promtact_host_gates promtact_probe)
   set_target_properties(promtact_host PROPERTIES OUTPUT_NAME promtact-host
                                                  RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/bin")
+  add_custom_command(TARGET promtact_host POST_BUILD
+                     COMMAND sh -c "test -e promtact || ln -sf promtact-host promtact-probe"
+                     WORKING_DIRECTORY "${PROJECT_BINARY_DIR}/bin" VERBATIM)
   promtact_script_test(HostBuild.MatchesTheFullProgram KERNEL LABELS kernel harness
     COMMAND python3 -B harness/tests/host_build_test.py "${PROJECT_BINARY_DIR}" "${CMAKE_MAKE_PROGRAM}")
   if(PROJECT_IS_TOP_LEVEL)

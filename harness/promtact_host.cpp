@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// promtact-host: `promtact gates` with the host gates only, so that it builds quickly.
+// promtact-host: `gates` and `probe` with the host gates only, so that it builds quickly.
 #include <csignal>
 #include <string>
 #include <vector>
@@ -19,10 +19,12 @@ int main(int argc, char** argv) {
     // A limit on file sizes is an error like a full disk, which names the file.
     static_cast<void>(std::signal(SIGXFSZ, SIG_IGN));
     const std::vector<std::string> words(argv, argv + argc);
-    const harness::Command gates{
-        "gates", "run the host gates and record the results", "", harness::run_gates};
+    const harness::Command commands[] = {
+        {"gates", "run the host gates and record the results", "", harness::run_gates},
+        {"probe", "report this host's kernel features and privileges", "promtact-probe",
+         harness::run_probe}};
     return harness::run_umbrella(
         words, {.name = "promtact-host",
-                .commands = {&gates, 1},
+                .commands = commands,
                 .footer = "`make release` builds promtact, with all gates and commands.\n"});
 }

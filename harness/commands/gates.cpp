@@ -16,6 +16,7 @@
 #include <promtact/base/clock.hpp>
 #include <promtact/base/destroy_guard.hpp>
 #include <promtact/base/durations.hpp>
+#include <promtact/base/env.hpp>
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/list_directory.hpp>
 #include <promtact/base/numbers.hpp>
@@ -26,6 +27,7 @@
 #include <promtact/gates/compare.hpp>
 #include <promtact/gates/host_catalog.hpp>
 #include <promtact/gates/qualification.hpp>
+#include <promtact/gates/result_links.hpp>
 #include <promtact/gates/runner.hpp>
 #include <promtact/harness/command.hpp>
 #include <promtact/harness/flags.hpp>
@@ -388,6 +390,13 @@ void avoid_unusable_out(gates::RunnerConfig& config) {
         fail("run", "--out cannot be written; using " + config.hosts.string(), 0);
 }
 
+// Any other --out may hold an experiment, which must not become this host's verdict everywhere.
+void link_checkout_results(const fs::path& hosts) {
+    if (hosts != default_hosts && !environment_value("PROMTACT_MAKE_COMMAND")) return;
+    if (const Result<void> linked = gates::link_results(hosts); !linked)
+        fail("run", "other directories need --results: " + describe(linked.error()), 0);
+}
+
 void announce_bulk_io(
     std::span<const gates::GateEntry* const> plan, const gates::GateOptions& options) {
     const auto writes = [](const auto* entry) { return entry->info->id == "disk_at_work"; };
@@ -454,6 +463,7 @@ int run_command(std::span<const std::string> arguments) {
         static_cast<void>(fail("run", "stopped by a signal; nothing was written", 0));
         return 128 + outcome->stopped_by;
     }
+    link_checkout_results(config->hosts);
     const gates::HostVerdict verdict = gates::host_verdict(*outcome);
     const int code = exit_code_of(options, outcome->records, verdict.overall().answer);
     const std::string text = options.json ? outcome_json(*outcome, verdict, summary.dirty, code)

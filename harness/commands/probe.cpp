@@ -7,12 +7,15 @@
 #include <fmt/format.h>
 
 #include <promtact/base/build_info.hpp>
+#include <promtact/base/env.hpp>
 #include <promtact/base/error_text.hpp>
+#include <promtact/base/process.hpp>
 #include <promtact/base/terminal.hpp>
 #include <promtact/gates/disk_verdict.hpp>
 #include <promtact/gates/gate.hpp>
 #include <promtact/gates/qualification.hpp>
 #include <promtact/gates/report.hpp>
+#include <promtact/gates/result_links.hpp>
 #include <promtact/gates/runner.hpp>
 #include <promtact/harness/command.hpp>
 #include <promtact/harness/flags.hpp>
@@ -108,6 +111,17 @@ void collect(
     add_gates(report, directory);
 }
 
+/// `sudo make gates` links its results for root only, so the probe that it built also looks in its
+/// own checkout.
+std::vector<std::filesystem::path> searched_folders(const std::string& named) {
+    std::vector<std::filesystem::path> folders = gates::result_folders(named);
+    const std::filesystem::path bin = process::this_program().parent_path();
+    if (named.empty() && environment_value("PROMTACT_RESULTS").value_or("").empty() &&
+        bin.string().ends_with("/build/release/bin"))
+        gates::add_result_folder(folders, (bin / "../../../results/hosts").lexically_normal());
+    return folders;
+}
+
 void print_verdict(const probe::Report& report) {
     std::fputs(
         fmt::format(
@@ -170,8 +184,7 @@ int run_probe(std::span<const std::string> arguments) {
         .setup_error = setup_error(options.entries)};
     gates::Qualification answer;
     if (options.report || options.json) {
-        answer =
-            gates::qualify_storage_for(*profile, directory, gates::result_folders(options.results));
+        answer = gates::qualify_storage_for(*profile, directory, searched_folders(options.results));
         collect(report, directory, answer);
     }
     if (options.json) {

@@ -8,6 +8,7 @@ usage: host_build_test.py BUILD_DIRECTORY NINJA
 import json
 import os
 import re
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -31,7 +32,7 @@ class HostBuild(unittest.TestCase):
         self.assertEqual(targets - {"cold_headers", "hot_headers"}, {
             "base", "build_info", "chaos_network", "cli", "ebpf", "gate_fleet", "gate_peer",
             "gate_stalls", "gates", "gates_commands", "host", "host_gates", "netns", "uring", "wal",
-            "wal_uring"})
+            "probe", "wal_uring"})
 
     def test_has_the_host_gates_of_the_full_program(self):
         def catalog(program):
@@ -63,6 +64,47 @@ class HostBuild(unittest.TestCase):
                          r"(?s)TARGET=promtact\n.*bin/promtact gates ")
         for variables in (["HOST_ONLY=0"], []):
             self.assertRegex(plan(*variables), r"(?s)TARGET=promtact_host\n.*tools/run_gates.sh ")
+
+
+class Probe(unittest.TestCase):
+    def setUp(self):
+        self.work = Path(self.enterContext(tempfile.TemporaryDirectory(dir="/var/tmp"))).resolve()
+        self.checkout = self.work / "checkout"
+        (self.checkout / "results").mkdir(parents=True)
+        (self.work / "promtact-probe").symlink_to(BUILD / "bin/promtact-host")
+
+    def measure(self, out="results/hosts", **environment):
+        subprocess.run([BUILD / "bin/promtact-host", "gates", "run", "durable_write_file",
+                        "--duration", "100ms", "--out", out], cwd=self.checkout,
+                       env={"HOME": self.work, **environment}, capture_output=True)
+        self.assertTrue(list((self.checkout / out).glob("*/*/durable_write_file.json")))
+
+    def finds_it(self, program="./promtact-probe", *flags):
+        text = subprocess.run([program, *flags], cwd=self.work, env={"HOME": self.work}, text=True,
+                              capture_output=True).stdout
+        self.assertIn("This host is", text)
+        return "no result of durable_write_file" not in text
+
+    def test_finds_the_result_of_make_gates_from_another_directory(self):
+        self.measure("experiment")
+        self.assertFalse(self.finds_it())
+        self.measure()
+        self.assertTrue(self.finds_it())
+        shutil.rmtree(self.checkout / "results")
+        self.assertFalse(self.finds_it())
+        self.measure("out", PROMTACT_MAKE_COMMAND="make gates OUT=out")
+        self.assertTrue(self.finds_it())
+
+    @unittest.skipUnless(os.geteuid() == 0, "needs root")
+    def test_sudo_leaves_the_users_home_alone_and_the_checkouts_probe_finds_the_result(self):
+        os.chown(self.work, 65534, 65534)
+        self.measure()
+        self.assertFalse((self.work / ".local").exists())
+        probe = self.checkout / "build/release/bin/promtact-probe"
+        probe.parent.mkdir(parents=True)
+        shutil.copy(BUILD / "bin/promtact-host", probe)
+        self.assertTrue(self.finds_it(probe))
+        self.assertFalse(self.finds_it(probe, "--results", "elsewhere"))
 
 
 class Stages(unittest.TestCase):

@@ -18,6 +18,7 @@
 #include <promtact/gates/disk_fingerprint.hpp>
 #include <promtact/gates/qualification.hpp>
 #include <promtact/gates/report.hpp>
+#include <promtact/gates/result_links.hpp>
 #include <promtact/gates/standing.hpp>
 
 #include "framework/host/host_text_internal.hpp"
@@ -283,6 +284,8 @@ std::vector<fs::path> result_folders(std::string_view named) {
         std::error_code absent;
         if (fs::is_directory(user_results_folder(), absent))
             folders.push_back(user_results_folder());
+        for (const fs::path& linked : linked_results())
+            add_result_folder(folders, linked);
     }
     for (std::size_t at = 0; at < text.size();) {
         const std::size_t end = std::min(text.find(':', at), text.size());

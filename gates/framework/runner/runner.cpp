@@ -15,6 +15,7 @@
 #include <promtact/gates/host_verdict.hpp>
 #include <promtact/gates/isolated.hpp>
 #include <promtact/gates/report.hpp>
+#include <promtact/gates/result_links.hpp>
 #include <promtact/gates/runner.hpp>
 #include <promtact/gates/standing.hpp>
 
@@ -429,7 +430,7 @@ Result<RunOutcome> run_gates(const RunnerConfig& config, RunnerObserver& observe
     outcome.directory = fs::weakly_canonical(
         fs::absolute(target.empty() ? config.hosts : target, ignored), ignored);
     std::vector<fs::path> folders = config.results;
-    if (std::ranges::find(folders, config.hosts) == folders.end()) folders.push_back(config.hosts);
+    add_result_folder(folders, config.hosts);
     const Subject subject{
         facts.kernel, facts.storage, local_origin(outcome.directory),
         disk_fingerprint(facts.storage), outcome.profile};

@@ -81,7 +81,7 @@ std::filesystem::path default_storage_directory();
 std::filesystem::path user_results_folder();
 
 /// Where results are looked for: `named` (folders with colons between), else PROMTACT_RESULTS, else
-/// results/hosts and user_results_folder(). A folder that has a hosts/ inside stands for that.
+/// results/hosts, user_results_folder() and those of `make gates`. DIR stands for any DIR/hosts.
 std::vector<std::filesystem::path> result_folders(std::string_view named);
 
 } // namespace promtact::gates
