@@ -7,6 +7,7 @@
 #include <bpf/libbpf.h>
 #include <linux/if_link.h>
 
+#include <promtact/base/capability_advice.hpp>
 #include <promtact/base/kill_point.hpp>
 #include <promtact/ebpf/attachment.hpp>
 #include <promtact/ebpf/verifier_log.hpp>
@@ -21,7 +22,8 @@ constexpr auto tcx_ingress = static_cast<bpf_attach_type>(46);
 Error attach_error(int sys_errno, const char* what, const AttachTarget& target) {
     std::string context = std::string{what} + " to " + target.name();
     if (sys_errno == EPERM || sys_errno == EACCES)
-        context += ": needs CAP_NET_ADMIN and CAP_BPF (run as root)";
+        context += ": needs CAP_NET_ADMIN and CAP_BPF (" +
+                   capability_advice({"CAP_BPF", "CAP_NET_ADMIN"}) + ")";
     if (sys_errno == EBUSY) context += ": another program is attached and is left alone";
     return Error::from_errno(sys_errno, std::move(context));
 }

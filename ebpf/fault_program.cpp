@@ -13,6 +13,7 @@
 #include <bpf/libbpf.h>
 #include <linux/pkt_cls.h>
 
+#include <promtact/base/capability_advice.hpp>
 #include <promtact/base/kill_point.hpp>
 #include <promtact/ebpf/fault_program.hpp>
 #include <promtact/ebpf/verifier_log.hpp>
@@ -144,7 +145,9 @@ Result<std::vector<std::uint32_t>> our_programs() {
         const int status = bpf_prog_get_next_id(id, &id);
         if (status == -ENOENT) return ids;
         if (status != 0)
-            return Error::from_errno(-status, "list programs: needs CAP_SYS_ADMIN (run as root)");
+            return Error::from_errno(
+                -status, "list programs: needs CAP_SYS_ADMIN (" +
+                             capability_advice({"CAP_SYS_ADMIN"}) + ")");
         const UniqueFd fd{bpf_prog_get_fd_by_id(id)};
         bpf_prog_info info{};
         std::uint32_t size = sizeof info;

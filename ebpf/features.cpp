@@ -25,7 +25,8 @@
 namespace promtact::ebpf {
 namespace {
 
-constexpr std::string_view privilege_remedy = "run as root, or with CAP_BPF and CAP_NET_ADMIN";
+constexpr std::string_view privilege_remedy =
+    "get CAP_BPF and CAP_NET_ADMIN, which root has outside a container";
 constexpr int loopback_index = 1; // of every fresh network namespace
 constexpr auto probed_tcx_egress = static_cast<bpf_attach_type>(47);
 

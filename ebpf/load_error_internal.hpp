@@ -8,6 +8,7 @@
 
 #include <sys/utsname.h>
 
+#include <promtact/base/capability_advice.hpp>
 #include <promtact/base/result.hpp>
 #include <promtact/ebpf/verifier_log.hpp>
 
@@ -30,8 +31,8 @@ inline Error load_error(int sys_errno, const VerifierLog& log) {
         return Error{Errc::refused, sys_errno, what + ": the verifier refused: " + refusal};
     if (sys_errno == EPERM || sys_errno == EACCES) {
         return Error::from_errno(
-            sys_errno, what + ": needs CAP_BPF and CAP_NET_ADMIN in the initial user namespace "
-                              "(run as root)");
+            sys_errno, what + ": needs CAP_BPF and CAP_NET_ADMIN in the initial user namespace (" +
+                           capability_advice({"CAP_BPF", "CAP_NET_ADMIN"}) + ")");
     }
     if (sys_errno == ENOSYS)
         return Error{Errc::unsupported, sys_errno, what + ": the kernel lacks CONFIG_BPF_SYSCALL"};

@@ -8,6 +8,7 @@
 #include <sched.h>
 #include <sys/stat.h>
 
+#include <promtact/base/capability_advice.hpp>
 #include <promtact/base/kill_point.hpp>
 #include <promtact/netns/namespace.hpp>
 
@@ -52,7 +53,8 @@ int run_on_new_thread(Task& task) {
 
 Error namespace_error(int sys_errno, const char* what) {
     std::string context = what;
-    if (sys_errno == EPERM) context += ": needs CAP_SYS_ADMIN (run as root)";
+    if (sys_errno == EPERM)
+        context += ": needs CAP_SYS_ADMIN (" + capability_advice({"CAP_SYS_ADMIN"}) + ")";
     if (sys_errno == EINVAL) {
         return Error{
             Errc::unsupported, sys_errno,
@@ -105,8 +107,12 @@ Result<Namespace> Namespace::create() {
 
     PROMTACT_TRY_ASSIGN(const NamespaceId id, identify(fd.get()));
     PROMTACT_TRY_ASSIGN(const NamespaceId after, current_namespace());
-    PROMTACT_ASSERT(id != before);
-    PROMTACT_ASSERT(after == before);
+    // Older gVisor gives every open of the file another inode. Isolation cannot be checked there.
+    if (id == before || after != before) {
+        return Error{
+            Errc::unsupported, 0,
+            "create network namespace: /proc does not tell namespaces apart on this kernel"};
+    }
     kill_point();
     return Namespace{std::move(fd), id};
 }

@@ -10,6 +10,7 @@
 #include <netlink/msg.h>
 #include <netlink/netlink.h>
 
+#include <promtact/base/capability_advice.hpp>
 #include <promtact/netns/netlink_socket.hpp>
 
 namespace promtact::netns {
@@ -60,7 +61,8 @@ int on_valid(nl_msg* message, void* argument) {
 
 Error kernel_error(int sys_errno, std::string_view what) {
     std::string context{what};
-    if (sys_errno == EPERM || sys_errno == EACCES) context += ": needs CAP_NET_ADMIN (run as root)";
+    if (sys_errno == EPERM || sys_errno == EACCES)
+        context += ": needs CAP_NET_ADMIN (" + capability_advice({"CAP_NET_ADMIN"}) + ")";
     return Error::from_errno(sys_errno, std::move(context));
 }
 

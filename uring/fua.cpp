@@ -3,8 +3,8 @@
 #include <string>
 
 #include <sys/stat.h>
-#include <sys/sysmacros.h>
 
+#include <promtact/base/block_folder.hpp>
 #include <promtact/base/read_file.hpp>
 #include <promtact/uring/fua.hpp>
 
@@ -13,10 +13,11 @@ namespace promtact::uring {
 bool lacks_fua(const std::filesystem::path& directory) {
     struct stat status {};
     if (::stat(directory.c_str(), &status) != 0) return false;
-    const std::string device = "/sys/dev/block/" + std::to_string(major(status.st_dev)) + ":" +
-                               std::to_string(minor(status.st_dev));
-    for (const char* name : {"/queue/fua", "/../queue/fua"}) { // a disk, a partition
-        if (const auto text = read_text_file(device + name, Bytes{1U << 16})) return *text == "0\n";
+    const auto device = block_folder(device_number(status.st_dev));
+    if (!device) return false;
+    for (const char* name : {"queue/fua", "../queue/fua"}) { // a disk, a partition
+        if (const auto text = read_text_file(*device / name, Bytes{1U << 16}))
+            return *text == "0\n";
     }
     return false;
 }

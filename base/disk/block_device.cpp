@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 
 #include <promtact/base/block_device.hpp>
+#include <promtact/base/block_folder.hpp>
 #include <promtact/base/list_directory.hpp>
 #include <promtact/base/unique_fd.hpp>
 
@@ -118,9 +119,18 @@ Result<DeviceNumber> device_of_mount(const Mount& mount) {
 
 } // namespace
 
+Result<fs::path> block_folder(DeviceNumber number, const SystemRoots& roots) {
+    const std::string wanted = to_string(number);
+    Result<fs::path> linked = folder_of(fs::path(roots.sys) / "dev/block" / wanted);
+    if (linked || number.major == 0) return linked; // no disk has the major number 0
+    const fs::path by_name = fs::path(roots.sys) / "class/block";
+    for (const std::string& name : names_in(by_name))
+        if (text_or_empty(by_name / name / "dev") == wanted) return folder_of(by_name / name);
+    return linked;
+}
+
 Result<BlockDeviceFacts> read_block_device(DeviceNumber number, const SystemRoots& roots) {
-    PROMTACT_TRY_ASSIGN(
-        const fs::path folder, folder_of(fs::path(roots.sys) / "dev/block" / to_string(number)));
+    PROMTACT_TRY_ASSIGN(const fs::path folder, block_folder(number, roots));
     return read_folder(folder);
 }
 

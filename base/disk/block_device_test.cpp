@@ -18,6 +18,20 @@ using ::testing::UnorderedElementsAre;
 
 constexpr DeviceNumber disk_b{.major = 8, .minor = 16};
 
+TEST(BlockDevice, IsFoundWhereTheLinksByNumberAreMasked) {
+    const testing::FakeSystem system;
+    system.disk("sdb", "8:16", 1 << 20);
+    system.partition("sdb", "sdb1", "8:17");
+    std::filesystem::remove_all(system.roots().sys + "/dev/block");
+
+    const auto facts = read_block_device({.major = 8, .minor = 17}, system.roots());
+
+    ASSERT_TRUE(facts);
+    EXPECT_EQ(facts->name, "sdb1");
+    EXPECT_EQ(facts->disk, "sdb");
+    EXPECT_FALSE(read_block_device({.major = 8, .minor = 1}, system.roots()));
+}
+
 TEST(BlockDevice, ReadsEveryFactOfADisk) {
     const testing::FakeSystem system;
     system.disk("sdb", "8:16", 1 << 20);

@@ -180,6 +180,7 @@ const DeviceRow device_rows[] = {
     {"unknown_to_sysfs",
      [](const System& s, DestroyRequest&) {
          std::filesystem::remove(s.roots().sys + "/dev/block/8:16");
+         std::filesystem::remove(s.roots().sys + "/class/block/sdb");
      },
      "unknown to sysfs"},
 };

@@ -9,11 +9,11 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <sys/stat.h>
-#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include <promtact/base/assert.hpp>
 #include <promtact/base/block_device.hpp>
+#include <promtact/base/block_folder.hpp>
 #include <promtact/base/directory_owner.hpp>
 #include <promtact/base/kill_point.hpp>
 #include <promtact/base/read_file.hpp>
@@ -57,13 +57,11 @@ std::uint32_t atomic_bytes_below(int directory) {
 bool lacks_journal(int directory) {
     struct stat status {};
     if (::fstat(directory, &status) != 0) return false;
-    const std::string number =
-        std::to_string(major(status.st_dev)) + ":" + std::to_string(minor(status.st_dev));
-    std::error_code unknown;
-    const auto device = std::filesystem::read_symlink("/sys/dev/block/" + number, unknown);
     const ScopedSysCalls calls(real_sys_calls);
+    const auto device = block_folder(device_number(status.st_dev));
+    if (!device) return false;
     const auto task =
-        read_text_file("/sys/fs/ext4" / device.filename() / "journal_task", Bytes{4096});
+        read_text_file("/sys/fs/ext4" / device->filename() / "journal_task", Bytes{4096});
     return task && task->starts_with("<none>");
 }
 

@@ -179,9 +179,7 @@ GateReport check_flushes(
     if (!target.not_durable.empty()) return dropped(target.not_durable);
     if (!watch) {
         return unverified(
-            watch.error().context,
-            "test a directory on a local disk; in a container, a volume, and with Podman add "
-            "--security-opt unmask=/sys/dev/block");
+            watch.error().context, "test a directory on a local disk; in a container, a volume");
     }
     const std::string disks = watch->names();
     const std::string writes = grouped(tally.writes.latency.count()) + " writes reported durable";

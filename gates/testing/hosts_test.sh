@@ -146,6 +146,25 @@ case $2 in
       unmount
     done
     ;;
+  PodmanMask)
+    disk ext4 rw
+    mount -t tmpfs -o ro none /sys/dev/block
+    expect 0 'PASS +durable_write_file.*flushes +reach loop' "${durable[@]}" --directory disk
+    ;;
+  RootWithoutCapabilities)
+    without() { setpriv --bounding-set "$1" --inh-caps -all promtact "${@:2}"; }
+    expect 77 'add: --cap-add BPF --cap-add NET_ADMIN --cap-add SYS_ADMIN'$'\n' without -all gates run bpf_load
+    expect 77 'add: --cap-add NET_ADMIN'$'\n' without -net_admin gates run bpf_load
+    without -all probe >answer
+    expect 1 '^$' grep 'run as root' answer
+    expect 77 'run as root' "${nobody[@]}" promtact gates run bpf_load --out out
+    ;;
+  AnonymousNamespaces)
+    mount -t tmpfs none /proc
+    mkdir -p /proc/thread-self/ns && touch /proc/thread-self/ns/net
+    expect 0 'no +namespace .*does not tell namespaces apart' promtact probe
+    umount /proc
+    ;;
   OwnName)
     ip link set lo up && ip address add 192.0.2.2/24 dev lo
     printf '127.0.1.1 db1\n192.0.2.2 db2\n' >hosts && mount --bind hosts /etc/hosts

@@ -39,7 +39,9 @@ void add_device(Section& section, const Roots& roots, const Device& device) {
     const std::string why =
         fmt::format("open {}: {}; used for {}", path, errno_name(refused), device.use);
     if (refused == EACCES || refused == EPERM)
-        return section.no(device.name, why, "run as root, or allow the device to this container");
+        return section.no(
+            device.name, why,
+            ::geteuid() == 0 ? "in a container, add: --device " + path : "run as root");
     section.no(
         device.name, why,
         fmt::format("needs {} in the kernel, or its module, and the node", device.option));

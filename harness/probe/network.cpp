@@ -4,6 +4,7 @@
 // Network abilities, found by using them between two namespaces that end with this function.
 #include <fmt/format.h>
 
+#include <promtact/base/capability_advice.hpp>
 #include <promtact/base/error_text.hpp>
 #include <promtact/gates/host_facts.hpp>
 #include <promtact/netns/link.hpp>
@@ -30,12 +31,12 @@ void add_untried(Section& section, const Ability& ability, std::string_view why)
         fmt::format("not tried, {}; {} is {}", why, ability.option, configured);
     if (configured == "not set")
         return section.no(ability.name, reason, fmt::format("a kernel with {}", ability.option));
-    section.unknown(ability.name, reason, "run as root");
+    section.unknown(ability.name, reason, "fix the cause above");
 }
 
 void add_refused(Section& section, std::string_view name, const Error& error) {
-    const std::string_view remedy =
-        error.code == Errc::denied        ? "run as root, for example with sudo"
+    const std::string remedy =
+        error.code == Errc::denied        ? capability_advice({"CAP_SYS_ADMIN", "CAP_NET_ADMIN"})
         : error.code == Errc::unsupported ? "a kernel with the option named, or its module loaded"
                                           : "";
     section.no(name, describe(error), remedy);

@@ -60,12 +60,9 @@ def image() -> str:
 
 
 def podman_gates() -> str:
-    """Podman: the image's `probe` and `gates --host-only`, with the flag that it asks for"""
-    flag = "--security-opt unmask=/sys/dev/block"
-    shell(f"{PODMAN} {image()} gates run durable_write_file --duration 1s --directory /work "
-          "--out masked --json", flag, 77)
+    """Podman: the image's `probe` and `gates --host-only`"""
     # Podman's filter answers as a kernel without io_uring does.
-    return gates(f"{PODMAN} {flag} {image()}", HOST,
+    return gates(f"{PODMAN} {image()}", HOST,
                  unprivileged() | {"uring_probe": ("unsupported", "seccomp")}, "/work")
 
 

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// From a directory to its mount and its disk, through /proc/self/mountinfo and /sys/dev/block.
+// From a directory to its mount and its disk, through /proc/self/mountinfo and sysfs.
 #include <system_error>
 
 #include <sys/stat.h>
-#include <sys/sysmacros.h>
 
+#include <promtact/base/block_folder.hpp>
 #include <promtact/base/mount_table.hpp>
 #include <promtact/gates/host_facts.hpp>
 
@@ -19,7 +19,7 @@ namespace fs = std::filesystem;
 
 // The last line whose device is that of the directory and whose point is the longest prefix: later
 // mounts cover earlier ones.
-std::optional<Mount> mount_of(const fs::path& directory, std::string_view device_number) {
+std::optional<Mount> mount_of(const fs::path& directory, DeviceNumber number) {
     std::optional<Mount> best;
     for (const Mount& mount : read_mounts().value_or({})) {
         const std::string& point = mount.mount_point;
@@ -28,8 +28,8 @@ std::optional<Mount> mount_of(const fs::path& directory, std::string_view device
         const bool deeper = !best.has_value() || point.size() >= best->mount_point.size();
         if (covers && deeper) best = mount;
     }
-    if (best.has_value() && to_string(best->device) != device_number &&
-        best->filesystem != "btrfs" && best->filesystem != "overlay")
+    if (best.has_value() && best->device != number && best->filesystem != "btrfs" &&
+        best->filesystem != "overlay")
         return std::nullopt;
     return best;
 }
@@ -51,11 +51,11 @@ std::string journal_of(const Mount& mount, const std::string& partition) {
     return fs::exists("/proc/fs/ext4/" + partition, error) ? "no" : "unknown";
 }
 
-// /sys/dev/block/M:m of a partition has a `partition` file; its parent folder is the disk.
-fs::path disk_folder(const std::string& device_number) {
+// The folder of a partition has a `partition` file; its parent folder is the disk.
+fs::path disk_folder(DeviceNumber number) {
+    fs::path folder = block_folder(number).value_or({});
+    if (folder.empty()) return {};
     std::error_code error;
-    fs::path folder = fs::canonical("/sys/dev/block/" + device_number, error);
-    if (error) return {};
     if (fs::exists(folder / "partition", error)) folder = folder.parent_path();
     return folder;
 }
@@ -101,8 +101,7 @@ StorageFacts collect_storage_facts(const fs::path& directory) {
     const fs::path existing = nearest_existing(directory);
     struct stat status {};
     if (::stat(existing.c_str(), &status) != 0) return facts;
-    std::string number =
-        std::to_string(major(status.st_dev)) + ":" + std::to_string(minor(status.st_dev));
+    DeviceNumber number = device_number(status.st_dev);
     const std::optional<Mount> mount = mount_of(existing, number);
     if (!mount.has_value()) { // the root of a chroot
         if (const fs::path disk = disk_folder(number); !disk.empty()) describe_disk(disk, facts);
@@ -114,11 +113,9 @@ StorageFacts collect_storage_facts(const fs::path& directory) {
     struct stat source {};
     if (mount->source.starts_with("/dev/") && ::stat(mount->source.c_str(), &source) == 0 &&
         S_ISBLK(source.st_mode)) {
-        number =
-            std::to_string(major(source.st_rdev)) + ":" + std::to_string(minor(source.st_rdev));
+        number = device_number(source.st_rdev);
     }
-    std::error_code error;
-    const fs::path partition = fs::canonical("/sys/dev/block/" + number, error);
+    const fs::path partition = block_folder(number).value_or({});
     facts.journal = journal_of(*mount, partition.filename());
     if (const fs::path disk = disk_folder(number); !disk.empty()) {
         describe_disk(disk, facts);

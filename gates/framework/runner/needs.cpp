@@ -5,6 +5,7 @@
 
 #include <unistd.h>
 
+#include <promtact/base/capability_advice.hpp>
 #include <promtact/base/error_text.hpp>
 #include <promtact/gates/host_facts.hpp>
 #include <promtact/gates/resource_limits.hpp>
@@ -44,6 +45,15 @@ Result<void> check_need(const Need& need) {
     PROMTACT_UNREACHABLE();
 }
 
+// A gate's own remedy for a capability is to become root.
+std::string remedy_for(const Need& need, const GateInfo& info) {
+    if (need.kind != Need::Kind::capability || ::geteuid() != 0) return std::string(need.remedy);
+    std::vector<std::string_view> lacking;
+    for (const Need& other : info.needs)
+        if (other.kind == need.kind && !check_need(other)) lacking.push_back(other.name);
+    return capability_advice(lacking);
+}
+
 } // namespace
 
 std::vector<MissingNeed> missing_needs(const GateInfo& info) {
@@ -55,7 +65,7 @@ std::vector<MissingNeed> missing_needs(const GateInfo& info) {
     std::vector<MissingNeed> missing;
     for (const Need& need : info.needs) {
         if (Result<void> met = check_need(need); !met)
-            missing.push_back({std::move(met).error(), std::string(need.remedy)});
+            missing.push_back({std::move(met).error(), remedy_for(need, info)});
     }
     if (Result<void> met = require_descriptors(info.descriptors); !met)
         missing.push_back({std::move(met).error(), "raise ulimit -n (systemd: LimitNOFILE)"});

@@ -1,0 +1,18 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// From the number of a block device to its folder in sysfs.
+#pragma once
+
+#include <filesystem>
+
+#include <promtact/base/mount_table.hpp>
+#include <promtact/base/result.hpp>
+
+namespace promtact {
+
+/// The canonical folder, also where /sys/dev/block is masked, as it is by Podman.
+/// Errors: not_found when sysfs knows no block device of that number
+Result<std::filesystem::path> block_folder(DeviceNumber number, const SystemRoots& roots = {});
+
+} // namespace promtact
