@@ -27,13 +27,15 @@ evidence: binary ## regenerate every document that shows figures, from results/
 	@$(PROMTACT) evidence render
 
 evidence-update: CLASS = full
-evidence-update: ## rerun the gates in full, accept and prune results/, regenerate the pages (GATE=id, HOST=name, BULK_IO=force)
+evidence-update: ## rerun the gates in full, accept and prune results/, regenerate the pages (HOST_ONLY=1, GATE=id, HOST=name, REPLACE=host, BULK_IO=force)
 	@test -z "$$(git status --porcelain -- . ':!results')" || \
 	  { echo 'evidence-update: commit your changes first; a result must name its commit' >&2; exit 2; }
+	@$(if $(REPLACE),test -d "results/hosts/$$REPLACE" || \
+	  { echo "evidence-update: results/hosts has no $$REPLACE to replace" >&2; exit 2; })
 	@$(MAKE) --no-print-directory binary
 	@$(PROMTACT) gates run $(GATE) --class $(CLASS) $(if $(HOST),--host '$(HOST)') --out results/hosts \
-	  $(if $(BULK_IO),--bulk-io '$(BULK_IO)'); code=$$?; \
-	  case $$code in 0|1|77) $(PROMTACT) evidence accept || exit ;; esac; exit $$code
+	  $(if $(BULK_IO),--bulk-io '$(BULK_IO)') $(if $(filter-out 0,$(HOST_ONLY)),--host-only); code=$$?; \
+	  case $$code in 0|1|77) $(PROMTACT) evidence accept $(if $(REPLACE),--replace "$$REPLACE") || exit ;; esac; exit $$code
 
 evidence-check: binary ## fail when a document and the results it shows disagree
 	@$(PROMTACT) evidence check

@@ -12,7 +12,7 @@ promtact_library(gates SOURCES record/gate.cpp evidence/text_table.cpp evidence/
   evidence/evidence_host.cpp evidence/evidence_pages.cpp evidence/evidence_section.cpp evidence/evidence_scores.cpp
   evidence/scoreboard.cpp evidence/scoreboard_catalogue.cpp evidence/scoreboard_check.cpp
   evidence/evidence_standing.cpp evidence/checkout_path.cpp evidence/evidence_overview.cpp
-  evidence/svg_chart.cpp evidence/evidence_readme.cpp evidence/other_programs.cpp
+  evidence/svg_chart.cpp evidence/evidence_readme.cpp evidence/other_programs.cpp evidence/machines.cpp
   report/disk_verdict.cpp report/latency_plot.cpp
   report/html_report.cpp report/storage_stack.cpp report/summary.cpp runner/resource_limits.cpp
   report/network_summary.cpp report/raft_timing.cpp host/disk_fingerprint.cpp

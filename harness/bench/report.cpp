@@ -8,6 +8,7 @@
 #include <promtact/gates/campaign.hpp>
 #include <promtact/gates/format.hpp>
 #include <promtact/gates/host_facts.hpp>
+#include <promtact/gates/origin.hpp>
 #include <promtact/gates/text_table.hpp>
 
 namespace promtact::harness::bench {
@@ -236,8 +237,11 @@ Result<std::filesystem::path> publish(
     PROMTACT_TRY_ASSIGN(
         gates::CampaignWriter writer, gates::CampaignWriter::open(hosts, facts.name));
     PROMTACT_TRY(writer.write_host(facts));
-    for (gates::GateRecord& record : records)
+    const gates::Origin origin = gates::local_origin(directory);
+    for (gates::GateRecord& record : records) {
+        gates::set_origin(record, origin);
         PROMTACT_TRY(writer.add(record));
+    }
     return writer.finish(started, records.front().run.commit);
 }
 

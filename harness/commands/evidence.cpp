@@ -42,7 +42,7 @@ usage:
   promtact evidence run [flags] -- WORDS  run a command and record its outcome as a result
 
 results/accepted.json names the campaigns that stand as evidence. `make evidence-update` runs the
-gates and then `accept`.
+gates and then `accept`. Each machine keeps its own results, unless you give `accept --replace`.
 
 exit codes:
   0   written, or all agrees (run: the command's own exit)
@@ -52,6 +52,7 @@ exit codes:
 
 struct EvidenceOptions {
     std::string root = ".";
+    std::string replace{};
 };
 
 // Parses and checks; the exit code when there is nothing to do.
@@ -60,6 +61,11 @@ std::optional<int> parse(
     EvidenceOptions& options) {
     FlagSet flags("promtact evidence " + std::string(verb), summary);
     flags.text("root=DIR", options.root, "the tree that holds results/");
+    if (verb == "accept") {
+        flags.text(
+            "replace=HOST", options.replace,
+            "delete this host's evidence in favour of the machine that was measured last");
+    }
     flags.footer(
         "examples:\n  promtact evidence " + std::string(verb) + "\n  promtact evidence " +
         std::string(verb) + R"( --root ../tree
@@ -129,7 +135,8 @@ int accept_command(std::span<const std::string> arguments) {
         arguments, options);
     if (code.has_value()) return *code;
     GitHistory history{fs::path(options.root)};
-    const gates::Findings findings = gates::accept_campaigns(options.root, history);
+    const gates::Findings findings =
+        gates::accept_campaigns(options.root, history, options.replace);
     print_findings(findings);
     if (!findings.problems.empty()) return fail_evidence("no document was written");
     return render_documents(options);

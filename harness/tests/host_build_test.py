@@ -65,6 +65,12 @@ class HostBuild(unittest.TestCase):
         for variables in (["HOST_ONLY=0"], []):
             self.assertRegex(plan(*variables), r"(?s)TARGET=promtact_host\n.*tools/run_gates.sh ")
 
+    def test_make_records_only_the_host_and_replaces_one_on_request(self):
+        make = ["env", "-i", "PATH=/usr/bin:/bin", "make", "-n", "MAKE=echo", "evidence-update"]
+        self.assertNotRegex(output(*make, "HOST_ONLY=0"), "--host-only|--replace")
+        self.assertRegex(output(*make, "HOST_ONLY=1", "REPLACE=old"),
+                         r"(?s)--class full .*--host-only.*evidence accept --replace")
+
 
 class Probe(unittest.TestCase):
     def setUp(self):

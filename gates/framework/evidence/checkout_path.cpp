@@ -179,4 +179,30 @@ remove_checkout_path(const fs::path& root, const CampaignName& name, Findings& f
     return sync_directory(directory.parent_path());
 }
 
+Result<void> copy_to_host(const fs::path& root, const CampaignName& name, const std::string& host) {
+    const fs::path source = root / campaign_place(name);
+    const fs::path target = root / campaign_place({host, name.campaign});
+    std::error_code error;
+    if (fs::exists(target, error)) return {};
+    PROMTACT_TRY_ASSIGN(std::vector<CampaignFile> files, campaign_files(root, name));
+    const auto file = std::ranges::find(files, "host.json", &CampaignFile::name);
+    PROMTACT_ASSERT(file != files.end());
+    PROMTACT_TRY_ASSIGN(HostFacts facts, host_facts_from_json(file->relative, file->name));
+    facts.name = host;
+    file->relative = to_json(facts);
+    follow_host_checksum(files);
+    PROMTACT_TRY_ASSIGN(const TempDirectory work, TempDirectory::create(source.parent_path()));
+    const fs::path copy = work.path() / host / name.campaign;
+    PROMTACT_TRY(write_relative(copy, files));
+    PROMTACT_TRY(load_campaign(copy));
+    using Options = fs::copy_options; // for the user's own files
+    fs::copy(
+        source, copy, Options::recursive | Options::skip_existing | Options::copy_symlinks, error);
+    if (!error) fs::create_directory(target.parent_path(), error);
+    if (!error) fs::rename(copy, target, error);
+    if (error) return Error::from_errno(error.value(), "create " + target.string());
+    PROMTACT_TRY(sync_directory(target.parent_path()));
+    return sync_directory(target.parent_path().parent_path());
+}
+
 } // namespace promtact::gates

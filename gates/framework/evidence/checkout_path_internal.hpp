@@ -28,4 +28,9 @@ void check_checkout_path(
 Result<void> remove_checkout_path(
     const std::filesystem::path& root, const CampaignName& name, Findings& findings);
 
+/// Copies the campaign, rewritten in the same way, to another host. A copy that exists stays.
+/// Requires: load_campaign() accepts the campaign
+Result<void>
+copy_to_host(const std::filesystem::path& root, const CampaignName& name, const std::string& host);
+
 } // namespace promtact::gates

@@ -15,6 +15,7 @@
 #include "evidence_files_internal.hpp"
 #include "evidence_pages_internal.hpp"
 #include "framework/record/roles_internal.hpp"
+#include "machines_internal.hpp"
 
 namespace promtact::gates {
 namespace {
@@ -157,6 +158,49 @@ void keep_for_layouts(const HostEvidence& host, std::set<CampaignName>& kept) {
     }
 }
 
+Result<void> accept_candidates(
+    const fs::path& root, Evidence candidates, std::string_view replaced, Findings& findings) {
+    PROMTACT_TRY_ASSIGN(const std::vector<CampaignName> listed, read_accepted(root));
+    const std::set<CampaignName> accepted(listed.begin(), listed.end());
+    std::set<CampaignName> retired;
+    if (!replaced.empty()) {
+        PROMTACT_TRY_ASSIGN(retired, retire_host(candidates, accepted, replaced));
+    }
+    const auto old_names = separate_machines(candidates, accepted);
+    std::set<CampaignName> kept;
+    for (const HostEvidence& host : hosts_of(candidates)) {
+        keep_standing(host, kept);
+        keep_for_layouts(host, kept);
+        keep_for_verdict(host, kept);
+    }
+    for (const auto& [name, old] : old_names)
+        PROMTACT_TRY(copy_to_host(root, old, name.host));
+    for (const CampaignName& name : kept)
+        PROMTACT_TRY(remove_checkout_path(root, name, findings));
+    // The list is written first, so that it never names a deleted campaign.
+    const std::string list = to_json(std::vector<CampaignName>(kept.begin(), kept.end()));
+    PROMTACT_TRY(write_file_atomic(root / accepted_file, std::string_view(list)));
+    const auto remove = [&](const char* verb, const CampaignName& name, const std::string& rest) {
+        const fs::path path = root / "results/hosts" / name.host / name.campaign;
+        std::error_code error;
+        fs::remove_all(path, error);
+        if (error) {
+            findings.problems.push_back("remove " + path.string() + ": " + error.message());
+        } else {
+            findings.notes.push_back(verb + path.string() + rest);
+        }
+    };
+    for (const auto& [name, old] : old_names)
+        remove("moved ", old, " to the host " + name.host + ", to keep its machine apart");
+    for (const CampaignName& name : retired)
+        remove("removed ", name, ": its host is replaced");
+    for (const AcceptedCampaign& one : candidates.campaigns) {
+        const CampaignName name{one.campaign.host, one.campaign.name};
+        if (!kept.contains(name)) remove("removed ", name, ": newer or fuller results exist");
+    }
+    return {};
+}
+
 } // namespace
 
 Evidence load_evidence(
@@ -200,43 +244,15 @@ Evidence load_evidence(
     return evidence;
 }
 
-Findings accept_campaigns(const fs::path& root, History& history) {
+Findings accept_campaigns(const fs::path& root, History& history, std::string_view replaced) {
     Findings findings;
     const Evidence before = load_evidence(root, {}, history, findings); // which must be intact
     if (!findings.problems.empty()) return findings;
     const fs::path hosts = root / "results/hosts";
-    const Evidence candidates = load_candidates(hosts, before, history, findings);
+    Evidence candidates = load_candidates(hosts, before, history, findings);
     if (!findings.problems.empty()) return findings;
-    std::set<CampaignName> kept;
-    for (const HostEvidence& host : hosts_of(candidates)) {
-        keep_standing(host, kept);
-        keep_for_layouts(host, kept);
-        keep_for_verdict(host, kept);
-    }
-    for (const CampaignName& name : kept) {
-        if (const auto done = remove_checkout_path(root, name, findings); !done) {
-            findings.problems.push_back(describe(done.error()));
-            return findings;
-        }
-    }
-    // The list is written first, so that it never names a deleted campaign.
-    const std::string list = to_json(std::vector<CampaignName>(kept.begin(), kept.end()));
-    if (const auto done = write_file_atomic(root / accepted_file, std::string_view(list)); !done) {
+    if (const auto done = accept_candidates(root, std::move(candidates), replaced, findings); !done)
         findings.problems.push_back(describe(done.error()));
-        return findings;
-    }
-    for (const AcceptedCampaign& one : candidates.campaigns) {
-        if (kept.contains({one.campaign.host, one.campaign.name})) continue;
-        const fs::path path = hosts / one.campaign.host / one.campaign.name;
-        std::error_code error;
-        fs::remove_all(path, error);
-        if (error) {
-            findings.problems.push_back("remove " + path.string() + ": " + error.message());
-        } else {
-            findings.notes.push_back(
-                "removed " + path.string() + ": newer or fuller results exist");
-        }
-    }
     return findings;
 }
 

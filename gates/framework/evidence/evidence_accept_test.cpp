@@ -6,6 +6,7 @@
 #include <gtest/gtest.h>
 
 #include <promtact/gates/evidence.hpp>
+#include <promtact/gates/origin.hpp>
 
 #include "testing/evidence_tree_internal.hpp"
 #include "testing/host_results_internal.hpp"
@@ -50,9 +51,22 @@ class EvidenceAccept : public testing::Test {
         tree.write("results/accepted.json", to_json(std::vector<CampaignName>{}));
         return name;
     }
+    // Leaves accepted.json as it is. An empty machine stands for a release without fingerprints.
+    CampaignName measure(const std::string& machine) {
+        const std::string list = tree.read("results/accepted.json");
+        CampaignName name = tree.add(
+            1000,
+            [&](GateRecord& result) {
+                if (!machine.empty()) set_origin(result, {machine, "disk"});
+            },
+            false);
+        tree.write(
+            "results/accepted.json", list.empty() ? to_json(std::vector<CampaignName>{}) : list);
+        return name;
+    }
     // The campaigns that are on disk after accepting.
-    std::vector<CampaignName> accept() {
-        findings = accept_campaigns(tree.root(), history);
+    std::vector<CampaignName> accept(std::string_view replaced = {}) {
+        findings = accept_campaigns(tree.root(), history, replaced);
         tree.render(history);
         return list_campaigns(tree.root() / "results/hosts");
     }
@@ -77,6 +91,63 @@ TEST_F(EvidenceAccept, KeepsOnlyCampaignsWithALatestResult) {
     const CampaignName newest = record("full", Verdict::pass);
     EXPECT_THAT(accept(), ElementsAre(other, newest));
     EXPECT_EQ(tree.read("results/accepted.json"), to_json(std::vector{other, newest}));
+    EXPECT_THAT(tree.check(history).problems, IsEmpty());
+}
+
+TEST_F(EvidenceAccept, EachMachineOfOneNameSupersedesOnlyItsOwnResults) {
+    const CampaignName first = measure("a");
+    const CampaignName second = measure("../b");
+    tree.write(fakes::place_of(second) / "notes.txt", "mine");
+    const std::vector<CampaignName> both = accept();
+    const std::string host = both.back().host;
+    EXPECT_THAT(host, testing::MatchesRegex("test-host-[0-9a-f]{8}"));
+    EXPECT_THAT(both, ElementsAre(first, CampaignName{host, second.campaign}));
+    EXPECT_EQ(tree.read(fakes::place_of(both.back()) / "notes.txt"), "mine");
+
+    const CampaignName second_again{host, measure("../b").campaign};
+    EXPECT_THAT(accept(), ElementsAre(first, second_again));
+    const CampaignName first_again = measure("a");
+    EXPECT_THAT(accept(), ElementsAre(first_again, second_again));
+    EXPECT_THAT(tree.check(history).problems, IsEmpty());
+}
+
+TEST_F(EvidenceAccept, KeepsAHostWhoseMachineIsUnknown) {
+    const CampaignName unknown = measure("");
+    accept();
+    measure("a");
+    EXPECT_THAT(accept(), ElementsAre(unknown, testing::_));
+}
+
+TEST_F(EvidenceAccept, FinishesAMoveThatWasInterrupted) {
+    measure("a");
+    accept();
+    const std::filesystem::path place = tree.root() / fakes::place_of(measure("b"));
+    const std::string list = tree.read("results/accepted.json");
+    std::filesystem::copy(place, tree.root() / "saved");
+    const std::vector<CampaignName> both = accept();
+    for (const std::string& written : {list, tree.read("results/accepted.json")}) {
+        tree.write("results/accepted.json", written);
+        std::filesystem::copy(tree.root() / "saved", place);
+        EXPECT_EQ(accept(), both);
+        EXPECT_THAT(findings.problems, IsEmpty());
+    }
+}
+
+TEST_F(EvidenceAccept, ReplacesAHostOnlyByAnotherMachine) {
+    const CampaignName first = measure("a");
+    accept();
+    EXPECT_THAT(accept("test-host"), ElementsAre(first));
+    EXPECT_THAT(findings.problems, ElementsAre(HasSubstr("measured last")));
+    const CampaignName second = measure("b");
+    EXPECT_THAT(accept("typo"), ElementsAre(first, second));
+    EXPECT_THAT(findings.problems, ElementsAre(HasSubstr("no such host")));
+    EXPECT_THAT(accept("test-host"), ElementsAre(second));
+
+    measure("c");
+    const CampaignName third = accept().back();
+    EXPECT_THAT(accept("test-host"), ElementsAre(third));
+    const CampaignName third_again{third.host, measure("c").campaign};
+    EXPECT_THAT(accept(), ElementsAre(third_again));
     EXPECT_THAT(tree.check(history).problems, IsEmpty());
 }
 

@@ -75,7 +75,10 @@ Evidence load_evidence(
 /// (see hosts_of), and deletes the superseded ones. A campaign from a dirty tree or an unrelated
 /// commit stays on disk, unaccepted, with a note. Paths inside the checkout become relative in the
 /// accepted ones. If any campaign is damaged or missing, nothing changes.
-Findings accept_campaigns(const std::filesystem::path& root, History& history);
+/// A second machine of one name moves to a host of its own. `replaced` names a host whose accepted
+/// campaigns are deleted in favour of the machine that was measured last.
+Findings accept_campaigns(
+    const std::filesystem::path& root, History& history, std::string_view replaced = {});
 
 /// All documents but the README: EVIDENCE.md, STATUS.md, a page and pictures per host. Pure.
 std::vector<Document> render_evidence(const Evidence& evidence, std::span<const GateEntry> catalog);

@@ -1,0 +1,99 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <algorithm>
+#include <string>
+
+#include <promtact/base/sha256.hpp>
+#include <promtact/gates/standing.hpp>
+
+#include "machines_internal.hpp"
+
+namespace promtact::gates {
+namespace machines {
+namespace {
+
+CampaignName name_of(const AcceptedCampaign& one) {
+    return {one.campaign.host, one.campaign.name};
+}
+
+std::string machine_of(const AcceptedCampaign& one) {
+    return origin_of(one.campaign).machine;
+}
+
+// A fingerprint is any text in a file, and its digest is safe in a name of up to 63 characters.
+std::string suffixed_host(const AcceptedCampaign& one) {
+    std::string name = one.campaign.host.substr(0, 54);
+    if (!name.ends_with('-')) name += '-';
+    name += to_hex(sha256(machine_of(one))).substr(0, 8);
+    PROMTACT_ASSERT(check_host_name(name).has_value());
+    return name;
+}
+
+// The machine of each accepted host is the last that its campaigns name. If they name none, no new
+// machine can be shown to be the same.
+std::map<std::string, std::string>
+accepted_owners(const Evidence& candidates, const std::set<CampaignName>& accepted) {
+    std::map<std::string, std::string> owners;
+    for (const AcceptedCampaign& one : candidates.campaigns) {
+        if (!accepted.contains(name_of(one))) continue;
+        std::string& owner = owners[one.campaign.host];
+        if (!machine_of(one).empty()) owner = machine_of(one);
+    }
+    return owners;
+}
+
+} // namespace
+} // namespace machines
+
+Result<std::set<CampaignName>>
+retire_host(Evidence& candidates, const std::set<CampaignName>& accepted, std::string_view host) {
+    using namespace machines;
+    const auto refuse = [&](const char* reason) {
+        return Error{
+            Errc::invalid_argument, 0, "cannot replace " + std::string(host) + ": " + reason};
+    };
+    PROMTACT_TRY(check_host_name(host));
+    if (std::ranges::count(accepted, host, &CampaignName::host) == 0)
+        return refuse("results/accepted.json has no such host");
+    PROMTACT_ASSERT(!candidates.campaigns.empty());
+    const std::string successor = machine_of(*std::ranges::max_element(
+        candidates.campaigns, {}, [](const AcceptedCampaign& one) { return one.campaign.name; }));
+    if (successor.empty()) return refuse("the newest campaign does not identify its machine");
+    if (accepted_owners(candidates, accepted)[std::string(host)] == successor)
+        return refuse("it is the machine that was measured last");
+    std::set<CampaignName> retired;
+    for (const AcceptedCampaign& one : candidates.campaigns) {
+        if (one.campaign.host == host && accepted.contains(name_of(one)) &&
+            machine_of(one) != successor)
+            retired.insert(name_of(one));
+    }
+    std::erase_if(
+        candidates.campaigns, [&](const auto& one) { return retired.contains(name_of(one)); });
+    return retired;
+}
+
+std::map<CampaignName, CampaignName>
+separate_machines(Evidence& candidates, const std::set<CampaignName>& accepted) {
+    using namespace machines;
+    std::map<std::string, std::string> owners = accepted_owners(candidates, accepted);
+    std::map<CampaignName, CampaignName> old_names;
+    for (AcceptedCampaign& one : candidates.campaigns) {
+        const std::string machine = machine_of(one);
+        if (machine.empty()) continue;
+        // A machine keeps its suffix. Otherwise the first to use a new name owns it.
+        const std::string host = suffixed_host(one);
+        if (!owners.contains(host) &&
+            owners.try_emplace(one.campaign.host, machine).first->second == machine)
+            continue;
+        old_names[{host, one.campaign.name}] = name_of(one);
+        one.campaign.host = one.campaign.facts.name = host;
+    }
+    std::ranges::sort(candidates.campaigns, {}, name_of);
+    // An interrupted accept leaves a campaign under both names.
+    const auto same = [](const auto& a, const auto& b) { return name_of(a) == name_of(b); };
+    std::vector<AcceptedCampaign>& all = candidates.campaigns;
+    all.erase(std::unique(all.begin(), all.end(), same), all.end());
+    return old_names;
+}
+
+} // namespace promtact::gates
