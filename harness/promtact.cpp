@@ -35,23 +35,34 @@ namespace {
 
 constexpr const char* first_commands =
 #ifdef PROMTACT_KERNEL
-    "  promtact powercut --setup 'echo old > f' -- sed -i s/old/new/ f\n"
     "  promtact gates --host-only\n"
+    "  promtact probe\n"
     "  promtact new mydb --template chaos\n"
+    "  promtact powercut --setup 'echo old > f' -- sed -i s/old/new/ f\n"
 #endif
     "  promtact new abd --template python\n";
 
-std::vector<CommandGroup> command_groups() {
-    CommandGroup maintainers{"maintainer commands", {"evidence"}};
-    if (mutants_built()) maintainers.names.emplace_back("mutants");
+std::vector<Suggestion> command_suggestions() {
     return {
-        {"host qualification commands", {"gates", "probe", "bench"}},
-        {"simulation and model checking commands",
-         {"new", "simulate", "sweep", "shrink", "replay", "diff", "regress", "verify"}},
-        {"chaos and power cut commands", {"chaos", "compose", "powercut", "check"}},
-        {"service and log commands", {"serve", "cluster", "ctl", "backup", "wal"}},
+#ifdef PROMTACT_KERNEL
+        {"listen", "gates listen"},       {"plug-pull", "gates plug-pull"},
+        {"qualify", "gates --host-only"}, {"summary", "gates summary"},
+        {"watch", "gates watch"},
+#endif
+    };
+}
+
+std::vector<CommandGroup> command_groups() {
+    CommandGroup reference{
+        "Raft reference commands", {"serve", "cluster", "ctl", "backup", "wal", "bench", "verify"}};
+    if (mutants_built()) reference.names.emplace_back("mutants");
+    return {
+        {"main commands", {"gates", "probe", "chaos", "evidence"}},
+        {"software testing commands",
+         {"new", "simulate", "sweep", "shrink", "replay", "diff", "regress", "compose", "powercut",
+          "check"}},
+        reference,
         {"general commands", {"version", "licenses"}},
-        maintainers,
         {"legacy commands", {"sim", "seeds", "raw-bench", "uring-bench"}}};
 }
 
@@ -142,5 +153,6 @@ int main(int argc, char** argv) {
                 .commands = harness::commands(),
                 .groups = harness::command_groups(),
                 .footer = harness::guides_footer() + harness::linkage_footer(),
-                .examples = harness::first_commands});
+                .examples = harness::first_commands,
+                .suggestions = harness::command_suggestions()});
 }

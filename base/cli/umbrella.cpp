@@ -63,6 +63,12 @@ int refuse_unknown(std::string_view what, std::string_view word, const Program& 
     for (const Command& command : program.commands)
         candidates.push_back(command.name);
     std::string message = fmt::format("{}: unknown {} {}", program.name, what, shown(word));
+    const auto guess = std::ranges::find(program.suggestions, word, &Suggestion::word);
+    if (guess != program.suggestions.end()) {
+        message += fmt::format("; did you mean `{} {}`?\n", program.name, guess->meant);
+        std::fputs(message.c_str(), stderr);
+        return exit_usage;
+    }
     if (const auto meant = nearest(word, candidates))
         message += fmt::format("; did you mean {}?", *meant);
     std::fputs((message + "\n\n" + usage(program)).c_str(), stderr);

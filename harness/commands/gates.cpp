@@ -21,6 +21,7 @@
 #include <promtact/base/list_directory.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/base/progress.hpp>
+#include <promtact/base/shell_word.hpp>
 #include <promtact/base/terminal.hpp>
 #include <promtact/gates/bulk_io.hpp>
 #include <promtact/gates/campaign.hpp>
@@ -31,6 +32,7 @@
 #include <promtact/gates/runner.hpp>
 #include <promtact/harness/command.hpp>
 #include <promtact/harness/flags.hpp>
+#include <promtact/harness/word.hpp>
 #include <promtact/netns/named_namespace.hpp>
 
 #include "commands/gates_checkpoint.hpp"
@@ -607,6 +609,13 @@ int run_gates(std::span<const std::string> arguments) {
     for (const GatesVerb& verb : gates_verbs)
         if (first == verb.name) return verb.run(arguments.subspan(1));
     if (first == "run" || first.starts_with("-")) return run_command(arguments);
+    if (first.find('/') != std::string::npos || file_kind(first) == FileKind::directory) {
+        return fail(
+            printable(first),
+            "is no verb; to test that directory: promtact gates --host-only --directory " +
+                printable(shell_word(first)),
+            2);
+    }
     return fail(
         first,
         "is not list, run, explain, compare, summary, watch, reap, listen or plug-pull; to run a "

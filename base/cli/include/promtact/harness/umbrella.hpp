@@ -19,6 +19,12 @@ struct CommandGroup {
     std::vector<std::string_view> names{}; // those that the program lacks are skipped
 };
 
+/// A word that users try as a command, and the words that do what they want.
+struct Suggestion {
+    std::string_view word{};
+    std::string_view meant{};
+};
+
 /// A binary and what it can do.
 struct Program {
     std::string_view name{};
@@ -27,6 +33,7 @@ struct Program {
     std::span<const CommandGroup> groups{};
     std::string_view footer{};   // the last lines of the help
     std::string_view examples{}; // indented lines, which come before the commands
+    std::span<const Suggestion> suggestions{};
 };
 
 /// The text of `promtact help`.
