@@ -25,7 +25,7 @@ expect() {
 }
 expect 0 '^$' --for build
 expect 1 'apt-get install --no-remove --no-install-recommends promtact-needed$' --for test
-expect 1 'missing: dpkg 9999 or later' --for lint
+expect 1 'missing: dpkg 9999 or later.*podman build --output dist' --for lint
 expect 2 'takes build, test, suite or lint' --for gates
 
 # A server that already has a systemd unit is left alone.
@@ -39,6 +39,16 @@ PATH=$tools:$PATH expect 0 '^$' --for build
 for tool in awk dirname grep id; do ln -s "$(command -v $tool)" "$tools"; done
 for tool in dnf rpm; do ln -s /bin/false "$tools/$tool"; done
 PATH=$tools list=.ci/packages.txt expect 1 "dnf install 'gcc-c.*'cmake'.*'liburing-devel'" --for build
+
+# RHEL 9 has g++ 11. A newer one from dnf or on the PATH lets set-up go on.
+prints() { rm -f "$tools/$1" && printf '#!/bin/sh\nprintf "%s"\n' "$2" | install /dev/stdin "$tools/$1"; }
+prints dnf '8.5.0\n11.5.0\n'
+PATH=$tools expect 1 'dnf offers 11.*nothing was installed.*podman build --output dist' --for build
+prints g++ 13
+PATH=$tools expect 1 'dnf install' --for build
+prints g++ 11.5.0
+prints dnf '14.2.1\n9.1.0\n'
+PATH=$tools expect 1 'dnf install' --for build
 
 if awk '$3 == "build" { print $1 }' .ci/packages.txt | grep -E 'tidy|format|chromium|fio|etcd'; then
   echo "make gates must install no linter, browser or benchmark peer"
