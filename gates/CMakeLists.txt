@@ -43,7 +43,8 @@ if(PROMTACT_KERNEL)
   foreach(case IN ITEMS SummaryOutsideACheckout DroppedFlushes Overlays Btrfs WithoutDirectIo TightLimits
                         ChangingAddresses TaskAndFileLimits PidsMax BusyCpu FailedCluster WithoutTlc
                         WithoutTun PlainChroot OneDirectory OneVerdict HostOnly KubernetesJob BelowALoop
-                        SecondaryAddress OwnName Twins PodmanMask RootWithoutCapabilities AnonymousNamespaces)
+                        SecondaryAddress OwnName Twins PodmanMask RootWithoutCapabilities AnonymousNamespaces
+                        SecondMachine)
     promtact_script_test(GateHosts.${case} KERNEL LABELS kernel
                          COMMAND gates/testing/hosts_test.sh $<TARGET_FILE:promtact> ${case})
   endforeach()

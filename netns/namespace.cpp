@@ -111,7 +111,7 @@ Result<Namespace> Namespace::create() {
     if (id == before || after != before) {
         return Error{
             Errc::unsupported, 0,
-            "create network namespace: /proc does not tell namespaces apart on this kernel"};
+            "create network namespace: /proc does not tell namespaces apart (CONFIG_NET_NS)"};
     }
     kill_point();
     return Namespace{std::move(fd), id};

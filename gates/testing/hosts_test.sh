@@ -146,6 +146,22 @@ case $2 in
       unmount
     done
     ;;
+  SecondMachine) # in a checkout that has accepted the first
+    disk ext4 rw
+    mkdir results
+    on() { unshare --uts sh -c "echo $1"' >/proc/sys/kernel/hostname; exec "$@"' sh "${@:2}"; }
+    brief=(promtact gates run uring_probe --directory disk)
+    expect 0 'results/hosts/[^/]*cpu/2' on db1 "${brief[@]}"
+    IFS=/ read -r _ _ host campaign < <(echo results/hosts/*/*)
+    printf '{"schema": "promtact.accepted/1", "accepted": [{"host": "%s", "campaign": "%s"}]}' \
+      "$host" "$campaign" >results/accepted.json
+    expect 0 "results/hosts/$host/" on db1 "${brief[@]}"
+    mount -o remount,nobarrier disk
+    expect 1 "results/hosts/$host-[0-9a-f]{6}/" on db2 "${durable[@]}" --directory disk
+    # The suffix must not hide the disk's failure after another change of name.
+    mount -o remount,barrier disk
+    expect 0 'mounted with nobarrier' on db3 "${brief[@]}" --json
+    ;;
   PodmanMask)
     disk ext4 rw
     mount -t tmpfs -o ro none /sys/dev/block

@@ -100,7 +100,7 @@ TEST_F(EvidenceAccept, EachMachineOfOneNameSupersedesOnlyItsOwnResults) {
     tree.write(fakes::place_of(second) / "notes.txt", "mine");
     const std::vector<CampaignName> both = accept();
     const std::string host = both.back().host;
-    EXPECT_THAT(host, testing::MatchesRegex("test-host-[0-9a-f]{8}"));
+    EXPECT_THAT(host, testing::MatchesRegex("test-host-[0-9a-f]{6}"));
     EXPECT_THAT(both, ElementsAre(first, CampaignName{host, second.campaign}));
     EXPECT_EQ(tree.read(fakes::place_of(both.back()) / "notes.txt"), "mine");
 

@@ -3,9 +3,11 @@
 #include <algorithm>
 #include <string>
 
+#include <promtact/base/read_file.hpp>
 #include <promtact/base/sha256.hpp>
 #include <promtact/gates/standing.hpp>
 
+#include "evidence_files_internal.hpp"
 #include "machines_internal.hpp"
 
 namespace promtact::gates {
@@ -18,15 +20,6 @@ CampaignName name_of(const AcceptedCampaign& one) {
 
 std::string machine_of(const AcceptedCampaign& one) {
     return origin_of(one.campaign).machine;
-}
-
-// A fingerprint is any text in a file, and its digest is safe in a name of up to 63 characters.
-std::string suffixed_host(const AcceptedCampaign& one) {
-    std::string name = one.campaign.host.substr(0, 54);
-    if (!name.ends_with('-')) name += '-';
-    name += to_hex(sha256(machine_of(one))).substr(0, 8);
-    PROMTACT_ASSERT(check_host_name(name).has_value());
-    return name;
 }
 
 // The machine of each accepted host is the last that its campaigns name. If they name none, no new
@@ -45,6 +38,31 @@ accepted_owners(const Evidence& candidates, const std::set<CampaignName>& accept
 } // namespace
 } // namespace machines
 
+// A fingerprint is any text in a file, and its digest is safe in a name of up to 63 characters.
+std::string suffixed_host(const std::string& host, const std::string& machine) {
+    std::string name = host.substr(0, 56);
+    if (!name.ends_with('-')) name += '-';
+    name += to_hex(sha256(machine)).substr(0, 6);
+    return name;
+}
+
+std::string host_name_in(
+    const std::filesystem::path& hosts, const std::string& host, const std::string& machine) {
+    const auto text = read_text_file(hosts / "../accepted.json", document_bytes_max);
+    if (!text) return host;
+    const auto listed = accepted_from_json(*text, accepted_file).value_or({});
+    std::string suffixed = suffixed_host(host, machine);
+    Evidence known;
+    for (const CampaignName& name : listed) {
+        if (name.host == suffixed) return suffixed;
+        if (name.host != host) continue;
+        if (auto campaign = load_campaign(hosts / host / name.campaign))
+            known.campaigns.push_back({.campaign = std::move(*campaign)});
+    }
+    const auto owners = machines::accepted_owners(known, {listed.begin(), listed.end()});
+    return owners.empty() || owners.at(host) == machine ? host : suffixed;
+}
+
 Result<std::set<CampaignName>>
 retire_host(Evidence& candidates, const std::set<CampaignName>& accepted, std::string_view host) {
     using namespace machines;
@@ -56,15 +74,19 @@ retire_host(Evidence& candidates, const std::set<CampaignName>& accepted, std::s
     if (std::ranges::count(accepted, host, &CampaignName::host) == 0)
         return refuse("results/accepted.json has no such host");
     PROMTACT_ASSERT(!candidates.campaigns.empty());
-    const std::string successor = machine_of(*std::ranges::max_element(
-        candidates.campaigns, {}, [](const AcceptedCampaign& one) { return one.campaign.name; }));
+    const AcceptedCampaign& newest = *std::ranges::max_element(
+        candidates.campaigns, {}, [](const AcceptedCampaign& one) { return one.campaign.name; });
+    const std::string successor = machine_of(newest);
     if (successor.empty()) return refuse("the newest campaign does not identify its machine");
-    if (accepted_owners(candidates, accepted)[std::string(host)] == successor)
+    // A resized VM keeps its fingerprint, and succeeds the host of its former name.
+    const bool same_name =
+        host == newest.campaign.host || host == suffixed_host(newest.campaign.host, successor);
+    if (same_name && accepted_owners(candidates, accepted)[std::string(host)] == successor)
         return refuse("it is the machine that was measured last");
     std::set<CampaignName> retired;
     for (const AcceptedCampaign& one : candidates.campaigns) {
         if (one.campaign.host == host && accepted.contains(name_of(one)) &&
-            machine_of(one) != successor)
+            (!same_name || machine_of(one) != successor))
             retired.insert(name_of(one));
     }
     std::erase_if(
@@ -81,10 +103,12 @@ separate_machines(Evidence& candidates, const std::set<CampaignName>& accepted) 
         const std::string machine = machine_of(one);
         if (machine.empty()) continue;
         // A machine keeps its suffix. Otherwise the first to use a new name owns it.
-        const std::string host = suffixed_host(one);
+        const std::string host = suffixed_host(one.campaign.host, machine);
+        if (host == one.campaign.host) continue; // a long name whose suffix is already there
         if (!owners.contains(host) &&
             owners.try_emplace(one.campaign.host, machine).first->second == machine)
             continue;
+        PROMTACT_ASSERT(check_host_name(host).has_value());
         old_names[{host, one.campaign.name}] = name_of(one);
         one.campaign.host = one.campaign.facts.name = host;
     }

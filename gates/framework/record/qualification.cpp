@@ -21,6 +21,7 @@
 #include <promtact/gates/result_links.hpp>
 #include <promtact/gates/standing.hpp>
 
+#include "framework/evidence/machines_internal.hpp"
 #include "framework/host/host_text_internal.hpp"
 #include "framework/record/roles_internal.hpp"
 #include "framework/record/snapshot_check_internal.hpp"
@@ -75,6 +76,14 @@ Campaign damaged_campaign(const fs::path& place, const Error& error, const HostF
     return campaign;
 }
 
+// The suffix changes with the host name, and a disk's failure must outlast that change.
+std::string unsuffixed_host(const Campaign& campaign, const Origin& local) {
+    const std::string plain = campaign.host.substr(0, campaign.host.rfind('-'));
+    std::string machine = origin_of(campaign).machine;
+    if (machine.empty()) machine = local.machine; // a damaged campaign has lost its fingerprint
+    return campaign.host == suffixed_host(plain, machine) ? plain : campaign.host;
+}
+
 // The campaigns in this machine's folders, oldest first.
 class LocalRuns {
   public:
@@ -121,13 +130,13 @@ class LocalRuns {
             run.own = !is_published(run);
             if (!run.own) continue;
             const std::string machine = origin_of(*run.campaign).machine;
-            all.insert(run.campaign->host);
-            if (!machine.empty())
-                (machine == origin.machine ? ours : theirs).insert(run.campaign->host);
+            const std::string name = unsuffixed_host(*run.campaign, origin);
+            all.insert(name);
+            if (!machine.empty()) (machine == origin.machine ? ours : theirs).insert(name);
         }
         if (ours.empty() && all.size() == 1) ours = all;
         for (PastRun& run : runs_) {
-            const std::string& name = run.campaign->host;
+            const std::string name = unsuffixed_host(*run.campaign, origin);
             // Clones of an image share its UUID, so that alone does not identify a volume.
             run.same_volume = run.own && !origin.filesystem.empty() &&
                               origin_of(*run.campaign).filesystem == origin.filesystem &&

@@ -19,6 +19,7 @@
 #include <promtact/gates/runner.hpp>
 #include <promtact/gates/standing.hpp>
 
+#include "framework/evidence/machines_internal.hpp"
 #include "framework/host/disk_users_internal.hpp"
 #include "framework/host/host_text_internal.hpp"
 #include "framework/record/roles_internal.hpp"
@@ -421,7 +422,10 @@ Result<RunOutcome> run_gates(const RunnerConfig& config, RunnerObserver& observe
     const ScopedSignals signals;
     const std::int64_t started = unix_seconds_now();
     const fs::path& target = config.options.directory;
-    const HostFacts facts = collect_host_facts(config.host, target.empty() ? config.hosts : target);
+    HostFacts facts = collect_host_facts(config.host, target.empty() ? config.hosts : target);
+    const std::string name = facts.name;
+    if (config.host.empty())
+        facts.name = host_name_in(config.hosts, name, local_origin({}).machine);
     RunOutcome outcome;
     outcome.host = facts.name;
     outcome.facts = facts;
@@ -434,7 +438,7 @@ Result<RunOutcome> run_gates(const RunnerConfig& config, RunnerObserver& observe
     const Subject subject{
         facts.kernel, facts.storage, local_origin(outcome.directory),
         disk_fingerprint(facts.storage), outcome.profile};
-    outcome.earlier = local_results(subject, facts.name, folders);
+    outcome.earlier = local_results(subject, name, folders);
     const bool continuing = !config.continued.empty();
     if (continuing) PROMTACT_TRY(resume(config, plan, subject.origin, outcome));
     const fs::path hosts = continuing ? config.continued.parent_path().parent_path() : config.hosts;
