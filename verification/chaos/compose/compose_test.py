@@ -93,6 +93,20 @@ class Compose(unittest.TestCase):
         for text in ("often", "on-failure:", "on-failure:-1", "always:2"):
             self.assertIn("must be no, always", self.call(project(restart=text)).stderr)
 
+    def test_both_restart_settings_take_every_condition_of_compose(self):
+        def both(name):
+            return (project(a={"restart": name}),
+                    project(a={"deploy": {"restart_policy": {"condition": name}}}))
+
+        for name, expected in (("no", None), ("none", None), ("on-failure", "on-failure"),
+                               ("any", "always"), ("always", "always"),
+                               ("unless-stopped", "always")):
+            for document in both(name):
+                container = self.cluster(document, "--strict")["overrides"][0]["container"]
+                self.assertEqual(container.get("restart"), expected, document)
+        for document in both("often") + both("no:0"):
+            self.assertEqual(self.call(document).returncode, 2)
+
     def test_names_exactly_what_differs(self):
         self.assertEqual(self.not_honoured(self.shop), {"services." + name for name in (
             "db.deploy.resources", "db.environment.SHOP_NEVER_SET", "db.volumes[1].read_only",

@@ -3,7 +3,9 @@
 //
 // What a service runs, and when it starts.
 #include <algorithm>
+#include <optional>
 
+#include <promtact/base/assert.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/chaos/plan.hpp>
 
@@ -53,38 +55,52 @@ void add_health_check(Service& service) {
     service.has_health_check = true;
 }
 
+enum class RestartCondition : std::uint8_t { never, on_failure, always };
+
+// Compose takes the same names in `restart` and in `deploy.restart_policy.condition`.
+std::optional<RestartCondition> restart_condition(std::string_view name) {
+    if (name == "no" || name == "none") return RestartCondition::never;
+    if (name == "on-failure") return RestartCondition::on_failure;
+    if (name == "always" || name == "any" || name == "unless-stopped")
+        return RestartCondition::always;
+    return std::nullopt;
+}
+
 // Docker takes 0 attempts for no limit.
-void put_policy(Service& service, const char* name, std::uint32_t attempts) {
-    put(service.container, "restart", json_of(name));
+void put_policy(Service& service, RestartCondition condition, std::uint32_t attempts) {
+    PROMTACT_ASSERT(condition != RestartCondition::never);
+    put(service.container, "restart",
+        json_of(condition == RestartCondition::always ? "always" : "on-failure"));
     if (attempts > 0) put(service.container, "maxRestarts", json_of(attempts));
 }
 
 void add_long_policy(Service& service, const Setting& policy) {
-    const std::string condition = policy["condition"].text();
-    if (!condition.empty() && condition != "any" && condition != "on-failure")
-        return policy["condition"].refuse("must be none, on-failure or any");
-    put_policy(
-        service, condition == "on-failure" ? "on-failure" : "always",
-        policy["max_attempts"].number(0));
+    const std::string name = policy["condition"].text();
+    const auto condition = name.empty() ? RestartCondition::always : restart_condition(name);
+    if (!condition) {
+        return policy["condition"].refuse(
+            "must be none, on-failure, any, no, always or unless-stopped");
+    }
+    put_policy(service, *condition, policy["max_attempts"].number(0));
 }
 
 void add_short_policy(Service& service, const Setting& restart) {
     const std::string text = restart.text();
-    if (text == "always" || text == "unless-stopped") return put_policy(service, "always", 0);
     const std::size_t colon = text.find(':');
+    const auto condition = restart_condition(text.substr(0, colon));
     const auto attempts = parse_u64(colon == std::string::npos ? "0" : text.substr(colon + 1));
-    if (text.substr(0, colon) != "on-failure" || !attempts || *attempts > UINT32_MAX)
+    if (!condition || !attempts || *attempts > UINT32_MAX ||
+        (colon != std::string::npos && condition != RestartCondition::on_failure))
         return restart.refuse("must be no, always, unless-stopped, on-failure or on-failure:COUNT");
-    put_policy(service, "on-failure", static_cast<std::uint32_t>(*attempts));
+    put_policy(service, *condition, static_cast<std::uint32_t>(*attempts));
 }
 
 void add_restart_policy(Service& service) {
     const Setting policy = service.source["deploy"]["restart_policy"];
     const Setting restart = service.source["restart"];
     const std::string short_form = restart.text();
-    const bool never =
-        policy ? policy["condition"].text() == "none" : short_form.empty() || short_form == "no";
-    if (never) return;
+    const std::string name = policy ? policy["condition"].text() : short_form;
+    if ((!policy && name.empty()) || restart_condition(name) == RestartCondition::never) return;
     put(service.container, "retryStart", json_true());
     if (!service.job)
         return policy ? add_long_policy(service, policy) : add_short_policy(service, restart);
