@@ -11,7 +11,7 @@ ChaosSearchFlags::ChaosSearchFlags(FlagSet& flags) : flags_(flags) {
     flags.flag("search", search_, "try the basic faults, then search: --faults 20 --duration 10m");
     flags.flag("no-checklist", no_checklist_, "search: skip the basic faults that open --search");
     flags.number("faults", faults_, 0, 32, "search: random faults to add to each run, at most");
-    flags.number("runs", runs_, 1, 1'000'000, "search: number of runs, over all shards");
+    flags.number("runs", runs_, 1, 1'000'000, "search: number of random runs, over all shards");
     flags.text(
         "duration,time=DURATION", time_,
         "search: start runs for this long instead of --runs, such as 10m");

@@ -21,6 +21,8 @@ TALK = AWAIT.replace("sleep 0.02; done; ", f"{SEND}sleep 0.02; done; {SEND}")
 PROBE = """while read -r line; do
   echo >/dev/udp/192.0.2.1/9; echo >>"$1/probes"; echo '{"type": "ok", "leader": true}'
 done"""
+# One row of the checklist, and one random run.
+KILLS = "--runs 1 --faults 1 --weights crash --no-feedback"
 
 
 class Checklist(Case):
@@ -62,7 +64,7 @@ class Checklist(Case):
         self.finish(self.start(*shlex.split(rerun)), 3)
 
     def test_a_fault_after_the_last_contact_is_no_pass(self):
-        result = self.search("--runs 1", 1, "crash 1 came when the test had no contact", test=AWAIT)
+        result = self.search(KILLS, 1, "crash 1 came when the test had no contact", test=AWAIT)
         self.assertEqual(self.rows(result)[:2], [("no faults", "pass"), ("kill node 1", "vacuous")])
 
     def test_probes_and_loopback_are_no_contact(self):
@@ -114,7 +116,7 @@ class Checklist(Case):
         script = f"echo said; echo 1 >{old}/report; echo 2 >{old}.new; {TALK}"
         (self.home / "t.sh").write_text(script)
         for test in (script, ". ./t.sh"):  # the first has a view of the host's /tmp
-            self.search("--runs 1", 0, "not covered: pause node 1", test=test)
+            self.search(KILLS, 0, "covered: 2 runs", test=test)
             for run in (self.out / "runs/0", self.out / "runs/1"):
                 self.assertEqual((run / "logs/command.log").read_text(), "said\n")
                 kept = {path.name: path.read_text() for path in run.glob("command-tmp/**/*")

@@ -31,6 +31,8 @@ namespace promtact::chaos {
 namespace {
 
 constexpr std::size_t failures_max = 16;
+// After a checklist that has used up the time. The guide's second run is its first calm one.
+constexpr std::uint64_t random_runs_min = 2;
 
 // Servers that keep their data elsewhere may share a device, which no overlay covers.
 std::uint32_t jobs_for(const SearchOptions& options, const ScenarioFile& file) {
@@ -42,6 +44,18 @@ std::uint32_t jobs_for(const SearchOptions& options, const ScenarioFile& file) {
 
 bool has_wrong_history(const Report& report) {
     return report.analysis.verdict == lin::Verdict::violation || !report.lost_writes.empty();
+}
+
+// Passes of the checklist do not make up for random runs that showed nothing.
+bool mostly_vacuous(const std::vector<SearchRun>& runs) {
+    std::int64_t excess = 0;
+    std::int64_t random_excess = 0;
+    for (const SearchRun& run : runs) {
+        const int vote = run.verdict == Verdict::vacuous ? 1 : -1;
+        excess += vote;
+        if (run.strategy != SearchStrategy::checklist) random_excess += vote;
+    }
+    return excess > 0 || random_excess > 0;
 }
 
 class Searcher {
@@ -205,6 +219,9 @@ class Searcher {
         return sim::Shard{options_.shard, options_.shards}.share_of(options_.runs);
     }
     [[nodiscard]] bool timed() const { return options_.time.count() > 0; }
+    [[nodiscard]] bool has_time() const {
+        return !timed() || started_ == 0 || watch_.elapsed() < options_.time;
+    }
 
     // A cluster that does not work in the first run, or in three in a row, is not worth waiting
     // for.
@@ -215,20 +232,24 @@ class Searcher {
 
     [[nodiscard]] bool may_start() const {
         if (options_.run.interrupted()) return false;
-        if (started_ == 0 || !unconfirmed_.empty()) return true;
-        return timed() ? watch_.elapsed() < options_.time : started_ < share();
+        if (!unconfirmed_.empty()) return true;
+        if (!timed()) return random_started_ < share();
+        return has_time() || (!checklist_.empty() && random_started_ < random_runs_min);
     }
 
     void start_run() {
         const std::uint64_t first = options_.seed.value_or(file_.schedule().seed) + options_.shard;
+        const bool listed = started_ < checklist_.size() && has_time();
         Started run{.schedule = {first + started_++ * options_.shards, file_.schedule().items}};
-        if (started_ <= checklist_.size()) {
+        if (listed) {
+            PROMTACT_ASSERT(random_started_ == 0);
             const ChecklistEntry& entry = checklist_[run.entry.emplace(started_ - 1)];
             options_.run.progress(
                 fmt::format("checklist {}/{}: {}", started_, checklist_.size(), entry.name));
             if (!entry.items.empty()) run.schedule = {run.schedule.seed, {}, entry.steps_max};
             run.proposal = {entry.items, SearchStrategy::checklist};
         } else {
+            ++random_started_;
             run.proposal = guide_.propose(run.schedule.seed);
         }
         std::ranges::copy(run.proposal.items, std::back_inserter(run.schedule.items));
@@ -405,8 +426,9 @@ class Searcher {
             Trials::discard(trial.directory);
         }
         options_.run.progress(fmt::format(
-            "run {}{}, seed {}: {}{}{}{}{}", run.number, timed() ? "" : fmt::format("/{}", share()),
-            format_seed(run.seed), to_string(run.verdict), run.faults.empty() ? "" : "; ",
+            "run {}{}, seed {}: {}{}{}{}{}", run.number,
+            timed() ? "" : fmt::format("/{}", checklist_.size() + share()), format_seed(run.seed),
+            to_string(run.verdict), run.faults.empty() ? "" : "; ",
             strings::joined(run.faults, "; "), run.origin.empty() ? "" : "; from " + run.origin,
             found == 0 ? "" : "; " + strings::counted(found, "new behaviour")));
         if (run.verdict == Verdict::vacuous || run.verdict == Verdict::invalid)
@@ -468,7 +490,7 @@ class Searcher {
         for (const SearchRun& run : runs) {
             if (run.kept.empty()) continue;
             const auto count = std::ranges::count(runs, run.verdict, &SearchRun::verdict);
-            if (run.verdict == Verdict::vacuous && 2 * count <= std::ssize(runs)) continue;
+            if (run.verdict == Verdict::vacuous && !mostly_vacuous(runs)) continue;
             add(run.verdict,
                 fmt::format(
                     "{} of {} runs ended as {}, first seed {} in {}: {}", count, runs.size(),
@@ -481,8 +503,8 @@ class Searcher {
         if (gave_up())
             report_.reasons.emplace_back("the search stopped, since the cluster does not work");
         if (report_.verdict != Verdict::pass) return;
-        if (started_ <= checklist_.size())
-            warn("the search ended before its random faults; allow more, or give --no-checklist");
+        if (started_ - random_started_ < checklist_.size())
+            warn("the time ran out before the end of the checklist; allow a longer --duration");
         if (options_.faults > 0 && !guide_.has_forced_failovers()) {
             warn(
                 "not every node that may lead was kept away for longer than maxOutage, so failover "
@@ -510,6 +532,7 @@ class Searcher {
     Guide guide_;
     Trials trials_;
     std::uint64_t started_ = 0;
+    std::uint64_t random_started_ = 0;
     std::map<std::uint64_t, Started> running_{};            // by number
     std::optional<ScenarioFile> on_ext4_{};                 // set for a search on `posix`
     std::deque<Started> unconfirmed_{};                     // runs on it that have yet to start

@@ -218,6 +218,31 @@ TEST_F(ChaosSearch, AnInterruptIsNoPassAndKeepsAFinding) {
     EXPECT_THAT(to_text(report), HasSubstr("reproduced: not measured"));
 }
 
+TEST_F(ChaosSearch, TheChecklistTakesNoneOfTheRandomRuns) {
+    options.checklist = true;
+    options.kinds.clear();
+    options.runs = 3;
+    const std::string rows(searched("p").checklist.size(), 'p');
+    ASSERT_GT(rows.size(), options.runs);
+    EXPECT_EQ(runs, rows.size() + 3);
+    EXPECT_EQ(searched(rows + "vpp").verdict, Verdict::pass);
+    EXPECT_EQ(searched(rows + "vvp").verdict, Verdict::vacuous);
+    EXPECT_EQ(searched(rows + "ppl").verdict, Verdict::fail);
+}
+
+TEST_F(ChaosSearch, RandomRunsFollowAChecklistThatUsedUpTheTime) {
+    options.checklist = true;
+    options.kinds.clear();
+    options.time = std::chrono::nanoseconds(1);
+    const SearchReport report = searched("p");
+    EXPECT_EQ(runs, 3U);
+    EXPECT_EQ(std::ranges::count(report.runs, SearchStrategy::checklist, &SearchRun::strategy), 1);
+    EXPECT_THAT(to_text(report), HasSubstr("not covered"));
+    EXPECT_THAT(report.warnings, testing::Contains(HasSubstr("before the end of the checklist")));
+    options.checklist = false;
+    EXPECT_EQ(searched("p").runs.size(), 1U);
+}
+
 TEST_F(ChaosSearch, ShardsDivideTheSeeds) {
     options.runs = 7;
     options.kinds.clear();

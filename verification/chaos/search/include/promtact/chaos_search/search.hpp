@@ -44,7 +44,9 @@ struct SearchOptions {
     bool keep_going = false;        // after a failure too
     /// How far a run may be lengthened. 0: to 4 times the file's, or to 1 minute if that is more.
     std::chrono::nanoseconds longest_run{};
-    bool checklist = false; // the first runs have one basic fault each, unless `kinds` is "uniform"
+    /// The first runs have one basic fault each, unless `kinds` is "uniform". They do not count
+    /// towards `runs`, and 2 random runs follow them even after `time`.
+    bool checklist = false;
     /// Gets the number of a run and its latest fault or phase, and an empty text when it has ended.
     /// It is called on the run's thread.
     std::function<void(std::uint64_t, const std::string&)> status = [](std::uint64_t,
