@@ -108,10 +108,8 @@ std::optional<std::int64_t> Boot::change_other(Stop& stop, const Place& place) {
     if (area == Area::host) {
         refuse(
             stop, EROFS, '"' + place.path + '"',
-            "write below {data}, $TMPDIR or $HOME, or let every run change the host's files with "
-            "--share " +
-                std::string(place.parent().empty() ? place.path : place.parent()) +
-                " or a directory above it");
+            "copy the program's files into {data} with --setup, and point it at the copy; "
+            "scratch files and caches can go below $TMPDIR or $HOME");
         return -EROFS;
     }
     const bool fresh = place.parent() == shared_memory_directory && place.link.empty() &&

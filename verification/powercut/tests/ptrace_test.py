@@ -282,8 +282,9 @@ os.killpg(child, 15)
 os.system("{SAVE}")""")
 
     def test_a_refusal_is_never_the_programs_failure(self):
-        says = f'refused openat\\("{self.host}/x"\\).* --share {self.host}'
-        self.expect(77, "--", "sh", "-c", f"echo >{self.host}/x", says=says)
+        says = f'refused openat\\("{self.host}/x"\\).* copy .* into {{data}} with --setup'
+        output = self.expect(77, "--", "sh", "-c", f"echo >{self.host}/x", says=says)
+        self.assertNotIn("--share", output)  # every run would change the user's real files
         self.expect(77, "--states", "9", "--writer", "echo >host/x; echo >{data}/f; sync; echo k",
                     "--checker", "! read k || test -e host/x", says=says)
         only_in_recovery = f"if [ -e t ]; then echo >{self.host}/x || exit; fi"

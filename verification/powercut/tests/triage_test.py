@@ -67,7 +67,8 @@ class Triage(unittest.TestCase):
         self.assertIn("lost", self.causes(
             "harm", *CRASHES, *once("echo a >>app.log; sync app.log; echo b >>app.log")))
         for script in ("printf a >>app.log; echo b >>app.log", "echo a >new; echo b >>new",
-                       "echo 0 >>state; echo 2 | dd of=state bs=2 seek=1 conv=notrunc"):
+                       "echo debit >>state; echo credit >>state",
+                       "echo 0 >>app.log; echo 2 | dd of=app.log bs=2 seek=1 conv=notrunc"):
             self.assertEqual(self.causes("harm", "--survives", "kill", *once(script)),
                              ["destroyed"])
 

@@ -66,7 +66,8 @@ class CheckDelivery {
         for (const auto& [why, checks] : by_reason) {
             warnings.push_back(fmt::format(
                 "the changes of {} of {} checks outside {{data}} were withheld from the host, "
-                "because {}. {}With --share, checks use the host's own files",
+                "because {}. {}With --share, every check changes the host's own files, so never "
+                "share a store; copy it into {{data}}",
                 checks.size(), checks_.size(), reason_for(why, checks.back()->culprit),
                 saved_ ? "They are in " + in("withheld") + ". " : ""));
         }

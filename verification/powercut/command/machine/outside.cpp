@@ -98,7 +98,7 @@ sandbox::LayerScan Outside::scan(bool thorough, std::uint64_t point) {
         found = Error{Errc::out_of_range, 0, "the changes outside {data} reached the memory limit"};
     if (!found) {
         error_ = found.error();
-        error_->context += " (--share leaves a directory on the host)";
+        error_->context += " (give the commands a copy in {data}; --share is for logs and caches)";
         return {};
     }
     if (found->late && compared_at_ + 1 < next_point_)

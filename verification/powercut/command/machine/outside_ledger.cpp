@@ -282,7 +282,8 @@ bool OutsideLedger::close(Report& report) {
         report.warnings.push_back(
             "this host cannot keep writes private in " +
             summary_of({unprotected_.begin(), unprotected_.end()}) +
-            ", so the commands could only read there. If they must write, use --share");
+            ", so the commands could only read there. If they must write, give them a copy in "
+            "{data}");
     }
     return !undecided_;
 }

@@ -71,7 +71,7 @@ bool only_gained_lines(const posix::Node* old, const posix::Node* file) {
     return last == '\n' && (old == nullptr || start == old->content);
 }
 
-// Any new file starts empty and grows, so there only the name tells a log from an output.
+// Only the name tells a log from a ledger or an output, whose lines belong together.
 std::set<std::string> find_logs(const OldOrNew& check, const posix::Recording& recording) {
     std::map<posix::Inode, std::uint64_t> steps;
     std::map<posix::Inode, std::uint64_t> ends; // of the last write
@@ -89,14 +89,14 @@ std::set<std::string> find_logs(const OldOrNew& check, const posix::Recording& r
     }
     const Files before = checked_files(check, check.old);
     std::set<std::string> logs;
-    check.fresh.tree.walk([&](const std::string& full, posix::Inode, std::string_view,
-                              posix::Inode inode) {
-        if (!full.starts_with("data/") || steps[inode] < 2 || rewritten.contains(inode)) return;
-        const std::string path = full.substr(5);
-        if ((check.old.tree.contains(inode) || path.ends_with(".log")) && !check.ignores(path) &&
-            only_gained_lines(file_at(before, path), &check.fresh.tree[inode]))
-            logs.insert(path);
-    });
+    check.fresh.tree.walk(
+        [&](const std::string& full, posix::Inode, std::string_view, posix::Inode inode) {
+            if (!full.starts_with("data/") || steps[inode] < 2 || rewritten.contains(inode)) return;
+            const std::string path = full.substr(5);
+            if (path.ends_with(".log") && !check.ignores(path) &&
+                only_gained_lines(file_at(before, path), &check.fresh.tree[inode]))
+                logs.insert(path);
+        });
     return logs;
 }
 
