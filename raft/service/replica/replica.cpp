@@ -50,6 +50,11 @@ Replica::Replica(
       snapshots_(cluster_, host_, network_, *disk_, core_, state_) {}
 
 Result<void> Replica::start(const raft::Recovered& recovered) {
+    for (const auto& damaged : store().snapshots().skipped()) {
+        log_event(
+            LogLevel::warn, "skipped a damaged snapshot; check the disk",
+            {{"file", damaged.name}, {"reason", describe(damaged.why)}});
+    }
     if (recovered.snapshot.index > 0) {
         PROMTACT_TRY_ASSIGN(state_, load_state(store().snapshots().read()));
     }

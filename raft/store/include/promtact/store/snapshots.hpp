@@ -31,6 +31,10 @@ class Snapshots {
     [[nodiscard]] bool any() const noexcept { return images_.back().generation != 0; }
     /// The newest was made here, and so of entries that were durable here.
     [[nodiscard]] bool is_own() const noexcept { return images_.back().from == member_; }
+    /// The damaged images that open() skipped for an older one. They may mean a failing disk.
+    [[nodiscard]] std::span<const wal::SnapshotVerdict::PassedOver> skipped() const noexcept {
+        return store_.verdict().passed_over;
+    }
 
     /// Reports that a reader of the image of this generation returned `corrupt`. fill() does so
     /// itself. The image is not sent any more; a new one may have the same index.
