@@ -364,6 +364,19 @@ TEST_F(ServiceRecovery, ALeaderRewritesARottenSnapshotThatAFollowerNeeds) {
     EXPECT_TRUE(logs("a snapshot file is damaged"));
 }
 
+TEST_F(ServiceRecovery, AMemberWarnsOfTheDamagedSnapshotThatItSkips) {
+    launch();
+    for (const std::string value : {"older value", "newer value"}) {
+        put_on({1}, value);
+        ASSERT_TRUE(user().backup(directory.path() / value));
+    }
+    stop(1);
+    flip(data(1) / "snapshots", "newer value");
+    start(1);
+    EXPECT_EQ(user().get("k").value, "newer value");
+    EXPECT_TRUE(logs("skipped a damaged snapshot"));
+}
+
 TEST_F(ServiceRecovery, ABackupSucceedsOnceItsRottenSnapshotIsRewritten) {
     launch();
     put_on({1}, "value");
