@@ -158,7 +158,8 @@ Recover(n, found, commit) ==
         /\ commit \in image.snap..node[n].commit /\ Agree(image.log, node[n].log, commit)
         /\ node' = [node EXCEPT ![n] = Started(image, commit)]
         /\ disk' = [disk EXCEPT ![n] = <<image>>]
-        /\ UNCHANGED <<options, net, reads, elected, committed>>
+        /\ net' = [net EXCEPT !.term = Max(@, image.term)]  \* any rejection now carries this term
+        /\ UNCHANGED <<options, reads, elected, committed>>
 
 \* Crash and restart with the log of the k-th image. A node that is down takes no steps.
 Restart(n, k, commit) == \E image \in {Torn(disk[n][1], disk[n][k])} : Recover(n, image, commit)
