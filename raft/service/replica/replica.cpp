@@ -4,6 +4,7 @@
 // Start, the Raft loop, and shutdown.
 #include "replica/replica.hpp"
 
+#include <promtact/base/error_text.hpp>
 #include <promtact/base/log.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/wire/peer.hpp>
