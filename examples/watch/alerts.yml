@@ -19,6 +19,11 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations: {summary: "The server has failed its probe for a minute."}
+      # A probe may need no disk, or reach another server, so this does not depend on it.
+      - alert: ServerHung
+        expr: promtact_watch_hang_seconds > 0 or increase(promtact_watch_hangs_total[5m]) > 0
+        labels: {severity: critical}
+        annotations: {summary: "The server or its storage made no progress: {{ $labels.wait }}."}
       - alert: ProbeNeverSucceeded
         expr: promtact_watch_probe_successes_total == 0
         for: 1m

@@ -101,6 +101,21 @@ tests:
       - expr: count by (alertname, severity) (ALERTS{alertstate="firing"})
         eval_time: 22m
         exp_samples: [{labels: '{alertname="ProbeNeverSucceeded", severity="warning"}', value: 1}]
+  # A hang pages while it lasts and after it has ended, although the probe succeeds.
+  - interval: 1m
+    input_series:
+      - {series: 'promtact_watch_probe_up', values: 1x30}
+      - {series: 'promtact_watch_hang_seconds{wait="device"}', values: 0x19 30 90 0x8}
+      - {series: 'promtact_watch_hangs_total{wait="device"}', values: 0x21 1x8}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 19m}
+      - expr: count by (alertname, severity) (ALERTS{alertstate="firing"})
+        eval_time: 21m
+        exp_samples: [{labels: '{alertname="ServerHung", severity="critical"}', value: 1}]
+      - expr: count by (alertname, severity) (ALERTS{alertstate="firing"})
+        eval_time: 24m
+        exp_samples: [{labels: '{alertname="ServerHung", severity="critical"}', value: 1}]
+      - {expr: ALERTS, eval_time: 29m}
   # A restart of 40 s pages nobody.
   - interval: 10s
     input_series:

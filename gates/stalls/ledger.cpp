@@ -28,6 +28,14 @@ void add_user(std::vector<DiskUser>& users, DiskUser user) {
     users.insert(std::ranges::find_if(users, less), user);
 }
 
+void add_hang(HangGroup& group, const Stall& stall, std::uint64_t ns) {
+    if (stall.at_ns >= group.end_ns) ++group.count;
+    group.end_ns = std::max(group.end_ns, stall.at_ns + stall.took_ns);
+    if (ns <= group.longest_ns) return;
+    group.longest_ns = ns;
+    group.main_wait = stall.main_wait();
+}
+
 } // namespace
 
 std::uint64_t total(const Split& split) {
@@ -44,6 +52,18 @@ Wait Stall::main_wait() const {
         if (wait != device && split[wait] > split[largest]) largest = wait;
     const bool tipped = split[device] < slow_ns && split[largest] >= took_ns / 4;
     return split[device] > split[largest] && !tipped ? device : largest;
+}
+
+std::optional<Hang> Stall::hang(std::uint64_t limit_ns) const {
+    PROMTACT_ASSERT(limit_ns > 0);
+    if (call == Call::estimate) return std::nullopt;
+    for (const Wait wait : hang_waits) {
+        const std::uint64_t ns = wait == device ? stuck_ns : split[wait];
+        if (ns >= limit_ns) return Hang{wait, ns};
+    }
+    const Wait wait = main_wait();
+    if ((wait != absent && wait != unexplained) || split[wait] < limit_ns) return std::nullopt;
+    return Hang{wait, split[wait]};
 }
 
 void Timeline::extend_to(std::uint64_t ns) {
@@ -110,6 +130,7 @@ void Ledger::add_stall(const Stall& stall) {
     if (longest.size() > kept_max) longest.pop_back();
     timeline.add(stall);
     if (stall.call == Call::estimate) return;
+    if (const auto hang = stall.hang(limits.hang_ns)) add_hang(hangs[hang->wait], stall, hang->ns);
     if (stall.call <= Call::pause && !is_own(stall.main_wait())) ++slow_calls;
     const Split window = coverage.add(stall, limits.timeout_ns);
     if (total(window) > total(most_crowded)) most_crowded = window;

@@ -82,6 +82,15 @@ struct DiskUser {
     std::uint64_t bytes = 0;    // of all other processes meanwhile
 };
 
+/// A long wait without progress. A backup makes a disk busy, but a busy disk completes requests.
+/// With `unexplained`, as on NFS, nothing shows whether there was progress.
+struct Hang {
+    Wait wait = unexplained;
+    std::uint64_t ns = 0;
+};
+/// The waits of the certain hangs of a server that has a process.
+inline constexpr std::array hang_waits{stopped, device, frozen};
+
 /// A slow call, or waits in close succession. All its texts are printable.
 struct Stall {
     Call call = Call::fsync;
@@ -94,10 +103,21 @@ struct Stall {
     DiskUser user{};
     std::string statistics{}; // behind an estimate
     bool unfinished = false;
-    std::uint64_t slow_ns = 0; // the limit that made it a stall
+    std::uint64_t slow_ns = 0;  // the limit that made it a stall
+    std::uint64_t stuck_ns = 0; // its longest part in which the disk completed none of its requests
 
     /// The largest part. But a device that kept the limit yields to a part of a quarter or more.
     [[nodiscard]] Wait main_wait() const;
+    /// Its hang of at least this length, if any.
+    [[nodiscard]] std::optional<Hang> hang(std::uint64_t limit_ns) const;
+};
+
+/// The hangs that have one wait.
+struct HangGroup {
+    std::uint64_t count = 0; // those that overlap, as in several threads, count once
+    std::uint64_t end_ns = 0;
+    std::uint64_t longest_ns = 0;
+    Wait main_wait = unexplained; // of the stall with the longest
 };
 
 /// The stalls that have one main wait.
@@ -148,6 +168,7 @@ class Coverage {
 /// What stalls may not reach.
 struct Limits {
     std::uint64_t timeout_ns = second_ns; // of an election
+    std::uint64_t hang_ns = timeout_ns;
 
     [[nodiscard]] std::uint64_t stall_ns(Wait wait) const {
         return is_own(wait) ? crowded_ns() : timeout_ns / 4;
@@ -164,6 +185,7 @@ struct Ledger {
     Limits limits{};
     std::array<SyncTimes, static_cast<std::size_t>(Call::ring) + 1> syncs{};
     std::array<StallGroup, waits.size()> groups{};
+    std::array<HangGroup, waits.size()> hangs{};
     std::vector<DiskUser> users{}; // by delay, descending
     std::vector<Stall> longest{};  // descending
     Timeline timeline{};

@@ -29,6 +29,16 @@ void write_probe_metrics(MetricsText& out, const ProbeTotals& probe, std::uint64
         out.sample(std::to_string(probe.by_doing[at]), {{"server", doing_names[at]}});
 }
 
+void write_hang_metrics(MetricsText& out, const Ledger& ledger, const Split& open_ns) {
+    using Type = MetricsText::Type;
+    out.family("promtact_watch_hangs_total", Type::counter, "Long waits without any progress.");
+    for (const Wait wait : hang_waits)
+        out.sample(std::to_string(ledger.hangs[wait].count), {{"wait", info(wait).id}});
+    out.family("promtact_watch_hang_seconds", Type::gauge, "Age of the hang in progress.");
+    for (const Wait wait : hang_waits)
+        out.sample(seconds_text(open_ns[wait]), {{"wait", info(wait).id}});
+}
+
 } // namespace
 
 std::string metrics_text(const Ledger& ledger, const Gauges& gauges) {
@@ -52,6 +62,7 @@ std::string metrics_text(const Ledger& ledger, const Gauges& gauges) {
     const Split stalled = ledger.stalled();
     for (const Wait wait : waits)
         out.sample(seconds_text(stalled[wait]), {{"wait", info(wait).id}});
+    write_hang_metrics(out, ledger, gauges.hang_ns);
     family("server_up", Type::gauge, "0 while the server has no process.");
     out.sample(gauges.up ? "1" : "0");
     family("restarts_total", Type::counter, "Starts of the server after the watch began.");
@@ -62,7 +73,8 @@ std::string metrics_text(const Ledger& ledger, const Gauges& gauges) {
     if (probe != nullptr) write_probe_metrics(out, *probe, gauges.outage_ns);
     if (!gauges.traced) return out.text();
     family(
-        "outages_total", Type::counter, "The probe's outages, or else stalls that were too long.");
+        "outages_total", Type::counter,
+        "The probe's outages and hangs, or else stalls that were too long.");
     for (const Wait wait : waits) {
         const auto count = probe != nullptr ? probe->by_wait[wait] : ledger.groups[wait].outages;
         out.sample(std::to_string(count), {{"wait", info(wait).id}});

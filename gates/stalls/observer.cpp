@@ -176,6 +176,7 @@ Stall Observer::stall_of(const promtact_timed_call& call) {
     Stall on_member = named(stall);
     stuck_.explain(on_member);
     stall.split = on_member.split;
+    stall.stuck_ns = on_member.stuck_ns - std::min(on_member.stuck_ns, paused_ns(call));
     const std::uint64_t doubtful = std::min(stall.split[device], paused_ns(call));
     stall.split[device] -= doubtful;
     stall.split[unexplained] += doubtful;
@@ -198,7 +199,26 @@ void Observer::add(const Stall& stall) {
     options_.on_stall(stall);
 }
 
+// Any user can see that the main process is stopped, or that a disk completes nothing.
+void Observer::sample_hang() {
+    for (const BlockDeviceFacts& disk : disks_)
+        stuck_.poll(disk.name, known_.watched_ns);
+    std::optional<Stall> now = stuck_.current();
+    if (is_stopped(options_.pid)) {
+        stopped_since_ns_ = stopped_since_ns_.value_or(known_.watched_ns);
+        now =
+            Stall{.call = Call::pause, .at_ns = *stopped_since_ns_, .statistics = "it was stopped"};
+        now->took_ns = now->split[stopped] = known_.watched_ns - now->at_ns;
+    } else {
+        stopped_since_ns_.reset();
+    }
+    if (now && !now->hang(ledger_.limits.hang_ns)) now.reset();
+    if (sampled_hang_ && (!now || now->at_ns != sampled_hang_->at_ns)) add(*sampled_hang_);
+    sampled_hang_ = std::move(now);
+}
+
 void Observer::sample() {
+    if (!options_.tracer.own_syncs) sample_hang();
     if (known_.watched_ns < sampled_.at_ns + second_ns * 9 / 10) return;
     Statistics now = read_statistics(options_.pid, disks_);
     now.at_ns = known_.watched_ns;
@@ -262,8 +282,10 @@ void Observer::finish() {
     std::vector<Stall> open = open_stalls();
     if (tracer_) drain(open);
     // The last sleep of such a call is split only roughly, so a short one would add noise.
-    for (const Stall& stall : open)
-        if (stall.took_ns >= second_ns || stall.split[absent] > 0) add(stall);
+    for (const Stall& stall : open) {
+        const bool hung = stall.hang(ledger_.limits.hang_ns).has_value();
+        if (hung || stall.took_ns >= second_ns || stall.split[absent] > 0) add(stall);
+    }
     const auto request = oldest_request();
     if (request && request->main_wait() != device &&
         request->took_ns >= ledger_.limits.stall_ns(device))
@@ -300,6 +322,7 @@ void Observer::explain_by_limits(std::vector<Stall>& open) const {
 std::vector<Stall> Observer::open_stalls() {
     std::vector<Stall> open;
     if (const auto stall = absence()) open.push_back(*stall);
+    if (sampled_hang_) open.push_back(*sampled_hang_);
     if (tracer_) {
         tracer_->open_calls([&](const promtact_timed_call& call) {
             if (call.began_ns >= began_ns_) open.push_back(stall_of(call)); // else another clock

@@ -84,6 +84,7 @@ class Observer {
     Stall named(Stall stall);
     void add(const Stall& stall);
     void sample();
+    void sample_hang();
     void drain(std::vector<Stall>& open);
     void note_exit(const promtact_exit& end);
     void poll_disks();
@@ -108,7 +109,9 @@ class Observer {
     std::uint32_t last_crashed_ = 0;
     std::set<std::uint32_t> missing_{};
     std::optional<std::uint64_t> absent_since_ns_{};
-    ebpf::SyncTracer::Missed missed_{}; // beside what the tracer counts
+    std::optional<std::uint64_t> stopped_since_ns_{}; // only without the tracer
+    std::optional<Stall> sampled_hang_{};             // the same; it is in progress
+    ebpf::SyncTracer::Missed missed_{};               // beside what the tracer counts
 };
 
 } // namespace promtact::gates::stalls

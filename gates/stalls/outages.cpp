@@ -121,6 +121,12 @@ std::vector<Outage> Outages::update(std::span<const ProbeEvent> events, const Se
     return ended;
 }
 
+void Outages::note_hang(const Stall& stall, Wait wait) {
+    if (in_outage() || stall.at_ns < counted_ns_) return;
+    ++totals_.by_wait[wait];
+    counted_ns_ = stall.at_ns + stall.took_ns;
+}
+
 void Outages::finish(const Seen& seen) {
     const std::uint64_t age_ns = open_ns(seen.known.watched_ns);
     // A server that is asked to stop closes its port a moment before it ends the watch.
@@ -141,7 +147,7 @@ void Outages::sample(Threads threads, std::uint64_t now_ns) {
 
 std::uint64_t Outages::open_ns(std::uint64_t now_ns) const {
     PROMTACT_ASSERT(now_ns >= activity_.from_ns());
-    return totals_.failure && (hung_ || totals_.successes > 0) ? now_ns - activity_.from_ns() : 0;
+    return in_outage() ? now_ns - activity_.from_ns() : 0;
 }
 
 Outage Outages::so_far(std::uint64_t to_ns, const Seen& seen) const {
@@ -161,6 +167,7 @@ Outage Outages::so_far(std::uint64_t to_ns, const Seen& seen) const {
 }
 
 void Outages::count(const Outage& outage) {
+    counted_ns_ = std::max(counted_ns_, outage.at_ns + outage.took_ns);
     ++totals_.outages;
     ++totals_.by_doing[static_cast<std::size_t>(outage.server.doing)];
     ++totals_.by_wait[outage.server.wait];

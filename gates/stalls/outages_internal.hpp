@@ -60,7 +60,7 @@ struct ProbeTotals {
     std::uint64_t missed = 0; // periods without a probe
     std::uint64_t outages = 0;
     std::array<std::uint64_t, doing_names.size()> by_doing{};
-    std::array<std::uint64_t, waits.size()> by_wait{};
+    std::array<std::uint64_t, waits.size()> by_wait{}; // with the hangs that no probe noticed
     Split host_ns{};                     // the outages in which the server waited for the host
     std::vector<Outage> longest{};       // descending
     std::optional<ProbeEvent> failure{}; // the first since the last success
@@ -79,6 +79,8 @@ class Outages {
     };
     /// Returns the outages that ended. Requires: the events were read before `seen`
     std::vector<Outage> update(std::span<const ProbeEvent> events, const Seen& seen);
+    /// Counts a hang that has ended in `by_wait`, unless an outage or another hang covers it.
+    void note_hang(const Stall& stall, Wait wait);
     /// Counts the outage in progress, when the watch ends.
     void finish(const Seen& seen);
 
@@ -94,6 +96,9 @@ class Outages {
     [[nodiscard]] const ProbeTotals& totals() const { return totals_; }
 
   private:
+    [[nodiscard]] bool in_outage() const {
+        return totals_.failure && (hung_ || totals_.successes > 0);
+    }
     std::optional<Outage> take(const ProbeEvent& event, const Seen& seen);
     void note_silence(std::uint64_t until_ns);
     void count(const Outage& outage);
@@ -105,8 +110,9 @@ class Outages {
     bool hung_ = false; // a probe was late since then
     std::uint64_t began_ns_ = 0;
     std::uint64_t heard_ns_ = 0;
-    std::uint64_t restarts_ = 0; // at the last success
-    std::uint64_t troubles_ = 0; // the same for failed calls, crashes and blind time
+    std::uint64_t counted_ns_ = 0; // the end of the last outage or hang
+    std::uint64_t restarts_ = 0;   // at the last success
+    std::uint64_t troubles_ = 0;   // the same for failed calls, crashes and blind time
 };
 
 } // namespace promtact::gates::stalls

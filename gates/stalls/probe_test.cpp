@@ -71,6 +71,49 @@ TEST_F(WatchProbe, StallsDoNotFailAServerThatAnswersButErrorsAndCrashesDo) {
     EXPECT_EQ(verdict().outcome, Assessment::fail);
 }
 
+TEST_F(WatchProbe, ItsSuccessExcusesABusyHostButNoHang) {
+    probe(ProbeEvent::succeeded);
+    for (const Wait wait : waits) {
+        SCOPED_TRACE(info(wait).id);
+        ledger = {};
+        stall(wait, 999);
+        EXPECT_EQ(verdict().outcome, Assessment::pass);
+        stall(wait, 1000);
+        const bool hung = wait == stopped || wait == frozen || wait == absent;
+        const auto otherwise = wait == unexplained ? Assessment::unsupported : Assessment::pass;
+        EXPECT_EQ(verdict().outcome, hung ? Assessment::fail : otherwise);
+        EXPECT_EQ(verdict().diagnoses.size(), hung ? 1U : 0U);
+        EXPECT_NE(verdict().reason.find("1.00 s"), std::string::npos);
+    }
+}
+
+TEST_F(WatchProbe, ADiskThatCompletesNothingIsHungWhoeverFilledItsQueue) {
+    probe(ProbeEvent::succeeded);
+    for (const Wait wait : {device, own_io, neighbour}) {
+        ledger = {};
+        Stall hung = stall(wait, 10'000);
+        hung.stuck_ns = second_ns;
+        ledger.add_stall(hung);
+        ledger.add_stall(hung); // of another thread
+        EXPECT_EQ(ledger.hangs[device].count, 1U);
+        EXPECT_EQ(verdict().outcome, Assessment::fail);
+        hung.at_ns += hung.took_ns;
+        ledger.add_stall(hung);
+        EXPECT_EQ(ledger.hangs[device].count, 2U);
+    }
+}
+
+TEST_F(WatchProbe, AHangIsOneOutageWhetherOrNotItNotices) {
+    const Stall noticed = stall(frozen, 2000);
+    probe(ProbeEvent::succeeded, 20, 0, 0, {noticed});
+    outages.note_hang(noticed, frozen);
+    EXPECT_EQ(outages.totals().by_wait[frozen], 1U);
+    const Stall missed = stall(frozen, 2000);
+    outages.note_hang(missed, frozen);
+    outages.note_hang(missed, frozen);
+    EXPECT_EQ(outages.totals().by_wait[frozen], 2U);
+}
+
 TEST_F(WatchProbe, OneThatNeverSucceededIsAnOutageOnceItSucceedsOrHangs) {
     for (const auto end : {ProbeEvent::succeeded, ProbeEvent::abandoned}) {
         outages = {{}, false};

@@ -60,6 +60,10 @@ void write_syncs(JsonWriter& json, const Ledger& ledger) {
 void write_stalls(JsonWriter& json, const Ledger& ledger) {
     json.field("stalls", ledger.stall_count());
     write_split(json, ledger.stalled());
+    json.object("hangs");
+    for (const Wait wait : hang_waits)
+        json.field(info(wait).id, ledger.hangs[wait].count);
+    json.end();
     json.array("neighbours");
     for (const DiskUser& user : ledger.users) {
         json.object_item();

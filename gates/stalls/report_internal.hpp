@@ -63,6 +63,7 @@ struct Gauges {
     std::uint64_t blind_ns = 0;
     const ProbeTotals* probe = nullptr;
     std::uint64_t outage_ns = 0;
+    Split hang_ns{}; // of the longest hangs in progress
 };
 /// In Prometheus's text format. No label holds a name from the host, so their number is fixed.
 std::string metrics_text(const Ledger& ledger, const Gauges& gauges);

@@ -233,10 +233,45 @@ assess_probe(const Ledger& ledger, const Circumstances& known, const ProbeTotals
     const bool traced = known.not_traced.empty();
     if (!traced && (known.ended || known.restarts > 0))
         return {Assessment::unsupported, "only tracing can tell whether it crashed"};
-    return {
-        Assessment::pass, "it answered " + strings::counted(probe.successes, "probe") +
-                              ", the slowest in " + duration_text(probe.slowest_ns) +
-                              (traced ? "" : "; storage errors and crashes were not traced")};
+    std::string reason = "it answered " + strings::counted(probe.successes, "probe") +
+                         ", the slowest in " + duration_text(probe.slowest_ns);
+    if (!traced) return {Assessment::pass, reason + "; storage errors and crashes were not traced"};
+    if (const HangGroup& doubtful = ledger.hangs[unexplained]; doubtful.count > 0) {
+        return {
+            Assessment::unsupported,
+            reason + "; a thread waited " + duration_text(doubtful.longest_ns) +
+                ", and the watch cannot tell whether its storage was busy or hung"};
+    }
+    if (!ledger.longest.empty() && ledger.longest.front().took_ns >= ledger.limits.hang_ns) {
+        reason += "; a stall of " + duration_text(ledger.longest.front().took_ns) +
+                  " may have delayed requests unlike the probe's";
+    }
+    return {Assessment::pass, reason};
+}
+
+// A probe may need no disk, or reach another server, so its success excuses no hang.
+void add_hangs(
+    const Ledger& ledger, const Circumstances& known, const ProbeTotals& probe, Assessment& made) {
+    constexpr std::array<std::pair<Wait, const char*>, hang_waits.size() + 1> kinds{
+        {{stopped, "a process was stopped for "},
+         {device, "its disk completed no request for "},
+         {frozen, "its file system was frozen for "},
+         {absent, "it had no process for "}}};
+    std::vector<std::string> reasons;
+    for (const auto& [wait, words] : kinds) {
+        const HangGroup& group = ledger.hangs[wait];
+        if (group.count == 0) continue;
+        reasons.push_back(words + duration_text(group.longest_ns));
+        diagnosis_of(group.main_wait, ledger, known, made.diagnoses);
+    }
+    if (reasons.empty()) return;
+    if (probe.outages == 0 && probe.successes > 0) {
+        reasons.emplace_back("no probe noticed, so check that it reaches this server and its disk");
+    } else {
+        reasons.insert(reasons.begin(), made.reason);
+    }
+    made.outcome = Assessment::fail;
+    made.reason = strings::joined(reasons, "; ");
 }
 
 Diagnosis diagnosis_of_errors(const Circumstances& known) {
@@ -342,6 +377,7 @@ std::string errors_text(const Circumstances& known) {
 Assessment assess(const Ledger& ledger, const Circumstances& known, const ProbeTotals* probe) {
     Assessment made =
         probe != nullptr ? assess_probe(ledger, known, *probe) : assess_stalls(ledger, known);
+    if (probe != nullptr) add_hangs(ledger, known, *probe, made);
     std::vector<std::string> reasons;
     if (known.failed_calls > 0) {
         reasons.push_back(errors_text(known));

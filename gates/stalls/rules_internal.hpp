@@ -92,7 +92,7 @@ struct Assessment {
     std::vector<Diagnosis> diagnoses{}; // at most one for each cause, the largest first
 };
 struct ProbeTotals;
-/// With a probe, its outages take the place of the limits on stalls.
+/// With a probe, its outages take the place of the limits on stalls. Hangs still count.
 Assessment
 assess(const Ledger& ledger, const Circumstances& known, const ProbeTotals* probe = nullptr);
 

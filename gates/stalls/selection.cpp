@@ -9,6 +9,7 @@
 #include <promtact/base/control_groups.hpp>
 #include <promtact/base/list_directory.hpp>
 #include <promtact/base/read_file.hpp>
+#include <promtact/base/text.hpp>
 #include <promtact/harness/word.hpp>
 
 #include "framework/host/host_text_internal.hpp"
@@ -105,6 +106,26 @@ std::string without_alias(const std::string& unit) {
     return unit;
 }
 
+// Debian's postgresql.service only starts its instances, such as postgresql@15-main.service.
+std::set<std::string> running_instances(const std::filesystem::path& unit) {
+    const std::string stem = unit.stem();
+    const std::string prefix = stem.substr(0, stem.find('@')) + "@";
+    const auto is_instance = [&](const std::filesystem::path& group) {
+        return group.extension() == ".service" && group.filename().string().starts_with(prefix);
+    };
+    const auto enters = [&](const std::filesystem::path& group) {
+        return group.extension() == ".slice" || is_instance(group);
+    };
+    std::set<std::string> names;
+    for (const std::string& top : unit_hierarchies()) {
+        for (const auto& group : groups_below(top, enters)) {
+            if (is_instance(group) && !members_of(group).empty())
+                names.insert(harness::printable(group.stem().string()));
+        }
+    }
+    return names;
+}
+
 Result<std::string> cgroup_of_unit(std::string unit) {
     if (!unit.ends_with(".service") && !unit.ends_with(".scope") && !unit.ends_with(".slice"))
         unit += ".service";
@@ -115,8 +136,16 @@ Result<std::string> cgroup_of_unit(std::string unit) {
         return group.extension() == ".slice" || names.contains(group.filename());
     };
     for (const std::string& top : unit_hierarchies()) {
-        for (const auto& group : groups_below(top, enters))
-            if (names.contains(group.filename())) return group.string();
+        for (const auto& group : groups_below(top, enters)) {
+            if (names.contains(group.filename()) && !members_of(group).empty())
+                return group.string();
+        }
+    }
+    if (const auto instances = running_instances(unit); !instances.empty()) {
+        return Error{
+            Errc::invalid_argument, 0,
+            "--unit: " + harness::printable(unit) +
+                " has no process; name a running instance: " + strings::joined(instances)};
     }
     return Error{
         Errc::invalid_argument, 0,

@@ -122,6 +122,11 @@ Statistics read_statistics(std::uint32_t pid, const std::vector<BlockDeviceFacts
     return read;
 }
 
+bool is_stopped(std::uint32_t pid) {
+    const std::string status = text_of(proc_of(pid) + "/status");
+    return line_value(status, "State", ':').value_or("").starts_with('T');
+}
+
 OpenFiles read_open_files(std::uint32_t pid) {
     const std::string proc = proc_of(pid);
     const auto descriptors = list_directory(proc + "/fd");

@@ -56,6 +56,9 @@ IoLimits read_io_limits(std::uint32_t pid, DeviceNumber disk);
 /// For evidence; empty if there is none.
 std::string read_cpu_limit(std::uint32_t pid);
 
+/// True if a signal has stopped the process.
+bool is_stopped(std::uint32_t pid);
+
 /// From a process's descriptors, without touching its files.
 struct OpenFiles {
     std::vector<BlockDeviceFacts> devices{}; // below those that are open for writing

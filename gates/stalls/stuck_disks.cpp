@@ -34,7 +34,9 @@ void StuckDisks::explain(Stall& stall) const {
     std::uint64_t stuck = 0;
     for (const Period& period : disk->second.stuck) {
         const std::uint64_t to = std::min(stall.at_ns + stall.took_ns, period.to_ns);
-        stuck += to - std::min(to, std::max(stall.at_ns, period.from_ns));
+        const std::uint64_t shared = to - std::min(to, std::max(stall.at_ns, period.from_ns));
+        stuck += shared;
+        stall.stuck_ns = std::max(stall.stuck_ns, shared);
     }
     PROMTACT_ASSERT(stuck <= stall.took_ns);
     const std::uint64_t explained = total(stall.split) - stall.split[unexplained];
@@ -49,9 +51,23 @@ std::optional<Stall> StuckDisks::initial() const {
         if (disk.stuck.empty()) continue;
         const Period& last = disk.stuck.back();
         if (last.from_ns > 0 || last.to_ns <= longest.took_ns) continue;
-        longest.took_ns = longest.split[device] = last.to_ns;
+        longest.took_ns = longest.stuck_ns = longest.split[device] = last.to_ns;
         longest.disk = name;
         longest.unfinished = disk.busy_since_ns == 0;
+    }
+    return longest.took_ns > 0 ? std::optional(longest) : std::nullopt;
+}
+
+std::optional<Stall> StuckDisks::current() const {
+    Stall longest{.call = Call::other};
+    for (const auto& [name, disk] : disks_) {
+        if (disk.stuck.empty() || disk.stuck.back().from_ns != disk.busy_since_ns) continue;
+        const Period& last = disk.stuck.back();
+        if (last.to_ns - last.from_ns <= longest.took_ns) continue;
+        longest.at_ns = last.from_ns;
+        longest.took_ns = longest.stuck_ns = longest.split[device] = last.to_ns - last.from_ns;
+        longest.disk = name;
+        longest.statistics = name + " had requests and completed none";
     }
     return longest.took_ns > 0 ? std::optional(longest) : std::nullopt;
 }

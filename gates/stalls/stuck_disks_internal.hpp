@@ -21,10 +21,13 @@ class StuckDisks {
   public:
     /// Reads the disk's counters.
     void poll(const std::string& disk, std::uint64_t now_ns);
-    /// Gives the device the unexplained time of the stall during which its disk was stuck.
+    /// Gives the device the unexplained time of the stall during which its disk was stuck, and
+    /// sets its `stuck_ns`.
     void explain(Stall& stall) const;
     /// Of a disk that was stuck when the watch began; `unfinished` if it still is.
     [[nodiscard]] std::optional<Stall> initial() const;
+    /// Of the disk that has been stuck the longest, and still is.
+    [[nodiscard]] std::optional<Stall> current() const;
 
   private:
     // A disk that resumes can be stuck again before the stall behind it ends. A period takes 2

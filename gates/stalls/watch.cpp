@@ -2,6 +2,7 @@
 // Copyright the Promtact authors
 #include <array>
 #include <cerrno>
+#include <filesystem>
 #include <map>
 
 #include <elf.h>
@@ -35,6 +36,14 @@ bool is_32_bit(std::uint32_t pid) {
     return ::pread(program.get(), &width, 1, EI_CLASS) == 1 && width == ELFCLASS32;
 }
 
+bool has_own_network(std::uint32_t pid) {
+    std::error_code hidden;
+    const auto ours = std::filesystem::read_symlink("/proc/self/ns/net", hidden);
+    const auto its =
+        std::filesystem::read_symlink("/proc/" + std::to_string(pid) + "/ns/net", hidden);
+    return !hidden && its != ours;
+}
+
 // The oldest processes of a server, such as PostgreSQL's writers, show its disks.
 OpenFiles files_of(const Selection& server) {
     constexpr int processes_read = 16;
@@ -62,7 +71,8 @@ class Watch {
         const Circumstances& known = observer_.known();
         options_.on_notice(
             "watching " + server_text(server_.main, cgroup()) + " for stalls of " +
-            duration_text(known.slow_ns) + " or more");
+            duration_text(known.slow_ns) + " or more" +
+            (prober_.started() ? "" : ", without a probe"));
         if (!known.not_traced.empty()) options_.on_notice(estimate_caveat(known));
         if (prober_.started()) begin_probing();
         const auto end_ns = static_cast<std::uint64_t>(options_.duration.count());
@@ -88,7 +98,10 @@ class Watch {
 
   private:
     Observer::Options observer_options() {
-        const Limits limits{options_.profile.election_timeout_ns};
+        Limits limits{options_.profile.election_timeout_ns};
+        // Whoever allows the probe more time accepts such waits.
+        if (prober_.started())
+            limits.hang_ns = std::max(limits.hang_ns, prober_.times().timeout_ns);
         const auto slow_ns = static_cast<std::uint64_t>(options_.slow.count());
         return {
             .pid = server_.main.pid,
@@ -117,11 +130,19 @@ class Watch {
         return prober_.started() ? &outages_.totals() : nullptr;
     }
 
+    [[nodiscard]] std::optional<Hang> hang_of(const Stall& stall) const {
+        return stall.hang(observer_.ledger().limits.hang_ns);
+    }
+
     void begin_probing() {
         options_.on_notice(
             "probing as user " + prober_.user() + " every " +
             duration_text(prober_.times().interval_ns) + ", with a timeout of " +
             duration_text(prober_.times().timeout_ns));
+        if (has_own_network(server_.main.pid)) {
+            options_.on_notice(
+                "the server is in another network namespace, so its localhost is not the probe's");
+        }
         prober_.begin(observer_.began_ns());
     }
 
@@ -150,6 +171,8 @@ class Watch {
         const auto open = events.empty() ? std::vector<Stall>{} : observer_.open_stalls();
         for (const Outage& outage : outages_.update(events, {known, ended_stalls_, open}))
             print(outage);
+        for (const Stall& stall : ended_stalls_)
+            if (const auto hang = hang_of(stall)) outages_.note_hang(stall, hang->wait);
         ended_stalls_.clear();
         if (outages_.wants_sample(known.watched_ns))
             outages_.sample(read_threads(processes()), known.watched_ns);
@@ -269,6 +292,11 @@ class Watch {
     std::string scrape() {
         follow();
         const auto missed = observer_.missed();
+        Split hang_ns{};
+        for (const Stall& stall : observer_.open_stalls()) {
+            if (const auto hang = hang_of(stall))
+                hang_ns[hang->wait] = std::max(hang_ns[hang->wait], hang->ns);
+        }
         return metrics_text(
             observer_.ledger(),
             {.traced = observer_.known().not_traced.empty(),
@@ -280,7 +308,8 @@ class Watch {
              .restarts = observer_.known().restarts,
              .blind_ns = observer_.known().blind_ns,
              .probe = probe(),
-             .outage_ns = outages_.open_ns(observer_.known().watched_ns)});
+             .outage_ns = outages_.open_ns(observer_.known().watched_ns),
+             .hang_ns = hang_ns});
     }
 
     [[nodiscard]] WatchReport report() const {

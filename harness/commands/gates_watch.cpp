@@ -27,7 +27,9 @@ namespace {
 constexpr std::string_view footer =
     R"(It prints each stall with its cause. It ends after --duration, on SIGINT or SIGTERM, or with the
 process of --pid. Tracing needs root and Linux 6.1; without it, the causes are only estimated.
-With --probe, the probe decides and the stalls only explain. Its text and output are never shown.
+With --probe, only a hang fails a server that answers: a disk that completes nothing, a frozen file
+system or a stopped process. Let a probe read its password from a file, because sudo logs both the
+flags and the variables that you give it.
 
 examples:
   sudo promtact gates watch --pid 812 --duration 10m
@@ -35,7 +37,7 @@ examples:
   sudo promtact gates watch --unit consul --for consul --metrics 127.0.0.1:9420
 
 exit codes:
-  0   the server answered each probe in time; without one, its syncs and waits kept their limits
+  0   the server answered each probe in time and did not hang; without one, it kept the limits
   1   it did not, there was too little to tell, a call failed, or a process crashed
   2   bad flag, server, probe, address or output file
   7   the summary or the page could not be written

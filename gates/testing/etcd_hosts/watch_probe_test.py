@@ -3,6 +3,8 @@
 """`gates watch --probe`. usage: watch_probe_test.py PROMTACT MODEL_DISK [CASE]"""
 import http.server
 import os
+import re
+import shutil
 import signal
 import subprocess
 import threading
@@ -11,9 +13,12 @@ import unittest
 from pathlib import Path
 from unittest import mock
 
-from machine import eventually
-from watch_test import PATIENT, PROGRAMS, Watched
+from machine import Disk, eventually, run
+from watch_test import NO_BPF, PATIENT, PROGRAMS, Watched
 from watching import scrape
+
+GUIDE = Path(__file__).resolve().parents[3] / "docs/hosts/watch.md"
+BLIND = "--probe", "true", "--election-timeout", "2s"  # this probe notices nothing
 
 
 class Probes(Watched):
@@ -59,7 +64,7 @@ class Probes(Watched):
         outage = self.held_by("append()", self.stop_disk())
         self.assertEqual((outage["wait"], outage["host_cleared"]), ("device", False))
 
-    def test_a_stall_that_no_probe_notices_is_only_listed(self):
+    def test_a_stall_within_the_timeout_of_the_probe_is_only_listed(self):
         self.serve()
         watch = self.watch("--probe", "true", "--probe-timeout", "1m", "--slow", "2s")
         end = self.stop_disk()
@@ -69,6 +74,83 @@ class Probes(Watched):
         self.await_metric(watch, 'stalls_total{wait="device"}', 1)
         self.assertNotRegex(scrape(watch.address), r"outages_total\S* [1-9]")
         self.assertEqual(watch.stop()["verdict"], "pass")
+
+    def hang(self, wait, begin, ends=True, **options):
+        self.serve()
+        watch = self.watch(*BLIND, **options)
+        self.await_metric(watch, "probe_up", 1)
+        end = begin()
+        self.tell("append()", wait=False)
+        self.await_metric(watch, f'hang_seconds{{wait="{wait}"}}', 2.3)
+        if ends:
+            end()
+            self.await_metric(watch, f'hangs_total{{wait="{wait}"}}', 1)
+            self.assertNotRegex(scrape(watch.address), r"hang_seconds\S* [1-9]")
+            if not options:
+                self.await_metric(watch, f'outages_total{{wait="{wait}"}}', 1)
+        seen = watch.stop()
+        self.assertEqual((seen["verdict"], seen["hangs"][wait]), ("fail", 1))
+        return [one["cause"] for one in seen["diagnoses"]]
+
+    def stop_server(self):
+        self.server.send_signal(signal.SIGSTOP)
+        return lambda: self.server.send_signal(signal.SIGCONT)
+
+    def freeze(self):
+        self.machine.set_stopped("filesystem", True)
+        self.addCleanup(self.machine.set_stopped, "filesystem", False)
+
+    def test_it_does_not_excuse_a_hung_disk(self):
+        self.assertIn("device", self.hang("device", self.stop_disk))
+
+    def test_it_does_not_excuse_a_stopped_server(self):
+        self.assertIn("pause", self.hang("stopped", self.stop_server))
+
+    def test_it_does_not_excuse_a_file_system_that_is_still_frozen(self):
+        self.assertIn("filesystem", self.hang("frozen", self.freeze, ends=False))
+
+    def test_a_hung_disk_needs_no_tracing(self):
+        self.assertIn("device", self.hang("device", self.stop_disk, wrapper=NO_BPF))
+
+    def test_a_stopped_server_needs_no_tracing(self):
+        self.assertIn("pause", self.hang("stopped", self.stop_server, ends=False, wrapper=NO_BPF))
+
+    def test_a_long_sync_on_storage_without_block_requests_does_not_pass(self):
+        self.serve()
+        self.tell(f"file = open('{self.machine.scratch}/fuse/disk')")
+        watch = self.watch(*BLIND)
+        end = self.stop_disk()
+        self.tell("os.fsync(file)", wait=False)
+        self.await_metric(watch, "unfinished_seconds", 3)
+        end()
+        self.await_metric(watch, 'outages_total{wait="unexplained"}', 1)
+        self.assertEqual(watch.stop()["verdict"], "unsupported")
+
+    def test_a_long_sync_on_a_busy_disk_is_no_hang(self):
+        self.serve(disk=Disk(size_mib=320, iops=100))
+        self.machine.impair()
+        watch = self.watch(*BLIND)
+        self.tell("[os.pwrite(log, b'x', at << 16) for at in range(300)]; os.fsync(log)")
+        seen = watch.stop()
+        self.assertGreater(seen["longest"][0]["took_ns"], 2e9)
+        self.assertEqual(seen["verdict"], "pass", seen["reason"])
+        self.assertIn("another network namespace", watch.log.read_text())
+
+    @unittest.skipUnless(shutil.which("redis-server"), "needs redis-server")
+    def test_the_guide_reads_a_password_from_a_file(self):
+        self.build(disk=None)
+        self.server = self.machine.start("redis-server", "--save", "", "--requirepass", "hunter2",
+                                         "--bind", "127.0.0.1", user=65534,
+                                         cwd=self.machine.scratch, stdout=subprocess.DEVNULL)
+        file = self.machine.scratch / "password"
+        run("install", "-m600", "-o65534", os.devnull, file)
+        file.write_text("wrong\n")
+        [probe] = re.findall(r"--probe '(REDISCLI_AUTH=.*)'", GUIDE.read_text())
+        watch = self.watch("--probe", re.sub(r"/etc/[^)]+", str(file), probe), *PATIENT)
+        self.assertTrue(eventually(lambda: "first probe exited" in watch.log.read_text()))
+        file.write_text("hunter2\n")
+        self.await_metric(watch, "probe_up", 1)
+        self.assertNotIn("another network namespace", watch.log.read_text())
 
     def test_no_probe_waits_for_a_suspended_watch(self):
         self.serve(disk=None)
@@ -141,6 +223,23 @@ class Probes(Watched):
         [outage] = watch.stop()["probe"]["longest"]
         self.assertIn("302", outage["failure"])
         self.assertEqual(set(asked), {("/ready", "Basic YTpi")})
+
+
+class Units(Watched):
+    def test_a_unit_without_a_process_names_its_running_instances(self):
+        self.build(disk=None)
+        tops = run("sh", "-c", "findmnt -nt cgroup2 -o TARGET || true").split()
+        if not tops or not os.access(tops[0], os.W_OK):
+            self.skipTest("needs a writable cgroup v2")
+        name = f"promtact-watched-{os.getpid()}"
+        for path in ".service", ".slice", f".slice/{name}@14.service", f".slice/{name}@15.service":
+            (group := Path(tops[0], name + path)).mkdir()
+            self.machine.callback(group.rmdir)
+        self.machine.groups = [group]
+        self.start()
+        for unit in name, f"{name}@16":
+            with self.assertRaisesRegex(RuntimeError, f"name a running instance: {name}@15\\b"):
+                self.watch("--unit", unit, pid=0)
 
 
 unittest.main()

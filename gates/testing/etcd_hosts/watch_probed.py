@@ -48,7 +48,8 @@ class Result:
         return bool(self.watched["verdict"] == "pass")
 
     def doing(self) -> str:
-        return "".join(one["server"] for one in self.watched["probe"]["longest"][:1])
+        hangs = " ".join(wait for wait, count in self.watched["hangs"].items() if count)
+        return hangs or "".join(one["server"] for one in self.watched["probe"]["longest"][:1])
 
     def outcome(self) -> str:
         if not self.watched or (self.case.doing and self.wait < STALLED_SECONDS):
@@ -102,7 +103,7 @@ def await_scrape() -> None:
 
 def observe(case: Case, operator: Operator, client: Client) -> Result:
     rig = operator.rig
-    probe = probe_of(rig.incident.server, operator.promtact)
+    probe = case.probe or probe_of(rig.incident.server, operator.promtact)
     watch = Watch(rig.machine, rig.server.pid, "--probe", probe, address=METRICS)
     begin = time.monotonic()
     await_scrape()

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
-"""The cases of watch_probed.py: routine maintenance, and stalls inside servers.
+"""The cases of watch_probed.py: routine maintenance, stalls inside servers, and hangs.
 
 The sizes are ours: change them only by the client's waits, never by the watch's answer.
 """
@@ -17,18 +17,20 @@ from typing import Callable
 from clients import Postgres, Redis
 from disturbances import Rig, evict
 from etcd import TESTED
-from machine import PEER_ADDRESS, eventually, run
+from machine import PEER_ADDRESS, Part, eventually, run
 from servers import POSTGRES
 
 ADDRESS = f"{TESTED.address}:{TESTED.port}"
 WHERE = f"-h {TESTED.address} -p {TESTED.port}"
+PSQL = f"{POSTGRES}/psql {WHERE} -U postgres -Xw"
+READ = "set statement_timeout = 5000; select from events limit 1"
+COMMIT = "select pg_advisory_xact_lock(9420); select pg_logical_emit_message(true, 'probe', '')"
 
 
 def probe_of(server: str, promtact: Path) -> str:
     """Those of docs/hosts/watch.md, with this server's address."""
     return {"etcd": f"http://{ADDRESS}/health",
-            "postgres": f'{POSTGRES}/psql {WHERE} -U postgres -Xw '
-                        '-c "set statement_timeout = 5000; select from events limit 1"',
+            "postgres": f'{PSQL} -c "{READ}; {COMMIT}"',
             "redis": f"redis-cli {WHERE} -e get probe",
             "promtactd": f"{promtact} ctl --address {ADDRESS} range --limit 1"}[server]
 
@@ -127,6 +129,21 @@ class Operator:
         redis("CLIENT PAUSE 2500")
         redis("PING")
 
+    def hang(self, part: Part) -> None:
+        with self.rig.undo:
+            self.rig.stop(part)
+            time.sleep(4)
+
+    def lost_standby(self) -> None:
+        """The probes that the watch gives up must not each keep a connection."""
+        sql("ALTER SYSTEM SET synchronous_standby_names = 'lost'", "SELECT pg_reload_conf()")
+        time.sleep(13)
+        waiting = run(*PSQL.split(), "-Atc", "SELECT count(*) FROM pg_stat_activity "
+                      "WHERE application_name = 'psql' AND wait_event = 'SyncRep'")
+        sql("ALTER SYSTEM RESET synchronous_standby_names", "SELECT pg_reload_conf()")
+        if int(waiting) != 1:
+            raise RuntimeError(f"{int(waiting)} probes waited for the standby")
+
     def lost_quorum(self) -> None:
         etcd("cluster/member/add", peerURLs=[f"http://{PEER_ADDRESS}:2380"])
         time.sleep(16)
@@ -137,8 +154,9 @@ class Case:
     name: str  # begins with the server
     model: str
     work: Callable[[Operator], None]
-    doing: str = ""  # what the server does in its stall; maintenance has none
+    doing: str = ""  # what the server does in its stall, or its hang; maintenance has none
     flags: str = ""  # of the server
+    probe: str = ""  # instead of the guide's
 
 
 SCRIPT = ("local function now() local t = redis.call('TIME') return t[1] + t[2] / 1e6 end "
@@ -175,4 +193,11 @@ CASES = [
          lambda _: sql(MIGRATION), "computing"),
     Case("etcd_no_quorum", "a second member is added and never starts", Operator.lost_quorum,
          "sleeping"),
+    Case("postgres_no_standby", "its synchronous standby is away for 13 s", Operator.lost_standby,
+         "sleeping"),
+
+    Case("postgres_hung_disk", "the disk stops for 4 s, and the probe only reads",
+         lambda it: it.hang("disk"), "device", probe=f'{PSQL} -c "{READ}"'),
+    Case("redis_paused", "its cgroup is frozen for 4 s, and the probe always succeeds",
+         lambda it: it.hang("host"), "stopped", probe="true"),
 ]
