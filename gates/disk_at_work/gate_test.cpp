@@ -245,6 +245,10 @@ TEST(DiskAtWorkStream, ALogIsApartOnlyIfTheKernelAndItsSyncsAgree) {
 }
 
 TEST(DiskAtWorkStream, OnlyAMeasuredStallFails) {
+    const Profile patient{.election_timeout_ns = 10'000 * ms};
+    EXPECT_EQ(
+        check_rounds(QueueingDisk{120 * ms}.rounds(patient), patient)[1].result,
+        CheckResult::unknown);
     for (std::uint64_t ns = 4 * ms; ns < 1000 * ms; ns += 7 * ms) {
         const QueueingDisk disk{ms, ns};
         EXPECT_EQ(disk.result(), ns < 900 * ms ? CheckResult::unknown : CheckResult::fail) << ns;

@@ -17,7 +17,7 @@ inline constexpr std::uint32_t write_bytes_max = 2U << 20;
 
 /// The size of the next write, after one of `bytes` that took so long.
 std::uint64_t next_write_bytes(std::uint64_t bytes, std::uint64_t took_ns, const Load& load);
-/// The size of the next piece, after one of `bytes` whose sync took so long.
+/// The size of the next piece, after one of `bytes` that added so much to the time of a sync.
 std::uint64_t
 next_piece_bytes(std::uint64_t bytes, std::uint64_t sync_ns, const Load& load, bool direct);
 

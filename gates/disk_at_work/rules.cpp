@@ -139,6 +139,12 @@ Check bandwidth_check(Check check, std::uint64_t Bandwidth::*field, std::span<co
     if (check.result == CheckResult::warning)
         check.limit = speed_text(bandwidth_advised) + " advised";
     check.remedy = "raise the volume's or the cgroup's throughput limit, or use a faster disk";
+    // A stream holds back and syncs often, so its rate is only a lower bound.
+    if (check.result == CheckResult::fail && field == &Bandwidth::write &&
+        rounds.back().load.streamed()) {
+        check.result = CheckResult::unknown;
+        check.remedy += "; --bulk-io force measures it in full";
+    }
     return check;
 }
 
@@ -166,7 +172,8 @@ Bandwidth bandwidth(std::span<const Round> rounds) {
     std::uint64_t write_ns = 0;
     std::uint64_t read_ns = 0;
     for (const Round& round : rounds) {
-        if (round.bytes < largest_bytes(rounds) / 2) continue;
+        // A stream that was cut short because the disk slowed down still counts.
+        if (std::max(round.bytes, round.load.bytes) < largest_bytes(rounds) / 2) continue;
         bytes += round.bytes;
         unread += round.unread_bytes;
         write_ns += round.took_ns[writing] + round.took_ns[syncing];

@@ -138,7 +138,8 @@ class Snapshot {
         PROMTACT_TRY(sync());
         const std::uint64_t took_ns = clock_.now_ns() - before;
         if (piece.bytes == window.piece_bytes)
-            window.piece_bytes = next_piece_bytes(piece.bytes, took_ns, load_, direct_);
+            window.piece_bytes = next_piece_bytes(
+                piece.bytes, took_ns - std::min(took_ns, fixed_ns_), load_, direct_);
         note_call(took_ns, piece);
         return piece;
     }
@@ -147,6 +148,11 @@ class Snapshot {
         // Some filesystems refuse the flag, and others ignore it.
         direct_ = ::fcntl(file_->fd(), F_SETFL, O_DIRECT) == 0 &&
                   uring::direct_io_alignment(file_->fd()).has_value();
+        // Any sync costs about as much as one of the log. The cap keeps a hiccup from raising the
+        // load.
+        const std::uint64_t idle_ns = logs_.take_slowest_ns();
+        note_wait(idle_ns);
+        fixed_ns_ = std::min(idle_ns, load_.slow_ns / 5);
         logs_.set_rest(stream_rest);
         do {
             PROMTACT_TRY_ASSIGN(round_.pieces.emplace_back(), write_piece());
@@ -204,6 +210,7 @@ class Snapshot {
     const Load& load_ = round_.load;
     MonotonicClock clock_{};
     std::uint64_t began_ns_ = 0; // the present phase
+    std::uint64_t fixed_ns_ = 0; // the part of a sync that does not grow with its piece
     bool direct_ = false;
 };
 
