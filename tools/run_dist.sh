@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
 #
-# `make dist`: the source archive, the Debian packages, the portable file and its image, in dist/.
+# `make dist`: the source archive, the Debian, Python and npm packages, the portable file and its image, in dist/.
 # dist/SHA256SUMS is written last, and lists only the files of this commit.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -17,9 +17,11 @@ rm -f dist/SHA256SUMS
 for verb in deb portable; do "${MAKE:-make}" --no-print-directory "$verb"; done
 archive=$(tools/source_archive.sh dist)
 version=$(build/release/bin/promtact version -short)
+packages=$(/usr/bin/python3 -B engine/sim/packages/build.py "$version" dist)
+mapfile -t packages <<<"$packages"
 cd dist
 sha256sum "$archive" >"$archive.sha256"
 sums=$(sha256sum "$archive" promtact{,-dev}"_${version}_$(dpkg --print-architecture).deb" \
-  "promtact-$version-linux-$(uname -m)"{,.oci.tar})
+  "promtact-$version-linux-$(uname -m)"{,.oci.tar} "${packages[@]}")
 tee SHA256SUMS <<<"$sums"
 echo "dist: this ran no test; results/RELEASE.md says at which commit each part of the release tests passed"

@@ -1,29 +1,24 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
 
-# Files that become part of the program: the project that `promtact new` writes, and the viewer's page. Sets embedded to
-# the sources that hold them.
+# Files that become part of the program: the projects that `promtact new` writes, the packages and the viewer's page.
+# Sets embedded to the sources that hold them.
 set(PROMTACT_SKELETON_ROWS "")
-set(asyncio_runtime __init__.py __main__.py guards.py hashes.py host.py inputs.py loop.py network.py sockets.py)
-list(TRANSFORM asyncio_runtime PREPEND asyncio/promtact_asyncio/)
-set(nodejs_runtime guards.cjs host.cjs index.mjs inputs.cjs loop.cjs main.cjs network.cjs package.json sockets.cjs)
-list(TRANSFORM nodejs_runtime PREPEND nodejs/promtact_nodejs/)
 # The files that a template shares with another one.
 set(source_of_rust/scenario.json python/scenario.json)
 set(source_of_javascript/scenario.json python/scenario.json)
-set(source_of_asyncio/promtact_node.py python/promtact_node.py)
-set(source_of_nodejs/promtact_node.mjs javascript/promtact_node.mjs)
 set(source_of_nodejs/scenario.json asyncio/scenario.json)
 foreach(file IN ITEMS CMakeLists.txt README.md cluster.hpp main.cpp protocol.hpp protocol_test.cpp run.hpp
         scenario.json register/CMakeLists.txt register/README.md register/main.cpp register/register.hpp
         register/scenario.json
-        python/README.md python/node.py python/promtact_node.py python/scenario.json
+        python/README.md python/node.py python/scenario.json
         rust/Cargo.toml rust/README.md rust/scenario.json rust/src/main.rs rust/src/promtact.rs
         rust/src/promtact/files.rs rust/src/promtact/serve.rs
         javascript/README.md javascript/node.mjs javascript/promtact_node.mjs javascript/scenario.json
-        asyncio/README.md asyncio/kv.py asyncio/node.py asyncio/promtact_node.py asyncio/scenario.json
-        ${asyncio_runtime}
-        nodejs/README.md nodejs/kv.mjs nodejs/node.mjs nodejs/promtact_node.mjs nodejs/scenario.json ${nodejs_runtime}
+        asyncio/README.md asyncio/kv.py asyncio/node.py asyncio/promtact_asyncio/__main__.py
+        asyncio/scenario.json
+        nodejs/README.md nodejs/kv.mjs nodejs/node.mjs nodejs/promtact_nodejs/index.mjs
+        nodejs/promtact_nodejs/main.cjs nodejs/promtact_nodejs/package.json nodejs/scenario.json
         chaos/README.md chaos/client.py chaos/scenario.json chaos/server.py)
   set(path "${CMAKE_CURRENT_SOURCE_DIR}/skeleton/${file}.in")
   if(DEFINED source_of_${file})
@@ -38,10 +33,20 @@ foreach(file IN ITEMS CMakeLists.txt README.md cluster.hpp main.cpp protocol.hpp
   string(APPEND PROMTACT_SKELETON_ROWS
          "        SkeletonFile{\"${file}\", R\"promtact(${text})promtact\", \"${subdirectory}\"},\n")
 endforeach()
+set(PROMTACT_PACKAGE_ROWS "")
+set(packages "${CMAKE_CURRENT_SOURCE_DIR}/packages")
+file(GLOB package_files CONFIGURE_DEPENDS RELATIVE "${packages}" packages/python/promtact_*/*.py
+     packages/npm/promtact/package.json packages/npm/promtact/*.cjs packages/npm/promtact/runtime/*.cjs)
+foreach(file IN LISTS package_files)
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${packages}/${file}")
+  file(READ "${packages}/${file}" text)
+  string(APPEND PROMTACT_PACKAGE_ROWS "        PackageFile{\"${file}\", R\"promtact(${text})promtact\"},\n")
+endforeach()
 file(READ viewer/viewer.html PROMTACT_VIEWER_PAGE)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/viewer/viewer.html")
 set(embedded)
-foreach(pair IN ITEMS skeleton_files:PROMTACT_SKELETON_ROWS viewer/viewer_page:PROMTACT_VIEWER_PAGE)
+foreach(pair IN ITEMS skeleton_files:PROMTACT_SKELETON_ROWS package_files:PROMTACT_PACKAGE_ROWS
+        viewer/viewer_page:PROMTACT_VIEWER_PAGE)
   string(REGEX MATCH "^(.*):(.*)$" pair "${pair}")
   set(value "${${CMAKE_MATCH_2}}")
   file(READ "${CMAKE_MATCH_1}.cpp.in" text)
@@ -71,12 +76,14 @@ promtact_library(sim_main UNIT engine/sim SOURCES
   commands/sweep_ending.cpp commands/program_arguments.cpp program/child.cpp program/node.cpp program/protocol.cpp
   program/audit.cpp program/failure_text.cpp program/plain_json.cpp program/run.cpp program/wire.cpp
   program/audit_cache.cpp commands/build_identity.cpp commands/case_cache.cpp commands/miniatures.cpp
-  failure_groups.cpp stall.cpp
+  failure_groups.cpp stall.cpp program/kills.cpp program/packages.cpp
   DEPENDS promtact::cli promtact::consistency promtact::engine promtact::lin promtact::scenario PRIVATE fmt::fmt)
 if(TARGET promtact_sim_main)
   target_include_directories(promtact_sim_main PRIVATE "${CMAKE_CURRENT_SOURCE_DIR}")
   # It defines functions of the C library.
   set_source_files_properties(host_inputs.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+  # An edit of the packages compiles only this file.
+  set_source_files_properties("${CMAKE_CURRENT_BINARY_DIR}/package_files.cpp" PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
   promtact_library(sim_libc UNIT engine/sim SOURCES node/libc.cpp DEPENDS promtact::sim_main)
   # Often only a shared library calls its functions, which would not draw them from the archive.
   target_link_options(promtact_sim_libc INTERFACE "LINKER:--undefined=promtact_sim_libc")

@@ -23,6 +23,7 @@
 #include <promtact/harness/outputs.hpp>
 #include <promtact/harness/word.hpp>
 #include <promtact/node_host/host.hpp>
+#include <promtact/sim/packages.hpp>
 
 #include "chaos_progress.hpp"
 #include "chaos_search.hpp"
@@ -270,6 +271,8 @@ int run_job(Job job) {
         files.rlim_cur = std::clamp<rlim_t>(8192, files.rlim_cur, files.rlim_max);
         ::setrlimit(RLIMIT_NOFILE, &files);
     }
+    if (const auto plan = load_scenario(job); plan && plan->cluster.speaks != chaos::Dialect::none)
+        sim::program::offer_packages();
     job.run.server = process::this_program().string();
     job.run.progress = [](const std::string& line) { print_lines(stderr, line); };
     job.run.interrupted = InterruptGuard::seen;

@@ -82,7 +82,11 @@ int reporting_crashes(
     return with_fallback([&] { return end(command(tool)); }, [&] { return end(repeat()); });
 }
 
-std::string called(const Tool& tool) {
+namespace {
+
+std::string words_after_program;
+
+std::string program_path(const Tool& tool) {
     std::error_code failed;
     const std::filesystem::path self = std::filesystem::read_symlink("/proc/self/exe", failed);
     if (failed || self.filename() != tool.program) return shell_word(tool.program);
@@ -90,6 +94,16 @@ std::string called(const Tool& tool) {
     const bool below = !failed && near.begin()->string() != "..";
     if (!below) return shell_word(self.string());
     return shell_word(near.has_parent_path() ? near.string() : "./" + near.string());
+}
+
+} // namespace
+
+std::string called(const Tool& tool) {
+    return program_path(tool) + words_after_program;
+}
+
+void call_with(std::string words) {
+    words_after_program = std::move(words);
 }
 
 std::string

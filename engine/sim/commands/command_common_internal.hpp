@@ -48,6 +48,8 @@ int reporting_crashes(
 
 /// The program as a shell finds it from here.
 std::string called(const Tool& tool);
+/// From now on, called() puts these shell words after the program.
+void call_with(std::string words);
 
 /// Examples, one line each without the program's name, and exit codes.
 std::string

@@ -62,6 +62,16 @@ void NodeHost::append(const std::string& name, std::string_view bytes) {
     content += bytes;
 }
 
+void NodeHost::write_at(const std::string& name, std::uint64_t offset, std::string_view bytes) {
+    if (!require_name(name) || !require_size(name, offset, bytes.size())) return;
+    append(name, {});
+    if (bytes.empty()) return;
+    queue({.kind = IoKind::write, .offset = offset, .bytes = std::string(bytes)});
+    std::string& content = cache_[name];
+    content.resize(std::max(content.size(), offset + bytes.size()));
+    content.replace(offset, bytes.size(), bytes);
+}
+
 void NodeHost::sync(const std::string& name) {
     if (!require_file(name, "sync")) return;
     queue({.kind = IoKind::open, .name = name});

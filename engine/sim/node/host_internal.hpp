@@ -140,6 +140,8 @@ class NodeHost final : public Files, private VirtualHost {
     /// as long as none of them uses a file or sends to the node itself.
     static std::vector<const NodeMessage*> upcoming(const NodeBase& node, std::size_t most);
 
+    [[nodiscard]] static NodeHost& of(const NodeBase& node) { return node.host_; }
+
     [[nodiscard]] NodeDisk& disk() { return disk_; }
     [[nodiscard]] NodeId id() const { return id_; }
     /// Whether its next run() calls on_timer() without waiting for the disk, or ends a sync.
@@ -158,6 +160,8 @@ class NodeHost final : public Files, private VirtualHost {
     void remove(const std::string& name) override;
     void sync_directory() override;
     void truncate(const std::string& name, std::uint64_t size) override;
+    /// Like pwrite(), and creates the file if necessary.
+    void write_at(const std::string& name, std::uint64_t offset, std::string_view bytes);
 
   private:
     friend class sim::NodeBase;

@@ -9,6 +9,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <promtact/base/process.hpp>
 #include <promtact/scenario/read_scenario.hpp>
 #include <promtact/sim/node.hpp>
 #include <promtact/sim/recording.hpp>
@@ -246,6 +247,24 @@ TEST(GoogleTestHelper, TheRegisterTemplatePasses) {
     const Protocol abd = node_protocol<abd::Register>("@PROJECT@", {.answer_within = 75});
     EXPECT_TRUE(sweep_passes(abd, file, {"--seeds", "10"}));
     EXPECT_FALSE(sweep_passes(abd, "absent.json"));
+}
+
+TEST(GoogleTestHelper, APrintedCommandRunsInTheTestProgramItself) {
+    const test_support::TemporaryDirectory temporary;
+    const auto file = temporary.path() / "scenario.json";
+    std::ofstream(file) << scenario::write_scenario(case_with(restarts).scenario);
+    const std::vector<std::string> flags{
+        "--corpus", temporary.path() / "found", "--shrink-runs", "0", "--jobs", "1"};
+    // The command must pick the second of two protocols with one name.
+    EXPECT_FALSE(sweep_passes(cell(store_safely), "absent.json"));
+    const std::string report = sweep_passes(cell(ack_early), file, flags).message();
+    const std::size_t label = report.find("\nagain:");
+    ASSERT_NE(label, std::string::npos) << report;
+    const std::size_t start = report.find(':', label) + 1;
+    const auto replayed = process::run(
+        {.argv = {"sh", "-c", report.substr(start, report.find('\n', start) - start)}});
+    ASSERT_TRUE(replayed);
+    EXPECT_THAT(replayed->out, HasSubstr("the same, event by event")) << replayed->err;
 }
 
 class Regress : public ::testing::Test {

@@ -318,6 +318,7 @@ std::optional<Failure> Run::audit_failure() {
 }
 
 void Run::finish(const std::optional<engine::Stop>& stop) {
+    finished_ = true;
     if (incarnations_.empty()) return;
     std::fputs(log_.c_str(), stderr);
     const bool pointless = failure_ && (failure_->verdict == engine::Verdict::stuck ||

@@ -13,6 +13,7 @@
 #include <promtact/harness/word.hpp>
 #include <promtact/sim/workloads.hpp>
 
+#include "kills_internal.hpp"
 #include "node/host_internal.hpp"
 #include "oversight_internal.hpp"
 #include "own_workload_internal.hpp"
@@ -102,6 +103,13 @@ class ProgramNode final : public Node<JsonMessage> {
     // The program is shared with the protocol.
     explicit ProgramNode(const std::shared_ptr<Program>& program)
         : run_(*program->current), incarnation_(run_.begin(id())) {
+        if (run_.kills != nullptr) {
+            run_.kills->enrol(id(), [this](std::string_view event, NodeId peer) {
+                detail::NodeHost::of(*this).post([this, event, peer] {
+                    handle(event, fmt::format(R"("peer":{})", peer.value()));
+                });
+            });
+        }
         if (run_.oversight == nullptr) return;
         own_host_ = &run_.oversight->enrol(id(), [this](const Offer& one) { on_operation(one); });
     }
@@ -265,7 +273,8 @@ std::string ProgramNode::apply_to_files(const Effect& effect) {
     const auto done = [this, token = effect.subject] {
         handle("disk", fmt::format(R"("token":{})", token));
     };
-    if (kind == write) files().write(name, effect.text);
+    if (effect.in_place) detail::NodeHost::of(*this).write_at(name, effect.amount, effect.text);
+    if (kind == write && !effect.in_place) files().write(name, effect.text);
     if (kind == append) files().append(name, effect.text);
     if (kind == truncate) files().truncate(name, effect.amount);
     if (kind == sync) files().sync(name);
@@ -384,6 +393,7 @@ Protocol protocol_with(const std::shared_ptr<Program>& program, std::vector<Work
         options.settings.push_back({std::string(members_setting), 1, nodes_max, true});
         options.settings.push_back({std::string(nemesis_setting), 0, 64});
     }
+    if (hello.kills) options.settings.push_back({std::string(kill_setting), 0, 100});
     return detail::supervised_protocol(
         std::string(name_prefix) + hello.name,
         [program] { return std::make_unique<ProgramNode>(program); }, options, supervision);

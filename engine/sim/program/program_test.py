@@ -22,6 +22,7 @@ PROMTACT = pathlib.Path(sys.argv.pop(1)).resolve()
 SHIFTS_CLOCKS = platform.machine() == "x86_64"
 if not SHIFTS_CLOCKS:
     os.environ["PROMTACT_SKIP_CLOCK_CHECK"] = "1"
+HELPER = pathlib.Path(__file__).resolve().parents[1] / "packages/python/promtact_node/__init__.py"
 NODE = "-- python3 -S node.py"
 RING = """
 def on_start(self):
@@ -54,8 +55,6 @@ class Project(unittest.TestCase):
 
     def node(self, methods, options="", top="", **scenario):
         """Writes node.py, with a class of these methods, and s.json."""
-        if not os.path.exists("promtact_node.py"):
-            self.shell("promtact new p --template python && mv p/promtact_node.py .")
         pathlib.Path("node.py").write_text(
             f"import json, os, signal, sys, time\nfrom promtact_node import *\n{top}\n"
             f"class N(Node):\n{textwrap.indent(textwrap.dedent(methods), '    ')}\n"
@@ -125,6 +124,7 @@ class Commands(Project):
             self.expect(self.shell(f"promtact {command} shrunk.json", 2), "is a node program")
         other = """-- sh -c 'read l; echo "{\\"name\\":\\"other\\"}"'"""
         self.expect(self.shell(f"promtact replay shrunk.json {other}", 2), "program.other")
+        self.shell("promtact new p --template python")
         self.expect(self.shell("promtact sweep -c p/scenario.json", 2), "is a node program")
 
     def test_a_program_that_cannot_start_is_refused(self):
@@ -529,8 +529,9 @@ class Lookahead(Project):
 
     def with_and_without(self, command):
         self.environment["PROMTACT_SKIP_CLOCK_CHECK"] = "1"
-        helper = pathlib.Path("promtact_node.py")
-        text = helper.read_text()
+        helper = pathlib.Path("promtact_node.py")  # a project's own copy comes before the package
+        text = HELPER.read_text()
+        helper.write_text(text)
         results = [command()]
         self.assertIn('"lookahead": True', text)
         helper.write_text(text.replace('"lookahead": True', '"lookahead": False'))

@@ -11,8 +11,10 @@
 
 #include <promtact/base/env.hpp>
 #include <promtact/base/registers.hpp>
+#include <promtact/sim/packages.hpp>
 
 #include "forwarding_session_internal.hpp"
+#include "kills_internal.hpp"
 #include "oversight_internal.hpp"
 #include "run_internal.hpp"
 
@@ -28,11 +30,13 @@ struct RunOwner {
         if (!hello.operations.empty() || !hello.eventually.empty() ||
             is_eventual(hello, plan.scenario))
             run.oversight = &oversight.emplace(hello, plan);
+        if (hello.kills) run.kills = &kills.emplace(plan.scenario);
         program->current = &run;
     }
     std::shared_ptr<Program> program; // shared with the protocol, which a session may outlive
     Run run;
     std::optional<Oversight> oversight{};
+    std::optional<Kills> kills{};
 };
 
 class ProgramSession final : private RunOwner, public ForwardingSession {
@@ -41,10 +45,12 @@ class ProgramSession final : private RunOwner, public ForwardingSession {
     ProgramSession(std::shared_ptr<Program> shared, const Protocol& cluster, const Case& plan)
         : RunOwner(std::move(shared), plan), ForwardingSession(cluster.start(plan)) {
         ProgramSession::edit_fates(nullptr);
+        if (kills) ProgramSession::observe(nullptr);
     }
 
     void observe(EventSink* sink) override {
-        inner().observe(oversight ? oversight->intercept(sink) : sink);
+        if (oversight) sink = oversight->intercept(sink);
+        inner().observe(kills ? kills->intercept(sink) : sink);
     }
     void edit_fates(engine::FateEditor* editor) override {
         inner().edit_fates(oversight ? oversight->intercept(editor) : editor);
@@ -53,6 +59,7 @@ class ProgramSession final : private RunOwner, public ForwardingSession {
         if (has_own_stop()) return false;
         program->current = &run;
         const bool goes_on = inner().step();
+        if (kills) kills->tell_nodes();
         if (goes_on && oversight && oversight->breach()) stop_with(*oversight->breach(), place());
         if (oversight && !conflict_at_ && !oversight->conflict().empty()) conflict_at_ = place();
         note_failure();
@@ -70,6 +77,8 @@ class ProgramSession final : private RunOwner, public ForwardingSession {
         if (oversight && !stop()) {
             if (const auto breach = oversight->last_breach()) stop_with(*breach, place());
         }
+        // A task that has died is a common cause of a stall.
+        if (!stop() || stop()->verdict == engine::Verdict::stuck) run.close_all();
         run.finish(stop());
         note_failure();
     }
@@ -154,6 +163,7 @@ Result<void> try_program(Program& program) {
 
 Result<Protocol> protocol_of(const Options& options) {
     allow_many_descriptors();
+    offer_packages();
     const auto program = std::make_shared<Program>(); // shared by the protocol and its sessions
     program->options = options;
     PROMTACT_TRY(try_program(*program));

@@ -145,7 +145,20 @@ Incarnation& Run::begin(NodeId node) {
     return one;
 }
 
+/// A process that has answered events ahead of the run is in a state that the run never reached.
+void Run::close(Incarnation& one) {
+    if (!hello().end || finished_ || std::exchange(one.closed, true)) return;
+    if (one.ahead.empty() && one.child && one.child->usable())
+        static_cast<void>(ask(one, R"("event":"end")"));
+}
+
+void Run::close_all() {
+    for (Incarnation& one : incarnations_)
+        if (!one.ended) close(one);
+}
+
 void Run::end(Incarnation& one) {
+    close(one);
     discard_lookahead(one);
     one.ended = true;
     const std::size_t kept = program_.options.fresh_processes ? 0 : spare_processes_max;

@@ -28,6 +28,7 @@
 
 namespace promtact::sim::program {
 
+class Kills;
 class Oversight;
 class Run;
 
@@ -70,6 +71,7 @@ struct Incarnation {
     std::uint64_t seed = 0; // of its run
     bool reused = false;    // its process has served another incarnation
     bool ended = false;
+    bool closed = false;               // it has had its "end" event
     std::vector<std::size_t> served{}; // the run's incarnations in its process, up to this one
     std::uint64_t events = 0;
     Exchange last{};
@@ -101,6 +103,8 @@ class Run {
     [[nodiscard]] bool looks_ahead(const Incarnation& one) const;
     /// Fails the run because of the incarnation's last answer.
     void refuse_answer(Incarnation& one, const std::string& problem);
+    /// Gives the "end" event to the nodes that are still running.
+    void close_all();
     /// After the last step. stop: what ended the run, if anything did
     void finish(const std::optional<engine::Stop>& stop);
 
@@ -111,8 +115,10 @@ class Run {
     std::map<std::uint64_t, Request> requests{};   // by id; any node may answer
     std::map<std::string, std::uint64_t> claims{}; // how many, by invariant
     Oversight* oversight = nullptr;                // if the run needs one
+    Kills* kills = nullptr;                        // if the program has asked for them
 
   private:
+    void close(Incarnation& one);
     void record(Incarnation& one);
     [[nodiscard]] Incarnation* donor_for(NodeId node);
     [[nodiscard]] bool is_audit_due(bool failed);
@@ -123,6 +129,7 @@ class Run {
     Scenario scenario_;
     std::deque<Incarnation> incarnations_{};
     std::size_t ended_ = 0;
+    bool finished_ = false;
     std::size_t transcript_bytes_ = 0;
     std::optional<Failure> failure_{};
     std::string log_{}; // for Options::show_stderr

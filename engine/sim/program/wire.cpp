@@ -95,7 +95,9 @@ void read_file_fields(ObjectReader& object, Effect& effect) {
         effect.text = data_in(object);
     if (kind == rename) effect.text = file_in(object, "to");
     if (kind == truncate) effect.amount = object.require_u64("size", 0, 1U << 30U);
-    if (kind == write_async) effect.amount = object.require_u64("offset", 0, 1U << 30U);
+    effect.in_place = kind == write && is_given(object, "offset");
+    if (kind == write_async || effect.in_place)
+        effect.amount = object.require_u64("offset", 0, 1U << 30U);
     if (kind >= write_async) effect.subject = object.require_u64("token");
 }
 
@@ -273,6 +275,8 @@ void require_no_conflict(ObjectReader& object, const Hello& hello) {
             object.complain(
                 "settings", fmt::format(R"(names {}, which "operations" adds)", setting.name));
         }
+        if (setting.name == kill_setting && hello.kills)
+            object.complain("settings", R"(names killPercent, which "kills" adds)");
     }
     for (const std::string& name : hello.eventually) {
         if (std::ranges::count(hello.invariants, name) > 0)
@@ -361,6 +365,8 @@ Result<Hello> read_hello(std::string_view line) {
     if (is_given(object, "answer_within"))
         hello.answer_within = object.require_u64("answer_within", 0, 1'000'000'000);
     hello.lookahead = is_given(object, "lookahead") && object.require_bool("lookahead");
+    hello.kills = is_given(object, "kills") && object.require_bool("kills");
+    hello.end = is_given(object, "end") && object.require_bool("end");
     hello.invariants = labels_in(object, "invariants");
     hello.goals = labels_in(object, "goals");
     hello.settings = settings_in(object, problems);

@@ -16,6 +16,9 @@ import unittest
 
 HERE = pathlib.Path(__file__).resolve().parent
 PROMTACT = str(pathlib.Path(sys.argv.pop(1)).resolve())
+PACKAGES = HERE.parent / "packages"
+SEARCH_PATHS = {"PYTHONPATH": str(PACKAGES / "python"), "NODE_PATH": str(PACKAGES / "npm"),
+                "PYTHONPYCACHEPREFIX": ".bytecode"}  # for a program that the test starts itself
 ALONE = {"seed": 1, "nodes": 1, "steps": 100}
 
 
@@ -39,6 +42,7 @@ class Runtime:
     @classmethod
     def output(cls, code: int, *command: str, events=(), clock_check: bool = False) -> str:
         environment = {"PATH": "/usr/bin:/bin", "HOME": str(cls.project),
+                       **({} if command[0] == PROMTACT else SEARCH_PATHS),
                        "PROMTACT_SKIP_CLOCK_CHECK": str(int(not clock_check))}
         done = subprocess.run(command, cwd=cls.project, env=environment, text=True, check=False,
                               input="".join(json.dumps(event) + "\n" for event in events),
@@ -133,7 +137,7 @@ class Runtime:
 
     def test_a_wrong_start_says_what_to_do(self) -> None:
         self.assertIn("start this program as",
-                      self.output(1, self.INTERPRETER, "node" + self.SUFFIX))
+                      self.promtact(2, "simulate", [self.INTERPRETER, "node" + self.SUFFIX]))
         self.assertIn("FILE must exist", self.output(1, *self.command("missing")))
         text = self.output(1, *self.subject("", self.SLEEP), events=[start(1)])
         self.assertRegex(text, "on_start|onStart")
@@ -287,7 +291,8 @@ await run(Subject, { name: "kv", workloads: { own: Own } });
                ("require('child_process').exec('touch made')", "process"),
                ("require('net').createServer().listen('made')", "real socket"),
                ("new (require('tls').TLSSocket)()", "TLS"),
-               ("require('./promtact_nodejs/network.cjs').route('198.51.100.1')", "outside"))
+               ("require(process.env.NODE_PATH + '/promtact/runtime/network.cjs')"
+                ".route('198.51.100.1')", "outside"))
     BACKGROUND_ERROR = "setTimeout(async () => { throw new Error('unheard'); }, 100)"
     SYNC = "await this.files.syncDirectoryAsync()"
     FIRST_TOKEN, SLEEP = 0, "await new Promise((done) => setTimeout(done, 1));"

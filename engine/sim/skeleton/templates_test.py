@@ -5,12 +5,14 @@ import glob
 import json
 import pathlib
 import re
+import shutil
 import subprocess
 import sys
 import tempfile
 import unittest
 
 TESTDATA = pathlib.Path(__file__).resolve().with_name("testdata")
+PACKAGES = TESTDATA.parents[1] / "packages"
 PROMTACT = str(pathlib.Path(sys.argv.pop(1)).resolve())
 CACHE = pathlib.Path(sys.argv.pop(1)).resolve()  # compiling serde takes longer than the tests
 SHORT = {"seed": 1, "nodes": 1, "steps": 6, "workload": {"clients": 1, "compareAndSets": 0}}
@@ -124,9 +126,19 @@ class JavaScript(Template, unittest.TestCase):
 
     def test_typescript_finds_nothing(self) -> None:
         self.build(self.original)
-        flags = "--noEmit --allowJs --checkJs --strict --noUnusedLocals --skipLibCheck " \
-                "--target es2022 --lib es2022 --module node16 --typeRoots none"
-        self.output(0, "tsc", *flags.split(), "node.mjs", str(TESTDATA / "node.d.ts"))
+        self.addCleanup(shutil.rmtree, self.project / "node_modules")
+        installed = self.project / "node_modules/promtact"
+        installed.mkdir(parents=True)
+        name = self.output(0, sys.executable, "-B", str(PACKAGES / "build.py"), "1.2.3", ".", "npm")
+        self.output(0, "tar", "-xf", name.strip(), "--strip-components=1", "-C", str(installed))
+        (self.project / "node_modules/@types/node").mkdir(parents=True)
+        shutil.copy(PACKAGES / "npm/node.d.ts", installed.parent / "@types/node/index.d.ts")
+        flags = "--noEmit --allowJs --checkJs --strict --noUnusedLocals " \
+                "--target es2022 --lib es2022 --module node16 --types node"
+        self.output(0, "tsc", *flags.split(), "node.mjs",
+                    *map(str, installed.rglob("*.d.cts")))
+        self.build(self.original + "Node.prototype.setTimer('one', 1);")
+        self.assertIn("TS2345", self.output(2, "tsc", *flags.split(), "node.mjs"))
 
     def test_a_rejected_promise_or_a_set_in_place_of_json_is_an_error(self) -> None:
         for code, message in (("Promise.reject(new Error('unheard'));", "unheard"),

@@ -15,8 +15,8 @@
 namespace promtact::chaos::hosted {
 namespace {
 
-constexpr std::array<std::string_view, 4> simulator_settings{
-    "syncSteps", "asyncSteps", "requireReads", "nemesis"};
+constexpr std::array<std::string_view, 5> simulator_settings{
+    "syncSteps", "asyncSteps", "requireReads", "nemesis", "killPercent"};
 
 Error misfit(const std::string& cause) {
     return {Errc::invalid_argument, 0, "the scenario does not fit the program: " + cause};

@@ -59,7 +59,7 @@ Result<std::string> Files::open(const std::filesystem::path& directory) {
 }
 
 Result<void> Files::write(const Effect& effect) {
-    const bool at_offset = effect.kind == EffectKind::write_async;
+    const bool at_offset = effect.kind == EffectKind::write_async || effect.in_place;
     int flags = O_WRONLY | O_CREAT | O_CLOEXEC;
     if (!at_offset) flags |= effect.kind == EffectKind::write ? O_TRUNC : O_APPEND;
     const UniqueFd file(::openat(directory_.get(), effect.name.c_str(), flags, 0644));

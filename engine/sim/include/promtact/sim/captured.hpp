@@ -19,4 +19,12 @@ Captured run_captured(
     int (*command)(const Tool&, std::span<const std::string>), const Protocol& protocol,
     const std::vector<std::string>& arguments);
 
+/// The same from a test that its program runs alone when given the argument `selection`. The
+/// commands that a report prints then name this program, as in
+/// `unit SELECTION --promtact=1 replay FILE`, where the number counts the test's calls. In a
+/// program that was started so, that call runs the command in this process and exits.
+Captured run_captured_in_test(
+    int (*command)(const Tool&, std::span<const std::string>), const Protocol& protocol,
+    const std::vector<std::string>& arguments, const std::string& selection);
+
 } // namespace promtact::sim

@@ -31,6 +31,8 @@ inline constexpr std::string_view snapshot_operation = "snapshot";
 /// Settings of every program that has operations.
 inline constexpr std::string_view members_setting = "members";
 inline constexpr std::string_view nemesis_setting = "nemesis";
+/// Of every program that has `kills`.
+inline constexpr std::string_view kill_setting = "killPercent";
 
 struct OperationType {
     std::string name{};
@@ -50,6 +52,8 @@ struct Hello {
     bool eventual = false; // its "consistency"
     std::vector<std::string> workloads{};
     bool lookahead = false;
+    bool kills = false; // it takes the events "killed" and "refused"
+    bool end = false;   // and "end"
 };
 
 /// The "do" of an effect. The file effects are consecutive, from `write` to `sync_directory_async`.
@@ -95,6 +99,7 @@ struct Effect {
     bool holds = true;
     std::vector<NodeId> nodes{};
     lin::Access access = lin::Access::update;
+    bool in_place = false; // a `write` that has an "offset"
 };
 
 /// The answer to any other event.

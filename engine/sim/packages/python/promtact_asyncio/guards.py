@@ -1,3 +1,5 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright the Promtact authors
 """Ends the run before the program does something that the simulator cannot control."""
 from __future__ import annotations
 
@@ -33,6 +35,7 @@ FUNCTIONS = {
 WRITING = os.O_WRONLY | os.O_RDWR | os.O_CREAT | os.O_TRUNC
 # The first writes bytecode.
 EXEMPT_CALLERS = ("<frozen importlib._bootstrap_external>", __file__)
+OWN_PACKAGES = ("promtact_asyncio", "promtact_node")
 _real_fork = os.fork
 
 
@@ -45,7 +48,7 @@ def fork() -> int:
 
 
 def _is_the_programs(path: str) -> bool:
-    if path.startswith(("<", os.path.dirname(__file__))) or path.endswith("/promtact_node.py"):
+    if path.startswith("<") or os.path.basename(os.path.dirname(path)) in OWN_PACKAGES:
         return False
     return "-packages/" in path or not path.startswith(os.path.dirname(os.__file__))
 

@@ -12,6 +12,12 @@ declare module "node:buffer" {
     concat(parts: Uint8Array[], size: number): Buffer;
   };
 }
+declare module "node:module" {
+  function createRequire(url: string): (name: string) => any;
+}
+interface ImportMeta {
+  url: string;
+}
 declare module "node:process" {
   const process: {
     exit(code: number): never;
@@ -19,7 +25,7 @@ declare module "node:process" {
     stdout: { write(text: string): boolean };
     stderr: { write(text: string): boolean };
   };
-  export default process;
+  export = process;
 }
 declare module "node:timers/promises" {
   function setImmediate(): Promise<void>;

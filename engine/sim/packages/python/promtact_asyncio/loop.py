@@ -1,3 +1,5 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright the Promtact authors
 """asyncio's own event loop, with a selector that waits for the simulator."""
 from __future__ import annotations
 
@@ -189,7 +191,7 @@ def install() -> None:
 def serve(make: Callable[[], Node], hello: dict[str, Any],
           models: Mapping[str, Callable[[], Model]]) -> None:
     if not host.attached:
-        sys.exit(f"start this program as: python3 promtact_asyncio {sys.argv[0]}")
+        sys.exit(f"start this program as: python3 -m promtact_asyncio {sys.argv[0]}")
     hashes.install()
     if host.event["event"] == "hello":
         host.write(_encode({**hello, "settings": [*hello["settings"], TICK_SETTING]}))

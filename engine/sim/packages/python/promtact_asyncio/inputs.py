@@ -1,3 +1,5 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright the Promtact authors
 """Clocks, random numbers and the process id, from the simulated machine."""
 from __future__ import annotations
 

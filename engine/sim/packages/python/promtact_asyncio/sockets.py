@@ -1,3 +1,5 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright the Promtact authors
 """The socket module on the simulated network. asyncio's own transports run on top of it."""
 from __future__ import annotations
 

@@ -1,3 +1,5 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright the Promtact authors
 """The simulated machine. It takes the simulator's events whenever the program waits."""
 from __future__ import annotations
 

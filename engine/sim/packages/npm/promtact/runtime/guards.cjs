@@ -1,7 +1,10 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
 // Ends the run before the program does something that the simulator cannot control.
 "use strict";
 const fs = require("node:fs");
-const { basename } = require("node:path");
+const { basename, dirname, sep } = require("node:path");
 const { inspect } = require("node:util");
 const host = require("./host.cjs");
 
@@ -19,8 +22,8 @@ function refuse(reason) {
     Error.stackTraceLimit = 50;
     Error.prepareStackTrace = (error, sites) => sites;
     const stack = new Error().stack.filter((site) => site.getFileName());
-    const ours = /^node:|\/promtact_nodejs\/|\/promtact_node\.mjs$/;
-    const own = stack.filter((site) => !ours.test(site.getFileName()));
+    const isOurs = (file) => file.startsWith("node:") || file.startsWith(dirname(__dirname) + sep);
+    const own = stack.filter((site) => !isOurs(site.getFileName()));
     const sites = own.length > 0 ? own : stack.slice(2);
     const place = `${basename(sites[0].getFileName())}:${sites[0].getLineNumber()}`;
     host.abort(`${sites.map((site) => `    at ${site}\n`).join("")}${place}: ${reason}`);

@@ -1,3 +1,6 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
 // Timers and the phases of the event loop, in simulated time. Promises and nextTick() stay real.
 "use strict";
 const { AsyncResource } = require("node:async_hooks");

@@ -1,6 +1,8 @@
-"""Runs ordinary asyncio code under Promtact's simulator: python3 promtact_asyncio PROGRAM
+# SPDX-License-Identifier: Apache-2.0
+# Copyright the Promtact authors
+"""Runs ordinary asyncio code under Promtact's simulator: python3 -m promtact_asyncio PROGRAM
 
-The program uses Node and run() as promtact_node.py describes them, but its handlers may be async,
+The program uses Node and run() as promtact_node describes them, but its handlers may be async,
 and it may use sockets, timers, clocks and random numbers. Node N has the name "nodeN".
 """
 from functools import partial

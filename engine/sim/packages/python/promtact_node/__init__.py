@@ -1,3 +1,5 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright the Promtact authors
 """Runs a node under Promtact's simulator: subclass Node and pass the class to run().
 
 A crash destroys the object, and a restart constructs a new one that finds only its files.
@@ -140,7 +142,7 @@ class Node:
         raise NotImplementedError("the node received a request, but has no on_request()")
 
     def on_operation(self, name: str, targets: list[int]) -> bool | None:
-        """An operator's event. True accepts it, False declines it, and None has it offered again."""
+        """An operator's event. True accepts it, False declines it, and None defers it a step."""
         raise NotImplementedError("the node received an operation, but has no on_operation()")
 
     def describe(self) -> str:

@@ -1,3 +1,6 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
 // The simulated machine of one incarnation, and its exchange with the simulator.
 "use strict";
 const { readSync, writeSync } = require("node:fs");

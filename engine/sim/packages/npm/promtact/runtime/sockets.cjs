@@ -1,3 +1,6 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
 // Replaces the methods of libuv's TCP and UDP handles, so that Node's own net, dgram and http run
 // on the simulated network. As in libuv, a method returns 0 or a negative errno.
 "use strict";

@@ -1,3 +1,6 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
 // Clocks, random numbers and the process id, from the simulated machine.
 "use strict";
 const crypto = require("node:crypto");

@@ -1,3 +1,5 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright the Promtact authors
 """Makes a set of objects, such as tasks or connections, iterate in the same order in each replay.
 
 Python hashes an object by its address. Here it is numbered when it is first hashed.

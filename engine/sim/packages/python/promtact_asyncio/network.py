@@ -1,3 +1,5 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright the Promtact authors
 """UDP and TCP on top of the simulator's messages, which may be lost, repeated and reordered.
 
 The runtime for Node.js has the same protocol in network.cjs.

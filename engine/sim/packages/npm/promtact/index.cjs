@@ -1,0 +1,557 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// Runs a node under Promtact's simulator: extend Node and pass the class to run().
+//
+// A crash destroys the object, and a restart constructs a new one that finds only its files.
+// Handlers must be deterministic. Keep all state in the object, and use this.now, this.setTimer()
+// and this.files instead of the host's. The simulator seeds Math.random(), but not node:crypto.
+// console.log() goes to stderr, and `replay --show-stderr` shows it.
+//
+// A handler may be async. Its event ends when no promise can make progress, so it can await
+// what a later event resolves.
+"use strict";
+const { Buffer } = require("node:buffer");
+const process = require("node:process");
+const { setImmediate } = require("node:timers/promises");
+
+/**
+ * @typedef {object} Request A client's request. Any node may answer it.
+ * @property {number} id unique in the run
+ * @property {number} client
+ * @property {string} f "read", "write", "cas" or "delete"; in other workloads "add", "read" or "txn"
+ * @property {number} key of the register workload
+ * @property {any} value to write or add, or the steps of a transaction
+ * @property {number | null} expected of a cas; null: the key is absent
+ *
+ * @typedef {object} Options
+ * @property {string} name
+ * @property {number} [answerWithin] the most steps without a success once the faults have ended
+ * @property {string[]} [invariants] the names that agree() may use
+ * @property {string[]} [goals] the names that reach() may use
+ * @property {{name: string, min: number, max: number}[]} [settings] what a scenario may give
+ * @property {(string | {name: string, to: "leader" | "targets"})[]} [operations] what onOperation()
+ *   takes: "add", "remove", "transfer", "snapshot" or your own
+ * @property {string[]} [eventually] the names that observe() may use
+ * @property {"eventual"} [consistency] checks convergence instead of linearizability
+ * @property {number} [within] the steps that those two may take; by default 100
+ * @property {Record<string, new () => Workload>} [workloads] your own; the first is the default
+ *
+ * @typedef {object} Workload Requests of your own, and their sequential model.
+ * @property {(draw: Draw) => Invocation} generate
+ * @property {(state: any, request: Invocation) => {value: unknown, state: unknown}[]} apply each
+ *   legal reply with the next state, from the arguments alone. A key's first state is null.
+ *
+ * @typedef {object} Draw What the next request may depend on, besides Math.random().
+ * @property {number} request
+ * @property {number} client
+ * @property {number} key drawn from the workload's "keys"
+ * @property {boolean} read drawn from the workload's "reads"
+ * @property {{client: number, f: string, value: any, result?: any}[]} completed since the last draw
+ *
+ * @typedef {{f: string, key?: number, value?: any, access?: "read" | "write" | "update"}} Invocation
+ * @typedef {Record<string, any>} Event A line from the simulator.
+ */
+
+/** @type {string[] | undefined} of the current event */
+let effects;
+/** @type {(() => void)[]} of the current node's asynchronous file operations, by token */
+let completions = [];
+/** Whether an effect of the last event may have changed which event comes next. */
+let dropsAhead = false;
+
+/**
+ * Exits instead of throwing, so that a handler's `catch` cannot hide the error.
+ * @param {string} reason
+ * @returns {never}
+ */
+function fatal(reason) {
+    console.trace(reason);
+    process.exit(1);
+}
+
+/** @param {Record<string, any>} effect */
+function emit(effect) {
+    if (!effects) fatal("the node acted between events; it must not use the host's timers or I/O");
+    effects.push(JSON.stringify(effect)); // now, since the caller may change the message
+    dropsAhead ||= "file" in effect || /^(broadcast|sync_directory)/.test(effect.do);
+}
+
+/**
+ * @param {object} effect
+ * @returns {Promise<void>}
+ */
+function emitAsync(effect) {
+    emit({ ...effect, token: completions.length });
+    return new Promise((resolve) => completions.push(resolve));
+}
+
+/**
+ * JSON.stringify() turns every Map and Set into {}, and different ones would then compare as equal.
+ * @param {unknown} value
+ * @returns {unknown}
+ */
+function comparable(value) {
+    const text = JSON.stringify(value ?? null, (_, part) =>
+        part instanceof Map || part instanceof Set
+            ? fatal("a Map or Set is not JSON; convert it to a sorted array")
+            : part,
+    );
+    return JSON.parse(text);
+}
+
+/**
+ * The node's directory. A crash may lose content that was not sync()ed, and names that were
+ * created, renamed or removed since the last syncDirectory().
+ *
+ * What a handler does after a sync takes effect when the sync completes, and never if the node
+ * crashes first. The *Async calls do not block: their promises resolve in a later event.
+ */
+class Files {
+    /** @type {Map<string, Buffer>} */
+    #contents = new Map();
+
+    /** @param {Record<string, string>} encoded */
+    constructor(encoded) {
+        for (const [name, data] of Object.entries(encoded)) {
+            this.#contents.set(name, Buffer.from(data, "base64"));
+        }
+    }
+
+    /**
+     * A copy of the whole file, or undefined if it does not exist.
+     * @param {string} name
+     */
+    read(name) {
+        const content = this.#contents.get(name);
+        return content && Buffer.from(content);
+    }
+
+    names() {
+        return [...this.#contents.keys()].sort();
+    }
+
+    /**
+     * Creates or truncates the file, then writes.
+     * @param {string} name
+     * @param {string | Uint8Array} data
+     */
+    write(name, data) {
+        this.#contents.delete(name);
+        emit({ do: "write", file: name, data: this.#put(name, 0, data) });
+    }
+
+    /**
+     * @param {string} name
+     * @param {string | Uint8Array} data
+     */
+    append(name, data) {
+        emit({ do: "append", file: name, data: this.#put(name, this.#get(name).length, data) });
+    }
+
+    /**
+     * Sets the size, padding with zeros.
+     * @param {string} name
+     * @param {number} size
+     */
+    truncate(name, size) {
+        this.#contents.set(name, Buffer.concat([this.#get(name)], size));
+        emit({ do: "truncate", file: name, size });
+    }
+
+    /** @param {string} name */
+    sync(name) {
+        emit({ do: "sync", file: name });
+    }
+
+    /**
+     * @param {string} name
+     * @param {string} newName
+     */
+    rename(name, newName) {
+        const content = this.#get(name);
+        this.#contents.delete(name);
+        this.#contents.set(newName, content);
+        emit({ do: "rename", file: name, to: newName });
+    }
+
+    /** @param {string} name */
+    remove(name) {
+        this.#contents.delete(name);
+        emit({ do: "remove", file: name });
+    }
+
+    syncDirectory() {
+        emit({ do: "sync_directory" });
+    }
+
+    /**
+     * Replaces the file atomically and durably.
+     * @param {string} name
+     * @param {string | Uint8Array} data
+     */
+    save(name, data) {
+        this.write(`${name}.tmp`, data);
+        this.sync(`${name}.tmp`);
+        this.rename(`${name}.tmp`, name);
+        this.syncDirectory();
+    }
+
+    /**
+     * @param {string} name
+     * @param {number} offset
+     * @param {string | Uint8Array} data
+     */
+    writeAsync(name, offset, data) {
+        const encoded = this.#put(name, offset, data);
+        return emitAsync({ do: "write_async", file: name, offset, data: encoded });
+    }
+
+    /**
+     * @param {string} name
+     * @param {string | Uint8Array} data
+     */
+    appendAsync(name, data) {
+        return this.writeAsync(name, this.#get(name).length, data);
+    }
+
+    /**
+     * Covers only the writes that completed before this call.
+     * @param {string} name
+     */
+    syncAsync(name) {
+        return emitAsync({ do: "sync_async", file: name });
+    }
+
+    syncDirectoryAsync() {
+        return emitAsync({ do: "sync_directory_async" });
+    }
+
+    /** @param {string} name */
+    #get(name) {
+        return this.#contents.get(name) ?? Buffer.alloc(0);
+    }
+
+    /**
+     * @param {string} name
+     * @param {number} offset
+     * @param {string | Uint8Array} data
+     * @returns {string} the data in base64
+     */
+    #put(name, offset, data) {
+        const bytes = Buffer.from(data);
+        let content = this.#get(name);
+        if (bytes.length > 0) {
+            content = Buffer.concat([content], Math.max(content.length, offset + bytes.length));
+            content.set(bytes, offset);
+        }
+        this.#contents.set(name, content);
+        return bytes.toString("base64");
+    }
+}
+
+/* eslint no-unused-vars: ["error", {"args": "none"}] -- the handlers name their parameters */
+
+/**
+ * Override the handlers that you need.
+ * @template [Message=any] any JSON value; send bytes in base64
+ */
+class Node {
+    /** @param {Event} start */
+    constructor(start) {
+        /** @type {number} from 1 to clusterSize */
+        this.id = start.node;
+        /** @type {number} */
+        this.clusterSize = start.nodes;
+        /** Of all nodes, whether they are members or not. */
+        this.majority = Math.floor(start.nodes / 2) + 1;
+        /** @type {number[]} the initial configuration, even after a restart */
+        this.members = start.members ?? Array.from({ length: start.nodes }, (_, i) => i + 1);
+        /** @type {number} this node's clock in ticks */
+        this.now = start.now;
+        this.files = new Files(start.files);
+        /** @type {string} "register", "set", "list-append" or one of your own */
+        this.workload = start.workload;
+        /** @type {Record<string, number | undefined>} those of run() that the scenario gives */
+        this.settings = start.settings;
+    }
+
+    /** Called first, in step 1 and after each restart. Recover from this.files here. */
+    onStart() {}
+
+    /**
+     * @param {number} from
+     * @param {Message} message
+     */
+    onMessage(from, message) {
+        fatal("the node received a message, but has no onMessage()");
+    }
+
+    /** @param {number} timer */
+    onTimer(timer) {
+        fatal("a timer fired, but the node has no onTimer()");
+    }
+
+    /** @param {Request} request */
+    onRequest(request) {
+        fatal("the node received a request, but has no onRequest()");
+    }
+
+    /**
+     * An operator asks for one of the operations given to run(). This handler cannot be async.
+     * @param {string} name
+     * @param {number[]} targets
+     * @returns {"accept" | "decline" | "later"} "later": offer it again in the next step
+     */
+    onOperation(name, targets) {
+        fatal("the node received an operation, but has no onOperation()");
+    }
+
+    /** The node's state in one line, for reports and the viewer. */
+    describe() {
+        return "";
+    }
+
+    /**
+     * @param {number} to
+     * @param {Message} message
+     * @param {string} [label] what traces show instead of the message
+     */
+    send(to, message, label) {
+        emit({ do: "send", to, body: message, label });
+        dropsAhead ||= to === this.id;
+    }
+
+    /**
+     * Sends to every node, including this one.
+     * @param {Message} message
+     * @param {string} [label]
+     */
+    broadcast(message, label) {
+        emit({ do: "broadcast", body: message, label });
+    }
+
+    /**
+     * Calls onTimer(timer) once. Replaces a timer of the same number.
+     * @param {number} timer
+     * @param {number} ticks
+     */
+    setTimer(timer, ticks) {
+        emit({ do: "set_timer", timer, ticks });
+    }
+
+    /** @param {number} timer */
+    cancelTimer(timer) {
+        emit({ do: "cancel_timer", timer });
+    }
+
+    /**
+     * The request with this id succeeded.
+     * @param {number} request
+     * @param {unknown} [value] what a read found, whether a cas swapped, or a transaction with its
+     *   reads filled in
+     */
+    reply(request, value = null) {
+        emit({ do: "reply", request, value: comparable(value) });
+    }
+
+    /**
+     * The request had no effect and never will.
+     * @param {number} request
+     */
+    reject(request) {
+        emit({ do: "reject", request });
+    }
+
+    /**
+     * The request may have taken effect, or may do so later.
+     * @param {number} request
+     */
+    replyUnknown(request) {
+        emit({ do: "reply_unknown", request });
+    }
+
+    /**
+     * Fails the run unless the property holds.
+     * @param {boolean} holds
+     * @param {string} property
+     */
+    check(holds, property) {
+        emit({ do: "check", property, holds: Boolean(holds) });
+    }
+
+    /**
+     * Fails the run if any node ever gives another value for this key.
+     * @param {string} invariant
+     * @param {unknown} key
+     * @param {unknown} value
+     */
+    agree(invariant, key, value) {
+        emit({ do: "agree", property: invariant, key: comparable(key), value: comparable(value) });
+    }
+
+    /**
+     * All members must eventually observe the same value, other than false and null.
+     * @param {string} property
+     * @param {unknown} value
+     */
+    observe(property, value) {
+        emit({ do: "observe", property, value: comparable(value) });
+    }
+
+    /** @param {string} goal */
+    reach(goal) {
+        emit({ do: "reach", goal });
+    }
+
+    /**
+     * Says that this node leads, or no longer does, for operations and faults aimed at the leader.
+     * @param {number | null} term
+     */
+    setLeaderTerm(term) {
+        emit({ do: "leader", term });
+    }
+
+    /**
+     * Reports a committed configuration. The highest version, such as its log index, counts.
+     * @param {Iterable<number>} nodes
+     * @param {number} version
+     */
+    setMembers(nodes, version) {
+        emit({ do: "members", nodes: [...nodes], version });
+    }
+}
+
+// SplitMix64. It is installed on import, so import this file before a library that keeps a
+// reference to Math.random.
+let randomState = 0n;
+Math.random = () => {
+    let z = (randomState = BigInt.asUintN(64, randomState + 0x9e3779b97f4a7c15n));
+    z = BigInt.asUintN(64, (z ^ (z >> 30n)) * 0xbf58476d1ce4e5b9n);
+    z = BigInt.asUintN(64, (z ^ (z >> 27n)) * 0x94d049bb133111ebn);
+    return Number((z ^ (z >> 31n)) >> 11n) / 2 ** 53;
+};
+
+const writeAnswer = process.stdout.write.bind(process.stdout);
+process.stdout.write = process.stderr.write.bind(process.stderr);
+
+/**
+ * @param {Node} node
+ * @param {Event} event
+ */
+function dispatch(node, event) {
+    switch (event.event) {
+        case "start":
+            return node.onStart();
+        case "message":
+            return node.onMessage(event.from, event.body);
+        case "timer":
+            return node.onTimer(event.timer);
+        case "disk":
+            return completions[event.token]();
+        case "request": {
+            const { request: id, client, f, key = 0, value = null, expected = null } = event;
+            return node.onRequest({ id, client, f, key, value, expected });
+        }
+        case "operation": {
+            const decision = node.onOperation(event.operation, event.targets);
+            if (decision === "accept" || decision === "decline") emit({ do: decision });
+            else if (decision !== "later")
+                fatal('onOperation() must return "accept", "decline" or "later"');
+        }
+    }
+}
+
+/**
+ * @param {Workload} workload
+ * @param {Event} event
+ */
+function consult(workload, event) {
+    if (event.event === "generate") {
+        emit({ do: "invoke", ...workload.generate(/** @type {Draw} */ (event)) });
+    } else if (event.event === "apply") {
+        for (const { value, state } of workload.apply(
+            event.state,
+            /** @type {Invocation} */ (event),
+        )) {
+            emit({ do: "outcome", value: comparable(value), state: comparable(state) });
+        }
+    }
+}
+
+/** Unlike node:readline in some versions, it does not end a line at U+2028, which JSON may hold. */
+async function* inputLines() {
+    let rest = "";
+    for await (const chunk of process.stdin.setEncoding("utf8")) {
+        const lines = (rest + chunk).split("\n");
+        rest = lines.pop() ?? "";
+        yield* lines;
+    }
+}
+
+/**
+ * @typedef {object} Runtime What surrounds the handlers. The template `nodejs` has its own.
+ * @property {() => AsyncIterable<string> | Iterable<string>} lines
+ * @property {(text: string) => unknown} write
+ * @property {(node: Node, event: Event, handler: () => void) => Promise<void>} handle resolves when
+ *   the event is over
+ */
+
+/** @type {Runtime} */
+const bare = {
+    lines: inputLines,
+    write: writeAnswer,
+    handle(node, event, handler) {
+        handler();
+        return setImmediate(); // runs after all promise callbacks
+    },
+};
+
+/**
+ * Serves the simulator until it closes stdin.
+ * @param {new (start: Event) => Node} NodeClass
+ * @param {Options} options
+ */
+async function run(NodeClass, { answerWithin, workloads = {}, ...options }, runtime = bare) {
+    const hello = {
+        ...options,
+        answer_within: answerWithin,
+        workloads: Object.keys(workloads),
+        lookahead: true,
+    };
+    /** @type {Node | Workload | undefined} */
+    let role;
+
+    /** @param {Event} event */
+    async function answer(event) {
+        effects = [];
+        dropsAhead = false;
+        if ("seed" in event) randomState = BigInt(event.seed);
+        if (event.event === "start") {
+            completions = [];
+            role = new NodeClass(event);
+        } else if (event.event === "model") {
+            role = new workloads[event.workload]();
+        }
+        if (role instanceof Node) {
+            const node = role;
+            node.now = event.now;
+            await runtime.handle(node, event, () => dispatch(node, event));
+        } else if (role) {
+            consult(role, event);
+        }
+        const state = JSON.stringify(role instanceof Node ? role.describe() : null);
+        const text = `{"seq":${event.seq},"effects":[${effects.join()}],"state":${state}}`;
+        effects = undefined;
+        return text;
+    }
+
+    for await (const line of runtime.lines()) {
+        const event = JSON.parse(line);
+        if (event.ahead && dropsAhead) continue; // the simulator sends it again
+        runtime.write(`${event.event === "hello" ? JSON.stringify(hello) : await answer(event)}\n`);
+    }
+    process.exit(0); // a library's timer would keep the process alive
+}
+
+module.exports = { Files, Node, run };

@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// Runs ordinary Node.js code under Promtact's simulator: node promtact_nodejs PROGRAM
+//
+// The program uses Node and run() as ../index.cjs describes them, but it may use sockets, timers,
+// clocks, random numbers and files. Node N has the name "nodeN".
+"use strict";
+const { basename } = require("node:path");
+const { isMainThread } = require("node:worker_threads");
+const helper = require("../index.cjs");
+
+if (isMainThread) {
+    console.error(`start this program as: node promtact_nodejs ${basename(process.argv[1])}`);
+    process.exit(1);
+}
+
+const host = require("./host.cjs");
+const loop = require("./loop.cjs");
+const network = require("./network.cjs");
+
+const TIMER = Number.MAX_SAFE_INTEGER; // the program may use the other numbers
+let timerDue = Infinity;
+
+async function handle(node, event, handler) {
+    host.now = event.now;
+    if (event.event === "start") {
+        host.attach(node);
+        if (event.now > 1) network.announceRestart();
+    }
+    if (event.timer === TIMER) timerDue = Infinity;
+    else if (event.body?.$packet) network.receive(event.body);
+    else loop.defer(handler);
+    await loop.settle();
+    const due = Math.min(network.flush(), loop.nextDue());
+    if (due < timerDue) {
+        node.setTimer(TIMER, due - host.now);
+        timerDue = due;
+    }
+}
+
+/**
+ * Serves the simulator until it closes stdin.
+ * @param {new (start: helper.Event) => helper.Node} NodeClass
+ * @param {helper.Options} options
+ */
+function run(NodeClass, options) {
+    const settings = [...(options.settings ?? []), { name: "tickMs", min: 1, max: 60_000 }];
+    const { lines, write } = host;
+    return helper.run(NodeClass, { ...options, settings }, { lines, write, handle });
+}
+
+const { Node } = helper;
+module.exports = { Node, run };

@@ -1,0 +1,48 @@
+#!/usr/bin/env node
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// Gives each incarnation a worker thread, and with it fresh modules and globals. The worker
+// replaces what leads to the real host, and only then loads the program.
+"use strict";
+const { existsSync } = require("node:fs");
+const { resolve } = require("node:path");
+const { pathToFileURL } = require("node:url");
+const { Worker, isMainThread } = require("node:worker_threads");
+
+/** `input` is what the previous worker has read from stdin and left over. */
+function supervise(input) {
+    const argv = process.argv.slice(2);
+    // Forwarding the worker's output would make stdout and stderr non-blocking.
+    const worker = new Worker(__filename, { argv, workerData: input, stdout: true, stderr: true });
+    let next;
+    worker.on("message", (message) => (next = message));
+    worker.on("exit", (code) => (next ? supervise(next) : process.exit(code)));
+}
+
+async function load() {
+    const guards = require("./guards.cjs");
+    const host = require("./host.cjs");
+    process.argv.splice(1, 2, resolve(process.argv[2]));
+    require("../index.cjs"); // first, since it has its own Math.random()
+    require("./loop.cjs").install();
+    require("./inputs.cjs").install();
+    require("./sockets.cjs").install();
+    guards.install();
+    require("node:module").syncBuiltinESMExports();
+    process.on("beforeExit", () => {
+        host.abort("the program did not reach run(); wait for timers and sockets in onStart()");
+    });
+    await import(pathToFileURL(process.argv[1]));
+}
+
+if (!isMainThread) {
+    load();
+} else if (existsSync(process.argv[2] ?? "")) {
+    process.env.UV_THREADPOOL_SIZE = "1"; // reads of real files then complete in order
+    process.env.UV_USE_IO_URING = "0";
+    supervise("");
+} else {
+    console.error("usage: node promtact_nodejs FILE [ARGUMENT...], where FILE must exist");
+    process.exit(1);
+}

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <promtact/base/choice.hpp>
+#include <promtact/sim/program_wire.hpp>
+#include <promtact/sim/protocol.hpp>
+
+#include "kills_internal.hpp"
+
+namespace promtact::sim::program {
+namespace {
+
+constexpr Purpose kill_purpose = user_purpose(11);
+
+} // namespace
+
+Kills::Kills(const Scenario& scenario)
+    : seed_(scenario.seed), percent_(setting_of(scenario, std::string(kill_setting), 50)) {}
+
+EventSink* Kills::intercept(EventSink* sink) {
+    next_ = sink;
+    return this;
+}
+
+void Kills::tell_nodes() {
+    const auto tell = [this](std::string_view event, std::set<std::pair<NodeId, NodeId>>& pairs) {
+        for (const auto& [node, peer] : std::exchange(pairs, {}))
+            if (running_.contains(node)) running_[node](event, peer);
+    };
+    tell("killed", deaths_);
+    tell("refused", refusals_);
+}
+
+void Kills::note_crash(NodeId node) {
+    running_.erase(node);
+    const auto is_for_it = [node](const auto& pair) { return pair.first == node; };
+    std::erase_if(deaths_, is_for_it);
+    std::erase_if(refusals_, is_for_it);
+    const ChoiceStream draws(seed_, kill_purpose, node.value());
+    if (draws.between({crashes_[node]++}, 0, 99) >= percent_) return;
+    killed_.insert(node);
+    for (const auto& other : running_)
+        deaths_.emplace(other.first, node);
+}
+
+void Kills::on_event(const engine::Event& event, std::string_view words) {
+    if (event.kind == engine::EventKind::crash) note_crash(event.from);
+    if (event.kind == engine::EventKind::restart) killed_.erase(event.from);
+    if (event.kind == engine::EventKind::purge && killed_.contains(event.to) &&
+        running_.contains(event.from))
+        refusals_.emplace(event.from, event.to);
+    if (next_ != nullptr) next_->on_event(event, words);
+}
+
+bool Kills::wants_words() const {
+    return next_ != nullptr && next_->wants_words();
+}
+
+void Kills::on_send(Step step, std::uint64_t number) {
+    if (next_ != nullptr) next_->on_send(step, number);
+}
+
+void Kills::on_step(Step step) {
+    if (next_ != nullptr) next_->on_step(step);
+}
+
+void Kills::on_client_request(const engine::ClientOperation& request) {
+    if (next_ != nullptr) next_->on_client_request(request);
+}
+
+void Kills::on_client_answer(const engine::ClientAnswer& answer) {
+    if (next_ != nullptr) next_->on_client_answer(answer);
+}
+
+} // namespace promtact::sim::program
