@@ -57,7 +57,7 @@ case $1 in
       user=(setpriv --reuid=65534 --regid=65534 --clear-groups)
     fi
     exits 77 "${user[@]}" ./promtact gates run netns_lifecycle --host test --out hosts --directory .
-    prints 'netns_lifecycle denied'
+    prints '^DENIED +netns_lifecycle'
     prints 'needs CAP_NET_ADMIN'
     ;;
   *) exit 2 ;;

@@ -201,7 +201,7 @@ class PlugPull : public GatesPeer {
 };
 
 TEST_F(PlugPull, AnHonestDiskPassesAndLaterRunsRememberIt) {
-    EXPECT_THAT(later_summary(), HasSubstr("safety is untested"));
+    EXPECT_THAT(later_summary(), HasSubstr("Not checked: Plug-pull test"));
     ASSERT_NO_FATAL_FAILURE(start_writer());
     ASSERT_NO_FATAL_FAILURE(cut_power(powercut::Keep::sectors_512));
 
@@ -236,7 +236,7 @@ TEST_F(PlugPull, ADiskThatIgnoresFlushesFailsAndAVacuousRunDoesNotClearIt) {
     EXPECT_THAT(gates(command("verify"), 1), ContainsRegex("VACUOUS.*the writer was stopped"));
 
     const std::string later = later_summary();
-    EXPECT_THAT(later, HasSubstr("FAILED the plug-pull test"));
+    EXPECT_THAT(later, ContainsRegex("FAIL +Plug-pull test"));
     EXPECT_THAT(later, HasSubstr("NOT qualified"));
 }
 
@@ -278,7 +278,7 @@ TEST_F(PlugPull, WithoutACutItIsVacuous) {
     ASSERT_TRUE(volume_->mount());
     const std::string text = gates(command("verify"), 1);
     EXPECT_THAT(text, ContainsRegex("VACUOUS.*never synced has survived"));
-    EXPECT_THAT(text, HasSubstr("safety is untested"));
+    EXPECT_THAT(later_summary(), HasSubstr("Not checked: Plug-pull test"));
 }
 
 TEST_F(PlugPull, ACutAfterTheWriterWasKilledOrPausedIsVacuous) {
