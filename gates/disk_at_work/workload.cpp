@@ -137,9 +137,10 @@ class Snapshot {
         const std::uint64_t before = clock_.now_ns();
         PROMTACT_TRY(sync());
         const std::uint64_t took_ns = clock_.now_ns() - before;
-        if (piece.bytes == window.piece_bytes)
+        if (piece.bytes == window.piece_bytes) {
             window.piece_bytes = next_piece_bytes(
                 piece.bytes, took_ns - std::min(took_ns, fixed_ns_), load_, direct_);
+        }
         note_call(took_ns, piece);
         return piece;
     }

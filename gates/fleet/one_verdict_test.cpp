@@ -285,9 +285,10 @@ GateRecord snapshot_check(
     record.measurements = {
         {"write_bandwidth", "bytes_per_second", "made up", Scalar{safe_mib * mib * 4 / 3}},
         {"estimated_snapshot_max", "bytes", "made up", Scalar{safe_mib * mib}}};
-    if (streamed != (result == CheckResult::fail))
+    if (streamed != (result == CheckResult::fail)) {
         record.measurements.push_back(
             {"safe_snapshot_size", "bytes", "made up", Scalar{safe_mib * mib}});
+    }
     return record;
 }
 

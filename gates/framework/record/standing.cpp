@@ -362,9 +362,10 @@ std::vector<DiskResult> results_for(const Subject& subject, std::span<const Past
     for (const auto& [gate, why] : misfits)
         if (kept[gate].kept.empty()) results.push_back({.gate = gate, .why_none = why});
     for (const auto& [gate, history] : kept) {
-        if (const auto& old = history.cleared)
+        if (const auto& old = history.cleared) {
             results.push_back(
                 {.gate = gate, .record = *old->record, .campaign = *old->place, .cleared = true});
+        }
         for (const standing_rules::Entry& entry : history.kept)
             results.push_back({gate, *entry.record, *entry.place});
     }

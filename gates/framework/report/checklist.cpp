@@ -57,9 +57,10 @@ cleared_failure_rows(const RunOutcome& outcome, const HostFindings& findings, st
         if (kind != GateRole::Kind::own_logic && kind != GateRole::Kind::power_cut)
             gates.insert(result.gate);
     }
-    for (const Finding& finding : findings.all)
+    for (const Finding& finding : findings.all) {
         if (finding.worst() == CheckResult::fail)
             gates.erase(finding.source.gate); // it fails again
+    }
     const std::int64_t oldest_s =
         now_s - checklist::day_s * std::int64_t{checklist::fresh_days_max};
     std::vector<Check> rows;

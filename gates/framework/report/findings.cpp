@@ -277,9 +277,11 @@ void date_earlier_failures(Finding& finding, const Profile& profile) {
         if (then != profile && finding.role.bound != GateRole::Bound::nothing)
             row.detail += " for " + then.text();
         if (kind != Kind::volume) row.remedy += "; then repeat " + how_to_clear(record, profile);
-        if (!is_light_load(record) && finding.source.weaker && is_estimate(*finding.source.weaker))
+        if (!is_light_load(record) && finding.source.weaker &&
+            is_estimate(*finding.source.weaker)) {
             row.detail +=
                 "; a lighter load cannot clear that, so add --bulk-io force at a quiet time";
+        }
     }
 }
 

@@ -211,10 +211,11 @@ TEST(HostVerdict, TheReportIsNotGreenWithAFailedNetwork) {
 
 TEST(HostVerdict, TheReportOpensWithARowForEachGateByArea) {
     RunOutcome run = run_with(20 * ms, {ended("bpf_load"), ended("uring_probe")});
-    for (GateRecord& record : run.records)
+    for (GateRecord& record : run.records) {
         record.tier = record.id == "bpf_load"      ? "network"
                       : record.id == "uring_probe" ? "kernel"
                                                    : "storage";
+    }
     const std::string page = html_report(run);
     EXPECT_THAT(
         page,

@@ -23,7 +23,7 @@ constexpr std::string_view gate_report_css = R"(table { width: 100%; margin: 8px
 th { width: 25%; font-weight: 500; color: #566070 }
 th, td, summary { overflow-wrap: anywhere }
 details { border-top: 1px solid #e2e5ea }
-summary { display: grid; grid-template-columns: 110px 180px 1fr; padding: 4px 0; cursor: pointer }
+summary { display: grid; grid-template-columns: 125px 215px 1fr; padding: 4px 0; cursor: pointer }
 summary .note { display: block }
 summary code::before { content: "▸ " }
 details[open] summary code::before { content: "▾ " }
@@ -38,7 +38,7 @@ h3 { margin: 14px 0 4px }
 .checks td:first-child { font-weight: 600; white-space: nowrap }
 .checks td:last-child { width: 38%; overflow-wrap: anywhere }
 @media (max-width: 700px) {
-  summary { grid-template-columns: 110px 1fr }
+  summary { grid-template-columns: 125px 1fr }
   summary > span { grid-column: 1 / 3 }
   .checks tr { display: grid; grid-template-columns: 72px 1fr 1fr 1fr;
                border-bottom: 1px solid #e2e5ea }
