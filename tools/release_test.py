@@ -63,8 +63,10 @@ class Release(unittest.TestCase):
         second = self.commit("docs/a.md")
         for flags, code, verdict in (("--again", 1, "fail"), ("", 77, "unsupported")):
             self.ran(flags, f"exit {code}", code)
-            self.assertRegex(self.row(), rf"{self.first[:8]} \| \d+ \| `Needs.Root` \| "
+            self.assertRegex(self.row(), rf"{self.first[:8]} \| \d+ \| 1 test \| "
                                          rf"\*\*{verdict}\*\*: .*{second[:8]}")
+            self.assertIn("* `ci-pure`: `Needs.Root`\n",
+                          (self.top / "results/RELEASE.md").read_text())
         self.ran()
         shutil.rmtree(self.top / "build")
         self.shell("tools/nightly --only ci-asan")

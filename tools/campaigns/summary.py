@@ -47,7 +47,21 @@ def read() -> dict[str, Row]:
             if len(cells) != 6:
                 raise SystemExit(f"{SUMMARY}:{number}: a row needs 6 cells; restore it with git")
             rows[cells[0].strip("`")] = Row(*cells[2:])
+        elif (listed := re.fullmatch(r"\* `([^`]+)`: (.+)", line)) and listed[1] in rows:
+            rows[listed[1]] = rows[listed[1]]._replace(skipped=listed[2])
     return rows
+
+
+def page(rows: dict[str, Row]) -> str:
+    """The table counts the skipped tests, and a list below it names them."""
+    table, names = "", ""
+    for part in test_campaigns():
+        row = rows.get(part.name, Row())
+        if count := row.skipped.count("`") // 2:
+            names += f"* `{part.name}`: {row.skipped}\n"
+            row = row._replace(skipped=f"{count} test{'s' * (count > 1)}")
+        table += f"| `{part.name}` | {part.what} | {' | '.join(row)} |\n"
+    return HEAD + table + (names and "\n## Skipped tests\n\n" + names)
 
 
 def record(name: str, **cells: str) -> None:
@@ -56,7 +70,5 @@ def record(name: str, **cells: str) -> None:
         rows = read()
         rows[name] = rows.get(name, Row())._replace(**cells)
         partial = Path(SUMMARY + ".partial")
-        partial.write_text(HEAD + "".join(
-            f"| `{part.name}` | {part.what} | {' | '.join(rows.get(part.name, Row()))} |\n"
-            for part in test_campaigns()))
+        partial.write_text(page(rows))
         partial.replace(SUMMARY)
