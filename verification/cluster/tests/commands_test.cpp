@@ -42,13 +42,14 @@ class ServiceCommands : public ClusterFixture {
     }
 };
 
-TEST_F(ServiceCommands, TheReadmeDemoRunsAndResumes) {
-    const std::string readme = *read_text_file(test_source_path("README.md"), Bytes{1U << 20U});
-    const std::size_t begin = readme.find("promtact cluster up");
-    const std::size_t end = readme.find('\n', readme.find("promtact cluster down", begin));
+TEST_F(ServiceCommands, TheGuidesDemoRunsAndResumes) {
+    const std::string guide =
+        *read_text_file(test_source_path("docs/service/guide.md"), Bytes{1U << 20U});
+    const std::size_t begin = guide.find("promtact cluster up");
+    const std::size_t end = guide.find('\n', guide.find("promtact cluster down", begin));
     ASSERT_NE(end, std::string::npos);
     EXPECT_THAT(
-        sh(readme.substr(begin, end - begin)),
+        sh(guide.substr(begin, end - begin)),
         ::testing::ContainsRegex("OK\nkilled node .\nhello\nstopped node"));
     EXPECT_THAT(sh("promtact cluster status --dir demo", 4), HasSubstr("unreachable"));
     EXPECT_THAT(sh("promtact cluster up --dir demo --nodes 5", 3), HasSubstr("3-node cluster"));
