@@ -4,11 +4,14 @@
 
 PROMTACT_TEST_PYTHON and PROMTACT_TEST_NODE name other interpreters than the distribution's.
 """
+import ctypes
 import json
 import os
 import pathlib
 import re
 import shutil
+import socket
+import struct
 import subprocess
 import sys
 import tempfile
@@ -20,11 +23,23 @@ PACKAGES = HERE.parent / "packages"
 SEARCH_PATHS = {"PYTHONPATH": str(PACKAGES / "python"), "NODE_PATH": str(PACKAGES / "npm"),
                 "PYTHONPYCACHEPREFIX": ".bytecode"}  # for a program that the test starts itself
 ALONE = {"seed": 1, "nodes": 1, "steps": 100}
+RESTART = {**ALONE, "faults": [{"type": "restart", "nodes": [1], "start": 50}]}
+SWEEP = "sweep --jobs 1 --shrink-runs 0 --runs "
 
 
 def start(seed: int) -> dict:
     return {"seq": 1, "event": "start", "now": 1, "node": 1, "nodes": 1, "seed": seed,
             "workload": "register", "settings": {}, "files": {}}
+
+
+def saw(output: str) -> str:
+    return re.search("saw (.*)", output)[1]
+
+
+def fall_silent(one: socket.socket) -> None:
+    """Makes the kernel drop all that arrives, as if the machine had lost power."""
+    attach_filter, drop = 26, ctypes.create_string_buffer(struct.pack("HBBI", 6, 0, 0, 0))
+    one.setsockopt(socket.SOL_SOCKET, attach_filter, struct.pack("HP", 1, ctypes.addressof(drop)))
 
 
 class Runtime:
@@ -34,9 +49,10 @@ class Runtime:
     def setUpClass(cls) -> None:
         folder = tempfile.TemporaryDirectory(prefix="a project ")
         cls.addClassCleanup(folder.cleanup)
-        cls.project = pathlib.Path(folder.name)
+        cls.project = pathlib.Path(folder.name, "kv")
+        cls.project.mkdir()
         cls.output(0, PROMTACT, "new", ".", "--name", "kv", "--template", cls.__name__.lower())
-        for name in ("parity", "streams"):
+        for name in ("everyday", "parity", "race", "streams", "watcher"):
             shutil.copy(HERE / "testdata" / (name + cls.SUFFIX), cls.project)
 
     @classmethod
@@ -54,9 +70,10 @@ class Runtime:
     def command(self, name: str) -> list:
         return [self.INTERPRETER, f"promtact_{type(self).__name__.lower()}", name + self.SUFFIX]
 
-    def subject(self, body: str, top: str = "") -> list:
+    def subject(self, body: str, top: str = "", goals=()) -> list:
         """The command of a node that runs `top` when it is loaded, and `body` when it starts."""
         source = self.SUBJECT.replace("TOP", top).replace("BODY", body)
+        source = source.replace("GOALS", json.dumps(goals))
         (self.project / f"subject{self.SUFFIX}").write_text(source)
         return self.command("subject")
 
@@ -76,14 +93,79 @@ class Runtime:
         self.assertRegex(report["text"], "client .* read k")
 
     def test_a_program_sees_the_same_as_on_the_real_event_loop(self) -> None:
-        real = self.output(0, self.INTERPRETER, "parity" + self.SUFFIX)
-        simulated = self.promtact(0, "simulate --show-stderr", self.subject(self.PARITY), ALONE)
-        self.assertEqual(*(re.search("saw (.*)", text)[1] for text in (real, simulated)))
+        for name in ("parity", "everyday", "race"):
+            with self.subTest(name):
+                simulated = self.promtact(0, "simulate --show-stderr", self.subject(
+                    self.MAIN.format(name)), {**ALONE, "steps": 2000})
+                self.assertEqual(saw(simulated),
+                                 saw(self.output(0, self.INTERPRETER, name + self.SUFFIX)))
+
+    def test_only_slow_turns_make_the_race_and_they_starve_no_work(self) -> None:
+        text = self.promtact(1, "simulate --show-stderr", self.subject(self.MAIN.format("race")),
+                             {**ALONE, "steps": 300, "settings": {"slowTurns": 0}})
+        self.assertRegex(text, "verdict +vacuous")
+        self.assertNotIn("saw the race", text)
+        self.assertIn("it has finished: 3",
+                      self.promtact(0, SWEEP + "3", self.subject(self.BUSY), ALONE))
+
+    def watch_a_real_server(self, killed: bool) -> str:
+        with socket.create_server(("127.0.0.1", 0)) as server:
+            command = [self.INTERPRETER, "watcher" + self.SUFFIX, str(server.getsockname()[1])]
+            with subprocess.Popen(command, cwd=self.project, stdout=subprocess.PIPE) as client:
+                server.settimeout(120)
+                ends = [server.accept()[0], server.accept()[0]]
+                if killed:  # the sockets pass to a process that is then killed
+                    holder = subprocess.Popen(["sleep", "60"],
+                                              pass_fds=[one.fileno() for one in (server, *ends)])
+                for one in (server, *ends):
+                    self.addCleanup(one.close)
+                    one.close() if killed else fall_silent(one)
+                if killed:
+                    holder.kill()
+                    holder.wait()
+                return saw(client.communicate()[0].decode())
+
+    def test_a_kill_closes_and_refuses_and_a_power_cut_is_silent_as_on_a_real_host(self) -> None:
+        for killed, expected in ((True, '["closed","closed","refused"]'),
+                                 (False, '["timed out","silent","silent"]')):
+            text = self.promtact(0, "simulate --show-stderr", self.subject(self.WATCH), {
+                "seed": 1, "nodes": 2, "steps": 2100, "settings": {"killPercent": 100 * killed},
+                "faults": [{"type": "crash", "nodes": [1], "start": 250, "end": 2000}]})
+            self.assertEqual([saw(text), self.watch_a_real_server(killed)], [expected, expected])
+
+    def test_a_sweep_draws_each_ending_and_a_partition_hides_a_kill(self) -> None:
+        crash = {"type": "crash", "nodes": [1], "start": 30, "end": 150}
+        scenario = {"seed": 1, "nodes": 2, "steps": 160, "faults": [crash]}
+        endings = ["reset", "ended", "silent"]
+        self.promtact(0, SWEEP + "12", self.subject(self.ENDINGS, goals=endings), scenario)
+        split = {"type": "split", "a": [1], "b": [2], "start": 20, "end": 160}
+        self.promtact(0, "simulate", self.subject(self.ENDINGS, goals=["silent"]),
+                      {**scenario, "settings": {"killPercent": 100}, "faults": [crash, split]})
+
+    def test_ordinary_files_survive_a_crash_only_with_both_syncs(self) -> None:
+        for missing in ("", *self.SYNCS):
+            body = self.STORE
+            for mark, sync in self.SYNCS.items():
+                body = body.replace(mark, "0" if mark == missing else sync)
+            text = self.promtact(int(bool(missing)), SWEEP + "6", self.subject(body), RESTART)
+            self.assertRegex(text, "verdict +fail.*kept" if missing else "kept: 6")
+        self.assertIn("it has grown: 4", self.promtact(
+            0, SWEEP + "2", self.subject(self.EARLY_CHECK, self.EARLY_FILES), RESTART))
+        self.assertFalse((self.project / "d").exists())
+
+    def test_a_sweep_in_a_test_fails_with_the_shrunk_case(self) -> None:
+        (self.project / f"check{self.SUFFIX}").write_text(self.TEST % PROMTACT)
+        (self.project / "s.json").write_text(json.dumps(ALONE))
+        self.subject("")
+        self.output(0, self.INTERPRETER, "check" + self.SUFFIX)
+        self.subject(self.BACKGROUND_ERROR)
+        self.assertRegex(self.output(1, self.INTERPRETER, "check" + self.SUFFIX),
+                         "(?s)AssertionError.*shrunk:.*unheard.*debug: ")
 
     def test_tcp_keeps_order_splits_stalls_and_resets_under_all_network_faults(self) -> None:
-        self.promtact(0, "sweep --runs 3 --jobs 1 --shrink-runs 0", self.command("streams"), {
+        self.promtact(0, SWEEP + "3", self.command("streams"), {
             "seed": 1, "nodes": 2, "steps": 800, "dropPermille": 100, "duplicatePermille": 200,
-            "maxDelay": 6, "faults": [
+            "maxDelay": 6, "settings": {"killPercent": 0}, "faults": [
                 {"type": "split", "a": [1], "b": [2], "start": 70, "end": 130},
                 {"type": "restart", "nodes": [1], "start": 500}]})
 
@@ -111,7 +193,7 @@ class Runtime:
                 text = self.output(1, *self.subject(self.CAUGHT % code), events=[start(1)])
                 self.assertRegex(text, f"subject{self.SUFFIX}:{line}: .*{reason}.*\n$")
         self.assertEqual((self.project / "kept").read_text(), "mine")
-        self.assertFalse((self.project / "made").exists())
+        self.assertEqual(list(self.project.parent.rglob("made")), [])
 
     def test_an_error_in_the_background_ends_the_run(self) -> None:
         report = self.promtact(1, "simulate --json", self.subject(self.BACKGROUND_ERROR), ALONE)
@@ -158,10 +240,40 @@ class Subject(Node):
     def on_timer(self, timer): self.send(1, None)
     async def on_message(self, sender, message): self.reach("message")
     def on_operation(self, name, targets): return True
-run(Subject, "kv", workloads={"own": Own})
+run(Subject, "kv", workloads={"own": Own}, goals=GOALS)
 """
     REUSE = ("writer.transport.abort()", "self.idle.append(connection)")
-    PARITY = "import parity; await parity.main()"
+    MAIN = "import {0}; await {0}.main()"
+    WATCH = """
+        if self.id == 2: import watcher; await watcher.main("node1", 80)
+        else: self.server = await asyncio.start_server(lambda *ends: asyncio.sleep(99), port=80)"""
+    ENDINGS = """
+        if self.id == 1: await asyncio.start_server(lambda *ends: asyncio.sleep(99), port=80)
+        else:
+            reader, writer = await asyncio.open_connection("node1", 80)
+            try: await asyncio.wait_for(reader.read(), 1)
+            except ConnectionResetError: self.reach("reset")
+            except asyncio.TimeoutError: self.reach("silent")
+            else: self.reach("ended")"""
+    BUSY = """
+        for _ in range(900):
+            asyncio.get_running_loop().call_later(0.01, int); await asyncio.sleep(0)
+        assert self.now <= 2"""
+    STORE = """
+        if self.now > 1: self.check(os.path.exists("d/f") and open("d/f").read() == "new", "kept")
+        else:
+            def store():
+                os.mkdir("d"); file = os.open("d/f", os.O_CREAT | os.O_RDWR); os.write(file, b"old")
+                os.fsync(file); NAMES; os.pwrite(file, b"new", 0); DATA
+            store() if random.random() < 0.5 else await asyncio.to_thread(store)"""
+    SYNCS = {"NAMES": "os.fsync(os.open('d', os.O_RDONLY))", "DATA": "os.fdatasync(file)"}
+    EARLY_FILES = "os.makedirs('d', exist_ok=True); log = open('d/log', 'a+', 1); log.write('x\\n')"
+    EARLY_CHECK = """
+        os.fsync(log); os.fsync(os.open("d", 0))
+        self.check(os.path.getsize("d/log") == (2 if self.now == 1 else 4), "it has grown")"""
+    TEST = """
+from promtact_node.testing import sweep
+sweep("s.json", "subject.py", runs=2, promtact=%r, flags=["--jobs=1", "--shrink-runs=3"])"""
     CLOCKS = """
         def clocks():
             return [time.time(), time.monotonic(), time.perf_counter_ns() / 1e9,
@@ -174,7 +286,10 @@ run(Subject, "kv", workloads={"own": Own})
              "uuid.uuid4().hex", "uuid.uuid1().hex")
     REPORT = "os.starts = getattr(os, 'starts', 0) + 1; self.send(1, [os.starts, drawn])"
     CAUGHT = "with contextlib.suppress(BaseException): %s"
-    ESCAPES = (("await asyncio.to_thread(print)", "a thread"),
+    ESCAPES = (("import threading; threading.Thread(target=print).start()", "a thread"),
+               ("open('../made', 'w')", "real file"), ("os.remove('kept')", "real file"),
+               ("open('new', 'w').close(); os.replace('new', 'kept')", "real file"),
+               ("import select; select.select([0], [], [], 0)", "real file"),
                ("open('kept', 'w')", "real file"), ("os.rename('kept', 'made')", "real file"),
                ("import sqlite3; sqlite3.connect('made')", "real file"),
                ("import sqlite3; sqlite3.connect(':memory:').execute('attach ? as a', ['made'])",
@@ -215,6 +330,33 @@ async def cyclic(): own = asyncio.current_task(); await fail(KeyError)"""
                 report = self.promtact(1, "simulate --json", self.subject(body, self.FAIL), ALONE)
                 self.assertEqual(json.loads(report)["verdict"], "error")
                 self.assertIn("Error: unheard", report.replace("'", ""))
+
+    def test_an_exception_that_nobody_has_retrieved_at_a_crash_or_the_end_is_an_error(self) -> None:
+        task = "if self.now == 1: self.task = asyncio.create_task(fail(KeyError))"
+        for body, scenario in (
+                (task, ALONE), (task, RESTART),
+                ("self.f = asyncio.Future(); self.f.set_exception(KeyError('unheard'))", ALONE),
+                ("import concurrent.futures as c; c.ThreadPoolExecutor().submit({}.pop, 'unheard')",
+                 ALONE)):
+            with self.subTest(body):
+                program = self.subject(body, self.FAIL)
+                report = self.promtact(1, "simulate --json", program, scenario)
+                self.assertEqual(json.loads(report)["verdict"], "error")
+                self.assertIn("KeyError: 'unheard'", report)
+        self.promtact(0, "simulate", self.subject("""
+        self.check(True, "it has begun")
+        late = asyncio.create_task(fail(KeyError))
+        await asyncio.sleep(3)  # longer than either incarnation
+        with contextlib.suppress(KeyError): await late""", self.FAIL), RESTART)
+
+    def test_the_wheel_installs_a_runtime_with_types(self) -> None:
+        if subprocess.run([self.INTERPRETER, "-c", "import setuptools, wheel"]).returncode != 0:
+            self.skipTest("no setuptools or wheel; `make setup` installs them")
+        self.output(0, self.INTERPRETER, str(PACKAGES / "build.py"), "1.2.3", ".", "python")
+        installed = self.project.with_name("installed")
+        shutil.unpack_archive(self.project / "promtact-1.2.3-py3-none-any.whl", installed, "zip")
+        self.assertEqual(len(list(installed.glob("promtact_*/py.typed"))), 2)
+        self.output(0, "env", f"PYTHONPATH={installed}", *self.subject(""), events=[start(1)])
 
     def test_a_failed_task_may_be_awaited_later_or_excused(self) -> None:
         self.assertIn("it has finished", self.promtact(0, "simulate", self.subject("""
@@ -268,10 +410,38 @@ class Subject extends Node {
     onMessage() { this.reach("message"); }
     onOperation() { return "accept"; }
 }
-await run(Subject, { name: "kv", workloads: { own: Own } });
+await run(Subject, { name: "kv", workloads: { own: Own }, goals: GOALS });
 """
     REUSE = ("socket.destroy()", "this.idle.push(socket)")
-    PARITY = "await import('./parity.mjs')"
+    MAIN = "await import('./{0}.mjs')"
+    WATCH = """
+        if (this.id === 2) await (await import("./watcher.mjs")).main("node1", 80);
+        else require("net").createServer().listen(80)"""
+    ENDINGS = """
+        if (this.id === 1) return require("net").createServer().listen(80);
+        require("net").connect(80, "node1").resume().setTimeout(1000, () => this.reach("silent"))
+            .on("end", () => this.reach("ended")).on("error", () => this.reach("reset"))"""
+    BUSY = """
+        for (let i = 0; i < 900; i++) { setTimeout(Object, 1); await new Promise(setImmediate); }
+        require("assert")(this.now <= 2)"""
+    STORE = """
+        const fs = require("fs");
+        if (this.now > 1)
+            return this.check(fs.existsSync("d/f") && fs.readFileSync("d/f") == "new", "kept");
+        fs.mkdirSync("d");
+        const file = await fs.promises.open("d/f", "w");
+        await file.write("old"); fs.fsyncSync(file.fd); NAMES; await file.write("new", 0); DATA"""
+    SYNCS = {"NAMES": "fs.fsyncSync(fs.openSync('d'))", "DATA": "await file.datasync()"}
+    EARLY_FILES = """const fs = require("fs"); await fs.promises.mkdir("d", { recursive: true });
+        const log = await fs.promises.open("d/log", "a"); await log.write("xx");"""
+    EARLY_CHECK = """
+        await log.sync(); fs.fsyncSync(fs.openSync("d"));
+        this.check((await log.stat()).size === (this.now < 50 ? 2 : 4), "it has grown")"""
+    TEST = """
+import { createRequire } from "node:module";
+const { sweep } = createRequire(import.meta.url)("promtact/testing");
+await sweep("s.json", "subject.mjs",
+            { runs: 2, promtact: %r, flags: ["--jobs=1", "--shrink-runs=3"] });"""
     CLOCKS = """
         const clocks = () => [Date.now(), +new Date(), performance.now(), process.uptime() * 1e3,
                               process.hrtime()[0] * 1e3, Number(process.hrtime.bigint()) / 1e6];
@@ -284,10 +454,13 @@ await run(Subject, { name: "kv", workloads: { own: Own } });
     REPORT = "globalThis.starts = (globalThis.starts ?? 0) + 1; this.send(1, [starts, drawn])"
     CAUGHT = "try { %s } catch {}"
     ESCAPES = (("new (require('worker_threads').Worker)('', { eval: true })", "a thread"),
-               ("require('zlib').gzip('text', () => {})", "a thread"),
+               ("require('fs').writeFileSync('../made', '')", "real file"),
+               ("require('fs').rmSync('.', { recursive: true })", "real file"),
+               ("require('fs').writeFileSync('n', ''); require('fs').renameSync('n', 'kept')",
+                "real file"),
                ("require('fs').openSync('kept', 'w')", "real file"),
                ("await require('fs/promises').rename('kept', 'made')", "real file"),
-               ("require('fs').createWriteStream('made')", "real file"),
+               ("require('fs').createWriteStream('kept')", "real file"),
                ("require('child_process').exec('touch made')", "process"),
                ("require('net').createServer().listen('made')", "real socket"),
                ("new (require('tls').TLSSocket)()", "TLS"),
@@ -305,6 +478,21 @@ await run(Subject, { name: "kv", workloads: { own: Own } });
             if (this.now >= 3) break;
             own.send(String(count++ + 3), 7, "localhost");
         }"""
+
+    def test_a_rejection_that_is_still_held_ends_the_run(self) -> None:
+        program = self.subject("this.task = Promise.reject(new Error('unheard'))")
+        self.assertIn("unheard", self.promtact(1, "simulate", program, ALONE))
+
+    def test_dns_queries_know_the_nodes(self) -> None:
+        self.assertIn("it has finished", self.promtact(0, "simulate", self.subject("""
+        const dns = require("dns").promises, code = (error) => error.code;
+        require("assert").deepEqual(await Promise.all([
+            dns.resolve4("node1"), new dns.Resolver().resolveTxt("node1").catch(code),
+            dns.resolveSrv("other").catch(code), dns.reverse("192.0.2.1"),
+            dns.lookupService("192.0.2.1", 7000),
+        ]), [["192.0.2.1"], "ENODATA", "ENOTFOUND", ["node1"],
+             { hostname: "node1", service: "7000" }])
+        """), ALONE))
 
     def test_sqlite_works_only_in_memory(self) -> None:
         if self.output(0, self.INTERPRETER, "-p", "!process.versions.sqlite") == "true\n":

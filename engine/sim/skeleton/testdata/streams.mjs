@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// Node 2 streams numbered bytes to node 1, and holds a second connection on which nobody sends.
+// Node 2 streams numbered bytes to node 1, and holds a second connection that is long idle.
 import net from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Node, run } from "./promtact_nodejs/index.mjs";
@@ -12,10 +12,14 @@ const numbered = (first, length) => Buffer.alloc(length).map((_, i) => (first + 
 class Streams extends Node {
     async onStart() {
         if (this.id === 1) return net.createServer((socket) => this.receive(socket)).listen(80);
-        net.connect(80, "node1").on("error", ({ code }) => {
-            this.check(code === "ECONNRESET" && this.now >= 500, "only the restart resets");
+        const idle = net.connect(80, "node1").on("error", ({ code }) => {
+            this.check(
+                code === "ECONNRESET" && this.now >= 600,
+                "only a write learns of the power cut",
+            );
             this.reach("reset");
         });
+        setTimeout(() => idle.write("x"), 6000);
         const socket = net.connect(80, "node1");
         for (let record = 0; record < 60; record++) {
             socket.write(numbered(record * RECORD, RECORD));

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
-"""Node 2 streams numbered bytes to node 1, and holds a second connection on which nobody sends."""
+"""Node 2 streams numbered bytes to node 1, and holds a second connection that is long idle."""
 import asyncio
 import time
 from asyncio import StreamReader, StreamWriter
@@ -38,10 +38,11 @@ class Streams(Node):
 
     async def idle(self) -> None:
         reader, writer = await asyncio.open_connection("node1", 80)
+        asyncio.get_running_loop().call_later(6, writer.write, bytes(1))
         try:
             await reader.read()
         except ConnectionResetError:
-            self.check(self.now >= 500, "only the restart resets")
+            self.check(self.now >= 600, "only a write learns of the power cut")
             self.reach("reset")
 
 

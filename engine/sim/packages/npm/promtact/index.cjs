@@ -59,6 +59,8 @@ let effects;
 let completions = [];
 /** Whether an effect of the last event may have changed which event comes next. */
 let dropsAhead = false;
+/** @type {Files | undefined} that a runtime has opened before the node exists */
+let earlyFiles;
 
 /**
  * Exits instead of throwing, so that a handler's `catch` cannot hide the error.
@@ -119,12 +121,22 @@ class Files {
     }
 
     /**
-     * A copy of the whole file, or undefined if it does not exist.
+     * A copy of the file or of a range of it, or undefined if it does not exist.
+     * @param {string} name
+     * @param {number} [start]
+     * @param {number} [end]
+     */
+    read(name, start, end) {
+        const content = this.#contents.get(name);
+        return content && Buffer.from(content.subarray(start, end));
+    }
+
+    /**
+     * Undefined if the file does not exist.
      * @param {string} name
      */
-    read(name) {
-        const content = this.#contents.get(name);
-        return content && Buffer.from(content);
+    size(name) {
+        return this.#contents.get(name)?.length;
     }
 
     names() {
@@ -147,6 +159,16 @@ class Files {
      */
     append(name, data) {
         emit({ do: "append", file: name, data: this.#put(name, this.#get(name).length, data) });
+    }
+
+    /**
+     * Creates the file if necessary, and keeps the rest of its content.
+     * @param {string} name
+     * @param {number} offset
+     * @param {string | Uint8Array} data
+     */
+    writeAt(name, offset, data) {
+        emit({ do: "write", file: name, offset, data: this.#put(name, offset, data) });
     }
 
     /**
@@ -269,7 +291,7 @@ class Node {
         this.members = start.members ?? Array.from({ length: start.nodes }, (_, i) => i + 1);
         /** @type {number} this node's clock in ticks */
         this.now = start.now;
-        this.files = new Files(start.files);
+        this.files = earlyFiles ?? new Files(start.files);
         /** @type {string} "register", "set", "list-append" or one of your own */
         this.workload = start.workload;
         /** @type {Record<string, number | undefined>} those of run() that the scenario gives */
@@ -524,7 +546,7 @@ async function run(NodeClass, { answerWithin, workloads = {}, ...options }, runt
 
     /** @param {Event} event */
     async function answer(event) {
-        effects = [];
+        if (!effects || event.event !== "start") effects = [];
         dropsAhead = false;
         if ("seed" in event) randomState = BigInt(event.seed);
         if (event.event === "start") {
@@ -554,4 +576,13 @@ async function run(NodeClass, { answerWithin, workloads = {}, ...options }, runt
     process.exit(0); // a library's timer would keep the process alive
 }
 
-module.exports = { Files, Node, run };
+/**
+ * For a runtime, whose program may use files while it loads. The effects join those of the start.
+ * @param {Record<string, string>} encoded
+ */
+function openFilesEarly(encoded) {
+    effects = [];
+    return (earlyFiles = new Files(encoded));
+}
+
+module.exports = { Files, Node, run, openFilesEarly };

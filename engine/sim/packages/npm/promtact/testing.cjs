@@ -35,7 +35,9 @@ async function sweep(scenario, program, options = {}) {
     }
     const [code, signal] = await once(child, "close");
     if (code === 0) return report;
-    throw new AssertionError({ message: `promtact sweep ended with ${code ?? signal}:\n${report}` });
+    throw new AssertionError({
+        message: `promtact sweep ended with ${code ?? signal}:\n${report}`,
+    });
 }
 
 module.exports = { sweep };

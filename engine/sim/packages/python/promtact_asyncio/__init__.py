@@ -3,7 +3,8 @@
 """Runs ordinary asyncio code under Promtact's simulator: python3 -m promtact_asyncio PROGRAM
 
 The program uses Node and run() as promtact_node describes them, but its handlers may be async,
-and it may use sockets, timers, clocks and random numbers. Node N has the name "nodeN".
+and it may use sockets, timers, clocks, random numbers, files and thread pools. Node N has the
+name "nodeN".
 """
 from functools import partial
 

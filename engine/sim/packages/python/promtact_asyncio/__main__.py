@@ -11,12 +11,15 @@ def main() -> None:
         sys.exit("usage: python3 -m promtact_asyncio FILE [ARGUMENT...], where FILE must exist")
     del sys.argv[0]
     sys.path[0] = os.path.dirname(os.path.abspath(sys.argv[0]))
-    from promtact_asyncio import guards, inputs, loop, sockets
+    from promtact_asyncio import files, guards, inputs, loop, polls, sockets, threads
     from promtact_asyncio.host import host
 
     host.attach()
     inputs.install()
+    inputs.replace_everywhere(files.replacements())
     sockets.install()
+    polls.install()
+    threads.install()
     loop.install()
     guards.install()
     host.fork_for_each()

@@ -8,12 +8,14 @@ import os
 import signal
 import sys
 import traceback
-from typing import Any, NoReturn
+from typing import Any, Callable, NoReturn, cast
 
-THREAD = "a thread would escape the simulation; call the function directly or in a task"
+THREAD = "a thread of its own would escape the simulation; use a task, or a job of a thread pool"
 PROCESS = "another process would escape the simulation"
 SOCKET = "a real socket would escape the simulation; use TCP or UDP"
-FILE = "a write to a real file would escape the simulation; use the node's self.files"
+FILE = ("this would change a real file; only ordinary calls on new files below the working "
+        "directory are simulated")
+DESCRIPTOR = "waiting for a real file or pipe would escape the simulation"
 WAIT = "a second event loop or a real wait would escape the simulation; await it in on_start()"
 TLS = "TLS is not simulated, since OpenSSL draws its own random numbers; turn it off"
 
@@ -25,18 +27,20 @@ AUDIT_EVENTS = {event: reason for reason, events in {
 }.items() for event in events.split()}
 # These have no audit event, at least in some versions.
 FUNCTIONS = {
-    THREAD: "threading.Thread.start _thread.start_new_thread",
+    THREAD: "_thread.start_new_thread _thread.start_new _thread.start_joinable_thread",
     PROCESS: "os.fork _posixsubprocess.fork_exec",
     FILE: "os.mkfifo os.mknod _dbm.open _gdbm.open _posixshmem.shm_open",
-    WAIT: "select.select select.poll select.epoll selectors.DefaultSelector signal.alarm "
-          "signal.setitimer",
+    WAIT: "select.epoll signal.alarm signal.setitimer asyncio.SelectorEventLoop.__init__",
     TLS: "ssl.SSLContext.wrap_bio ssl.SSLContext.wrap_socket",
 }
 WRITING = os.O_WRONLY | os.O_RDWR | os.O_CREAT | os.O_TRUNC
 # The first writes bytecode.
 EXEMPT_CALLERS = ("<frozen importlib._bootstrap_external>", __file__)
 OWN_PACKAGES = ("promtact_asyncio", "promtact_node")
+# These do native I/O. The libraries that can use them fall back to asyncio without them.
+NATIVE_MODULES = ("uvloop", "pycares", "aiodns")
 _real_fork = os.fork
+instead_of_failing: Callable[[], NoReturn] | None = None  # once the run is over
 
 
 def fork() -> int:
@@ -55,6 +59,8 @@ def _is_the_programs(path: str) -> bool:
 
 def refuse(reason: str) -> NoReturn:
     """Exits instead of raising, so that no `except` can hide the error."""
+    if instead_of_failing:
+        instead_of_failing()
     stack = traceback.extract_stack()[:-1]
     frames = [frame for frame in stack if _is_the_programs(frame.filename)] or stack
     place = f"{os.path.basename(frames[-1].filename)}:{frames[-1].lineno}"
@@ -63,6 +69,8 @@ def refuse(reason: str) -> NoReturn:
 
 
 def abort(error: BaseException) -> NoReturn:
+    if instead_of_failing:
+        instead_of_failing()
     lines = traceback.format_exception(type(error), error, error.__traceback__)
     os.write(2, "".join(lines).encode(errors="replace"))
     os._exit(1)
@@ -105,6 +113,8 @@ def _guard_sqlite() -> None:
 
 def install() -> None:
     _guard_sqlite()
+    for name in NATIVE_MODULES:
+        cast(Any, sys.modules)[name] = None  # an import then raises ImportError
     for reason, paths in FUNCTIONS.items():
         for path in paths.split():
             module, *classes, name = path.split(".")

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import gc
+import itertools
 import json
 import math
 import os
@@ -11,15 +12,17 @@ import random
 import sys
 from typing import Any, Callable, NoReturn
 
-from promtact_node import Node, _answer
+from promtact_node import Files, Node, _answer
 
 from . import guards
 from .network import Network
+from .workers import Workers
 
 Event = dict[str, Any]
-TICK_SETTING = {"name": "tickMs", "min": 1, "max": 60_000}
+SETTINGS = [{"name": "tickMs", "min": 1, "max": 60_000}, {"name": "slowTurns", "min": 0, "max": 1}]
 TICK_MS = 10
 TIMER = 2**53 - 1  # the program may use the other numbers
+FIRST_TOKEN = 2**52  # and the lower tokens
 EVENTS_PER_COLLECTION = 256
 
 
@@ -34,6 +37,11 @@ class Machine:
         self.pid = self.entropy.randrange(2, 2**22)
         self.network = Network(event.get("node", 1), event.get("nodes", 1), seed, self.tick_ms,
                                lambda: self.now, send)
+        self.has_slow_turns = bool(event.get("settings", {}).get("slowTurns", 1))
+        self.schedule = random.Random(f"schedule {seed}")
+        self.workers = Workers(self.schedule, lambda: self.now)
+        self.tokens = itertools.count(FIRST_TOKEN)
+        self.syncs: set[int] = set()  # the tokens of those that workers wait for
 
 
 class Host:
@@ -42,6 +50,7 @@ class Host:
     def __init__(self) -> None:
         self.attached = False
         self.dispatch: Callable[[Event], None] | None = None  # for the node's own events
+        self.overtime: Callable[[float], None] | None = None  # passes time after the "end" event
         self._timer_due = math.inf
         self._input = bytearray()  # read from stdin, but not yet taken
 
@@ -56,6 +65,9 @@ class Host:
     def machine(self) -> Machine:
         self._consulted = True
         return self._machine
+
+    def consult(self) -> None:
+        self._consulted = True
 
     def was_consulted(self) -> bool:
         """Whether the program's state may depend on the incarnation by now."""
@@ -81,6 +93,7 @@ class Host:
         self.event = event
         self.node = Node()  # holds the effects until the program has made its own
         self.node.id, self.node._effects = event.get("node", 1), []
+        self.node.files = Files(event.get("files", {}), lambda **effect: self.node._emit(**effect))
         self._machine = Machine(event, lambda *message: self.node.send(*message))
         random.seed(self._machine.entropy.getrandbits(64))
         self._random_state, self._consulted = random.getstate(), False
@@ -117,10 +130,17 @@ class Host:
         if seconds is not None:
             ticks = math.ceil(round(seconds * 1000 / machine.tick_ms, 6))
             due = machine.now + max(ticks, 1 if seconds > 0 else 0)
+        workers = machine.workers
         while not ready():
+            if seconds is not None and seconds <= 0:
+                return False
+            if workers.current:
+                return workers.wait(ready, due)
+            if workers.all and workers.run_one():
+                continue
             if machine.now >= due:
                 return False
-            self._next_event(due)
+            self._next_event(min(due, workers.next_due()) if workers.all else due)
         return True
 
     def _next_event(self, due: float) -> None:
@@ -128,12 +148,16 @@ class Host:
             guards.refuse("the program waits outside a handler; move this into on_start()")
         node, machine = self.node, self._machine
         due = min(due, machine.network.flush())
+        if self.overtime:
+            return self.overtime(due)
         if due < self._timer_due:
             node.set_timer(TIMER, int(due) - machine.now)
             self._timer_due = due
         self.write(_answer(node, self.event))
         self.read()
         event = self.event
+        if event["event"] == "end":
+            return self.dispatch(event)
         machine.now = node.now = event["now"]
         node._effects, node._drops_ahead = [], False
         if event["seq"] % EVENTS_PER_COLLECTION == 0:
@@ -143,6 +167,12 @@ class Host:
             machine.network.flush()  # a connection that times out may end the wait
         elif isinstance(event.get("body"), dict) and "$packet" in event["body"]:
             machine.network.receive(event["body"])
+        elif event["event"] == "killed":
+            machine.network.probe(event["peer"])
+        elif event["event"] == "refused":
+            machine.network.refused_by(event["peer"])
+        elif event.get("token") in machine.syncs:
+            machine.syncs.remove(event["token"])
         else:
             self.dispatch(event)
 

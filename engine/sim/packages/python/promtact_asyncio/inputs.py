@@ -24,7 +24,15 @@ def _clock_ns(clock: int = time.CLOCK_MONOTONIC) -> int:
 
 
 def _sleep(seconds: float) -> None:
-    host.wait(lambda: False, seconds)
+    # A worker that polls with sleep(0) would otherwise never give up its turn.
+    host.wait(lambda: False, seconds or (1e-9 if host.machine.workers.current else 0))
+
+
+def _urandom(size: int) -> bytes:
+    # Many libraries import this module. Its unused key would make each start repeat all imports.
+    if sys._getframe(1).f_globals.get("__name__") == "multiprocessing.process":
+        return bytes(size)
+    return host.machine.entropy.randbytes(size)
 
 
 def _with_default(call: Any, position: int, default: Callable[[], object]) -> Any:
@@ -42,7 +50,7 @@ def _replacements() -> dict[Any, Any]:
         time.sleep: _sleep,
         time.asctime: _with_default(time.asctime, 0, lambda: time.localtime()),
         time.strftime: _with_default(time.strftime, 1, lambda: time.localtime()),
-        os.urandom: lambda size: host.machine.entropy.randbytes(size),
+        os.urandom: _urandom,
         os.getpid: lambda: host.machine.pid,
         uuid.getnode: lambda: 0x0200_0000_0000 + host.machine.network.node}
     for name in ("monotonic", "perf_counter", "process_time", "thread_time", "clock_gettime"):
@@ -55,13 +63,24 @@ def _replacements() -> dict[Any, Any]:
     return table
 
 
-def install() -> None:
+def replace_everywhere(table: dict[Any, Any]) -> None:
+    """Also where `from time import monotonic` has made a copy."""
     # Like a built-in function, __call__ does not become a method when a class stores it.
-    replacements = {id(old): new.__call__ for old, new in _replacements().items()}
-    for module in list(sys.modules.values()):  # `from time import monotonic` has made copies
+    replacements = {id(old): new.__call__ for old, new in table.items()}
+    for module_name, module in list(sys.modules.items()):
+        # Imports use the first two.
+        if module_name in ("posix", "_io") or module_name.startswith(__package__):
+            continue
         for name, value in list(getattr(module, "__dict__", {}).items()):
             if id(value) in replacements:
                 setattr(module, name, replacements[id(value)])
+    if shutil := sys.modules.get("shutil"):  # a later import sees that dir_fd is not supported
+        vars(shutil).update(_use_fd_functions=False, _rmtree_impl=vars(shutil)["_rmtree_unsafe"])
+
+
+def install() -> None:
+    replace_everywhere(_replacements())
+    vars(sys.modules["posix"]).update(urandom=os.urandom, getpid=os.getpid)
     vars(uuid).update(_generate_time_safe=None)  # libuuid reads the real clock
 
     def seed(self: random.Random, a: Any = None, version: int = 2) -> None:

@@ -4,7 +4,6 @@
 from __future__ import annotations
 
 import asyncio
-import builtins
 import gc
 import math
 import selectors
@@ -14,50 +13,73 @@ from typing import Any, Callable, Iterable, Mapping
 
 from promtact_node import Model, Node, _consult, _dispatch, _encode, _start
 
-from . import guards, hashes, sockets
-from .host import TICK_SETTING, Event, host
+from . import guards, hashes, sockets, unretrieved
+from .host import SETTINGS, Event, Machine, host
+from .unretrieved import is_network_error, leaves
 
 # A task that polls with sleep(0) would otherwise stop the clock.
-TURNS_PER_TICK = 1000
-# A task that serves a connection commonly ends with one of these, and asyncio only logs it.
-NETWORK_ERRORS = (OSError, EOFError, asyncio.TimeoutError, asyncio.CancelledError)
-# Any other exception may be a result, for which the program can ask its task at any later time.
+TURNS_PER_TICK, TURNS_PER_TICK_IN_OVERTIME = 1000, 20
+# A real turn takes time, in which timers expire and packets arrive. So some turns take a step: 1 in
+# this many while a timer is about to expire. Each incarnation draws one, because a race may lie 1
+# or 20 turns after the event that woke the loop.
+TURNS_PER_SLOW_TURN_NEAR_TIMER = (2, 6, 20)
+TURNS_PER_SLOW_TURN = 50  # at other times
+# After one, this many steps must pass. So work that never waits is delayed by at most 1 step,
+# however many turns it takes, and other work by at most a fifth of the time.
+TICKS_BETWEEN_SLOW_TURNS = 4
+# Until the run ends, any other exception may be a result that the program asks its task for later.
 BUGS = (AssertionError, AttributeError, NameError, TypeError)
 # A failure takes a turn or two through each wait_for() or shield() on the way to its waiter.
 TURNS_TO_RETRIEVE = 20
 
 
-def leaves(error: BaseException) -> list[BaseException]:
-    if isinstance(error, getattr(builtins, "BaseExceptionGroup", ())):
-        return [leaf for one in getattr(error, "exceptions") for leaf in leaves(one)]
-    return [error]
-
-
-def is_network_error(error: BaseException) -> bool:
-    return all(isinstance(one, NETWORK_ERRORS) for one in leaves(error))
-
-
 class Selector(selectors.SelectSelector):
-    def __init__(self) -> None:
+    def __init__(self, next_timer: Callable[[], float]) -> None:
         super().__init__()
         self.waiting = self.woken = False
-        self._turns = 0
+        self.prompt_turns = 0  # that cannot be slow, so that the node's handlers start in order
+        self._next_timer = next_timer
+        self._turns = self._slow_from = self._near_timer_odds = 0
 
     def register(self, fileobj: Any, events: int, data: Any = None) -> selectors.SelectorKey:
         key = super().register(fileobj, events, data)
         if key.fd not in sockets.by_descriptor:
-            guards.refuse("waiting for a real file or pipe would escape the simulation")
+            guards.refuse(guards.DESCRIPTOR)
         return key
 
     def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
         self.waiting, self.woken, event = True, False, host.event
-        if self._turns >= TURNS_PER_TICK:
-            host.wait(lambda: False, 1e-9)
+        machine = host.machine
+        now = machine.now
+        while machine.workers.all and machine.schedule.random() < 0.5 and machine.workers.run_one():
+            pass  # jobs also make progress beside a busy loop
+        if self._turns >= (TURNS_PER_TICK_IN_OVERTIME if host.overtime else TURNS_PER_TICK):
+            self._take_a_step()
         else:
             host.wait(lambda: self.woken or self._ready(), timeout)
-        self._turns = self._turns + 1 if host.event is event else 0
+            if self._is_slow_turn(machine):
+                began = machine.now
+                self._take_a_step()
+                if machine.now > began:
+                    self._slow_from = machine.now + TICKS_BETWEEN_SLOW_TURNS
+        self._turns = self._turns + 1 if host.event is event and machine.now == now else 0
+        self.prompt_turns = max(self.prompt_turns - 1, 0)
         self.waiting = False
         return self._ready()
+
+    def _is_slow_turn(self, machine: Machine) -> bool:
+        if self.prompt_turns or machine.now < self._slow_from or not machine.has_slow_turns:
+            return False
+        self._near_timer_odds = (self._near_timer_odds
+                                 or machine.schedule.choice(TURNS_PER_SLOW_TURN_NEAR_TIMER))
+        near = self._next_timer() * 1000 < machine.tick_ms + 1e-3
+        odds = self._near_timer_odds if near else TURNS_PER_SLOW_TURN
+        return machine.schedule.random() * odds < 1
+
+    def _take_a_step(self) -> None:
+        """An event for one of the node's handlers cuts it short."""
+        self.prompt_turns = 0
+        host.wait(lambda: self.prompt_turns, 1e-9)
 
     def _ready(self) -> list[tuple[selectors.SelectorKey, int]]:
         ready = []
@@ -80,11 +102,15 @@ class Task(asyncio.Task):
 
 class Loop(asyncio.SelectorEventLoop):
     def __init__(self) -> None:
-        self.selector = Selector()
+        self.selector = Selector(self._seconds_to_timer)
         super().__init__(self.selector)
         self._deadlines: dict[float, float] = {}
         self._handlers: set[asyncio.Task] = set()  # asyncio holds its tasks only weakly
         self.set_task_factory(lambda loop, work, **options: Task(work, loop=loop, **options))
+
+    def _seconds_to_timer(self) -> float:
+        timers = getattr(self, "_scheduled")
+        return timers[0].when() - self.time() if timers else math.inf
 
     def create_future(self) -> Future:
         return Future(loop=self)
@@ -146,8 +172,13 @@ class Loop(asyncio.SelectorEventLoop):
         super().default_exception_handler(context)
 
     def dispatch(self, event: Event) -> None:
+        if event["event"] == "end":
+            return unretrieved.conclude(self)
+        self.selector.prompt_turns = 2  # an async handler starts in the second
         if event["event"] != "operation":
             self.call_soon(self._handle, event)
+            if self.selector.waiting:  # it goes before callbacks that could cancel its timer
+                getattr(self, "_ready").rotate()
         elif self.selector.waiting:  # during a blocking call, it is offered again
             self._handle(event)
 
@@ -167,9 +198,12 @@ class Loop(asyncio.SelectorEventLoop):
             guards.abort(error)
 
     def _make_self_pipe(self) -> None:
-        """No thread or signal has to wake this loop."""
+        """Workers and the loop take turns, so a flag can wake it."""
 
-    _close_self_pipe = _write_to_self = _make_self_pipe
+    _close_self_pipe = _make_self_pipe
+
+    def _write_to_self(self) -> None:
+        self.selector.woken = True
 
 
 loop = Loop()
@@ -194,7 +228,8 @@ def serve(make: Callable[[], Node], hello: dict[str, Any],
         sys.exit(f"start this program as: python3 -m promtact_asyncio {sys.argv[0]}")
     hashes.install()
     if host.event["event"] == "hello":
-        host.write(_encode({**hello, "settings": [*hello["settings"], TICK_SETTING]}))
+        host.write(_encode({**hello, "settings": [*hello["settings"], *SETTINGS], "kills": True,
+                            "end": True}))
         # Imports are slow, so they are repeated only if they did something like draw a node's id.
         if host.was_consulted():
             host.end()
@@ -207,9 +242,8 @@ def serve(make: Callable[[], Node], hello: dict[str, Any],
     gc.freeze()
     node = _start(make, host.event)
     node.now, node._effects = host.event["now"], host.node._effects
+    node.files, node._drops_ahead = host.node.files, host.node._drops_ahead
     host.node, host.dispatch = node, loop.dispatch
-    if node.now > 1:
-        host.machine.network.announce_restart()
     loop.dispatch(host.event)
     loop.run_forever()
     sys.exit("the program stopped the event loop")

@@ -28,6 +28,7 @@ BUFFER_BYTES = 262_144  # for sending, and again for receiving
 RETRY_TICKS, RETRY_TICKS_MAX = 10, 40
 CONNECT_TIMEOUT_MS, SEND_TIMEOUT_MS = 127_000, 924_000  # Linux's defaults
 SPLIT_CHANCE = 0.25  # finds a framing bug within a few writes, and keeps traces readable
+FIN_CHANCE = 0.5  # a program must survive both ways in which a kill ends a connection
 # A packet to the node itself takes no time, so an endless exchange would stop the clock.
 OWN_PACKETS_PER_TICK = 1000
 
@@ -59,7 +60,7 @@ class Port:
 
 
 class Connection:
-    """One end of a TCP connection. Its "syn", "data" and "fin" packets are numbered from 0.
+    """One end of a TCP connection. All packets but "ack" and "reset" are numbered from 0.
 
     Each end has a random id, so a packet for an earlier incarnation matches no connection.
     """
@@ -69,7 +70,9 @@ class Connection:
         self.network, self.local, self.remote = network, local, remote
         self.id, self.peer, self.listener = network.random.getrandbits(48), peer, listener
         self.established = self.sent_fin = self.got_fin = self.closed = self.owes_ack = False
+        self.orphaned = False  # the process at the other end was killed
         self.error = 0
+        self.idle_ticks = self.keepalive_limit_ms = 0
         self.unread = bytearray()
         self.early: dict[int, Packet] = {}  # behind a gap or a full buffer
         self.unacked: deque[tuple[str, int, bytes]] = deque()
@@ -100,6 +103,7 @@ class Connection:
 
     def close(self) -> None:
         self.closed = True
+        self.keep_alive(None, 0)
         if self.unread or not self.established:
             self.reset()
         self.shutdown()
@@ -108,6 +112,14 @@ class Connection:
         if not self.error and self.peer is not None:
             self._transmit("reset")
         self._fail(errno.ECONNRESET)
+
+    def keep_alive(self, idle_ms: int | None, limit_ms: int) -> None:
+        """Probes after idle_ms of silence, and gives up limit_ms later. None turns it off."""
+        self.network.kept_alive.pop(self.id, None)
+        if idle_ms is not None and not self.error:
+            self.idle_ticks = max(1, math.ceil(idle_ms / self.network.tick_ms))
+            self.keepalive_limit_ms = limit_ms
+            self.network.kept_alive[self.id] = self
 
     def push(self, kind: str, data: bytes = b"") -> None:
         if not self.unacked:
@@ -121,6 +133,9 @@ class Connection:
 
     def receive(self, packet: Packet) -> None:
         if packet["$packet"] == "reset":
+            # The kernel of a killed process sends a FIN instead if that had read everything.
+            if self.orphaned and not self.early and not any(one[2] for one in self.unacked):
+                self.got_fin |= self.network.random.random() < FIN_CHANCE
             return self._fail(errno.ECONNRESET if self.established else errno.ECONNREFUSED)
         self.peer, self.heard = packet["source"], self.network.now()
         assert packet["ack"] <= self.sent
@@ -142,6 +157,8 @@ class Connection:
         now = self.network.now()
         if self.unacked and self.retry_due <= now:
             limit = SEND_TIMEOUT_MS if self.established else CONNECT_TIMEOUT_MS
+            if self.unacked[-1][0] == "keepalive":
+                limit = self.keepalive_limit_ms
             if (now - self.heard) * self.network.tick_ms >= limit:
                 return self._fail(errno.ETIMEDOUT)
             for segment in self.unacked:
@@ -179,6 +196,7 @@ class Connection:
         self.early.clear()
         self.network.connections.pop(self.id, None)
         self.network.busy.pop(self.id, None)
+        self.network.kept_alive.pop(self.id, None)
 
 
 class Network:
@@ -192,14 +210,26 @@ class Network:
         self.ports: dict[tuple[str, str, int], Port] = {}
         self.connections: dict[int, Connection] = {}  # closed ones stay, to repeat their last ack
         self.busy: dict[int, Connection] = {}  # those that owe or await an ack
+        self.kept_alive: dict[int, Connection] = {}
         self._own_tick = self._own_packets = 0
         self._held: list[tuple[Packet, str]] = []  # to the node itself, until the next tick
 
-    def announce_restart(self) -> None:
-        """A "syn" to port 0 makes a peer probe its connections, so that idle ones reset too."""
-        for node in self.nodes:
-            if node != self.node:
-                Connection(self, (self.ip, 0), (f"{SUBNET}{node}", 0))
+    def probe(self, node: int) -> None:
+        """That node's process was killed. Its kernel's word must come through the network's faults,
+        so each connection asks for it."""
+        for one in self._connections_to(node):
+            if one.established and not one.closed:
+                one.orphaned = True
+                one.push("probe")
+
+    def refused_by(self, node: int) -> None:
+        """A packet has reached a node whose process is dead."""
+        for one in self._connections_to(node):
+            if one.unacked:
+                one.receive({"$packet": "reset"})
+
+    def _connections_to(self, node: int) -> list[Connection]:
+        return [one for one in self.connections.values() if one.remote[0] == f"{SUBNET}{node}"]
 
     def bind(self, protocol: str, ip: str, number: int) -> Port:
         if ip not in (ANY, self.ip) and not ip.startswith("127.") and not is_group(ip):
@@ -235,6 +265,8 @@ class Network:
         packet = {"$packet": kind, "from": local, "to": remote,
                   "data": base64.b64encode(data).decode(), **fields}
         text = re.sub(rb"[^ -~]", b".", data[:80]).decode()
+        if kind == "probe":
+            text = "(the process there was killed)"
         label = f"{kind} {local[1]}>{remote[1]} {text}".rstrip()
         for node in self.route(remote[0]):
             if node != self.node and local[0].startswith("127."):
@@ -264,20 +296,20 @@ class Network:
             # A repeated "syn" makes a second connection, which the client resets.
             Connection(self, local, remote, packet["source"], port)
             return
-        if local[1] == 0:
-            for old in self.connections.values():
-                if old.remote[0] == remote[0] and old.established and not old.closed:
-                    old.push("data")
         self.send("reset", local, remote, b"", source=packet["target"], target=packet["source"])
 
     def flush(self) -> float:
         """Acknowledges and retransmits. Returns the tick at which to call it again."""
         self._release_held()
+        for connection in self.kept_alive.values():
+            if not connection.unacked and connection.heard + connection.idle_ticks <= self.now():
+                connection.push("keepalive")
         for connection in list(self.busy.values()):
             connection.flush()
         if self._held:
             return self.now() + 1
-        return min((one.retry_due for one in self.busy.values()), default=math.inf)
+        idle = (one.heard + one.idle_ticks for one in self.kept_alive.values() if not one.unacked)
+        return min([math.inf, *idle, *(one.retry_due for one in self.busy.values())])
 
     def _release_held(self) -> None:
         """All go at once, since a backlog would cause retransmissions that add to it."""

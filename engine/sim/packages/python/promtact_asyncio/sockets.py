@@ -5,8 +5,10 @@ from __future__ import annotations
 
 import errno
 import itertools
+import os
 import socket
 import struct
+import sys
 import weakref
 from typing import Any, Callable, Iterable
 
@@ -16,7 +18,11 @@ from .network import (ANY, BUFFER_BYTES, DATAGRAM_BYTES, LOOPBACK, SUBNET, Addre
                       Port, failure, resolve)
 
 by_descriptor: weakref.WeakValueDictionary[int, Socket] = weakref.WeakValueDictionary()
-_descriptors = itertools.count(2**30)  # no real file has such a number
+FIRST_DESCRIPTOR = 2**30  # no real file has such a number
+_descriptors = itertools.count(FIRST_DESCRIPTOR)
+KEEPALIVE_DEFAULTS = {(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE): 7200,
+                      (socket.IPPROTO_TCP, socket.TCP_KEEPINTVL): 75,
+                      (socket.IPPROTO_TCP, socket.TCP_KEEPCNT): 9}
 
 
 class Socket:
@@ -41,7 +47,7 @@ class Socket:
         self._options: dict[tuple[int, int], Any] = {
             (socket.SOL_SOCKET, socket.SO_TYPE): kind,
             (socket.SOL_SOCKET, socket.SO_SNDBUF): BUFFER_BYTES,
-            (socket.SOL_SOCKET, socket.SO_RCVBUF): BUFFER_BYTES}
+            (socket.SOL_SOCKET, socket.SO_RCVBUF): BUFFER_BYTES, **KEEPALIVE_DEFAULTS}
         self._port: Port | None = None
         self._connection: Connection | None = None
         self._descriptor = next(_descriptors)
@@ -76,6 +82,7 @@ class Socket:
 
     def setsockopt(self, level: int, option: int, value: Any) -> None:
         self._options[level, option] = value
+        self._apply_keepalive()
 
     def getsockopt(self, level: int, option: int, size: int = 0) -> Any:
         if (level, option) == (socket.SOL_SOCKET, socket.SO_ERROR) and self._connection:
@@ -105,6 +112,8 @@ class Socket:
         self._wait(self.readable)
         accepted = Socket(self.family, self.type, self.proto)
         accepted._connection = self._bound().queue.popleft()
+        accepted._options = dict(self._options)
+        accepted._apply_keepalive()
         return accepted, accepted.getpeername()
 
     def connect(self, address: Address) -> None:
@@ -115,6 +124,7 @@ class Socket:
         if self._connection:
             raise failure(errno.EISCONN if self._connection.established else errno.EALREADY)
         self._connection = Connection(self._network, self._network.source(port, remote), remote)
+        self._apply_keepalive()
         self._wait(self.writable, errno.EINPROGRESS)
         if self._connection.error:
             raise failure(self._connection.error)
@@ -154,8 +164,11 @@ class Socket:
         return len(data)
 
     def recvfrom(self, size: int, flags: int = 0) -> tuple[bytes, Address | None]:
-        if flags & ~socket.MSG_PEEK:
-            refuse("the only flag of recv() that is simulated is MSG_PEEK")
+        if flags & ~(socket.MSG_PEEK | socket.MSG_DONTWAIT):
+            refuse("the only flags of recv() that are simulated are MSG_PEEK and MSG_DONTWAIT")
+        if flags & socket.MSG_DONTWAIT and not self.readable():
+            raise failure(errno.EAGAIN)
+        flags &= socket.MSG_PEEK
         self._wait(self.readable)
         if self._udp:
             queue = self._bound().queue
@@ -208,6 +221,19 @@ class Socket:
     def writable(self) -> bool:
         one = self._connection
         return not one or bool(one.error) or (one.established and one.room > 0)
+
+    def failed(self) -> bool:
+        return bool(self._connection and self._connection.error and not self._connection.got_fin)
+
+    def _apply_keepalive(self) -> None:
+        def number(key: tuple[int, int]) -> int:
+            value = self._options.get(key, 0)
+            return int.from_bytes(value, sys.byteorder) if isinstance(value, bytes) else int(value)
+
+        if self._connection:
+            idle, interval, count = map(number, KEEPALIVE_DEFAULTS)
+            enabled = number((socket.SOL_SOCKET, socket.SO_KEEPALIVE))
+            self._connection.keep_alive(1000 * idle if enabled else None, 1000 * interval * count)
 
     def _decref_socketios(self) -> None:
         self._io_refs -= 1
@@ -266,6 +292,8 @@ def getaddrinfo(host: Any, port: Any, family: int = 0, type: int = 0, proto: int
         raise socket.gaierror(socket.EAI_FAMILY, "the simulation has only IPv4")
     ip = gethostbyname(host or (ANY if flags & socket.AI_PASSIVE else LOOPBACK))
     kinds = {socket.SOCK_STREAM: socket.IPPROTO_TCP, socket.SOCK_DGRAM: socket.IPPROTO_UDP}
+    if isinstance(port, (str, bytes)) and port and not port.isdigit():
+        port = socket.getservbyname(os.fsdecode(port))
     return [(socket.AF_INET, kind, protocol, "", (ip, int(port or 0)))
             for kind, protocol in kinds.items() if type in (0, kind) and proto in (0, protocol)]
 

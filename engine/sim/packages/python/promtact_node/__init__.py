@@ -35,6 +35,10 @@ class Request(NamedTuple):
     expected: int | None  # of a cas; None: the key is absent
 
 
+def _patched(old: bytes, offset: int, data: bytes) -> bytes:
+    return old[:offset].ljust(offset, b"\0") + data + old[offset + len(data):] if data else old
+
+
 class Files:
     """The node's directory. A crash may lose content that was not sync()ed, and names that were
     created, renamed or removed since the last sync_directory().
@@ -65,6 +69,11 @@ class Files:
         self._contents[name] = self._contents.get(name, b"") + data
         self._emit(do="append", file=name, data=base64.b64encode(data).decode())
 
+    def write_at(self, name: str, offset: int, data: bytes) -> None:
+        """Creates the file if necessary, and keeps the rest of its content."""
+        self._contents[name] = _patched(self._contents.get(name, b""), offset, data)
+        self._emit(do="write", file=name, offset=offset, data=base64.b64encode(data).decode())
+
     def truncate(self, name: str, size: int) -> None:
         self._contents[name] = self._contents[name][:size].ljust(size, b"\0")
         self._emit(do="truncate", file=name, size=size)
@@ -91,10 +100,7 @@ class Files:
         self.sync_directory()
 
     def write_async(self, name: str, offset: int, data: bytes, done: Callable[[], object]) -> None:
-        old = self._contents.setdefault(name, b"")
-        if data:
-            start = old[:offset].ljust(offset, b"\0")
-            self._contents[name] = start + data + old[offset + len(data):]
+        self._contents[name] = _patched(self._contents.get(name, b""), offset, data)
         self._emit(do="write_async", file=name, offset=offset,
                    data=base64.b64encode(data).decode(), token=self._token(done))
 

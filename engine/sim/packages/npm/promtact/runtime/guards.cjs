@@ -8,10 +8,12 @@ const { basename, dirname, sep } = require("node:path");
 const { inspect } = require("node:util");
 const host = require("./host.cjs");
 
-const THREAD = "a thread would escape the simulation; do the work synchronously";
+const THREAD = "a thread of its own would escape the simulation; do the work in this one";
 const PROCESS = "another process would escape the simulation";
-const SOCKET = "a real socket would escape the simulation; use TCP, UDP or dns.lookup()";
-const FILE = "a write to a real file would escape the simulation; use the node's this.files";
+const SOCKET = "a real socket would escape the simulation; use TCP or UDP";
+const FILE =
+    "this would change a real file; only ordinary calls on new files below the working " +
+    "directory are simulated";
 const WAIT = "a real wait would escape the simulation; use a timer";
 const TLS = "TLS is not simulated, since OpenSSL draws its own random numbers; turn it off";
 const KEY = "OpenSSL's random numbers would escape the simulation; use a fixed key";
@@ -83,10 +85,13 @@ function guardSqlite() {
     });
 }
 
-function install() {
+/** files.cjs takes the calls for which `isSimulated` holds before they get here. */
+function install(isSimulated) {
+    const streamsToFile = (path, options) => !options?.fd && isFile(path) && !isSimulated(path);
     guardSqlite();
     for (const files of [fs, fs.promises]) {
-        forbid(files, /^(writeFile|appendFile|createWriteStream)/, FILE, isFile);
+        forbid(files, /^(writeFile|appendFile)/, FILE, isFile);
+        forbid(files, /^createWriteStream/, FILE, streamsToFile);
         forbid(files, /^(open|readFile)(Sync)?$/, FILE, opensToWrite);
         forbid(files, /^(mkd|rm|rename|copyFile|cp|(un|sym)?link)/, FILE);
         forbid(files, /^[fl]?(truncate|chmod|chown|utimes)/, FILE);
@@ -98,18 +103,10 @@ function install() {
     forbid(require("node:child_process"), /Sync$/, PROCESS);
     forbid(process, /^kill$/, PROCESS);
     forbid(binding("pipe_wrap").Pipe.prototype, /^(bind|connect|open)$/, SOCKET);
-    forbid(binding("cares_wrap").ChannelWrap.prototype, /^(query|getHostByAddr)/, SOCKET);
-    const dns = require("node:dns");
-    for (const names of [dns, dns.promises]) forbid(names, /^lookupService$/, SOCKET);
     forbid(require("node:tls").TLSSocket.prototype, /^_wrapHandle$/, TLS);
-    for (const codec of Object.values(binding("zlib"))) {
-        if (codec.prototype) forbid(codec.prototype, /^write$/, THREAD);
-    }
     const crypto = require("node:crypto");
-    const hasCallback = (...values) => typeof values.at(-1) === "function";
-    forbid(crypto, /^(pbkdf2|scrypt|hkdf|checkPrime|sign|verify)$/, THREAD, hasCallback);
     forbid(crypto, /^generate/, KEY);
-    forbid(Object.getPrototypeOf(crypto.webcrypto.subtle), /^(?!constructor)/, THREAD);
+    forbid(Object.getPrototypeOf(crypto.webcrypto.subtle), /^generateKey$/, KEY);
     // This one throws, because many libraries then fall back to JavaScript.
     process.dlopen = (module, path) => {
         throw new Error(`the native addon ${basename(path)} would escape the simulation`);
@@ -120,4 +117,4 @@ function install() {
     });
 }
 
-module.exports = { SOCKET, refuse, binding, install };
+module.exports = { FILE, SOCKET, refuse, binding, install };

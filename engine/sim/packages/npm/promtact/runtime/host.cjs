@@ -5,13 +5,14 @@
 "use strict";
 const { readSync, writeSync } = require("node:fs");
 const { parentPort, workerData } = require("node:worker_threads");
+const { openFilesEarly } = require("../index.cjs");
 
 const TICK_MS = 10;
 const realExit = process.exit;
 
 function writeAll(descriptor, data) {
     const bytes = Buffer.from(data);
-    for (let done = 0; done < bytes.length; ) done += writeSync(descriptor, bytes, done);
+    for (let done = 0; done < bytes.length;) done += writeSync(descriptor, bytes, done);
 }
 
 /** Ends the incarnation without any cleanup, like a crash. */
@@ -32,13 +33,17 @@ function peekLine() {
     return input.toString("utf8", 0, input.indexOf("\n"));
 }
 
-const { node: id = 1, nodes = 1, seed = 0, now = 0, settings = {} } = JSON.parse(peekLine());
+const first = JSON.parse(peekLine());
+const { node: id = 1, nodes = 1, seed = 0, now = 0, settings = {}, files = {} } = first;
 const unsent = []; // until the program has made its node
 
 const host = (module.exports = {
     id,
     nodes,
     now,
+    EPOCH_MS: Date.UTC(2024, 0, 1),
+    files: openFilesEarly(files),
+    hasSlowTurns: settings.slowTurns !== 0,
     tickMs: settings.tickMs ?? TICK_MS,
     milliseconds: () => host.now * host.tickMs,
     write: (text) => writeAll(1, text),

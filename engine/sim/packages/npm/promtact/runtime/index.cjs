@@ -7,10 +7,9 @@
 // clocks, random numbers and files. Node N has the name "nodeN".
 "use strict";
 const { basename } = require("node:path");
-const { isMainThread } = require("node:worker_threads");
 const helper = require("../index.cjs");
 
-if (isMainThread) {
+if (!(require.resolve("./host.cjs") in require.cache)) {
     console.error(`start this program as: node promtact_nodejs ${basename(process.argv[1])}`);
     process.exit(1);
 }
@@ -20,18 +19,22 @@ const loop = require("./loop.cjs");
 const network = require("./network.cjs");
 
 const TIMER = Number.MAX_SAFE_INTEGER; // the program may use the other numbers
+const SETTINGS = [
+    { name: "tickMs", min: 1, max: 60_000 },
+    { name: "slowTurns", min: 0, max: 1 },
+];
 let timerDue = Infinity;
 
 async function handle(node, event, handler) {
     host.now = event.now;
-    if (event.event === "start") {
-        host.attach(node);
-        if (event.now > 1) network.announceRestart();
-    }
+    if (event.event === "start") host.attach(node);
+    let own; // the node's handler, unless the event is for the runtime
     if (event.timer === TIMER) timerDue = Infinity;
     else if (event.body?.$packet) network.receive(event.body);
-    else loop.defer(handler);
-    await loop.settle();
+    else if (event.event === "killed") network.probe(event.peer);
+    else if (event.event === "refused") network.refusedBy(event.peer);
+    else own = handler;
+    await loop.settle(own);
     const due = Math.min(network.flush(), loop.nextDue());
     if (due < timerDue) {
         node.setTimer(TIMER, due - host.now);
@@ -45,9 +48,9 @@ async function handle(node, event, handler) {
  * @param {helper.Options} options
  */
 function run(NodeClass, options) {
-    const settings = [...(options.settings ?? []), { name: "tickMs", min: 1, max: 60_000 }];
+    const settings = [...(options.settings ?? []), ...SETTINGS];
     const { lines, write } = host;
-    return helper.run(NodeClass, { ...options, settings }, { lines, write, handle });
+    return helper.run(NodeClass, { ...options, settings, kills: true }, { lines, write, handle });
 }
 
 const { Node } = helper;

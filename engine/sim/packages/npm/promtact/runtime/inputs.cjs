@@ -6,18 +6,28 @@
 const crypto = require("node:crypto");
 const os = require("node:os");
 const host = require("./host.cjs");
-const { defer } = require("./loop.cjs");
+const { job } = require("./loop.cjs");
 
-const EPOCH_MS = Date.UTC(2024, 0, 1);
 const random = host.generator(1);
 
 function installClocks() {
-    const now = (Date.now = () => EPOCH_MS + host.milliseconds());
+    const now = (Date.now = () => host.EPOCH_MS + host.milliseconds());
     globalThis.Date = Date.prototype.constructor = new Proxy(Date, {
         apply: (Real) => new Real(now()).toString(),
         construct: (Real, values, target) =>
             Reflect.construct(Real, values.length > 0 ? values : [now()], target),
     });
+    const dates = Intl.DateTimeFormat.prototype;
+    const [{ get }, { formatToParts }] = [Object.getOwnPropertyDescriptor(dates, "format"), dates];
+    Object.defineProperty(dates, "format", {
+        get() {
+            const format = get.call(this);
+            return (date = now()) => format(date);
+        },
+    });
+    dates.formatToParts = function (date = now()) {
+        return formatToParts.call(this, date);
+    };
     const started = host.milliseconds();
     const elapsed = () => host.milliseconds() - started;
     Object.defineProperties(performance, {
@@ -57,7 +67,7 @@ function withOptionalCallback(draw) {
     return (...values) => {
         if (typeof values.at(-1) !== "function") return draw(...values);
         const result = draw(...values.slice(0, -1));
-        defer(() => values.at(-1)(null, result));
+        job(() => values.at(-1)(null, result));
     };
 }
 
@@ -74,5 +84,7 @@ exports.install = () => {
         randomUUID,
     });
     Object.assign(crypto.webcrypto, { getRandomValues: (target) => fill(target), randomUUID });
+    const mainThread = { threadId: 0, isMainThread: true, parentPort: null, workerData: null };
+    Object.assign(require("node:worker_threads"), mainThread);
     Object.defineProperty(process, "pid", { value: randomInt(2, 2 ** 22) });
 };

@@ -12,11 +12,31 @@ const host = require("./host.cjs");
 
 // A program that polls with setImmediate() would otherwise stop the clock.
 const TURNS_PER_TICK = 1000;
+// A real turn takes time, in which timers expire and packets arrive. So some turns take a step:
+// 1 in this many while a timer is about to expire. Each incarnation draws one, because a race may
+// lie 1 or 20 turns after the event that woke the loop.
+const TURNS_PER_SLOW_TURN_NEAR_TIMER = [2, 6, 20];
+const TURNS_PER_SLOW_TURN = 50; // at other times
+// After one, this many steps must pass. So work that never waits is delayed by at most 1 step,
+// however many turns it takes, and other work by at most a fifth of the time.
+const TICKS_BETWEEN_SLOW_TURNS = 4;
+const [IDLE, PAUSE] = [Symbol("until the next event"), Symbol("until the next tick")];
+
+const random = host.generator(3);
+const nearTimerOdds = TURNS_PER_SLOW_TURN_NEAR_TIMER[Math.floor(random() * 3)];
 const realImmediate = timers.setImmediate;
+exports.realClearTimeout = timers.clearTimeout;
 const timeouts = new Map(); // by id, in the order in which they were started
 const immediates = new Map();
 const completions = [];
+const closings = [];
+const jobs = []; // of the thread pool, which complete in any order
+const offloaded = new Set(); // promises of work on the real thread pool
 let lastId = 0;
+let started = false;
+let isPrompt = false; // one of the node's handlers has yet to run, so no turn can be slow
+let resumeAt = 0; // the tick at which a pause ends
+let slowFrom = 0;
 
 class Scheduled {
     #referenced = true;
@@ -71,42 +91,107 @@ function earliest() {
     return first;
 }
 
-const hasCallbacks = () => completions.length + immediates.size > 0;
+const hasCallbacks = () => completions.length + jobs.length + immediates.size + closings.length > 0;
+const timerTick = () => Math.ceil((earliest()?.due ?? Infinity) / host.tickMs);
 
-function* callbacks() {
-    for (let timeout; (timeout = earliest())?.due <= host.milliseconds(); ) {
-        if (timeout.repeats) timeout.refresh();
-        else timeouts.delete(timeout.id);
-        yield timeout.call;
-    }
-    for (let turn = 0; turn < TURNS_PER_TICK && hasCallbacks(); turn++) {
-        yield* completions.splice(0);
-        for (const [id, { call }] of [...immediates]) if (immediates.delete(id)) yield call;
-    }
+function* maybeSlow() {
+    if (!host.hasSlowTurns || isPrompt || host.now < slowFrom || !hasCallbacks()) return;
+    if (random() * (timerTick() <= host.now + 1 ? nearTimerOdds : TURNS_PER_SLOW_TURN) >= 1) return;
+    const began = host.now;
+    yield PAUSE;
+    if (host.now > began) slowFrom = host.now + TICKS_BETWEEN_SLOW_TURNS;
 }
 
-/** Runs all that is due. Each callback gets a real turn, after which its promises have run. */
-exports.settle = () =>
-    new Promise((resolve) => {
-        const pending = callbacks();
-        realImmediate(function step() {
-            // A read of a real file, as in import(), takes no simulated time. Queue up behind it.
-            if (process.getActiveResourcesInfo().some((kind) => /^FSReq|CloseReq$/.test(kind))) {
-                return access(__filename, () => realImmediate(step));
-            }
-            const { done, value: callback } = pending.next();
-            if (done) return resolve();
-            realImmediate(step);
-            callback();
-        });
-    });
+/** Time passes only before a phase's timers or I/O, so the phases keep their order. */
+function* callbacks() {
+    for (let turn = 1; ; turn++) {
+        yield* maybeSlow();
+        for (let timeout; (timeout = earliest())?.due <= host.milliseconds();) {
+            if (timeout.repeats) timeout.refresh();
+            else timeouts.delete(timeout.id);
+            yield timeout.call;
+        }
+        yield* maybeSlow();
+        yield* completions.splice(0);
+        for (const one of jobs.splice(0)) {
+            if (random() < 0.5) yield one;
+            else jobs.push(one);
+        }
+        for (const [id, { call }] of [...immediates]) if (immediates.delete(id)) yield call;
+        yield* closings.splice(0);
+        const isIdle = !hasCallbacks() && timerTick() > host.now;
+        if (isIdle || turn >= TURNS_PER_TICK) {
+            yield isIdle ? IDLE : PAUSE;
+            turn = 0;
+        }
+    }
+}
+const pending = callbacks();
 
-/** Runs the callback in the phase for I/O. */
-exports.defer = (callback) => void completions.push(callback);
+/** Runs until the loop is idle or pauses. Each callback gets a real turn, for its promises. */
+function drain(first, resolve) {
+    realImmediate(function step() {
+        // Real work, such as the read of a file in import(), takes no simulated time.
+        if (offloaded.size > 0) return Promise.all(offloaded).then(() => realImmediate(step));
+        if (process.getActiveResourcesInfo().some((kind) => /^FSReq|CloseReq$/.test(kind))) {
+            return access(__filename, () => realImmediate(step));
+        }
+        const callback = first ?? pending.next().value;
+        first = undefined;
+        if (callback === PAUSE) resumeAt = host.now + 1;
+        if (callback === PAUSE || callback === IDLE) return resolve();
+        realImmediate(step);
+        callback();
+    });
+}
+
+/** Runs all that is due. A handler of the node cuts a pause short, and so runs in its own event. */
+exports.settle = async (handler) => {
+    const paused = host.now < resumeAt;
+    if (paused && !handler) return;
+    const own =
+        handler &&
+        inContext(() => {
+            isPrompt = false;
+            handler();
+        });
+    // After a pause it goes first, since the callbacks that wait could cancel its timer.
+    const first = resumeAt > 0 ? own : undefined;
+    if (own && !first) completions.push(own);
+    [started, isPrompt, resumeAt] = [true, Boolean(own), 0];
+    await new Promise((resolve) => drain(first, resolve));
+};
 
 /** The tick at which settle() has work again. */
-exports.nextDue = () =>
-    hasCallbacks() ? host.now + 1 : Math.ceil((earliest()?.due ?? Infinity) / host.tickMs);
+exports.nextDue = () => resumeAt || (hasCallbacks() ? host.now + 1 : timerTick());
+exports.hasStarted = () => started;
+
+/** Binds the callback to the caller's AsyncLocalStorage, or to that of `scope`. */
+function inContext(callback, scope = new AsyncResource("Simulated")) {
+    return () => scope.runInAsyncScope(callback);
+}
+
+/** Runs the callback in the phase for I/O. */
+exports.defer = (callback, scope) => void completions.push(inContext(callback, scope));
+/** Runs it in the last phase of this turn. */
+exports.deferClose = (callback, scope) => void closings.push(inContext(callback, scope));
+/** Runs it as the completion of a job. A module can await one before the loop has started. */
+exports.job = (callback) =>
+    void (started ? jobs.push(inContext(callback)) : process.nextTick(callback));
+
+/** Calls start(done), and passes the arguments of done() to the callback as a job. */
+exports.offload = (start, callback) => {
+    let finish, results;
+    const work = new Promise((resolve) => (finish = resolve));
+    start((...values) => {
+        results = values;
+        offloaded.delete(work);
+        finish();
+    });
+    offloaded.add(work);
+    if (started) exports.job(() => callback(...results));
+    else work.then(() => callback(...results));
+};
 
 const clear = (one) => void (one instanceof Timeout ? one : timeouts.get(Number(one)))?.close();
 const simulated = {

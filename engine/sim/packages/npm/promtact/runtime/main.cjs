@@ -24,11 +24,15 @@ async function load() {
     const guards = require("./guards.cjs");
     const host = require("./host.cjs");
     process.argv.splice(1, 2, resolve(process.argv[2]));
-    require("../index.cjs"); // first, since it has its own Math.random()
     require("./loop.cjs").install();
     require("./inputs.cjs").install();
     require("./sockets.cjs").install();
-    guards.install();
+    require("./names.cjs").install();
+    require("./timeouts.cjs").install();
+    require("./jobs.cjs").install();
+    const files = require("./files.cjs"); // it keeps some real functions
+    guards.install(require("./disk.cjs").isSimulated);
+    files.install();
     require("node:module").syncBuiltinESMExports();
     process.on("beforeExit", () => {
         host.abort("the program did not reach run(); wait for timers and sockets in onStart()");

@@ -16,6 +16,7 @@ const BUFFER_BYTES = 262_144; // for sending, and again for receiving
 const [RETRY_TICKS, RETRY_TICKS_MAX] = [10, 40];
 const [CONNECT_TIMEOUT_MS, SEND_TIMEOUT_MS] = [127_000, 924_000]; // Linux's defaults
 const SPLIT_CHANCE = 0.25; // finds a framing bug within a few writes, and keeps traces readable
+const FIN_CHANCE = 0.5; // a program must survive both ways in which a kill ends a connection
 // A packet to the node itself takes no time, so an endless exchange would stop the clock.
 const OWN_PACKETS_PER_TICK = 1000;
 const EMPTY = Buffer.alloc(0);
@@ -26,6 +27,7 @@ const nodes = Array.from({ length: host.nodes }, (_, index) => index + 1);
 const ports = new Set();
 const connections = new Map(); // by id; closed ones stay, to repeat their last ack
 const busy = new Set(); // the connections that owe or await an ack
+const keptAlive = new Set();
 const held = []; // packets to the node itself, until the next tick
 let [ownTick, ownPackets] = [0, 0];
 
@@ -36,8 +38,13 @@ function resolve(name) {
     return name.toLowerCase() === "localhost" ? LOOPBACK : undefined;
 }
 
+function nameOf(ip) {
+    if (ip.startsWith(SUBNET)) return `node${ip.slice(SUBNET.length)}`;
+    return ip === LOOPBACK ? "localhost" : undefined;
+}
+
 /**
- * One end of a TCP connection. Its "syn", "data" and "fin" packets are numbered from 0.
+ * One end of a TCP connection. All packets but "ack" and "reset" are numbered from 0.
  * Each end has a random id, so a packet for an earlier incarnation matches no connection.
  */
 class Connection {
@@ -46,6 +53,7 @@ class Connection {
     sentFin = false;
     gotFin = false;
     closed = false;
+    orphaned = false; // the process at the other end was killed
     error; // such as "ECONNRESET"
     unread = EMPTY;
     room = BUFFER_BYTES;
@@ -58,6 +66,8 @@ class Connection {
     #owesAck = false;
     #heard = 0;
     #retryTicks = 0;
+    #idleTicks = 0;
+    #keepaliveLimitMs = 0;
 
     constructor(local, remote, peer = null, listener = null) {
         Object.assign(this, { local, remote, peer, listener });
@@ -91,6 +101,7 @@ class Connection {
 
     close() {
         this.closed = true;
+        keptAlive.delete(this);
         if (this.unread.length > 0 || !this.established) this.reset();
         this.shutdown();
     }
@@ -98,6 +109,22 @@ class Connection {
     reset() {
         if (!this.error && this.peer !== null) this.#transmit({ kind: "reset" });
         this.#fail("ECONNRESET");
+    }
+
+    /** Probes after idleMs of silence, and gives up limitMs later. Undefined turns it off. */
+    keepAlive(idleMs, limitMs) {
+        keptAlive.delete(this);
+        if (idleMs === undefined || this.error) return;
+        [this.#idleTicks, this.#keepaliveLimitMs] = [Math.ceil(idleMs / host.tickMs), limitMs];
+        keptAlive.add(this);
+    }
+
+    get awaitsAck() {
+        return this.#unacked.length > 0;
+    }
+
+    get keepaliveDue() {
+        return this.awaitsAck ? Infinity : this.#heard + this.#idleTicks;
     }
 
     push(kind, data = EMPTY) {
@@ -113,6 +140,9 @@ class Connection {
 
     receive(packet) {
         if (packet.$packet === "reset") {
+            // The kernel of a killed process sends a FIN instead if that had read everything.
+            const isQuiet = this.#early.size === 0 && this.room === BUFFER_BYTES;
+            if (this.orphaned && isQuiet) this.gotFin ||= random() < FIN_CHANCE;
             return this.#fail(this.established ? "ECONNRESET" : "ECONNREFUSED");
         }
         this.peer = packet.source;
@@ -136,7 +166,8 @@ class Connection {
 
     flush() {
         if (this.#unacked.length > 0 && this.retryDue <= host.now) {
-            const limit = this.established ? SEND_TIMEOUT_MS : CONNECT_TIMEOUT_MS;
+            let limit = this.established ? SEND_TIMEOUT_MS : CONNECT_TIMEOUT_MS;
+            if (this.#unacked.at(-1).kind === "keepalive") limit = this.#keepaliveLimitMs;
             if ((host.now - this.#heard) * host.tickMs >= limit) return this.#fail("ETIMEDOUT");
             for (const segment of this.#unacked) this.#transmit(segment);
             this.#retryIn(Math.min(2 * this.#retryTicks, RETRY_TICKS_MAX));
@@ -177,6 +208,7 @@ class Connection {
         this.#early.clear();
         connections.delete(this.id);
         busy.delete(this);
+        keptAlive.delete(this);
         this.onChange();
     }
 }
@@ -222,7 +254,8 @@ function releaseHeld() {
 function send(kind, from, to, data, fields = {}) {
     const packet = { $packet: kind, from, to, data: data.toString("base64"), ...fields };
     const text = data.toString("latin1", 0, 80).replace(/[^ -~]/g, ".");
-    const label = `${kind} ${from[1]}>${to[1]} ${text}`.trimEnd();
+    const note = kind === "probe" ? "(the process there was killed)" : "";
+    const label = `${kind} ${from[1]}>${to[1]} ${text}${note}`.trimEnd();
     for (const node of route(to[0])) {
         if (node !== host.id && from[0].startsWith("127.")) {
             refuse(`a socket that is bound to ${from[0]} cannot reach node${node}`);
@@ -246,26 +279,40 @@ function receive(packet) {
     if (packet.target === null && port?.deliver) {
         return void new Connection(local, remote, packet.source, port);
     }
-    if (local[1] === 0) {
-        for (const old of connections.values()) {
-            if (old.remote[0] === remote[0] && old.established && !old.closed) old.push("data");
-        }
-    }
     send("reset", local, remote, EMPTY, { source: packet.target, target: packet.source });
 }
 
-/** A "syn" to port 0 makes a peer probe its connections, so that idle ones reset too. */
-function announceRestart() {
-    for (const node of nodes) if (node !== host.id) new Connection([OWN_IP, 0], [SUBNET + node, 0]);
+const connectionsTo = (node) =>
+    [...connections.values()].filter((one) => one.remote[0] === SUBNET + node);
+
+/**
+ * That node's process was killed. Its kernel's word must come through the network's faults, so each
+ * connection asks for it.
+ */
+function probe(node) {
+    for (const one of connectionsTo(node)) {
+        if (!one.established || one.closed) continue;
+        one.orphaned = true;
+        one.push("probe");
+    }
+}
+
+/** A packet has reached a node whose process is dead. */
+function refusedBy(node) {
+    for (const one of connectionsTo(node)) if (one.awaitsAck) one.receive({ $packet: "reset" });
 }
 
 /** Acknowledges and retransmits. Returns the tick at which to call it again. */
 function flush() {
     releaseHeld();
-    for (const connection of busy) connection.flush();
+    for (const one of keptAlive) if (one.keepaliveDue <= host.now) one.push("keepalive");
+    for (const one of busy) one.flush();
     if (held.length > 0) return host.now + 1;
-    return Math.min(...[...busy].map((connection) => connection.retryDue));
+    let due = Infinity;
+    for (const one of busy) due = Math.min(due, one.retryDue);
+    for (const one of keptAlive) due = Math.min(due, one.keepaliveDue);
+    return due;
 }
 
-Object.assign(exports, { ANY, LOOPBACK, OWN_IP, BUFFER_BYTES, Connection });
-Object.assign(exports, { resolve, bind, source, route, send, receive, announceRestart, flush });
+Object.assign(exports, { ANY, LOOPBACK, OWN_IP, BUFFER_BYTES, Connection, resolve, nameOf });
+Object.assign(exports, { bind, source, route, send, receive, probe, refusedBy, flush });

@@ -4,15 +4,14 @@
 // Replaces the methods of libuv's TCP and UDP handles, so that Node's own net, dgram and http run
 // on the simulated network. As in libuv, a method returns 0 or a negative errno.
 "use strict";
+const { AsyncResource } = require("node:async_hooks");
 const dgram = require("node:dgram");
 const channels = require("node:diagnostics_channel");
-const dns = require("node:dns");
 const net = require("node:net");
 const os = require("node:os");
-const { promisify } = require("node:util");
 const { SOCKET, binding, refuse } = require("./guards.cjs");
 const host = require("./host.cjs");
-const { defer } = require("./loop.cjs");
+const { defer, deferClose } = require("./loop.cjs");
 const network = require("./network.cjs");
 
 const { ANY, LOOPBACK, OWN_IP } = network;
@@ -24,6 +23,9 @@ const httpRequests = channels.channel("http.server.request.start");
 const UV_EOF = -4095;
 const READ_BYTES = 65_536;
 const DATAGRAM_BYTES = 65_507;
+const KEEPALIVE_IDLE_S = 7200; // Linux's default
+const KEEPALIVE_LIMIT_MS = 10_000; // Node.js asks for 10 probes, a second apart
+const outside = new AsyncResource("Accepted"); // of every AsyncLocalStorage
 
 const status = (code) => (code ? -os.constants.errno[code] : 0);
 const destination = (ip, port) => [ip === ANY ? LOOPBACK : ip, Number(port)];
@@ -43,6 +45,7 @@ const common = {
     bind(ip, number) {
         const { port, error } = network.bind(this.protocol, ip, Number(number));
         this.port = port;
+        this.scope ??= new AsyncResource("Handle"); // of its callbacks
         return status(error);
     },
     getsockname(out) {
@@ -57,11 +60,11 @@ const common = {
         this.closed = true;
         this.port?.close();
         this.connection?.close();
-        this.connection?.onChange();
-        defer(() => {
+        deferClose(() => {
+            while (this.connection && advance(this)); // cancels its requests
             realClose.call(this);
             callback?.();
-        });
+        }, this.scope);
     },
 };
 
@@ -84,7 +87,7 @@ const udp = {
             if (this.remote && String(this.remote) !== String(sender)) return;
             const info = {};
             describe(info, sender);
-            defer(() => this.closed || this.onmessage(data.length, this, data, info));
+            defer(() => this.closed || this.onmessage(data.length, this, data, info), this.scope);
         };
         return 0;
     },
@@ -101,18 +104,23 @@ const udp = {
 };
 
 const tcp = {
-    ...each("setNoDelay setKeepAlive setTypeOfService getTypeOfService", () => 0),
+    ...each("setNoDelay setTypeOfService getTypeOfService", () => 0),
     protocol: "tcp",
     isStreamBase: false, // or the HTTP parser would read from the real handle
     bytesRead: 0,
     bytesWritten: 0,
+    setKeepAlive(enable, seconds) {
+        this.idleMs = enable ? 1000 * (seconds || KEEPALIVE_IDLE_S) : undefined;
+        this.connection?.keepAlive(this.idleMs, KEEPALIVE_LIMIT_MS);
+        return 0;
+    },
     listen() {
         defer(() => makeHttpRepeatable(this[symbolOf(this, "owner_symbol")]));
         this.port.deliver = (connection) =>
             defer(() => {
                 if (this.closed) connection.reset();
                 else this.onconnection(0, attach(new TCP(constants.SOCKET), connection));
-            });
+            }, this.scope);
         return 0;
     },
     connect(request, ip, port) {
@@ -139,7 +147,7 @@ const tcp = {
         const { error, gotFin, sentFin } = this.connection ?? { error: "ENOTCONN" };
         if (error || sentFin) return status(gotFin || sentFin ? "EPIPE" : error);
         const rest = this.connection.write(data);
-        if (rest.length > 0) this.writing = { request, rest };
+        if (rest.length > 0) this.writing = { request, rest, scope: new AsyncResource("Write") };
         this.bytesWritten += data.length;
         stream.streamBaseState[stream.kBytesWritten] = data.length;
         stream.streamBaseState[stream.kLastWriteWasAsync] = Number(rest.length > 0);
@@ -169,7 +177,9 @@ for (const encoding of ["Ascii", "Latin1", "Ucs2", "Utf8"]) {
 }
 
 function attach(handle, connection) {
-    connection.onChange = () => defer(() => advance(handle) && connection.onChange());
+    handle.scope ??= outside;
+    connection.onChange = () => defer(() => advance(handle) && connection.onChange(), handle.scope);
+    connection.keepAlive(handle.idleMs, KEEPALIVE_LIMIT_MS);
     return Object.assign(handle, { connection, remote: connection.remote });
 }
 
@@ -183,7 +193,7 @@ function advance(handle) {
         connecting.oncomplete(status(error), handle, connecting, true, true);
     } else if (writing && (writing.rest.length === 0 || error)) {
         handle.writing = undefined;
-        writing.request.oncomplete(status(error));
+        writing.scope.runInAsyncScope(() => writing.request.oncomplete(status(error)));
     } else if (!handle.wantsData || handle.closed || handle.ended) {
         return false;
     } else if (connection.unread.length > 0) {
@@ -203,33 +213,6 @@ function advance(handle) {
     }
     return true;
 }
-
-/** The original starts a real timer. Node refreshes the one that it finds under this symbol. */
-function setIdleTimeout(delay, callback) {
-    const slot = symbolOf(this, "timeout");
-    clearTimeout(this[slot]);
-    this.timeout = delay;
-    this[slot] = delay ? setTimeout(() => this.destroyed || this._onTimeout(), delay) : null;
-    if (callback) this[delay ? "once" : "removeListener"]("timeout", callback);
-    return this;
-}
-
-function lookup(hostname, ...rest) {
-    const [callback, options] = [rest.pop(), rest[0]];
-    const address = net.isIP(hostname) ? hostname : network.resolve(hostname);
-    const family = net.isIP(address);
-    (address === hostname ? process.nextTick : defer)(() => {
-        if (address && options?.all) return callback(null, [{ address, family }]);
-        if (address) return callback(null, address, family);
-        const error = new Error(`getaddrinfo ENOTFOUND ${hostname}`);
-        callback(Object.assign(error, { code: "ENOTFOUND", syscall: "getaddrinfo", hostname }));
-    });
-}
-
-lookup[promisify.custom] = async (hostname, options) => {
-    const all = await promisify((done) => lookup(hostname, { all: true }, done))();
-    return options?.all ? all : all[0];
-};
 
 /** The handle learns an address in a later turn, when the caller's line has left the stack. */
 function checkAddressEarly(prototype, name, addressOf) {
@@ -266,11 +249,8 @@ function makeHttpRepeatable(server) {
 exports.install = () => {
     Object.defineProperties(TCP.prototype, Object.getOwnPropertyDescriptors({ ...common, ...tcp }));
     Object.defineProperties(UDP.prototype, Object.getOwnPropertyDescriptors({ ...common, ...udp }));
-    net.Socket.prototype.setTimeout = setIdleTimeout;
     checkAddressEarly(net.Socket.prototype, "connect", (all) => all.flat()[0]?.host ?? all[1]);
     checkAddressEarly(dgram.Socket.prototype, "send", (all) => all[4] ?? all[2]);
-    dns.lookup = lookup;
-    dns.promises.lookup = lookup[promisify.custom];
     os.hostname = () => `node${host.id}`;
     os.networkInterfaces = () => ({
         lo: interfaceWith(LOOPBACK, "255.0.0.0", 8),

@@ -1,0 +1,216 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// The functions of node:fs on the simulated disk, with their usual arguments. One that takes
+// several system calls is a generator: it yields between them, and yields each file to be synced.
+"use strict";
+const fs = require("node:fs");
+const { join } = require("node:path");
+const disk = require("./disk.cjs");
+const { FILE, refuse } = require("./guards.cjs");
+
+const { SLASH, fail, nameOf } = disk;
+const { O_APPEND, O_CREAT, O_DIRECTORY, O_DSYNC, O_EXCL, O_RDWR, O_TRUNC, O_WRONLY } = fs.constants;
+const realReaddir = fs.readdirSync;
+const descriptors = new Map(); // by number
+let lastNumber = 2 ** 29; // no real file has such a number
+
+const optionsOf = (given) => (typeof given === "string" ? { encoding: given } : (given ?? {}));
+const isPosition = (position) => typeof position !== "string" && (position ?? -1) >= 0;
+
+function flagsOf(text) {
+    if (typeof text === "number") return text;
+    const kind = /^[sx]?([rwa])[sx]?\+?$/.exec(text)?.[1];
+    if (!kind) throw new TypeError(`The argument 'flags' is invalid. Received '${text}'`);
+    const flags = { r: 0, w: O_CREAT | O_TRUNC, a: O_CREAT | O_APPEND }[kind];
+    const access = text.includes("+") ? O_RDWR : kind === "r" ? 0 : O_WRONLY;
+    return flags | access | (text.includes("x") && O_EXCL) | (text.includes("s") && O_DSYNC);
+}
+
+function bytesOf(data, encoding) {
+    if (typeof data === "string") return Buffer.from(data, encoding);
+    if (ArrayBuffer.isView(data)) return Buffer.from(data.buffer, data.byteOffset, data.byteLength);
+    throw new TypeError("the data must be a string, a Buffer, a TypedArray or a DataView");
+}
+
+/** `ability` is "readable" or "writable". */
+function descriptor(number, ability) {
+    const one = descriptors.get(number);
+    if (!one || (ability && !one[ability])) fail("EBADF");
+    if (ability && one.directory) fail("EISDIR");
+    return one;
+}
+
+function open(path, given) {
+    const [name, flags] = [nameOf(path), flagsOf(given ?? "r")];
+    const [directory, writable] = [disk.isDirectory(name), Boolean(flags & (O_WRONLY | O_RDWR))];
+    const exists = directory || disk.isFile(name);
+    if (exists && flags & O_CREAT && flags & O_EXCL) fail("EEXIST", name);
+    if (flags & O_DIRECTORY) disk.requireDirectory(name);
+    if (!exists && flags & O_CREAT) disk.create(name);
+    else if (writable || !directory) disk.requireFile(name);
+    const [inode, readable] = [disk.inode(name), !(flags & O_WRONLY)];
+    if (writable && flags & O_TRUNC) inode.truncate(0);
+    descriptors.set(++lastNumber, { inode, flags, directory, readable, writable, offset: 0 });
+    return lastNumber;
+}
+
+function close(number) {
+    if (!descriptors.delete(number)) fail("EBADF");
+}
+
+function read(number, buffer, offset, length, position) {
+    if (offset && typeof offset === "object") ({ offset, length, position } = offset);
+    const [one, target] = [descriptor(number, "readable"), bytesOf(buffer).subarray(offset ?? 0)];
+    const start = isPosition(position) ? Number(position) : one.offset;
+    const size = one.inode.read(start, start + (length ?? target.length)).copy(target);
+    if (!isPosition(position)) one.offset += size;
+    return size;
+}
+
+function* fsync(number) {
+    const { directory, inode } = descriptor(number);
+    if (directory || inode.name) yield { file: directory ? undefined : inode.name };
+}
+
+function* put(number, data, position) {
+    const one = descriptor(number, "writable");
+    const usual = isPosition(position) ? Number(position) : one.offset;
+    const start = one.flags & O_APPEND ? one.inode.size : usual;
+    one.inode.write(start, data);
+    if (!isPosition(position)) one.offset = start + data.length;
+    if (one.flags & O_DSYNC) yield* fsync(number);
+    return data.length;
+}
+
+function write(number, data, offset, length, position) {
+    if (typeof data === "string") return put(number, bytesOf(data, length), offset);
+    if (offset && typeof offset === "object") ({ offset, length, position } = offset);
+    return put(
+        number,
+        bytesOf(data)
+            .subarray(offset ?? 0)
+            .subarray(0, length ?? undefined),
+        position,
+    );
+}
+
+/** `file` is a path, or a descriptor that stays open. */
+function* withFile(file, flag, use) {
+    if (typeof file === "number") return yield* use(file);
+    const number = open(file, flag);
+    try {
+        yield;
+        return yield* use(number);
+    } finally {
+        close(number);
+    }
+}
+
+function readFile(file, given) {
+    const { encoding, flag } = optionsOf(given);
+    return withFile(file, flag, function* (number) {
+        const one = descriptor(number, "readable");
+        const data = one.inode.read(one.offset);
+        one.offset += data.length;
+        return encoding ? data.toString(encoding) : data;
+    });
+}
+
+function writeFile(file, data, given, usualFlag = "w") {
+    const { encoding, flag, flush } = optionsOf(given);
+    const bytes = bytesOf(data, encoding);
+    return withFile(file, flag ?? usualFlag, function* (number) {
+        yield* put(number, bytes);
+        if (flush) yield* fsync(number);
+    });
+}
+
+function stat(path, options) {
+    const name = nameOf(path);
+    const directory = disk.isDirectory(name);
+    if (directory || disk.isFile(name)) return disk.inode(name).status(directory);
+    if (options?.throwIfNoEntry !== false) fail("ENOENT", name);
+}
+
+function mkdir(path, options) {
+    const name = nameOf(path);
+    const real = disk.realStatus(path);
+    if (options?.recursive && (real ? !real.isFile() : disk.isDirectory(name))) return;
+    if (real) fail("EEXIST", disk.textOf(path));
+    const first =
+        options?.recursive && mkdir(disk.ROOT + disk.pathOf(disk.parentOf(name)), options);
+    disk.makeDirectory(name);
+    if (options?.recursive) return first ?? disk.ROOT + disk.pathOf(name);
+}
+
+function mkdtemp(prefix) {
+    const path = prefix + Math.random().toString(36).padEnd(8, "0").slice(2, 8);
+    mkdir(path);
+    return path;
+}
+
+function readdir(path, given) {
+    const [name, { withFileTypes, recursive }] = [nameOf(path), optionsOf(given)];
+    disk.requireDirectory(name);
+    const names = new Set([
+        ...disk.children(name),
+        ...(disk.realStatus(path) ? realReaddir(path) : []),
+    ]);
+    return [...names].sort().flatMap((entry) => {
+        if (!withFileTypes && !recursive) return [entry];
+        const inner = join(disk.textOf(path), entry);
+        const status = fs.lstatSync(inner);
+        const kind = status.isDirectory() ? "DIR" : status.isSymbolicLink() ? "LINK" : "FILE";
+        const below = recursive && kind === "DIR" ? readdir(inner, given) : [];
+        if (!withFileTypes) return [entry, ...below.map((one) => join(entry, one))];
+        return [
+            new fs.Dirent(entry, fs.constants[`UV_DIRENT_${kind}`], disk.textOf(path)),
+            ...below,
+        ];
+    });
+}
+
+function removeTree(name) {
+    if (disk.isFile(name)) return disk.remove(name);
+    disk.requireDirectory(name);
+    for (const child of disk.children(name)) removeTree(name + SLASH + child);
+    if (disk.isDirectory(name)) disk.removeDirectory(name);
+}
+
+function rm(path, { force, recursive } = {}) {
+    if (force && !stat(path, { throwIfNoEntry: false })) return;
+    (recursive ? removeTree : disk.remove)(nameOf(path));
+}
+
+/** The disk has no owners, permissions or times to set. */
+const ignore = (file) => void (typeof file === "number" ? descriptor(file) : stat(file));
+const ignored = "access chmod chown utimes fchmod fchown futimes".split(" ");
+
+exports.descriptors = descriptors;
+exports.calls = {
+    ...Object.fromEntries(ignored.map((name) => [name, ignore])),
+    ...{ open, close, read, write, fsync, readFile, stat, mkdir, mkdtemp, readdir, rm },
+    lstat: stat,
+    fdatasync: fsync,
+    exists: (path) => Boolean(stat(path, { throwIfNoEntry: false })),
+    fstat: (number) => descriptor(number).inode.status(descriptor(number).directory),
+    writev: (number, buffers, position) => put(number, Buffer.concat(buffers), position),
+    writeFile: (file, data, options) => writeFile(file, data, options),
+    appendFile: (file, data, options) => writeFile(file, data, options, "a"),
+    copyFile: (from, to, mode) =>
+        writeFile(to, fs.readFileSync(from), {
+            flag: mode & fs.constants.COPYFILE_EXCL ? "wx" : "w",
+        }),
+    ftruncate: (number, size = 0) => descriptor(number, "writable").inode.truncate(size),
+    truncate(path, size = 0) {
+        disk.requireFile(nameOf(path));
+        disk.inode(nameOf(path)).truncate(size);
+    },
+    realpath: (path) => stat(path) && disk.ROOT + disk.pathOf(nameOf(path)),
+    rename: (from, to) =>
+        disk.isSimulated(to) ? disk.rename(nameOf(from), nameOf(to)) : refuse(FILE),
+    unlink: (path) => disk.remove(nameOf(path)),
+    rmdir: (path, options) =>
+        (options?.recursive ? removeTree : disk.removeDirectory)(nameOf(path)),
+};

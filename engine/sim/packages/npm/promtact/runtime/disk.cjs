@@ -1,0 +1,180 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// A tree of files on the node's flat directory. The runtime for asyncio has it in disk.py.
+//
+// The *name* of data/log is "data%2Flog", and the directory data is an empty file "data%2F". What
+// really exists below the working directory can be read, and everything else there is simulated.
+"use strict";
+const { Stats, constants, lstatSync, statSync } = require("node:fs");
+const { errno } = require("node:os").constants;
+const { join, resolve } = require("node:path");
+const { fileURLToPath } = require("node:url");
+const { getSystemErrorMap } = require("node:util");
+const { refuse } = require("./guards.cjs");
+const host = require("./host.cjs");
+
+const SLASH = "%2F";
+const ROOT = join(process.cwd(), "/");
+const NAME_BYTES = 255 - SLASH.length;
+const FILE_BYTES = 2 ** 30;
+const { files } = host;
+const inodes = new Map(); // by name
+let lastInode = 0;
+
+const pathOf = (name) => name.replaceAll(SLASH, "/");
+const isFile = (name) => files.size(name) !== undefined;
+const textOf = (path) => (path instanceof URL ? fileURLToPath(path) : String(path));
+
+/** files.cjs adds the call to the message. */
+function fail(code, name) {
+    const error = new Error(`${code}: ${getSystemErrorMap().get(-errno[code])[1]}`);
+    throw Object.assign(error, { errno: -errno[code], code }, name && { path: pathOf(name) });
+}
+
+/** Undefined outside the working directory, whose own name is empty. */
+function nameOf(path) {
+    if (typeof path !== "string" && !Buffer.isBuffer(path) && !(path instanceof URL)) return;
+    const full = join(resolve(textOf(path)), "/");
+    if (full.startsWith(ROOT)) return full.slice(ROOT.length, -1).replaceAll("/", SLASH);
+}
+
+/** Undefined if the host has no such file. */
+function realStatus(path, stat = lstatSync) {
+    try {
+        return stat(path, { throwIfNoEntry: false });
+    } catch {
+        return undefined;
+    }
+}
+
+/** Whether the node's disk answers for this path, and not the host's file system. */
+function isSimulated(path) {
+    const name = nameOf(path);
+    return Boolean(name) && (isFile(name) || !realStatus(path));
+}
+
+function children(name) {
+    const prefix = name && name + SLASH;
+    const below = files.names().filter((one) => one.startsWith(prefix) && one !== prefix);
+    return [...new Set(below.map((one) => one.slice(prefix.length).split(SLASH)[0]))];
+}
+
+/** A crash may have kept a file and lost its directory's entry. */
+function isDirectory(name) {
+    if (isFile(name)) return false;
+    if (files.names().some((one) => one.startsWith(name + SLASH))) return true;
+    return Boolean(realStatus(ROOT + pathOf(name), statSync)?.isDirectory());
+}
+
+function requireFile(name) {
+    if (!isFile(name)) fail(isDirectory(name) ? "EISDIR" : "ENOENT", name);
+}
+
+function requireDirectory(name) {
+    if (!isDirectory(name)) fail(isFile(name) ? "ENOTDIR" : "ENOENT", name);
+}
+
+const parentOf = (name) => name.slice(0, Math.max(name.lastIndexOf(SLASH), 0));
+
+/** For a new file or directory. */
+function requirePlace(name) {
+    if (Buffer.byteLength(name) > NAME_BYTES) fail("ENAMETOOLONG", name);
+    if (/\p{C}/u.test(name)) refuse("the simulated disk takes only printable names");
+    if (!isDirectory(parentOf(name))) fail(isFile(parentOf(name)) ? "ENOTDIR" : "ENOENT", name);
+}
+
+/** A file, which stays usable through its descriptors when it is renamed or removed. */
+class Inode {
+    number = ++lastInode;
+    modified = host.EPOCH_MS;
+    #removed; // its content, once it has no name
+
+    constructor(name) {
+        this.name = name;
+    }
+    get size() {
+        return this.#removed?.length ?? files.size(this.name) ?? 0;
+    }
+    read(start, end) {
+        if (this.#removed) return Buffer.from(this.#removed.subarray(start, end));
+        return files.read(this.name, start, end) ?? Buffer.alloc(0);
+    }
+    write(offset, data) {
+        if (data.length === 0) return;
+        this.#change(offset + data.length);
+        if (!this.#removed) return files.writeAt(this.name, offset, data);
+        this.truncate(Math.max(this.size, offset + data.length));
+        this.#removed.set(data, offset);
+    }
+    truncate(size) {
+        if (size === this.size) return;
+        this.#change(size);
+        if (this.#removed) this.#removed = Buffer.concat([this.#removed], size);
+        else files.truncate(this.name, size);
+    }
+    unlink() {
+        this.#removed = this.read();
+        inodes.delete(this.name);
+        this.name = undefined;
+    }
+    status(directory) {
+        const mode = directory ? constants.S_IFDIR | 0o755 : constants.S_IFREG | 0o644;
+        const { size, number: ino } = this;
+        const fields = { dev: 0, mode, nlink: this.#removed ? 0 : 1, rdev: 0, ino, size };
+        Object.assign(fields, { uid: process.getuid(), gid: process.getgid() });
+        Object.assign(fields, { blksize: 4096, blocks: Math.ceil(size / 512) });
+        for (const time of ["atime", "mtime", "ctime", "birthtime"]) {
+            Object.assign(fields, {
+                [time]: new Date(this.modified),
+                [`${time}Ms`]: this.modified,
+            });
+        }
+        return Object.setPrototypeOf(fields, Stats.prototype);
+    }
+    #change(end) {
+        if (end > FILE_BYTES) fail("EFBIG");
+        this.modified = Date.now();
+    }
+}
+
+const inode = (name) => inodes.get(name) ?? inodes.set(name, new Inode(name)).get(name);
+
+function create(name) {
+    requirePlace(name);
+    files.append(name, "");
+    inode(name).modified = Date.now();
+}
+
+function remove(name) {
+    requireFile(name);
+    inode(name).unlink();
+    files.remove(name);
+}
+
+function rename(name, newName) {
+    if (isDirectory(name)) refuse("renaming a directory is not simulated; rename its files");
+    requireFile(name);
+    requirePlace(newName);
+    if (isDirectory(newName)) fail("EISDIR", newName);
+    if (name === newName) return;
+    inode(newName).unlink();
+    inodes.set(newName, Object.assign(inode(name), { name: newName })).delete(name);
+    files.rename(name, newName);
+}
+
+function makeDirectory(name) {
+    if (isFile(name) || isDirectory(name)) fail("EEXIST", name);
+    requirePlace(name);
+    files.append(name + SLASH, "");
+}
+
+function removeDirectory(name) {
+    requireDirectory(name);
+    if (children(name).length > 0) fail("ENOTEMPTY", name);
+    files.remove(name + SLASH);
+}
+
+Object.assign(exports, { SLASH, ROOT, fail, nameOf, pathOf, parentOf, textOf, realStatus });
+Object.assign(exports, { isSimulated, isFile, isDirectory, requireFile, requireDirectory });
+Object.assign(exports, { children, inode, create, remove, rename, makeDirectory, removeDirectory });
