@@ -44,7 +44,11 @@ void Kills::note_crash(NodeId node) {
 
 void Kills::on_event(const engine::Event& event, std::string_view words) {
     if (event.kind == engine::EventKind::crash) note_crash(event.from);
-    if (event.kind == engine::EventKind::restart) killed_.erase(event.from);
+    if (event.kind == engine::EventKind::restart) {
+        killed_.erase(event.from);
+        // The news would come too late, and hit connections to the new incarnation.
+        std::erase_if(refusals_, [&event](const auto& pair) { return pair.second == event.from; });
+    }
     if (event.kind == engine::EventKind::purge && killed_.contains(event.to) &&
         running_.contains(event.from))
         refusals_.emplace(event.from, event.to);

@@ -147,7 +147,8 @@ Incarnation& Run::begin(NodeId node) {
 
 /// A process that has answered events ahead of the run is in a state that the run never reached.
 void Run::close(Incarnation& one) {
-    if (!hello().end || finished_ || std::exchange(one.closed, true)) return;
+    const bool is_model = one.node == NodeId(0);
+    if (!hello().end || is_model || finished_ || std::exchange(one.closed, true)) return;
     if (one.ahead.empty() && one.child && one.child->usable())
         static_cast<void>(ask(one, R"("event":"end")"));
 }
