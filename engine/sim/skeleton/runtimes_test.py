@@ -246,9 +246,9 @@ run(Subject, "kv", workloads={"own": Own}, goals=GOALS)
     MAIN = "import {0}; await {0}.main()"
     WATCH = """
         if self.id == 2: import watcher; await watcher.main("node1", 80)
-        else: self.server = await asyncio.start_server(lambda *ends: asyncio.sleep(99), port=80)"""
+        else: await asyncio.start_server(lambda *ends: asyncio.sleep(99, ends), port=80)"""
     ENDINGS = """
-        if self.id == 1: await asyncio.start_server(lambda *ends: asyncio.sleep(99), port=80)
+        if self.id == 1: await asyncio.start_server(lambda *ends: asyncio.sleep(99, ends), port=80)
         else:
             reader, writer = await asyncio.open_connection("node1", 80)
             try: await asyncio.wait_for(reader.read(), 1)

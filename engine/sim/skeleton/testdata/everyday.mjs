@@ -119,7 +119,7 @@ async function web() {
     const began = performance.now();
     seen.push((await promisify(session.ping.bind(session))()) <= performance.now() - began);
     await once(session.setTimeout(20), "timeout");
-    await Promise.all([once(server.close(), "close"), session.close()]);
+    await Promise.all([once(server, "close"), server.close(), session.close()]);
     const format = new Intl.DateTimeFormat("en", { year: "numeric" });
     const year = String(new Date().getFullYear());
     return [...seen, format.format() === year, format.formatToParts()[0].value === year];
