@@ -20,9 +20,10 @@ inline std::string capability_advice(const std::vector<std::string_view>& names)
     PROMTACT_ASSERT(!names.empty());
     if (::geteuid() != 0) return "run as root";
     std::string advice = "in a container, start the engine as root and add:";
-    for (const std::string_view name : names)
+    for (const std::string_view name : names) {
         advice.append(" --cap-add ")
             .append(name.substr(name.starts_with(prefix) ? prefix.size() : 0));
+    }
     return advice;
 }
 
