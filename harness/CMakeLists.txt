@@ -15,7 +15,6 @@ set(commands
     commands/client/status.cpp
     commands/client/target.cpp
     commands/mutants.cpp
-    commands/serve.cpp
     commands/verify.cpp
     commands/version.cpp
     commands/wal.cpp
@@ -95,7 +94,7 @@ list(FILTER gates_commands INCLUDE REGEX "^commands/(gates|probe)")
 list(FILTER commands EXCLUDE REGEX "^commands/(gates|probe)")
 promtact_umbrella(promtact SOURCES promtact.cpp linkage.cpp ${commands} LINKS ${links}
                   DEPENDS promtact::harness promtact::history promtact::build_info example_paxos example_multipaxos
-                  promtact::raft_service promtact::raft_sim promtact::service_sim promtact::cluster promtact::model
+                  promtact::service_main promtact::raft_sim promtact::service_sim promtact::cluster promtact::model
                   ${catalog} ${bench} fmt::fmt)
 set_source_files_properties(linkage.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON) # the portable file has its own
 if(PROMTACT_KERNEL)

@@ -14,6 +14,7 @@
 #include <promtact/harness/command.hpp>
 #include <promtact/harness/umbrella.hpp>
 #include <promtact/raft_sim/protocol.hpp>
+#include <promtact/service/main.hpp>
 #include <promtact/service_sim/protocol.hpp>
 #include <promtact/sim/sim_main.hpp>
 
@@ -23,7 +24,6 @@
 #include "commands/compose.hpp"
 #include "commands/mutants.hpp"
 #include "commands/powercut.hpp"
-#include "commands/serve.hpp"
 #include "commands/verify.hpp"
 #include "linkage.hpp"
 
@@ -41,6 +41,10 @@ constexpr const char* first_commands =
     "  promtact powercut --setup 'echo old > f' -- sed -i s/old/new/ f\n"
 #endif
     "  promtact new abd --template python\n";
+
+int run_serve(std::span<const std::string> arguments) {
+    return service::run_server("promtact serve", arguments, service::MachineType{});
+}
 
 std::vector<Suggestion> command_suggestions() {
     return {

@@ -3,7 +3,7 @@
 # Copyright the Promtact authors
 #
 # Line and branch coverage of the test suite; HTML and a summary in build/coverage/report.
-# `run_coverage.sh service [SEEDS]` measures the service's replica/ and disk/ under its sweep instead.
+# `run_coverage.sh service [SEEDS]` measures the service's replica/, machine/ and disk/ under its sweep instead.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 if ! command -v gcovr >/dev/null; then
@@ -18,7 +18,7 @@ if [[ ${1-} == service ]]; then
   build/dev/raft/service/service_coverage sweep -c examples/scenarios/service-swarm.json \
     --strategy swarm --faults 3 --seeds "${2:-500}" --twin-every 0
   # The excluded files call the operating system; the simulator has its own Host in their place.
-  gcovr --root . --filter 'raft/service/(disk|replica)/' --exclude-throw-branches --print-summary --txt - \
+  gcovr --root . --filter 'raft/service/(disk|machine|replica)/' --exclude-throw-branches --print-summary --txt - \
     --exclude '.*/disk/(host|capacity|empty_directory|plain_files|private_tmp|thread_storage)\.cpp' "$objects"
   exit
 elif (($#)); then

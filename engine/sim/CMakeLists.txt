@@ -19,6 +19,8 @@ foreach(file IN ITEMS CMakeLists.txt README.md cluster.hpp main.cpp protocol.hpp
         asyncio/scenario.json
         nodejs/README.md nodejs/kv.mjs nodejs/node.mjs nodejs/promtact_nodejs/index.mjs
         nodejs/promtact_nodejs/main.cjs nodejs/promtact_nodejs/package.json nodejs/scenario.json
+        service/CMakeLists.txt service/README.md service/bank.hpp service/chaos.json service/chaos_client.cpp
+        service/main.cpp service/scenario.json service/simulate.cpp service/simulation.hpp service/sweep_test.cpp
         chaos/README.md chaos/client.py chaos/scenario.json chaos/server.py)
   set(path "${CMAKE_CURRENT_SOURCE_DIR}/skeleton/${file}.in")
   if(DEFINED source_of_${file})

@@ -14,6 +14,8 @@
 #include <sys/times.h>
 #include <unistd.h>
 
+#include <promtact/sim/shifted_clocks.hpp>
+
 #include "host_inputs_internal.hpp"
 
 namespace promtact::sim {
@@ -37,6 +39,12 @@ ShiftedClocks::ShiftedClocks(ClockShift* shift) noexcept
 
 ShiftedClocks::~ShiftedClocks() {
     active_shift = before_;
+}
+
+void with_shifted_clocks(std::uint64_t seed, const std::function<void()>& function) {
+    ClockShift shift(seed);
+    const ShiftedClocks shifted(&shift);
+    function();
 }
 
 OwnClockReads::OwnClockReads() noexcept : reads_before_(reads) {}

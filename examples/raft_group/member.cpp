@@ -126,6 +126,8 @@ void Member::receive_snapshot() {
     if (core_->install(out_.received->index)) arrived_ = *std::move(machine);
 }
 
+/// Do not copy this for a large state: no heartbeat is sent while a snapshot is written or loaded,
+/// so the followers start elections. <promtact/service/server.hpp> does both in the background.
 Result<void> Member::make_snapshot() {
     const auto meta = core_->snapshot_at(machine_.applied());
     if (!meta) return {};

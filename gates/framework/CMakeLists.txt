@@ -20,6 +20,9 @@ promtact_library(gates SOURCES record/gate.cpp evidence/text_table.cpp evidence/
   host/origin.cpp record/standing.cpp report/checklist.cpp report/verdict_of_runs.cpp
   record/roles.cpp report/findings.cpp report/diagnoses.cpp runner/volume_defect.cpp
   DEPENDS promtact::base PRIVATE nlohmann_json::nlohmann_json ZLIB::ZLIB)
+if(NOT TARGET promtact_gates) # left out, inside a project that lacks a dependency
+  return()
+endif()
 promtact_library_versions(promtact_gates)
 
 # Released, but no program calls it. promtact_install_package() adds it to the installed archive.
@@ -28,7 +31,7 @@ if(PROJECT_IS_TOP_LEVEL)
   promtact_settings(promtact_figure_lint)
   promtact_cold(promtact_figure_lint)
   promtact_use(PRIVATE promtact_figure_lint promtact::gates)
-elseif(TARGET promtact_gates)
+else()
   target_sources(promtact_gates PRIVATE evidence/figure_lint.cpp)
 endif()
 

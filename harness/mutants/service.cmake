@@ -4,7 +4,7 @@
 # The replica, the client and the WAL core built a second time, with the mutants of service_catalogue.txt as switches.
 # These objects define every symbol of their folders, so the linker takes only the rest from the libraries.
 get_target_property(sources promtact_raft_service SOURCES)
-list(FILTER sources INCLUDE REGEX "^(disk|replica)/")
+list(FILTER sources INCLUDE REGEX "^(disk|machine|replica)/")
 list(TRANSFORM sources PREPEND "raft/service/")
 get_target_property(log_sources promtact_wal SOURCES)
 list(FILTER log_sources INCLUDE REGEX "^(core|format|legacy|storage)/") # one object of the library

@@ -77,6 +77,20 @@ Reply Client::range(std::string from, std::string end, std::uint32_t limit) {
         {.op = wire::Op::range, .key = std::move(from), .end = std::move(end), .limit = limit});
 }
 
+Reply Client::command(std::string command) {
+    return call({.op = wire::Op::command, .value = std::move(command)});
+}
+
+Reply Client::query(std::string query) {
+    return call({.op = wire::Op::query, .value = std::move(query)});
+}
+
+/// Releases up to 0.7.0 lack the operation, but all of them have keys.
+Reply Client::barrier() {
+    Reply reply = call({.op = wire::Op::barrier});
+    return reply.status == wire::Status::unsupported ? get("barrier") : reply;
+}
+
 Reply Client::call(wire::Request request) {
     retrier_.begin(std::move(request), after({}));
     return complete();

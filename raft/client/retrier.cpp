@@ -17,7 +17,7 @@ using wire::Op;
 using wire::Status;
 
 bool is_write(Op op) {
-    return op == Op::put || op == Op::remove || op == Op::compare_and_set;
+    return op == Op::put || op == Op::remove || op == Op::compare_and_set || op == Op::command;
 }
 
 // A session that was opened without our knowledge only expires, so it does not count.
@@ -50,6 +50,10 @@ void Retrier::begin(wire::Request request, Deadline now) {
     const std::size_t key_max = wire::key_bytes_max + (request_.op == Op::range ? 1 : 0);
     if (std::max(request_.key.size(), request_.end.size()) > key_max)
         return refuse(Status::too_large, "a key is limited to 4096 bytes");
+    if (request_.op == Op::query && request_.value.size() > wire::query_bytes_max)
+        return refuse(Status::too_large, "a query is limited to 64 KiB");
+    if (request_.op == Op::command && request_.value.size() > wire::value_bytes_max)
+        return refuse(Status::too_large, "a command is limited to 1 MiB");
     if (std::max(request_.value.size(), request_.expected ? request_.expected->size() : 0) >
         wire::value_bytes_max)
         return refuse(Status::too_large, "a value is limited to 1 MiB");
@@ -139,6 +143,8 @@ Deadline Retrier::finish(bool connected, Result<wire::Response> response, Deadli
         reply_.status = Status::session_expired;
     if (reply_.status == Status::ok) reply_.outcome = Outcome::success;
     if (reply_.status == Status::mismatch) reply_.outcome = Outcome::failure;
+    // The caller can neither use the reply nor assume that nothing happened.
+    if (reply_.status == Status::reply_too_large) reply_.outcome = Outcome::unknown;
     // Each attempt to transfer leadership pauses all writes for an election timeout.
     const bool enough = op == Op::transfer && in_doubt && ++transfers_ == 2;
     const bool foreign = reply_.status == Status::wrong_cluster;

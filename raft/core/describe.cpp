@@ -122,6 +122,7 @@ void Core::fold_waiting(TraceHash& hash) const {
     for (const FailedProposals& failed : failed_proposals_)
         fold(hash, failed.first, failed.last, failed.term, failed.why);
     if (applied_ < owed_) fold(hash, owed_);
+    if (applying_paused_) fold(hash, applying_paused_);
     if (transfer_end_) fold(hash, transfer_end_->to, transfer_end_->failure.has_value());
     fold(hash, incoming_.has_value(), chunk_.has_value(), installed_.has_value(), obsolete_log_);
     if (incoming_) {

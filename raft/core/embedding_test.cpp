@@ -39,6 +39,25 @@ TEST(RaftEmbedding, TheOutputThatFirstWritesToANewMemberHasItsAddress) {
         out.messages.begin(), out.messages.end(), [](const Message& m) { return m.to == 4; }));
 }
 
+TEST(RaftEmbedding, APausedLeaderCommitsButAppliesAndReadsOnlyOnceItResumes) {
+    Network net(3);
+    net.elect(1);
+    net.core(1).pause_applying(true);
+    const Index index = net.propose(1, "a").index;
+    net.settle();
+    ASSERT_EQ(net.core(1).read_index(7), ReadStatus::accepted);
+    net.settle();
+    EXPECT_EQ(net.core(1).commit(), index);
+    EXPECT_EQ(net[2].applied, std::vector<std::string>{"a"});
+    EXPECT_TRUE(net[1].applied.empty());
+    EXPECT_TRUE(net[1].reads.empty());
+    EXPECT_FALSE(net.core(1).has_output());
+    net.core(1).pause_applying(false);
+    net.settle();
+    EXPECT_EQ(net[1].applied, net[2].applied);
+    EXPECT_EQ(net[1].reads.at(7), index);
+}
+
 TEST(RaftEmbedding, AFollowerHasAnAddressInItsLogBeforeItIsCommitted) {
     Network net(3);
     net.elect(1);

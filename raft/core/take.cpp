@@ -17,7 +17,7 @@ bool Core::has_output() const noexcept {
     if (!reads_waiting_.empty() && round_due()) return true;
     if (!forward_waiting_.empty() && forward_due()) return true;
     if (incoming_ && received_ready()) return true;
-    if (applied_ < std::min(commit_, log_.stable())) return true;
+    if (!applying_paused_ && applied_ < std::min(commit_, log_.stable())) return true;
     return std::any_of(
         reads_confirmed_.begin(), reads_confirmed_.end(),
         [this](const ReadyRead& read) { return read.index <= applied_; });
@@ -77,7 +77,7 @@ void Core::take_batch(Output& out) {
 /// would be rebuilt from.
 void Core::take_apply(Output& out) {
     const Index until = std::min(commit_, log_.stable());
-    if (applied_ < until) {
+    if (!applying_paused_ && applied_ < until) {
         constexpr std::uint32_t entries_max = 1U << 20;
         const Index last =
             std::min(until, log_.limit(applied_ + 1, entries_max, options_.apply_bytes_max));

@@ -34,6 +34,11 @@ StateMachine::StateMachine(const Limits& limits) : limits_(limits) {
 }
 
 Result<Answer> StateMachine::apply(std::uint64_t index, std::span<const std::byte> command) {
+    return apply_with(index, command, nullptr);
+}
+
+Result<Answer> StateMachine::apply_with(
+    std::uint64_t index, std::span<const std::byte> command, const Executor& executor) {
     PROMTACT_ASSERT(index > applied_);
     const auto decoded = decode_command(command);
     if (!decoded && decoded.error().code == Errc::format) {
@@ -44,7 +49,7 @@ Result<Answer> StateMachine::apply(std::uint64_t index, std::span<const std::byt
     if (!decoded) return Answer{.status = Status::invalid};
     advance_time(decoded->time);
     sessions_.expire(now_, limits_);
-    return carry_out(*decoded, index);
+    return carry_out(*decoded, index, executor);
 }
 
 /// When command times fall behind by a whole timeout, one of two clocks is wrong and the log cannot
@@ -91,12 +96,13 @@ const CutMap<std::string, std::string>& StateMachine::values() const noexcept {
     return *strings_;
 }
 
-Answer StateMachine::carry_out(const Command& command, std::uint64_t index) {
+Answer
+StateMachine::carry_out(const Command& command, std::uint64_t index, const Executor& executor) {
     switch (command.operation) {
     case Operation::put:
     case Operation::remove:
     case Operation::compare_and_set:
-        return guarded(command, index);
+        return guarded(command, index, executor);
     case Operation::open_session:
         sessions_.open(index, now_, limits_);
         return Answer{.session = index};
@@ -118,11 +124,13 @@ Answer StateMachine::carry_out(const Command& command, std::uint64_t index) {
     return Answer{};
 }
 
-Answer StateMachine::guarded(const Command& command, std::uint64_t index) {
-    if (command.request.session == 0) return change(command);
+Answer
+StateMachine::guarded(const Command& command, std::uint64_t index, const Executor& executor) {
+    const auto execute = [&] { return executor ? executor(command) : change(command); };
+    if (command.request.session == 0) return execute();
     Admission admission = sessions_.admit(command.request, index, now_, limits_);
     if (!admission.execute) return std::move(admission.answer);
-    Answer answer = change(command);
+    Answer answer = execute();
     sessions_.keep(command.request, answer, limits_);
     return answer;
 }

@@ -22,7 +22,8 @@ promtact_library(raft_service UNIT raft/service SOURCES
   disk/empty_directory.cpp disk/host.cpp disk/loss_record.cpp
   replica/admission.cpp replica/log_watch.cpp replica/lost_log.cpp
   disk/plain_files.cpp disk/store_files.cpp disk/witness_file.cpp replica/rollback.cpp replica/witness.cpp
-  disk/lineage.cpp replica/fork_watch.cpp
+  disk/lineage.cpp replica/fork_watch.cpp net/embedded_server.cpp
+  machine/application_machine.cpp machine/hosted_machine.cpp machine/key_value_machine.cpp machine/worker.cpp
   DEPENDS promtact::raft_wire
   PRIVATE promtact::raft_kv promtact::raft_store promtact::wal_tools ${ring} Threads::Threads)
 if(NOT TARGET promtact_raft_service)
@@ -36,25 +37,30 @@ promtact_library(service_sim UNIT raft/service/sim SOURCES
   sim/accidents.cpp sim/admin.cpp sim/audit.cpp sim/ballast.cpp sim/caller.cpp sim/conduct.cpp sim/drive.cpp
   sim/machine.cpp sim/nemesis.cpp sim/probes.cpp sim/process.cpp sim/protocol.cpp sim/sim_host.cpp sim/users.cpp
   sim/copies.cpp sim/durability.cpp sim/rollback.cpp sim/tampering.cpp sim/version1.cpp
-  sim/archive.cpp sim/rewind.cpp
-  DEPENDS promtact::sim_main PRIVATE promtact::raft_service promtact::client promtact::raft_kv promtact::raft_store)
+  sim/archive.cpp sim/rewind.cpp sim/machine_clients.cpp sim/machine_oracle.cpp
+  DEPENDS promtact::sim_main promtact::raft_service PRIVATE promtact::client promtact::raft_kv promtact::raft_store)
 # The simulator with a copy of disk/ and replica/ that counts its lines, for tools/run_coverage.sh.
 if(PROJECT_IS_TOP_LEVEL AND TARGET promtact_service_sim)
   get_target_property(counted promtact_raft_service SOURCES)
-  list(FILTER counted INCLUDE REGEX "^(disk|replica)/")
+  list(FILTER counted INCLUDE REGEX "^(disk|machine|replica)/")
   promtact_executable(service_coverage SOURCES sim/coverage_main.cpp ${counted} DEPENDS promtact::service_sim)
   target_include_directories(service_coverage PRIVATE "$<TARGET_PROPERTY:promtact_raft_service,INCLUDE_DIRECTORIES>")
-  target_compile_options(service_coverage PRIVATE -O0 --coverage "-fprofile-filter-files=raft/service/(disk|replica)/")
+  target_compile_options(service_coverage PRIVATE -O0 --coverage
+                         "-fprofile-filter-files=raft/service/(disk|machine|replica)/")
   target_link_options(service_coverage PRIVATE --coverage)
   set_target_properties(service_coverage PROPERTIES EXCLUDE_FROM_ALL TRUE)
 endif()
 promtact_fuzz(raft disk/lineage_fuzz.cpp DEPENDS promtact::raft_service)
-promtact_test(service_sim FILES sim/service_sim_test.cpp DEPENDS promtact::service_sim TIMEOUT 300)
+promtact_fuzz(raft machine/application_snapshot_fuzz.cpp
+  DEPENDS promtact::raft_service promtact::raft_store promtact::raft_kv)
+promtact_test(service_sim FILES sim/machine_protocol_test.cpp sim/service_sim_test.cpp
+  DEPENDS promtact::service_sim TIMEOUT 300)
 promtact_test(raft_service WAITS TIMEOUT 180 FILES
   tests/divergence_test.cpp tests/founding_test.cpp tests/quota_test.cpp tests/released_test.cpp tests/retries_test.cpp
   tests/client_ring_test.cpp tests/network_test.cpp tests/tls_test.cpp tests/rollback_test.cpp
   tests/bad_input_test.cpp tests/peers_test.cpp tests/requests_test.cpp tests/storage_test.cpp
   tests/recovery_test.cpp tests/lost_files_test.cpp tests/clones_test.cpp tests/snapshot_errors_test.cpp
+  tests/state_machine_test.cpp
   DEPENDS promtact::raft_service promtact::client promtact::raft_store)
 promtact_test(raft_service KIND kernel TIMEOUT 180 FILES tests/names_kernel_test.cpp
   DEPENDS promtact::raft_service promtact::client)
@@ -65,4 +71,5 @@ if(PROMTACT_TESTS)
   endforeach()
   string(COMPARE NOTEQUAL "${PROMTACT_SANITIZE}" "" sanitized)
   target_compile_definitions(raft_service_tests PRIVATE PROMTACT_SANITIZED=${sanitized})
+  target_compile_definitions(service_sim_tests PRIVATE PROMTACT_SANITIZED=${sanitized})
 endif()

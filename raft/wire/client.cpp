@@ -10,14 +10,14 @@
 namespace promtact::wire {
 namespace {
 
-constexpr std::array<std::string_view, 15> op_names{
+constexpr std::array<std::string_view, 18> op_names{
     "unknown",       "put",          "delete",        "get",        "status",     "cas",
     "range",         "open_session", "close_session", "keep_alive", "member_add", "member_promote",
-    "member_remove", "transfer",     "backup"};
-constexpr std::array<std::string_view, 15> status_names{
-    "ok",      "mismatch",        "not_leader",   "no_leader", "overloaded",    "unavailable",
-    "timeout", "leadership_lost", "invalid",      "too_large", "wrong_cluster", "unsupported",
-    "refused", "session_expired", "stale_request"};
+    "member_remove", "transfer",     "backup",        "command",    "query",      "barrier"};
+constexpr std::array<std::string_view, 16> status_names{
+    "ok",      "mismatch",        "not_leader",    "no_leader",      "overloaded",    "unavailable",
+    "timeout", "leadership_lost", "invalid",       "too_large",      "wrong_cluster", "unsupported",
+    "refused", "session_expired", "stale_request", "reply_too_large"};
 
 constexpr std::array<std::pair<std::string_view, std::uint64_t NodeStatus::*>, 3> item_fields{
     {{"quota_bytes", &NodeStatus::quota_bytes},
@@ -50,6 +50,7 @@ void request_body(auto& io, auto& r) {
         return io(r.key, r.end, r.limit);
     case Op::status:
     case Op::open_session:
+    case Op::barrier:
         return;
     case Op::close_session:
         return io(r.session);
@@ -63,6 +64,10 @@ void request_body(auto& io, auto& r) {
         return io(r.member);
     case Op::backup:
         return io(r.offset);
+    case Op::command:
+        return io(r.session, r.number, r.first_unanswered, r.value);
+    case Op::query:
+        return io(r.value);
     }
 }
 
@@ -97,12 +102,14 @@ std::vector<Item> status_items(const NodeStatus& node) {
         items.push_back({std::string(key), std::to_string(node.*field)});
     for (const std::string& warning : node.warnings)
         items.push_back({"warning", warning});
+    if (!node.machine.empty()) items.push_back({"machine", node.machine});
     return items;
 }
 
 void read_status_items(std::span<const Item> items, NodeStatus& node) {
     for (const Item& item : items) {
         if (item.key == "warning") node.warnings.push_back(item.value);
+        if (item.key == "machine") node.machine = item.value;
         for (const auto& [key, field] : item_fields)
             if (item.key == key) node.*field = parse_u64(item.value).value_or(node.*field);
     }

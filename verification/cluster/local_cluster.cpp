@@ -17,6 +17,8 @@
 namespace promtact::cluster {
 namespace {
 
+constexpr const char* program_file = "program";
+
 namespace fs = std::filesystem;
 
 constexpr int exit_refused = 3;
@@ -134,6 +136,11 @@ Result<void> LocalCluster::load() {
 Result<LocalCluster> LocalCluster::open(const fs::path& directory, Launch launch) {
     PROMTACT_TRY_ASSIGN(LocalCluster cluster, lock(directory, std::move(launch)));
     PROMTACT_TRY(cluster.load());
+    if (cluster.launch_.program.empty()) {
+        const auto text = read_text_file(cluster.directory_ / program_file, Bytes{4096});
+        if (!text && text.error().code != Errc::not_found) return text.error();
+        if (text) cluster.launch_.program = text->substr(0, text->find_last_not_of("\r\n") + 1);
+    }
     for (const wire::NodeConfig& node : cluster.file_.nodes) {
         const auto text = read_text_file(cluster.pid_path(node.id), Bytes{4096});
         if (!text && text.error().code != Errc::not_found) return text.error();
@@ -143,6 +150,11 @@ Result<LocalCluster> LocalCluster::open(const fs::path& directory, Launch launch
         if (found) cluster.processes_.emplace(node.id, std::move(*found));
     }
     return cluster;
+}
+
+Result<void> LocalCluster::remember_program() const {
+    if (launch_.program.empty()) return {};
+    return write_file_atomic(directory_ / program_file, launch_.program.string() + "\n");
 }
 
 std::vector<std::uint64_t> LocalCluster::running() {
@@ -171,6 +183,7 @@ Result<void> LocalCluster::start(std::uint64_t id) {
         .program = server_program(),
         .log = log_path(id),
         .detached = launch_.detached};
+    if (!launch_.program.empty()) options.program = options.argv[0] = launch_.program.string();
     options.argv.insert(options.argv.end(), launch_.flags.begin(), launch_.flags.end());
     PROMTACT_TRY_ASSIGN(auto node, process::Process::start(options));
     if (launch_.detached) {
@@ -296,14 +309,14 @@ Result<wire::NodeStatus> LocalCluster::status(std::uint64_t id) const {
 Result<std::uint64_t> LocalCluster::leader() {
     if (running().empty()) return Error{Errc::busy, 0, "no node is running"};
     // A status may name a deposed leader. A linearizable read needs a quorum.
-    const client::Reply reply = client::Client(client_).get("leader");
+    const client::Reply reply = client::Client(client_).barrier();
     if (!reply.ok()) return Error{Errc::busy, 0, "no leader: " + reply.error().context};
     if (reply.leader == 0) return Error{Errc::busy, 0, "the leader has just stepped down"};
     return reply.leader;
 }
 
 Result<std::string> LocalCluster::agreed_digest() {
-    const client::Reply barrier = client::Client(client_).get("barrier");
+    const client::Reply barrier = client::Client(client_).barrier();
     if (!barrier.ok()) return barrier.error();
     std::vector<wire::NodeStatus> seen;
     const auto level = [&] {

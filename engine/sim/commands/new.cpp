@@ -52,6 +52,9 @@ constexpr std::array project_templates{
     ProjectTemplate{
         "nodejs", "nodejs", "the same for Node.js",
         "  promtact sweep -c scenario.json --runs 20 -- node promtact_nodejs node.mjs\n"},
+    ProjectTemplate{
+        "service", "service", "your C++ state machine, replicated by the Raft service",
+        cmake_steps},
     ProjectTemplate{"cluster", "", "a low-level C++ adapter", cmake_steps},
     ProjectTemplate{
         "chaos", "chaos", "a scenario and a Python client for a real cluster",

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// promtact backup: creates, verifies and restores backups of the key-value service.
+// promtact backup: creates, verifies and restores backups of the replicated service.
 #include <filesystem>
 
 #include <sys/stat.h>
@@ -116,12 +116,15 @@ struct BackupCommand {
             document.field("bytes", info.bytes);
             document.field("digest", info.digest);
             document.field("sha256", info.sha256);
+            if (!info.machine.empty()) document.field("machine", info.machine);
             if (info.possible_loss) document.field("possible_loss", true);
             print(document.finish());
         } else if (!words.empty()) { // scripts that use -mode expect no output
             print(fmt::format(
-                "{}: verified; keys={} term={} index={} bytes={} digest={}\n", file, info.keys,
-                info.term, info.index, info.bytes, info.digest));
+                "{}: verified; {} term={} index={} bytes={} digest={}\n", file,
+                info.machine.empty() ? fmt::format("keys={}", info.keys)
+                                     : "machine=" + info.machine,
+                info.term, info.index, info.bytes, info.digest.empty() ? "unknown" : info.digest));
             if (mode == "restore") {
                 print(
                     "restored into " + data_dir + "; restore every founder before you start any\n");

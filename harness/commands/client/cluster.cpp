@@ -31,6 +31,7 @@ constexpr std::string_view cluster_footer = R"(actions:
 
 examples:
   promtact cluster up --directory demo --nodes 3
+  promtact cluster up --directory demo --program build/bank
   promtact cluster kill --directory demo --leader
   promtact cluster down --directory demo
 
@@ -46,7 +47,7 @@ exit codes:
 
 // Each action with the optional flags that it takes.
 constexpr std::pair<std::string_view, std::string_view> cluster_actions[] = {
-    {"up", "nodes tls restore"},
+    {"up", "nodes tls restore program"},
     {"status", ""},
     {"kill", "leader node all"},
     {"pause", "leader node all"},
@@ -55,10 +56,11 @@ constexpr std::pair<std::string_view, std::string_view> cluster_actions[] = {
     {"down", ""}};
 
 struct ClusterCommand {
-    FlagSet flags{"promtact cluster", "Runs a local cluster of the key-value service."};
+    FlagSet flags{"promtact cluster", "Runs a local cluster of the replicated service."};
     std::vector<std::string> words{};
     std::string directory{};
     std::string restore{};
+    std::string program{};
     std::string timeout = "30s";
     cluster::Layout layout{};
     cluster::Launch launch{.detached = true};
@@ -74,7 +76,8 @@ struct ClusterCommand {
         if (known == std::end(cluster_actions))
             return usage_error("unknown action " + shown(action) + "; see promtact cluster -h");
         PROMTACT_TRY(only_flags(
-            flags, {"nodes", "tls", "restore", "leader", "node", "all"}, known->second, action));
+            flags, {"nodes", "tls", "restore", "program", "leader", "node", "all"}, known->second,
+            action));
         if (directory.empty()) return usage_error("--directory is required");
         PROMTACT_TRY_ASSIGN(launch.timeout, parse_timeout(timeout));
         if (action == "up") return up();
@@ -110,8 +113,11 @@ struct ClusterCommand {
     Result<LocalCluster> create_or_resume() {
         std::error_code ignored;
         layout.restore = restore;
-        if (!restore.empty() || !std::filesystem::exists(directory + "/cluster.json", ignored))
-            return LocalCluster::create(directory, layout, launch);
+        if (!restore.empty() || !std::filesystem::exists(directory + "/cluster.json", ignored)) {
+            PROMTACT_TRY_ASSIGN(LocalCluster made, LocalCluster::create(directory, layout, launch));
+            PROMTACT_TRY(made.remember_program());
+            return made;
+        }
         PROMTACT_TRY_ASSIGN(LocalCluster local, LocalCluster::open(directory, launch));
         const wire::ClusterFile& file = local.file();
         if ((flags.given("nodes") && layout.nodes != file.nodes.size()) ||
@@ -126,6 +132,13 @@ struct ClusterCommand {
     }
 
     Result<void> up() {
+        if (!program.empty()) {
+            const auto found = process::find_program(program);
+            if (!found)
+                return usage_error("--program: " + shown(program) + " is no executable file");
+            std::error_code ignored;
+            launch.program = std::filesystem::absolute(*found, ignored).lexically_normal();
+        }
         PROMTACT_TRY_ASSIGN(LocalCluster local, create_or_resume());
         const bool was_down = local.running().empty();
         if (const auto elected = local.up(); !elected) {
@@ -137,6 +150,7 @@ struct ClusterCommand {
                 PROMTACT_TRY(local.down());
             return elected.error();
         }
+        if (!program.empty()) PROMTACT_TRY(local.remember_program());
         return print_status(local.client_options(), json);
     }
 
@@ -175,6 +189,7 @@ int run_cluster(std::span<const std::string> arguments) {
     flags.number("nodes", command.layout.nodes, 1, wire::members_max, "up: size of a new cluster");
     flags.flag("tls", command.layout.tls, "up: generate certificates and use mutual TLS");
     flags.text("restore=FILE", command.restore, "up: create the cluster from this backup file");
+    flags.text("program=FILE", command.program, "up: your own server; later actions use it too");
     flags.flag("leader", command.leader, "select the current leader");
     flags.number("id,node", command.node, 0, wire::member_id_max, "select this node");
     flags.flag("all", command.all, "select all running nodes");

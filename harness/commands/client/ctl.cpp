@@ -42,6 +42,9 @@ constexpr Verb verbs[] = {
      "set a key if it holds OLD"},
     {"create", Op::compare_and_set, "KEY VALUE", 2, 2, "hex value-file", "set a key if absent"},
     {"range", Op::range, "[FROM [END]]", 0, 2, "hex stale prefix limit", "list keys; excludes END"},
+    {"command", Op::command, "BYTES", 1, 1, "hex value-file raw",
+     "apply a command to your machine"},
+    {"query", Op::query, "BYTES", 1, 1, "hex value-file raw stale", "query your machine"},
     {"status", Op::status, "", 0, 0, "", "show the state of every member"},
     {"member list", Op::status, "", 0, 0, "", "show the membership"},
     {"member add", Op::member_add, "ID [PEER CLIENT]", 1, 3, "", "add a learner"},
@@ -52,8 +55,9 @@ constexpr Verb verbs[] = {
 
 constexpr std::string_view ctl_footer = R"(
 Without --config or --address, the address is 127.0.0.1:9201. Put -- before a key or value that
-begins with a dash. Without an operation word, ctl sends one version 1 request to one node; its
-client id is random unless --client or --request is given.
+begins with a dash. `command` and `query` are for a server with your own state machine, and print
+its reply. Without an operation word, ctl sends one version 1 request to one node; its client id
+is random unless --client or --request is given.
 
 examples:
   promtact ctl -c demo/cluster.json put greeting hello
@@ -130,13 +134,18 @@ class Ctl {
             return 0;
         }
         request_.op = verb.op;
-        PROMTACT_TRY(verb.op >= Op::member_add ? take_member() : take_data());
+        PROMTACT_TRY(verb.op >= Op::member_add && !opaque() ? take_member() : take_data());
         return send();
     }
 
     [[nodiscard]] const FlagSet& flags() const { return flags_; }
 
   private:
+    /// Whether the request is for an application's state machine.
+    [[nodiscard]] bool opaque() const {
+        return request_.op == Op::command || request_.op == Op::query;
+    }
+
     void add_flags() {
         flags_.positionals("OPERATION", words_, 0, 5, "an operation and its operands; see below");
         target_.add_flags(flags_);
@@ -144,7 +153,7 @@ class Ctl {
         flags_.flag("hex", hex_, "keys and values are hexadecimal, in arguments and output");
         flags_.text(
             "value-file=FILE", value_file_, "read the new value from this file; - is stdin");
-        flags_.flag("raw", raw_, "get: print the exact bytes, without a newline");
+        flags_.flag("raw", raw_, "print the exact bytes, without a newline");
         flags_.flag("stale", request_.stale, "read without a quorum; not linearizable");
         flags_.text("prefix=KEY", prefix_, "range: only keys that begin with this");
         flags_.number("limit", limit_, 0, UINT32_MAX, "range: number of keys (0: all)");
@@ -209,7 +218,7 @@ class Ctl {
         if (!value_file_.empty()) {
             PROMTACT_TRY_ASSIGN(words_.emplace_back(), read_value(value_file_));
         }
-        if (!words_.empty()) request_.key = words_[0];
+        if (!words_.empty()) (opaque() ? request_.value : request_.key) = words_[0];
         if (words_.size() > 1)
             (request_.op == Op::range ? request_.end : request_.value) = words_.back();
         if (words_.size() > 2) request_.expected = words_[1];
@@ -260,7 +269,7 @@ class Ctl {
 
     [[nodiscard]] std::string text_of(const client::Reply& reply) const {
         if (raw_) return reply.value;
-        if (request_.op == Op::get) {
+        if (request_.op == Op::get || opaque()) {
             return (hex_ || ::isatty(STDOUT_FILENO) != 0 ? escaped(reply.value) : reply.value) +
                    "\n";
         }
@@ -297,6 +306,8 @@ class Ctl {
                 json.end();
             }
             json.end();
+        } else if (opaque()) {
+            bytes("value", reply.value);
         } else if (!request_.key.empty()) {
             json.field_bool("found", reply.found);
             if (reply.found && (mismatch || request_.op == Op::get || request_.op == Op::remove))

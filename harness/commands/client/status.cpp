@@ -38,7 +38,7 @@ Result<void> compare_leaders(const Row& earlier, const Row& later, client::Optio
     options.addresses = {earlier.address};
     options.follow_leader = false;
     options.timeout = options.attempt_timeout;
-    const client::Reply read = client::Client(options).get("status");
+    const client::Reply read = client::Client(options).barrier();
     if (read.ok() && read.term < later.node.term) return split;
     const auto again = client::status_of(earlier.address, options);
     if (!again || !claims_leadership(*again) || again->term >= later.node.term) return {};
@@ -186,6 +186,7 @@ void write_row(const Row& row, JsonWriter& json) {
     json.field("digest", node.digest);
     json.field("storage", node.storage);
     json.field("version", node.version);
+    if (!node.machine.empty()) json.field("machine", node.machine);
     if (node.quota_bytes == 0) return;
     json.field("quota_bytes", node.quota_bytes);
     json.field("quota_used_bytes", node.quota_used_bytes);
@@ -204,7 +205,8 @@ std::string problems_of(const Survey& all) {
     return lines;
 }
 
-std::string quota_of(const wire::NodeStatus& node) {
+std::string state_of(const wire::NodeStatus& node) {
+    if (!node.machine.empty()) return "state machine: " + printable(node.machine) + "\n";
     if (node.quota_bytes == 0) return {};
     const bool near = node.quota_used_bytes >= node.quota_bytes / 10 * 8;
     return std::string(near ? "quota nearly used up: " : "quota: ") +
@@ -237,7 +239,7 @@ Result<void> print_status(const client::Options& options, bool json) {
         document.end();
     }
     document.end();
-    print(json ? document.finish() : table.plain() + quota_of(all.best) + problems_of(all));
+    print(json ? document.finish() : table.plain() + state_of(all.best) + problems_of(all));
     return all.health();
 }
 

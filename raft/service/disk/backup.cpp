@@ -62,12 +62,14 @@ Result<Backup> decode_backup(InputFile file) {
         return Error{Errc::corrupt, 0, "checksum mismatch: the file is damaged or truncated"};
     if (!loaded) return loaded.error();
     PROMTACT_TRY_ASSIGN(State state, std::move(loader).finish());
-    if (state.machine.applied() != info.index || info.term == 0 ||
+    if (state.machine->applied() != info.index || info.term == 0 ||
         std::max(info.index, info.term) > raft::number_max / 2) {
         return Error{Errc::corrupt, 0, "the header does not match the state"};
     }
-    info.keys = state.machine.keys();
-    info.digest = to_hex(state.machine.digest());
+    PROMTACT_TRY(state.machine->start());
+    info.keys = state.machine->table().keys();
+    if (state.machine->knows_digest()) info.digest = to_hex(state.machine->digest());
+    if (state.machine->type() != key_value_type) info.machine = state.machine->type();
     info.sha256 = to_hex(sum);
     return Backup{std::move(info), std::move(state)};
 }
@@ -143,16 +145,18 @@ backup_data_directory(const std::string& data_dir, const std::string& file, Host
     PROMTACT_TRY(directory.load_identity());
     PROMTACT_TRY_ASSIGN(const OpenedDisk opened, open_for_backup(directory, data_dir));
     const auto& [disk, recovered] = opened;
+    const MachineType type{.name = directory.identity().machine};
     State state;
+    state.machine = new_machine(type);
     if (recovered.snapshot.index > 0) {
-        PROMTACT_TRY_ASSIGN(state, load_state(disk->store().snapshots().read()));
+        PROMTACT_TRY_ASSIGN(state, load_state(disk->store().snapshots().read(), &type));
     }
     PROMTACT_TRY(disk->close());
     raft::Term term = recovered.snapshot.term;
     for (const raft::Entries& run : recovered.entries) {
         for (const raft::Entry& entry : run) {
-            if (entry.index <= state.machine.applied()) continue;
-            if (entry.index != state.machine.applied() + 1)
+            if (entry.index <= state.machine->applied()) continue;
+            if (entry.index != state.machine->applied() + 1)
                 return Error{Errc::corrupt, 0, data_dir + ": the log does not follow the snapshot"};
             PROMTACT_TRY(state.apply(entry));
             term = entry.term;
@@ -166,13 +170,9 @@ backup_data_directory(const std::string& data_dir, const std::string& file, Host
     }
     if (term == 0) return Error{Errc::not_found, 0, data_dir + " holds no log entries yet"};
     auto info = publish_backup(host, file, [&](const Append& append) -> Result<void> {
-        BackupEncoder encoder(directory.identity().cluster, state.machine.applied(), term);
-        state.begin_snapshot();
-        std::span<const std::byte> piece;
-        do {
-            piece = state.read_snapshot();
-            PROMTACT_TRY(append(bytes_of(encoder.encode(piece))));
-        } while (!piece.empty());
+        BackupEncoder encoder(directory.identity().cluster, state.machine->applied(), term);
+        PROMTACT_TRY(state.write_snapshot(
+            [&](auto piece) { return append(bytes_of(encoder.encode(piece))); }));
         state = {}; // reading the file back needs as much memory again
         return {};
     });

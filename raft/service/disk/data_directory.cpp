@@ -37,12 +37,13 @@ Result<void> seed(Disk& disk, Backup& backup, const raft::Configuration& founder
     raft::SnapshotMeta meta{backup.info.index + restore_index_gap, backup.info.term, founders};
     state.addresses.clear();
     state.lineage.clear();
-    state.machine.skip_to(meta.index);
+    state.machine->skip_to(meta.index);
     wire::Bytes image;
     image.reserve(backup.info.bytes);
-    state.begin_snapshot();
-    for (auto piece = state.read_snapshot(); !piece.empty(); piece = state.read_snapshot())
+    PROMTACT_TRY(state.write_snapshot([&image](std::span<const std::byte> piece) {
         image.insert(image.end(), piece.begin(), piece.end());
+        return Result<void>();
+    }));
     meta.bytes = image.size();
     for (std::span<const std::byte> rest = image; !rest.empty();) {
         const auto piece = rest.first(std::min<std::size_t>(rest.size(), 256 << 10));
@@ -130,6 +131,8 @@ Result<void> DataDirectory::adopt(const ServerOptions& options) {
         if (why.sys_errno == 0) why.context += "; put an intact copy back, or replace this member";
         return why;
     }
+    if (identity_.machine != options.machine.name)
+        return other_machine("data directory " + path_, identity_.machine, options.machine.name);
     if (identity_.cluster != options.cluster.id()) {
         return Error{
             Errc::refused, 0,
@@ -182,6 +185,9 @@ Result<void> DataDirectory::initialise(const ServerOptions& options) {
     std::string origin = to_string(founders);
     if (restores) {
         PROMTACT_TRY_ASSIGN(Backup backup, read_backup(restore_path(), *host_));
+        if (const std::string_view type = backup.state.machine->type();
+            type != options.machine.name)
+            return other_machine("the backup in " + path_, type, options.machine.name);
         PROMTACT_TRY(seed(*disk, backup, founders));
         origin += backup.info.sha256;
     }
@@ -194,7 +200,8 @@ Result<void> DataDirectory::initialise(const ServerOptions& options) {
         {.cluster = store.cluster,
          .member = options.id,
          .origin = joins ? 0 : load_le<std::uint64_t>(sha256(origin), 0) | 1U,
-         .instances = {{options.id, new_instance(random, restores)}}});
+         .instances = {{options.id, new_instance(random, restores)}},
+         .machine = options.machine.name});
 }
 
 Result<void> DataDirectory::load_identity() {
@@ -210,6 +217,8 @@ Result<void> DataDirectory::load_identity() {
     identity_.origin = in.require_u64("origin");
     identity_.diverged_at = in.optional_u64("divergedAt").value_or(0);
     identity_.refusal = in.optional_string("refusal").value_or("");
+    identity_.machine = in.optional_string("machine").value_or(std::string(key_value_type));
+    if (!is_machine_name(identity_.machine)) in.complain("machine", "names no state machine");
     if (const JsonValue* instances = in.require_array("instances")) {
         for (const JsonValue& value : instances->children) {
             ObjectReader one(value, problems);
@@ -232,6 +241,7 @@ Result<void> DataDirectory::save_identity(const Identity& identity) {
     out.field("cluster", strings::hex(identity.cluster));
     out.field("member", identity.member);
     out.field("origin", identity.origin);
+    if (identity.machine != key_value_type) out.field("machine", identity.machine);
     if (!identity.refusal.empty()) out.field("refusal", identity.refusal);
     if (identity.diverged_at != 0) out.field("divergedAt", identity.diverged_at);
     out.array("instances");

@@ -24,6 +24,7 @@ struct Identity {
     std::map<std::uint64_t, std::uint64_t> instances{}; // by member
     std::string refusal{};         // if set, why this directory must never serve
     std::uint64_t diverged_at = 0; // if set, the state differed from the others' at this index
+    std::string machine{key_value_type};
     friend bool operator==(const Identity&, const Identity&) = default;
 };
 

@@ -136,6 +136,9 @@ class SystemHost final : public Host {
     std::unique_ptr<Background> background(LoopStorage& files) override {
         return std::make_unique<JobThread>(files);
     }
+    std::unique_ptr<Worker> worker(LoopStorage& files) override {
+        return worker_thread(files.event_fd());
+    }
     [[nodiscard]] std::uint64_t default_quota(const std::string& directory) const override {
         return quota_for(directory);
     }

@@ -24,6 +24,7 @@
 #include <promtact/store/options.hpp>
 
 #include "disk/event.hpp"
+#include "machine/worker.hpp"
 
 namespace promtact::service {
 
@@ -81,6 +82,8 @@ class Host {
     std::uint64_t random();
     /// Lifetime: `files` outlives the result.
     virtual std::unique_ptr<Background> background(LoopStorage& files) = 0;
+    /// Wakes the loop through the eventfd of `files`, which outlives the result.
+    virtual std::unique_ptr<Worker> worker(LoopStorage& files) = 0;
     /// The quota that its memory and disk allow; 0 for no limit.
     [[nodiscard]] virtual std::uint64_t default_quota(const std::string& /*directory*/) const {
         return 0;

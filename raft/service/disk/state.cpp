@@ -13,8 +13,9 @@ constexpr std::uint8_t version1_tag = 0x80; // kv commands start with a small ve
 /// These are stored as the addresses of impossible members, which earlier releases carry along.
 constexpr std::uint64_t forgotten_writes_id = 0;
 constexpr std::uint64_t lineage_id = ~std::uint64_t{0};
-constexpr std::uint32_t state_version = 1;
-constexpr std::size_t head_fixed_bytes = 8; // version, size of the head
+constexpr std::uint32_t key_value_version = 1;
+constexpr std::uint32_t application_version = 2; // the head names the type
+constexpr std::size_t head_fixed_bytes = 8;      // version, size of the head
 constexpr std::size_t head_bytes_max = std::size_t{16} << 20;
 
 } // namespace
@@ -50,12 +51,12 @@ Result<kv::Answer> State::apply(const raft::Entry& entry) {
     extend_lineage(lineage, entry);
     if (entry.kind != raft::EntryKind::command) {
         PROMTACT_TRY(note_address(entry, addresses));
-        machine.skip_to(entry.index);
+        machine->skip_to(entry.index);
         return kv::Answer{};
     }
     if (!entry.data.empty() && entry.data[0] == std::byte{version1_tag})
         return apply_version1(entry);
-    return machine.apply(entry.index, entry.data);
+    return machine->apply(entry.index, entry.data);
 }
 
 std::optional<kv::Answer> State::recorded(const LastWrite& write) const {
@@ -86,17 +87,17 @@ Result<kv::Answer> State::apply_version1(const raft::Entry& entry) {
     PROMTACT_TRY(in.finish("a version 1 log entry"));
 
     if (auto answer = recorded(write)) {
-        machine.skip_to(entry.index);
+        machine->skip_to(entry.index);
         return std::move(*answer);
     }
     wire::Bytes command;
     kv::encode(
         {.operation = put ? kv::Operation::put : kv::Operation::remove,
-         .time = machine.now(),
+         .time = machine->table().now(),
          .key = std::to_string(key),
          .value = std::to_string(write.value)},
         command);
-    PROMTACT_TRY_ASSIGN(const kv::Answer answer, machine.apply(entry.index, command));
+    PROMTACT_TRY_ASSIGN(const kv::Answer answer, machine->apply(entry.index, command));
     if (!put) write.value = parse_u64(answer.value).value_or(0);
     remember(write);
     return kv::Answer{.value = std::to_string(write.value)};
@@ -113,9 +114,11 @@ void State::remember(const LastWrite& write) {
     clients_by_age_.erase(clients_by_age_.begin());
 }
 
-void State::begin_snapshot() {
+void State::begin_snapshot(Worker& worker) {
     piece_.assign(head_fixed_bytes, std::byte{});
     wire::Writer out(piece_);
+    const bool named = machine->type() != key_value_type;
+    if (named) out(machine->type());
     const bool forgot = !forgotten_.bits().empty();
     out(static_cast<std::uint32_t>(addresses.size() + (forgot ? 2 : 1)));
     if (forgot) out(forgotten_writes_id, forgotten_.bits(), std::string_view());
@@ -125,20 +128,29 @@ void State::begin_snapshot() {
     out(static_cast<std::uint32_t>(last_writes_.size()));
     for (const auto& [client, last] : last_writes_)
         out(client, last.request, last.value, last.index, last.content);
-    store_le<std::uint32_t>(piece_, 0, state_version);
+    store_le<std::uint32_t>(piece_, 0, named ? application_version : key_value_version);
     store_le<std::uint32_t>(piece_, 4, static_cast<std::uint32_t>(piece_.size()));
     head_unread_ = true;
-    machine.begin_snapshot();
+    machine->begin_snapshot(worker);
 }
 
-std::span<const std::byte> State::read_snapshot(std::size_t bytes_max) {
-    if (std::exchange(head_unread_, false)) return piece_;
-    if (machine.snapshot_done()) {
-        machine.end_snapshot();
-        return {};
-    }
+Result<std::span<const std::byte>> State::read_snapshot(std::size_t bytes_max) {
+    if (std::exchange(head_unread_, false)) return std::span<const std::byte>(piece_);
     piece_.resize(bytes_max);
-    return std::span(piece_).first(machine.read_snapshot(piece_));
+    PROMTACT_TRY_ASSIGN(const std::size_t count, machine->read_snapshot(piece_));
+    if (count == 0) machine->end_snapshot();
+    return std::span<const std::byte>(piece_).first(count);
+}
+
+Result<void>
+State::write_snapshot(const std::function<Result<void>(std::span<const std::byte>)>& each) {
+    InlineWorker worker;
+    begin_snapshot(worker);
+    while (true) {
+        PROMTACT_TRY_ASSIGN(const auto piece, read_snapshot());
+        PROMTACT_TRY(each(piece));
+        if (piece.empty()) return {};
+    }
 }
 
 Result<void> StateLoader::feed(std::span<const std::byte> bytes) {
@@ -149,19 +161,40 @@ Result<void> StateLoader::feed(std::span<const std::byte> bytes) {
         return head_.size() >= size;
     };
     if (!fill_head(head_fixed_bytes)) return {};
-    if (const auto version = load_le<std::uint32_t>(head_, 0); version != state_version)
+    const auto version = load_le<std::uint32_t>(head_, 0);
+    if (version != key_value_version && version != application_version)
         return Error{Errc::format, 0, "service snapshot of version " + std::to_string(version)};
     const auto size = load_le<std::uint32_t>(head_, 4);
     if (size > head_bytes_max) return Error{Errc::corrupt, 0, "the snapshot's head is too large"};
-    return fill_head(size) ? machine_.feed(bytes) : Result<void>();
+    if (!fill_head(size)) return {};
+    if (!machine_) PROMTACT_TRY(choose_machine());
+    return machine_->feed(bytes);
+}
+
+Result<void> StateLoader::choose_machine() {
+    MachineType stored;
+    lists_offset_ = head_fixed_bytes;
+    if (load_le<std::uint32_t>(head_, 0) == application_version) {
+        stored.name.clear();
+        wire::Reader(std::span<const std::byte>(head_).subspan(head_fixed_bytes))(stored.name);
+        if (!is_machine_name(stored.name) || stored.name == key_value_type)
+            return Error{Errc::corrupt, 0, "the snapshot's head names no state machine"};
+        lists_offset_ += sizeof(std::uint32_t) + stored.name.size();
+    }
+    if (type_ != nullptr && type_->name != stored.name)
+        return other_machine("the snapshot", stored.name, type_->name);
+    machine_ = new_machine(type_ != nullptr ? *type_ : stored);
+    return {};
 }
 
 Result<State> StateLoader::finish() && {
+    if (!machine_) return Error{Errc::corrupt, 0, "the snapshot ends within its head"};
+    PROMTACT_TRY(machine_->finish_feeding());
     State state;
-    PROMTACT_TRY_ASSIGN(state.machine, std::move(machine_).finish());
+    state.machine = std::move(machine_);
     std::vector<wire::Member> members;
     std::vector<State::LastWrite> writes;
-    wire::Reader in(std::span<const std::byte>(head_).subspan(head_fixed_bytes));
+    wire::Reader in(std::span<const std::byte>(head_).subspan(lists_offset_));
     in.list(members, head_bytes_max, [&in](auto& m) { in(m.id, m.peer, m.client); });
     in.list(writes, version1_clients_max, [&in](auto& w) {
         in(w.client, w.request, w.value, w.index, w.content);
@@ -182,14 +215,20 @@ Result<State> StateLoader::finish() && {
     return state;
 }
 
-Result<State> load_state(Result<wal::SnapshotReader> reader) {
+Result<State> read_state(Result<wal::SnapshotReader> reader, const MachineType* type) {
     if (!reader) return reader.error();
-    StateLoader loader;
+    StateLoader loader(type);
     while (true) {
         PROMTACT_TRY_ASSIGN(const auto piece, reader->next());
         if (!piece) return std::move(loader).finish();
         PROMTACT_TRY(loader.feed(*piece));
     }
+}
+
+Result<State> load_state(Result<wal::SnapshotReader> reader, const MachineType* type) {
+    PROMTACT_TRY_ASSIGN(State state, read_state(std::move(reader), type));
+    PROMTACT_TRY(state.machine->start());
+    return state;
 }
 
 } // namespace promtact::service

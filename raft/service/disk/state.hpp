@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// The replicated state: the key-value machine plus what only the service needs.
+// The replicated state: the state machine plus what only the service needs.
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <span>
 
-#include <promtact/kv/snapshot_loader.hpp>
-#include <promtact/kv/state_machine.hpp>
 #include <promtact/raft/entries.hpp>
 #include <promtact/wal/snapshot_reader.hpp>
 #include <promtact/wire/identity.hpp>
@@ -18,6 +18,7 @@
 
 #include "disk/forgotten_writes.hpp"
 #include "disk/lineage.hpp"
+#include "machine/hosted_machine.hpp"
 
 namespace promtact::service {
 
@@ -38,11 +39,11 @@ inline constexpr std::size_t state_piece_bytes = 256 << 10;
 
 class State {
   public:
-    kv::StateMachine machine{};
+    std::unique_ptr<HostedMachine> machine = key_value_machine();
     AddressBook addresses{};
     Lineage lineage{};
 
-    /// Errors: format, corrupt (an entry that this version cannot read; the member must stop)
+    /// Errors: format, corrupt (an entry that this program cannot apply; the member must stop)
     Result<kv::Answer> apply(const raft::Entry& entry);
 
     /// The answer to a version 1 write that must not be proposed, because it has or may have been
@@ -50,9 +51,13 @@ class State {
     [[nodiscard]] std::optional<kv::Answer> repeated(const wire::v1::Request& request) const;
 
     /// Starts a point-in-time snapshot. Entries may be applied while it is read.
-    void begin_snapshot();
-    /// The next piece, valid until the next call; empty at the end. Requires: begin_snapshot()
-    std::span<const std::byte> read_snapshot(std::size_t bytes_max = state_piece_bytes);
+    void begin_snapshot(Worker& worker);
+    /// The next piece, valid until the next call; empty at the end.
+    /// Errors and requirements: those of HostedMachine::read_snapshot()
+    Result<std::span<const std::byte>> read_snapshot(std::size_t bytes_max = state_piece_bytes);
+    /// Passes a whole snapshot to `each`, piece by piece. The last piece is empty.
+    Result<void>
+    write_snapshot(const std::function<Result<void>(std::span<const std::byte>)>& each);
 
   private:
     friend class StateLoader;
@@ -77,17 +82,29 @@ class State {
     bool head_unread_ = false;
 };
 
-/// Rebuilds a State from snapshot bytes in pieces of any size. Errors: format, corrupt
+/// Rebuilds a State from snapshot bytes in pieces of any size. Its machine is not started yet.
+/// Errors: format, corrupt; refused (another type)
 class StateLoader {
   public:
+    /// Without a type it accepts any, and executes nothing of an application.
+    /// Lifetime: the type outlives it.
+    explicit StateLoader(const MachineType* type = nullptr) : type_(type) {}
+
     Result<void> feed(std::span<const std::byte> bytes);
     Result<State> finish() &&;
 
   private:
+    Result<void> choose_machine();
+
+    const MachineType* type_;
     wire::Bytes head_{};
-    kv::SnapshotLoader machine_{};
+    std::size_t lists_offset_ = 0; // in head_
+    std::unique_ptr<HostedMachine> machine_{};
 };
 
-Result<State> load_state(Result<wal::SnapshotReader> reader);
+/// Feeds a whole snapshot to a StateLoader.
+Result<State> read_state(Result<wal::SnapshotReader> reader, const MachineType* type);
+/// The same, with its machine started.
+Result<State> load_state(Result<wal::SnapshotReader> reader, const MachineType* type = nullptr);
 
 } // namespace promtact::service

@@ -43,6 +43,7 @@ Result<void> serve(const ServerOptions& options) {
 Result<void> Server::run() {
     PROMTACT_TRY(open());
     tick();
+    if (options_.on_start) options_.on_start();
     while (!node_->finished())
         run_once();
     return node_->close();

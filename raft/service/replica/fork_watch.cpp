@@ -13,7 +13,7 @@
 namespace promtact::service {
 
 void ForkWatch::start(const raft::Recovered& recovered, raft::Index committed) {
-    PROMTACT_ASSERT(state_.machine.applied() == recovered.snapshot.index);
+    PROMTACT_ASSERT(state_.machine->applied() == recovered.snapshot.index);
     members_ = recovered.snapshot.configuration;
     recovered_ = state_.lineage;
     recovered_end_ = committed;
@@ -45,7 +45,7 @@ bool ForkWatch::forked(raft::NodeId id) const {
 }
 
 const Lineage& ForkWatch::lineage() const {
-    return state_.machine.applied() < recovered_end_ ? recovered_ : state_.lineage;
+    return state_.machine->applied() < recovered_end_ ? recovered_ : state_.lineage;
 }
 
 /// A member only ever moves on from learner (1) to voter (2) to removed (3), so the sum rises with

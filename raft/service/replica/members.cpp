@@ -22,7 +22,22 @@ std::string member_name(raft::NodeId id) {
     return "member " + std::to_string(id);
 }
 
+/// An application's type precedes the settings in a hello, so that earlier releases refuse it too.
+constexpr std::string_view machine_setting = "machine=";
+
 } // namespace
+
+Result<std::string> Replica::check_machine(const wire::Hello& hello) const {
+    std::string_view settings = hello.settings;
+    std::string_view type = key_value_type;
+    if (settings.starts_with(machine_setting)) {
+        settings.remove_prefix(machine_setting.size());
+        type = settings.substr(0, settings.find(' '));
+        settings.remove_prefix(std::min(settings.size(), type.size() + 1));
+    }
+    if (type == options_.machine.name) return std::string(settings);
+    return other_machine(member_name(hello.from), type, options_.machine.name);
+}
 
 /// An empty directory keeps the verdict, or a restart while the witness is down would found a
 /// cluster. One with data does not: the witness may have met an empty stand-in for it.
@@ -84,6 +99,8 @@ void Replica::write_hello(wire::Bytes& out) const {
     // A peer that does not know our peer address yet could not replace a wildcard host.
     const std::string client = wire::dialable(self.client, self.peer);
     wire::Hello hello{ours.cluster, ours.member, ours.origin, cluster_.shared_settings(), client};
+    if (options_.machine.make)
+        hello.settings.insert(0, std::string(machine_setting) + options_.machine.name + " ");
     for (const auto& [member, number] : ours.instances)
         hello.instances.push_back({member, number});
     wire::encode(hello, out);
@@ -149,11 +166,12 @@ Result<std::uint64_t> Replica::on_hello(const wire::Frame& frame, std::uint64_t 
     if (hello.from == ours.member) return refusal("the peer uses our own id");
     if (expected != 0 && hello.from != expected)
         return refusal("expected " + member_name(expected) + ", but the peer says it is " + sender);
-    if (!cluster_.agrees_with(hello.settings)) {
+    PROMTACT_TRY_ASSIGN(const std::string settings, check_machine(hello));
+    if (!cluster_.agrees_with(settings)) {
         if (core_.term() == 0 && hello.cluster == ours.cluster && knows_other_instance(hello, ours))
             return stop_as_wiped(sender);
         return refusal(
-            "cluster files disagree: " + sender + " has [" + hello.settings.substr(0, 2048) +
+            "cluster files disagree: " + sender + " has [" + settings.substr(0, 2048) +
             "], we have [" + cluster_.shared_settings() + "]");
     }
     if (hello.cluster != ours.cluster)
@@ -268,7 +286,7 @@ Result<void> Replica::check_addition(const wire::Request& request) const {
 bool Replica::may_promote(const Caller& caller, const wire::Request& request) {
     const raft::NodeId id = request.member;
     const std::uint64_t quota = quota_.of(id);
-    const std::uint64_t used = Quota::used(state_.machine);
+    const std::uint64_t used = state_.machine->used_bytes();
     // The core only checks the lag, which is small on a short log even if nothing runs there.
     const raft::Progress* learner = core_.progress(id);
     if (quota != 0 && used > quota) {
@@ -297,7 +315,7 @@ void Replica::change_members(const Caller& caller, const wire::Request& request)
         return reject(caller, Status::invalid, "member ids range from 1 to 4294967295");
     if (!leads()) return redirect(caller);
     // The checks below read the applied address book.
-    if (core_.configuration_index() > state_.machine.applied())
+    if (core_.configuration_index() > state_.machine->applied())
         return reject(caller, Status::unavailable, "another membership change is in progress");
     const raft::Configuration& members = core_.configuration();
     raft::ConfigurationChange change;

@@ -50,6 +50,16 @@ Callers ReadQueue::expire(std::chrono::nanoseconds arrived_before) {
     return expired;
 }
 
+Callers ReadQueue::expire_confirmed(std::chrono::nanoseconds arrived_before) {
+    Callers expired;
+    std::erase_if(confirmed_, [&](const Read& read) {
+        if (read.caller.arrived >= arrived_before) return false;
+        expired.push_back(read.caller);
+        return true;
+    });
+    return expired;
+}
+
 ReadQueue::Read ReadQueue::take_confirmed() {
     PROMTACT_ASSERT(has_confirmed());
     Read read = std::move(confirmed_.front());

@@ -17,6 +17,7 @@
 #include <promtact/raft/message.hpp>
 #include <promtact/wire/client.hpp>
 
+#include "machine/hosted_machine.hpp"
 #include "replica/node.hpp"
 
 namespace promtact::service {
@@ -37,9 +38,7 @@ class ReadQueue {
   public:
     struct Read {
         Caller caller{};
-        std::string key{};
-        std::string end{};
-        std::uint32_t limit = 0;
+        Query query{};
         std::uint64_t round = 0; // set by add()
     };
 
@@ -53,6 +52,7 @@ class ReadQueue {
     void confirm(std::uint64_t round);
     [[nodiscard]] Callers fail(std::uint64_t round);
     [[nodiscard]] Callers expire(std::chrono::nanoseconds arrived_before);
+    [[nodiscard]] Callers expire_confirmed(std::chrono::nanoseconds arrived_before);
 
     [[nodiscard]] bool has_confirmed() const noexcept { return !confirmed_.empty(); }
     /// Requires: has_confirmed()

@@ -12,20 +12,14 @@
 #include <string_view>
 #include <utility>
 
-#include <promtact/kv/state_machine.hpp>
 #include <promtact/raft/configuration.hpp>
+
+#include "machine/hosted_machine.hpp"
 
 namespace promtact::service {
 
 class Quota {
   public:
-    /// Memory allowed for a key besides its bytes and those of its value.
-    static constexpr std::uint64_t key_overhead = 144;
-
-    [[nodiscard]] static std::uint64_t used(const kv::StateMachine& machine) {
-        return machine.stored_bytes() + key_overhead * machine.keys();
-    }
-
     /// By how much a put or compare-and-set would enlarge the state as it is now.
     [[nodiscard]] static std::uint64_t
     growth(const kv::StateMachine& machine, const kv::Command& command) {
@@ -36,7 +30,7 @@ class Quota {
                 return 0;
         }
         const auto old = machine.get(command.key);
-        if (!old) return command.key.size() + command.value.size() + key_overhead;
+        if (!old) return command.key.size() + command.value.size() + key_overhead_bytes;
         return command.value.size() - std::min(command.value.size(), old->size());
     }
 

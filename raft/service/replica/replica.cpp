@@ -15,6 +15,7 @@ namespace promtact::service {
 
 Result<std::unique_ptr<Node>>
 Node::open(const ServerOptions& options, Network& network, Host& host) {
+    PROMTACT_TRY(validate(options.machine));
     const std::uint32_t election = options.cluster.election_ticks;
     PROMTACT_TRY_ASSIGN(
         DataDirectory directory,
@@ -32,7 +33,8 @@ Node::open(const ServerOptions& options, Network& network, Host& host) {
     tuning.append_entries_max = 1024;
     tuning.inflight_messages = 64;
     tuning.uncommitted_bytes_max = Replica::write_bytes_max;
-    tuning.apply_bytes_max = 1U << 20;
+    // Nothing is sent during a batch, and an application's commands may be slow.
+    tuning.apply_bytes_max = options.machine.make ? 16U << 10 : 1U << 20;
     // A count cannot bound memory when entries reach 2 MiB. compaction_due() retains by size.
     tuning.trailing_entries = 4;
     host.scale(tuning);
@@ -48,7 +50,7 @@ Replica::Replica(
     std::unique_ptr<Disk> disk, raft::Core core)
     : options_(options), cluster_(options.cluster), network_(network), host_(directory.host()),
       directory_(std::move(directory)), disk_(std::move(disk)), core_(std::move(core)),
-      snapshots_(cluster_, host_, network_, *disk_, core_, state_) {}
+      snapshots_(options, host_, network_, *disk_, core_, state_) {}
 
 Result<void> Replica::start(const raft::Recovered& recovered) {
     for (const auto& damaged : store().snapshots().skipped()) {
@@ -57,7 +59,10 @@ Result<void> Replica::start(const raft::Recovered& recovered) {
             {{"file", damaged.name}, {"reason", describe(damaged.why)}});
     }
     if (recovered.snapshot.index > 0) {
-        PROMTACT_TRY_ASSIGN(state_, load_state(store().snapshots().read()));
+        PROMTACT_TRY_ASSIGN(state_, load_state(store().snapshots().read(), &options_.machine));
+    } else {
+        state_.machine = new_machine(options_.machine);
+        PROMTACT_TRY(state_.machine->start());
     }
     PROMTACT_TRY(founding_.begin(cluster_, directory_.identity(), core_.term() == 0));
     synced_ = recovered.hard.reached;
@@ -166,8 +171,8 @@ bool Replica::turn() {
     const Result<bool> again = step_snapshots();
     if (!again) stop_on(again.error());
     if (!again || *again) return !failure_;
-    return (core_.has_output() && store().has_room()) || may_propose() || reads_.has_confirmed() ||
-           reads_.round_due();
+    return (core_.has_output() && store().has_room()) || may_propose() ||
+           (reads_.has_confirmed() && !state_is_lent()) || reads_.round_due();
 }
 
 Result<bool> Replica::step_snapshots() {
@@ -181,6 +186,7 @@ Result<bool> Replica::step_snapshots() {
 }
 
 Result<void> Replica::drive() {
+    core_.pause_applying(state_is_lent());
     PROMTACT_TRY(pump_store());
     if (may_propose()) propose_staged();
     if (reads_.round_due()) request_read_index();
@@ -196,7 +202,7 @@ Result<void> Replica::drive() {
     if (core_.fault() != raft::Fault::none)
         return Error{Errc::corrupt, 0, "Raft stopped: " + std::string(to_string(core_.fault()))};
     health_.on_progress(core_, now());
-    answer_reads();
+    if (!state_is_lent()) answer_reads();
     observe_leader();
     return {};
 }
@@ -252,7 +258,7 @@ Result<void> Replica::apply_committed() {
     for (const raft::Entries& run : output_.apply) {
         for (const raft::Entry& entry : run) {
             PROMTACT_TRY_ASSIGN(kv::Answer answer, state_.apply(entry));
-            digests_.record(entry.index, state_.machine.digest().low);
+            digests_.record(entry.index, state_.machine->digest().low);
             if (entry.kind == raft::EntryKind::command) ++counters_.committed;
             if (entry.kind == raft::EntryKind::configuration)
                 PROMTACT_TRY(forks_.on_configuration(entry));

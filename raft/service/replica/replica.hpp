@@ -90,6 +90,11 @@ class Replica final : public Node {
     [[nodiscard]] bool leads() const { return core_.role() == raft::Role::leader; }
     [[nodiscard]] Time election_timeout() const { return cluster_.tick * cluster_.election_ticks; }
 
+    /// A worker is copying the application's state, so entries and reads must wait.
+    [[nodiscard]] bool state_is_lent() const {
+        return state_.machine->capture() == HostedMachine::Capture::reading_state;
+    }
+
     // replica.cpp
     Result<void> pump_store();
     Result<void> drive();
@@ -123,6 +128,8 @@ class Replica final : public Node {
     // requests.cpp
     void on_version1(Caller caller, const wire::Frame& frame);
     void dispatch(const Caller& caller, wire::Request& request);
+    /// Rejects the request if it returns false.
+    bool machine_serves(const Caller& caller);
     bool admit(const Caller& caller);
     void write(const Caller& caller, const wire::Request& request);
     bool fits_quota(const Caller& caller, const kv::Command& command);
@@ -148,6 +155,8 @@ class Replica final : public Node {
     void decide_admissions();
     [[nodiscard]] std::string describe_process() const;
     Error stop_as_wiped(const std::string& witness);
+    /// Returns the sender's settings without the type.
+    Result<std::string> check_machine(const wire::Hello& hello) const;
     Result<void> check_instances(const wire::Hello& hello);
     Result<void> check_joining(const wire::Hello& hello);
     [[nodiscard]] wire::Member address_of(raft::NodeId id) const;

@@ -49,8 +49,8 @@ Result<void> Replica::learn_identity(const Identity& identity) {
 
 wire::Report Replica::own_report() const {
     wire::Report report{
-        .applied = state_.machine.applied(),
-        .digest = state_.machine.digest().low,
+        .applied = state_.machine->applied(),
+        .digest = state_.machine->digest().low,
         .quota_bytes =
             cluster_.quota_bytes ? *cluster_.quota_bytes : host_.default_quota(directory_.path()),
         .unfit_to_lead = !why_unfit_to_lead().empty(),
@@ -82,7 +82,7 @@ void Replica::send_report(raft::NodeId to, const wire::Report& report) {
 }
 
 void Replica::watch_quota() {
-    const std::uint64_t used = Quota::used(state_.machine);
+    const std::uint64_t used = state_.machine->used_bytes();
     if (!quota_.watch(used)) return;
     log_event(
         quota_.nearly_used() ? LogLevel::warn : LogLevel::info,
@@ -97,7 +97,7 @@ void Replica::watch_quota() {
 /// and snapshots must not spread. A restart would rebuild the same state, so the verdict is stored.
 void Replica::compare_digests() {
     if (diverged()) return;
-    digests_.record(state_.machine.applied(), state_.machine.digest().low);
+    digests_.record(state_.machine->applied(), state_.machine->digest().low);
     digests_.compare(core_.configuration(), options_.id);
     const bool lost = forks_.verdict() == ForkWatch::Verdict::outvoted ||
                       forks_.verdict() == ForkWatch::Verdict::superseded;

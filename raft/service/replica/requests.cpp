@@ -20,6 +20,7 @@ static_assert(wire::session_window == kv::Limits{}.outstanding_max);
 std::optional<kv::Operation> operation_of(wire::Op op) {
     switch (op) {
     case wire::Op::put:
+    case wire::Op::command:
         return kv::Operation::put;
     case wire::Op::remove:
         return kv::Operation::remove;
@@ -76,28 +77,18 @@ wire::v1::Response as_version1(const wire::Response& response, wire::Op op) {
     return old;
 }
 
-bool is_too_large(const wire::Request& request) {
+/// Names the limit that the request exceeds; empty if there is none.
+std::string_view exceeded_limit(const wire::Request& request) {
+    if (request.op == wire::Op::command)
+        return request.value.size() > wire::value_bytes_max ? "a command is limited to 1 MiB" : "";
+    if (request.op == wire::Op::query)
+        return request.value.size() > wire::query_bytes_max ? "a query is limited to 64 KiB" : "";
     // The next page of a range starts at the last key plus a zero byte.
     const std::size_t key_max = wire::key_bytes_max + (request.op == wire::Op::range ? 1 : 0);
     const std::size_t expected = request.expected ? request.expected->size() : 0;
-    return std::max(request.key.size(), request.end.size()) > key_max ||
-           std::max(request.value.size(), expected) > wire::value_bytes_max;
-}
-
-/// Returns the size of the items.
-std::size_t scan(
-    const kv::StateMachine& machine, std::string_view from, std::string_view end,
-    std::uint32_t limit, wire::Response& response) {
-    if (limit == 0 || limit > wire::range_items_max) limit = wire::range_items_max;
-    std::size_t bytes = 0;
-    for (auto item = machine.items().lower_bound(from); item != machine.items().end(); ++item) {
-        if (!end.empty() && item->key() >= end) break;
-        response.more = response.items.size() == limit || bytes >= wire::range_bytes_max;
-        if (response.more) break;
-        response.items.push_back({std::string(item->key()), std::string(item->value())});
-        bytes += item->key().size() + item->value().size() + 2 * sizeof(std::uint32_t);
-    }
-    return bytes;
+    const bool fits = std::max(request.key.size(), request.end.size()) <= key_max &&
+                      std::max(request.value.size(), expected) <= wire::value_bytes_max;
+    return fits ? "" : "keys are limited to 4 KiB and values to 1 MiB";
 }
 
 } // namespace
@@ -119,9 +110,24 @@ void Replica::on_request(ConnectionId client, const wire::Frame& frame) {
     const wire::ClusterId& ours = directory_.identity().cluster;
     if (request->cluster != ours && request->cluster != wire::ClusterId{})
         return reject(caller, Status::wrong_cluster, "this is cluster " + strings::hex(ours));
-    if (is_too_large(*request))
-        return reject(caller, Status::too_large, "keys are limited to 4 KiB and values to 1 MiB");
+    if (!machine_serves(caller)) return;
+    if (const std::string_view limit = exceeded_limit(*request); !limit.empty())
+        return reject(caller, Status::too_large, limit);
     dispatch(caller, *request);
+}
+
+bool Replica::machine_serves(const Caller& caller) {
+    using wire::Op;
+    const Op op = caller.op;
+    const bool of_keys = op == Op::put || op == Op::remove || op == Op::get ||
+                         op == Op::compare_and_set || op == Op::range;
+    const bool of_application = op == Op::command || op == Op::query;
+    if (options_.machine.make ? !of_keys : !of_application) return true;
+    reject(
+        caller, Status::unsupported,
+        "this cluster has the state machine \"" + options_.machine.name + "\", which takes " +
+            (of_keys ? "commands and queries" : "operations on keys"));
+    return false;
 }
 
 void Replica::on_version1(Caller caller, const wire::Frame& frame) {
@@ -130,6 +136,7 @@ void Replica::on_version1(Caller caller, const wire::Frame& frame) {
     caller.id = request->request;
     caller.op = static_cast<wire::Op>(request->op); // the four codes are the same
     if (caller.op == wire::Op::status) return respond(caller, {});
+    if (!machine_serves(caller)) return;
     if (!leads()) return redirect(caller);
     if (caller.op == wire::Op::get) {
         wire::Request get{.op = caller.op, .key = std::to_string(request->key)};
@@ -142,7 +149,7 @@ void Replica::on_version1(Caller caller, const wire::Frame& frame) {
             caller, {.status = status_of(answer->status), .value = std::move(answer->value)});
     }
     // An earlier attempt that is not applied yet must still have its record when this one is.
-    if (core_.log().last() - state_.machine.applied() + writes_.staged().size() >=
+    if (core_.log().last() - state_.machine->applied() + writes_.staged().size() >=
         version1_clients_max)
         return reject(caller, Status::overloaded);
     const std::string key = std::to_string(request->key);
@@ -206,7 +213,8 @@ void Replica::dispatch(const Caller& caller, wire::Request& request) {
     if (abstains() && !leads() && !request.stale) // it would wait for entries that are dropped
         return reject(caller, Status::no_leader, log_watch_.reason());
     const bool stale = request.stale;
-    reads_.add({caller, std::move(request.key), std::move(request.end), request.limit}, stale);
+    std::string& key = op == Op::query ? request.value : request.key;
+    reads_.add({caller, {std::move(key), std::move(request.end), request.limit}}, stale);
 }
 
 void Replica::write(const Caller& caller, const wire::Request& request) {
@@ -216,7 +224,7 @@ void Replica::write(const Caller& caller, const wire::Request& request) {
         .operation = *operation_of(request.op),
         .time = static_cast<kv::LogTime>(wall / std::chrono::microseconds(1)),
         .request = {session, request.number, request.first_unanswered},
-        .key = request.key,
+        .key = request.op == wire::Op::command ? command_key : request.key,
         .value = request.value,
         .expected = request.expected};
     if (const auto valid = kv::validate(command); !valid)
@@ -231,24 +239,24 @@ void Replica::write(const Caller& caller, const wire::Request& request) {
 /// Every unapplied entry may add a key, including committed ones and those of earlier leaders.
 std::uint64_t Replica::promised_bytes() const {
     const raft::Log& log = core_.log();
-    const raft::Index applied = std::max(state_.machine.applied(), log.base());
+    const raft::Index applied = std::max(state_.machine->applied(), log.base());
     const std::uint64_t waiting = writes_.staged().size() + (log.last() - applied);
-    return Quota::used(state_.machine) + writes_.staged_bytes() +
-           log.bytes(applied + 1, log.last()) + waiting * Quota::key_overhead;
+    return state_.machine->used_bytes() + writes_.staged_bytes() +
+           log.bytes(applied + 1, log.last()) + waiting * key_overhead_bytes;
 }
 
 /// Rejects the request if it returns false.
 bool Replica::fits_quota(const Caller& caller, const kv::Command& command) {
     if (caller.op != wire::Op::put && caller.op != wire::Op::compare_and_set) return true;
-    const std::uint64_t used = Quota::used(state_.machine);
+    const std::uint64_t used = state_.machine->used_bytes();
     const std::uint64_t promised = promised_bytes();
-    const std::uint64_t most = command.key.size() + command.value.size() + Quota::key_overhead;
+    const std::uint64_t most = command.key.size() + command.value.size() + key_overhead_bytes;
     if (promised + most <= quota_.limit()) return true; // spares the lookup
-    const std::uint64_t growth = Quota::growth(state_.machine, command);
+    const std::uint64_t growth = Quota::growth(state_.machine->table(), command);
     if (growth == 0 || promised + growth <= quota_.limit()) return true;
     const std::string member = "member " + std::to_string(quota_.limited_by());
     // A new leader may not have applied a delete that its predecessor has acknowledged.
-    const bool current = core_.log().term(state_.machine.applied()) == core_.term();
+    const bool current = core_.log().term(state_.machine->applied()) == core_.term();
     if (!current || used + growth <= quota_.limit()) {
         reject(caller, Status::overloaded, "writes in flight may use up the quota of " + member);
     } else {
@@ -322,6 +330,11 @@ void Replica::answer_write(const raft::Entry& entry, kv::Answer answer) {
             return reject(caller, Status::timeout, "too many responses are unread");
         answered_bytes_ += answer.value.size();
     }
+    if (caller.op == wire::Op::command && answer.status == kv::Status::mismatch) {
+        return reject(
+            caller, Status::reply_too_large,
+            "the command was applied, but its reply exceeds 1 MiB");
+    }
     counters_.write_latency.add(now() - caller.arrived);
     respond(
         caller,
@@ -348,7 +361,9 @@ void Replica::settle_reads(std::uint64_t batch, Status status) {
 }
 
 void Replica::answer_reads() {
-    // A bounded amount per turn, so that large reads cannot delay heartbeats.
+    // A bounded amount per turn, so that large or slow reads cannot delay heartbeats.
+    if (!reads_.has_confirmed()) return;
+    const Time deadline = now() + std::chrono::milliseconds(5);
     for (std::size_t bytes = 0; reads_.has_confirmed() && bytes < wire::range_bytes_max;) {
         const ReadQueue::Read read = reads_.take_confirmed();
         if (network_.congested(read.caller.connection)) {
@@ -360,15 +375,12 @@ void Replica::answer_reads() {
             continue;
         }
         wire::Response response;
-        if (read.caller.op == wire::Op::range) {
-            bytes += scan(state_.machine, read.key, read.end, read.limit, response);
-        } else if (const auto value = state_.machine.get(read.key)) {
-            response.found = true;
-            response.value = *value;
-            bytes += value->size();
-        }
-        counters_.read_latency.add(now() - read.caller.arrived);
+        if (read.caller.op != wire::Op::barrier)
+            bytes += state_.machine->read(read.caller.op, read.query, response);
+        const Time answered = now();
+        counters_.read_latency.add(answered - read.caller.arrived);
         respond(read.caller, std::move(response));
+        if (answered >= deadline) return;
     }
 }
 
@@ -389,6 +401,11 @@ void Replica::expire(Time arrived_before) {
         "the leader's disk is full or stalled");
     reject(writes_.expire_proposals(arrived_before), Status::timeout, "not committed in time");
     reject(reads_.expire(arrived_before), Status::no_leader, "no quorum confirmed the read");
+    if (options_.machine.make) {
+        reject(
+            reads_.expire_confirmed(arrived_before), Status::unavailable,
+            "the state machine is busy with a snapshot or other queries");
+    }
     if (transfer_ && transfer_->caller.arrived < arrived_before) {
         reject(transfer_->caller, Status::timeout, "no leader was elected in time");
         transfer_.reset();
@@ -404,7 +421,7 @@ void Replica::respond(const Caller& caller, wire::Response response) {
     response.id = caller.id;
     response.leader = core_.leader();
     response.term = core_.term();
-    response.index = state_.machine.applied();
+    response.index = state_.machine->applied();
     if (caller.version1) return wire::v1::encode(as_version1(response, caller.op), *out);
     wire::encode(response, *out);
 }

@@ -25,10 +25,12 @@ bool is_file_error(const Error& error) {
 } // namespace
 
 Snapshotter::Snapshotter(
-    const wire::ClusterFile& cluster, Host& host, const Network& network, Disk& disk,
-    raft::Core& core, State& state)
-    : cluster_(cluster), host_(host), network_(network), store_(disk.store()), core_(core),
-      state_(state), background_(host.background(disk.snapshot_files())) {}
+    const ServerOptions& options, Host& host, const Network& network, Disk& disk, raft::Core& core,
+    State& state)
+    : cluster_(options.cluster), type_(options.machine), host_(host), network_(network),
+      store_(disk.store()), core_(core), state_(state),
+      background_(host.background(disk.snapshot_files())),
+      worker_(host.worker(disk.snapshot_files())) {}
 
 void Snapshotter::receive_chunk(raft::Message message) {
     if (host_.now() >= receive_at_) chunk_to_receive_ = std::move(message);
@@ -48,7 +50,7 @@ Result<Snapshotter::Step> Snapshotter::step() {
     step_ = {};
     if (then_ == nullptr && !output_due_ && store_batch_ <= durable_batch_)
         PROMTACT_TRY(start_next());
-    if (then_ != nullptr && !background_->busy()) {
+    if (then_ != nullptr && !restoring_ && !background_->busy()) {
         step_.again = true;
         PROMTACT_TRY((this->*std::exchange(then_, nullptr))());
     }
@@ -104,7 +106,7 @@ bool Snapshotter::backup_needs_snapshot() const {
 }
 
 std::optional<raft::SnapshotMeta> Snapshotter::next_snapshot() const {
-    const raft::Index applied = state_.machine.applied();
+    const raft::Index applied = state_.machine->applied();
     if (applied == 0) return std::nullopt; // the snapshot of index 0 holds no state
     if (rewrite_due_ && applied == core_.snapshot().index) return core_.snapshot();
     return core_.snapshot_at(applied);
@@ -139,17 +141,20 @@ bool Snapshotter::compaction_due() const {
 }
 
 void Snapshotter::write_piece() {
+    if (state_.machine->capture() != HostedMachine::Capture::done) return;
     if (!writing_ && !snapshot_due()) return;
     if (!std::exchange(writing_, true)) {
         began_ = host_.now();
         growth_ = {.wal_mark = store_.log().stats().bytes_written};
-        state_.begin_snapshot();
+        state_.begin_snapshot(*worker_);
         meta_ = *next_snapshot();
         return run([this] { return files().begin(meta_); }, &Snapshotter::after_piece);
     }
     const auto piece = state_.read_snapshot(host_.scale_piece(state_piece_bytes));
-    if (!piece.empty())
-        return run([this, piece] { return files().write(piece); }, &Snapshotter::after_piece);
+    if (!piece || !piece->empty()) {
+        const auto write = [this, piece] { return piece ? files().write(*piece) : piece.error(); };
+        return run(write, &Snapshotter::after_piece);
+    }
     const auto commit = [this]() -> Result<void> {
         PROMTACT_TRY_ASSIGN(meta_, files().finish());
         return {};
@@ -190,21 +195,22 @@ Result<void> Snapshotter::after_last_piece() {
 Result<void> Snapshotter::abandon_snapshot(const Error& why) {
     const bool superseded = why.code == Errc::busy || why.code == Errc::cancelled;
     const bool full = why.code == Errc::no_space || why.code == Errc::short_write;
-    if (!superseded && !is_file_error(why)) return why;
+    const bool thrown = why.code == Errc::system; // by the application's snapshot()
+    if (!superseded && !thrown && !is_file_error(why)) return why;
     if (!superseded) note_failure("cannot write a snapshot", why);
     // Each attempt would take the remaining space from the WAL.
     if (full && !files().poison()) probe_at_ = Time::max();
     if (needed_ && !superseded)
         fault_ = "cannot replace a damaged or missing snapshot: " + describe(why);
     writing_ = false;
-    state_.machine.end_snapshot();
+    state_.machine->end_snapshot();
     retry_at_ = host_.now() + std::chrono::seconds(1);
     host_.note(Event::snapshot_abandoned);
     log_event(LogLevel::warn, "snapshot abandoned", {{"reason", describe(why)}});
     if (backup_needs_snapshot() || (backup_ && rewrite_due_))
         backup_->failure = "cannot write a snapshot: " + describe(why);
     // Starting an empty snapshot deletes the partial one, whose space the WAL needs more.
-    if (const auto meta = core_.snapshot_at(state_.machine.applied()); full && meta)
+    if (const auto meta = core_.snapshot_at(state_.machine->applied()); full && meta)
         run([this, empty = *meta] { return files().begin(empty); }, &Snapshotter::after_piece);
     return {};
 }
@@ -268,13 +274,31 @@ Result<void> Snapshotter::after_fill() {
 void Snapshotter::load_received() {
     meta_ = *std::exchange(received_, std::nullopt);
     const auto load = [this]() -> Result<void> {
-        PROMTACT_TRY_ASSIGN(State state, load_state(files().received(meta_)));
-        if (state.machine.applied() != meta_.index)
+        PROMTACT_TRY_ASSIGN(State state, read_state(files().received(meta_), &type_));
+        if (state.machine->applied() != meta_.index)
             return Error{Errc::corrupt, 0, "the state is not that of the announced index"};
         loaded_ = std::move(state);
         return {};
     };
-    run(load, &Snapshotter::after_load);
+    run(load, &Snapshotter::after_read);
+}
+
+Result<void> Snapshotter::after_read() {
+    if (!result_ || !loaded_->machine->runs_application()) return after_load();
+    then_ = &Snapshotter::after_load;
+    restoring_ = true;
+    worker_->post([this] {
+        result_ = loaded_->machine->start();
+        restoring_ = false;
+    });
+    return {};
+}
+
+/// Freeing a large structure takes about as long as building it.
+void Snapshotter::discard(State state) {
+    if (!state.machine->runs_application()) return;
+    // Shared, because a std::function must be copyable.
+    worker_->post([machine = std::shared_ptr<HostedMachine>(std::move(state.machine))] {});
 }
 
 Result<void> Snapshotter::after_load() {
@@ -292,9 +316,12 @@ Result<void> Snapshotter::after_load() {
         return {};
     }
     State loaded = *std::exchange(loaded_, std::nullopt);
-    if (!core_.install(meta_.index)) return {};
+    if (!core_.install(meta_.index)) {
+        discard(std::move(loaded));
+        return {};
+    }
     output_due_ = step_.installed = true;
-    state_ = std::move(loaded);
+    discard(std::exchange(state_, std::move(loaded)));
     writing_ = rewrite_due_ = needed_ = false;
     warning_.clear();
     fault_.clear();
@@ -308,7 +335,7 @@ Result<void> Snapshotter::after_load() {
 
 void Snapshotter::begin_backup(ConnectionId connection, Answer answer) {
     constexpr wire::Status unavailable = wire::Status::unavailable;
-    const raft::Index applied = state_.machine.applied();
+    const raft::Index applied = state_.machine->applied();
     if (backup_) return answer({.status = unavailable, .message = "another backup is in progress"});
     if (core_.snapshot().index == 0 && !core_.snapshot_at(applied))
         return answer({.status = unavailable, .message = "this member has no state yet"});

@@ -4,6 +4,7 @@
 // Writes, sends and installs snapshots, and streams backups from them, without blocking.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <functional>
@@ -39,7 +40,7 @@ class Snapshotter {
     };
 
     Snapshotter(
-        const wire::ClusterFile& cluster, Host& host, const Network& network, Disk& disk,
+        const ServerOptions& options, Host& host, const Network& network, Disk& disk,
         raft::Core& core, State& state);
 
     // These only queue work for step().
@@ -114,12 +115,15 @@ class Snapshotter {
     void fill_chunk();
     Result<void> after_fill();
     void load_received();
+    Result<void> after_read();
     Result<void> after_load();
+    void discard(State state);
     void serve_backup();
     Result<void> after_backup_read();
     void answer_backup(wire::Response response);
 
     const wire::ClusterFile& cluster_;
+    const MachineType& type_;
     Host& host_;
     const Network& network_;
     raft_store::WalStore& store_;
@@ -160,7 +164,10 @@ class Snapshotter {
     raft::Message chunk_{};
     std::optional<State> loaded_{};
     Step step_{};
-    std::unique_ptr<Background> background_; // last, since its destructor waits for the job
+    std::atomic<bool> restoring_ = false; // the worker owns loaded_ and result_
+    // Last, since their destructors wait for the job.
+    std::unique_ptr<Background> background_;
+    std::unique_ptr<Worker> worker_;
 };
 
 } // namespace promtact::service

@@ -161,18 +161,19 @@ wire::NodeStatus Replica::status() const {
         .leader = core_.leader(),
         .last_index = core_.log().last(),
         .commit = core_.commit(),
-        .applied = state_.machine.applied(),
+        .applied = state_.machine->applied(),
         .snapshot_index = store().snapshots().newest().index,
         .snapshots_installed = core_.counters().snapshots_installed,
-        .keys = state_.machine.keys(),
-        .sessions = state_.machine.sessions().size(),
-        .digest = to_hex(state_.machine.digest()),
+        .keys = state_.machine->table().keys(),
+        .sessions = state_.machine->table().sessions().size(),
+        .digest = to_hex(state_.machine->digest()),
         .storage = std::string(disk_->backend()),
         .version = options_.version,
         .quota_bytes = quota_.limited_by() == raft::no_node ? 0 : quota_.limit(),
-        .quota_used_bytes = Quota::used(state_.machine),
+        .quota_used_bytes = state_.machine->used_bytes(),
         .quota_member = quota_.limited_by(),
         .warnings = admission_.warnings()};
+    if (options_.machine.make) node.machine = options_.machine.name;
     if (!snapshots_.warning().empty()) node.warnings.emplace_back(snapshots_.warning());
     if (!witness_file_.warning().empty()) node.warnings.push_back(witness_file_.warning());
     for (const auto& [id, peer] : forks_.peers()) {
@@ -223,7 +224,7 @@ std::string Replica::metrics() const {
         !why_state_is_suspect().empty());
     out.add("promtact_quota_bytes", "The smallest quota of any voter.", quota_.limit());
     out.add("promtact_quota_member", "The voter with the smallest quota.", quota_.limited_by());
-    out.add("promtact_quota_used_bytes", "Size of the state.", Quota::used(state_.machine));
+    out.add("promtact_quota_used_bytes", "Size of the state.", state_.machine->used_bytes());
     out.add("promtact_leader_changes_total", "Leaders seen.", counters_.leader_changes);
     out.add("promtact_read_rounds_total", "ReadIndex rounds.", core_.counters().read_rounds);
     out.add("promtact_snapshots_written_total", "Snapshots taken here.", snapshots_.written());

@@ -51,7 +51,8 @@ wire::NodeConfig Admin::configure(std::uint64_t member, NodeId machine, bool joi
 }
 
 void Admin::install_unit(Machine& machine, std::uint64_t member) {
-    machine.unit = service::ServerOptions{.cluster = file_, .id = member};
+    machine.unit =
+        service::ServerOptions{.cluster = file_, .id = member, .machine = world_.machine_type};
     machine.unit->cluster.snapshot_entries = snapshot_entries_[machine.id().value() - 1];
     std::vector<wire::NodeConfig>& nodes = machine.unit->cluster.nodes;
     if (world_.stale_files)

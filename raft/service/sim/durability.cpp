@@ -124,7 +124,7 @@ namespace {
 Result<std::string> restore_and_load(const World& world, const std::string& backup) {
     const NodeId machine(world.machines + 1);
     SimHost host(world, machine);
-    service::ServerOptions options{.id = 1};
+    service::ServerOptions options{.id = 1, .machine = world.machine_type};
     options.cluster.nodes = {
         {.id = 1, .peer = address_of(machine, peer_port), .data_dir = data_directory}};
     PROMTACT_TRY(host.write_file(backup_path, backup));
@@ -135,7 +135,7 @@ Result<std::string> restore_and_load(const World& world, const std::string& back
     PROMTACT_TRY_ASSIGN(const auto opened, service::open_or_rebuild(directory, options));
     PROMTACT_TRY_ASSIGN(
         const service::State state, service::load_state(opened.disk->store().snapshots().read()));
-    return to_hex(state.machine.digest());
+    return to_hex(state.machine->digest());
 }
 
 } // namespace

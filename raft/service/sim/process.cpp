@@ -94,7 +94,7 @@ void Process::step() {
         node_->on_wal_event();
         woken_ = true;
     }
-    if (host_.job_due()) {
+    if (host_.run_worker() || host_.job_due()) {
         node_->on_snapshot_event();
         woken_ = true;
     }

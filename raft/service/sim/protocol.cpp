@@ -12,12 +12,15 @@
 #include <utility>
 
 #include <promtact/base/log.hpp>
+#include <promtact/service_sim/machine_protocol.hpp>
 #include <promtact/service_sim/protocol.hpp>
 #include <promtact/sim/protocol.hpp>
 
+#include "machine/hosted_machine.hpp"
 #include "sim/admin.hpp"
 #include "sim/audit.hpp"
 #include "sim/durability.hpp"
+#include "sim/machine_clients.hpp"
 #include "sim/nemesis.hpp"
 #include "sim/rewind.hpp"
 
@@ -70,6 +73,22 @@ std::deque<Machine> machines_of(const World& world) {
     return machines;
 }
 
+/// What a protocol for an application's state machine is made of.
+struct Subject {
+    service::MachineType type{};
+    ErasedTest test{};
+};
+
+/// The world of an application has no keys, and its clients are not those of Users.
+World world_of(const Scenario& scenario, std::optional<MachineOracle>& oracle) {
+    World world = world_of(scenario);
+    if (!oracle) return world;
+    world.machine_type = oracle->watched_type();
+    world.keys = world.clients = 0;
+    world.reply_lost_every = sim::setting_of(scenario, "replyLostEvery", 32);
+    return world;
+}
+
 class Site;
 using SiteEngine = engine::Engine<Site>;
 
@@ -77,14 +96,18 @@ class Site {
   public:
     using Message = Segment;
 
-    explicit Site(const Scenario& scenario)
-        : scenario_(scenario), world_(world_of(scenario)), machines_(machines_of(world_)),
+    /// Without a subject it runs the key-value store. Lifetime: the subject outlives it.
+    explicit Site(const Scenario& scenario, const Subject* subject = nullptr)
+        : scenario_(scenario), world_{.seed = scenario.seed}, machines_(populate(subject)),
           users_(world_, machines_), admin_(world_, machines_, users_),
           audit_(world_, admin_, users_), rewind_(world_, machines_, admin_, users_) {
         for (Machine& machine : machines_) {
             ids_.push_back(machine.id());
             by_id_.push_back(&machine);
         }
+        if (subject == nullptr) return;
+        clients_.emplace(
+            world_, machines_, *oracle_, subject->test, sim::setting_of(scenario, "clients", 6));
     }
     ~Site() { set_log_sink({}); }
 
@@ -117,19 +140,31 @@ class Site {
     [[nodiscard]] std::string describe(NodeId id) const { return machine(id).describe(); }
 
     [[nodiscard]] const Machine& machine(NodeId id) const { return machines_[id.value() - 1]; }
-    [[nodiscard]] const Users& users() const { return users_; }
-    Users& users() { return users_; }
+    [[nodiscard]] sim::RequestsReport requests() const {
+        return clients_ ? clients_->requests() : users_.requests();
+    }
+    void check_history() { clients_ ? clients_->check_failed_commands() : users_.check_history(); }
+    void count_properties(std::vector<sim::PropertyCount>& counts) const {
+        if (oracle_) oracle_->count_properties(counts);
+    }
     void attach(SiteEngine& run);
     void command(std::uint64_t number) {
+        if (clients_) return clients_->request(number, runs_);
         if (!closing()) users_.command(number, runs_);
     }
     sim::Tried operate(const Operation& operation) { return admin_.operate(operation, runs_); }
     void administer();
 
   private:
+    std::deque<Machine> populate(const Subject* subject) {
+        if (subject != nullptr) oracle_.emplace(world_, subject->type, subject->test);
+        world_ = world_of(scenario_, oracle_);
+        return machines_of(world_);
+    }
     Machine& at(NodeId id) { return *by_id_[id.value() - 1]; }
     [[nodiscard]] bool recovered() const {
-        return users_.last_write() >= world_.calm && admin_.unfinished().empty();
+        const std::uint64_t written = clients_ ? clients_->last_write() : users_.last_write();
+        return written >= world_.calm && admin_.unfinished().empty();
     }
     /// The clients have stopped for the last part of the run.
     [[nodiscard]] bool closing() const { return audit_.begun() || rewind_.begun(); }
@@ -139,11 +174,13 @@ class Site {
 
     Scenario scenario_;
     World world_;
+    std::optional<MachineOracle> oracle_{};
     std::deque<Machine> machines_;
     Users users_;
     Admin admin_;
     Audit audit_;
     Rewind rewind_;
+    std::optional<MachineClients> clients_{};
     bool timely_ = false;
     std::optional<engine::Broken> disagreement_{};
     std::vector<Machine*> by_id_{};
@@ -177,6 +214,7 @@ void Site::attach(SiteEngine& run) {
     world_.runs_clone = [this](NodeId id) { return at(id).condition.clone; };
     world_.note_state = std::bind_front(&Site::note_state, this);
     run.goals().declare(std::string(goal::written));
+    if (oracle_) run.goals().declare(std::string(goal::state_changed));
     for (const std::string_view name :
          {goal::duplicate,     goal::no_effect,     goal::expired,      goal::backup,
           goal::installed,     goal::promoted,      goal::removed,      goal::turned_away,
@@ -278,36 +316,72 @@ std::optional<sim::Objection> objection_to(const Scenario& scenario) {
     return std::nullopt;
 }
 
+/// What the key-value store and an application have in common.
+sim::Parts<Site> common_parts() {
+    sim::Parts<Site> parts;
+    parts.prepare = [](SiteEngine& run, Site& site) { site.attach(run); };
+    parts.propose = [](SiteEngine&, Site& site, std::uint64_t number) { site.command(number); };
+    parts.refuse = objection_to;
+    parts.operate = [](SiteEngine&, Site& site, const Operation& operation, std::uint64_t) {
+        return site.operate(operation);
+    };
+    parts.after_step = [](SiteEngine&, Site& site) { site.administer(); };
+    parts.judge = [](SiteEngine&, Site& site, const sim::HistoryReport&) { site.check_history(); };
+    parts.requests = [](const Site& site) { return site.requests(); };
+    parts.leader_term = [](const Site& site, NodeId id) -> std::optional<std::uint64_t> {
+        const wire::NodeStatus* node = site.machine(id).status();
+        if (node == nullptr || node->leader != node->id) return std::nullopt;
+        return node->term;
+    };
+    return parts;
+}
+
 } // namespace
 
 sim::Protocol protocol() {
-    sim::Parts<Site> parts;
+    sim::Parts<Site> parts = common_parts();
     parts.make = [](const Scenario& scenario) { return std::make_unique<Site>(scenario); };
-    parts.prepare = [](SiteEngine& run, Site& site) { site.attach(run); };
-    parts.propose = [](SiteEngine&, Site& site, std::uint64_t number) { site.command(number); };
     parts.settings = {
         {"voters", 1, 9},           {"founders", 1, 9},   {"clients", 1, 64},
         {"keys", 1, 1000},          {"diskSteps", 0, 10}, {"snapshotEntries", 1, 1'000'000},
         {"founded", 0, 1},          {"nemesis", 0, 100},  {"log", 0, 1},
         {"version1Clients", 0, 64}, {"readers", 0, 1},    {"replyLostEvery", 0, 1'000'000},
         {"varied", 0, 1},           {"audit", 0, 1},      {"rewinds", 0, 16}};
-    parts.refuse = objection_to;
     parts.words = Admin::words();
-    parts.operate = [](SiteEngine&, Site& site, const Operation& operation, std::uint64_t) {
-        return site.operate(operation);
-    };
-    parts.after_step = [](SiteEngine&, Site& site) { site.administer(); };
-    parts.judge = [](SiteEngine&, Site& site, const sim::HistoryReport&) {
-        site.users().check_history();
-    };
-    parts.requests = [](const Site& site) { return site.users().requests(); };
-    parts.leader_term = [](const Site& site, NodeId id) -> std::optional<std::uint64_t> {
-        const wire::NodeStatus* node = site.machine(id).status();
-        if (node == nullptr || node->leader != node->id) return std::nullopt;
-        return node->term;
-    };
     sim::Protocol result = sim::protocol<Site>("service", std::move(parts));
     result.nemesis = add_incidents;
+    return result;
+}
+
+sim::Protocol machine_protocol(service::MachineType type, ErasedTest test) {
+    // Shared by the copies of the protocol and by its runs.
+    const auto subject = std::make_shared<const Subject>(Subject{std::move(type), std::move(test)});
+    sim::Parts<Site> parts = common_parts();
+    parts.make = [subject](const Scenario& scenario) {
+        return std::make_unique<Site>(scenario, subject.get());
+    };
+    parts.refuse = [subject](const Scenario& scenario) -> std::optional<sim::Objection> {
+        if (const Result<void> valid = service::validate(subject->type); !valid)
+            return sim::Objection{"protocol", valid.error().context};
+        if (!subject->type.make || !subject->test.command)
+            return sim::Objection{"protocol", "it needs a state machine and MachineTest::command"};
+        return objection_to(scenario);
+    };
+    parts.count_properties = &Site::count_properties;
+    parts.settings = {{"voters", 1, 9},    {"founders", 1, 9},
+                      {"clients", 1, 64},  {"diskSteps", 0, 10},
+                      {"nemesis", 0, 100}, {"snapshotEntries", 1, 1'000'000},
+                      {"log", 0, 1},       {"replyLostEvery", 0, 1'000'000}};
+    // The other operations discard acknowledged commands, or test only the service's own files.
+    parts.words = {"backup",  "cutAnywhere", "cutSnapshot", "cutStart", "kill", "lag",
+                   "replace", "settime",     "stop",        "transfer", "wipe"};
+    sim::Protocol result = sim::protocol<Site>(subject->type.name, parts);
+    result.nemesis = [words = parts.words](sim::Case& run, std::uint64_t most) {
+        add_incidents(run, most);
+        std::erase_if(run.scenario.operations, [&words](const Operation& operation) {
+            return std::ranges::count(words, operation.word) == 0;
+        });
+    };
     return result;
 }
 

@@ -54,6 +54,34 @@ class SimHost::Jobs final : public service::Background {
     std::uint64_t requests_ = 0;
 };
 
+/// Each job runs after a drawn delay, during which the replica goes on or crashes.
+class SimHost::SlowWorker final : public service::Worker {
+  public:
+    explicit SlowWorker(SimHost& host) : host_(host) {}
+    ~SlowWorker() override { host_.work_.clear(); }
+
+    void post(std::function<void()> job) override {
+        const std::uint64_t most = host_.draws_.one_in(16) ? election_steps : steps_per_tick;
+        const Time after = host_.work_.empty() ? host_.now_ : host_.work_.back().due;
+        host_.work_.push_back(
+            {after + host_.world_.steps(host_.draws_.between(0, most)), std::move(job)});
+    }
+
+  private:
+    SimHost& host_;
+};
+
+std::unique_ptr<service::Worker> SimHost::worker(service::LoopStorage& /*files*/) {
+    return std::make_unique<SlowWorker>(*this);
+}
+
+bool SimHost::run_worker() {
+    if (work_.empty() || now_ < work_.front().due) return false;
+    work_.front().job();
+    work_.pop_front();
+    return true;
+}
+
 SimHost::SimHost(const World& world, NodeId machine)
     : world_(world), draws_(world.seed, Draws::Stream::host, machine.value()),
       drive_(world, machine) {

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
@@ -34,6 +35,8 @@ class SimHost final : public service::Host {
     [[nodiscard]] std::map<std::string, std::string>& files() { return files_; }
     /// Whether a snapshot call can return now.
     [[nodiscard]] bool job_due() const { return now_ >= job_due_; }
+    /// Runs the worker's next job if it is due, and says whether it did.
+    bool run_worker();
     /// Snapshot calls that begin within `steps` return only after that time.
     void stall_jobs(std::uint64_t steps) { stalled_until_ = now_ + world_.steps(steps); }
 
@@ -46,6 +49,7 @@ class SimHost final : public service::Host {
     [[nodiscard]] Time wall_time() const override;
     wire::ClusterId random_id() override;
     std::unique_ptr<service::Background> background(service::LoopStorage& files) override;
+    std::unique_ptr<service::Worker> worker(service::LoopStorage& files) override;
     [[nodiscard]] std::uint64_t default_quota(const std::string& /*directory*/) const override {
         return cramped ? 1 : quota;
     }
@@ -87,6 +91,11 @@ class SimHost final : public service::Host {
 
   private:
     class Jobs;
+    class SlowWorker;
+    struct Work {
+        Time due{};
+        std::function<void()> job{};
+    };
     Result<void> admit(const std::string& path);
 
     const World& world_;
@@ -95,6 +104,7 @@ class SimHost final : public service::Host {
     Time wall_offset_{};
     Time job_due_ = Time::max();
     Time stalled_until_{};
+    std::deque<Work> work_{};
     Drive drive_;
     std::map<std::string, std::string> files_{};
 };

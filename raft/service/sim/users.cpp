@@ -30,14 +30,34 @@ client::Options local_options(const World& world, NodeId machine) {
     return options;
 }
 
+client::Options user_options(const World& world, NodeId machine, std::uint64_t n) {
+    client::Options options = client_options(world, machine);
+    // Some stay with a follower for their reads, some outwait the server, and some give up.
+    options.follow_leader = n % 3 != 1;
+    if (n % 3 == 2) options.attempt_timeout = world.steps(4 * election_steps);
+    if (n % 4 == 3) options.timeout = world.steps(election_steps);
+    return options;
+}
+
+std::string failure_word(const client::Reply& reply) {
+    const bool unknown = reply.outcome == client::Outcome::unknown;
+    return unknown ? "unknown" : std::string(wire::to_string(reply.status));
+}
+
+sim::RequestsReport
+with_failures(sim::RequestsReport report, const std::map<std::string, std::uint64_t>& failures) {
+    report.open = report.asked - report.answered;
+    for (const auto& [word, count] : failures) {
+        report.failed.push_back({word, count});
+        report.open -= count;
+    }
+    return report;
+}
+
 Users::Users(const World& world, std::deque<Machine>& machines) : world_(world) {
     for (std::uint64_t n = 0; n < world.clients + world.version1_clients; ++n) {
         Machine& machine = machines[n % machines.size()];
-        client::Options options = client_options(world, machine.id());
-        // Some stay with a follower for their reads, some outwait the server, and some give up.
-        options.follow_leader = n % 3 != 1;
-        if (n % 3 == 2) options.attempt_timeout = world.steps(4 * election_steps);
-        if (n % 4 == 3) options.timeout = world.steps(election_steps);
+        const client::Options options = user_options(world, machine.id(), n);
         const Caller::Habits habits{.id = n + 1, .version1 = n >= world.clients};
         callers_.emplace_back(machine.id(), &machine.add_caller(options, habits));
     }
@@ -125,8 +145,7 @@ void Users::on_reply(std::uint64_t id, const wire::Request& request, const clien
     if (reply.ok() || mismatch) {
         ++counts_.answered;
     } else {
-        const bool unknown = reply.outcome == client::Outcome::unknown;
-        ++failures_[unknown ? "unknown" : std::string(wire::to_string(reply.status))];
+        ++failures_[failure_word(reply)];
     }
     // A delete also reads the value that it removes. If there was none, it changed nothing.
     if (const std::uint64_t read = open_.at(id).read) {
@@ -237,11 +256,11 @@ std::string Users::on_backup(
     }
     if (compare) world_.note_state(parsed->info.index, parsed->info.digest, 0);
     backup_ = Backup{.file = reply.value};
-    for (const auto& item : parsed->state.machine.items())
+    for (const auto& item : parsed->state.machine->table().items())
         backup_->values.emplace(item.key(), item.value());
     for (const std::uint64_t id : reads) {
         const std::string key = open_.at(id).arguments;
-        const auto stored = parsed->state.machine.get(key);
+        const auto stored = parsed->state.machine->table().get(key);
         const std::string value = stored ? std::string(*stored) : "";
         note_seen(value);
         complete(id, HistoryPhase::ok, value);
@@ -303,13 +322,7 @@ void Users::check_history() {
 }
 
 sim::RequestsReport Users::requests() const {
-    sim::RequestsReport report = counts_;
-    report.open = report.asked - report.answered;
-    for (const auto& [word, count] : failures_) {
-        report.failed.push_back({word, count});
-        report.open -= count;
-    }
-    return report;
+    return with_failures(counts_, failures_);
 }
 
 } // namespace promtact::service_sim

@@ -27,6 +27,15 @@ client::Options client_options(const World& world, NodeId first);
 /// Options of a client that stays with the server of this machine.
 client::Options local_options(const World& world, NodeId machine);
 
+/// Options of the users' client number `n`, which differ in patience and in whom they ask.
+client::Options user_options(const World& world, NodeId machine, std::uint64_t n);
+
+/// How a report names the outcome of a call that did not succeed.
+std::string failure_word(const client::Reply& reply);
+/// Adds the failures by word, and the number of requests that are still in flight.
+sim::RequestsReport
+with_failures(sim::RequestsReport report, const std::map<std::string, std::uint64_t>& failures);
+
 /// A restore or rebuild discards acknowledged writes on purpose, so each begins a new history.
 class Users {
   public:

@@ -16,6 +16,7 @@
 #include <promtact/base/scenario.hpp>
 #include <promtact/base/trace_hash.hpp>
 #include <promtact/engine/connections.hpp>
+#include <promtact/service/state_machine.hpp>
 #include <promtact/wire/client.hpp>
 #include <promtact/wire/frame.hpp>
 #include <promtact/wire/identity.hpp>
@@ -71,11 +72,16 @@ class Draws {
         ballast,
         probe,
         variety,
-        rewind
+        rewind,
+        oracle,
+        generator
     };
 
     Draws(std::uint64_t seed, Stream stream, std::uint64_t index = 0)
-        : stream_(seed, user_purpose(32 + static_cast<std::uint32_t>(stream)), index) {}
+        : stream_(stream_of(seed, stream, index)) {}
+    static ChoiceStream stream_of(std::uint64_t seed, Stream stream, std::uint64_t index) {
+        return ChoiceStream(seed, user_purpose(32 + static_cast<std::uint32_t>(stream)), index);
+    }
     std::uint64_t bits() { return stream_.bits({next_++}); }
     std::uint64_t between(std::uint64_t low, std::uint64_t high) {
         return stream_.between({next_++}, low, high);
@@ -103,6 +109,7 @@ struct World {
     bool close_founding = true;
     bool audit = false;
     std::uint64_t rewinds = 0;
+    service::MachineType machine_type{};
 
     bool varied = false; // the following are drawn, and there are probes and large values
     std::uint32_t sector_bytes = 512;
@@ -144,6 +151,7 @@ struct World {
 
 namespace goal {
 inline constexpr std::string_view written = "a write is acknowledged";
+inline constexpr std::string_view state_changed = "a command changes the state";
 inline constexpr std::string_view duplicate = "a retry gets the stored answer";
 inline constexpr std::string_view no_effect = "a write fails without effect";
 inline constexpr std::string_view timed_out = "a write times out at the leader";

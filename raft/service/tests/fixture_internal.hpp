@@ -62,6 +62,7 @@ struct Service : ::testing::Test {
     wire::ClusterFile file{
         .tick = 10ms, .election_ticks = 30, .request_timeout = 20s, .segment_bytes = 1U << 20};
     IoMode io = IoMode::automatic;
+    MachineType machine{};
     SysCalls calls = real_sys_calls;
     std::function<void()> on_server_thread = [] {};
     std::vector<UniqueFd> reserved;
@@ -117,7 +118,11 @@ struct Service : ::testing::Test {
     /// stop() and exit_of() know the server as `id`.
     void start_as(std::uint64_t id, std::uint64_t member, const wire::ClusterFile& cluster) {
         const ServerOptions options{
-            .cluster = cluster, .id = member, .io = io, .stop = &running[id].stop};
+            .cluster = cluster,
+            .id = member,
+            .io = io,
+            .stop = &running[id].stop,
+            .machine = machine};
         running[id].result = std::async(std::launch::async, [this, options, table = calls] {
             const ScopedSysCalls scope(table);
             on_server_thread();

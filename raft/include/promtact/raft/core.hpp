@@ -81,6 +81,9 @@ class Core {
     /// The member moves to a later term, in which it grants no vote, and has a possible_loss() of
     /// unknown extent. False, and nothing changes, for numbers that no correct member reports.
     bool rolled_back(Term seen, LogPosition reached);
+    /// While paused, Output::apply stays empty, and reads of later entries wait. Elections,
+    /// replication and commits go on, so another thread can copy the application's state.
+    void pause_applying(bool paused) noexcept { applying_paused_ = paused; }
 
     // Output.
 
@@ -309,6 +312,7 @@ class Core {
     SnapshotMeta snapshot_{};
     Index commit_ = 0;
     Index applied_ = 0;
+    bool applying_paused_ = false;
     Role role_ = Role::follower;
     NodeId leader_ = no_node;
     Index verified_ = 0; // the log agrees with that of leader_ up to here

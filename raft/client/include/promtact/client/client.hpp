@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// A blocking client for the key-value service. It finds the leader and retries a write under the
+// A blocking client for the replicated service. It finds the leader and retries a write under the
 // same session and request number, so that the write is applied at most once.
 #pragma once
 
@@ -148,6 +148,13 @@ class Client {
     /// One linearizable page of [from, end); an empty `end` is unbounded. If `more` is set,
     /// continue from the last key followed by a zero byte.
     Reply range(std::string from, std::string end, std::uint32_t limit = 0);
+    /// Has an application's state machine apply these bytes at most once. `value` is its reply.
+    Reply command(std::string command);
+    /// A linearizable query of an application's state machine. `value` is its reply.
+    Reply query(std::string query);
+    /// Succeeds once a quorum has confirmed `leader`, whatever the state machine. `index` then
+    /// includes every acknowledged write.
+    Reply barrier();
     /// Any operation. Sets the id and cluster, and the session fields of a write that has none.
     Reply call(wire::Request request);
 

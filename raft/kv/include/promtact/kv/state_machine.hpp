@@ -10,6 +10,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <span>
 #include <string>
@@ -39,6 +40,13 @@ class StateMachine {
     /// Requires: index > applied(). Errors: format (decode_command()): a newer version is in use;
     /// nothing was done and nothing may be applied any more
     Result<Answer> apply(std::uint64_t index, std::span<const std::byte> command);
+
+    /// Executes a put, remove or compare-and-set in place of this machine. Its answer is kept for
+    /// retries, so it must be `ok` or `mismatch`, and have a value only with `found`.
+    using Executor = std::function<Answer(const Command&)>;
+    /// As apply(), for another state machine that needs only the sessions of this one.
+    Result<Answer>
+    apply_with(std::uint64_t index, std::span<const std::byte> command, const Executor& executor);
 
     /// Notes entries that are not for the state machine (configurations, those without content).
     /// Requires: index >= applied()
@@ -83,9 +91,9 @@ class StateMachine {
     friend class SnapshotLoader;
 
     void advance_time(LogTime time);
-    Answer carry_out(const Command& command, std::uint64_t index);
+    Answer carry_out(const Command& command, std::uint64_t index, const Executor& executor);
     Answer change(const Command& command);
-    Answer guarded(const Command& command, std::uint64_t index);
+    Answer guarded(const Command& command, std::uint64_t index, const Executor& executor);
     void store(std::string_view key, std::string_view value);
     void erase(std::string_view key);
     void account_for_removal(const ValueMap::Item& item);

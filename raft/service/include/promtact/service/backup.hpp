@@ -19,13 +19,17 @@ struct BackupInfo {
     std::uint64_t term = 0;
     std::uint64_t keys = 0;
     std::uint64_t bytes = 0; // of the file
-    std::string digest{};    // as wire::NodeStatus::digest at `index`
-    std::string sha256{};    // of the file without its last 32 bytes
+    /// As wire::NodeStatus::digest at `index`. Empty if the file holds commands that only the
+    /// application can execute, as the backup of a stopped node does.
+    std::string digest{};
+    std::string sha256{}; // of the file without its last 32 bytes
     /// Only from backup_data_directory(): the log's tail was damaged, so writes may be missing.
     bool possible_loss = false;
+    std::string machine{}; // as wire::NodeStatus::machine
 };
 
-/// Checks the checksum and loads the whole state into memory.
+/// Checks the checksum and loads the whole state into memory. None of these functions runs an
+/// application's state machine, so they work with the data of any program.
 /// Errors: format (not a backup, or a newer version); corrupt; those of reading
 Result<BackupInfo> verify_backup(const std::string& file);
 

@@ -20,6 +20,8 @@ namespace promtact::wire {
 
 inline constexpr std::size_t key_bytes_max = 4096; // keys are not empty
 inline constexpr std::size_t value_bytes_max = std::size_t{1} << 20;
+/// Of an application's state machine. Its commands and replies are limited like values.
+inline constexpr std::size_t query_bytes_max = 64 << 10;
 inline constexpr std::uint32_t range_items_max = 10'000;
 /// A range response ends with the item that reaches this size.
 inline constexpr std::size_t range_bytes_max = std::size_t{1} << 20;
@@ -27,7 +29,7 @@ inline constexpr std::size_t range_bytes_max = std::size_t{1} << 20;
 inline constexpr std::uint64_t session_window = 64;
 
 /// Each operation lists its request fields, then its response fields. Any member serves get, range,
-/// status and backup; the others need the leader.
+/// query, barrier, status and backup; the others need the leader.
 enum class Op : std::uint8_t {
     put = 1,             // key, value, session fields -> found
     remove = 2,          // key, session fields -> found, value (the old one)
@@ -47,6 +49,10 @@ enum class Op : std::uint8_t {
     // on one connection, until `more` is false. The values form the backup file. While the server
     // prepares its snapshot it sends empty values with `more` set.
     backup = 14,
+    // An application's state machine serves these in place of the operations on keys.
+    command = 15, // value, session fields -> value
+    query = 16,   // value, stale -> value
+    barrier = 17, // -> leader, index; a linearizable read of nothing
 };
 
 struct Request {
@@ -95,6 +101,8 @@ enum class Status : std::uint8_t {
     refused = 12,         // a safety rule forbids the administrative request
     session_expired = 13, // an EARLIER attempt may have taken effect
     stale_request = 14,   // number is below the session's first_unanswered
+    // The command was applied, but its reply exceeds value_bytes_max and is lost.
+    reply_too_large = 15,
 };
 
 std::string_view to_string(Op op) noexcept;
@@ -142,6 +150,7 @@ struct NodeStatus {
     std::uint64_t quota_used_bytes = 0;
     std::uint64_t quota_member = 0;      // that voter
     std::vector<std::string> warnings{}; // need an operator, even if the node is ready
+    std::string machine{}; // the type of an application's state machine; empty for keys and values
     friend bool operator==(const NodeStatus&, const NodeStatus&) = default;
 };
 

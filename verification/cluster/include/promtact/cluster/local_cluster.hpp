@@ -51,6 +51,9 @@ struct Launch {
     bool detached = false;            // nodes outlive this object and this process
     std::vector<std::string> flags{}; // appended to the `serve` command line
     std::chrono::nanoseconds timeout = std::chrono::seconds(30); // of each wait
+    /// A server with an application's state machine. Empty: the one that remember_program() has
+    /// recorded, or else server_program().
+    std::filesystem::path program{};
 };
 
 /// Locks its directory while it lives. Use it from one thread, which must outlive the nodes unless
@@ -72,6 +75,9 @@ class LocalCluster {
     std::vector<std::uint64_t> running();
     /// The node's latest process, which may have exited; nullptr if it is stopped.
     process::Process* process(std::uint64_t id);
+
+    /// Records Launch::program in the directory, for later calls of open().
+    Result<void> remember_program() const;
 
     /// Starts the node without waiting for it, or resumes it if it is paused.
     Result<void> start(std::uint64_t id);

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
-#include "serve.hpp"
-
 #include <algorithm>
 #include <csignal>
 #include <cstdio>
+#include <filesystem>
+#include <vector>
 
 #include <malloc.h>
 #include <pthread.h>
@@ -19,15 +19,15 @@
 #include <promtact/base/text.hpp>
 #include <promtact/gates/qualification.hpp>
 #include <promtact/harness/flags.hpp>
+#include <promtact/service/main.hpp>
 #include <promtact/service/server.hpp>
 
-namespace promtact::harness {
+namespace promtact::service {
 namespace {
 
-constexpr std::string_view serve_footer = R"(examples:
-  promtactd --config examples/cluster.json --id 3
-  promtactd --id 1 --peer-address 127.0.0.1:9101 --client-address 127.0.0.1:9201 --data-dir node1
+using harness::FlagSet;
 
+constexpr std::string_view serve_footer = R"(
 SIGHUP reloads the certificates and tls.admins.
 
 exit codes:
@@ -35,7 +35,7 @@ exit codes:
   1  bad configuration, or an address or the data directory is in use
   2  bad flag
   3  refused: a wiped or foreign data directory, or an unqualified host
-  7  storage is damaged or failed
+  7  storage is damaged or failed, or the state machine cannot apply an entry
 )";
 
 struct ServeFlags {
@@ -53,7 +53,7 @@ struct ServeFlags {
     bool require_qualified = false;
     std::string results{};
 
-    void declare(FlagSet& flags) {
+    void declare(FlagSet& flags, const std::string& program, const std::string& example_file) {
         flags.text("c,config=FILE", config, "cluster file shared by all nodes");
         flags.number("id", node.id, 1, wire::member_id_max, "the member to run (required)");
         flags.choice(
@@ -86,7 +86,11 @@ struct ServeFlags {
             "snapshot-entries", snapshot_entries, 0, 1'000'000'000,
             "without --config: entries between snapshots; 0: by size");
         flags.flag("insecure", insecure, "without --config: allow plain TCP beyond loopback");
-        flags.footer(serve_footer);
+        flags.footer(
+            "examples:\n  " + program + " --config " + example_file + " --id 3\n  " + program +
+            " --id 1 --peer-address 127.0.0.1:9101 --client-address 127.0.0.1:9201"
+            " --data-dir node1\n" +
+            std::string(serve_footer));
     }
 
     static Error wrong(std::string why) { return {Errc::invalid_argument, 0, std::move(why)}; }
@@ -212,9 +216,9 @@ void prepare_server_process() {
     ::mallopt(M_MMAP_THRESHOLD, 8 << 20);
 }
 
-int fail_serve(const Error& error, int code, LogQueue* log = nullptr) {
+int fail_serve(const std::string& program, const Error& error, int code, LogQueue* log = nullptr) {
     const std::string text = error.sys_errno != 0 ? describe(error) : error.context;
-    const std::string line = "promtactd: " + text + "\n";
+    const std::string line = program + ": " + text + "\n";
     if (log != nullptr) log->write(line);
     if (log == nullptr) std::fputs(line.c_str(), stderr);
     return code;
@@ -222,39 +226,53 @@ int fail_serve(const Error& error, int code, LogQueue* log = nullptr) {
 
 } // namespace
 
-int run_serve(std::span<const std::string> arguments) {
+int run_server(
+    const std::string& command, std::span<const std::string> flags, const MachineType& machine) {
+    const bool built_in = machine.name == key_value_type;
+    const std::string program = built_in ? "promtactd" : command;
     ServeFlags given;
-    FlagSet flags("promtact serve", "run one member of the replicated key-value service");
-    given.declare(flags);
-    if (const auto exit = flags.parse(arguments)) return *exit;
-    const auto cluster = given.cluster(flags);
-    if (!cluster) return fail_serve(cluster.error(), 1);
+    FlagSet set(command, "run one member of the replicated " + machine.name + " service");
+    given.declare(set, program, built_in ? "examples/cluster.json" : "cluster.json");
+    if (const auto exit = set.parse(flags)) return *exit;
+    const auto cluster = given.cluster(set);
+    if (!cluster) return fail_serve(program, cluster.error(), 1);
     static_cast<void>(std::signal(SIGHUP, SIG_IGN)); // until the server handles it
     prepare_server_process();
     auto log = LogQueue::open(STDERR_FILENO);
-    if (!log) return fail_serve(log.error(), 1);
+    if (!log) return fail_serve(program, log.error(), 1);
     if (given.log_level == "warn") set_log_level(LogLevel::warn);
     if (given.require_qualified) {
         const auto qualified =
             require_qualified_disk(cluster->find(given.node.id)->data_dir, given.results);
-        if (!qualified) return fail_serve(qualified.error(), 3, &*log);
+        if (!qualified) return fail_serve(program, qualified.error(), 3, &*log);
     }
-    service::ServerOptions options{
+    ServerOptions options{
         .cluster = *cluster,
         .id = given.node.id,
         .version = std::string(build_info().version),
-        .handle_signals = true};
-    if (given.io == "uring") options.io = service::IoMode::uring;
-    if (given.io == "pwrite") options.io = service::IoMode::pwrite;
-    const Result<void> served = service::serve(options);
+        .handle_signals = true,
+        .machine = machine};
+    if (given.io == "uring") options.io = IoMode::uring;
+    if (given.io == "pwrite") options.io = IoMode::pwrite;
+    const Result<void> served = serve(options);
     if (served) return 0;
     const Errc code = served.error().code;
     for (const Errc storage :
          {Errc::io, Errc::corrupt, Errc::format, Errc::no_space, Errc::short_write,
           Errc::poisoned}) {
-        if (code == storage) return fail_serve(served.error(), 7, &*log);
+        if (code == storage) return fail_serve(program, served.error(), 7, &*log);
     }
-    return fail_serve(served.error(), code == Errc::refused ? 3 : 1, &*log);
+    return fail_serve(program, served.error(), code == Errc::refused ? 3 : 1, &*log);
 }
 
-} // namespace promtact::harness
+int server_main(int argc, char** argv, const MachineType& machine) {
+    const std::vector<std::string> words(argv, argv + argc);
+    if (words.empty()) return run_server(machine.name, words, machine);
+    static_cast<void>(std::signal(SIGXFSZ, SIG_IGN)); // a limit on file sizes is like a full disk
+    const bool serve_first = words.size() > 1 && words[1] == "serve";
+    return run_server(
+        std::filesystem::path(words[0]).filename(), std::span(words).subspan(serve_first ? 2 : 1),
+        machine);
+}
+
+} // namespace promtact::service

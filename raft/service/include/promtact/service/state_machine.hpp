@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// What an application supplies to have its state replicated. Guide: docs/service/own-machine.md.
+#pragma once
+
+#include <concepts>
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+
+namespace promtact::service {
+
+/// Any class with these four member functions will do; see machine_type(). All strings are bytes.
+/// The server makes several instances and uses them on different threads, but never one instance
+/// on two threads at once. Instances must therefore share no mutable state.
+class StateMachine {
+  public:
+    virtual ~StateMachine() = default;
+
+    /// Executes a committed command and returns its reply. Both are limited to 1 MiB. The reply and
+    /// the new state must depend only on the command and the old state. Answer a bad command with
+    /// a reply: an exception stops the member, and loses nothing.
+    virtual std::string apply(std::string_view command) = 0;
+    /// Answers a query of up to 64 KiB with up to 1 MiB. An exception fails only that query.
+    [[nodiscard]] virtual std::string query(std::string_view query) const = 0;
+    /// The whole state.
+    [[nodiscard]] virtual std::string snapshot() const = 0;
+    /// Called on a new instance, with the result of snapshot(). An exception stops the member.
+    virtual void restore(std::string_view snapshot) = 0;
+    /// An independent copy, or nullptr. Requests wait while the server makes the copy, and go on
+    /// while it serialises it. Without a copy, they wait for the whole of snapshot().
+    [[nodiscard]] virtual std::unique_ptr<StateMachine> copy() const { return nullptr; }
+};
+
+/// The type of the built-in machine, which `promtactd` serves.
+inline constexpr std::string_view key_value_type = "key-value";
+
+/// Which state machine a server runs. The default is the built-in key-value store.
+struct MachineType {
+    /// 1 to 64 letters, digits, '-', '_' and '.'. Data directories, backups and peers carry it,
+    /// and those with another name are refused.
+    std::string name{key_value_type};
+    /// Returns an instance in the initial state. It may be called on any thread.
+    std::function<std::unique_ptr<StateMachine>()> make{};
+};
+
+/// A class with the four functions of StateMachine. It need not derive from that.
+template <class M>
+concept Replicable = requires(M& machine, const M& viewed, std::string_view bytes) {
+    { machine.apply(bytes) } -> std::convertible_to<std::string>;
+    { viewed.query(bytes) } -> std::convertible_to<std::string>;
+    { viewed.snapshot() } -> std::convertible_to<std::string>;
+    machine.restore(bytes);
+};
+
+namespace detail {
+
+template <class M>
+class Adapter final : public StateMachine {
+  public:
+    template <class... Arguments>
+    explicit Adapter(std::in_place_t /*tag*/, const Arguments&... arguments)
+        : machine_(arguments...) {}
+
+    std::string apply(std::string_view command) override { return machine_.apply(command); }
+    [[nodiscard]] std::string query(std::string_view query) const override {
+        return machine_.query(query);
+    }
+    [[nodiscard]] std::string snapshot() const override { return machine_.snapshot(); }
+    void restore(std::string_view snapshot) override { machine_.restore(snapshot); }
+    [[nodiscard]] std::unique_ptr<StateMachine> copy() const override {
+        if constexpr (std::copy_constructible<M>) {
+            return std::make_unique<Adapter>(std::in_place, machine_);
+        } else {
+            return nullptr;
+        }
+    }
+    [[nodiscard]] const M& machine() const noexcept { return machine_; }
+
+  private:
+    M machine_;
+};
+
+} // namespace detail
+
+/// The type whose instances are M(arguments...). If M has a copy constructor, snapshots use it.
+template <Replicable M, class... Arguments>
+MachineType machine_type(std::string name, Arguments... arguments) {
+    return {std::move(name), [arguments...] {
+                return std::make_unique<detail::Adapter<M>>(std::in_place, arguments...);
+            }};
+}
+
+} // namespace promtact::service

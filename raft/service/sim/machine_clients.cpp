@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include "sim/machine_clients.hpp"
+
+#include <algorithm>
+
+#include "sim/users.hpp"
+
+namespace promtact::service_sim {
+
+MachineClients::MachineClients(
+    const World& world, std::deque<Machine>& machines, MachineOracle& oracle,
+    const ErasedTest& test, std::uint64_t count)
+    : world_(world), oracle_(oracle), test_(test) {
+    for (std::uint64_t n = 0; n < count; ++n) {
+        Machine& machine = machines[n % machines.size()];
+        callers_.emplace_back(
+            machine.id(), &machine.add_caller(user_options(world, machine.id(), n), {.id = n + 1}));
+    }
+}
+
+void MachineClients::request(std::uint64_t number, const std::function<bool(NodeId)>& runs) {
+    Draws draws(world_.seed, Draws::Stream::command, number);
+    const auto& client = callers_[draws.between(0, callers_.size() - 1)];
+    if (!runs(client.first) || !client.second->idle()) return;
+    Random random(Draws::stream_of(world_.seed, Draws::Stream::generator, number));
+    ++counts_.asked;
+    if (!test_.query || !draws.one_in(4)) {
+        return client.second->call(
+            {.op = wire::Op::command, .value = with_number(number, test_.command(random))},
+            [this, number, began = world_.now()](const client::Reply& reply) {
+                on_command(number, began, reply);
+            });
+    }
+    const std::string query = test_.query(random);
+    oracle_.compare_answers(query);
+    const auto on_answer = [this, least = seen_](const client::Reply& reply) {
+        count(reply);
+        if (!reply.ok()) return;
+        const std::uint64_t applied = split_number(reply.value).number;
+        seen_ = std::max<std::size_t>(seen_, applied);
+        if (applied >= least) return;
+        world_.violate(
+            "a query sees every earlier command",
+            "it was answered after " + std::to_string(applied) +
+                " commands, although a client had seen " + std::to_string(least));
+    };
+    client.second->call({.op = wire::Op::query, .value = query}, on_answer);
+}
+
+void MachineClients::on_command(
+    std::uint64_t number, std::uint64_t began, const client::Reply& reply) {
+    count(reply);
+    if (reply.outcome == client::Outcome::failure) failed_.push_back(number);
+    if (!reply.ok()) return;
+    const auto place = oracle_.place_of(number);
+    if (!place || oracle_.history()[*place].reply != reply.value) {
+        return world_.violate(
+            "a client gets the reply of its command", "command " + std::to_string(number));
+    }
+    seen_ = std::max(seen_, *place + 1);
+    last_write_ = std::max(last_write_, began);
+    world_.reach(goal::written);
+}
+
+void MachineClients::check_failed_commands() const {
+    for (const std::uint64_t number : failed_) {
+        if (!oracle_.place_of(number)) continue;
+        world_.violate(
+            "a write that failed has no effect",
+            "command " + std::to_string(number) + " was reported as failed, and was applied");
+    }
+}
+
+void MachineClients::count(const client::Reply& reply) {
+    if (reply.ok()) {
+        ++counts_.answered;
+    } else {
+        ++failures_[failure_word(reply)];
+    }
+}
+
+sim::RequestsReport MachineClients::requests() const {
+    return with_failures(counts_, failures_);
+}
+
+} // namespace promtact::service_sim

@@ -1,0 +1,284 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include "sim/machine_oracle.hpp"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include <promtact/base/bytes.hpp>
+#include <promtact/base/text.hpp>
+#include <promtact/sim/shifted_clocks.hpp>
+
+#include "machine/exceptions.hpp"
+
+namespace promtact::service_sim {
+namespace {
+
+constexpr std::string_view replicas_agree = "replicas that apply the same commands agree";
+constexpr std::string_view snapshot_restores = "a snapshot restores the same state";
+constexpr std::string_view copy_is_independent = "a copy does not change with its original";
+constexpr std::string_view nothing_throws = "the state machine does not throw";
+constexpr std::string_view applied_once = "each command is applied once, in one order";
+
+constexpr std::string_view determinism_hint =
+    "; apply() must not use a clock, random numbers, addresses or state outside the machine";
+
+/// Text in quotes, and anything else in hexadecimal.
+std::string shown_bytes(std::string_view bytes) {
+    constexpr std::size_t shown_max = 60;
+    const std::string_view start = bytes.substr(0, shown_max);
+    const std::string more = bytes.size() > shown_max ? "..." : "";
+    if (std::ranges::all_of(start, [](char c) { return c >= ' ' && c <= '~'; }))
+        return "\"" + std::string(start) + more + "\"";
+    return "0x" + strings::hex(bytes_of(start)) + more;
+}
+
+/// A copied or restored hash table may list its elements in another order.
+bool same_but_for_order(std::string_view one, std::string_view other) {
+    if (one == other) return true;
+    std::array<std::int64_t, 256> surplus{};
+    for (const char c : one)
+        ++surplus[static_cast<unsigned char>(c)];
+    for (const char c : other)
+        --surplus[static_cast<unsigned char>(c)];
+    return std::ranges::all_of(surplus, [](std::int64_t count) { return count == 0; });
+}
+
+/// An exception counts as an answer, since it fails only its query.
+std::string answer_of(const service::StateMachine& machine, std::string_view query) {
+    std::string answer;
+    return service::exception_from([&] { answer = machine.query(query); }).value_or(answer);
+}
+
+} // namespace
+
+std::string with_number(std::uint64_t number, std::string_view bytes) {
+    std::array<std::byte, sizeof number> front{};
+    store_le<std::uint64_t>(front, 0, number);
+    return std::string(text_of(front)).append(bytes);
+}
+
+Numbered split_number(std::string_view bytes) {
+    PROMTACT_ASSERT(bytes.size() >= sizeof(std::uint64_t));
+    return {load_le<std::uint64_t>(bytes_of(bytes), 0), bytes.substr(sizeof(std::uint64_t))};
+}
+
+/// The instance of a simulated server. After a violation it answers nothing, so that a reply which
+/// depends on the host cannot change the rest of the trace.
+class MachineOracle::Watched final : public service::StateMachine {
+  public:
+    Watched(MachineOracle& oracle, Instance inner, std::size_t applied)
+        : oracle_(oracle), inner_(std::move(inner)), applied_(applied) {}
+
+    std::string apply(std::string_view bytes) override {
+        const Numbered command = split_number(bytes);
+        const std::size_t place = applied_++;
+        if (place == oracle_.history_.size()) oracle_.extend(command.number, command.bytes);
+        if (oracle_.failed_) return {};
+        const Applied& first = oracle_.history_[place];
+        if (first.number != command.number) {
+            oracle_.fail(
+                applied_once, "a replica applies " + shown_bytes(command.bytes) + " in place of " +
+                                  shown_bytes(first.command));
+        }
+        std::string reply;
+        oracle_.guarded("apply()", [&] { reply = inner_->apply(command.bytes); });
+        if (reply != first.reply) {
+            oracle_.fail(
+                restored_ ? snapshot_restores : replicas_agree,
+                std::string(restored_ ? "a replica that restored a snapshot" : "a replica") +
+                    " answers " + shown_bytes(command.bytes) + " with " + shown_bytes(reply) +
+                    ", and another with " + shown_bytes(first.reply));
+        }
+        return oracle_.failed_ ? std::string() : reply;
+    }
+    [[nodiscard]] std::string query(std::string_view query) const override {
+        static_cast<void>(answer_of(*inner_, query)); // it may name the time, so it is not sent
+        return with_number(applied_, "");
+    }
+    [[nodiscard]] std::string snapshot() const override {
+        std::string image;
+        if (!oracle_.failed_) oracle_.guarded("snapshot()", [&] { image = inner_->snapshot(); });
+        return with_number(applied_, image);
+    }
+    void restore(std::string_view bytes) override {
+        const Numbered image = split_number(bytes);
+        applied_ = image.number;
+        restored_ = true;
+        oracle_.guarded("restore()", [&] { inner_->restore(image.bytes); });
+    }
+    [[nodiscard]] std::unique_ptr<StateMachine> copy() const override {
+        Instance copied = inner_->copy();
+        return copied ? std::make_unique<Watched>(oracle_, std::move(copied), applied_) : nullptr;
+    }
+
+  private:
+    MachineOracle& oracle_;
+    Instance inner_;
+    std::size_t applied_;
+    bool restored_ = false;
+};
+
+MachineOracle::MachineOracle(
+    const World& world, const service::MachineType& type, const ErasedTest& test)
+    : world_(world), type_(type), test_(test), draws_(world.seed, Draws::Stream::oracle) {}
+
+service::MachineType MachineOracle::watched_type() {
+    const auto make = [this]() -> Instance {
+        if (!reference_) begin();
+        Instance inner = type_.make();
+        return inner ? std::make_unique<Watched>(*this, std::move(inner), 0) : nullptr;
+    };
+    return {type_.name, make};
+}
+
+bool MachineOracle::guarded(std::string_view call, const std::function<void()>& function) {
+    const auto text = service::exception_from(function);
+    if (text) fail(nothing_throws, std::string(call) + " threw " + shown_bytes(*text));
+    return !failed_;
+}
+
+void MachineOracle::fail(std::string_view property, const std::string& text) {
+    if (std::exchange(failed_, true)) return;
+    constexpr std::size_t listed_max = 8;
+    const std::size_t first = history_.size() - std::min(history_.size(), listed_max);
+    std::vector<std::string> commands;
+    if (first > 0) commands.push_back(std::to_string(first) + " earlier commands");
+    for (std::size_t place = first; place < history_.size(); ++place)
+        commands.push_back(shown_bytes(history_[place].command));
+    world_.violate(
+        property,
+        (commands.empty() ? "in the initial state" : "after " + strings::joined(commands)) + ": " +
+            text);
+}
+
+void MachineOracle::begin() {
+    guarded("the constructor", [this] {
+        reference_ = type_.make();
+        restored_ = type_.make();
+        sim::with_shifted_clocks(0, [this] { twin_ = type_.make(); });
+    });
+    if (!reference_ || !restored_ || !twin_) return fail(nothing_throws, "no instance was made");
+    if (guarded("snapshot()", [this] { image_ = reference_->snapshot(); })) check_invariants();
+}
+
+void MachineOracle::extend(std::uint64_t number, std::string_view command) {
+    if (failed_) return;
+    Applied& last = history_.emplace_back(Applied{number, std::string(command)});
+    if (!places_.emplace(number, history_.size() - 1).second)
+        return fail(applied_once, "the last command was applied before");
+    Instance copy;
+    std::string copied;
+    const std::string before = image_;
+    if (!guarded("the copy constructor", [&] { copy = reference_->copy(); })) return;
+    if (!guarded("apply()", [&] { last.reply = reference_->apply(command); })) return;
+    guarded("snapshot()", [&] {
+        image_ = reference_->snapshot();
+        copied = copy ? copy->snapshot() : before;
+    });
+    if (image_ != before) world_.reach(goal::state_changed);
+    check_twin(last);
+    // With an exact comparison at hand, the copy's snapshot may have any form.
+    if (!failed_ && !same_but_for_order(copied, before) && (!test_.equal || copied == image_)) {
+        fail(
+            copy_is_independent,
+            "a copy from before the last command has another snapshot than the original had then; "
+            "copy every field and what it points to, or delete the copy constructor");
+    }
+    check_snapshot(last);
+    check_invariants();
+}
+
+void MachineOracle::check_twin(const Applied& last) {
+    if (failed_) return;
+    std::string reply;
+    bool same = false;
+    sim::with_shifted_clocks(
+        history_.size(), [&] { guarded("apply()", [&] { reply = twin_->apply(last.command); }); });
+    // The text omits the replies, because a replay would not repeat them.
+    if (reply != last.reply)
+        return fail(
+            replicas_agree, "two replicas reply differently" + std::string(determinism_hint));
+    guarded("the comparison of two states", [&] {
+        same = test_.equal ? test_.equal(*reference_, *twin_) : twin_->snapshot() == image_;
+    });
+    if (!same)
+        fail(replicas_agree, "two replicas have different states" + std::string(determinism_hint));
+}
+
+void MachineOracle::check_snapshot(const Applied& last) {
+    if (failed_) return;
+    std::string reply;
+    guarded("apply() after restore()", [&] { reply = restored_->apply(last.command); });
+    if (reply != last.reply) {
+        return fail(
+            snapshot_restores, "the answer is " + shown_bytes(last.reply) +
+                                   ", but a replica that was restored after command " +
+                                   std::to_string(restored_at_) + " answers " + shown_bytes(reply));
+    }
+    Instance fresh;
+    bool same = false;
+    guarded("restore()", [&] {
+        fresh = type_.make();
+        fresh->restore(image_);
+        same = test_.equal ? test_.equal(*reference_, *fresh)
+                           : same_but_for_order(fresh->snapshot(), image_);
+    });
+    if (!same) {
+        return fail(
+            snapshot_restores,
+            test_.equal ? "a machine that restores this snapshot is not equal to the original"
+                        : "a machine that restores this snapshot then writes another one; define "
+                          "operator== if equal states can have different snapshots");
+    }
+    just_restored_ = std::move(fresh);
+    // A field that a snapshot lacks may show only many commands later.
+    if (!draws_.one_in(std::min<std::size_t>(history_.size(), 16))) return;
+    restored_ = std::move(just_restored_);
+    restored_at_ = history_.size();
+}
+
+void MachineOracle::check_invariants() {
+    for (const auto& invariant : test_.invariants) {
+        if (failed_) return;
+        bool holds = false;
+        guarded("the invariant", [&] { holds = invariant.holds(*reference_); });
+        if (!holds) fail(invariant.name, "the invariant is false");
+    }
+}
+
+/// An answer that also differs for the twin, such as the time, says nothing about the snapshot.
+void MachineOracle::compare_answers(const std::string& query) {
+    if (failed_ || !reference_) return;
+    const std::string answer = answer_of(*reference_, query);
+    std::string twin;
+    sim::with_shifted_clocks(history_.size(), [&] { twin = answer_of(*twin_, query); });
+    if (twin != answer) return;
+    const auto compare = [&](const service::StateMachine& machine, std::size_t restored_at) {
+        const std::string restored = answer_of(machine, query);
+        if (same_but_for_order(answer, restored)) return;
+        fail(
+            snapshot_restores, "the query " + shown_bytes(query) + " gets " + shown_bytes(answer) +
+                                   ", but " + shown_bytes(restored) +
+                                   " from a replica that was restored after command " +
+                                   std::to_string(restored_at));
+    };
+    if (just_restored_) compare(*just_restored_, history_.size());
+    compare(*restored_, restored_at_);
+}
+
+std::optional<std::size_t> MachineOracle::place_of(std::uint64_t number) const {
+    const auto found = places_.find(number);
+    return found == places_.end() ? std::nullopt : std::optional(found->second);
+}
+
+void MachineOracle::count_properties(std::vector<sim::PropertyCount>& counts) const {
+    for (const auto& invariant : test_.invariants)
+        counts.push_back(sim::safety_count(invariant.name, history_.size()));
+    for (const std::string_view name :
+         {replicas_agree, snapshot_restores, nothing_throws, applied_once})
+        counts.push_back(sim::safety_count(std::string(name), history_.size()));
+}
+
+} // namespace promtact::service_sim

@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// Checks an application's state machine. The first replica to apply a command extends one history,
+// which all others must follow. The oracle gives each new command to three instances of its own: a
+// reference, a twin under other clocks, and one that is restored from a snapshot now and then. A
+// bug therefore shows at the command that causes it, without waiting for a fault to expose it.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include <promtact/service_sim/machine_protocol.hpp>
+#include <promtact/sim/coverage.hpp>
+
+#include "sim/world.hpp"
+
+namespace promtact::service_sim {
+
+using ErasedTest = MachineTest<service::StateMachine>;
+
+/// Commands carry their number in front, and snapshots and the replies to queries the number of
+/// commands applied. The application sees none of these.
+std::string with_number(std::uint64_t number, std::string_view bytes);
+struct Numbered {
+    std::uint64_t number = 0;
+    std::string_view bytes{};
+};
+Numbered split_number(std::string_view bytes);
+
+class MachineOracle {
+  public:
+    struct Applied {
+        std::uint64_t number = 0;
+        std::string command{};
+        std::string reply{};
+    };
+
+    /// Lifetime: the arguments outlive it.
+    MachineOracle(const World& world, const service::MachineType& type, const ErasedTest& test);
+
+    /// The type for the simulated servers, whose instances report here.
+    service::MachineType watched_type();
+    /// Asks the oracle's own instances, which must agree.
+    void compare_answers(const std::string& query);
+
+    [[nodiscard]] const std::vector<Applied>& history() const { return history_; }
+    /// Its place in the history.
+    [[nodiscard]] std::optional<std::size_t> place_of(std::uint64_t number) const;
+    void count_properties(std::vector<sim::PropertyCount>& counts) const;
+
+  private:
+    class Watched;
+    using Instance = std::unique_ptr<service::StateMachine>;
+
+    /// Returns false, after reporting it, if the application's `call` throws.
+    bool guarded(std::string_view call, const std::function<void()>& function);
+    void fail(std::string_view property, const std::string& text);
+    void begin();
+    void extend(std::uint64_t number, std::string_view command);
+    void check_twin(const Applied& last);
+    void check_snapshot(const Applied& last);
+    void check_invariants();
+
+    const World& world_;
+    const service::MachineType& type_;
+    const ErasedTest& test_;
+    Draws draws_;
+    Instance reference_{};
+    Instance twin_{};
+    Instance restored_{};
+    Instance just_restored_{}; // from the present state, unless restored_ is
+    std::size_t restored_at_ = 0;
+    std::string image_{}; // of reference_
+    std::vector<Applied> history_{};
+    std::map<std::uint64_t, std::size_t> places_{};
+    bool failed_ = false;
+};
+
+} // namespace promtact::service_sim
