@@ -13,7 +13,7 @@ promtact_library(durability UNIT verification/powercut/command
           machine/file_uses.cpp machine/file_watch.cpp machine/image.cpp machine/outside.cpp machine/outside_ledger.cpp
           explore/check_digest.cpp explore/forecast.cpp explore/stepped_stores.cpp trial/long_run.cpp
           report/causes_text.cpp report/findings_report.cpp report/report.cpp report/saved_case.cpp
-          trial/first_run.cpp trial/old_or_new.cpp trial/rig.cpp trial/station.cpp trial/subject.cpp trial/trial.cpp
+          trial/first_run.cpp trial/old_or_new.cpp trial/rig.cpp trial/executor.cpp trial/subject.cpp trial/trial.cpp
   DEPENDS promtact::base promtact::powercut promtact::sandbox
   PRIVATE promtact::netns promtact::posix Threads::Threads fmt::fmt)
 # Programs written for 0.2 and 0.3 may reach promtact::chaos through this target.

@@ -61,7 +61,7 @@ class Recheck {
         // The checker might repair what the writer failed on, or need a store that does not exist
         // yet.
         PROMTACT_TRY_ASSIGN(Outcome outcome, test(saved_.writer_came_first && same_checker));
-        if (station_) PROMTACT_TRY(station_->conclude(report, session_.evidence));
+        if (executor_) PROMTACT_TRY(executor_->conclude(report, session_.evidence));
         const std::string disk = rig_ ? "the saved disk" : "the saved state";
         if (!outcome.failed()) return Observation{Seen::accepted, disk + " was accepted"};
         if (!moved_.empty()) {
@@ -102,11 +102,11 @@ class Recheck {
             if ((sandbox::is_rootless() || ::geteuid() != 0) && !plan_.checker.empty())
                 PROMTACT_TRY(refuse_other_users(disk.tree));
             PROMTACT_TRY_ASSIGN(
-                Station station, Station::create(plan_, session_.options, session_.ledger));
-            station.backend().load(directory_);
-            if (!plan_.checker.empty()) moved_ = move_state(disk, station.backend().work());
+                Executor executor, Executor::create(plan_, session_.options, session_.ledger));
+            executor.backend().load(directory_);
+            if (!plan_.checker.empty()) moved_ = move_state(disk, executor.backend().work());
             trial_ = std::make_unique<ModelTrial>(
-                station_.emplace(std::move(station)), disk, saved_.outside);
+                executor_.emplace(std::move(executor)), disk, saved_.outside);
             return {};
         }
         rig_.reset();
@@ -140,7 +140,7 @@ class Recheck {
     const Plan& plan_ = session_.plan;
     const std::filesystem::path& directory_;
     const SavedCase& saved_;
-    std::optional<Station> station_{};
+    std::optional<Executor> executor_{};
     std::optional<Rig> rig_{};
     std::string moved_{};
     std::unique_ptr<Trial> trial_{};

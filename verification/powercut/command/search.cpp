@@ -39,8 +39,8 @@ class Search {
         } else {
             report_.causes.clear();
         }
-        for (const Station& station : stations_) {
-            const Result<void> fair = station.conclude(report_, session_.evidence);
+        for (const Executor& executor : executors_) {
+            const Result<void> fair = executor.conclude(report_, session_.evidence);
             if (fair) continue;
             Error error = fair.error();
             if (const Observation* seen = ending.observation()) {
@@ -60,22 +60,23 @@ class Search {
         options_.progress(0, "recording");
         const std::uint64_t jobs =
             plan_.jobs > 0 ? plan_.jobs : std::min<std::uint64_t>(default_jobs(), 256);
-        while (stations_.empty() ||
-               (stations_.size() < jobs && stations_[0].backend().abilities().parallel)) {
-            PROMTACT_TRY_ASSIGN(Station station, Station::create(plan_, options_, subject_.ledger));
-            stations_.push_back(std::move(station));
+        while (executors_.empty() ||
+               (executors_.size() < jobs && executors_[0].backend().abilities().parallel)) {
+            PROMTACT_TRY_ASSIGN(
+                Executor executor, Executor::create(plan_, options_, subject_.ledger));
+            executors_.push_back(std::move(executor));
         }
-        explainer_.emplace(session_, subject_, stations_[0], accepted_);
-        PROMTACT_TRY(run_setup(stations_[0], subject_, report_));
+        explainer_.emplace(session_, subject_, executors_[0], accepted_);
+        PROMTACT_TRY(run_setup(executors_[0], subject_, report_));
         if (is_thorough()) {
-            Step recorded = record_preview(stations_[0], subject_, preview_, report_);
+            Step recorded = record_preview(executors_[0], subject_, preview_, report_);
             first_ = &preview_;
             if (!preview_.stopped || recorded.host_error() != nullptr) return recorded;
             // A few lines cannot tell a broken checker or a stray line from a bug.
             if (recorded && preview_.sound) PROMTACT_TRY(check_preview());
             options_.progress(0, "recording");
         }
-        PROMTACT_TRY(record_first_run(stations_[0], subject_, whole_, report_));
+        PROMTACT_TRY(record_first_run(executors_[0], subject_, whole_, report_));
         first_ = &whole_;
         return {};
     }
@@ -101,25 +102,28 @@ class Search {
                    depth < Depth::repeat && lane.phase == Phase::run && lane.checks_states() &&
                    is_wanted(plan_, lane.hazard());
         };
-        PROMTACT_TRY_ASSIGN(const auto lead, explorer_->run(stations_, allows));
-        return lead ? follow(*lead) : Step{};
+        PROMTACT_TRY_ASSIGN(const auto failing, explorer_->run(executors_, allows));
+        return failing ? follow(*failing) : Step{};
     }
 
-    Step follow(const Lead& lead) {
+    Step follow(const FailingState& failing) {
         options_.progress(explorer_->spent.states, "crash states; shrinking");
-        PROMTACT_TRY_ASSIGN(const bool repeated, fails_alone(lead));
-        if (repeated) return explainer_->explain(lead);
-        if (lead.restarted == nullptr) return use_one_job(lead.outcome);
+        PROMTACT_TRY_ASSIGN(const bool repeated, fails_alone(failing));
+        if (repeated) return explainer_->explain(failing);
+        if (failing.restarted == nullptr) return use_one_job(failing.outcome);
         // A writer need not do the same twice, but its recording still has the rejected files.
-        PROMTACT_ASSERT(lead.restarted->parent == lead.scenario);
+        PROMTACT_ASSERT(failing.restarted->parent == failing.scenario);
         return follow(
-            {lead.restarted, {lead.restarted->model.size()}, Check::checker, lead.outcome});
+            {failing.restarted,
+             {failing.restarted->model.size()},
+             Check::checker,
+             failing.outcome});
     }
 
     Step add_long_run(const Budget& budget) {
         if (wants_long_run()) {
             PROMTACT_TRY_ASSIGN(
-                auto run, record_long_run(stations_[0], subject_, *first_, report_));
+                auto run, record_long_run(executors_[0], subject_, *first_, report_));
             // A third of the time has passed, so that says how many states a duration is worth.
             if (run) {
                 explorer_->add_long_run(
@@ -171,18 +175,18 @@ class Search {
     Step explore() {
         start_explorer();
         const Stage first_wanted = is_wanted(plan_, Hazard::kill) ? Stage::states : Stage::errors;
-        const std::size_t jobs = stations_.size();
+        const std::size_t jobs = executors_.size();
         for (const Stage stage : {Stage::states, Stage::errors, Stage::last_states}) {
             long_run_waits_ =
                 stage == first_wanted && is_thorough() && needs_long_run(plan_, *first_);
             PROMTACT_TRY(spend(stage));
-            if (stations_.size() < jobs) return explore();
+            if (executors_.size() < jobs) return explore();
             if (subject_.focus) break;
             if (!needs_real_failure(plan_) || stage != Stage::states) continue;
             if (session_.failed() || !any_loss_counts(plan_, report_)) continue;
             PROMTACT_TRY(cut_after_rare_operations(
                 session_, subject_, *first_->scenario,
-                [&](const Lead& lead) { return explainer_->explain(lead); }));
+                [&](const FailingState& failing) { return explainer_->explain(failing); }));
         }
         return {};
     }
@@ -194,25 +198,25 @@ class Search {
         PROMTACT_ASSERT(spent.stage <= stage);
         spent.stage = stage;
         busy_ += std::exchange(spent.time, {});
-        const std::size_t jobs = stations_.size();
+        const std::size_t jobs = executors_.size();
         if (stage == Stage::states)
-            PROMTACT_TRY(explorer_->add_stepped_runs(stations_[0], report_));
+            PROMTACT_TRY(explorer_->add_stepped_runs(executors_[0], report_));
         if (stage == Stage::errors)
-            PROMTACT_TRY(explorer_->add_access_faults(stations_[0], report_));
+            PROMTACT_TRY(explorer_->add_access_faults(executors_[0], report_));
         const auto allows = [&](Lane lane, Depth depth) {
             show_progress(budget, spent);
             return !options_.interrupted() && !is_long_run_due(budget, spent) &&
                    budget.allows(spent, lane, depth);
         };
-        for (std::uint64_t leads = 0;
-             !subject_.focus || (!session_.failed() && leads < guesses_max); ++leads) {
+        for (std::uint64_t attempts = 0;
+             !subject_.focus || (!session_.failed() && attempts < guesses_max); ++attempts) {
             note_causes(spent);
             if (stage == Stage::errors)
-                PROMTACT_TRY(explorer_->add_later_access_faults(stations_[0]));
-            PROMTACT_TRY_ASSIGN(const auto lead, explorer_->run(stations_, allows));
-            if (!lead && (!long_run_waits_ || options_.interrupted())) break;
-            PROMTACT_TRY(lead ? follow(*lead) : add_long_run(budget));
-            if (stations_.size() < jobs) return {};
+                PROMTACT_TRY(explorer_->add_later_access_faults(executors_[0]));
+            PROMTACT_TRY_ASSIGN(const auto failing, explorer_->run(executors_, allows));
+            if (!failing && (!long_run_waits_ || options_.interrupted())) break;
+            PROMTACT_TRY(failing ? follow(*failing) : add_long_run(budget));
+            if (executors_.size() < jobs) return {};
         }
         if (budget.ran_out(spent)) {
             session_.note(
@@ -233,16 +237,16 @@ class Search {
     }
 
     // Commands that share a file outside {data} disturb each other.
-    Result<bool> fails_alone(const Lead& lead) {
+    Result<bool> fails_alone(const FailingState& failing) {
         for (int tries = 0; tries < 3; ++tries) {
-            PROMTACT_TRY_ASSIGN(const Outcome again, subject_.test(stations_[0], lead));
+            PROMTACT_TRY_ASSIGN(const Outcome again, subject_.test(executors_[0], failing));
             if (again.failed()) return true;
         }
         return false;
     }
 
     Step use_one_job(const Outcome& outcome) {
-        if (stations_.size() == 1) {
+        if (executors_.size() == 1) {
             return Observation{
                 Seen::broken,
                 outcome.symptom + " on a crash state, and then succeeded on it 3 times. It must "
@@ -252,8 +256,8 @@ class Search {
         report_.warnings.push_back(
             outcome.symptom + " beside another job but not alone, so the search began again with "
                               "one. Let the commands share no file, or use --jobs 1");
-        while (stations_.size() > 1)
-            stations_.pop_back();
+        while (executors_.size() > 1)
+            executors_.pop_back();
         return {};
     }
 
@@ -312,7 +316,7 @@ class Search {
         for (int runs = subject_.runs_once() ? 4 : 2; runs > 0; --runs) {
             PROMTACT_TRY_ASSIGN(
                 const auto again,
-                record_fault(stations_[0], subject_, *first_, {&*first_->scenario}));
+                record_fault(executors_[0], subject_, *first_, {&*first_->scenario}));
             PROMTACT_ASSERT(again.has_value());
             names.add_run(again->scenario.model);
         }
@@ -327,10 +331,10 @@ class Search {
             report_.causes.insert(report_.causes.end(), more.begin(), more.end());
         }
         std::ranges::stable_sort(report_.causes, {}, [this](const Finding& cause) {
-            const Stake stake = explainer_->stake_of(cause);
+            const Impact impact = explainer_->impact_of(cause);
             return std::tuple(
-                !fails_the_run(plan_, cause), cause.confirmed_on.empty(), !stake.read,
-                mildness(cause.harm), UINT64_MAX - stake.bytes);
+                !fails_the_run(plan_, cause), cause.confirmed_on.empty(), !impact.read,
+                mildness(cause.harm), UINT64_MAX - impact.bytes);
         });
         if (subject_.files && session_.failed() && !report_.causes.empty() &&
             report_.causes[0].acknowledged == 0) {
@@ -370,7 +374,7 @@ class Search {
     const RunOptions& options_ = session_.options;
     Report& report_ = session_.report;
     Subject subject_;
-    std::vector<Station> stations_{};
+    std::vector<Executor> executors_{};
     FirstRun preview_{};
     FirstRun whole_{};
     const FirstRun* first_ = nullptr; // the latest of those two

@@ -39,7 +39,7 @@ class Backend {
     /// Null if the commands cannot write to the host's paths.
     [[nodiscard]] virtual Outside* overlay() const = 0;
 
-    /// See Station::boot().
+    /// See Executor::boot().
     virtual Result<void> boot(
         posix::Image start, const sandbox::Layer& outside, posix::RecordOptions options,
         bool quiet_outside) = 0;

@@ -125,7 +125,7 @@ class FuseBackend final : public Backend {
 
 Result<std::unique_ptr<Backend>> fuse_backend(const Plan& plan, OutsideLedger& ledger) {
     PROMTACT_TRY_ASSIGN(netns::Fabric fabric, netns::Fabric::for_one_node());
-    // Every station has the same paths, each in a mount namespace of its own.
+    // Every executor has the same paths, each in a mount namespace of its own.
     return netns::run_inside(fabric.host(1), [&]() -> Result<std::unique_ptr<Backend>> {
         PROMTACT_TRY(forget_closed_sockets());
         const std::filesystem::path disk = data_directory().parent_path();

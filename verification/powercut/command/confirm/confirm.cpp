@@ -210,28 +210,28 @@ Confirmer::cut(const Scenario& scenario, const posix::Crash& crash, const Attemp
     return RealFailure{std::move(rig), std::move(cut), {}, std::move(observed)};
 }
 
-Result<Outcome> Confirmer::test(Rig& rig, const Lead& lead) {
+Result<Outcome> Confirmer::test(Rig& rig, const FailingState& failing) {
     RealTrial trial(rig, subject_.plan, options_);
     if (!subject_.files) {
         return trial.test(
-            lead.check, lead.scenario->run, rig.acknowledged, few_lines(subject_.plan));
+            failing.check, failing.scenario->run, rig.acknowledged, few_lines(subject_.plan));
     }
     PROMTACT_TRY_ASSIGN(const posix::Image disk, trial.files());
     PROMTACT_TRY(rig.volume().healthy());
-    return subject_.check_files(*lead.scenario, disk.tree, rig.acknowledged);
+    return subject_.check_files(*failing.scenario, disk.tree, rig.acknowledged);
 }
 
 Result<std::optional<RealFailure>>
-Confirmer::try_attempt(const Lead& lead, const Attempt& attempt) {
-    PROMTACT_TRY_ASSIGN(RealFailure real, cut(*lead.scenario, lead.crash, attempt));
-    PROMTACT_TRY_ASSIGN(real.outcome, test(real.rig, lead));
+Confirmer::try_attempt(const FailingState& failing, const Attempt& attempt) {
+    PROMTACT_TRY_ASSIGN(RealFailure real, cut(*failing.scenario, failing.crash, attempt));
+    PROMTACT_TRY_ASSIGN(real.outcome, test(real.rig, failing));
     if (real.rig.nearly_full()) return Error{Errc::no_space, 0, "the disk is full; raise --size"};
     if (!real.outcome.failed()) return std::optional<RealFailure>();
     return std::optional(std::move(real));
 }
 
-Result<void> Confirmer::run_control(const Lead& lead, Index point) {
-    const Lead control{lead.scenario, {point}, lead.check};
+Result<void> Confirmer::run_control(const FailingState& failing, Index point) {
+    const FailingState control{failing.scenario, {point}, failing.check};
     PROMTACT_TRY_ASSIGN(const auto broken, try_attempt(control, {}));
     if (broken) return Error{Errc::refused, 0, broken->outcome.symptom + " with nothing lost"};
     return {};
@@ -253,39 +253,40 @@ Result<bool> Confirmer::reaches(const Scenario& scenario, const posix::Crash& cr
 }
 
 Result<std::optional<RealFailure>> Confirmer::confirm(
-    const Lead& lead, const posix::Cause& cause, const std::function<void(RealFailure&)>& other) {
-    const Scenario& scenario = *lead.scenario;
+    const FailingState& failing, const posix::Cause& cause,
+    const std::function<void(RealFailure&)>& other) {
+    const Scenario& scenario = *failing.scenario;
     if (scenario.parent != nullptr) {
         PROMTACT_TRY_ASSIGN(const bool reached, reaches(*scenario.parent, scenario.origin));
         if (!reached) return std::optional<RealFailure>();
     }
-    Result<void> control = run_control(lead, cause.passes_at);
+    Result<void> control = run_control(failing, cause.passes_at);
     // After a fault, the state next to the failure may be harmed too, in a way that not every
     // recovery shows. A crash without losses leaves the very files that failed in the model, so the
     // state before the fault is control enough.
-    if (!control && control.error().code == Errc::refused && lead.crash.losses.empty() &&
+    if (!control && control.error().code == Errc::refused && failing.crash.losses.empty() &&
         scenario.phase >= Phase::after_kill && scenario.first < cause.passes_at) {
-        control = run_control(lead, scenario.first);
+        control = run_control(failing, scenario.first);
     }
     if (!control) return control.error();
     std::optional<RealFailure> shown;
     tries_ = 1;
-    PROMTACT_TRY_ASSIGN(const bool decided, rerun(lead, cause, shown));
+    PROMTACT_TRY_ASSIGN(const bool decided, rerun(failing, cause, shown));
     if (decided) return shown;
     bool other_seen = false;
     tries_ = 0;
     for (const Attempt& attempt :
-         confirmation_plan(subject_.plan, scenario.model, lead.crash, kind_)) {
-        const bool later = attempt.point > lead.crash.point;
+         confirmation_plan(subject_.plan, scenario.model, failing.crash, kind_)) {
+        const bool later = attempt.point > failing.crash.point;
         if (later) {
             if (!scenario.outside.is_sure(attempt.point)) continue;
-            control = run_control(lead, attempt.point);
+            control = run_control(failing, attempt.point);
             if (!control && control.error().code == Errc::refused) continue; // another cause
             if (!control) return control.error();
         }
         ++tries_;
         auto failure =
-            try_attempt({&scenario, {attempt.point, lead.crash.losses}, lead.check}, attempt);
+            try_attempt({&scenario, {attempt.point, failing.crash.losses}, failing.check}, attempt);
         if (!failure && failure.error().code == answered_otherwise) continue;
         if (!failure || (*failure && posix::shows(scenario.model, (*failure)->observed, cause)))
             return failure;
@@ -294,11 +295,11 @@ Result<std::optional<RealFailure>> Confirmer::confirm(
     return std::optional<RealFailure>();
 }
 
-bool Confirmer::can_try(const Lead& lead) const {
+bool Confirmer::can_try(const FailingState& failing) const {
     // Without a journal, the file system's own damage could pass for a confirmation.
     if (kind_ == powercut::FileSystem::ext4_nojournal) return false;
-    const posix::Model& model = lead.scenario->model;
-    if (model.first_error() >= lead.crash.point) return true;
+    const posix::Model& model = failing.scenario->model;
+    if (model.first_error() >= failing.crash.point) return true;
     // Only ext4 keeps the pages of a failed sync readable, as the program saw them.
     const posix::Op& error = model.op(model.first_error());
     if (error.attempt == posix::Call::close) return false; // no local file system fails it
@@ -306,15 +307,16 @@ bool Confirmer::can_try(const Lead& lead) const {
     return error.error != EIO || error.attempt == posix::Call::read;
 }
 
-Result<std::optional<RealFailure>> Confirmer::cut_once(const Lead& lead, std::uint64_t number) {
+Result<std::optional<RealFailure>>
+Confirmer::cut_once(const FailingState& failing, std::uint64_t number) {
     const std::vector<Attempt> ways = write_backs(subject_.plan, 1);
     const Attempt& attempt = ways[number % ways.size()];
     {
-        auto failure = try_attempt(lead, attempt);
+        auto failure = try_attempt(failing, attempt);
         if (!failure || !*failure) return failure;
     }
-    PROMTACT_TRY(run_control(lead, lead.crash.point));
-    return try_attempt(lead, attempt);
+    PROMTACT_TRY(run_control(failing, failing.crash.point));
+    return try_attempt(failing, attempt);
 }
 
 } // namespace promtact::durability

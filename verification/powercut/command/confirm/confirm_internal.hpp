@@ -31,30 +31,32 @@ class Confirmer {
         : subject_(subject), options_(options), kind_(kind) {}
 
     /// False if this file system cannot be made to return the error that led to the failure.
-    [[nodiscard]] bool can_try(const Lead& lead) const;
+    [[nodiscard]] bool can_try(const FailingState& failing) const;
     /// Tries to bring the crash about with what the kernel and the disk may do at any time: write
     /// back some pages, commit the journal, tear unflushed writes. Returns a failure that
     /// shows the cause. The first failure that shows something else goes to `other`, which must not
     /// keep its rig. Errors: refused if the program fails with nothing lost.
     Result<std::optional<RealFailure>> confirm(
-        const Lead& lead, const posix::Cause& cause,
+        const FailingState& failing, const posix::Cause& cause,
         const std::function<void(RealFailure&)>& other);
     /// The replays of confirm() that missed the cause, or the earlier crash that it needs.
     [[nodiscard]] std::uint64_t tries() const { return tries_; }
     /// One cut, of the kind that `number` selects. Errors: as above.
-    Result<std::optional<RealFailure>> cut_once(const Lead& lead, std::uint64_t number);
+    Result<std::optional<RealFailure>> cut_once(const FailingState& failing, std::uint64_t number);
 
   private:
     Result<RealFailure>
     cut(const Scenario& scenario, const posix::Crash& crash, const Attempt& attempt);
-    Result<std::optional<RealFailure>> try_attempt(const Lead& lead, const Attempt& attempt);
-    Result<void> run_control(const Lead& lead, posix::Index point);
+    Result<std::optional<RealFailure>>
+    try_attempt(const FailingState& failing, const Attempt& attempt);
+    Result<void> run_control(const FailingState& failing, posix::Index point);
     Result<bool> reaches(const Scenario& scenario, const posix::Crash& crash);
-    Result<Outcome> test(Rig& rig, const Lead& lead);
-    /// Runs the program itself into the lead's I/O error. False if that leaves the question to a
-    /// replay; otherwise `failure` is the answer.
-    Result<bool>
-    rerun(const Lead& lead, const posix::Cause& cause, std::optional<RealFailure>& failure);
+    Result<Outcome> test(Rig& rig, const FailingState& failing);
+    /// Runs the program itself into the failing state's I/O error. False if that leaves the
+    /// question to a replay; otherwise `failure` is the answer.
+    Result<bool> rerun(
+        const FailingState& failing, const posix::Cause& cause,
+        std::optional<RealFailure>& failure);
 
     const Subject& subject_;
     const RunOptions& options_;

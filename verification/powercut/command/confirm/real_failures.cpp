@@ -14,7 +14,8 @@ namespace {
 
 // Replaces an earlier failure, whose cause was milder or not confirmed.
 void adopt(
-    Session& session, const Subject& subject, const Lead& lead, RealFailure& real, Hazard hazard) {
+    Session& session, const Subject& subject, const FailingState& failing, RealFailure& real,
+    Hazard hazard) {
     if (!needs_real_failure(session.plan) || subject.focus) return;
     Report& report = session.report;
     std::error_code ignored;
@@ -22,15 +23,15 @@ void adopt(
     std::erase_if(session.evidence.observations, [](const Observation& one) {
         return one.seen <= Seen::hung;
     });
-    const bool cut =
-        !lead.crash.losses.empty() || lead.scenario->model.first_error() >= lead.crash.point;
+    const bool cut = !failing.crash.losses.empty() ||
+                     failing.scenario->model.first_error() >= failing.crash.point;
     session.note(
         {real.outcome.stuck() ? Seen::hung : Seen::rejected,
          real.outcome.symptom + (cut ? " after a power cut" : " after an I/O error"), "", hazard});
     report.failure = real.cut;
     report.failure->command = name_of(real.outcome.role);
     report.failure->harmful_cut = real.cut.cut;
-    report.failure->checked = lead.check == Check::checker;
+    report.failure->checked = failing.check == Check::checker;
     report.failure->output = real.outcome.output;
     report.cuts = 1;
     report.by_moment = {};
@@ -54,27 +55,28 @@ std::size_t confirmed_causes(const Report& report, Harm harm) {
         }));
 }
 
-Result<std::vector<Lead>> confirm_cause(
-    Session& session, const Subject& subject, const Lead& lead, const posix::Cause& cause,
-    Finding& finding) {
+Result<std::vector<FailingState>> confirm_cause(
+    Session& session, const Subject& subject, const FailingState& failing,
+    const posix::Cause& cause, Finding& finding) {
     const Plan& plan = session.plan;
     Report& report = session.report;
     // What a real file system shows is no matter of portability.
-    const Hazard of_cut = lead.scenario->hazard_of({lead.crash.point}) == Hazard::disk_errors
+    const Hazard of_cut = failing.scenario->hazard_of({failing.crash.point}) == Hazard::disk_errors
                               ? Hazard::disk_errors
                               : Hazard::power_cut;
-    std::vector<Lead> others;
+    std::vector<FailingState> others;
     const auto other = [&](RealFailure& failure) {
-        others.push_back({lead.scenario, failure.observed, lead.check});
-        if (!report.failure && plan.accept.empty()) adopt(session, subject, lead, failure, of_cut);
+        others.push_back({failing.scenario, failure.observed, failing.check});
+        if (!report.failure && plan.accept.empty())
+            adopt(session, subject, failing, failure, of_cut);
     };
     for (const powercut::FileSystem kind : plan.posix ? plan.confirm : plan.file_systems) {
         Confirmer confirmer(subject, session.options, kind);
-        if (!confirmer.can_try(lead)) continue;
+        if (!confirmer.can_try(failing)) continue;
         const std::string name(to_string(kind));
         session.options.progress(report.causes.size(), "causes; confirming on " + name);
         const Result<void> host = powercut::check_host(kind);
-        auto real = host ? confirmer.confirm(lead, cause, other) : host.error();
+        auto real = host ? confirmer.confirm(failing, cause, other) : host.error();
         if (!real && session.options.interrupted()) return real.error();
         if (!real) {
             report.warnings.push_back(
@@ -84,7 +86,7 @@ Result<std::vector<Lead>> confirm_cause(
         } else if (*real) {
             if (*finding.hazards.begin() == Hazard::posix) finding.hazards = including(of_cut);
             if (confirmed_causes(report, finding.harm) == 0)
-                adopt(session, subject, lead, **real, *finding.hazards.begin());
+                adopt(session, subject, failing, **real, *finding.hazards.begin());
             finding.confirmed_on.push_back(kind);
             if ((*real)->by_program) finding.confirmed_by_program = true;
         } else {
@@ -97,7 +99,7 @@ Result<std::vector<Lead>> confirm_cause(
 
 Step cut_after_rare_operations(
     Session& session, const Subject& subject, const Scenario& scenario,
-    const std::function<Step(const Lead&)>& explain) {
+    const std::function<Step(const FailingState&)>& explain) {
     const Plan& plan = session.plan;
     Report& report = session.report;
     const std::vector<posix::Index> points = scenario.rare_points(
@@ -107,11 +109,11 @@ Step cut_after_rare_operations(
         if (kind == powercut::FileSystem::ext4_nojournal) continue;
         for (const posix::Index point : points) {
             if (!scenario.outside.is_sure(point)) continue;
-            const Lead lead{
+            const FailingState failing{
                 &scenario,
                 posix::crash_of(scenario.model, {point, 0, posix::Variant::everything}, 0)};
             auto cut =
-                Confirmer(subject, session.options, kind).cut_once(lead, report.replayed_cuts++);
+                Confirmer(subject, session.options, kind).cut_once(failing, report.replayed_cuts++);
             if (!cut && cut.error().code == Errc::refused) { // SIGKILL may be enough
                 PROMTACT_TRY(explain({&scenario, {point}}));
                 if (session.failed() || !any_loss_counts(plan, report)) return {};
@@ -119,8 +121,8 @@ Step cut_after_rare_operations(
             }
             PROMTACT_TRY_ASSIGN(auto real, std::move(cut));
             if (!real) continue;
-            adopt(session, subject, lead, *real, Hazard::power_cut);
-            const Lead observed{&scenario, real->observed};
+            adopt(session, subject, failing, *real, Hazard::power_cut);
+            const FailingState observed{&scenario, real->observed};
             real.reset();
             static_cast<void>(explain(observed)); // the failure stands without a cause
             return {};

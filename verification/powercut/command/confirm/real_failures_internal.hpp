@@ -16,13 +16,13 @@ namespace promtact::durability {
 
 /// Tries the cause on each real file system, and notes the results in `finding`. Returns what those
 /// lost when the program failed on them in another way.
-Result<std::vector<Lead>> confirm_cause(
-    Session& session, const Subject& subject, const Lead& lead, const posix::Cause& cause,
-    Finding& finding);
+Result<std::vector<FailingState>> confirm_cause(
+    Session& session, const Subject& subject, const FailingState& failing,
+    const posix::Cause& cause, Finding& finding);
 /// The model is only sampled, and is not the file system. These cuts do not depend on it.
 Step cut_after_rare_operations(
     Session& session, const Subject& subject, const Scenario& scenario,
-    const std::function<Step(const Lead&)>& explain);
+    const std::function<Step(const FailingState&)>& explain);
 /// The confirmed causes that do at least this harm.
 std::size_t confirmed_causes(const Report& report, Harm harm = Harm::leftover);
 

@@ -134,21 +134,22 @@ class Rerun {
 
 } // namespace
 
-Result<bool>
-Confirmer::rerun(const Lead& lead, const posix::Cause& cause, std::optional<RealFailure>& failure) {
+Result<bool> Confirmer::rerun(
+    const FailingState& failing, const posix::Cause& cause, std::optional<RealFailure>& failure) {
     if (subject_.plan.test) return false; // its marks are files of the recorder
     using Answer = posix::RealError::Answer;
-    const Scenario& scenario = *lead.scenario;
+    const Scenario& scenario = *failing.scenario;
     const posix::Model& model = scenario.model;
     const posix::Index error = model.first_error();
-    if (error >= lead.crash.point || !posix::RealError::can_repeat(model.op(error))) return false;
-    const posix::Index stop = next_visible_point(model, lead.crash.point);
+    if (error >= failing.crash.point || !posix::RealError::can_repeat(model.op(error)))
+        return false;
+    const posix::Index stop = next_visible_point(model, failing.crash.point);
     // Only a replay can place a crash, so for other causes this shows just that the error is real.
     bool can_show = cause.kind == posix::CauseKind::io_error;
     if (can_show) { // the control; it fails if files are compared that differ in each run
         PROMTACT_TRY_ASSIGN(Rig rig, Rig::create(subject_.plan, subject_.ledger, kind_));
         PROMTACT_TRY(Rerun(subject_, options_, scenario, stop, rig).run(false));
-        PROMTACT_TRY_ASSIGN(const Outcome control, test(rig, lead));
+        PROMTACT_TRY_ASSIGN(const Outcome control, test(rig, failing));
         can_show = !control.failed();
     }
     PROMTACT_TRY_ASSIGN(Rig rig, Rig::create(subject_.plan, subject_.ledger, kind_));
@@ -158,11 +159,11 @@ Confirmer::rerun(const Lead& lead, const posix::Cause& cause, std::optional<Real
     if (answer == Answer::missed || !can_show) return false;
     // Without a line, the check may reject what is only unfinished.
     const bool unfinished = rig.acknowledged.empty() && !scenario.lines(stop).empty();
-    PROMTACT_TRY_ASSIGN(Outcome outcome, test(rig, lead));
+    PROMTACT_TRY_ASSIGN(Outcome outcome, test(rig, failing));
     if (!outcome.failed()) {
         const auto ops = model.recording().ops.begin();
         const bool may_repair =
-            std::ranges::any_of(ops + lead.crash.point, ops + stop, &posix::Op::mutates);
+            std::ranges::any_of(ops + failing.crash.point, ops + stop, &posix::Op::mutates);
         return answer == Answer::same && !may_repair && !real.timed_out;
     }
     if (unfinished) return false;
@@ -174,7 +175,7 @@ Confirmer::rerun(const Lead& lead, const posix::Cause& cause, std::optional<Real
         .keep = powercut::Keep::everything,
         .acknowledged = count_lines(rig.acknowledged),
         .replayed = true};
-    failure.emplace(RealFailure{std::move(rig), cut, std::move(outcome), lead.crash, true});
+    failure.emplace(RealFailure{std::move(rig), cut, std::move(outcome), failing.crash, true});
     return true;
 }
 

@@ -57,29 +57,30 @@ posix::Cause at_unfinished_change(const Scenario& scenario, posix::Cause cause) 
     return cause;
 }
 
-void raise_stake(Stake& stake, const Subject& subject, const posix::Recording& first) {
+void raise_impact(Impact& impact, const Subject& subject, const posix::Recording& first) {
     const OldOrNew& files = *subject.files;
     const std::string wanted = "data/" + subject.watched_file;
     for (const posix::Tree* tree : {&files.old.tree, &files.fresh.tree}) {
         tree->walk(
             [&](const std::string& path, posix::Inode, std::string_view, posix::Inode inode) {
                 if (path != wanted) return;
-                if (files.old.tree.contains(inode) && first.read.contains(inode)) stake.read = true;
+                if (files.old.tree.contains(inode) && first.read.contains(inode))
+                    impact.read = true;
                 if (!files.logs.contains(subject.watched_file))
-                    stake.bytes = std::max(stake.bytes, (*tree)[inode].content.size());
+                    impact.bytes = std::max(impact.bytes, (*tree)[inode].content.size());
             });
     }
 }
 
 // For each path, a hash of the calls that led to its state, and of which the crash lost.
-std::map<std::string, std::uint64_t> file_histories(const Lead& lead) {
-    const posix::Model& model = lead.scenario->model;
+std::map<std::string, std::uint64_t> file_histories(const FailingState& failing) {
+    const posix::Model& model = failing.scenario->model;
     std::map<std::string, std::uint64_t> histories;
-    for (posix::Index index = 0; index < lead.crash.point; ++index) {
+    for (posix::Index index = 0; index < failing.crash.point; ++index) {
         const posix::Facts& facts = model.facts(index);
         const bool moved = model.op(index).call == posix::Call::rename;
         const bool lost =
-            std::ranges::binary_search(lead.crash.losses, index, {}, &posix::Loss::op);
+            std::ranges::binary_search(failing.crash.losses, index, {}, &posix::Loss::op);
         std::uint64_t& history = histories[model.path(facts.path)];
         history = posix::mixed(
             {history, facts.site, lost, index == model.first_error(),
@@ -90,53 +91,55 @@ std::map<std::string, std::uint64_t> file_histories(const Lead& lead) {
 
 } // namespace
 
-Stake Explainer::stake_of(const Finding& cause) const {
-    const auto found = stakes_.find(cause.signature);
-    return found == stakes_.end() ? Stake{} : found->second;
+Impact Explainer::impact_of(const Finding& cause) const {
+    const auto found = impacts_.find(cause.signature);
+    return found == impacts_.end() ? Impact{} : found->second;
 }
 
-Step Explainer::explain(Lead lead) {
+Step Explainer::explain(FailingState failing) {
     constexpr int causes_max = 100;
     PROMTACT_ASSERT(first_ != nullptr);
     const std::string& file = subject_.watched_file;
-    if (subject_.files && file.empty()) return explain_each_file(lead);
+    if (subject_.files && file.empty()) return explain_each_file(failing);
     for (int round = 0; round < causes_max; ++round) {
-        const std::optional<posix::Crash> rest = repairs_.apply(*lead.scenario, lead.crash, file);
+        const std::optional<posix::Crash> rest =
+            repairs_.apply(*failing.scenario, failing.crash, file);
         if (!rest) return {};
-        if (std::exchange(lead.crash, *rest) != *rest || !lead.outcome.failed()) {
-            PROMTACT_TRY_ASSIGN(lead.outcome, subject_.test(station_, lead));
+        if (std::exchange(failing.crash, *rest) != *rest || !failing.outcome.failed()) {
+            PROMTACT_TRY_ASSIGN(failing.outcome, subject_.test(executor_, failing));
         }
-        if (!lead.outcome.failed()) return {};
-        const bool has_lines = !subject_.promised(*lead.scenario, *rest, rest->point).empty();
-        if (lead.check == Check::restart && (has_lines || subject_.accepts_unused_disk)) {
+        if (!failing.outcome.failed()) return {};
+        const bool has_lines = !subject_.promised(*failing.scenario, *rest, rest->point).empty();
+        if (failing.check == Check::restart && (has_lines || subject_.accepts_unused_disk)) {
             PROMTACT_TRY_ASSIGN(
-                const Outcome plain, subject_.test(station_, {lead.scenario, *rest}));
-            if (plain.failed()) lead = {lead.scenario, *rest, Check::checker, plain};
+                const Outcome plain, subject_.test(executor_, {failing.scenario, *rest}));
+            if (plain.failed()) failing = {failing.scenario, *rest, Check::checker, plain};
         }
-        const posix::Index floor = shrink_floor(lead);
-        PROMTACT_TRY(find_cause(lead));
+        const posix::Index floor = shrink_floor(failing);
+        PROMTACT_TRY(find_cause(failing));
         // The crash may have had a second cause.
-        const bool differs = floor != shrink_floor(lead) ||
-                             repairs_.apply(*lead.scenario, lead.crash, file) != lead.crash;
+        const bool differs =
+            floor != shrink_floor(failing) ||
+            repairs_.apply(*failing.scenario, failing.crash, file) != failing.crash;
         if (!differs || (round > 0 && session_.failed() && !plan_.keep_going)) break;
     }
     return {};
 }
 
 // Otherwise the damage to one file could shrink to that of another, which may be accepted.
-Step Explainer::explain_each_file(const Lead& lead) {
+Step Explainer::explain_each_file(const FailingState& failing) {
     constexpr std::size_t causes_max = 3; // one state may damage thousands of files
     constexpr std::size_t few_files = 10; // cheap enough to shrink them all
-    PROMTACT_TRY_ASSIGN(const Outcome outcome, subject_.test(station_, lead));
-    const bool samples =
-        outcome.damaged.size() > few_files && lead.scenario->model.first_error() < lead.crash.point;
+    PROMTACT_TRY_ASSIGN(const Outcome outcome, subject_.test(executor_, failing));
+    const bool samples = outcome.damaged.size() > few_files &&
+                         failing.scenario->model.first_error() < failing.crash.point;
     std::map<std::string, std::uint64_t> histories;
-    if (samples) histories = file_histories(lead);
+    if (samples) histories = file_histories(failing);
     const std::size_t known = report_.causes.size();
     for (const std::string& file : outcome.damaged) {
-        if (samples && !add_to_sample(lead, outcome, file, histories[file])) continue;
+        if (samples && !add_to_sample(failing, outcome, file, histories[file])) continue;
         subject_.watched_file = file;
-        Step explained = explain({lead.scenario, lead.crash, lead.check});
+        Step explained = explain({failing.scenario, failing.crash, failing.check});
         subject_.watched_file.clear();
         if (!explained) return explained;
         if (session_.options.interrupted()) break;
@@ -148,16 +151,17 @@ Step Explainer::explain_each_file(const Lead& lead) {
 // No repair rules out an I/O error, so every error would be shrunk again for every file that it
 // strands. A few files stand for all with such a name, such a history and such an error.
 bool Explainer::add_to_sample(
-    const Lead& lead, const Outcome& outcome, const std::string& file, std::uint64_t history) {
+    const FailingState& failing, const Outcome& outcome, const std::string& file,
+    std::uint64_t history) {
     constexpr std::size_t files_max = 3;
-    const posix::Model& model = lead.scenario->model;
+    const posix::Model& model = failing.scenario->model;
     // An error that damages its own file is named through that file, whose history has the error.
     const posix::Facts& error = model.facts(model.first_error());
     const std::uint64_t site = outcome.damaged.contains(model.path(error.path)) ? 0 : error.site;
     const std::uint64_t circumstances = posix::mixed(
         {history, site, static_cast<std::uint64_t>(model.op(model.first_error()).attempt),
-         static_cast<std::uint64_t>(lead.scenario->hazard_of(lead.crash)),
-         model.acknowledged(lead.crash.point)});
+         static_cast<std::uint64_t>(failing.scenario->hazard_of(failing.crash)),
+         model.acknowledged(failing.crash.point)});
     std::set<std::string>& files = sampled_[{posix::path_pattern(file), circumstances}];
     return files.size() < files_max && files.insert(file).second;
 }
@@ -173,82 +177,84 @@ bool Explainer::is_excused(const Scenario& scenario, const posix::Crash& crash) 
 }
 
 // A loss of acknowledged data must not shrink to a known fault of the first start.
-posix::Index Explainer::shrink_floor(const Lead& lead) const {
-    const Scenario& scenario = *lead.scenario;
+posix::Index Explainer::shrink_floor(const FailingState& failing) const {
+    const Scenario& scenario = *failing.scenario;
     const bool needs_line =
-        (!subject_.accepts_unused_disk && lead.check == Check::checker) ||
-        (knows_first_start_ && scenario.model.acknowledged(lead.crash.point) > 0);
+        (!subject_.accepts_unused_disk && failing.check == Check::checker) ||
+        (knows_first_start_ && scenario.model.acknowledged(failing.crash.point) > 0);
     return needs_line && scenario.earlier_lines.empty() ? scenario.first_line() : 0;
 }
 
-// The lead gets the shrunk crash.
-Result<posix::Cause> Explainer::shrink(Lead& lead, bool on_linux, bool avoids_windows) {
+// The failing state gets the shrunk crash.
+Result<posix::Cause> Explainer::shrink(FailingState& failing, bool on_linux, bool avoids_windows) {
     using namespace std::chrono_literals;
     constexpr std::uint64_t checks_max = 300;
-    const Scenario& scenario = *lead.scenario;
+    const Scenario& scenario = *failing.scenario;
     const auto state_of = [&](const posix::Crash& crash) {
         return on_linux ? posix::on_linux(scenario.model, crash) : crash;
     };
     std::optional<Error> error;
     std::uint64_t checks = 0;
-    if (lead.outcome.stuck())
-        station_.timeout = std::min<std::chrono::nanoseconds>(plan_.timeout, 5s);
+    if (failing.outcome.stuck())
+        executor_.timeout = std::min<std::chrono::nanoseconds>(plan_.timeout, 5s);
     const posix::Cause cause = posix::shrink(
-        scenario.model, lead.crash, shrink_floor(lead),
+        scenario.model, failing.crash, shrink_floor(failing),
         [&](const posix::Crash& tried, posix::Index lines) {
             if (avoids_windows && is_excused(scenario, tried)) return false;
             if (error || ++checks > checks_max) return false;
             const posix::Crash crash = state_of(tried);
             const Result<Checked> checked = subject_.test(
-                station_, scenario, lead.check, crash, subject_.promised(scenario, crash, lines));
+                executor_, scenario, failing.check, crash,
+                subject_.promised(scenario, crash, lines));
             if (!checked) error = checked.error();
             return checked && checked->outcome.failed();
         });
-    station_.timeout = plan_.timeout;
+    executor_.timeout = plan_.timeout;
     if (error) return *error;
     if (checks > checks_max)
         report_.warnings.emplace_back("shrinking stopped early, so a cause may be imprecise");
-    lead.crash = state_of(cause.crash);
+    failing.crash = state_of(cause.crash);
     return cause;
 }
 
 // A crash that Linux cannot leave gives way to the closest that it can, if the program fails there
 // too.
-Result<Hazard> Explainer::mildest_hazard(Lead& lead, posix::Cause& cause) {
-    const Scenario& scenario = *lead.scenario;
+Result<Hazard> Explainer::mildest_hazard(FailingState& failing, posix::Cause& cause) {
+    const Scenario& scenario = *failing.scenario;
     const posix::Model& model = scenario.model;
-    if (lead.crash.losses.empty()) {
+    if (failing.crash.losses.empty()) {
         // SIGKILL loses no store to a mapping, however late the recording has it.
         const posix::Index missing =
             cause.kind == CauseKind::not_atomic ? cause.witness : cause.culprit;
-        const bool mapped = missing != posix::never && missing >= lead.crash.point &&
-                            model.op(missing).mapped && model.op(missing).began < lead.crash.point;
-        if (!mapped) return scenario.hazard_of(lead.crash);
-        session_.evidence.need_store_order.insert(scenario.hazard_of(lead.crash));
+        const bool mapped = missing != posix::never && missing >= failing.crash.point &&
+                            model.op(missing).mapped &&
+                            model.op(missing).began < failing.crash.point;
+        if (!mapped) return scenario.hazard_of(failing.crash);
+        session_.evidence.need_store_order.insert(scenario.hazard_of(failing.crash));
         return std::max(scenario.origin_hazard, Hazard::power_cut);
     }
-    Lead closest{&scenario, posix::on_linux(model, lead.crash), lead.check};
+    FailingState closest{&scenario, posix::on_linux(model, failing.crash), failing.check};
     const std::vector<posix::Loss>& losses = closest.crash.losses;
-    if (!losses.empty() && closest.crash != model.closed(lead.crash)) {
-        PROMTACT_TRY_ASSIGN(closest.outcome, subject_.test(station_, closest));
+    if (!losses.empty() && closest.crash != model.closed(failing.crash)) {
+        PROMTACT_TRY_ASSIGN(closest.outcome, subject_.test(executor_, closest));
         if (closest.outcome.failed()) {
             if (losses.size() == 1 && !losses[0].whole()) cause.crash = closest.crash;
-            lead = closest;
+            failing = closest;
         }
     }
-    return scenario.hazard_of(lead.crash);
+    return scenario.hazard_of(failing.crash);
 }
 
-Step Explainer::find_cause(const Lead& found, bool avoids_windows) {
+Step Explainer::find_cause(const FailingState& found, bool avoids_windows) {
     const Scenario& scenario = *found.scenario;
     for (const bool on_linux : {false, true}) {
-        Lead lead = found;
-        PROMTACT_TRY_ASSIGN(posix::Cause cause, shrink(lead, on_linux, avoids_windows));
-        PROMTACT_TRY(refuse_stray_line(station_, subject_, scenario, cause));
+        FailingState failing = found;
+        PROMTACT_TRY_ASSIGN(posix::Cause cause, shrink(failing, on_linux, avoids_windows));
+        PROMTACT_TRY(refuse_stray_line(executor_, subject_, scenario, cause));
         // Only the earlier recording can tell which hazard leaves the files that this one found.
         if (scenario.parent != nullptr && cause.crash.point == 0) {
-            Lead origin{scenario.parent, scenario.origin, lead.check};
-            PROMTACT_TRY_ASSIGN(origin.outcome, subject_.test(station_, origin));
+            FailingState origin{scenario.parent, scenario.origin, failing.check};
+            PROMTACT_TRY_ASSIGN(origin.outcome, subject_.test(executor_, origin));
             if (origin.outcome.failed()) return explain(origin);
         }
         const bool stranded =
@@ -257,19 +263,19 @@ Step Explainer::find_cause(const Lead& found, bool avoids_windows) {
         if (cause.kind == CauseKind::not_atomic && !stranded &&
             scenario.model.first_error() < cause.culprit &&
             (!subject_.runs_once() || cause.witness != posix::never)) {
-            Lead control{
+            FailingState control{
                 first_,
                 {after_last_like(first_->model, scenario.model.facts(cause.culprit))},
-                lead.check};
+                failing.check};
             if (control.crash.point > 0 && control.crash.point >= shrink_floor(control)) {
-                PROMTACT_TRY_ASSIGN(control.outcome, subject_.test(station_, control));
+                PROMTACT_TRY_ASSIGN(control.outcome, subject_.test(executor_, control));
                 if (control.outcome.failed()) return explain(control);
             }
         }
         if (!stranded || subject_.runs_once() || !repairs_.in_window(scenario, cause.crash.point))
             cause = posix::blame_error(scenario.model, found.crash, cause);
-        lead.crash.point = cause.crash.point;
-        PROMTACT_TRY_ASSIGN(const Hazard hazard, mildest_hazard(lead, cause));
+        failing.crash.point = cause.crash.point;
+        PROMTACT_TRY_ASSIGN(const Hazard hazard, mildest_hazard(failing, cause));
         // Shrinking must not turn a failure on Linux into a matter of portability.
         if (!on_linux && hazard == Hazard::posix && scenario.hazard_of(found.crash) != hazard)
             continue;
@@ -279,12 +285,12 @@ Step Explainer::find_cause(const Lead& found, bool avoids_windows) {
         // Once more, for its own logs and with the whole timeout.
         std::error_code ignored;
         for (const Role role : {Role::writer, Role::checker})
-            std::filesystem::remove(station_.log(role), ignored);
-        PROMTACT_TRY_ASSIGN(const Outcome last, subject_.test(station_, lead));
-        if (last.failed()) lead.outcome = last;
+            std::filesystem::remove(executor_.log(role), ignored);
+        PROMTACT_TRY_ASSIGN(const Outcome last, subject_.test(executor_, failing));
+        if (last.failed()) failing.outcome = last;
         std::set<Hazard> hazards = including(hazard);
         if (stranded) hazards.insert(scenario.hazard_of({found.crash.point}));
-        PROMTACT_TRY(list_cause(lead, cause, std::move(hazards)));
+        PROMTACT_TRY(list_cause(failing, cause, std::move(hazards)));
         const bool slipped = cause.kind == CauseKind::not_atomic && !avoids_windows;
         return slipped ? look_behind_window(found, cause) : Step{};
     }
@@ -293,7 +299,7 @@ Step Explainer::find_cause(const Lead& found, bool avoids_windows) {
 
 // The loss of any operation within a window shrinks to that window. Accepting the window must not
 // hide that the operation is still unsynced at its acknowledgement.
-Step Explainer::look_behind_window(Lead found, const posix::Cause& window) {
+Step Explainer::look_behind_window(FailingState found, const posix::Cause& window) {
     const Scenario& scenario = *found.scenario;
     const posix::Model& model = scenario.model;
     if (plan_.accept.empty() && !plan_.keep_going) return {};
@@ -305,7 +311,7 @@ Step Explainer::look_behind_window(Lead found, const posix::Cause& window) {
                model.facts(loss.op).acknowledged == model.acknowledged(found.crash.point);
     });
     if (found.crash.losses.empty() || is_excused(scenario, found.crash)) return {};
-    PROMTACT_TRY_ASSIGN(found.outcome, subject_.test(station_, found));
+    PROMTACT_TRY_ASSIGN(found.outcome, subject_.test(executor_, found));
     return found.outcome.failed() ? find_cause(found, true) : Step{};
 }
 
@@ -356,15 +362,16 @@ void Explainer::announce(const Finding& finding) const {
 }
 
 // Completes the finding, and returns its signature.
-Signature Explainer::name_cause(const Lead& lead, const posix::Cause& cause, Finding& finding) {
-    const Scenario& scenario = *lead.scenario;
-    if (!lacks_stacks(scenario)) find_source(station_, subject_, scenario, cause, finding);
+Signature
+Explainer::name_cause(const FailingState& failing, const posix::Cause& cause, Finding& finding) {
+    const Scenario& scenario = *failing.scenario;
+    if (!lacks_stacks(scenario)) find_source(executor_, subject_, scenario, cause, finding);
     Signature signature = signature_of(scenario.model, cause, finding);
     if (const posix::Cause blamed = at_unfinished_change(scenario, cause);
         blamed.culprit != cause.culprit) {
         name_call(scenario.model, blamed.culprit, finding);
         finding.stack.clear();
-        find_source(station_, subject_, scenario, blamed, finding);
+        find_source(executor_, subject_, scenario, blamed, finding);
         Signature of_failed_call =
             std::exchange(signature, signature_of(scenario.model, blamed, finding));
         signature.kind = "half_done";
@@ -372,19 +379,20 @@ Signature Explainer::name_cause(const Lead& lead, const posix::Cause& cause, Fin
     }
     finding.signature = signature.line();
     if (subject_.files)
-        raise_stake(stakes_[finding.signature], subject_, first_->model.recording());
+        raise_impact(impacts_[finding.signature], subject_, first_->model.recording());
     return signature;
 }
 
-Step Explainer::list_cause(const Lead& lead, const posix::Cause& cause, std::set<Hazard> hazards) {
-    const Scenario& scenario = *lead.scenario;
+Step Explainer::list_cause(
+    const FailingState& failing, const posix::Cause& cause, std::set<Hazard> hazards) {
+    const Scenario& scenario = *failing.scenario;
     const posix::Model& model = scenario.model;
-    Finding described = describe(lead, cause);
+    Finding described = describe(failing, cause);
     described.hazards = std::move(hazards);
-    const Signature signature = name_cause(lead, cause, described);
+    const Signature signature = name_cause(failing, cause, described);
     const Limits limits =
         signature.limits & ~(outlasts_first_start(model, cause) ? only_first_start : 0);
-    const bool wrote_on = lead.check == Check::restart && lead.outcome.role == Role::checker;
+    const bool wrote_on = failing.check == Check::restart && failing.outcome.role == Role::checker;
     if (applies(only_first_start, limits) && !wrote_on &&
         !has_data(first_->model.recording().start.tree))
         described.harm = Harm::unusable;
@@ -394,7 +402,7 @@ Step Explainer::list_cause(const Lead& lead, const posix::Cause& cause, std::set
         accepted.value_or(plan_.keep_going ? signature.limits : limits),
         accepted || plan_.keep_going,
         !accepted && scenario.origin_hazard != Hazard::posix &&
-            scenario.hazard_of(lead.crash) == Hazard::posix,
+            scenario.hazard_of(failing.crash) == Hazard::posix,
         subject_.watched_file};
     if (applies(only_first_start, reach.limits)) knows_first_start_ = true;
     if (accepted &&
@@ -409,19 +417,19 @@ Step Explainer::list_cause(const Lead& lead, const posix::Cause& cause, std::set
     const auto save = [&] {
         const bool has_disk = needs_real_failure(plan_) && !finding.confirmed_on.empty();
         if (has_disk || !fails_the_run(plan_, finding) || !finding.directory.empty()) return;
-        const posix::Index point = lead.crash.point;
-        ModelTrial trial(station_, model.image(lead.crash), scenario.outside.layers.at(point));
+        const posix::Index point = failing.crash.point;
+        ModelTrial trial(executor_, model.image(failing.crash), scenario.outside.layers.at(point));
         finding.directory = save_case(
-            session_, trial, subject_.promised(scenario, lead.crash, point), subject_.files);
+            session_, trial, subject_.promised(scenario, failing.crash, point), subject_.files);
     };
     if (!needs_real_failure(plan_)) save();
-    if (lacks_stacks(scenario)) find_source(station_, subject_, scenario, cause, finding);
-    find_node_source(station_, subject_, scenario, at_unfinished_change(scenario, cause), finding);
-    PROMTACT_TRY(try_other_tears(lead, cause, finding));
+    if (lacks_stacks(scenario)) find_source(executor_, subject_, scenario, cause, finding);
+    find_node_source(executor_, subject_, scenario, at_unfinished_change(scenario, cause), finding);
+    PROMTACT_TRY(try_other_tears(failing, cause, finding));
     constexpr std::size_t confirmations_max = 3; // each takes seconds
-    std::vector<Lead> others;
+    std::vector<FailingState> others;
     if (plan_.keep_going || confirmed_causes(report_, finding.harm) < confirmations_max) {
-        PROMTACT_TRY_ASSIGN(others, confirm_cause(session_, subject_, lead, cause, finding));
+        PROMTACT_TRY_ASSIGN(others, confirm_cause(session_, subject_, failing, cause, finding));
     }
     save(); // it may now belong to a milder hazard
     if (!finding.confirmed_on.empty()) {
@@ -431,14 +439,15 @@ Step Explainer::list_cause(const Lead& lead, const posix::Cause& cause, std::set
         reach.scope = Reach::Scope::scenario; // the next failed sync may do harm on the file system
     }
     repairs_.assume(scenario, cause, reach);
-    for (const Lead& other : others)
+    for (const FailingState& other : others)
         if (confirmed_causes(report_, Harm::destroyed) == 0) PROMTACT_TRY(explain(other));
     return {};
 }
 
 // One unsafe append breaks a program in several ways, which users report as different bugs.
-Step Explainer::try_other_tears(const Lead& lead, const posix::Cause& cause, Finding& finding) {
-    const posix::Model& model = lead.scenario->model;
+Step Explainer::try_other_tears(
+    const FailingState& failing, const posix::Cause& cause, Finding& finding) {
+    const posix::Model& model = failing.scenario->model;
     const bool torn = cause.kind == posix::CauseKind::torn_write ||
                       cause.kind == posix::CauseKind::size_without_data;
     if (!torn || finding.stuck || subject_.files || !model.facts(cause.culprit).resizes) return {};
@@ -452,7 +461,8 @@ Step Explainer::try_other_tears(const Lead& lead, const posix::Cause& cause, Fin
         const posix::Crash crash{cause.crash.point, {tear}};
         if (crash == cause.crash) continue;
         PROMTACT_TRY_ASSIGN(
-            const Outcome outcome, subject_.test(station_, {lead.scenario, crash, lead.check}));
+            const Outcome outcome,
+            subject_.test(executor_, {failing.scenario, crash, failing.check}));
         if (outcome.failed() && outputs.insert(posix::path_pattern(outcome.output)).second)
             finding.other_tears.push_back({posix::loss_text(model, tear), outcome.output});
     }

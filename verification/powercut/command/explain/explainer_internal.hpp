@@ -16,7 +16,7 @@ namespace promtact::durability {
 
 /// How much a damaged file seems to matter. A command depends on what it reads, while it would
 /// write a pid file or a log again without looking.
-struct Stake {
+struct Impact {
     bool read = false;       // the command reads its old content
     std::uint64_t bytes = 0; // of its larger version, or 0 for a log
 };
@@ -24,46 +24,49 @@ struct Stake {
 /// Used by one thread, while no worker runs.
 class Explainer {
   public:
-    Explainer(Session& session, Subject& subject, Station& station, AcceptedCauses& accepted)
-        : session_(session), subject_(subject), station_(station), accepted_(accepted) {}
+    Explainer(Session& session, Subject& subject, Executor& executor, AcceptedCauses& accepted)
+        : session_(session), subject_(subject), executor_(executor), accepted_(accepted) {}
 
     /// Names the run without faults that others are compared with. Call it before explain().
     void compare_with(const Scenario& first) { first_ = &first; }
-    /// Adds the lead's causes to the report, if the program still fails without the known ones.
-    Step explain(Lead lead);
+    /// Adds the failing state's causes to the report, if the program still fails without the known
+    /// ones.
+    Step explain(FailingState failing);
     [[nodiscard]] const Repairs& repairs() const { return repairs_; }
-    /// Only the built-in check knows the damaged file, so with a checker all stakes are equal.
-    [[nodiscard]] Stake stake_of(const Finding& cause) const;
+    /// Only the built-in check knows the damaged file, so with a checker all impacts are equal.
+    [[nodiscard]] Impact impact_of(const Finding& cause) const;
 
   private:
-    Step explain_each_file(const Lead& lead);
+    Step explain_each_file(const FailingState& failing);
     bool add_to_sample(
-        const Lead& lead, const Outcome& outcome, const std::string& file, std::uint64_t history);
+        const FailingState& failing, const Outcome& outcome, const std::string& file,
+        std::uint64_t history);
     [[nodiscard]] bool is_excused(const Scenario& scenario, const posix::Crash& crash) const;
-    Signature name_cause(const Lead& lead, const posix::Cause& cause, Finding& finding);
-    [[nodiscard]] posix::Index shrink_floor(const Lead& lead) const;
-    Result<posix::Cause> shrink(Lead& lead, bool on_linux, bool avoids_windows);
-    Result<Hazard> mildest_hazard(Lead& lead, posix::Cause& cause);
-    Step find_cause(const Lead& found, bool avoids_windows = false);
-    Step look_behind_window(Lead found, const posix::Cause& window);
+    Signature name_cause(const FailingState& failing, const posix::Cause& cause, Finding& finding);
+    [[nodiscard]] posix::Index shrink_floor(const FailingState& failing) const;
+    Result<posix::Cause> shrink(FailingState& failing, bool on_linux, bool avoids_windows);
+    Result<Hazard> mildest_hazard(FailingState& failing, posix::Cause& cause);
+    Step find_cause(const FailingState& found, bool avoids_windows = false);
+    Step look_behind_window(FailingState found, const posix::Cause& window);
     void announce(const Finding& finding) const;
-    Step list_cause(const Lead& lead, const posix::Cause& cause, std::set<Hazard> hazards);
+    Step
+    list_cause(const FailingState& failing, const posix::Cause& cause, std::set<Hazard> hazards);
     bool is_repeat(Signature signature, const posix::Cause& cause, Finding& finding);
-    Step try_other_tears(const Lead& lead, const posix::Cause& cause, Finding& finding);
+    Step try_other_tears(const FailingState& failing, const posix::Cause& cause, Finding& finding);
 
     Session& session_;
     const Plan& plan_ = session_.plan;
     Report& report_ = session_.report;
     Subject& subject_;
     const Scenario* first_ = nullptr;
-    Station& station_;
+    Executor& executor_;
     AcceptedCauses& accepted_;
     Repairs repairs_{!is_wanted(plan_, Hazard::posix)};
     std::map<std::string, std::string> known_{}; // signatures, and that of the cause that is listed
     std::set<std::string> retried_{};
     std::map<std::pair<std::string, std::uint64_t>, std::set<std::string>> sampled_{};
-    std::map<std::string, Stake> stakes_{}; // by signature
-    bool knows_first_start_ = false;        // a cause is limited to it
+    std::map<std::string, Impact> impacts_{}; // by signature
+    bool knows_first_start_ = false;          // a cause is limited to it
 };
 
 } // namespace promtact::durability

@@ -107,8 +107,8 @@ void name_call(const posix::Model& model, Index index, Finding& finding) {
     finding.process = model.op(index).process;
 }
 
-Finding describe(const Lead& lead, posix::Cause cause) {
-    const Scenario& scenario = *lead.scenario;
+Finding describe(const FailingState& failing, posix::Cause cause) {
+    const Scenario& scenario = *failing.scenario;
     const posix::Model& model = scenario.model;
     cause.at_exit = scenario.run == 0;
     Finding finding{
@@ -116,10 +116,10 @@ Finding describe(const Lead& lead, posix::Cause cause) {
         .phase = scenario.phase_at(cause.crash.point),
         .explanation = posix::explanation(model, cause),
         .remedy = posix::remedy(model, cause),
-        .symptom = lead.outcome.symptom,
-        .output = lead.outcome.output,
-        .stuck = lead.outcome.stuck(),
-        .after_restart = lead.check == Check::restart,
+        .symptom = failing.outcome.symptom,
+        .output = failing.outcome.output,
+        .stuck = failing.outcome.stuck(),
+        .after_restart = failing.check == Check::restart,
         .run = scenario.run,
         .acknowledged = count_lines(scenario.lines(cause.crash.point))};
     // The crash is the earliest that fails, so all was well until that acknowledgement.

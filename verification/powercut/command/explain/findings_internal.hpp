@@ -18,8 +18,8 @@
 
 namespace promtact::durability {
 
-/// `lead` has the shrunk crash, and the outcome of checking it.
-Finding describe(const Lead& lead, posix::Cause cause);
+/// `failing` has the shrunk crash, and the outcome of checking it.
+Finding describe(const FailingState& failing, posix::Cause cause);
 /// Sets the finding's call, file and process to those of the operation.
 void name_call(const posix::Model& model, posix::Index index, Finding& finding);
 /// `finding` describes the cause.

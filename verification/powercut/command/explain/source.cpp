@@ -29,7 +29,7 @@ struct SameCall {
 
 // Runs the scenario's first command again, without a fault.
 Result<SameCall> repeat_call(
-    Station& station, const Subject& subject, const Scenario& scenario, posix::Index culprit) {
+    Executor& executor, const Subject& subject, const Scenario& scenario, posix::Index culprit) {
     const Scenario* parent = scenario.parent;
     const bool checks = parent != nullptr && scenario.run == parent->run;
     const bool writes = !checks && !subject.runs_once();
@@ -40,18 +40,18 @@ Result<SameCall> repeat_call(
     Enough enough{lines + 2, {}, subject.plan.timeout};
     allow_long_run(scenario, options, enough);
     if (scenario.long_time) {
-        options.wants_stack = [&station, lines](const posix::Op&) {
-            return station.backend().status().lines + 100 >= lines; // other threads may be early
+        options.wants_stack = [&executor, lines](const posix::Op&) {
+            return executor.backend().status().lines + 100 >= lines; // other threads may be early
         };
     }
-    PROMTACT_TRY(station.boot(
+    PROMTACT_TRY(executor.boot(
         parent != nullptr ? scenario.model.image({}) : subject.start,
         parent != nullptr ? parent->outside.layers.at(scenario.origin.point) : subject.after_setup,
         options));
     const Result<Outcome> outcome =
-        writes ? station.write(run, scenario.earlier_lines, enough)
-               : station.run(checks ? Role::checker : Role::command, run, scenario.earlier_lines);
-    PROMTACT_TRY_ASSIGN(posix::Recording recording, station.shut_down());
+        writes ? executor.write(run, scenario.earlier_lines, enough)
+               : executor.run(checks ? Role::checker : Role::command, run, scenario.earlier_lines);
+    PROMTACT_TRY_ASSIGN(posix::Recording recording, executor.shut_down());
     if (!outcome) return outcome.error();
     posix::Model again(std::move(recording), subject.plan.sector_bytes);
     const auto kind_of = [](const posix::Model& model, posix::Index index) {
@@ -158,7 +158,7 @@ void write_frame(JsonWriter& json, const SourceFrame& frame) {
 } // namespace call_source
 
 void find_source(
-    Station& station, const Subject& subject, const Scenario& scenario, const posix::Cause& cause,
+    Executor& executor, const Subject& subject, const Scenario& scenario, const posix::Cause& cause,
     Finding& finding) {
     if (cause.culprit == posix::never) return;
     finding.stack_note = posix::why_no_stacks();
@@ -168,7 +168,7 @@ void find_source(
     const bool skipped =
         scenario.long_time && (scenario.phase == Phase::run || cause.culprit < scenario.first);
     if (stack.empty() && (scenario.phase == Phase::recovery || skipped) && !op.mapped) {
-        const auto same = call_source::repeat_call(station, subject, scenario, cause.culprit);
+        const auto same = call_source::repeat_call(executor, subject, scenario, cause.culprit);
         if (same) stack = call_source::stack_of(same->model, same->index);
     }
     for (const posix::SourceLine& one : posix::source_lines(stack))
@@ -177,7 +177,7 @@ void find_source(
 }
 
 void find_node_source(
-    Station& station, const Subject& subject, const Scenario& scenario, const posix::Cause& cause,
+    Executor& executor, const Subject& subject, const Scenario& scenario, const posix::Cause& cause,
     Finding& finding) {
     // A thread of Node's pool has only libuv's frames if that is a library of its own.
     const bool named = finding.process == "node" || finding.process == "libuv-worker";
@@ -192,12 +192,12 @@ void find_node_source(
         --culprit;
     if (culprit > 0 && is_short(culprit)) --culprit;
     if (scenario.phase >= Phase::after_kill && culprit > scenario.first) return;
-    const std::filesystem::path files = station.log(Role::writer).parent_path();
-    const Result<std::string> variable = log_node_calls(files, station.backend().work());
+    const std::filesystem::path files = executor.log(Role::writer).parent_path();
+    const Result<std::string> variable = log_node_calls(files, executor.backend().work());
     if (!variable) return;
-    station.environment = {*variable};
-    const auto same = call_source::repeat_call(station, subject, scenario, culprit);
-    station.environment.clear();
+    executor.environment = {*variable};
+    const auto same = call_source::repeat_call(executor, subject, scenario, culprit);
+    executor.environment.clear();
     if (!same) return;
     const std::span<const SourceFrame> native = call_source::native_frames(finding.stack);
     const std::string binary = native.empty() ? "" : native[0].binary;

@@ -15,13 +15,13 @@
 namespace promtact::durability {
 
 /// Sets the finding's `stack` and `stack_note`. Checks record no stacks, so a recovery is run once
-/// more for them, which replaces the station's logs.
+/// more for them, which replaces the executor's logs.
 void find_source(
-    Station& station, const Subject& subject, const Scenario& scenario, const posix::Cause& cause,
+    Executor& executor, const Subject& subject, const Scenario& scenario, const posix::Cause& cause,
     Finding& finding);
 /// If that stack is in Node.js, runs the program once more and adds the script's frames.
 void find_node_source(
-    Station& station, const Subject& subject, const Scenario& scenario, const posix::Cause& cause,
+    Executor& executor, const Subject& subject, const Scenario& scenario, const posix::Cause& cause,
     Finding& finding);
 
 /// The program's own function that made the call, without parameters. Empty without its source

@@ -30,7 +30,8 @@ std::string form_of(std::string_view line) {
 } // namespace
 
 Result<void> refuse_stray_line(
-    Station& station, const Subject& subject, const Scenario& scenario, const posix::Cause& cause) {
+    Executor& executor, const Subject& subject, const Scenario& scenario,
+    const posix::Cause& cause) {
     if (cause.kind != posix::CauseKind::not_written || cause.witness == posix::never ||
         subject.runs_once() || scenario.parent != nullptr || scenario.phase == Phase::after_kill) {
         return {};
@@ -47,7 +48,7 @@ Result<void> refuse_stray_line(
             by_form, {}, [](const auto& form) { return count_lines(form.second); });
         const std::string lines = std::move(by_form.extract(commonest).mapped());
         const auto check = [&](posix::Index point) {
-            return subject.test(station, scenario, Check::checker, {point}, lines);
+            return subject.test(executor, scenario, Check::checker, {point}, lines);
         };
         PROMTACT_TRY_ASSIGN(const Checked written, check(model.size()));
         if (written.outcome.failed()) continue;

@@ -13,6 +13,7 @@ namespace promtact::durability {
 /// For a line that the checker rejects whatever was written. Errors: invalid_argument, quoting it,
 /// if it does not look like the lines that the checker does verify; those of running the checker.
 Result<void> refuse_stray_line(
-    Station& station, const Subject& subject, const Scenario& scenario, const posix::Cause& cause);
+    Executor& executor, const Subject& subject, const Scenario& scenario,
+    const posix::Cause& cause);
 
 } // namespace promtact::durability

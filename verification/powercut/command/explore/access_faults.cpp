@@ -127,14 +127,14 @@ bool wants_access_faults(const Plan& plan, const FirstRun& first) {
 
 } // namespace
 
-Result<std::vector<Group>>
-access_faults_of(Station& station, const Subject& subject, const FirstRun& first, Report& report) {
+Result<std::vector<Group>> access_faults_of(
+    Executor& executor, const Subject& subject, const FirstRun& first, Report& report) {
     const bool wanted = wants_access_faults(subject.plan, first);
     AccessFaults faults;
     // The reopening has more to lose.
     for (const std::optional<Scenario>* base : {&first.reopening, &first.scenario}) {
         if (!wanted || !*base) continue;
-        PROMTACT_TRY_ASSIGN(const auto survey, record_fault(station, subject, first, {&**base}));
+        PROMTACT_TRY_ASSIGN(const auto survey, record_fault(executor, subject, first, {&**base}));
         if (!survey) continue;
         const posix::Model& traced = survey->scenario.model;
         if (2 * traced.acknowledged(traced.size()) <
@@ -150,9 +150,9 @@ access_faults_of(Station& station, const Subject& subject, const FirstRun& first
 }
 
 Result<std::vector<Group>> later_access_faults_of(
-    Station& station, const Subject& subject, const FirstRun& first, const Scenario& long_run) {
+    Executor& executor, const Subject& subject, const FirstRun& first, const Scenario& long_run) {
     if (!wants_access_faults(subject.plan, first)) return std::vector<Group>();
-    PROMTACT_TRY_ASSIGN(const auto survey, record_fault(station, subject, first, {&long_run}));
+    PROMTACT_TRY_ASSIGN(const auto survey, record_fault(executor, subject, first, {&long_run}));
     PROMTACT_ASSERT(survey.has_value());
     const posix::Model& known = first.scenario->model;
     AccessFaults faults;

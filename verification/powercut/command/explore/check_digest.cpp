@@ -35,15 +35,15 @@ void add_file(TraceHash& hash, const posix::Node& node) {
 } // namespace
 
 std::optional<Digest128> check_digest(
-    const Subject& subject, const Lead& lead, std::string_view lines,
+    const Subject& subject, const FailingState& failing, std::string_view lines,
     std::chrono::microseconds check_cpu) {
     constexpr std::chrono::milliseconds cheap(20);
     constexpr std::uint64_t bytes_per_microsecond = 100; // a few percent of the check's time
-    const Scenario& scenario = *lead.scenario;
-    if (check_cpu < cheap || lead.check != Check::checker || !subject.plan.share.empty() ||
+    const Scenario& scenario = *failing.scenario;
+    if (check_cpu < cheap || failing.check != Check::checker || !subject.plan.share.empty() ||
         !scenario.outside.layers.empty() || sets_times(scenario))
         return std::nullopt;
-    const posix::Image disk = scenario.model.image(lead.crash);
+    const posix::Image disk = scenario.model.image(failing.crash);
     std::map<std::pair<std::int64_t, std::string>, posix::Inode> by_time;
     std::uint64_t bytes = 0;
     disk.tree.walk(
@@ -59,7 +59,7 @@ std::optional<Digest128> check_digest(
     const bool recovers = scenario.phase == Phase::run;
     hash.add<2>(
         {scenario.run,
-         recovers ? 1 + static_cast<std::uint64_t>(scenario.hazard_of(lead.crash)) : 0});
+         recovers ? 1 + static_cast<std::uint64_t>(scenario.hazard_of(failing.crash)) : 0});
     hash.add(bytes_of(lines));
     for (const auto& [key, inode] : by_time) {
         hash.add(bytes_of(key.second));

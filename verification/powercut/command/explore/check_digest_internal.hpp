@@ -12,10 +12,10 @@
 
 namespace promtact::durability {
 
-/// Of all that the lead's check depends on. Times that the kernel chose count only by their order.
-/// Empty if the check may depend on more, or would cost little more than its digest.
+/// Of all that the failing state's check depends on. Times that the kernel chose count only by
+/// their order. Empty if the check may depend on more, or would cost little more than its digest.
 std::optional<Digest128> check_digest(
-    const Subject& subject, const Lead& lead, std::string_view lines,
+    const Subject& subject, const FailingState& failing, std::string_view lines,
     std::chrono::microseconds check_cpu);
 
 } // namespace promtact::durability

@@ -55,11 +55,11 @@ Explorer::Explorer(const Subject& subject, const FirstRun& first, const Repairs&
     counts_.operations = model.size() - counts_.lines;
     counts_.writer_stopped = first.stopped;
     turnover_.add(model, subject.runs_once() ? 0 : first.scenario->first_line());
-    if (first.lead && count_state(*first.lead)) leads_[0] = *first.lead;
+    if (first.failing && count_state(*first.failing)) failing_states_[0] = *first.failing;
 }
 
-Result<std::optional<Lead>>
-Explorer::run(std::span<Station> stations, const Schedule::Allows& allows) {
+Result<std::optional<FailingState>>
+Explorer::run(std::span<Executor> executors, const Schedule::Allows& allows) {
     using std::chrono::steady_clock;
     const std::chrono::nanoseconds before = spent.time;
     const steady_clock::time_point began = steady_clock::now();
@@ -68,27 +68,27 @@ Explorer::run(std::span<Station> stations, const Schedule::Allows& allows) {
         return allows(lane, depth);
     };
     std::vector<std::thread> workers;
-    for (Station& station : stations)
-        workers.emplace_back([&] { work(station, timed); });
+    for (Executor& executor : executors)
+        workers.emplace_back([&] { work(executor, timed); });
     for (std::thread& worker : workers)
         worker.join();
     PROMTACT_ASSERT(in_flight_.empty());
-    counts_.jobs = stations.size();
+    counts_.jobs = executors.size();
     if (spent.stage != Stage::errors)
         counts_.duration_ns += static_cast<std::uint64_t>((steady_clock::now() - began).count());
-    if (leads_.empty() && error_) return *error_;
-    if (leads_.empty()) return std::optional<Lead>();
-    return std::optional(std::move(leads_.extract(leads_.begin()).mapped()));
+    if (failing_states_.empty() && error_) return *error_;
+    if (failing_states_.empty()) return std::optional<FailingState>();
+    return std::optional(std::move(failing_states_.extract(failing_states_.begin()).mapped()));
 }
 
-Result<void> Explorer::add_access_faults(Station& station, Report& report) {
+Result<void> Explorer::add_access_faults(Executor& executor, Report& report) {
     PROMTACT_TRY_ASSIGN(
-        std::vector<Group> groups, access_faults_of(station, subject_, first_, report));
+        std::vector<Group> groups, access_faults_of(executor, subject_, first_, report));
     schedule_.add(std::move(groups));
     return {};
 }
 
-Result<void> Explorer::add_stepped_runs(Station& station, Report& report) {
+Result<void> Explorer::add_stepped_runs(Executor& executor, Report& report) {
     // Each store costs a page of memory, and about 0.2 ms.
     const std::uint64_t stores = std::min(
         3 * std::clamp<std::uint64_t>(subject_.plan.states.value_or(states_default), 300, 10'000),
@@ -97,7 +97,7 @@ Result<void> Explorer::add_stepped_runs(Station& station, Report& report) {
     for (const std::optional<Scenario>* base : {&first_.scenario, &first_.reopening}) {
         if (!*base || std::ranges::none_of((*base)->model.recording().ops, &posix::Op::mapped))
             continue;
-        if (!station.backend().abilities().steps_stores) {
+        if (!executor.backend().abilities().steps_stores) {
             for (const Hazard hazard : including(Hazard::kill)) {
                 tallies_[row_of(hazard)].needs_store_order |=
                     stores_may_matter((*base)->model, first_);
@@ -106,7 +106,7 @@ Result<void> Explorer::add_stepped_runs(Station& station, Report& report) {
         }
         PROMTACT_TRY_ASSIGN(
             auto run,
-            record_fault(station, subject_, first_, {.base = &**base, .stepped_stores = stores}));
+            record_fault(executor, subject_, first_, {.base = &**base, .stepped_stores = stores}));
         PROMTACT_ASSERT(run.has_value());
         const Scenario& stepped = scenarios_.emplace_back(std::move(run->scenario));
         schedule_.add(kills_at_stores_of(stepped));
@@ -164,15 +164,15 @@ void Explorer::add_long_run(LongRun run, std::uint64_t states) {
             *hash = mixed({*hash, long_run_operations});
     }
     schedule_.add(std::move(groups));
-    const Lead end{&scenario, {scenario.model.size()}, Check::checker, run.at_end};
+    const FailingState end{&scenario, {scenario.model.size()}, Check::checker, run.at_end};
     if (run.at_end.failed() && is_wanted(subject_.plan, Hazard::kill) && count_state(end))
-        leads_[0] = end;
+        failing_states_[0] = end;
 }
 
-Result<void> Explorer::add_later_access_faults(Station& station) {
+Result<void> Explorer::add_later_access_faults(Executor& executor) {
     const Scenario* run = std::exchange(untraced_long_run_, nullptr);
     if (run == nullptr || (spent.failed && !subject_.plan.keep_going)) return {};
-    PROMTACT_TRY_ASSIGN(auto groups, later_access_faults_of(station, subject_, first_, *run));
+    PROMTACT_TRY_ASSIGN(auto groups, later_access_faults_of(executor, subject_, first_, *run));
     for (Group& group : groups) {
         group.tasks.resize(1);
         const posix::Index point = std::get<Fault>(group.tasks[0]).error.op;
@@ -182,9 +182,9 @@ Result<void> Explorer::add_later_access_faults(Station& station) {
     return {};
 }
 
-void Explorer::work(Station& station, const Schedule::Allows& allows) {
+void Explorer::work(Executor& executor, const Schedule::Allows& allows) {
     std::unique_lock lock(mutex_);
-    while (leads_.empty() && !error_) {
+    while (failing_states_.empty() && !error_) {
         const std::optional<Turn> turn = schedule_.take(allows);
         if (!turn && in_flight_.empty()) break;
         if (!turn) {
@@ -196,8 +196,8 @@ void Explorer::work(Station& station, const Schedule::Allows& allows) {
         if (turn->group->lane.injects_errors() && turn->repeat) ++spent.repeated_errors;
         in_flight_.insert(turn->number);
         lock.unlock();
-        const Result<void> performed =
-            std::visit([&](const auto& task) { return perform(station, *turn, task); }, turn->task);
+        const Result<void> performed = std::visit(
+            [&](const auto& task) { return perform(executor, *turn, task); }, turn->task);
         lock.lock();
         in_flight_.erase(turn->number);
         if (!performed && !error_) error_ = performed.error();
@@ -206,7 +206,7 @@ void Explorer::work(Station& station, const Schedule::Allows& allows) {
 }
 
 // Empty if nothing can be learnt from the crash.
-std::optional<Lead>
+std::optional<FailingState>
 Explorer::prepare(const Scenario& scenario, const posix::Crash& crash, Check check) const {
     const std::optional<posix::Crash> rest = repairs_.apply(scenario, crash);
     if (!rest) return std::nullopt;
@@ -214,21 +214,21 @@ Explorer::prepare(const Scenario& scenario, const posix::Crash& crash, Check che
     const bool unknown =
         !subject_.accepts_unused_disk && subject_.promised(scenario, *rest, rest->point).empty();
     if (unknown && subject_.plan.cuts_per_disk == 1) return std::nullopt;
-    return Lead{&scenario, *rest, unknown ? Check::restart : check};
+    return FailingState{&scenario, *rest, unknown ? Check::restart : check};
 }
 
 // False if it has been counted before.
-bool Explorer::count_state(const Lead& lead) {
-    const Scenario& scenario = *lead.scenario;
-    std::uint64_t hash = mixed({reinterpret_cast<std::uintptr_t>(&scenario), lead.crash.point});
-    for (const posix::Loss& loss : scenario.model.closed(lead.crash).losses)
+bool Explorer::count_state(const FailingState& failing) {
+    const Scenario& scenario = *failing.scenario;
+    std::uint64_t hash = mixed({reinterpret_cast<std::uintptr_t>(&scenario), failing.crash.point});
+    for (const posix::Loss& loss : scenario.model.closed(failing.crash).losses)
         hash = mixed({hash, loss.op, loss.from, loss.to, loss.size_kept});
     if (!seen_.insert(hash).second) return false;
     counts_.checked = ++spent.states;
-    if (const Phase phase = scenario.phase_at(lead.crash.point); phase != Phase::after_io_error)
+    if (const Phase phase = scenario.phase_at(failing.crash.point); phase != Phase::after_io_error)
         ++counts_.by_phase[static_cast<std::size_t>(phase)];
-    if (scenario.model.first_error() < lead.crash.point) ++spent.states_after_errors;
-    ++tallies_[row_of(scenario.hazard_of(lead.crash))].checks;
+    if (scenario.model.first_error() < failing.crash.point) ++spent.states_after_errors;
+    ++tallies_[row_of(scenario.hazard_of(failing.crash))].checks;
     if (scenario.long_time) ++counts_.long_run_states;
     return true;
 }
@@ -242,42 +242,44 @@ bool Explorer::was_accepted(const Turn& turn, const Digest128& digest) {
 }
 
 // What the checker or the writer does to recover a state of the first recording is crashed in turn.
-Result<bool> Explorer::survives(Station& station, const Turn& turn, Lead lead) {
-    const Scenario& scenario = *lead.scenario;
-    const std::string lines = subject_.promised(scenario, lead.crash, lead.crash.point);
-    const std::optional<Digest128> digest = check_digest(subject_, lead, lines, first_.check_cpu);
+Result<bool> Explorer::survives(Executor& executor, const Turn& turn, FailingState failing) {
+    const Scenario& scenario = *failing.scenario;
+    const std::string lines = subject_.promised(scenario, failing.crash, failing.crash.point);
+    const std::optional<Digest128> digest =
+        check_digest(subject_, failing, lines, first_.check_cpu);
     if (digest && was_accepted(turn, *digest)) return true;
     PROMTACT_TRY_ASSIGN(
-        Checked checked, subject_.test(station, scenario, lead.check, lead.crash, lines));
+        Checked checked, subject_.test(executor, scenario, failing.check, failing.crash, lines));
     std::unique_lock lock(mutex_);
     turn.group->checked = true;
     const std::set<std::string>& damaged = checked.outcome.damaged;
     const auto is_known = [&](const std::string& file) {
-        return !repairs_.apply(scenario, lead.crash, file);
+        return !repairs_.apply(scenario, failing.crash, file);
     };
     if (!damaged.empty() && std::ranges::all_of(damaged, is_known)) return true;
     const bool can_keep =
-        scenario.phase == Phase::run && scenario.outside.is_sure(lead.crash.point);
+        scenario.phase == Phase::run && scenario.outside.is_sure(failing.crash.point);
     if (checked.outcome.failed()) {
         if (!is_wanted(subject_.plan, turn.group->lane.hazard())) return false;
         ++turn.group->failures;
         ++spent.failures[{turn.group->lane.phase, turn.group->lane.hazard()}];
-        lead.outcome = checked.outcome;
-        if (can_keep && lead.check == Check::restart && lead.outcome.role == Role::checker)
-            lead.restarted = &scenarios_.emplace_back(subject_.recovery(lead, std::move(checked)));
-        leads_.insert_or_assign(turn.number, std::move(lead));
+        failing.outcome = checked.outcome;
+        if (can_keep && failing.check == Check::restart && failing.outcome.role == Role::checker)
+            failing.restarted =
+                &scenarios_.emplace_back(subject_.recovery(failing, std::move(checked)));
+        failing_states_.insert_or_assign(turn.number, std::move(failing));
         return false;
     }
     if (digest) accepted_.insert(*digest);
     const bool restart = std::holds_alternative<Restart>(turn.task);
     const bool wanted =
-        restart || (lead.check == Check::checker && recoveries_.size() < recordings_max);
+        restart || (failing.check == Check::checker && recoveries_.size() < recordings_max);
     lock.unlock();
     if (!wanted || !can_keep || std::ranges::none_of(checked.recording.ops, &posix::Op::mutates))
         return true;
     std::list<Scenario> recovery;
     const std::uint64_t changes =
-        hash_of_changes(recovery.emplace_back(subject_.recovery(lead, std::move(checked))));
+        hash_of_changes(recovery.emplace_back(subject_.recovery(failing, std::move(checked))));
     lock.lock();
     if (!restart && !recoveries_.insert(changes).second) return true;
     lock.unlock();
@@ -319,35 +321,35 @@ void Explorer::keep(const Turn& turn, std::list<Scenario>& one, std::vector<Grou
         schedule_.add(recovery_errors_of(subject_, first_, kept, schedule_));
 }
 
-Result<void> Explorer::perform(Station& station, const Turn& turn, const State& state) {
+Result<void> Explorer::perform(Executor& executor, const Turn& turn, const State& state) {
     const Scenario& scenario = *state.scenario;
-    const auto lead = prepare(
+    const auto failing = prepare(
         scenario, posix::crash_of(scenario.model, state.candidate, subject_.plan.seed),
         Check::checker);
-    if (!lead) return {};
+    if (!failing) return {};
     std::unique_lock lock(mutex_);
     turn.group->checked = true;
-    if (!count_state(*lead)) return {};
+    if (!count_state(*failing)) return {};
     lock.unlock();
-    PROMTACT_TRY(survives(station, turn, *lead));
+    PROMTACT_TRY(survives(executor, turn, *failing));
     return {};
 }
 
-Result<void> Explorer::perform(Station& station, const Turn& turn, const Restart& restart) {
+Result<void> Explorer::perform(Executor& executor, const Turn& turn, const Restart& restart) {
     const Scenario& scenario = *restart.state.scenario;
-    const auto lead = prepare(
+    const auto failing = prepare(
         scenario, posix::crash_of(scenario.model, restart.state.candidate, subject_.plan.seed),
         Check::restart);
-    if (lead) PROMTACT_TRY(survives(station, turn, *lead));
+    if (failing) PROMTACT_TRY(survives(executor, turn, *failing));
     return {};
 }
 
-Result<void> Explorer::perform(Station& station, const Turn& turn, const SomeStores& stores) {
+Result<void> Explorer::perform(Executor& executor, const Turn& turn, const SomeStores& stores) {
     const Scenario& scenario = *stores.scenario;
     const Hazard hazard = turn.group->lane.hazard();
     if (!subject_.accepts_unused_disk && !subject_.restarts && scenario.lines(stores.from).empty())
         return {};
-    PROMTACT_TRY_ASSIGN(const bool accepted, accepts_any_order(station, subject_, stores));
+    PROMTACT_TRY_ASSIGN(const bool accepted, accepts_any_order(executor, subject_, stores));
     const std::lock_guard lock(mutex_);
     turn.group->checked = true;
     counts_.checked = ++spent.states;
@@ -360,7 +362,7 @@ Result<void> Explorer::perform(Station& station, const Turn& turn, const SomeSto
 // Giving up after an error is right, and after SIGKILL a stale lock may be all that is wrong. A
 // writer that did not restart is therefore blamed only if it also fails on those files after a
 // reboot.
-Result<void> Explorer::perform(Station& station, const Turn& turn, Fault fault) {
+Result<void> Explorer::perform(Executor& executor, const Turn& turn, Fault fault) {
     const Lane lane = turn.group->lane;
     std::unique_lock lock(mutex_);
     const bool with_stacks = lane.work == Work::kill || (lane.work == Work::failed_sync &&
@@ -370,8 +372,8 @@ Result<void> Explorer::perform(Station& station, const Turn& turn, Fault fault) 
     // Stacks tell call sites apart, in states and in known causes. A failure is repeated for its
     // own.
     fault.stacks = fault.stacks || with_stacks || spent.causes > 0 || !subject_.plan.accept.empty();
-    PROMTACT_TRY_ASSIGN(auto run, record_fault(station, subject_, first_, fault));
-    if (run) PROMTACT_TRY(find_altered_files(station, subject_, first_, fault, run->scenario));
+    PROMTACT_TRY_ASSIGN(auto run, record_fault(executor, subject_, first_, fault));
+    if (run) PROMTACT_TRY(find_altered_files(executor, subject_, first_, fault, run->scenario));
     if (!run) return {};
     std::list<Scenario> one;
     const Scenario& scenario = one.emplace_back(std::move(run->scenario));
@@ -387,15 +389,15 @@ Result<void> Explorer::perform(Station& station, const Turn& turn, Fault fault) 
     bool survived = true;
     for (const posix::Crash& crash : decisive) {
         const bool restart = std::exchange(run->restart_failed, false);
-        const auto lead = prepare(scenario, crash, restart ? Check::restart : Check::checker);
-        if (!lead || !survived) continue;
-        PROMTACT_TRY_ASSIGN(survived, survives(station, turn, *lead));
+        const auto failing = prepare(scenario, crash, restart ? Check::restart : Check::checker);
+        if (!failing || !survived) continue;
+        PROMTACT_TRY_ASSIGN(survived, survives(executor, turn, *failing));
     }
     const bool again = !survived && !std::exchange(fault.stacks, true);
     if (again) groups.clear();
     if (!lane.injects_errors() || make_room(scenario, groups) || !survived)
         keep(turn, one, std::move(groups));
-    if (again) return perform(station, turn, fault);
+    if (again) return perform(executor, turn, fault);
     lock.lock();
     if (turn.repeat) ++turn.group->repeats_checked;
     return {};
@@ -439,7 +441,7 @@ Tallies Explorer::summarise(Report& report) const {
         ++gaps[{lane.hazard(), lane.phase}].missed;
     }
     note_doubts(tallies);
-    if (first_.lead) counts.groups_checked = std::max<std::uint64_t>(counts.groups_checked, 1);
+    if (first_.failing) counts.groups_checked = std::max<std::uint64_t>(counts.groups_checked, 1);
     bool losses_left = false;
     for (const auto& [order, group] : missed) {
         const Lane lane = group->lane;

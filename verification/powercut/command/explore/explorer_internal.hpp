@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// Performs the tasks of a schedule on several stations at once, and adds those that follow.
+// Performs the tasks of a schedule on several executors at once, and adds those that follow.
 #pragma once
 
 #include <condition_variable>
@@ -23,19 +23,20 @@ class Explorer {
   public:
     Explorer(const Subject& subject, const FirstRun& first, const Repairs& repairs);
     /// Adds the opens, reads and closes to fail, which takes further runs of the program.
-    Result<void> add_access_faults(Station& station, Report& report);
+    Result<void> add_access_faults(Executor& executor, Report& report);
     /// Adds the kills between stores to mappings, which takes further runs too.
-    Result<void> add_stepped_runs(Station& station, Report& report);
+    Result<void> add_stepped_runs(Executor& executor, Report& report);
     /// Adds the tasks in its new work. `states` is the budget of the search.
     void add_long_run(LongRun run, std::uint64_t states);
     /// Does add_access_faults() for the long run, once there is one.
-    Result<void> add_later_access_faults(Station& station);
+    Result<void> add_later_access_faults(Executor& executor);
     /// Call it from `allows`, or while no worker runs.
     [[nodiscard]] Backlog backlog() const { return schedule_.backlog(); }
 
     /// Returns at the first failure, or when no task is left that `allows` admits. One worker at a
     /// time calls that, and it may read `spent`.
-    Result<std::optional<Lead>> run(std::span<Station> stations, const Schedule::Allows& allows);
+    Result<std::optional<FailingState>>
+    run(std::span<Executor> executors, const Schedule::Allows& allows);
     /// Sets the report's `states` and `not_reached`.
     Tallies summarise(Report& report) const;
 
@@ -43,16 +44,16 @@ class Explorer {
 
   private:
     using Turn = Schedule::Turn;
-    void work(Station& station, const Schedule::Allows& allows);
-    Result<void> perform(Station& station, const Turn& turn, const State& state);
-    Result<void> perform(Station& station, const Turn& turn, const Restart& restart);
-    Result<void> perform(Station& station, const Turn& turn, Fault fault);
-    Result<void> perform(Station& station, const Turn& turn, const SomeStores& stores);
-    [[nodiscard]] std::optional<Lead>
+    void work(Executor& executor, const Schedule::Allows& allows);
+    Result<void> perform(Executor& executor, const Turn& turn, const State& state);
+    Result<void> perform(Executor& executor, const Turn& turn, const Restart& restart);
+    Result<void> perform(Executor& executor, const Turn& turn, Fault fault);
+    Result<void> perform(Executor& executor, const Turn& turn, const SomeStores& stores);
+    [[nodiscard]] std::optional<FailingState>
     prepare(const Scenario& scenario, const posix::Crash& crash, Check check) const;
     bool was_accepted(const Turn& turn, const Digest128& digest);
-    bool count_state(const Lead& lead);
-    Result<bool> survives(Station& station, const Turn& turn, Lead lead);
+    bool count_state(const FailingState& failing);
+    Result<bool> survives(Executor& executor, const Turn& turn, FailingState failing);
     void keep(const Turn& turn, std::list<Scenario>& one, std::vector<Group> groups);
     void note_unstepped(const posix::Model& model, Report& report);
     void note_doubts(Tallies& tallies) const;
@@ -78,8 +79,9 @@ class Explorer {
     const Scenario* untraced_long_run_ = nullptr;
     std::set<Digest128> accepted_{};
     Tallies tallies_{};
-    std::set<std::uint64_t> in_flight_{};   // turns
-    std::map<std::uint64_t, Lead> leads_{}; // by turn, so that the workers' speed does not matter
+    std::set<std::uint64_t> in_flight_{}; // turns
+    std::map<std::uint64_t, FailingState>
+        failing_states_{}; // by turn, so that the workers' speed does not matter
     std::optional<Error> error_{};
 };
 

@@ -132,7 +132,7 @@ posix::RecordOptions options_for(const Fault& fault, bool survey) {
         .stepped_stores = fault.stepped_stores};
 }
 
-Scenario repetition_of(const Scenario& base, posix::Recording recording, Station& station) {
+Scenario repetition_of(const Scenario& base, posix::Recording recording, Executor& executor) {
     return {
         .model = {std::move(recording), base.model.sector_bytes()},
         .phase = base.phase,
@@ -140,7 +140,7 @@ Scenario repetition_of(const Scenario& base, posix::Recording recording, Station
         .earlier_lines = base.earlier_lines,
         .parent = base.parent,
         .origin = base.origin,
-        .outside = station.take_outside(),
+        .outside = executor.take_outside(),
         .long_time = base.long_time};
 }
 
@@ -210,7 +210,7 @@ std::vector<Group> faults_of(const Subject& subject, const FirstRun& first) {
 }
 
 Result<std::optional<FaultRun>>
-record_fault(Station& station, const Subject& subject, const FirstRun& first, Fault fault) {
+record_fault(Executor& executor, const Subject& subject, const FirstRun& first, Fault fault) {
     const Scenario& base = *fault.base;
     const Plan& plan = subject.plan;
     const bool kill = fault.sync.kind == SyncFault::Kind::hold;
@@ -224,15 +224,15 @@ record_fault(Station& station, const Subject& subject, const FirstRun& first, Fa
     enough.lines_after_error = lines_after_error(base.model);
     posix::RecordOptions options = options_for(fault, survey);
     allow_long_run(base, options, enough);
-    Backend& backend = station.backend();
+    Backend& backend = executor.backend();
     const bool reopens = base.parent != nullptr;
-    PROMTACT_TRY(station.boot(
+    PROMTACT_TRY(executor.boot(
         reopens ? base.model.image({}) : subject.start,
         reopens ? base.parent->outside.layers.at(base.origin.point) : subject.after_setup, options,
         !survey && base.outside.layers.empty()));
     Result<Outcome> outcome = subject.runs_once()
-                                  ? station.run(Role::command, base.run)
-                                  : station.write(
+                                  ? executor.run(Role::command, base.run)
+                                  : executor.write(
                                         base.run, base.earlier_lines, enough,
                                         kill ? fault.sync.kind : SyncFault::Kind::fail);
     if (outcome && subject.runs_once() && !outcome->failed() && !plan.test)
@@ -243,9 +243,9 @@ record_fault(Station& station, const Subject& subject, const FirstRun& first, Fa
     if (outcome && restarts && backend.status().fault_fired) {
         backend.add(posix::Call::kill, {});
         outcome =
-            station.write(base.run + 1, base.earlier_lines + backend.lines(), few_lines(plan));
+            executor.write(base.run + 1, base.earlier_lines + backend.lines(), few_lines(plan));
     }
-    PROMTACT_TRY_ASSIGN(posix::Recording recording, station.shut_down());
+    PROMTACT_TRY_ASSIGN(posix::Recording recording, executor.shut_down());
     if (!outcome) return outcome.error();
     // A test that the error has ended may have cleaned up without reaching its mark.
     if (first.said_done && !backend.test_said_done()) {
@@ -260,10 +260,10 @@ record_fault(Station& station, const Subject& subject, const FirstRun& first, Fa
         if (wider.name == 0 && wider.inode == 0) return std::optional<FaultRun>();
         wider.name = wider.inode = 0;
         wider.skipped = fault.error.skipped_on_any_file;
-        return record_fault(station, subject, first, fault);
+        return record_fault(executor, subject, first, fault);
     }
     const auto point = static_cast<Index>(at - recording.ops.begin());
-    Scenario run = repetition_of(base, std::move(recording), station);
+    Scenario run = repetition_of(base, std::move(recording), executor);
     if (survey) return std::optional(FaultRun{std::move(run)});
     run.phase = run.model.op(point).failed ? Phase::after_failed_sync : Phase::after_io_error;
     if (kill) run.phase = Phase::after_kill;
@@ -275,7 +275,7 @@ record_fault(Station& station, const Subject& subject, const FirstRun& first, Fa
 // A time, a random name or a race also gives other bytes, but does not follow the error as it is
 // turned off and on.
 Result<void> find_altered_files(
-    Station& station, const Subject& subject, const FirstRun& first, const Fault& fault,
+    Executor& executor, const Subject& subject, const FirstRun& first, const Fault& fault,
     Scenario& run) {
     if (!subject.files || run.model.acknowledged(run.model.size()) == 0) return {};
     constexpr int repeats = 12;
@@ -284,7 +284,7 @@ Result<void> find_altered_files(
         const bool fails = repeat % 2 == 1;
         PROMTACT_TRY_ASSIGN(
             const auto again,
-            record_fault(station, subject, first, fails ? fault : Fault{fault.base}));
+            record_fault(executor, subject, first, fails ? fault : Fault{fault.base}));
         if (!again) return {};
         keep_equal_files(
             paths, again->scenario.model.end(),

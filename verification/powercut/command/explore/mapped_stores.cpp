@@ -49,13 +49,13 @@ posix::Image with_words(
 }
 
 Result<bool> accepts_stores(
-    Station& station, const Subject& subject, const SomeStores& stores, posix::Image disk) {
+    Executor& executor, const Subject& subject, const SomeStores& stores, posix::Image disk) {
     const Scenario& scenario = *stores.scenario;
     const std::string lines = scenario.lines(stores.from);
     if (subject.files) return !subject.check_files(scenario, disk.tree, lines).failed();
     const Check check =
         lines.empty() && !subject.accepts_unused_disk ? Check::restart : Check::checker;
-    ModelTrial trial(station, std::move(disk), scenario.outside.layers.at(stores.from));
+    ModelTrial trial(executor, std::move(disk), scenario.outside.layers.at(stores.from));
     PROMTACT_TRY_ASSIGN(
         const Outcome outcome, trial.test(check, scenario.run, lines, few_lines(subject.plan)));
     return !outcome.failed();
@@ -107,7 +107,8 @@ std::vector<Group> stores_of(const Scenario& scenario) {
     return groups;
 }
 
-Result<bool> accepts_any_order(Station& station, const Subject& subject, const SomeStores& stores) {
+Result<bool>
+accepts_any_order(Executor& executor, const Subject& subject, const SomeStores& stores) {
     const posix::Image before = stores.scenario->model.image({stores.from});
     std::uint64_t words = 0;
     visit_words(stores, before.tree, [&](Index, const posix::Extent&) { ++words; });
@@ -116,7 +117,7 @@ Result<bool> accepts_any_order(Station& station, const Subject& subject, const S
         if (split > 0 && split < words) parts.insert({{0, split}, {split, words}});
     for (const auto& [first, end] : parts) {
         Result<bool> accepted =
-            accepts_stores(station, subject, stores, with_words(stores, before, first, end));
+            accepts_stores(executor, subject, stores, with_words(stores, before, first, end));
         if (!accepted || !*accepted) return accepted;
     }
     return true;

@@ -20,7 +20,8 @@ std::vector<Group> states_of(const Subject& subject, const Scenario& scenario);
 std::vector<posix::Crash> take_share_of_run(std::vector<Group>& groups, std::uint64_t seed);
 /// The stores to mappings in a recording without an error.
 std::vector<Group> stores_of(const Scenario& scenario);
-Result<bool> accepts_any_order(Station& station, const Subject& subject, const SomeStores& stores);
+Result<bool>
+accepts_any_order(Executor& executor, const Subject& subject, const SomeStores& stores);
 /// The kills after single stores, in a recording with Fault::stepped_stores.
 std::vector<Group> kills_at_stores_of(const Scenario& scenario);
 /// Counts a further call that is like those of the group, and offers it once they have had a turn.
@@ -36,10 +37,10 @@ std::vector<Group> recovery_errors_of(
 
 /// The failed opens, reads and closes. It repeats those two runs to find their call sites.
 Result<std::vector<Group>>
-access_faults_of(Station& station, const Subject& subject, const FirstRun& first, Report& report);
+access_faults_of(Executor& executor, const Subject& subject, const FirstRun& first, Report& report);
 /// The same for the call sites that only a long run has. It repeats that run.
 Result<std::vector<Group>> later_access_faults_of(
-    Station& station, const Subject& subject, const FirstRun& first, const Scenario& long_run);
+    Executor& executor, const Subject& subject, const FirstRun& first, const Scenario& long_run);
 
 struct FaultRun {
     Scenario scenario;
@@ -47,10 +48,10 @@ struct FaultRun {
 };
 /// Empty if this run did not get as far as the fault. Without one, it lists Recording::accesses.
 Result<std::optional<FaultRun>>
-record_fault(Station& station, const Subject& subject, const FirstRun& first, Fault fault);
+record_fault(Executor& executor, const Subject& subject, const FirstRun& first, Fault fault);
 /// Sets Scenario::altered for the run with this fault, by repeating it with and without the fault.
 Result<void> find_altered_files(
-    Station& station, const Subject& subject, const FirstRun& first, const Fault& fault,
+    Executor& executor, const Subject& subject, const FirstRun& first, const Fault& fault,
     Scenario& run);
 
 /// False if the recording stores only to files that recovery empties unread, as SQLite does with

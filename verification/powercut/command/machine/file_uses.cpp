@@ -20,8 +20,8 @@ std::string heading_of(std::string_view first, std::string_view added) {
 // The repetitions of one check.
 class UseProbe {
   public:
-    UseProbe(Station& station, const CheckSample& sample, FileUses& found)
-        : station_(station), sample_(sample), found_(found) {}
+    UseProbe(Executor& executor, const CheckSample& sample, FileUses& found)
+        : executor_(executor), sample_(sample), found_(found) {}
 
     Result<void> run(const sandbox::Layer& others) {
         PROMTACT_TRY_ASSIGN(first_, check(sample_.outside));
@@ -46,7 +46,7 @@ class UseProbe {
 
   private:
     Result<sandbox::Layer> check(const sandbox::Layer& files) {
-        ModelTrial trial(station_, sample_.disk, files);
+        ModelTrial trial(executor_, sample_.disk, files);
         PROMTACT_TRY(trial.run_checker(sample_.run, sample_.lines));
         return sandbox::Layer(trial.first->outside.layers.last());
     }
@@ -88,7 +88,7 @@ class UseProbe {
             if (std::ranges::none_of(parents_of(path), is_file)) given[path] = file;
         }
         PROMTACT_TRY_ASSIGN(second_, check(given));
-        events_ = station_.backend().overlay()->events();
+        events_ = executor_.backend().overlay()->events();
         for (const auto& [path, file] : given)
             if (files.contains(path) && file.mode != 0) note(path, use_of(path, file));
         for (const auto& [path, file] : given)
@@ -143,7 +143,7 @@ class UseProbe {
         }
     }
 
-    Station& station_;
+    Executor& executor_;
     const CheckSample& sample_;
     FileUses& found_;
     sandbox::Layer first_{};  // what it leaves when it finds nothing
@@ -165,10 +165,10 @@ Result<void> find_uses(
         return options.interrupted() && steady_clock::now() > until;
     };
     OutsideLedger unused(plan);
-    PROMTACT_TRY_ASSIGN(Station station, Station::create(plan, patient, unused));
-    station.backend().overlay()->only_observe();
+    PROMTACT_TRY_ASSIGN(Executor executor, Executor::create(plan, patient, unused));
+    executor.backend().overlay()->only_observe();
     for (const CheckSample& sample : samples)
-        PROMTACT_TRY(UseProbe(station, sample, found).run(others));
+        PROMTACT_TRY(UseProbe(executor, sample, found).run(others));
     return {};
 }
 

@@ -83,7 +83,7 @@ struct CheckEvents {
     FileEvents reads{}; // only after Outside::only_observe()
 };
 
-/// The overlay of one station or rig. The recorder's thread shares it with the owner's.
+/// The overlay of one executor or rig. The recorder's thread shares it with the owner's.
 class Outside {
   public:
     Outside(const sandbox::OverlayOptions& options, OutsideLedger& ledger)

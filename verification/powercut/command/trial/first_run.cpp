@@ -36,14 +36,14 @@ namespace {
 
 class FirstRunner {
   public:
-    FirstRunner(Station& station, Subject& subject, FirstRun& first, Report& report)
-        : station_(station), subject_(subject), plan_(subject.plan), first_(first),
+    FirstRunner(Executor& executor, Subject& subject, FirstRun& first, Report& report)
+        : executor_(executor), subject_(subject), plan_(subject.plan), first_(first),
           report_(report) {
-        station_.notes_reads = true;
+        executor_.notes_reads = true;
     }
     FirstRunner(const FirstRunner&) = delete;
     FirstRunner& operator=(const FirstRunner&) = delete;
-    ~FirstRunner() { station_.notes_reads = false; }
+    ~FirstRunner() { executor_.notes_reads = false; }
 
     Step prepare() {
         PROMTACT_TRY(set_up());
@@ -58,7 +58,7 @@ class FirstRunner {
             : subject_.runs_once() ? record_command()
                                    : record_writer(preview));
         const posix::Model& model = first_.scenario->model;
-        first_.scenario->outside = station_.take_outside();
+        first_.scenario->outside = executor_.take_outside();
         outside_ = first_.scenario->outside.layers.at(model.size());
         report_.acknowledged = model.acknowledged(model.size());
         settled_ = model.size();
@@ -105,14 +105,14 @@ class FirstRunner {
         return text;
     }
     Result<posix::Recording> shut_down() {
-        Result<posix::Recording> recording = station_.shut_down();
+        Result<posix::Recording> recording = executor_.shut_down();
         if (recording) declined_ = recording->declined;
         return recording;
     }
     Result<Outcome> check(
         const posix::Image& disk, const sandbox::Layer& outside, const std::string& lines,
         std::uint64_t run) {
-        ModelTrial trial(station_, disk, outside);
+        ModelTrial trial(executor_, disk, outside);
         PROMTACT_TRY(trial.run_checker(run, lines));
         declined_ = trial.first->recording.declined;
         read_ = trial.first->recording.read;
@@ -124,12 +124,12 @@ class FirstRunner {
     Result<void> find_discarded_files() {
         const Scenario& scenario = *first_.scenario;
         posix::Index point = scenario.model.size();
-        if (station_.backend().abilities().steps_stores || plan_.checker.empty()) return {};
+        if (executor_.backend().abilities().steps_stores || plan_.checker.empty()) return {};
         while (point > 0 && !scenario.model.op(point - 1).mapped)
             --point;
         if (point == 0) return {};
         ModelTrial trial(
-            station_, scenario.model.image({point}), scenario.outside.layers.at(point));
+            executor_, scenario.model.image({point}), scenario.outside.layers.at(point));
         PROMTACT_TRY(trial.run_checker(scenario.run, scenario.lines(point)));
         const posix::Recording& recovery = trial.first->recording;
         for (const posix::Op& op : recovery.ops) {
@@ -184,19 +184,19 @@ class FirstRunner {
     Step set_up() {
         if (!plan_.volumes.empty()) PROMTACT_TRY(seed_volumes());
         if (plan_.setup.empty()) return {};
-        PROMTACT_TRY(station_.boot(start_, subject_.after_setup));
-        PROMTACT_TRY_ASSIGN(const Outcome outcome, station_.run(Role::setup, 0));
+        PROMTACT_TRY(executor_.boot(start_, subject_.after_setup));
+        PROMTACT_TRY_ASSIGN(const Outcome outcome, executor_.run(Role::setup, 0));
         PROMTACT_TRY_ASSIGN(const posix::Recording recording, shut_down());
         if (outcome.failed()) return broken(outcome);
         start_ = recording.end();
-        subject_.after_setup = station_.take_outside().layers.last();
+        subject_.after_setup = executor_.take_outside().layers.last();
         return {};
     }
 
     Step record_command() {
-        PROMTACT_TRY(station_.boot(start_, subject_.after_setup, {.races = true, .stacks = true}));
-        PROMTACT_TRY_ASSIGN(const Outcome outcome, station_.run(Role::command, 0));
-        station_.backend().add(posix::Call::acknowledge, success_line);
+        PROMTACT_TRY(executor_.boot(start_, subject_.after_setup, {.races = true, .stacks = true}));
+        PROMTACT_TRY_ASSIGN(const Outcome outcome, executor_.run(Role::command, 0));
+        executor_.backend().add(posix::Call::acknowledge, success_line);
         PROMTACT_TRY_ASSIGN(posix::Recording recording, shut_down());
         if (outcome.failed()) return broken(outcome);
         first_.scenario.emplace(
@@ -205,18 +205,18 @@ class FirstRunner {
     }
 
     Step record_test() {
-        PROMTACT_TRY(station_.boot(start_, {}, {.races = true, .stacks = true}));
-        PROMTACT_TRY_ASSIGN(const Outcome outcome, station_.run(Role::command, 1));
+        PROMTACT_TRY(executor_.boot(start_, {}, {.races = true, .stacks = true}));
+        PROMTACT_TRY_ASSIGN(const Outcome outcome, executor_.run(Role::command, 1));
         PROMTACT_TRY_ASSIGN(posix::Recording recording, shut_down());
         if (outcome.failed()) return broken(outcome);
-        if (station_.backend().status().lines == 0) {
+        if (executor_.backend().status().lines == 0) {
             return Observation{
                 Seen::nothing_to_test,
                 "the test wrote no line to $PROMTACT_ACK. It may have been skipped, not selected, "
                 "or cached (go test needs -count=1)",
-                last_lines(station_.log(Role::command))};
+                last_lines(executor_.log(Role::command))};
         }
-        first_.said_done = station_.backend().test_said_done();
+        first_.said_done = executor_.backend().test_said_done();
         start_ = recording.start;
         first_.scenario.emplace(Scenario{.model = {std::move(recording), plan_.sector_bytes}});
         return {};
@@ -260,7 +260,7 @@ class FirstRunner {
             "the checker accepted a disk that had lost all since the fixture. It may have been "
             "skipped, not selected, or cached. It must look in $PROMTACT_DATA for every line of "
             "$PROMTACT_ACKED",
-            last_lines(station_.log(Role::checker))};
+            last_lines(executor_.log(Role::checker))};
     }
 
     Step record_writer(bool preview) {
@@ -273,12 +273,12 @@ class FirstRunner {
         posix::RecordOptions options{.races = true, .stacks = true};
         if (plan_.load <= 1s) options.enough_lines = recorded_lines_max;
         if (plan_.load <= 1s) options.enough_operations = posix::operations_max / 10;
-        PROMTACT_TRY(station_.boot(start_, subject_.after_setup, options));
+        PROMTACT_TRY(executor_.boot(start_, subject_.after_setup, options));
         // A writer that ends by itself this early is recorded only once.
         const Enough brief{64, 100ms, 1s};
         PROMTACT_TRY_ASSIGN(
-            const Outcome outcome, station_.write(1, "", preview ? brief : first_.enough));
-        const bool silent = station_.backend().status().lines == 0;
+            const Outcome outcome, executor_.write(1, "", preview ? brief : first_.enough));
+        const bool silent = executor_.backend().status().lines == 0;
         PROMTACT_TRY_ASSIGN(posix::Recording recording, shut_down());
         if (outcome.code.value_or(0) != 0) return broken(outcome);
         if (silent) {
@@ -343,7 +343,7 @@ class FirstRunner {
             PROMTACT_TRY_ASSIGN(const Outcome unasked, check(end_, outside_, "", scenario.run));
             if (begun.failed() && unasked.failed()) return broken(ended);
         }
-        first_.lead = Lead{&scenario, {scenario.model.size()}, Check::checker, ended};
+        first_.failing = FailingState{&scenario, {scenario.model.size()}, Check::checker, ended};
         // The kill may have hit a window, which must not hide what comes after a restart.
         while (scenario.model.op(settled_ - 1).call != posix::Call::acknowledge)
             --settled_;
@@ -400,7 +400,7 @@ class FirstRunner {
         if (plan_.cuts_per_disk > 1 && first_.sound) {
             Enough some{200, {}, few_lines(plan_).most};
             some.grace = some.most * (first_.enough.grace / std::chrono::seconds(5));
-            ModelTrial trial(station_, end_, outside_);
+            ModelTrial trial(executor_, end_, outside_);
             PROMTACT_TRY_ASSIGN(const Outcome again, trial.run_writer(2, lines, some));
             subject_.restarts = !again.failed();
             if (again.failed()) {
@@ -422,7 +422,7 @@ class FirstRunner {
         return {};
     }
 
-    Station& station_;
+    Executor& executor_;
     Subject& subject_;
     const Plan& plan_;
     FirstRun& first_;
@@ -440,18 +440,18 @@ class FirstRunner {
 
 } // namespace
 
-Step run_setup(Station& station, Subject& subject, Report& report) {
+Step run_setup(Executor& executor, Subject& subject, Report& report) {
     FirstRun none;
-    return FirstRunner(station, subject, none, report).prepare();
+    return FirstRunner(executor, subject, none, report).prepare();
 }
 
-Step record_first_run(Station& station, Subject& subject, FirstRun& first, Report& report) {
-    return FirstRunner(station, subject, first, report).run(false);
+Step record_first_run(Executor& executor, Subject& subject, FirstRun& first, Report& report) {
+    return FirstRunner(executor, subject, first, report).run(false);
 }
 
-Step record_preview(Station& station, Subject& subject, FirstRun& first, Report& report) {
+Step record_preview(Executor& executor, Subject& subject, FirstRun& first, Report& report) {
     PROMTACT_ASSERT(!subject.runs_once());
-    return FirstRunner(station, subject, first, report).run(true);
+    return FirstRunner(executor, subject, first, report).run(true);
 }
 
 } // namespace promtact::durability

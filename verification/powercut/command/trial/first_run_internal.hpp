@@ -19,20 +19,20 @@ struct FirstRun {
     bool stopped = false;                // it had not ended by then
     bool said_done = false;              // a test marked the start of its clean-up
     std::vector<Observation> doubts{};   // controls that did not hold
-    bool sound = true;          // the checker accepts the end, or else the last acknowledgement
-    std::optional<Lead> lead{}; // the program fails although nothing was lost
+    bool sound = true; // the checker accepts the end, or else the last acknowledgement
+    std::optional<FailingState> failing{}; // the program fails although nothing was lost
     std::set<std::string> discarded{};     // mapped files that the checker empties unread
     std::set<posix::Inode> read{};         // by the checker, at the end of the recording
     std::chrono::microseconds check_cpu{}; // of that check
 };
 
 /// Runs the setup, and notes in `subject` what it has left.
-Step run_setup(Station& station, Subject& subject, Report& report);
+Step run_setup(Executor& executor, Subject& subject, Report& report);
 /// Runs the writer or the command, and the controls. Completes `subject`. Requires: run_setup()
-Step record_first_run(Station& station, Subject& subject, FirstRun& first, Report& report);
+Step record_first_run(Executor& executor, Subject& subject, FirstRun& first, Report& report);
 /// The same for only the writer's first lines. If that sets `stopped`, the negative control is
 /// left out, so the recording can show a failure but no pass.
-Step record_preview(Station& station, Subject& subject, FirstRun& first, Report& report);
+Step record_preview(Executor& executor, Subject& subject, FirstRun& first, Report& report);
 
 /// Of the commands that have ended.
 std::chrono::microseconds cpu_of_children();

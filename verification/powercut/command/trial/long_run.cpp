@@ -88,7 +88,7 @@ bool needs_long_run(const Plan& plan, const FirstRun& first) {
 }
 
 Result<std::optional<LongRun>>
-record_long_run(Station& station, const Subject& subject, const FirstRun& first, Report& report) {
+record_long_run(Executor& executor, const Subject& subject, const FirstRun& first, Report& report) {
     const Plan& plan = subject.plan;
     const std::uint64_t to_fill = bytes_to_fill_log(first.scenario->model);
     const std::uint64_t bytes = std::max(
@@ -101,17 +101,17 @@ record_long_run(Station& station, const Subject& subject, const FirstRun& first,
         .lines = UINT64_MAX,
         .most = long_run_time(plan) * std::min<std::int64_t>(slowdown, 4),
         .activity = "lines of a long run"};
-    PROMTACT_TRY(station.boot(
+    PROMTACT_TRY(executor.boot(
         subject.start, subject.after_setup,
         {.enough_operations = long_run_operations,
          .enough_bytes = std::min(bytes, plan.memory_bytes / 4),
          .races = true,
          .stacks = true,
          .wants_stack = posix::stacks_of_rare_calls()}));
-    PROMTACT_TRY_ASSIGN(const Outcome outcome, station.write(1, "", enough));
-    Result<posix::Recording> recording = station.shut_down();
+    PROMTACT_TRY_ASSIGN(const Outcome outcome, executor.write(1, "", enough));
+    Result<posix::Recording> recording = executor.shut_down();
     if (!recording) return without_long_run(report, describe(recording.error()));
-    OutsideHistory outside = station.take_outside();
+    OutsideHistory outside = executor.take_outside();
     const std::string lines = lines_of(recording->ops);
     LongRun run{count_lines(lines), written_bytes(*recording), !outcome.code};
     // A store that is full or a checker that is slow must not be blamed on a crash.
@@ -122,11 +122,11 @@ record_long_run(Station& station, const Subject& subject, const FirstRun& first,
                         outcome.failed() ? outcome.symptom : "the writer ended", run.lines));
     }
     const auto cpu_before = cpu_of_children();
-    station.timeout = plan.timeout / 4;
+    executor.timeout = plan.timeout / 4;
     Result<Outcome> checked =
-        ModelTrial(station, recording->end(), outside.layers.at(recording->ops.size()))
+        ModelTrial(executor, recording->end(), outside.layers.at(recording->ops.size()))
             .run_checker(1, lines);
-    station.timeout = plan.timeout;
+    executor.timeout = plan.timeout;
     PROMTACT_TRY_ASSIGN(run.at_end, std::move(checked));
     run.check_cpu = cpu_of_children() - cpu_before;
     if (run.at_end.stuck() || could_not_run(run.at_end.code)) {

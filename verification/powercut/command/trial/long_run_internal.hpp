@@ -28,7 +28,7 @@ bool needs_long_run(const Plan& plan, const FirstRun& first);
 std::chrono::nanoseconds long_run_time(const Plan& plan);
 /// Empty, with a warning, if the commands cannot cope with that much data.
 Result<std::optional<LongRun>>
-record_long_run(Station& station, const Subject& subject, const FirstRun& first, Report& report);
+record_long_run(Executor& executor, const Subject& subject, const FirstRun& first, Report& report);
 
 /// Lets a repetition of the scenario get as far, if that is a long run.
 void allow_long_run(const Scenario& scenario, posix::RecordOptions& options, Enough& enough);

@@ -72,24 +72,25 @@ std::vector<posix::Index> Scenario::rare_points(std::uint64_t count, posix::Inde
     return points;
 }
 
-Scenario Subject::recovery(const Lead& lead, Checked checked) const {
-    const Scenario& parent = *lead.scenario;
+Scenario Subject::recovery(const FailingState& failing, Checked checked) const {
+    const Scenario& parent = *failing.scenario;
     PROMTACT_ASSERT(parent.parent == nullptr);
     return {
         .model = {std::move(checked.recording), plan.sector_bytes},
         .phase = Phase::recovery,
-        .run = parent.run + (lead.check == Check::restart ? 1 : 0),
-        .earlier_lines = promised(parent, lead.crash, lead.crash.point),
+        .run = parent.run + (failing.check == Check::restart ? 1 : 0),
+        .earlier_lines = promised(parent, failing.crash, failing.crash.point),
         .parent = &parent,
-        .origin = lead.crash,
+        .origin = failing.crash,
         .outside = std::move(checked.outside),
-        .origin_hazard = parent.hazard_of(lead.crash)};
+        .origin_hazard = parent.hazard_of(failing.crash)};
 }
 
-Result<Outcome> Subject::test(Station& station, const Lead& lead) const {
-    const std::string lines = promised(*lead.scenario, lead.crash, lead.crash.point);
+Result<Outcome> Subject::test(Executor& executor, const FailingState& failing) const {
+    const std::string lines = promised(*failing.scenario, failing.crash, failing.crash.point);
     PROMTACT_TRY_ASSIGN(
-        const Checked checked, test(station, *lead.scenario, lead.check, lead.crash, lines));
+        const Checked checked,
+        test(executor, *failing.scenario, failing.check, failing.crash, lines));
     return checked.outcome;
 }
 
@@ -109,12 +110,12 @@ Subject::promised(const Scenario& scenario, const posix::Crash& crash, posix::In
 }
 
 Result<Checked> Subject::test(
-    Station& station, const Scenario& scenario, Check check, const posix::Crash& crash,
+    Executor& executor, const Scenario& scenario, Check check, const posix::Crash& crash,
     const std::string& lines) const {
     const posix::Model& model = scenario.model;
     if (files) return Checked{check_files(scenario, model.image(crash).tree, lines)};
     const auto run = [&](const std::string& input) -> Result<Checked> {
-        ModelTrial trial(station, model.image(crash), scenario.outside.layers.at(crash.point));
+        ModelTrial trial(executor, model.image(crash), scenario.outside.layers.at(crash.point));
         PROMTACT_TRY_ASSIGN(
             trial.first->outcome, trial.test(check, scenario.run, input, few_lines(plan)));
         return *std::move(trial.first);

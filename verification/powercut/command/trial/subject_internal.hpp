@@ -87,7 +87,7 @@ struct OldOrNew {
 };
 
 /// A crash state that the program did not survive.
-struct Lead {
+struct FailingState {
     const Scenario* scenario = nullptr;
     posix::Crash crash{};
     Check check = Check::checker;
@@ -117,12 +117,12 @@ struct Subject {
     promised(const Scenario& scenario, const posix::Crash& crash, posix::Index point) const;
     /// Tests a crash of the scenario before which `lines` were acknowledged.
     Result<Checked> test(
-        Station& station, const Scenario& scenario, Check check, const posix::Crash& crash,
+        Executor& executor, const Scenario& scenario, Check check, const posix::Crash& crash,
         const std::string& lines) const;
-    /// The same for a lead, with the lines that were promised at its crash.
-    Result<Outcome> test(Station& station, const Lead& lead) const;
-    /// What the first command of a check did to recover from the lead's crash.
-    [[nodiscard]] Scenario recovery(const Lead& lead, Checked checked) const;
+    /// The same for a failing state, with the lines that were promised at its crash.
+    Result<Outcome> test(Executor& executor, const FailingState& failing) const;
+    /// What the first command of a check did to recover from the failing state's crash.
+    [[nodiscard]] Scenario recovery(const FailingState& failing, Checked checked) const;
     /// Requires: files
     [[nodiscard]] Outcome
     check_files(const Scenario& scenario, const posix::Tree& disk, std::string_view lines) const;

@@ -37,25 +37,25 @@ Trial::test(Check check, std::uint64_t run, std::string lines, const Enough& eno
 }
 
 Result<Outcome> ModelTrial::run_checker(std::uint64_t run, const std::string& lines) {
-    PROMTACT_TRY(station_.boot(disk_, outside_));
-    PROMTACT_TRY_ASSIGN(Outcome outcome, station_.run(Role::checker, run, lines));
-    PROMTACT_TRY_ASSIGN(posix::Recording recording, station_.shut_down());
-    if (Outside* overlay = station_.backend().overlay(); overlay != nullptr && outcome.code)
+    PROMTACT_TRY(executor_.boot(disk_, outside_));
+    PROMTACT_TRY_ASSIGN(Outcome outcome, executor_.run(Role::checker, run, lines));
+    PROMTACT_TRY_ASSIGN(posix::Recording recording, executor_.shut_down());
+    if (Outside* overlay = executor_.backend().overlay(); overlay != nullptr && outcome.code)
         overlay->offer_sample([this] { return files(); }, lines, run);
-    if (!first) first = {outcome, std::move(recording), station_.take_outside()};
+    if (!first) first = {outcome, std::move(recording), executor_.take_outside()};
     return outcome;
 }
 
 Result<Outcome>
 ModelTrial::run_writer(std::uint64_t run, std::string& lines, const Enough& enough) {
     PROMTACT_ASSERT(!first);
-    PROMTACT_TRY(station_.boot(
+    PROMTACT_TRY(executor_.boot(
         disk_, outside_, {.enough_lines = recorded_lines_max, .races = true, .stacks = true}));
-    PROMTACT_TRY_ASSIGN(Outcome outcome, station_.write(run, lines, enough));
-    PROMTACT_TRY_ASSIGN(posix::Recording recording, station_.shut_down());
+    PROMTACT_TRY_ASSIGN(Outcome outcome, executor_.write(run, lines, enough));
+    PROMTACT_TRY_ASSIGN(posix::Recording recording, executor_.shut_down());
     lines += lines_of(recording.ops);
     disk_ = recording.end();
-    first = {outcome, std::move(recording), station_.take_outside()};
+    first = {outcome, std::move(recording), executor_.take_outside()};
     outside_ = first->outside.layers.last();
     return outcome;
 }
@@ -65,7 +65,7 @@ Result<void> ModelTrial::save(Plan& plan, const std::filesystem::path& directory
     plan.file_systems.clear();
     plan.posix = true;
     PROMTACT_TRY(write_file_atomic(directory / "crash.state", posix::encode(disk_.tree)));
-    PROMTACT_TRY(station_.backend().save(directory));
+    PROMTACT_TRY(executor_.backend().save(directory));
     return save_outside(plan, outside_, directory);
 }
 

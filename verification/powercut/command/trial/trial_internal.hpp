@@ -8,8 +8,8 @@
 #include <string>
 #include <utility>
 
+#include "trial/executor_internal.hpp"
 #include "trial/rig_internal.hpp"
-#include "trial/station_internal.hpp"
 
 namespace promtact::durability {
 
@@ -55,20 +55,22 @@ class Trial {
 /// On a state of the model.
 class ModelTrial final : public Trial {
   public:
-    ModelTrial(Station& station, posix::Image disk, sandbox::Layer outside)
-        : station_(station), disk_(std::move(disk)), outside_(std::move(outside)) {}
+    ModelTrial(Executor& executor, posix::Image disk, sandbox::Layer outside)
+        : executor_(executor), disk_(std::move(disk)), outside_(std::move(outside)) {}
 
     Result<Outcome> run_checker(std::uint64_t run, const std::string& lines) override;
     Result<Outcome>
     run_writer(std::uint64_t run, std::string& lines, const Enough& enough) override;
     Result<posix::Image> files() override { return disk_; }
     Result<void> save(Plan& plan, const std::filesystem::path& directory) override;
-    [[nodiscard]] std::filesystem::path log(Role role) const override { return station_.log(role); }
+    [[nodiscard]] std::filesystem::path log(Role role) const override {
+        return executor_.log(role);
+    }
 
     std::optional<Checked> first{}; // of the commands that have run
 
   private:
-    Station& station_;
+    Executor& executor_;
     posix::Image disk_;
     sandbox::Layer outside_;
 };

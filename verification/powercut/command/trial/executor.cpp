@@ -9,7 +9,7 @@
 #include <promtact/chaos/sandbox.hpp>
 
 #include "machine/commands_internal.hpp"
-#include "trial/station_internal.hpp"
+#include "trial/executor_internal.hpp"
 
 namespace promtact::durability {
 namespace {
@@ -22,22 +22,22 @@ constexpr std::uint64_t patient_runs = 2;
 
 } // namespace
 
-Station::Station(const Plan& plan, const RunOptions& options, std::unique_ptr<Backend> backend)
+Executor::Executor(const Plan& plan, const RunOptions& options, std::unique_ptr<Backend> backend)
     : timeout(plan.timeout), plan_(plan), options_(options), backend_(std::move(backend)) {}
 
-Result<Station>
-Station::create(const Plan& plan, const RunOptions& options, OutsideLedger& ledger) {
+Result<Executor>
+Executor::create(const Plan& plan, const RunOptions& options, OutsideLedger& ledger) {
     PROMTACT_TRY_ASSIGN(
         auto backend,
         plan.recorder == Recorder::ptrace ? ptrace_backend(plan) : fuse_backend(plan, ledger));
-    return Station(plan, options, std::move(backend));
+    return Executor(plan, options, std::move(backend));
 }
 
-std::filesystem::path Station::log(Role role) const {
+std::filesystem::path Executor::log(Role role) const {
     return backend_->files() / (name_of(role) + ".log");
 }
 
-Result<void> Station::boot(
+Result<void> Executor::boot(
     posix::Image start, const sandbox::Layer& outside, posix::RecordOptions options,
     bool quiet_outside) {
     options.bytes_max = plan_.memory_bytes;
@@ -45,7 +45,7 @@ Result<void> Station::boot(
     return backend_->boot(std::move(start), outside, std::move(options), quiet_outside);
 }
 
-Result<void> Station::conclude(Report& report, Evidence& evidence) const {
+Result<void> Executor::conclude(Report& report, Evidence& evidence) const {
     const auto warn = [&](const std::string& warning) {
         if (std::ranges::count(report.warnings, warning) == 0) report.warnings.push_back(warning);
     };
@@ -58,7 +58,7 @@ Result<void> Station::conclude(Report& report, Evidence& evidence) const {
     return backend_->conclude(report, evidence);
 }
 
-Result<Outcome> Station::execute(
+Result<Outcome> Executor::execute(
     Role role, std::uint64_t run, std::string_view lines, const std::function<bool()>& stop) {
     Outcome outcome{.role = role};
     const auto over = [&] { return backend_->status().ended || stop() || options_.interrupted(); };
@@ -76,7 +76,7 @@ Result<Outcome> Station::execute(
     return outcome;
 }
 
-Result<Outcome> Station::run(Role role, std::uint64_t run, std::string_view lines) {
+Result<Outcome> Executor::run(Role role, std::uint64_t run, std::string_view lines) {
     const auto deadline = backend_->now() + timeout;
     const auto late = [&] { return backend_->now() > deadline; };
     PROMTACT_TRY_ASSIGN(Outcome outcome, execute(role, run, lines, late));
@@ -88,7 +88,7 @@ Result<Outcome> Station::run(Role role, std::uint64_t run, std::string_view line
     return outcome;
 }
 
-Result<Outcome> Station::write(
+Result<Outcome> Executor::write(
     std::uint64_t run, std::string_view lines, const Enough& enough, posix::SyncFault::Kind fault) {
     using Kind = posix::SyncFault::Kind;
     using std::chrono::steady_clock;

@@ -45,10 +45,10 @@ struct Enough {
 };
 
 /// Used by one thread at a time, which may be any.
-class Station {
+class Executor {
   public:
     /// Requires: prepare_host()
-    static Result<Station>
+    static Result<Executor>
     create(const Plan& plan, const RunOptions& options, OutsideLedger& ledger);
 
     /// Shows `start` to a freshly booted machine, and records until shut_down().
@@ -79,7 +79,7 @@ class Station {
     bool notes_reads = false;               // see Execution
 
   private:
-    Station(const Plan& plan, const RunOptions& options, std::unique_ptr<Backend> backend);
+    Executor(const Plan& plan, const RunOptions& options, std::unique_ptr<Backend> backend);
     Result<Outcome> execute(
         Role role, std::uint64_t run, std::string_view lines, const std::function<bool()>& stop);
 
