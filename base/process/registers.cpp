@@ -70,6 +70,7 @@ void Registers::store(int thread) const {
     }
     if (next == Next::answer || next == Next::finish || next == Next::repeat)
         raw.orig_rax = UINT64_MAX;
+    if (next == Next::replace) raw.orig_rax = number;
     ::ptrace(PTRACE_SETREGS, thread, nullptr, &raw);
 }
 
@@ -118,8 +119,7 @@ std::size_t transfer_set(decltype(PTRACE_GETREGSET) request, int thread, long se
     return ::ptrace(request, thread, set, &bytes) == 0 ? bytes.iov_len : 0;
 }
 
-void forget_call(int thread) {
-    int number = -1;
+void set_call(int thread, int number) {
     transfer_set(PTRACE_SETREGSET, thread, NT_ARM_SYSTEM_CALL, number);
 }
 
@@ -199,11 +199,12 @@ void Registers::store(int thread) const {
     if (next == Next::repeat || next == Next::restart) {
         raw.pc -= instruction_bytes;
         raw.regs[call_register] = number;
-    } else if (next != Next::enter) {
+    } else if (next != Next::enter && next != Next::replace) {
         raw.regs[0] = static_cast<std::uint64_t>(result);
     }
     if (next == Next::restart || next == Next::finish) raw.pc |= address_tag;
-    if (next != Next::enter && next != Next::leave) forget_call(thread);
+    if (next != Next::enter && next != Next::leave)
+        set_call(thread, next == Next::replace ? static_cast<int>(number) : -1);
     transfer_set(PTRACE_SETREGSET, thread, NT_PRSTATUS, raw);
 }
 

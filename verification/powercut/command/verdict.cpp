@@ -86,6 +86,13 @@ HazardRow row_for(const Plan& plan, Hazard hazard, const Report& report, const E
     return row;
 }
 
+// Many programs read their files through a mapping, and the rest of that row can still fail.
+bool lacks_only_read_faults(Hazard hazard, const Evidence& evidence) {
+    const Tally& tally = evidence.tallies[row_of(hazard)];
+    return hazard == Hazard::disk_errors && !tally.abandoned && !tally.needs_store_order &&
+           !evidence.need_store_order.contains(hazard);
+}
+
 std::string reason_of_pass(const Plan& plan, const Report& report) {
     if (!report.accepted.empty()) return "only accepted causes were found";
     if (!plan.survives.empty())
@@ -126,7 +133,8 @@ Report decide(const Plan& plan, Report report, const Evidence& evidence) {
         HazardRow& row = report.hazards[row_of(hazard)] = row_for(plan, hazard, report, evidence);
         row.chosen = plan.survives.contains(hazard);
         const bool needed =
-            row.chosen || (plan.posix && plan.survives.empty() && !row.reason.empty());
+            row.chosen || (plan.posix && plan.survives.empty() && !row.reason.empty() &&
+                           !lacks_only_read_faults(hazard, evidence));
         if (needed && row.status != Status::survived) untested.push_back(hazard);
     }
     std::vector<Observation> all = evidence.observations;

@@ -20,6 +20,8 @@ namespace {
 
 constexpr std::string_view deleted_mark = " (deleted)";
 constexpr std::string_view shared_memory_directory = "/dev/shm";
+constexpr const char* use_a_copy =
+    "copy the program's files into {data} with --setup, and point it at the copy";
 
 } // namespace
 
@@ -66,7 +68,8 @@ Area Boot::area_of(const Place& place) const {
     }
     if (has("/proc")) return Area::host;
     const bool may_be_new = !place.link.empty() || place.parent() == shared_memory_directory;
-    return may_be_new && place.status().st_nlink == 0 ? Area::free : Area::host;
+    if (may_be_new && place.status().st_nlink == 0) return Area::free;
+    return overlay.covers(place.path) ? Area::covered : Area::host;
 }
 
 Inode Boot::inode_at(std::string_view path) const {
@@ -102,14 +105,17 @@ void Boot::refuse(Stop& stop, int error, const std::string& object, const std::s
     }
 }
 
+void Boot::refuse_change(Stop& stop, const Place& place, const std::string& why) {
+    const std::size_t known = run.refused.size();
+    refuse(stop, EROFS, '"' + place.path + '"', why + "; " + use_a_copy);
+    if (run.refused.size() > known) run.refused.back().decisive = true;
+}
+
 std::optional<std::int64_t> Boot::change_other(Stop& stop, const Place& place) {
     const Area area = area_of(place);
     PROMTACT_ASSERT(area != Area::recorded);
-    if (area == Area::host) {
-        refuse(
-            stop, EROFS, '"' + place.path + '"',
-            "copy the program's files into {data} with --setup, and point it at the copy; "
-            "scratch files and caches can go below $TMPDIR or $HOME");
+    if (area >= Area::covered) {
+        refuse(stop, EROFS, '"' + place.path + '"', use_a_copy);
         return -EROFS;
     }
     const bool fresh = place.parent() == shared_memory_directory && place.link.empty() &&
@@ -117,7 +123,8 @@ std::optional<std::int64_t> Boot::change_other(Stop& stop, const Place& place) {
                        std::ranges::count(layout.shared, shared_memory_directory) == 0;
     const std::optional<std::int64_t> result = checked(stop.perform());
     if (fresh && result.value_or(0) >= 0) shared_memory_.insert(place.path);
-    if (area == Area::work) private_changes = std::max(private_changes, PrivateChanges::by_calls);
+    overlay.settle(result >= 0);
+    if (area == Area::work) note_private_change();
     return result;
 }
 
@@ -184,6 +191,7 @@ void Boot::note_mapping(Stop& stop, const Place& place, Inode inode, bool writab
 void Boot::end_command() {
     record_stores();
     mapped_.clear();
+    listings.clear();
     for (const auto& [inode, seen] : std::exchange(stores_seen_, {}))
         run.idle_mapping = run.idle_mapping || !seen;
 }

@@ -21,8 +21,17 @@ struct Layout {
 enum class Area : std::uint8_t {
     recorded,
     work,
-    free, // shared, or without a name, or shared memory of this boot
+    free,    // shared, or without a name, or shared memory of this boot
+    covered, // the host's, until the overlay makes it private
     host,
+};
+
+/// A directory that a process has begun to read through the overlay.
+struct Listing {
+    std::string directory{};
+    std::vector<Overlay::Entry> entries{};
+    std::size_t next = 0;
+    std::uint64_t position = 0; // of the descriptor
 };
 
 inline constexpr const char* use_fuse =
@@ -46,8 +55,8 @@ class Boot {
   public:
     using Delay = std::atomic<std::chrono::nanoseconds>;
 
-    Boot(const Layout& paths, Recorder& owner, Delay& delay)
-        : layout(paths), recorder(owner), tree(owner.tree()), delay_(delay) {}
+    Boot(const Layout& paths, Overlay& files, Recorder& owner, Delay& delay)
+        : layout(paths), overlay(files), recorder(owner), tree(owner.tree()), delay_(delay) {}
     Boot(const Boot&) = delete;
     Boot& operator=(const Boot&) = delete;
     /// Removes the POSIX shared memory that programs have created.
@@ -61,6 +70,11 @@ class Boot {
 
     /// Fails the call, and notes it for the report.
     void refuse(Stop& stop, int error, const std::string& object, const std::string& remedy);
+    /// The same for a change that the FUSE recorder would keep private. It rules out a pass.
+    void refuse_change(Stop& stop, const Place& place, const std::string& why);
+    void note_private_change() {
+        private_changes = std::max(private_changes, PrivateChanges::by_calls);
+    }
     /// Performs or refuses a change of a file that is not recorded.
     std::optional<std::int64_t> change_other(Stop& stop, const Place& place);
     /// Call this before a recorded change. False if an injected error has answered the call.
@@ -84,8 +98,11 @@ class Boot {
     void end_command();
 
     const Layout& layout;
+    Overlay& overlay;
     Recorder& recorder;
     const Tree& tree;
+    Extras extras{};
+    std::map<std::pair<std::uint64_t, int>, Listing> listings{}; // by process and descriptor
     TracedRun run{};
     PrivateChanges private_changes = PrivateChanges::none;
     bool read_boot_id = false;

@@ -57,6 +57,21 @@ constexpr auto rules = std::to_array<Rule>({
         {SYS_fremovexattr, "fremovexattr", Kind::remove_xattr, {0}},
         {SYS_truncate, "truncate", Kind::truncate, {-1, 0, true}},
         {SYS_ftruncate, "ftruncate", Kind::truncate, {0}}, {SYS_ioctl, "ioctl", Kind::ioctl, {0}},
+        {SYS_newfstatat, "newfstatat", Kind::lookup, {0, 1, true}, 3},
+        {SYS_statx, "statx", Kind::lookup, {0, 1, true}, 2},
+        {SYS_faccessat, "faccessat", Kind::lookup, {0, 1, true}},
+        {SYS_faccessat2, "faccessat2", Kind::lookup, {0, 1, true}, 3},
+        {SYS_readlinkat, "readlinkat", Kind::lookup, {0, 1}},
+        {SYS_execve, "execve", Kind::lookup, {-1, 0, true}},
+        {SYS_execveat, "execveat", Kind::lookup, {0, 1, true}, 4},
+        {SYS_chdir, "chdir", Kind::lookup, {-1, 0, true}}, {SYS_getcwd, "getcwd", Kind::lookup},
+        {SYS_statfs, "statfs", Kind::lookup, {-1, 0, true}},
+        {SYS_getxattr, "getxattr", Kind::lookup, {-1, 0, true}},
+        {SYS_lgetxattr, "lgetxattr", Kind::lookup, {-1, 0}},
+        {SYS_listxattr, "listxattr", Kind::lookup, {-1, 0, true}},
+        {SYS_llistxattr, "llistxattr", Kind::lookup, {-1, 0}},
+        {SYS_inotify_add_watch, "inotify_add_watch", Kind::lookup, {-1, 1, true}},
+        {SYS_name_to_handle_at, "name_to_handle_at", Kind::lookup, {0, 1}, 4},
         {SYS_socket, "socket", Kind::socket}, {SYS_bind, "bind", Kind::bind},
         {SYS_listen, "listen", Kind::listen}, {SYS_connect, "connect", Kind::send},
         {SYS_sendto, "sendto", Kind::send}, {SYS_sendmsg, "sendmsg", Kind::send},
@@ -104,6 +119,10 @@ constexpr auto rules = std::to_array<Rule>({
         {SYS_utimes, "utimes", Kind::set_time, {-1, 0, true}},
         {SYS_futimesat, "futimesat", Kind::set_time, {0, 1, true}},
         {SYS_getdents, "getdents", Kind::list, {0}},
+        {SYS_stat, "stat", Kind::lookup, {-1, 0, true}},
+        {SYS_lstat, "lstat", Kind::lookup, {-1, 0}},
+        {SYS_access, "access", Kind::lookup, {-1, 0, true}},
+        {SYS_readlink, "readlink", Kind::lookup, {-1, 0}},
 #endif
 });
 
@@ -134,8 +153,6 @@ std::vector<sock_filter> condition_of(const Rule& rule, const Extras& extras) {
     };
     constexpr std::uint32_t escapes =
         CLONE_UNTRACED | CLONE_NEWNS | CLONE_NEWUSER | CLONE_NEWPID | CLONE_NEWNET | CLONE_NEWIPC;
-    if (rule.kind == Kind::open && rule.flags >= 0 && !extras.opens)
-        return any_bit(rule.flags, O_ACCMODE | O_CREAT | O_TRUNC);
     if (rule.kind == Kind::mprotect) return any_bit(2, PROT_WRITE);
     switch (rule.number) {
     case SYS_mmap:
@@ -194,8 +211,7 @@ std::vector<sock_filter> filter_for(const Extras& extras) {
     std::vector<std::uint32_t> always;
     for (const Rule& rule : rules) {
         if ((rule.kind == Kind::read && !extras.reads) ||
-            (rule.kind == Kind::close && !extras.closes) ||
-            (rule.kind == Kind::list && !extras.listings)) {
+            (rule.kind == Kind::close && !extras.closes)) {
             continue;
         }
         const auto number = static_cast<std::uint32_t>(rule.number);

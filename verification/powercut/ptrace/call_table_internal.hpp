@@ -28,6 +28,8 @@ enum class Kind : std::uint8_t {
     remove_xattr,
     truncate,
     ioctl,
+    // handle_lookup():
+    lookup,
     // handle_data_call():
     write,
     copy,
@@ -75,7 +77,7 @@ struct Rule {
     FileArgument target{};
 };
 
-/// Frequent calls that change nothing, and so stop the program only on request.
+/// Frequent calls that change nothing, and so are recorded only on request.
 struct Extras {
     bool reads = false;
     bool opens = false;

@@ -31,7 +31,7 @@ UniqueFd landlock_rules(const Layout& layout) {
             set.reset();
         }
     };
-    for (const char* path : {"/dev", "/proc", "/tmp"}) // the last is for O_TMPFILE
+    for (const char* path : {"/dev", "/proc"})
         grant(path, writes);
     grant("/dev/shm", writes | names);
     grant(layout.work, writes | names);

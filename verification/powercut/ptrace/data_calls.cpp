@@ -56,7 +56,8 @@ class DataCall {
         if ((flags_ & O_PATH) != 0 || (!S_ISREG(mode) && !S_ISDIR(mode))) return;
         if (kind_ == Kind::sync_all) return sync_all();
         if (kind_ == Kind::fsync) return fsync();
-        if (kind_ == Kind::list) return list();
+        if (kind_ == Kind::list && boot_.extras.listings) return list();
+        if (kind_ == Kind::list) return;
         if (S_ISDIR(mode)) return;
         if (kind_ == Kind::write_back) return write_back();
         if (kind_ == Kind::mmap) return mmap();
@@ -72,6 +73,7 @@ class DataCall {
     // Whether it may be written was decided when it was opened.
     void other_file() {
         if (kind_ == Kind::sync_all) return stop_.answer(0);
+        if (kind_ == Kind::list) return list_host_directory(boot_, stop_, place_);
         if (kind_ == Kind::read && place_.path == "/proc/sys/kernel/random/boot_id")
             return read_boot_id();
         const bool writes = kind_ <= Kind::fallocate;

@@ -11,6 +11,33 @@
 
 namespace promtact::posix::traced {
 
+template <class T>
+std::string_view raw_bytes(const T& value) {
+    return {reinterpret_cast<const char*>(&value), sizeof value};
+}
+
+/// What a call does to a file.
+enum class Change : std::uint8_t {
+    name,    // creates or moves it
+    removal, // removes or replaces it
+    link,
+    content,
+    emptying,
+    rights,
+    attributes,
+};
+
+/// Points an argument at `place`, if the kernel would not get there. False if the call has been
+/// dealt with.
+bool follow(Stop& stop, const FileArgument& file, const Place& place);
+/// Returns the private copy of a place that the overlay covers, and any other as it is. Empty if
+/// the call has been dealt with. Otherwise Boot::change_other() must follow.
+std::optional<Place> make_private(Boot& boot, Stop& stop, const Place& place, Change change);
+/// For the kind `lookup`.
+void handle_lookup(Boot& boot, Stop& stop);
+/// For the kind `list`.
+void list_host_directory(Boot& boot, Stop& stop, const Place& directory);
+
 /// For the kinds from `open` to `ioctl`.
 void handle_name_call(Boot& boot, Stop& stop);
 /// For a call that creates a file of this type. True if it has done so.
@@ -29,14 +56,21 @@ class SocketGuard {
     enum class Owner : std::uint8_t { nobody, command, host };
 
     void bind(Stop& stop, const Place& socket);
-    bool may_reach(Stop& stop, const Place& socket, const Address& address);
-    bool may_reach_local(Stop& stop, const Address& address);
+    /// The address to use instead, or an empty one. Nothing if the call has been answered.
+    using Route = std::optional<std::string>;
+    Route route(Stop& stop, const Place& socket, const Address& address);
+    Route route_local(Stop& stop, const Address& address);
+    Route address_of(Stop& stop, const Address& address, const Place& place);
+    Route route_to_nobody(Stop& stop, const Place& socket, const Address& address);
+    void send_messages(Stop& stop, const Place& socket);
     Owner owner_of(const std::string& protocol, unsigned port);
 
     Boot& boot_;
     std::map<std::string, std::string> sockets_{}; // "socket:[N]", and a link to it in /proc
     std::map<std::pair<std::string, unsigned>, std::string> ports_{}; // known to be those sockets'
     std::set<std::string> names_{};                                   // of Unix sockets
+    std::map<std::pair<int, std::string>, UniqueFd> closed_ports_{};  // by family and address
+    std::map<std::string, unsigned> diverted_{}; // sockets, and the port that each had asked for
 };
 
 /// Keeps programs from the host's processes and System V objects, and removes their own objects.

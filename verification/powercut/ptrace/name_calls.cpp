@@ -57,8 +57,9 @@ class NameCall {
 
     void handle() {
         if (rule_.kind == Kind::open) return open();
-        const Place place = place_of(stop_, rule_.file);
+        const Place place = place_of(stop_, boot_.overlay, rule_.file);
         if (place.error != 0) return stop_.answer(place.error);
+        if (!follow(stop_, rule_.file, place)) return;
         if (rule_.kind <= Kind::symlink) {
             const auto given = static_cast<std::uint32_t>(operand(0) & S_IFMT);
             create(
@@ -72,6 +73,7 @@ class NameCall {
         if (file.st_mode == 0) return stop_.answer(ENOENT);
         if (rule_.kind == Kind::link || rule_.kind == Kind::rename) return move(place, file);
         if (rule_.kind == Kind::ioctl) return ioctl(place, file);
+        if (boot_.area_of(place) == Area::covered) return change_covered(place, file);
         const Inode inode = recorded(place);
         if (inode == 0) return;
         if (rule_.kind == Kind::unlink || rule_.kind == Kind::rmdir)
@@ -94,7 +96,7 @@ class NameCall {
             boot_.recorder.refuse("mknod() for a device", stop_.thread);
             return false;
         }
-        if (boot_.area_of(place) != Area::recorded) return boot_.change_other(stop_, place) >= 0;
+        if (boot_.area_of(place) != Area::recorded) return change_other(place, Change::name);
         const Op op{
             .call = Call::create,
             .inode = tree_.next_inode(),
@@ -126,6 +128,49 @@ class NameCall {
         return false;
     }
 
+    // True if the call has succeeded.
+    bool change_other(const Place& place, Change change) {
+        const std::optional<Place> own = make_private(boot_, stop_, place, change);
+        if (own && own->path != place.path) follow(stop_, rule_.file, *own);
+        return own && boot_.change_other(stop_, *own) >= 0;
+    }
+
+    [[nodiscard]] bool keeps_rights(const struct stat& file) const {
+        const auto keeps = [&](int index, std::uint32_t id) {
+            const auto given = static_cast<std::uint32_t>(operand(index));
+            return given == id || given == UINT32_MAX;
+        };
+        if (rule_.kind == Kind::chmod) return ((operand(0) ^ file.st_mode) & 07777U) == 0;
+        return rule_.kind == Kind::chown && keeps(0, file.st_uid) && keeps(1, file.st_gid);
+    }
+
+    // A directory is copied with all below it, which its attributes are not worth.
+    void change_covered(const Place& place, const struct stat& file) {
+        const bool directory = S_ISDIR(file.st_mode);
+        if (rule_.kind == Kind::unlink || rule_.kind == Kind::rmdir) {
+            if (directory != removes_directory()) return stop_.answer(directory ? EISDIR : ENOTDIR);
+            change_other(place, Change::removal);
+        } else if (rule_.kind == Kind::truncate && (directory || rule_.file.path < 0)) {
+            stop_.answer(rule_.file.path < 0 ? EINVAL : EISDIR); // no descriptor can write there
+        } else if (keeps_rights(file) || (directory && rule_.kind == Kind::set_time)) {
+            stop_.answer(0); // a crash state does not keep the times of directories
+        } else if (directory || rule_.file.path < 0) {
+            boot_.refuse_change(
+                stop_, place,
+                directory ? "it cannot change the attributes of the host's directories"
+                          : "it cannot change the host's files through a read-only descriptor");
+        } else {
+            change_other(
+                place, rule_.kind == Kind::truncate ? Change::content
+                       : rule_.kind <= Kind::chown  ? Change::rights
+                                                    : Change::attributes);
+        }
+    }
+
+    [[nodiscard]] bool removes_directory() const {
+        return (stop_.flags() & AT_REMOVEDIR) != 0 || rule_.kind == Kind::rmdir;
+    }
+
     // For an existing file. After 0, the call has been dealt with.
     Inode recorded(const Place& place) {
         if (boot_.area_of(place) != Area::recorded) {
@@ -154,7 +199,13 @@ class NameCall {
     }
 
     void open_unnamed(const Place& directory) {
-        if (directory.path == "/tmp" || directory.path == "/dev/shm") return; // as tmpfile() does
+        if (directory.path == "/dev/shm") return;
+        if (boot_.area_of(directory) == Area::covered) {
+            if (!boot_.overlay.mirror(directory.path)) return lacks("O_TMPFILE");
+            const std::string copy = boot_.overlay.upper() + directory.path;
+            follow(stop_, rule_.file, {.path = copy, .detour = true});
+            return;
+        }
         const Op op{.call = Call::create, .inode = tree_.next_inode(), .mode = S_IFREG};
         if (recorded(directory) == 0 || !boot_.admit(stop_, op)) return;
         const std::int64_t fd = boot_.checked(stop_.perform()).value_or(-1);
@@ -178,11 +229,13 @@ class NameCall {
             in_root = ((*how)[2] & resolve_in_root) != 0;
         }
         const auto has = [flags](int bits) { return (flags & bits) == bits; };
-        if (has(O_PATH)) return;
         const bool writes = (flags & (O_ACCMODE | O_TRUNC)) != 0;
-        const Place place = place_of(
-            stop_, {rule_.file.fd, rule_.file.path, !has(O_NOFOLLOW) && !has(O_CREAT | O_EXCL)},
-            in_root);
+        const bool only_looks = has(O_PATH) || (!writes && !has(O_CREAT) && !boot_.extras.opens);
+        if (only_looks && boot_.overlay.private_paths().empty()) return;
+        const bool follows = !has(O_NOFOLLOW) && !has(O_CREAT | O_EXCL);
+        const Place place =
+            place_of(stop_, boot_.overlay, {rule_.file.fd, rule_.file.path, follows}, in_root);
+        if (!follow(stop_, rule_.file, place) || only_looks) return;
         const struct stat file = place.status();
         if (place.error == 0 && has(O_CREAT) && (file.st_mode == 0 || has(O_EXCL))) {
             create(place, S_IFREG);
@@ -193,9 +246,11 @@ class NameCall {
         } else if (S_ISDIR(file.st_mode) || S_ISLNK(file.st_mode) || has(O_DIRECTORY)) {
             return; // it can only fail or read
         } else if (const Area area = boot_.area_of(place); area != Area::recorded) {
-            if (writes &&
-                (area == Area::host ? !is_harmless(stop_, place, file) : S_ISREG(file.st_mode)))
+            if (writes && S_ISREG(file.st_mode) && area != Area::host) {
+                change_other(place, has(O_TRUNC) ? Change::emptying : Change::content);
+            } else if (writes && area >= Area::covered && !is_harmless(stop_, place, file)) {
                 boot_.change_other(stop_, place);
+            }
         } else if (const Inode inode = S_ISREG(file.st_mode) ? recorded(place) : 0; inode != 0) {
             if (writes) boot_.written.insert(inode);
             if (const int error = boot_.recorder.open_call(inode, stop_.thread); error != 0)
@@ -242,8 +297,7 @@ class NameCall {
     }
 
     void unlink(const Place& place, const struct stat& file, Inode inode) {
-        const bool wants_directory =
-            (stop_.flags() & AT_REMOVEDIR) != 0 || rule_.kind == Kind::rmdir;
+        const bool wants_directory = removes_directory();
         if (inode == root_inode) return stop_.answer(EBUSY);
         if (wants_directory != is_directory(inode))
             return stop_.answer(wants_directory ? ENOTDIR : EISDIR);
@@ -257,24 +311,42 @@ class NameCall {
             place, file.st_ino);
     }
 
-    // The recorded tree is a file system of its own, as under FUSE. A hard link to a file of the
-    // host would make that writable.
+    // The overlay is a file system of its own too.
+    void move_other(const Place& from, const Place& to) {
+        const auto in_overlay = [&](const Place& place) {
+            return boot_.area_of(place) == Area::covered ||
+                   lies_in(place.path, boot_.overlay.upper());
+        };
+        const bool from_host = boot_.area_of(from) == Area::host;
+        if (from_host || boot_.area_of(to) == Area::host) {
+            boot_.change_other(stop_, from_host ? from : to);
+            return;
+        }
+        if (in_overlay(from) != in_overlay(to)) return stop_.answer(EXDEV);
+        const bool links = rule_.kind == Kind::link;
+        const auto source = make_private(boot_, stop_, from, links ? Change::link : Change::name);
+        if (!source) return;
+        const bool keeps = links || (stop_.flags() & RENAME_EXCHANGE) != 0 || from.path == to.path;
+        const auto target = make_private(boot_, stop_, to, keeps ? Change::name : Change::removal);
+        if (!target) return;
+        if (source->path != from.path) follow(stop_, rule_.file, *source);
+        if (target->path != to.path) follow(stop_, rule_.target, *target);
+        boot_.change_other(stop_, *target);
+    }
+
+    // The recorded tree is a file system of its own, as under FUSE.
     void move(const Place& from, const struct stat& file) {
         const bool links = rule_.kind == Kind::link;
-        const Place to = place_of(stop_, rule_.target);
+        const Place to = place_of(stop_, boot_.overlay, rule_.target);
         if (to.error != 0) return stop_.answer(to.error);
+        if (!follow(stop_, rule_.target, to)) return;
         const struct stat replaced = to.status();
         if (replaced.st_mode != 0 && (links || (stop_.flags() & RENAME_NOREPLACE) != 0))
             return stop_.answer(EEXIST);
         const Area source = boot_.area_of(from);
         const Area target = boot_.area_of(to);
         if ((source == Area::recorded) != (target == Area::recorded)) return stop_.answer(EXDEV);
-        if (source != Area::recorded) {
-            boot_.change_other(
-                stop_,
-                source == Area::host || (source == Area::work && target != Area::host) ? from : to);
-            return;
-        }
+        if (source != Area::recorded) return move_other(from, to);
         const Inode inode = recorded(from);
         const Inode other = boot_.inode_of(to);
         const Inode directory = boot_.inode_at(to.parent());

@@ -48,13 +48,16 @@ Place place_of(Stop& stop, int fd) {
 }
 
 // The kernel cannot do this for us: /dev/stdout and /proc/self would lead to our own process.
-Place place_of(Stop& stop, int fd, std::string path, bool follows, bool in_root) {
+Place place_of(
+    Stop& stop, const Overlay& overlay, int fd, std::string path, bool follows, bool in_root) {
     constexpr int links_max = 40;
     if (path.size() >= PATH_MAX) return {ENAMETOOLONG};
     Place start = path.starts_with('/') && !in_root ? Place{.path = "/"} : place_of(stop, fd);
     if (start.error != 0 || path.empty()) return start;
     if (!start.path.starts_with('/')) return {ENOTDIR};
-    std::string at = start.path == "/" ? "" : start.path;
+    std::string at = overlay.seen_path(start.path);
+    bool detour = at != start.path || overlay.real_path(at) != at;
+    if (at == "/") at.clear();
     const std::string root = in_root ? at : "";
     for (int links = 0; !path.erase(0, path.find_first_not_of('/')).empty();) {
         std::string name = path.substr(0, path.find('/'));
@@ -65,23 +68,26 @@ Place place_of(Stop& stop, int fd, std::string path, bool follows, bool in_root)
         if (at == "/proc" && (name == "self" || name == "thread-self"))
             name = std::to_string(stop.thread);
         const std::string next = at + "/" + name;
-        if (next.size() >= PATH_MAX) stop.hidden = true;
-        const std::string target = link_target(AT_FDCWD, next.c_str());
-        if (target.empty() && errno != EINVAL && (!last || errno != ENOENT)) return {errno};
+        const std::string real = overlay.real_path(next);
+        detour = detour || real != next || next == overlay.upper();
+        if (real.size() >= PATH_MAX) stop.hidden = true;
+        const std::string target = link_target(AT_FDCWD, real.c_str());
+        if (target.empty() && errno != EINVAL && (!last || errno != ENOENT))
+            return {.error = errno, .detour = detour};
         if (target.empty() || (last && !follows)) {
-            at = next;
+            at = next == overlay.upper() ? "" : next;
             continue;
         }
         if (last && lies_in(at, "/proc") && at.ends_with("/fd"))
-            return {0, is_of_own_process(stop, next) ? target : next, next};
-        if (++links > links_max) return {ELOOP};
+            return {0, is_of_own_process(stop, next) ? target : next, next, detour};
+        if (++links > links_max) return {.error = ELOOP, .detour = detour};
         if (target.starts_with('/')) at = root;
         path.insert(0, target);
     }
-    return {0, at.empty() ? "/" : at};
+    return {.path = at.empty() ? "/" : overlay.real_path(at), .detour = detour};
 }
 
-Place place_of(Stop& stop, const FileArgument& file, bool in_root) {
+Place place_of(Stop& stop, const Overlay& overlay, const FileArgument& file, bool in_root) {
     const Kind kind = stop.rule->kind;
     const int fd = file.fd < 0 ? AT_FDCWD : stop.integer(file.fd);
     if (file.path < 0 || (kind == Kind::set_time && stop.word(file.path) == 0))
@@ -94,7 +100,7 @@ Place place_of(Stop& stop, const FileArgument& file, bool in_root) {
     const bool follows = (file.follows && (flags & AT_SYMLINK_NOFOLLOW) == 0) ||
                          (flags & AT_SYMLINK_FOLLOW) != 0 ||
                          ((of_attributes || kind == Kind::open) && path->ends_with('/'));
-    return place_of(stop, fd, *path, follows, in_root);
+    return place_of(stop, overlay, fd, *path, follows, in_root);
 }
 
 FdInfo::FdInfo(int thread, int fd) : text_(256, '\n') {

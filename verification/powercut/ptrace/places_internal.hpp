@@ -10,14 +10,16 @@
 
 #include <sys/stat.h>
 
+#include "overlay_internal.hpp"
 #include "tracer_internal.hpp"
 
 namespace promtact::posix::traced {
 
 struct Place {
-    int error = 0;      // the call fails with this errno before it gets there
-    std::string path{}; // without symbolic links, or as /proc shows a pipe or a deleted file
-    std::string link{}; // in /proc, if a descriptor leads there
+    int error = 0;       // the call fails with this errno before it gets there
+    std::string path{};  // without symbolic links, or as /proc shows a pipe or a deleted file
+    std::string link{};  // in /proc, if a descriptor leads there
+    bool detour = false; // the way leads through the overlay, which the kernel does not know
 
     [[nodiscard]] const char* reach() const { return (link.empty() ? path : link).c_str(); }
     /// All zeros if there is no such file.
@@ -33,8 +35,10 @@ struct Place {
 /// `fd` may be AT_FDCWD.
 Place place_of(Stop& stop, int fd);
 /// The last part need not exist. `in_root` is RESOLVE_IN_ROOT.
-Place place_of(Stop& stop, int fd, std::string path, bool follows, bool in_root = false);
-Place place_of(Stop& stop, const FileArgument& file, bool in_root = false);
+Place place_of(
+    Stop& stop, const Overlay& overlay, int fd, std::string path, bool follows,
+    bool in_root = false);
+Place place_of(Stop& stop, const Overlay& overlay, const FileArgument& file, bool in_root = false);
 
 /// What /proc says about a descriptor.
 class FdInfo {

@@ -9,6 +9,7 @@
 #include <fcntl.h>
 #include <ifaddrs.h>
 #include <sys/syscall.h>
+#include <sys/un.h>
 #include <sys/xattr.h>
 
 #include <fmt/format.h>
@@ -53,6 +54,24 @@ std::string protocol_of(const Place& socket) {
     return text.starts_with("TCP") ? "tcp" : text == "UDP" || text == "UDPv6" ? "udp" : "";
 }
 
+// For a call whose address is at `index`, with its length after it. False if the call has been
+// dealt with.
+bool use_address(Stop& stop, int index, const std::optional<std::string>& address) {
+    if (!address || address->empty()) return address.has_value();
+    if (!stop.reserve_memory()) return false;
+    stop.replace(index, stop.put(*address));
+    stop.replace(index + 1, address->size());
+    return true;
+}
+
+std::uint32_t size_of_message(Stop& stop, const msghdr& message) {
+    const auto buffers = reinterpret_cast<std::uint64_t>(message.msg_iov);
+    std::size_t bytes = 0;
+    for (std::size_t at = 0; at < std::min<std::size_t>(message.msg_iovlen, UIO_MAXIOV); ++at)
+        bytes += stop.value_at<iovec>(buffers + at * sizeof(iovec)).value_or(iovec{}).iov_len;
+    return static_cast<std::uint32_t>(bytes);
+}
+
 } // namespace
 
 struct SocketGuard::Address {
@@ -61,6 +80,7 @@ struct SocketGuard::Address {
         const std::size_t size =
             stop.read(at, bytes.data(), std::min(length & UINT32_MAX, sizeof(sockaddr_storage)));
         if (size <= sizeof family) return;
+        raw.assign(bytes.data(), size);
         sockaddr_in start{};
         std::memcpy(&start, bytes.data(), sizeof start);
         family = start.sin_family;
@@ -79,6 +99,13 @@ struct SocketGuard::Address {
                              : '"' + name.substr(0, name.find('\0')) + '"';
     }
 
+    /// Requires: is_internet()
+    [[nodiscard]] std::string with_port(in_port_t in_network_order) const {
+        constexpr std::size_t at = offsetof(sockaddr_in, sin_port);
+        return std::string(raw).replace(at, sizeof in_network_order, raw_bytes(in_network_order));
+    }
+
+    std::string raw{};
     sa_family_t family = AF_UNSPEC;
     std::string name{};
     unsigned port = 0;
@@ -115,12 +142,23 @@ SocketGuard::Owner SocketGuard::owner_of(const std::string& protocol, unsigned p
 void SocketGuard::bind(Stop& stop, const Place& socket) {
     const Address address(stop, stop.word(1), stop.word(2));
     if (address.family == AF_UNIX && !address.abstract) {
-        const Place place = place_of(stop, AT_FDCWD, address.name, false);
-        if (place.error != 0) return stop.answer(place.error);
-        if (create_file(boot_, stop, place, S_IFSOCK)) names_.insert(place.path);
+        const Place named = place_of(stop, boot_.overlay, AT_FDCWD, address.name, false);
+        if (named.error != 0) return stop.answer(named.error);
+        if (named.status().st_mode != 0) return stop.answer(EADDRINUSE);
+        const std::optional<Place> place = make_private(boot_, stop, named, Change::name);
+        if (place && use_address(stop, 1, address_of(stop, address, *place)) &&
+            create_file(boot_, stop, *place, S_IFSOCK))
+            names_.insert(place->path);
         return;
     }
     if (address.family != AF_UNIX && (!address.is_internet() || address.port == 0)) return;
+    for (const auto& [client, port] : diverted_) {
+        if (port != address.port || protocol_of(socket) != "udp" ||
+            link_target(AT_FDCWD, sockets_.at(client).c_str()) != client)
+            continue;
+        return boot_.refuse(
+            stop, EADDRINUSE, address.text(), "bind a UDP port before a client connects to it");
+    }
     // With SO_REUSEPORT, the call would succeed and take clients from the host's server.
     const Owner owner = address.is_internet() ? owner_of(protocol_of(socket), address.port)
                         : names_.contains(address.name) ? Owner::command
@@ -134,10 +172,47 @@ void SocketGuard::bind(Stop& stop, const Place& socket) {
         "and set SO_REUSEADDR");
 }
 
-bool SocketGuard::may_reach_local(Stop& stop, const Address& address) {
-    const Place place = address.abstract ? Place{.path = address.name}
-                                         : place_of(stop, AT_FDCWD, address.name, true);
-    if (names_.contains(place.path) || lies_in(place.path, boot_.layout.work)) return true;
+SocketGuard::Route SocketGuard::address_of(Stop& stop, const Address& address, const Place& place) {
+    if (!place.detour) return "";
+    if (place.path.size() < sizeof sockaddr_un::sun_path)
+        return std::string(raw_bytes(address.family)) + place.path + '\0';
+    boot_.refuse(
+        stop, ENAMETOOLONG, address.text(),
+        "its private path is too long for a socket, so shorten it or TMPDIR");
+    return std::nullopt;
+}
+
+// Linux lets such a datagram go, and reports the closed port at a later call. But the host could
+// open or forward that port, so the datagram goes to one of ours. A socket that is connected to
+// itself keeps its port, and is closed for all others.
+SocketGuard::Route
+SocketGuard::route_to_nobody(Stop& stop, const Place& socket, const Address& address) {
+    UniqueFd& closed = closed_ports_[{address.family, address.name}];
+    sockaddr_in6 own{};
+    auto* generic = reinterpret_cast<sockaddr*>(&own);
+    socklen_t size = sizeof own;
+    if (!closed) {
+        address.with_port(0).copy(reinterpret_cast<char*>(&own), sizeof own);
+        closed = UniqueFd(::socket(address.family, SOCK_DGRAM | SOCK_CLOEXEC, 0));
+        if (::bind(closed.get(), generic, size) != 0 ||
+            ::getsockname(closed.get(), generic, &size) != 0 ||
+            ::connect(closed.get(), generic, size) != 0)
+            closed.reset();
+    }
+    if (!closed || ::getsockname(closed.get(), generic, &size) != 0) {
+        stop.answer(ECONNREFUSED);
+        return std::nullopt;
+    }
+    if (stop.is(SYS_connect)) diverted_[socket.path] = address.port;
+    return address.with_port(own.sin6_port);
+}
+
+SocketGuard::Route SocketGuard::route_local(Stop& stop, const Address& address) {
+    const Place place = address.abstract
+                            ? Place{.path = address.name}
+                            : place_of(stop, boot_.overlay, AT_FDCWD, address.name, true);
+    if (names_.contains(place.path) || lies_in(place.path, boot_.layout.work))
+        return address_of(stop, address, place);
     // The C library tries these daemons, and does without them.
     const bool optional = address.name == "/dev/log" || lies_in(place.path, "/run/nscd") ||
                           lies_in(place.path, "/run/systemd/userdb");
@@ -146,19 +221,44 @@ bool SocketGuard::may_reach_local(Stop& stop, const Address& address) {
     } else {
         boot_.refuse(stop, ECONNREFUSED, address.text(), start_own_server);
     }
-    return false;
+    return std::nullopt;
 }
 
-bool SocketGuard::may_reach(Stop& stop, const Place& socket, const Address& address) {
-    if (address.family == AF_UNIX) return may_reach_local(stop, address);
-    if (!address.is_internet()) return true;
+SocketGuard::Route SocketGuard::route(Stop& stop, const Place& socket, const Address& address) {
+    if (address.family == AF_UNIX) return route_local(stop, address);
+    if (!address.is_internet()) return "";
     const std::string protocol = protocol_of(socket);
     const bool local = !protocol.empty() && is_this_host(address.name);
     const Owner owner = local ? owner_of(protocol, address.port) : Owner::host;
+    if (owner == Owner::nobody && protocol == "udp") return route_to_nobody(stop, socket, address);
     if (owner == Owner::nobody) stop.answer(ECONNREFUSED); // a firewall may forward the port
     if (owner == Owner::host)
         boot_.refuse(stop, local ? ECONNREFUSED : ENETUNREACH, address.text(), start_own_server);
-    return owner == Owner::command;
+    return owner == Owner::command ? Route("") : std::nullopt;
+}
+
+// sendmmsg() may send fewer messages than it has, so one with another address goes alone.
+void SocketGuard::send_messages(Stop& stop, const Place& socket) {
+    const bool several = stop.is(SYS_sendmmsg);
+    const std::uint64_t count =
+        several ? std::min<std::uint64_t>(stop.word(2) & UINT32_MAX, UIO_MAXIOV) : 1;
+    for (std::uint64_t index = 0; index < count; ++index) {
+        auto message = stop.value_at<msghdr>(stop.word(1) + index * sizeof(mmsghdr));
+        if (!message) return;
+        const Route address = route(
+            stop, socket,
+            {stop, reinterpret_cast<std::uint64_t>(message->msg_name), message->msg_namelen});
+        if (!address) return;
+        if (address->empty()) continue;
+        if (several) stop.replace(2, std::max<std::uint64_t>(index, 1));
+        if (index > 0 || !stop.reserve_memory()) return;
+        const std::uint64_t length = stop.word(1) + offsetof(mmsghdr, msg_len);
+        if (several && !stop.write(length, raw_bytes(size_of_message(stop, *message))))
+            return stop.answer(EFAULT);
+        message->msg_name = reinterpret_cast<void*>(stop.put(*address));
+        message->msg_namelen = static_cast<socklen_t>(address->size());
+        return stop.replace(1, stop.put(raw_bytes(mmsghdr{*message, 0})));
+    }
 }
 
 void SocketGuard::handle(Stop& stop) {
@@ -177,22 +277,9 @@ void SocketGuard::handle(Stop& stop) {
     sockets_[socket.path] = socket.link; // each of these calls may give it a port
     if (stop.rule->kind == Kind::listen) return;
     if (stop.rule->kind == Kind::bind) return bind(stop, socket);
-    if (stop.is(SYS_connect) || stop.is(SYS_sendto)) {
-        const int at = stop.is(SYS_connect) ? 1 : 4;
-        may_reach(stop, socket, {stop, stop.word(at), stop.word(at + 1)});
-        return;
-    }
-    const std::uint64_t count =
-        stop.is(SYS_sendmsg) ? 1 : std::min<std::uint64_t>(stop.word(2) & UINT32_MAX, UIO_MAXIOV);
-    for (std::uint64_t index = 0; index < count; ++index) {
-        const auto message = stop.value_at<msghdr>(stop.word(1) + index * sizeof(mmsghdr));
-        if (!message ||
-            !may_reach(
-                stop, socket,
-                {stop, reinterpret_cast<std::uint64_t>(message->msg_name), message->msg_namelen})) {
-            return;
-        }
-    }
+    if (!stop.is(SYS_connect) && !stop.is(SYS_sendto)) return send_messages(stop, socket);
+    const int at = stop.is(SYS_connect) ? 1 : 4;
+    use_address(stop, at, route(stop, socket, {stop, stop.word(at), stop.word(at + 1)}));
 }
 
 } // namespace promtact::posix::traced

@@ -27,6 +27,8 @@ struct TracedDirectory::State {
             recorder.fail(
                 {Errc::unsupported, 0,
                  std::string("the program makes 32-bit system calls; ") + traced::use_fuse});
+        } else if (stop.rule->kind == Kind::lookup) {
+            handle_lookup(*boot, stop);
         } else if (stop.rule->kind < Kind::write) {
             handle_name_call(*boot, stop);
         } else if (stop.rule->kind < Kind::socket) {
@@ -49,6 +51,7 @@ struct TracedDirectory::State {
     UniqueFd lines;
     UniqueFd output;
     traced::Layout layout;
+    traced::Overlay overlay{layout.work, layout.shared};
     UniqueFd landlock = landlock_rules(layout);
     Recorder recorder{lines.get()};
     traced::RealTree files{layout.disk};
@@ -97,7 +100,8 @@ void TracedDirectory::begin(Image start, const RecordOptions& options) {
     if (options.stacks) state.recorder.stacks.start(no_device, "");
     state.recorder.begin(std::move(start), options);
     state.processes.reset();
-    state.processes.emplace(state.boot.emplace(state.layout, state.recorder, state.delay));
+    state.processes.emplace(
+        state.boot.emplace(state.layout, state.overlay, state.recorder, state.delay));
     state.shown = state.test = false;
 }
 
@@ -117,11 +121,12 @@ Result<TracedRun> TracedDirectory::run(
     const auto watches = [&](Call call) {
         return recorder.options().accesses || recorder.options().error.call == call;
     };
-    std::vector<sock_filter> filter = traced::filter_for(
-        {.reads = notes_reads || state.reads_boot_id || watches(Call::read),
-         .opens = watches(Call::open),
-         .closes = watches(Call::close),
-         .listings = state.test});
+    state.boot->extras = {
+        .reads = notes_reads || state.reads_boot_id || watches(Call::read),
+        .opens = watches(Call::open),
+        .closes = watches(Call::close),
+        .listings = state.test};
+    std::vector<sock_filter> filter = traced::filter_for(state.boot->extras);
     traced::SocketGuard sockets(*state.boot);
     std::uint64_t syncs = 0;
     traced::Tracer tracer(
@@ -159,6 +164,10 @@ PrivateChanges TracedDirectory::take_private_changes() {
     PrivateChanges& changes = state_->boot->private_changes;
     return changes == PrivateChanges::by_stores ? changes
                                                 : std::exchange(changes, PrivateChanges::none);
+}
+
+traced::Overlay& TracedDirectory::overlay() noexcept {
+    return state_->overlay;
 }
 
 bool TracedDirectory::test_said_done() {

@@ -10,12 +10,15 @@
 #include <promtact/base/process.hpp>
 #include <promtact/posix/mount.hpp>
 
+#include "overlay_internal.hpp"
+
 namespace promtact::posix {
 
 /// A call that was made to fail, because it would have reached the host or escaped the recording.
 struct RefusedCall {
     std::string what{};
     std::string remedy{};
+    bool decisive = false; // the program may go on, but not as it does under FUSE
 };
 
 /// How a command has ended.
@@ -33,7 +36,8 @@ enum class PrivateChanges : std::uint8_t { none, by_calls, by_stores };
 class TracedDirectory {
   public:
     /// The tree appears as `work`/disk. Programs may also write elsewhere in `work`, and below
-    /// `shared`. Requires: all paths are canonical. Errors: unsupported, naming what is missing
+    /// `shared`. Their other changes go to overlay(). Requires: all paths are canonical. Errors:
+    /// unsupported, naming what is missing
     static Result<TracedDirectory> create(const std::string& work, std::vector<std::string> shared);
     TracedDirectory(TracedDirectory&& other) noexcept;
     TracedDirectory& operator=(TracedDirectory&&) = delete;
@@ -49,6 +53,9 @@ class TracedDirectory {
     Result<Recording> end();
     /// Since the previous call. RecordOptions::before_operation may call it.
     PrivateChanges take_private_changes();
+
+    /// Use it between commands, or from RecordOptions::before_operation.
+    traced::Overlay& overlay() noexcept;
 
     bool test_said_done();
     [[nodiscard]] int output() const noexcept;

@@ -5,9 +5,11 @@
 #include <future>
 #include <thread>
 
+#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/ptrace.h>
 #include <sys/socket.h>
+#include <sys/syscall.h>
 #include <sys/uio.h>
 #include <sys/wait.h>
 
@@ -23,6 +25,9 @@ namespace promtact::posix::traced {
 
 using process::Registers;
 
+// For two paths, each of which may be replaced twice.
+constexpr std::uint64_t reserved_bytes = std::uint64_t{8} * PATH_MAX;
+
 std::size_t Stop::read(std::uint64_t address, void* into, std::size_t size) {
     const iovec ours{into, size};
     const iovec theirs{reinterpret_cast<void*>(address), size};
@@ -36,6 +41,43 @@ std::optional<std::string> Stop::text_at(std::uint64_t address) {
     const std::size_t got = read(address, text.data(), PATH_MAX);
     if (got < PATH_MAX && std::strlen(text.data()) == got) return std::nullopt;
     return text.data();
+}
+
+bool Stop::write(std::uint64_t address, std::string_view bytes) const {
+    const iovec ours{const_cast<char*>(bytes.data()), bytes.size()}; // NOLINT: it is only read
+    const iovec theirs{reinterpret_cast<void*>(address), bytes.size()};
+    return ::process_vm_writev(thread, &ours, 1, &theirs, 1, 0) == std::ssize(bytes);
+}
+
+bool Stop::reserve_memory() {
+    PROMTACT_ASSERT(!performed_);
+    if (tracer.memory_.contains(thread)) return true;
+    performed_ = true;
+    auto call = Registers::at_entry(thread);
+    if (!call) return false;
+    call->number = SYS_mmap;
+    call->arguments = {
+        0, reserved_bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, UINT64_MAX, 0};
+    call->next = Registers::Next::replace;
+    call->store(thread);
+    resumes_ = ::ptrace(PTRACE_SYSCALL, thread, nullptr, nullptr) == 0 && tracer.await_exit(thread);
+    call = resumes_ ? Registers::at_exit(thread, arguments[0]) : std::nullopt;
+    if (!call) return false;
+    if (call->result > 0) tracer.memory_[thread] = static_cast<std::uint64_t>(call->result);
+    call->number = static_cast<std::uint64_t>(rule->number);
+    call->arguments = arguments;
+    call->next = call->result > 0 ? Registers::Next::repeat : Registers::Next::answer;
+    call->store(thread);
+    return false;
+}
+
+// An address that the kernel rejects keeps the call from the file that the program had named.
+std::uint64_t Stop::put(std::string_view bytes) {
+    const std::uint64_t address = tracer.memory_.at(thread) + put_bytes_;
+    put_bytes_ += (bytes.size() + 7) / 8 * 8;
+    if (put_bytes_ <= reserved_bytes && write(address, bytes)) return address;
+    hidden = true;
+    return UINT64_MAX;
 }
 
 std::optional<std::int64_t> Stop::perform_with(const Arguments& changed) {
@@ -54,10 +96,11 @@ std::optional<std::int64_t> Stop::perform_with(const Arguments& changed) {
     return left->result;
 }
 
-void Stop::answer(int error) {
+void Stop::give(std::int64_t result) {
+    answered_ = true;
     auto now = performed_ ? Registers::at_exit(thread, arguments[0]) : Registers::at_entry(thread);
     if (!now || !resumes_) return;
-    now->result = -error;
+    now->result = result;
     now->next = Registers::Next::answer;
     now->store(thread);
 }
@@ -93,6 +136,12 @@ void Tracer::note(const Event& event) {
         ::ptrace(PTRACE_GETEVENTMSG, event.thread, nullptr, &former) == 0) {
         threads_.erase(static_cast<int>(former));
     }
+    if (former != 0 || !WIFSTOPPED(event.status)) {
+        for (const int thread : {event.thread, static_cast<int>(former)}) {
+            memory_.erase(thread);
+            originals_.erase(thread);
+        }
+    }
     threads_.erase(event.thread);
     (WIFSTOPPED(event.status) ? threads_ : ended_).insert(event.thread);
     queued_.push_back(event);
@@ -127,12 +176,36 @@ void Tracer::present(int thread, bool deferred) {
     stop.rule = native ? rule_for(call.seccomp.nr) : nullptr;
     stop.deferred = deferred;
     std::memcpy(stop.arguments.data(), call.seccomp.args, sizeof stop.arguments);
+    stop.replaced_ = stop.arguments;
     if (native && stop.rule == nullptr) {
         stop.answer(ENOSYS); // the program's own filter asks for a tracer
     } else if (!hooks_.on_call(stop)) {
         return kill_all();
     }
-    if (stop.resumes_) ::ptrace(PTRACE_CONT, thread, nullptr, nullptr);
+    if (stop.resumes_) resume(stop);
+}
+
+// The call may wait for another thread, as opening a FIFO does, so its end is an event of its own.
+void Tracer::resume(const Stop& stop) {
+    const bool replaced = !stop.performed_ && !stop.answered_ && stop.replaced_ != stop.arguments;
+    if (auto entry = replaced ? Registers::at_entry(stop.thread) : std::nullopt) {
+        entry->arguments = stop.replaced_;
+        entry->store(stop.thread);
+        originals_[stop.thread] = stop.arguments;
+    }
+    ::ptrace(replaced ? PTRACE_SYSCALL : PTRACE_CONT, stop.thread, nullptr, nullptr);
+}
+
+// False if the event is not the end of such a call.
+bool Tracer::restore_arguments(const Event& event) {
+    const auto original = originals_.extract(event.thread);
+    if (!original || WSTOPSIG(event.status) != (SIGTRAP | 0x80)) return false;
+    if (auto left = Registers::at_exit(event.thread, original.mapped()[0])) {
+        left->arguments = original.mapped();
+        left->store(event.thread);
+    }
+    ::ptrace(PTRACE_CONT, event.thread, nullptr, nullptr);
+    return true;
 }
 
 // False if the SIGSYS is not that of our filter.
@@ -156,7 +229,7 @@ void Tracer::handle(const Event& event) {
         return;
     }
     if (WIFSTOPPED(status) && WSTOPSIG(status) == SIGSYS && present_trap(thread)) return;
-    if (ignored_.take(thread, status)) return;
+    if (restore_arguments(event) || ignored_.take(thread, status)) return;
     if (!WIFSTOPPED(status)) {
         if (thread != first_) return;
         code_ = WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);

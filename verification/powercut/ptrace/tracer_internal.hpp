@@ -47,13 +47,26 @@ class Stop {
     }
     std::optional<std::string> text_at(std::uint64_t address);
 
+    [[nodiscard]] bool write(std::uint64_t address, std::string_view bytes) const;
+
+    /// Gives the thread memory for put(); a goroutine's stack has no room to spare. False if that
+    /// took a call of its own. The handler must then return, and gets the present call again.
+    [[nodiscard]] bool reserve_memory();
+    /// Returns the address of a copy that lasts for this call. Requires: reserve_memory()
+    std::uint64_t put(std::string_view bytes);
+    /// The kernel gets this value. The program finds its own in the register afterwards.
+    void replace(int index, std::uint64_t value) {
+        replaced_.at(static_cast<std::size_t>(index)) = value;
+    }
+
     /// Lets the kernel make the call, while no other stopped call proceeds. Returns a count or a
     /// negated errno. Empty if the thread was killed meanwhile: then only the files tell whether
     /// the call had an effect. Requires: the call waits for no other traced thread
-    std::optional<std::int64_t> perform() { return perform_with(arguments); }
+    std::optional<std::int64_t> perform() { return perform_with(replaced_); }
     std::optional<std::int64_t> perform_with(const Arguments& changed);
     /// The call returns this errno, or 0. Before perform(), the kernel skips it.
-    void answer(int error);
+    void answer(int error) { give(-error); }
+    void give(std::int64_t result);
     /// The thread stays stopped until it is killed.
     void hold() { resumes_ = false; }
     /// The call is presented again after this time, with `deferred` set.
@@ -68,7 +81,10 @@ class Stop {
 
   private:
     friend class Tracer;
+    Arguments replaced_{};
+    std::size_t put_bytes_ = 0;
     bool performed_ = false;
+    bool answered_ = false;
     bool resumes_ = true;
 };
 
@@ -107,6 +123,8 @@ class Tracer {
     void handle(const Event& event);
     void present(int thread, bool deferred);
     bool present_trap(int thread);
+    void resume(const Stop& stop);
+    bool restore_arguments(const Event& event);
     bool await_exit(int thread);
     void kill_all();
 
@@ -119,6 +137,8 @@ class Tracer {
     std::set<int> threads_{};
     std::set<int> ended_{};
     std::deque<Event> queued_{};
+    std::map<int, std::uint64_t> memory_{};      // see Stop::reserve_memory()
+    std::map<int, Stop::Arguments> originals_{}; // of calls that run with others
     std::multimap<Clock::time_point, int> deferred_{};
 };
 

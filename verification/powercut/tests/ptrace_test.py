@@ -24,15 +24,15 @@ USER = 54322
 PYTHON = ("/usr/bin/python3", "-IS")
 SAVE = "echo new >t && sync t && mv t f && sync ."
 ONCE = ("--survives", "power-cut")
-# Each argument must raise an error.
+# Each argument must raise an error, unless it starts with a space.
 ATTEMPTS = """import ctypes, fcntl, os, resource, signal, sys
 from socket import *
 def c(name, *arguments):
     if getattr(ctypes.CDLL(None), name)(*arguments) == -1: raise OSError()
 for attempt in sys.argv[1:]:
-    try: exec(attempt)
+    try: exec(attempt.strip())
     except OSError: continue
-    open('allowed: ' + attempt.replace('/', '|'), 'w').write('unsynced')
+    if attempt[0] != ' ': open('allowed: ' + attempt.replace('/', '|'), 'w').write('unsynced')
 """ + f"os.system('{SAVE}')"
 
 
@@ -181,6 +181,86 @@ class Recording(Traced):
                         sql.format(mode, "insert into t values(1)"), says=says)
 
 
+class HostFiles(Traced):
+    def as_user(self, script):
+        return subprocess.run(["sh", "-ec", script], cwd=self.host, user=USER, group=USER,
+                              check=True, stdout=subprocess.PIPE, text=True).stdout
+
+    def test_seeded_calls_get_the_kernels_results_and_change_nothing(self):
+        script = shutil.copy(HERE / "testdata/host_calls.py", self.home)
+        self.as_user("for s in $(seq 20); do mkdir -p $s/d/e; ln -s d $s/l; ln -s $PWD/$s/n $s/m; "
+                     "echo old | tee $s/a $s/b $s/d/a $s/d/e/a; done; mkdir log")
+        calls = f"for s in $(seq 20); do {' '.join(PYTHON)} {script} {self.host}/$s $s; done"
+        listing = "find . -path ./log -prune -o -printf '%p %C@\\n'"
+        before = self.as_user(listing)
+        self.expect(0, *ONCE, "--share", "host/log", "--setup", f"{calls} >~/log/seen", "--",
+                    "sh", "-c", SAVE)
+        self.assertEqual(self.as_user(listing), before)
+        self.assertEqual((self.host / "log/seen").read_text().splitlines(),
+                         self.as_user(calls).splitlines())
+
+    def test_a_dotfile_that_turns_syncs_off_is_read(self):
+        save = ("--", "sh", "-c", "SYNC=sync; . ~/.rc; " + SAVE.replace("sync", "$SYNC"))
+        for code, text in ((0, ":"), (1, "SYNC=true")):
+            self.as_user(f"echo {text} >.rc")
+            self.expect(code, *ONCE, *save, says="result: (pass|fail)")
+
+    def test_git_has_its_identity(self):
+        self.as_user("printf '[user]\\nname = A\\nemail = a@b\\n' >.gitconfig")
+        self.expect(1, *ONCE, "--quick", "--setup", "git init -q; echo new >f; git add f", "--",
+                    "git", "commit", "-qm", "first", says="result: fail")
+
+    def test_scratch_files_work_and_a_crash_state_has_those_of_its_moment(self):
+        self.as_user("echo old | tee gone kept; mkdir dir; touch dir/f")
+        name = f"/tmp/scratch-{self.home.name}"
+        scratch = (f"mkdir {name}; cd {name}; mkfifo p; cat p >got & echo hi >p; wait; "
+                   f"grep -q hi got; cp /bin/true .; ./true; [ $(pwd -P) = {name} ]; "
+                   f"[ -z \"$(ls $TMPDIR)\" ]; rm -r ~/gone ~/dir; mkdir ~/dir; echo new >>~/kept")
+        checker = (f"! read x || {{ grep -q new f && grep -q hi {name}/got && "
+                   "[ $(echo $(ls -A ~ ~/dir | grep -v /) $(cat ~/kept) | tr ' ' ,) = "
+                   "dir,kept,old,new ]; }")
+        self.expect(0, *ONCE, "--checker", checker, "--", "sh", "-ec", f"({scratch}); {SAVE}",
+                    says="wrote outside {data}")
+        self.assertFalse(os.path.exists(name))
+        self.assertEqual(self.as_user("cat gone kept dir/f"), "old\nold\n")
+
+    def test_the_hosts_permissions_hold(self):
+        (self.host / "roots").mkdir()
+        for name in ("roots/f", "f"):
+            (self.host / name).touch()
+        attempts = ("open('H/f', 'a')", "os.chmod('H/f', 0)", "os.utime('H/f')",
+                    "os.unlink('H/roots/f')", "open('H/roots/new', 'w')")
+        self.expect(0, *ONCE, "--", *PYTHON, "-c", ATTEMPTS,
+                    *(attempt.replace("H/", f"{self.host}/") for attempt in attempts))
+
+    def test_a_file_that_cannot_be_copied_is_named_and_gives_no_pass(self):
+        self.as_user("truncate -s 33M big")
+        self.expect(77, *ONCE, "--memory", "32MiB", "--", "sh", "-c", f"echo >>~/big; {SAVE}",
+                    says=f"{self.host}/big would exceed --memory")
+
+    def test_sockets_in_private_files_and_datagrams_that_nobody_reads(self):
+        output = self.expect(0, *ONCE, "--", *PYTHON, "-c", f"""import os
+from socket import *
+server = create_server('/tmp/s', family=AF_UNIX); socket(AF_UNIX).connect('/tmp/s')
+reader, sender = socket(AF_UNIX, SOCK_DGRAM), socket(AF_UNIX, SOCK_DGRAM)
+reader.bind('/tmp/d'); sender.sendmsg([b'x'], [], 0, '/tmp/d'); assert reader.recv(1) == b'x'
+for family, address in (AF_INET, ('127.0.0.1', 7003)), (AF_INET6, ('::ffff:127.0.0.1', 7003)):
+    udp = socket(family, SOCK_DGRAM)
+    assert udp.sendto(b'xy', address) == udp.sendmsg([b'xy'], [], 0, address) == 2
+    udp.connect(address); udp.send(b'x')
+    try: udp.recv(1)
+    except ConnectionRefusedError: pass
+os.system('{SAVE}')""")
+        self.assertNotIn("refused", output)
+
+    def test_reading_through_a_mapping_leaves_its_error_untested(self):
+        read = ("import mmap, os; mmap.mmap(os.open('f', 0), 0, prot=1)[:]; "
+                f"assert os.system('{SAVE}') == 0")
+        command = ("--setup", "seq 3000 >f", "--", *PYTHON, "-c", read)
+        self.expect(0, *command, says="disk-errors +not tested .* a page of a mapping")
+        self.expect(1, "--survives", "disk-errors", *command, says="vacuous: not tested")
+
+
 class Guards(Traced):
     def refuses(self, *attempts):
         """As root and without Landlock, nothing but the tracer is in the way."""
@@ -197,23 +277,30 @@ class Guards(Traced):
         terminal = os.ttyname(os.openpty()[1])
         paths = [self.host, *self.host.iterdir(), memory]
         before = [path.stat().st_ctime_ns for path in paths]
-        self.refuses(*(attempt.replace("H/", f"{self.host}/") for attempt in (
+        private = (" " + attempt.replace("H/", f"{self.host}/") for attempt in (
             "open('H/f', 'a')", "open('H/new', 'x')", "os.open('H/f', os.O_TRUNC)",
-            "os.open('H/p', os.O_RDWR)", "open('../../../../host/f', 'w')", "os.truncate('H/f', 0)",
+            "open('../../../../host/f', 'w')", "os.truncate('H/f', 0)",
             "os.unlink('H/f')", "os.rmdir('H/d')", "os.mkdir('H/e')", "os.mkfifo('H/q')",
             "os.symlink('f', 'H/l')", "os.rename('H/f', 'H/g')", "os.rename('H/f', 'taken')",
-            "os.rename('H/f', '../../tmp/f')", "os.link('H/f', 'l')",
-            "os.link('H/f', '../../tmp/f')",
-            "os.mknod('../../run/n'); os.rename('../../run/n', 'H/f')",
+            "os.rename('H/f', '../../f')", "os.link('H/f', 'l')",
+            "os.link('H/f', '../../f')", "os.mknod('../../n'); os.rename('../../n', 'H/f')",
             "os.chmod('H/f', 0)", "os.chown('H/f', 7, 7)", "os.utime('H/f')",
-            "os.setxattr('H/f', 'user.a', b'')", "os.chmod(os.open('H/f', 0), 0)",
+            "os.setxattr('H/f', 'user.a', b'')",
             "os.utime(os.open('H/f', 0))", "open('/dev/fd/%d' % os.open('H/f', 0), 'w')",
             "os.unlink('f', dir_fd=os.open('H/', 0))", "open('/proc/self/root/H/f', 'w')",
-            "os.symlink('H/', 'out'); open('out/f', 'w')", "os.lchown('out/', 7, 7)",
+            "os.symlink('H/', 'out'); open('out/f', 'w')",
             "os.symlink('H/new', 'dangling'); open('dangling', 'w')",
-            "fcntl.ioctl(os.open('H/f', 0), 0x40086602, b'\\x40\\0\\x08\\0')",  # chattr +d
-            "socket(AF_UNIX).bind('H/s')", f"open('{memory}', 'w')", f"os.unlink('{memory}')",
-            f"open('{terminal}', 'w')")))
+            "socket(AF_UNIX).bind('H/s')", "os.rename('H/', 'H/../moved')"))
+        self.refuses(f"os.open('{self.host}/p', os.O_RDWR)", f"open('{memory}', 'w')",
+                     f"fcntl.ioctl(os.open('{self.host}/f', 0), 0x40086602, b'@\\0\\x08\\0')",  # +d
+                     f"os.unlink('{memory}')", f"open('{terminal}', 'w')")
+        bare = self.without("landlock_create_ruleset")
+        for attempt in private:  # each meets the host's file, and not an earlier one's copy
+            self.expect(0, *ONCE, "--", *PYTHON, "-c", ATTEMPTS, attempt, user=0, before=bare)
+        for attempt in (f"os.chmod(os.open('{self.host}/f', 0), 0)",
+                        f"os.chown('{self.host}', 7, 7)"):
+            self.expect(77, *ONCE, "--", *PYTHON, "-c", ATTEMPTS, attempt, user=0, before=bare,
+                        says=f'refused .*"{self.host}')
         self.assertEqual([path.stat().st_ctime_ns for path in paths], before)
 
     def test_servers_of_the_host(self):
@@ -267,8 +354,7 @@ os.killpg(child.pid, 15); child.wait()
 assert ctypes.CDLL(None).shmget(78, 4096, 0o3600) >= 0 and ctypes.CDLL(None).tmpfile()
 open('/dev/shm/own', 'x'); open('/dev/null', 'w'); open(os.ttyname(os.openpty()[1]), 'w')
 open('{self.host}/log', 'a')
-os.system('{SAVE}; mkdir -p a/b; ln -s {self.host} a/b/l; chmod 0 a/b a f; sync')
-os.system('rmdir $HOME; ln -s {self.host} $HOME')"""
+os.system('{SAVE}; mkdir -p a/b; ln -s {self.host} a/b/l; chmod 0 a/b a f; sync')"""
         output = self.expect(0, "--share", "host", *ONCE, "--", *PYTHON, "-c", own)
         self.assertNotIn("refused", output)
         self.assertEqual((os.listdir("/dev/shm"), os.listdir(self.host)), ([], ["log"]))
@@ -282,12 +368,12 @@ os.killpg(child, 15)
 os.system("{SAVE}")""")
 
     def test_a_refusal_is_never_the_programs_failure(self):
-        says = f'refused openat\\("{self.host}/x"\\).* copy .* into {{data}} with --setup'
-        output = self.expect(77, "--", "sh", "-c", f"echo >{self.host}/x", says=says)
+        says = f'refused fchmodat\\("{self.host}"\\).* copy .* into {{data}} with --setup'
+        output = self.expect(77, "--", "sh", "-c", f"chmod 711 ~; {SAVE}", says=says)
         self.assertNotIn("--share", output)  # every run would change the user's real files
-        self.expect(77, "--states", "9", "--writer", "echo >host/x; echo >{data}/f; sync; echo k",
+        self.expect(77, "--states", "9", "--writer", "chmod 711 ~; echo >{data}/f; sync; echo k",
                     "--checker", "! read k || test -e host/x", says=says)
-        only_in_recovery = f"if [ -e t ]; then echo >{self.host}/x || exit; fi"
+        only_in_recovery = "if [ -e t ]; then chmod 711 ~ || exit; fi"
         self.expect(77, "--checker", only_in_recovery + "; ! read k || test -s f", "--",
                     "sh", "-c", SAVE, says=says)
 
@@ -299,7 +385,7 @@ os.system("{SAVE}")""")
         def daemons():
             return "S" in subprocess.getoutput("grep -hs '(sleep) S' /proc/[0-9]*/stat")
 
-        for number, code in ((signal.SIGINT, 130), (signal.SIGKILL, -9)):
+        for number, code in ((signal.SIGINT, 130), (signal.SIGHUP, 130), (signal.SIGKILL, -9)):
             process = self.launch("--timeout", "10m", "--", "sh", "-c",
                                   "setsid -f sleep 600; exec tail -f /dev/null")
             self.wait_for(daemons)
@@ -307,6 +393,7 @@ os.system("{SAVE}")""")
             process.communicate()
             self.assertEqual(process.returncode, code)
             self.wait_for(lambda: not daemons())
+            self.assertEqual(len(os.listdir(self.home / "tmp")), code != 130)
         self.expect(0, *ONCE, "--", "sh", "-c", "setsid -f sleep 600; " + SAVE)
         self.assertFalse(daemons())
 

@@ -72,13 +72,17 @@ class Examples(OrdinaryUser):
                      "python3 -m pytest -k recover", "settings_store.py", "flush")
 
     def test_go(self):
-        self.build, self.flags = "go test -c -vet=off", ("--checker", "./store.test")
+        self.build, self.flags = "go test -c -vet=off", (*self.flags, "--checker", "./store.test")
         self.example("go", "go version", "go test -count=1 -vet=off -o /dev/null -run PowerCut",
                      "go test -vet=off -run Misspelt .", "store.go", "WriteFile")
 
     def test_cargo(self):
         self.example("rust", "cargo -V", "cargo test --test power_cut",
                      "cargo test --test power_cut misspelt", "src/lib.rs", "write_all")
+
+
+class ExamplesUnderPtrace(Examples):
+    flags = ("--recorder", "ptrace")
 
 
 class Protocol(Case):

@@ -56,6 +56,7 @@ class Registers {
         finish,  // the same, and at_signal() finds no call for a signal that is pending
         repeat,  // not at an entry: the thread makes the call `number` with `arguments`
         restart, // at a signal: the interrupted call starts again, even after a handler
+        replace, // at an entry: the kernel performs the call `number` with `arguments` instead
     };
     Next next = Next::enter;
     void store(int thread) const;

@@ -4,6 +4,7 @@
 // Commands run on the host, in a temporary directory, under the ptrace recorder. Programs keep
 // absolute paths in their files and listen on fixed ports, so a search has only one of these.
 #include <algorithm>
+#include <cstdlib>
 
 #include "backend/backend_internal.hpp"
 #include "backend/refusals_internal.hpp"
@@ -12,6 +13,15 @@
 
 namespace promtact::durability {
 namespace {
+
+std::vector<std::string> tracing_environment() {
+    const char* options = std::getenv("LSAN_OPTIONS");
+    return {
+        "no_proxy=*", "NO_PROXY=*",
+        "PYTHONDONTWRITEBYTECODE=1", // every crash state would carry that cache
+        // LeakSanitizer needs ptrace for itself.
+        "LSAN_OPTIONS=" + std::string(options != nullptr ? options : "") + ":detect_leaks=0"};
+}
 
 class PtraceBackend final : public Backend {
   public:
@@ -36,7 +46,7 @@ class PtraceBackend final : public Backend {
         disk_.begin(std::move(start), options);
         history_ = {};
         history_.layers.add(next_point_ = 0, outside);
-        return workspace_.show(outside);
+        return workspace_.show(outside, disk_.overlay());
     }
 
     Result<std::optional<int>> execute(const Execution& execution) override {
@@ -95,11 +105,12 @@ class PtraceBackend final : public Backend {
         if (error_) return *error_;
         PROMTACT_TRY_ASSIGN(const std::string warning, refusals_.conclude());
         if (!warning.empty()) report.warnings.push_back(warning);
+        warn_of_checkers_files(report);
         if (written_.empty()) return {};
         report.outside_files.assign(written_.begin(), written_.end());
         report.warnings.push_back(
-            "the program wrote to its private $HOME or $TMPDIR, where a cut loses nothing and a "
-            "missing sync cannot show: " +
+            "the program wrote outside {data}, where a cut loses nothing and a missing sync cannot "
+            "show: " +
             summary_of(report.outside_files) +
             ". The host's files were not changed. To test them, put them in the test directory");
         return {};
@@ -123,19 +134,33 @@ class PtraceBackend final : public Backend {
     bool test_said_done() override { return disk_.test_said_done(); }
 
   private:
+    // The FUSE recorder would deliver them, so the user may look for them.
+    void warn_of_checkers_files(Report& report) const {
+        std::error_code ignored;
+        const std::string directory = std::filesystem::canonical(plan_.directory, ignored);
+        std::vector<std::string> files;
+        for (const std::string& path : checked_)
+            if (sandbox::is_within(path, directory) && !written_.contains(path))
+                files.push_back(path);
+        if (files.empty() || plan_.test) return;
+        report.warnings.push_back(
+            "the checker's changes did not reach the host: " + summary_of(files) +
+            ". To keep a log, list it in --share");
+    }
+
     // No call changes a file meanwhile, so this is one moment.
     void scan() {
         const posix::PrivateChanges changes = disk_.take_private_changes();
         if (changes == posix::PrivateChanges::none || scan_error_) return;
         const auto began = std::chrono::steady_clock::now();
         const auto changed = workspace_.scan(
-            changes == posix::PrivateChanges::by_stores,
+            disk_.overlay(), changes == posix::PrivateChanges::by_stores,
             plan_.memory_bytes - std::min(plan_.memory_bytes, history_.layers.bytes()));
         if (!changed) {
             scan_error_ = changed.error();
         } else if (!changed->empty()) {
             history_.layers.add(next_point_, workspace_.layer());
-            if (role_ != Role::checker) written_.insert(changed->begin(), changed->end());
+            (role_ == Role::checker ? checked_ : written_).insert(changed->begin(), changed->end());
         }
         scan_delay_ = scan_delay_.load() + (std::chrono::steady_clock::now() - began);
     }
@@ -143,12 +168,13 @@ class PtraceBackend final : public Backend {
     const Plan& plan_;
     Workspace workspace_;
     posix::TracedDirectory disk_;
-    const std::vector<std::string> environment_ = workspace_.environment();
+    const std::vector<std::string> environment_ = tracing_environment();
     Refusals refusals_{};
     std::optional<Error> error_{}; // leaves the whole search without a verdict
     std::set<Hazard> unobserved_{};
     bool idle_mapping_ = false;
     std::set<std::string> written_{};
+    std::set<std::string> checked_{}; // written by the checker
     std::atomic<std::chrono::nanoseconds> scan_delay_{};
     // Of the current recording:
     Role role_ = Role::setup;

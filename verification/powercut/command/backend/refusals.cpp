@@ -25,7 +25,7 @@ Result<void> Refusals::note(const std::vector<posix::RefusedCall>& calls, bool s
         const std::string key = posix::path_pattern(call.what);
         Entry& entry = entries_.try_emplace(key, Entry{call}).first->second;
         if (loaded_.contains(key)) entry.shown = Shown::harmless;
-        if (succeeded) entry.shown = std::max(entry.shown, Shown::tolerated);
+        if (succeeded && !call.decisive) entry.shown = std::max(entry.shown, Shown::tolerated);
         if (entry.shown == Shown::nothing) result = error_for(call); // the last is the likeliest
     }
     return result;

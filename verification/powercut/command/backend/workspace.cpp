@@ -41,11 +41,7 @@ std::string content_of(const std::string& path, const struct stat& status) {
 } // namespace
 
 Workspace::Workspace(std::string path, UniqueFd lock)
-    : path_(std::move(path)), lock_(std::move(lock)) {
-    std::error_code ignored;
-    home_ = std::filesystem::canonical(inherited("HOME"), ignored);
-    if (home_.size() <= 1 || home_ == "/tmp") home_ = "/home";
-}
+    : path_(std::move(path)), lock_(std::move(lock)) {}
 
 Workspace::~Workspace() {
     if (lock_) static_cast<void>(remove_tree(AT_FDCWD, path_));
@@ -83,64 +79,32 @@ Result<Workspace> Workspace::create() {
     return Error{Errc::busy, 0, "no directory for the run is free in " + parent.string()};
 }
 
-std::vector<std::string> Workspace::environment() const {
-    std::vector<std::string> all{
-        "HOME=" + path_ + "/home", "TMPDIR=" + path_ + "/tmp", "XDG_RUNTIME_DIR=" + path_ + "/run",
-        "no_proxy=*", "NO_PROXY=*",
-        // These would write beside the sources.
-        "PYTHONDONTWRITEBYTECODE=1",
-        fmt::format("PYTEST_ADDOPTS=-o cache_dir={}/run {}", path_, inherited("PYTEST_ADDOPTS")),
-        // LeakSanitizer needs ptrace for itself.
-        "LSAN_OPTIONS=" + inherited("LSAN_OPTIONS") + ":detect_leaks=0"};
-    using Variable = std::pair<const char*, const char*>;
-    for (const auto& [name, place] :
-         {Variable{"XDG_CACHE_HOME", ".cache"},
-          {"XDG_CONFIG_HOME", ".config"},
-          {"XDG_DATA_HOME", ".local/share"},
-          {"XDG_STATE_HOME", ".local/state"}}) {
-        if (!inherited(name).empty())
-            all.push_back(fmt::format("{}={}/home/{}", name, path_, place));
-    }
-    // Toolchains and packages stay readable where the user has installed them.
-    for (const auto& [name, place] :
-         {Variable{"PYTHONUSERBASE", ".local"},
-          {"CARGO_HOME", ".cargo"},
-          {"RUSTUP_HOME", ".rustup"},
-          {"GOPATH", "go"},
-          {"GOCACHE", ".cache/go-build"}}) {
-        const std::string real = home_ + "/" + place;
-        if (inherited(name).empty() && file_kind(real) == FileKind::directory)
-            all.push_back(name + ("=" + real));
-    }
-    return all;
-}
-
-Result<void> Workspace::show(const sandbox::Layer& layer) {
+Result<void> Workspace::show(const sandbox::Layer& layer, posix::traced::Overlay& overlay) {
     if (fresh_ && layer == layer_) return {};
-    const auto put = [&](const std::filesystem::path& path, sandbox::LayerFile file) {
+    PROMTACT_TRY(overlay.clear());
+    const auto is_hosts_directory = [&](const std::string& path) {
+        return overlay.real_path(path) == path && S_ISDIR(sandbox::link_status(path).st_mode);
+    };
+    const auto put = [&](const std::string& path, sandbox::LayerFile file) -> Result<void> {
+        if (!overlay.take(path)) {
+            return Error{
+                Errc::unsupported, 0,
+                "the saved failure includes " + path + ", which only the FUSE recorder can show"};
+        }
         if (file.user == 0) file.user = ::geteuid();
         if (file.group == 0) file.group = ::getegid();
         if (S_ISDIR(file.mode)) file.mode |= S_IRWXU;
-        return sandbox::put_file(lock_.get(), path, file);
+        return sandbox::put_file(lock_.get(), overlay.real_path(path).substr(path_.size()), file);
     };
-    for (const std::string name : {"home", "tmp", "run"}) {
-        PROMTACT_TRY(remove_tree(lock_.get(), name));
-        PROMTACT_TRY(put("/" + name, {.mode = S_IFDIR | (name == "tmp" ? 01777U : 0700U)}));
-    }
     for (const auto& [key, file] : layer) {
-        const bool at_home = sandbox::is_within(key, home_);
-        if (!at_home && !sandbox::is_within(key, "/tmp")) {
-            return Error{
-                Errc::unsupported, 0,
-                "the saved failure includes " + key + ", which only the FUSE recorder can show"};
-        }
-        const std::filesystem::path path = at_home ? "/home" + key.substr(home_.size()) : key;
-        std::filesystem::path above;
-        for (const std::filesystem::path& name : path.parent_path()) {
-            if (file_kind(path_ + (above /= name).native()) == FileKind::absent)
+        if (S_ISDIR(file.mode) && !file.replaces && is_hosts_directory(key)) continue;
+        // A failure may come from a host with other directories.
+        for (std::size_t end = 0; (end = key.find('/', end + 1)) != std::string::npos;) {
+            const std::string above = key.substr(0, end);
+            if (!S_ISDIR(sandbox::link_status(overlay.real_path(above)).st_mode))
                 PROMTACT_TRY(put(above, {.mode = S_IFDIR | 0755}));
         }
-        PROMTACT_TRY(put(path, file));
+        PROMTACT_TRY(put(key, file));
     }
     layer_ = layer;
     fresh_ = true;
@@ -151,43 +115,48 @@ Result<void> Workspace::show(const sandbox::Layer& layer) {
 Result<void> Workspace::read(
     const std::string& real, const std::string& key, sandbox::Layer& found,
     std::uint64_t& bytes_left) const {
-    if (!S_ISDIR(sandbox::link_status(real).st_mode)) return {};
-    for (const std::string& name : list_directory(real).value_or({})) {
-        const std::string path = real + "/" + name;
-        const std::string inner = key + "/" + name;
-        const struct stat status = sandbox::link_status(path);
-        const posix::Attributes own = posix::traced::attributes_of(status);
-        if (own.mode == 0) continue;
-        sandbox::LayerFile& file = found[inner] = {own.mode, own.uid, own.gid};
-        if (S_ISDIR(own.mode)) PROMTACT_TRY(read(path, inner, found, bytes_left));
-        if (!S_ISREG(own.mode) && !S_ISLNK(own.mode)) continue;
-        const auto size = static_cast<std::uint64_t>(status.st_size);
-        if (size > bytes_left) {
-            return Error{
-                Errc::out_of_range, 0, "the files in $HOME and $TMPDIR reached the memory limit"};
-        }
-        bytes_left -= size;
-        if (S_ISREG(own.mode)) file.modified_ns = sandbox::nanoseconds_of(status.st_mtim);
-        const auto old = layer_.find(inner);
-        const bool same = old != layer_.end() && S_ISREG(own.mode) &&
-                          old->second.modified_ns == file.modified_ns &&
-                          old->second.bytes().size() == size &&
-                          sandbox::nanoseconds_of(status.st_ctim) < settled_ns_;
-        // Shared with the earlier layers.
-        file.content = same ? old->second.content
-                            : std::make_shared<const std::string>(content_of(path, status));
+    const struct stat status = sandbox::link_status(real);
+    const posix::Attributes own = posix::traced::attributes_of(status);
+    if (own.mode == 0) return {};
+    sandbox::LayerFile& file = found[key] = {own.mode, own.uid, own.gid};
+    if (S_ISDIR(own.mode)) {
+        for (const std::string& name : list_directory(real).value_or({}))
+            PROMTACT_TRY(read(real + ("/" + name), key + ("/" + name), found, bytes_left));
     }
+    if (!S_ISREG(own.mode) && !S_ISLNK(own.mode)) return {};
+    const auto size = static_cast<std::uint64_t>(status.st_size);
+    if (size > bytes_left) {
+        return Error{
+            Errc::out_of_range, 0,
+            key + " and the other files outside {data} reached the memory limit"};
+    }
+    bytes_left -= size;
+    if (S_ISREG(own.mode)) file.modified_ns = sandbox::nanoseconds_of(status.st_mtim);
+    const auto old = layer_.find(key);
+    const bool same =
+        old != layer_.end() && S_ISREG(own.mode) && old->second.modified_ns == file.modified_ns &&
+        old->second.bytes().size() == size && sandbox::nanoseconds_of(status.st_ctim) < settled_ns_;
+    // Shared with the earlier layers.
+    file.content =
+        same ? old->second.content : std::make_shared<const std::string>(content_of(real, status));
     return {};
 }
 
-Result<std::vector<std::string>> Workspace::scan(bool thorough, std::uint64_t bytes_max) {
+Result<std::vector<std::string>>
+Workspace::scan(posix::traced::Overlay& overlay, bool thorough, std::uint64_t bytes_max) {
     constexpr std::chrono::milliseconds tick_max(20); // of the clock that gives files their times
     const std::chrono::nanoseconds began = std::chrono::system_clock::now().time_since_epoch();
     fresh_ = false;
     if (thorough) settled_ns_ = 0;
     sandbox::Layer found;
-    PROMTACT_TRY(read(path_ + "/home", home_, found, bytes_max));
-    PROMTACT_TRY(read(path_ + "/tmp", "/tmp", found, bytes_max));
+    for (const std::string& path : std::set(overlay.private_paths())) {
+        PROMTACT_TRY(read(overlay.real_path(path), path, found, bytes_max));
+        const mode_t on_host = sandbox::link_status(path).st_mode;
+        if (on_host == 0 && !found.contains(path)) overlay.forget(path);
+        if (on_host == 0) continue;
+        sandbox::LayerFile& file = found[path]; // a removal, if it has no copy
+        file.replaces = S_ISDIR(file.mode) && S_ISDIR(on_host);
+    }
     settled_ns_ = (began - tick_max).count();
     std::vector<std::string> changed;
     for (const auto& [key, file] : found) {

@@ -1,16 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// The real directory in which commands run without namespaces, with their HOME and TMPDIR.
+// The real directory in which commands run without namespaces, and their private files in it.
 #pragma once
 
 #include <promtact/base/unique_fd.hpp>
 #include <promtact/sandbox/layer.hpp>
 
+#include "../../ptrace/overlay_internal.hpp"
+
 namespace promtact::durability {
 
-/// Used by one thread at a time. A layer has the files of HOME and TMPDIR under the user's home and
-/// /tmp, where the overlay has them too, so a saved failure suits both recorders.
+/// Used by one thread at a time. Layers are those of the FUSE recorder, so a saved failure suits
+/// both.
 class Workspace {
   public:
     /// Locks the first free directory of a series in $TMPDIR. So most runs have the same paths, and
@@ -21,13 +23,12 @@ class Workspace {
     ~Workspace();
 
     [[nodiscard]] const std::string& path() const noexcept { return path_; }
-    /// The variables that send a command's other files here.
-    [[nodiscard]] std::vector<std::string> environment() const;
-    /// Errors: unsupported for a file elsewhere; by errno
-    Result<void> show(const sandbox::Layer& layer);
+    /// Errors: unsupported for a file that the overlay cannot have; by errno
+    Result<void> show(const sandbox::Layer& layer, posix::traced::Overlay& overlay);
     /// Updates layer(), and returns the paths that have changed. Unless `thorough`, it trusts the
     /// times of files. Errors: out_of_range beyond `bytes_max`
-    Result<std::vector<std::string>> scan(bool thorough, std::uint64_t bytes_max);
+    Result<std::vector<std::string>>
+    scan(posix::traced::Overlay& overlay, bool thorough, std::uint64_t bytes_max);
     [[nodiscard]] const sandbox::Layer& layer() const noexcept { return layer_; }
 
   private:
@@ -38,7 +39,6 @@ class Workspace {
 
     std::string path_;
     UniqueFd lock_;
-    std::string home_; // in a layer
     sandbox::Layer layer_{};
     bool fresh_ = false;          // nothing has changed since show()
     std::int64_t settled_ns_ = 0; // layer_ has every file that last changed before this time
