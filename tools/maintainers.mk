@@ -63,8 +63,9 @@ findings: binary ## show the bugs of docs/findings.md, installing those from Deb
 	@python3 -B verification/findings/gallery.py --promtact $(PROMTACT) --install --keep build/findings/evidence \
 	  $(if $(VERSIONS),--versions '$(VERSIONS)') $(if $(RUNS),--runs '$(RUNS)') $(FINDING)
 
-published-bugs: binary ## run powercut on the releases of docs/accuracy/storage-bugs.md and update its table (root; BUG=name, CACHE=dir)
-	@python3 -B verification/findings/published.py --promtact $(PROMTACT) $(if $(CACHE),--cache '$(CACHE)') $(BUG)
+published-bugs: binary ## run powercut on the releases of docs/accuracy/storage-bugs.md and update its table (root; BUG=name, CACHE=dir, QUICK=1)
+	@python3 -B verification/findings/published.py --promtact $(PROMTACT) $(if $(CACHE),--cache '$(CACHE)') \
+	  $(if $(QUICK),--quick) $(BUG)
 
 REFUSE_BINARY = $(if $(BINARY),$(error $@ tests this checkout; run it in the checkout of BINARY instead))
 powercut-scores: ## test powercut on planted bugs, generated stores and a mutant of LMDB (root)

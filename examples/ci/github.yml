@@ -3,7 +3,7 @@
 #
 # Copy to .github/workflows/promtact.yml. See docs/powercut/ci.md.
 name: promtact
-on: [push, workflow_dispatch]
+on: [push, pull_request, workflow_dispatch]
 permissions:
   contents: read
 
@@ -13,6 +13,7 @@ jobs:
     timeout-minutes: 45
     env:
       POWERCUT_FILE: examples/powercut/sqlite-extra.json
+      POWERCUT_FLAGS: ${{ github.event_name == 'pull_request' && '--quick' || '' }}
       CHAOS_FILE: examples/chaos/search.json
       SEARCH_TIME: 5m
       PROMTACT_PATH: ci/promtact # used if there is no PROMTACT_URL
@@ -37,7 +38,7 @@ jobs:
           chmod +x .promtact/promtact
       - name: Power cuts
         run: >
-          sudo .promtact/promtact powercut -c "$POWERCUT_FILE" --seed "$GITHUB_RUN_ID"
+          sudo .promtact/promtact powercut -c "$POWERCUT_FILE" --seed "$GITHUB_RUN_ID" $POWERCUT_FLAGS
           --out reports/powercut --junit reports/powercut.xml --html reports/powercut.html
       - name: Chaos search
         if: ${{ !cancelled() && steps.promtact.outcome == 'success' }}

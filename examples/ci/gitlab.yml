@@ -31,9 +31,14 @@
 
 power-cuts:
   extends: .promtact
+  rules:
+    - if: $CI_PIPELINE_SOURCE == "merge_request_event"
+      variables:
+        POWERCUT_FLAGS: --quick
+    - when: on_success
   script:
     - >
-      .promtact/promtact powercut -c "$POWERCUT_FILE" --seed "$CI_PIPELINE_ID"
+      .promtact/promtact powercut -c "$POWERCUT_FILE" --seed "$CI_PIPELINE_ID" $POWERCUT_FLAGS
       --out reports/powercut --junit reports/powercut.xml --html reports/powercut.html
 
 chaos-search:

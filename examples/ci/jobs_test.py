@@ -84,7 +84,7 @@ class Jobs:
 
 class GitHub(Jobs, unittest.TestCase):
     job = yaml.safe_load((HERE / "github.yml").read_text())["jobs"]["test"]
-    variables = {**job["env"], "GITHUB_RUN_ID": "12345678901"}
+    variables = {**job["env"], "GITHUB_RUN_ID": "12345678901", "POWERCUT_FLAGS": "--quick"}
     commands = [step["run"] for step in job["steps"] if "run" in step]
     kept = job["steps"][-1]["with"]["path"]
 
@@ -94,7 +94,8 @@ class GitHub(Jobs, unittest.TestCase):
 
 class GitLab(Jobs, unittest.TestCase):
     jobs = yaml.safe_load((HERE / "gitlab.yml").read_text())
-    variables = {**jobs[".promtact"]["variables"], "CI_PIPELINE_ID": "12345678901"}
+    variables = {**jobs[".promtact"]["variables"], "CI_PIPELINE_ID": "12345678901",
+                 **jobs["power-cuts"]["rules"][0]["variables"]}
     commands = [line for job in jobs.values()
                 for part in ("before_script", "script", "after_script")
                 for line in job.get(part, [])]

@@ -5,8 +5,12 @@
 #include <algorithm>
 #include <array>
 #include <chrono>
+#include <csignal>
 #include <cstdio>
 #include <set>
+#include <utility>
+
+#include <unistd.h>
 
 #include <promtact/base/clock.hpp>
 #include <promtact/base/error_text.hpp>
@@ -35,7 +39,7 @@ namespace {
 
 constexpr std::string_view footer = R"(examples:
   promtact powercut --setup 'echo old > f' -- sed -i s/old/new/ f
-  promtact powercut -c examples/powercut/sqlite-wal.json --survives kill,power-cut
+  promtact powercut -c examples/powercut/sqlite-wal.json --quick --survives kill,power-cut
   promtact powercut --writer './db load {data}' --checker './db verify {data}' --fs all
   promtact powercut --survives power-cut --test 'pytest test_power_cut.py'
   promtact powercut --recheck powercut-out/failure-1
@@ -183,6 +187,8 @@ Result<durability::Plan> plan_from(
 // What stderr shows during a run. A log gets each activity once, and then a line every 30 s.
 class LiveStatus {
   public:
+    explicit LiveStatus(bool brief) : brief_(brief) {}
+
     void expect(std::chrono::nanoseconds left) { end_ = clock_.now() + left; }
 
     void update(std::uint64_t count, std::string_view activity) {
@@ -195,8 +201,11 @@ class LiveStatus {
     }
 
     void announce(const durability::Finding& cause) {
+        if (std::exchange(announced_, true) && brief_) return;
         progress_.clear();
-        print_lines(stderr, "found in the model: " + cause.explanation + "; " + cause.remedy);
+        print_lines(
+            stderr,
+            "found in the model: " + cause.explanation + (brief_ ? "" : "; " + cause.remedy));
     }
 
   private:
@@ -209,6 +218,8 @@ class LiveStatus {
                " left)";
     }
 
+    bool brief_;
+    bool announced_ = false;
     MonotonicClock clock_{};
     Progress::Options style_ = Progress::for_stderr();
     Progress progress_{"powercut", 0, clock_, style_};
@@ -218,10 +229,33 @@ class LiveStatus {
     std::set<std::string> logged_{};
 };
 
-Result<durability::Report>
-execute(durability::Plan& plan, bool chosen_fs, const std::string& saved, const std::string& out) {
+// While it lives, a closed terminal interrupts the run too, except under nohup. The shell and the
+// kernel may each send the signal, so a second one must not end the clean-up.
+class HangupGuard {
+  public:
+    HangupGuard() {
+        if (before_ == SIG_IGN) static_cast<void>(std::signal(SIGHUP, SIG_IGN));
+    }
+    HangupGuard(const HangupGuard&) = delete;
+    HangupGuard& operator=(const HangupGuard&) = delete;
+    ~HangupGuard() { static_cast<void>(std::signal(SIGHUP, before_)); }
+
+  private:
+    static void interrupt(int /*signal*/) {
+        if (!InterruptGuard::seen()) static_cast<void>(std::raise(SIGTERM));
+    }
+
+    void (*before_)(int) = std::signal(SIGHUP, interrupt);
+};
+
+// How the report is printed.
+enum class Format : std::uint8_t { summary, text, json };
+
+Result<durability::Report> execute(
+    durability::Plan& plan, bool chosen_fs, const std::string& saved, const std::string& out,
+    Format format) {
     PROMTACT_TRY_ASSIGN(const std::string warning, durability::adapt_to_user(plan, chosen_fs));
-    LiveStatus status;
+    LiveStatus status(format == Format::summary);
     const durability::RunOptions options{
         .out = out,
         .progress = [&](std::uint64_t cuts, std::string_view what) { status.update(cuts, what); },
@@ -278,7 +312,8 @@ Result<void> check_reports(
 // Returns the exit code.
 int finish(
     Conclusion conclusion, const Result<durability::Report>& report, std::chrono::nanoseconds took,
-    const ReportFiles& reports, bool json, const std::string& next = "") {
+    const ReportFiles& reports, Format format, const std::string& next = "") {
+    const bool json = format == Format::json;
     conclusion.duration_ns = static_cast<std::uint64_t>(took.count());
     if (!report) {
         conclusion.verdict = verdict_of(report.error());
@@ -296,7 +331,8 @@ int finish(
     if (json) {
         std::fputs(durability::to_json(*report).c_str(), stdout);
     } else {
-        print_lines(stdout, conclusion.output + next);
+        const bool brief = format == Format::summary;
+        print_lines(stdout, (brief ? durability::to_summary(*report) : conclusion.output) + next);
     }
     const int code = InterruptGuard::seen() ? exit_interrupted : chaos::exit_code(report->verdict);
     const auto written = conclude(std::move(conclusion), code, reports, json ? nullptr : stdout);
@@ -311,7 +347,7 @@ ContainerNeeds needs_of(const durability::Plan& plan) {
 Result<void> check_flags(const FlagSet& flags, bool has_command) {
     const auto other = flags.given_besides(
         {"recheck", "c", "config", "writer", "checker", "timeout", "memory", "json", "html",
-         "junit", "root", "share", "out", "recorder"});
+         "junit", "root", "share", "out", "recorder", "verbose"});
     if (flags.given("recheck") && (other || has_command)) {
         return Error{
             Errc::invalid_argument, 0, other.value_or("a command") + " has no use with --recheck"};
@@ -323,40 +359,65 @@ Result<void> check_flags(const FlagSet& flags, bool has_command) {
     return {};
 }
 
+// The values of the flags.
+struct Given {
+    std::string config{};
+    std::array<std::string, settings.size()> values{};
+    std::vector<std::string> globs{};
+    std::string out = "powercut-out";
+    std::string saved{};
+    ReportFiles reports{};
+    bool quick = false;
+    bool keep_going = false;
+    bool verbose = false;
+    bool json = false;
+
+    // A recheck is short, and its output is what the user came for.
+    [[nodiscard]] Format format() const {
+        if (json) return Format::json;
+        return verbose || !saved.empty() || ::isatty(STDOUT_FILENO) == 0 ? Format::text
+                                                                         : Format::summary;
+    }
+};
+
+void add_flags(FlagSet& flags, Given& given) {
+    flags.text("c,config=FILE", given.config, "JSON file with the commands and settings");
+    for (std::size_t i = 0; i < settings.size(); ++i) {
+        flags.text(
+            std::string(settings[i].flag) + "=" + std::string(settings[i].shows), given.values[i],
+            settings[i].help);
+    }
+    flags.texts("ignore=GLOB", given.globs, "files that the built-in check skips");
+    flags.text("out=DIR", given.out, "directory that receives a failure's disk image and logs");
+    flags.text("recheck=DIR", given.saved, "check the disk in a failure's directory again");
+    flags.flag(
+        "quick", given.quick,
+        "a short search for each commit; it names 13 of 15 published bugs, as the default does");
+    flags.flag(
+        "keep-going", given.keep_going,
+        "spend the whole budget, also after the worst kind of failure");
+    flags.text("html=FILE", given.reports.html, "write a self-contained report to this file");
+    flags.text("junit=FILE", given.reports.junit, "write the verdict to this file as JUnit XML");
+    flags.flag("json", given.json, "print the report as JSON");
+    flags.flag("verbose", given.verbose, "print the whole report on a terminal too");
+    flags.common(
+        {"c", "setup", "writer", "checker", "test", "quick", "survives", "promise", "accept", "fs",
+         "states", "recheck"});
+    flags.footer(footer);
+}
+
 int run(std::span<const std::string> all) {
     const auto dashes = std::ranges::find(all, "--");
     const std::span<const std::string> arguments(all.begin(), dashes);
     const std::span<const std::string> command(dashes + (dashes == all.end() ? 0 : 1), all.end());
-    ReportFiles reports;
-    bool keep_going = false;
-    std::string config;
-    std::string saved;
-    std::string out = "powercut-out";
-    std::array<std::string, settings.size()> values;
-    std::vector<std::string> globs;
-    bool json = false;
+    Given given;
+    const auto& [config, values, globs, out, saved, reports, quick, keep_going, verbose, json] =
+        given;
     FlagSet flags(
         "promtact powercut",
         "Cut the power under a program, and check that it kept what it acknowledged.");
-    flags.text("c,config=FILE", config, "JSON file with the commands and settings");
-    for (std::size_t i = 0; i < settings.size(); ++i) {
-        flags.text(
-            std::string(settings[i].flag) + "=" + std::string(settings[i].shows), values[i],
-            settings[i].help);
-    }
-    flags.texts("ignore=GLOB", globs, "files that the built-in check skips");
-    flags.text("out=DIR", out, "directory that receives a failure's disk image and logs");
-    flags.text("recheck=DIR", saved, "check the disk in a failure's directory again");
-    flags.flag(
-        "keep-going", keep_going, "spend the whole budget, also after the worst kind of failure");
-    flags.text("html=FILE", reports.html, "write a self-contained report to this file");
-    flags.text("junit=FILE", reports.junit, "write the verdict to this file as JUnit XML");
-    flags.flag("json", json, "print the report as JSON");
-    flags.common(
-        {"c", "setup", "writer", "checker", "test", "survives", "promise", "accept", "fs", "states",
-         "recheck"});
+    add_flags(flags, given);
     flags.trailing_command(command);
-    flags.footer(footer);
     if (const auto exit = flags.parse(arguments)) return *exit;
     if (const auto valid = check_flags(flags, !command.empty()); !valid)
         return report_error(valid.error(), json);
@@ -369,7 +430,9 @@ int run(std::span<const std::string> all) {
             check_reports(reports, test, config, saved, out, plan ? plan->accept : "");
         !valid)
         return report_error(valid.error(), json);
-    if (!plan) return finish(test, plan.error(), {}, reports, json);
+    const Format format = given.format();
+    if (!plan) return finish(test, plan.error(), {}, reports, format);
+    if (flags.given("quick")) plan->quick = quick;
     if (flags.given("keep-going")) plan->keep_going = keep_going;
     const bool chosen = !saved.empty() || flags.given("fs") || !names_no_file_system(config);
     if (!chosen && defaults_to_posix(*plan)) {
@@ -377,13 +440,15 @@ int run(std::span<const std::string> all) {
         plan->file_systems.clear();
     }
     const InterruptGuard guard;
+    const HangupGuard hangup;
     const std::vector<UniqueFd> disks = hold_mounted_disks();
     const auto began = std::chrono::steady_clock::now();
     durability::Plan adapted = *plan;
-    const Result<durability::Report> report = execute(adapted, chosen, saved, out);
-    const std::string next = report && saved.empty() ? next_steps(*plan, *report, all) : "";
+    const Result<durability::Report> report = execute(adapted, chosen, saved, out, format);
+    const std::string next =
+        report && saved.empty() ? next_steps(*plan, *report, all, format == Format::summary) : "";
     const int code =
-        finish(test, report, std::chrono::steady_clock::now() - began, reports, json, next);
+        finish(test, report, std::chrono::steady_clock::now() - began, reports, format, next);
     if (!report && code != 2) advise_container(needs_of(*plan), adapted.recorder);
     return code;
 }

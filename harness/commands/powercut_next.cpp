@@ -51,11 +51,19 @@ Words corrected(Words words, const durability::Report& report) {
     return words;
 }
 
+std::optional<std::string> brief_step(const durability::Report& report) {
+    const std::filesystem::path saved = report.failure          ? report.failure->directory
+                                        : report.causes.empty() ? ""
+                                                                : report.causes[0].directory;
+    if (saved.empty()) return std::nullopt;
+    return "next       fix and repeat, or replay: " + command_line({"--recheck", saved});
+}
+
 } // namespace
 
 std::string next_steps(
     const durability::Plan& plan, const durability::Report& report,
-    std::span<const std::string> arguments) {
+    std::span<const std::string> arguments, bool brief) {
     using durability::Verdict;
     const Words words(arguments.begin(), arguments.end());
     if (const Words right = corrected(words, report); right != words)
@@ -65,6 +73,7 @@ std::string next_steps(
         return "next       " + line_with(without_flag(words, "write-accept"), "accept", file);
     if (report.verdict != Verdict::fail && report.verdict != Verdict::stuck) return "";
     std::string text = "next       fix the program, and repeat this command\n";
+    if (brief) return brief_step(report).value_or(text);
     if (plan.checker.empty() && !plan.test)
         text += "or ignore  files that do not matter, such as a log, with --ignore GLOB\n";
     Words survived;

@@ -11,9 +11,10 @@
 
 namespace promtact::harness::powercut_command {
 
-/// Whole lines, or nothing. `arguments` are those of the run, after "powercut".
+/// Whole lines, or nothing; only one if `brief`. `arguments` are those of the run, after
+/// "powercut".
 std::string next_steps(
     const durability::Plan& plan, const durability::Report& report,
-    std::span<const std::string> arguments);
+    std::span<const std::string> arguments, bool brief);
 
 } // namespace promtact::harness::powercut_command

@@ -56,7 +56,7 @@ def scenario(bug: Bug, program: str) -> dict[str, str]:
             for role, text in bug.commands.items()}
 
 
-def run(promtact: str, bug: Bug, hazard: str, program: str, out: Path) -> Json:
+def run(promtact: str, bug: Bug, hazard: str, program: str, out: Path, *flags: str) -> Json:
     """Leaves the scenario, the whole report and the failures in `out`."""
     with contextlib.suppress(FileNotFoundError):
         shutil.rmtree(out)
@@ -65,7 +65,7 @@ def run(promtact: str, bug: Bug, hazard: str, program: str, out: Path) -> Json:
     with cpu_clock() as clock:
         ran = subprocess.run(
             [promtact, "powercut", "-c", str(out / "scenario.json"), "--promise", bug.promise,
-             "--survives", hazard, "--out", str(out / "out"), "--json"],
+             "--survives", hazard, "--out", str(out / "out"), "--json", *flags],
             capture_output=True, text=True)
         nanoseconds, = struct.unpack("Q", clock.read(8))
     (out / "report.json").write_text(ran.stdout)
@@ -112,8 +112,10 @@ def row(name: str, results: Json) -> str:
         broken, fixed = results[name]["broken"], results[name]["fixed"]
         cells += [results[name].get("survives", "none"), named(bug, broken), shows(bug, fixed),
                   *(f"{broken[key]} / {fixed[key]}" for key in ("verdict", "cpu_seconds"))]
+        quick = results[name].get("quick")
+        cells.append(f"{named(bug, quick)}, {quick['cpu_seconds']} s" if quick else "not run")
     else:
-        cells += [HAZARDS[name], "not run", "", "", ""]
+        cells += [HAZARDS[name], "not run", "", "", "", ""]
     return f"| {' | '.join(cells)} |"
 
 
@@ -122,12 +124,14 @@ def summary(results: Json) -> str:
     hits = [bug for bug, pair in ran if named(bug, pair["broken"]) == "yes"]
     clean = sum(shows(bug, pair["fixed"]) == "no" for bug, pair in ran)
     chosen = [pair for _, pair in ran if "survives" in pair]
+    quick = [named(bug, pair["quick"]) for bug, pair in ran if "quick" in pair]
     return (f"Pairs run with their hazard: {len(chosen)} of {len(BUGS)}. "
             f"The exit code separates {sum(map(separates, chosen))} of them.\n"
             f"Causes named: {len(hits)}, including "
             f"{sum(not bug.known for bug in hits)} of the "
             f"{sum(not bug.known for bug in BUGS.values())} without †. "
-            f"Fixed releases that do not show the cause: {clean}.")
+            f"Fixed releases that do not show the cause: {clean}.\n"
+            f"With `--quick`, causes named: {quick.count('yes')} of {len(quick)}.")
 
 
 def page(results: Json) -> str:
@@ -136,11 +140,14 @@ def page(results: Json) -> str:
         PAGE.read_text().partition(MARKER)[0] + MARKER, summary(results),
         *(f"Measured on {host}." for host in hosts), "",
         "| Bug | Broken / fixed | Promise | Hazard | Named | In the fixed release | Verdicts "
-        "| CPU seconds |", "|---" * 8 + "|", *(row(name, results) for name in BUGS), ""])
+        "| CPU seconds | With `--quick` |", "|---" * 9 + "|",
+        *(row(name, results) for name in BUGS), ""])
 
 
 def record(new: Json) -> Json:
-    results = json.loads(RESULTS.read_text()) | new
+    results: Json = json.loads(RESULTS.read_text())
+    for name, runs in new.items():
+        results[name] = results.get(name, {}) | runs
     RESULTS.write_text(json.dumps(results, indent=1, sort_keys=True) + "\n")
     PAGE.write_text(page(results))
     return results
@@ -154,6 +161,8 @@ def main() -> int:
     action.add_argument("--table", action="store_true", help="only generate the page")
     parser.add_argument("--cache", type=Path, default=HERE.parents[1] / "build/published",
                         help="for the releases, and the reports in runs/ (build/published)")
+    parser.add_argument("--quick", action="store_true",
+                        help="run only the broken releases of recorded pairs, with --quick")
     parser.add_argument("bugs", nargs="*", help=f"default: all of {', '.join(BUGS)}")
     options = parser.parse_args()
     if unknown := [name for name in options.bugs if name not in BUGS]:
@@ -164,11 +173,19 @@ def main() -> int:
     host = f"{os.cpu_count()} CPUs with Linux {'.'.join(platform.release().split('.')[:2])}"
     binary = options.promtact and hashlib.sha256(
         Path(shutil.which(options.promtact) or "").read_bytes()).hexdigest()
-    done = [name for name, pair in json.loads(RESULTS.read_text()).items()
-            if binary and pair.get("sha256") == binary]
+    recorded = json.loads(RESULTS.read_text())
+    done = [name for name, pair in recorded.items() if binary and
+            (pair.get("quick", {}) if options.quick else pair).get("sha256") == binary]
     for name in [] if options.table else options.bugs or [one for one in BUGS if one not in done]:
         bug, hazard, runs = BUGS[name], HAZARDS[name], cache / "runs" / name
         try:
+            if options.quick and options.promtact:
+                if name not in recorded:
+                    raise Unavailable("its pair has no result yet")
+                quick = run(options.promtact, bug, hazard, provide(bug.broken, cache),
+                            runs / "quick", "--quick") | {"sha256": binary}
+                print(row(name, record({name: {"quick": quick}})), flush=True)
+                continue
             programs = {"broken": provide(bug.broken, cache), "fixed": provide(bug.fixed, cache)}
             if options.promtact:
                 pair = {side: run(options.promtact, bug, hazard, program, runs / side)

@@ -56,6 +56,11 @@ class Decisions(unittest.TestCase):
         self.assertLessEqual(set(results), set(BUGS))
         self.assertEqual(published.PAGE.read_text(), published.page(results), "run with --table")
 
+    def test_the_figure_beside_the_flag_is_the_recorded_one(self):
+        figure = re.search(r"`--quick`, causes named: (\d+ of \d+)", published.PAGE.read_text())[1]
+        for name in ("harness/commands/powercut.cpp", "docs/powercut/reference.md"):
+            self.assertIn(f"names {figure} ", (published.HERE.parents[1] / name).read_text())
+
 
 class Command(unittest.TestCase):
     def setUp(self):
@@ -91,6 +96,12 @@ class Command(unittest.TestCase):
         calls = (self.here / "promtact.calls").read_text()
         self.assertEqual(re.findall(r"--survives (\S+)", calls),
                          [HAZARDS[name] for name in BUGS for _ in range(2)])
+
+    def test_a_quick_run_has_its_own_column_and_keeps_the_pair(self):
+        self.run_bug("kuzu", result(causes=[TORN]), 1)
+        self.assertEqual(self.run_bug("--quick kuzu", {"verdict": "pass"}, 0), 0)
+        self.assertRegex(published.PAGE.read_text(), r"\[kuzu\].* yes \| yes .* no, 2 s \|")
+        self.assertEqual((self.here / "promtact.calls").read_text().count("--quick"), 1)
 
     def test_a_crash_replaces_a_result_and_an_unsupported_host_does_not(self):
         self.run_bug("kuzu", result(causes=[TORN]), 1)

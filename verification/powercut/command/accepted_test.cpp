@@ -82,6 +82,23 @@ TEST(AcceptedCauses, ReadsFilesAsPeopleSaveThemAndReportsStaleEntries) {
     EXPECT_THAT(report.warnings, testing::ElementsAre(testing::StartsWith("known:4: ")));
 }
 
+TEST(AcceptedCauses, OnlyAnUnusedEntryOfAnotherFunctionGetsAReplacement) {
+    auto entries = AcceptedCauses::read(
+        "lost unsynced_data write wal/* in kept\nlost ordering write wal/* in save\n"
+        "lost unsynced_data write wal/* in save",
+        "known");
+    Signature cause = lost_write("wal/1.log");
+    cause.function = "kept";
+    EXPECT_TRUE(entries->accepts(cause));
+    cause.function = "save_all";
+    EXPECT_FALSE(entries->accepts(cause));
+    Report report{.causes = {{.signature = cause.line()}}};
+    entries->report_renamed(report);
+    ASSERT_EQ(report.renamed_entries.size(), 1U);
+    EXPECT_EQ(report.renamed_entries[0].place, "known:3");
+    EXPECT_EQ(report.renamed_entries[0].replacement, "lost unsynced_data write wal/* in save_all");
+}
+
 TEST(AcceptedCauses, NamesTheLineOfABadEntry) {
     for (const std::string line :
          {"*", "lost ordering write", "lost order write f", "lost ordering write f why",

@@ -5,7 +5,7 @@
 #include <promtact/base/choice.hpp>
 
 #include "confirm/attempts_internal.hpp"
-#include "explore/forecast_internal.hpp"
+#include "explore/budget_internal.hpp"
 
 namespace promtact::durability {
 namespace order_test {
@@ -83,23 +83,6 @@ TEST(PowercutOrder, SlowTasksEndWithTheirAllowanceAndOthersGoOn) {
     EXPECT_EQ(groups.first(SIZE_MAX).size(), 4U + 2 * 10);
 }
 
-TEST(PowercutBudget, TheForecastIsWhatTheScheduleThenHandsOut) {
-    const Plan plan{.states = 100};
-    const Budget budget{plan};
-    for (const std::uint64_t sites : {7U, 500U}) {
-        Groups groups;
-        for (std::uint64_t site = 0; site < sites; ++site)
-            groups.add(tears, site, 0);
-        Schedule schedule(1);
-        schedule.add(groups);
-        Spent spent;
-        const std::uint64_t left = work_left(budget, spent, schedule.backlog());
-        while (schedule.take([&](Lane lane, Depth at) { return budget.allows(spent, lane, at); }))
-            ++spent.states;
-        EXPECT_EQ(left, work_done(spent));
-    }
-}
-
 TEST(PowercutBudget, OnlyAnOverloadedHostRecordsLonger) {
     EXPECT_EQ(recording_grace(0, 2).count(), 0);
     EXPECT_EQ(recording_grace(3, 2).count(), 0);
@@ -114,6 +97,15 @@ std::uint64_t limit(const Plan& plan, Lane lane, Depth depth, Spent spent = {Sta
     while (budget.allows(spent, lane, depth))
         spent.errors = spent.syncs = ++spent.states;
     return spent.states;
+}
+
+TEST(PowercutBudget, AQuickSearchIsSmallUnlessThePlanSaysOtherwise) {
+    EXPECT_EQ(limit({.posix = true, .quick = true}, tears, Depth::call_site), 100U);
+    EXPECT_EQ(limit({.posix = true, .quick = true}, syncs, Depth::call_site), 40U);
+    EXPECT_EQ(limit({.states = 300, .quick = true}, tears, Depth::call_site), 300U);
+    EXPECT_EQ(limit({.write_accept = true, .quick = true}, tears, Depth::call_site), 200U);
+    const Plan quick{.quick = true};
+    EXPECT_EQ(Budget(quick, state_budget(std::chrono::seconds(1))).states(), 30U);
 }
 
 TEST(PowercutBudget, FollowsThePlanAndTheCallSites) {

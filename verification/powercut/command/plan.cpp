@@ -121,6 +121,7 @@ Result<void> set_search_field(Plan& plan, std::string_view name, std::string_vie
     if (name == "confirm") return set_confirm(plan, text);
     if (name == "survives") return set_survives(plan, text);
     if (name == "keepGoing") return set_switch(plan.keep_going, text);
+    if (name == "quick") return set_switch(plan.quick, text);
     if (name == "failedSyncs") return set_switch(plan.failed_syncs, text);
     if (name == "ioErrors") return set_switch(plan.io_errors.emplace(), text);
     if (name == "promise") {
@@ -237,7 +238,8 @@ Result<void> read_field(Plan& plan, const JsonValue& value, JsonProblems& proble
     }
     if (value.kind == JsonKind::text) return set_field(plan, value.name, value.text);
     if (command != nullptr) return invalid("must be an array of words, or a shell command");
-    if (value.name == "keepGoing" || value.name == "failedSyncs" || value.name == "ioErrors") {
+    if (value.name == "keepGoing" || value.name == "failedSyncs" || value.name == "ioErrors" ||
+        value.name == "quick") {
         if (value.kind != JsonKind::boolean) return invalid("must be true or false");
         return set_field(plan, value.name, value.truth ? "true" : "false");
     }
@@ -291,12 +293,12 @@ Result<void> set_field(Plan& plan, std::string_view name, std::string_view text)
 }
 
 Result<Plan> read_plan(std::string_view text, const std::filesystem::path& source) {
-    constexpr std::array<std::string_view, 29> names{
+    constexpr std::array<std::string_view, 30> names{
         "setup",   "writer", "checker",    "fs",      "cuts",      "cutsPerDisk",
         "seed",    "sector", "load",       "timeout", "size",      "memory",
         "command", "states", "duration",   "jobs",    "keepGoing", "failedSyncs",
         "confirm", "root",   "fileSystem", "share",   "volumes",   "ioErrors",
-        "promise", "accept", "survives",   "test",    "ignore"};
+        "promise", "accept", "survives",   "test",    "ignore",    "quick"};
     constexpr std::string_view byte_order_mark = "\xEF\xBB\xBF";
     if (text.starts_with(byte_order_mark)) text.remove_prefix(byte_order_mark.size());
     JsonProblems problems;
@@ -360,6 +362,7 @@ std::string to_json(const Plan& plan) {
     if (plan.time) json.field("duration", format_duration(*plan.time));
     if (plan.jobs > 0) json.field("jobs", plan.jobs);
     if (plan.keep_going) json.field_bool("keepGoing", true);
+    if (plan.quick) json.field_bool("quick", true);
     if (!plan.failed_syncs) json.field_bool("failedSyncs", false);
     if (plan.io_errors) json.field_bool("ioErrors", *plan.io_errors);
     if (plan.promise == Promise::atomic) json.field("promise", "atomic");

@@ -94,8 +94,22 @@ Result<void> save_and_explain(Session& session, Sampler& sampler) {
     return explained;
 }
 
+// What an interrupted search has found is kept, since finding it may have taken long.
+Result<void> write_partial_baseline(const Plan& plan, Report& report) {
+    if (report.new_entries.empty()) {
+        report.reason +=
+            " before a new cause was found, so " + plan.accept.string() + " was not written";
+        return {};
+    }
+    report.reason += "; added " + strings::counted(report.new_entries.size(), "cause") + " to " +
+                     plan.accept.string() +
+                     " and marked it as incomplete. Repeat this command to complete it";
+    return add_entries(plan.accept, report.new_entries, false);
+}
+
 // The causes of a run that cannot pass say little, and would not make the next one pass.
 Result<void> write_baseline(const Plan& plan, Report& report) {
+    if (report.verdict == Verdict::invalid) return write_partial_baseline(plan, report);
     if (report.verdict != Verdict::pass) {
         report.new_entries.clear();
         report.warnings.push_back(
@@ -105,7 +119,7 @@ Result<void> write_baseline(const Plan& plan, Report& report) {
     }
     report.reason = "added " + strings::counted(report.new_entries.size(), "cause") + " to " +
                     plan.accept.string();
-    return add_entries(plan.accept, report.new_entries);
+    return add_entries(plan.accept, report.new_entries, true);
 }
 
 Result<Report> run_resolved(const Plan& plan, RunOptions options) {

@@ -13,7 +13,6 @@
 #include "explain/explainer_internal.hpp"
 #include "explain/findings_internal.hpp"
 #include "explore/explorer_internal.hpp"
-#include "explore/forecast_internal.hpp"
 #include "search_internal.hpp"
 
 namespace promtact::durability {
@@ -32,13 +31,14 @@ class Search {
     Search(Session& session, Subject subject) : session_(session), subject_(std::move(subject)) {}
 
     Step run(bool aims) {
-        cuts_follow_ = aims;
         Step ending = record();
         if (ending || session_.failed()) {
             ending = conclude(ending ? explore() : ending, aims);
         } else {
             report_.causes.clear();
         }
+        if (options_.interrupted() && report_.new_entries.empty())
+            report_.new_entries = entries_for(accepted_.adopted(), {});
         for (const Executor& executor : executors_) {
             const Result<void> fair = executor.conclude(report_, session_.evidence);
             if (fair) continue;
@@ -83,7 +83,7 @@ class Search {
 
     // A preview and a long run would take longer than a small budget does.
     [[nodiscard]] bool is_thorough() const {
-        return !subject_.runs_once() && !subject_.focus &&
+        return !plan_.quick && !subject_.runs_once() && !subject_.focus &&
                plan_.states.value_or(states_default) >= 200;
     }
 
@@ -152,21 +152,7 @@ class Search {
                                    (plan_.time && spent.time >= *plan_.time / 3));
     }
 
-    void show_progress(const Budget& budget, const Spent& spent) {
-        using std::chrono::nanoseconds;
-        const nanoseconds busy = busy_ + spent.time;
-        if (options_.time_left && busy >= next_forecast_ && work_done(spent) > 0) {
-            next_forecast_ = busy + std::chrono::seconds(1);
-            const auto time_for = [&](std::uint64_t work) {
-                return busy / static_cast<std::int64_t>(work_done(spent)) *
-                       static_cast<std::int64_t>(work);
-            };
-            nanoseconds left = time_for(work_left(budget, spent, explorer_->backlog()));
-            if (plan_.time) left = std::clamp(*plan_.time * 3 / 2 - busy, nanoseconds(), left);
-            if (wants_long_run()) left += long_run_time(plan_);
-            if (cuts_follow_ && !spent.failed) left += time_for(plan_.cuts * states_per_run);
-            options_.time_left(left);
-        }
+    void show_progress(const Spent& spent) const {
         const bool errors = spent.stage == Stage::errors;
         options_.progress(
             errors ? spent.errors : spent.states, errors ? "I/O errors" : "crash states");
@@ -197,14 +183,14 @@ class Search {
         Spent& spent = explorer_->spent;
         PROMTACT_ASSERT(spent.stage <= stage);
         spent.stage = stage;
-        busy_ += std::exchange(spent.time, {});
+        spent.time = {};
         const std::size_t jobs = executors_.size();
         if (stage == Stage::states)
             PROMTACT_TRY(explorer_->add_stepped_runs(executors_[0], report_));
         if (stage == Stage::errors)
             PROMTACT_TRY(explorer_->add_access_faults(executors_[0], report_));
         const auto allows = [&](Lane lane, Depth depth) {
-            show_progress(budget, spent);
+            show_progress(spent);
             return !options_.interrupted() && !is_long_run_due(budget, spent) &&
                    budget.allows(spent, lane, depth);
         };
@@ -296,11 +282,12 @@ class Search {
         } else if (failed && cases_left && !plan_.keep_going) {
             report_.warnings.emplace_back(
                 "the search stopped early; --keep-going looks for more causes");
-        } else if (complete) {
+        } else if (complete && !plan_.quick) {
             accepted_.report_stale(report_);
         }
+        accepted_.report_renamed(report_);
         if (failed) return {}; // whatever went wrong while looking for more
-        if (cases_left && complete) {
+        if (cases_left && complete && !plan_.quick) {
             report_.warnings.emplace_back(
                 "not every case was reached; raise --duration or --states");
         }
@@ -379,9 +366,6 @@ class Search {
     FirstRun whole_{};
     const FirstRun* first_ = nullptr; // the latest of those two
     bool long_run_waits_ = false;
-    bool cuts_follow_ = false;
-    std::chrono::nanoseconds busy_{}; // the workers' time in earlier stages
-    std::chrono::nanoseconds next_forecast_ = std::chrono::seconds(2);
     AcceptedCauses accepted_{};
     std::optional<Explainer> explainer_{};
     std::optional<Explorer> explorer_{};

@@ -72,6 +72,7 @@ Result<void> Session::conclude(const Step& ending) {
                               "not known exactly; list their directories in --volumes"});
     }
     name_commands(plan, report);
+    report.quick = plan.quick;
     report = decide(plan, report, evidence);
     return {};
 }

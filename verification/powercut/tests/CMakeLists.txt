@@ -16,6 +16,8 @@ promtact_script_test(PowercutCauses.Command KERNEL TIMEOUT 900 LABELS kernel dur
   COMMAND python3 -B verification/powercut/tests/causes_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(PowercutAnswers.Command KERNEL TIMEOUT 900 LABELS kernel durability
   COMMAND python3 -B verification/powercut/tests/answers_test.py "$<TARGET_FILE:promtact>" Answers)
+promtact_script_test(PowercutAnswers.Short KERNEL TIMEOUT 900 LABELS kernel durability
+  COMMAND python3 -B verification/powercut/tests/answers_test.py "$<TARGET_FILE:promtact>" Short)
 promtact_script_test(PowercutAnswers.LongRuns KERNEL TIMEOUT 1800 LABELS slow durability
   COMMAND python3 -B verification/powercut/tests/answers_test.py "$<TARGET_FILE:promtact>" LongRuns Reuse)
 promtact_script_test(PowercutTriage.Command KERNEL TIMEOUT 900 LABELS kernel durability
@@ -35,6 +37,7 @@ promtact_script_test(PowercutScriptLines.Command KERNEL TIMEOUT 900 LABELS kerne
 promtact_script_test(PowercutSuites.Command KERNEL TIMEOUT 900 LABELS kernel durability
   SAMPLE Protocol.test_a_sync_before_its_write_is_pointed_out
          Protocol.test_open_files_and_absolute_paths_outlive_the_mark
+         ExamplesUnderPtrace.test_cargo
   COMMAND python3 -B verification/powercut/tests/suites_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(PowercutRootless.Command KERNEL TIMEOUT 900 LABELS kernel durability
   COMMAND python3 -B verification/powercut/tests/rootless_test.py "$<TARGET_FILE:promtact>")

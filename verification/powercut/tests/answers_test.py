@@ -2,13 +2,16 @@
 # Copyright the Promtact authors
 """Rare work, early and short answers, and remedies: answers_test.py PROMTACT [TEST...]."""
 
+import contextlib
 import ctypes.util
 import json
+import os
 import re
 import signal
 import subprocess
 import sys
 import tempfile
+import time
 import unittest
 from pathlib import Path
 
@@ -123,6 +126,86 @@ class Answers(Case):
         self.assertIn(f"only the last version of: {self.work}/each. With", text)
         self.assertIn(f"these files: {self.work}/once", text)
         self.assertIn("none was rotated, replaced or removed", text)
+
+
+class Short(Case):
+    SED = ("--confirm", "none", "--setup", "echo old >f", "--", "sed", "-i", "s/old/new/", "f")
+
+    def on_terminal(self, code, *flags):
+        """The lines that stay on the screen."""
+        screen, terminal = os.openpty()
+        with open(screen, "rb", buffering=0) as output, subprocess.Popen(
+                [PROMTACT, "powercut", *flags], cwd=self.work, stdout=terminal, stderr=terminal,
+                env={**os.environ, "TERM": "xterm"}) as running:
+            os.close(terminal)
+            text = b""
+            with contextlib.suppress(OSError):
+                while part := output.read(4096):
+                    text += part
+        self.assertEqual(running.returncode, code, text)
+        return [line.split("\r")[-1].replace("\x1b[K", "").replace("\x1b[2K", "")
+                for line in text.decode().split("\r\n")[:-1]]
+
+    def test_a_terminal_gets_the_first_cause_in_15_lines(self):
+        lines = self.on_terminal(1, *self.SED)
+        self.assertLessEqual(len(lines), 15, lines)
+        self.assertRegex("\n".join(lines), "(?s)\ncause .*\nharm .*\nsource .*\nremedy .*"
+                         "\nconfirmed .*1 more cause.*\nnext .*--recheck .*\nresult: fail$")
+        piped = self.text(1, *self.SED).splitlines()
+        self.assertEqual([line[:5] for line in piped[:3]], ["fail:", "", "cause"])
+        verbose = self.on_terminal(1, "--verbose", *self.SED)
+        self.assertEqual([line[:5] for line in verbose[1:]], [line[:5] for line in piped])
+
+    def test_a_terminal_gets_a_pass_in_8_lines_however_many_warnings_it_has(self):
+        (self.work / "known").write_text("lost ordering write g\n" * 9)
+        lines = self.on_terminal(0, "--accept", "known", "--survives", "kill", *self.SED)
+        self.assertLessEqual(len(lines), 8, lines)
+        self.assertRegex("\n".join(lines), r"(?s)^pass: .*\nwarning: .*\d more warnings")
+
+    def test_quick_finds_a_missing_sync_and_a_pass_says_what_it_skipped(self):
+        def store(sync):
+            (self.work / "quick.json").write_text(json.dumps({
+                "quick": True, "checker": COUNTER, "cutsPerDisk": 1, "writer":
+                f"set -e; cd {{data}}; i=0; while i=$((i+1)); do echo $i >t; {sync}; mv t n; "
+                "sync .; echo $i; done"}))
+            return (*MODEL, "--survives", "power-cut", "-c", "quick.json")
+
+        report = self.report(1, *store(":"))
+        self.assertEqual((report["quick"], report["causes"][0]["kind"]), (True, "ordering"))
+        text = self.text(0, *store("sync t"))
+        self.assertRegex(text, r"\nquick +skipped .*the writer's work after line \d+\n")
+        self.assertLessEqual(int(re.search(r"\nstates +(\d+)", text)[1]), 100)
+        self.assertNotIn("long run", text)
+
+    def test_an_interrupted_baseline_keeps_its_causes_until_a_whole_run_completes_it(self):
+        # A run with a failed call follows the crash states, which have shown the cause by then.
+        stalls = f"sync f || (cd {self.work}; [ -e go ] || {{ : >stalled; sleep 600; }}; exit 1)"
+        flags = ("--write-accept", "known", "--share", ".", "--timeout", "10m", "--setup",
+                 "echo old >f", "--", "sh", "-ec", f"echo new >f; {stalls}")
+        with subprocess.Popen([PROMTACT, "powercut", *flags], cwd=self.work, text=True,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as running:
+            while running.poll() is None and not (self.work / "stalled").exists():
+                time.sleep(0.01)
+            running.send_signal(signal.SIGINT)
+            self.assertIn("marked it as incomplete", running.communicate()[0])
+        self.assertEqual(running.returncode, 130)
+        self.assertRegex((self.work / "known").read_text(), "# Incomplete: .*\ndestroyed ")
+        (self.work / "go").touch()
+        self.text(0, *flags)
+        self.assertNotIn("Incomplete", (self.work / "known").read_text())
+
+    def test_a_renamed_function_fails_with_the_line_that_accepts_it(self):
+        def run(code, function, flag):
+            (self.work / "app.py").write_text(
+                f"def {function}():\n    with open('f', 'a') as f: f.write('new')\n{function}()")
+            return self.text(code, flag, "known", "--survives", "power-cut", *self.SED[:5],
+                             sys.executable, "-S", str(self.work / "app.py"))
+
+        run(0, "save", "--write-accept")
+        lines = re.findall(r"known:\d+ differs only in its function.*\n +(.*)",
+                           run(1, "store", "--accept"))
+        (self.work / "known").write_text("\n".join(lines))
+        run(0, "store", "--accept")
 
 
 class Reuse(Case):

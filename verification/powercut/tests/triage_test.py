@@ -95,7 +95,7 @@ class Triage(unittest.TestCase):
             "--checker", "! grep -vxFf {data}/f {acks}", "--writer",
             "set -e; cd {data}; if true <f; then cat f; fi >t; echo {run} >>t; sync t; mv t f; "
             "sync .; echo {run}")
-        self.assertRegex(text, "(?s)disk-errors +failed.*confirmed +not needed.*result: fail")
+        self.assertRegex(text, "(?s)confirmed +not needed.*disk-errors +failed.*result: fail")
         self.assertIn("result: fail", self.follow(1, "replay", text))
 
     def test_a_loss_that_ext4_does_not_show_is_a_warning_in_its_row(self):

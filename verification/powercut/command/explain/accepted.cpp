@@ -110,6 +110,19 @@ Result<Signature> read_entry(const std::string& line) {
     return entry;
 }
 
+// The function of the cause that such an entry names.
+std::string function_for(const Signature& wanted, const Signature& cause) {
+    const bool of_script = wanted.function.find(':') != std::string::npos;
+    return of_script ? cause.function : cause.native_function.value_or(cause.function);
+}
+
+bool matches_in_any_function(const Signature& wanted, const Signature& cause) {
+    return wanted.harm == cause.harm && wanted.kind == cause.kind &&
+           wanted.call == as_one_word(cause.call) && wanted.renamed == cause.renamed &&
+           (wanted.phase == cause.phase || wanted.phase == Phase::run) &&
+           applies(wanted.limits, cause.circumstances()) && file_matches(wanted.file, cause);
+}
+
 } // namespace
 
 std::string as_one_word(std::string text) {
@@ -162,6 +175,7 @@ std::optional<Limits> AcceptedCauses::match(const Signature& cause) {
     std::optional<Limits> limits = match_entries(cause);
     for (const Signature& former : cause.former)
         if (!limits) limits = match_entries(former);
+    if (!limits) unmatched_.emplace(cause.line(), cause);
     // Without a call, the checker rejects what no crash has touched.
     if (limits || !adopts_ || cause.call.empty()) return limits;
     const Result<Signature> entry = read_entry(cause.line());
@@ -175,20 +189,32 @@ std::optional<Limits> AcceptedCauses::match_entries(const Signature& cause) {
     std::optional<Limits> widest;
     for (Entry& entry : entries_) {
         const Signature& wanted = entry.wanted;
-        const bool of_script = wanted.function.find(':') != std::string::npos;
-        const std::string function =
-            of_script ? cause.function : cause.native_function.value_or(cause.function);
+        const std::string function = function_for(wanted, cause);
         const bool same_function =
             wanted.function.empty() || function.empty() || wanted.function == as_one_word(function);
-        if (wanted.harm == cause.harm && wanted.kind == cause.kind &&
-            wanted.call == as_one_word(cause.call) && wanted.renamed == cause.renamed &&
-            (wanted.phase == cause.phase || wanted.phase == Phase::run) && same_function &&
-            applies(wanted.limits, cause.circumstances()) && file_matches(wanted.file, cause)) {
+        if (same_function && matches_in_any_function(wanted, cause)) {
             entry.matched = true;
             widest = std::min(widest.value_or(wanted.limits), wanted.limits);
         }
     }
     return widest;
+}
+
+void AcceptedCauses::report_renamed(Report& report) const {
+    std::set<std::string> replacements;
+    for (const Entry& entry : entries_) {
+        for (const Finding& finding : report.causes) {
+            const auto cause = unmatched_.find(finding.signature);
+            if (entry.matched || cause == unmatched_.end() ||
+                !matches_in_any_function(entry.wanted, cause->second))
+                continue;
+            Signature renamed = entry.wanted;
+            renamed.function = cause->second.function;
+            if (!replacements.insert(renamed.line(renamed.file)).second) continue;
+            report.renamed_entries.push_back({entry.place, entry.text, renamed.line(renamed.file)});
+            break;
+        }
+    }
 }
 
 void AcceptedCauses::report_stale(Report& report) const {

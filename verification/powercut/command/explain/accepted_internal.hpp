@@ -4,6 +4,7 @@
 // The file of known causes. docs/powercut/reference.md has its format.
 #pragma once
 
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -69,6 +70,8 @@ class AcceptedCauses {
     bool accepts(const Signature& cause) { return match(cause).has_value(); }
     /// Adds those that never did.
     void report_stale(Report& report) const;
+    /// Adds those of them that differ only in their function from one of the report's causes.
+    void report_renamed(Report& report) const;
 
   private:
     struct Entry {
@@ -82,6 +85,7 @@ class AcceptedCauses {
     std::vector<Entry> entries_{};
     bool adopts_ = false;
     std::vector<Signature> adopted_{};
+    std::map<std::string, Signature> unmatched_{}; // by line
 };
 
 } // namespace promtact::durability

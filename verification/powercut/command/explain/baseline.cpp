@@ -145,19 +145,23 @@ Result<void> check_baseline(const std::filesystem::path& path) {
         "--write-accept: " + path.string() + " must be a writable file in a writable directory"};
 }
 
-Result<void>
-add_entries(const std::filesystem::path& path, const std::vector<std::string>& entries) {
+Result<void> add_entries(
+    const std::filesystem::path& path, const std::vector<std::string>& entries, bool complete) {
+    const std::string mark =
+        "# Incomplete: the search was interrupted. Repeat it with --write-accept.";
     const std::filesystem::path real = behind_links(path);
     struct stat old {};
     const bool exists = ::stat(real.c_str(), &old) == 0;
-    if (exists && entries.empty()) return {};
     std::string text = "# Known causes, for promtact powercut --accept.\n";
     if (exists) {
         PROMTACT_TRY_ASSIGN(text, read_text_file(real, Bytes{accept_file_bytes_max}));
     }
     const auto has = [&](std::string_view part) { return text.find(part) != std::string::npos; };
     const std::string end = has("\r\n") ? "\r\n" : has("\r") && !has("\n") ? "\r" : "\n";
+    if (exists && entries.empty() && !has(mark + end)) return {};
     if (!text.empty() && text.back() != end.back()) text += end;
+    if (complete && has(mark + end)) text.erase(text.find(mark + end), mark.size() + end.size());
+    if (!complete && !has(mark + end)) text += mark + end;
     for (const std::string& entry : entries)
         text += entry + end;
     if (text.size() > accept_file_bytes_max)

@@ -39,7 +39,8 @@ std::vector<std::string> entries_for(std::vector<Signature> causes, const Genera
 /// Errors: invalid_argument if add_entries() could not write there
 Result<void> check_baseline(const std::filesystem::path& path);
 /// Appends atomically, with the file's own line ends. Creates a missing file, and follows a link.
-Result<void>
-add_entries(const std::filesystem::path& path, const std::vector<std::string>& entries);
+/// The file has a comment that marks it as incomplete until a `complete` search adds to it.
+Result<void> add_entries(
+    const std::filesystem::path& path, const std::vector<std::string>& entries, bool complete);
 
 } // namespace promtact::durability

@@ -48,6 +48,13 @@ std::string replay_command(const std::filesystem::path& directory);
 /// Lines of the text report.
 std::string hazards_text(const Report& report);
 std::string gaps_text(const Report& report);
+std::string renamed_text(std::span<const RenamedEntry> entries);
+/// What a quick search has left out, or nothing for another.
+std::string skipped_text(const Report& report);
+/// The lines that are not empty, with the label before the first.
+std::string labelled(std::string_view label, const std::vector<std::string>& lines);
+/// The number of causes that causes_text() shows.
+std::size_t count_distinct_causes(const Report& report);
 std::string states_text(const StateCounts& states, bool brief);
 /// Each cause once. Those after the first lose details until all fit, but never an accept line.
 std::string causes_text(const Report& report, std::uint64_t lines_max);

@@ -60,7 +60,7 @@ class Budget {
 
     const Plan& plan_;
     std::uint64_t unit_;
-    bool fixed_; // by --states or --duration
+    bool fixed_; // by --states, --duration or --quick
     bool aims_;  // sampled cuts follow, so the search is shorter
     std::uint64_t states_;
     std::uint64_t errors_;

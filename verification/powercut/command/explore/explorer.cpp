@@ -90,8 +90,10 @@ Result<void> Explorer::add_access_faults(Executor& executor, Report& report) {
 
 Result<void> Explorer::add_stepped_runs(Executor& executor, Report& report) {
     // Each store costs a page of memory, and about 0.2 ms.
+    const std::uint64_t states =
+        subject_.plan.states.value_or(subject_.plan.quick ? 0 : states_default);
     const std::uint64_t stores = std::min(
-        3 * std::clamp<std::uint64_t>(subject_.plan.states.value_or(states_default), 300, 10'000),
+        3 * std::clamp<std::uint64_t>(states, 300, 10'000),
         1 + subject_.plan.memory_bytes / 16 / posix::page_bytes);
     if (!first_.sound || subject_.focus || !is_wanted(subject_.plan, Hazard::kill)) return {};
     for (const std::optional<Scenario>* base : {&first_.scenario, &first_.reopening}) {

@@ -30,8 +30,6 @@ class Explorer {
     void add_long_run(LongRun run, std::uint64_t states);
     /// Does add_access_faults() for the long run, once there is one.
     Result<void> add_later_access_faults(Executor& executor);
-    /// Call it from `allows`, or while no worker runs.
-    [[nodiscard]] Backlog backlog() const { return schedule_.backlog(); }
 
     /// Returns at the first failure, or when no task is left that `allows` admits. One worker at a
     /// time calls that, and it may read `spent`.

@@ -93,17 +93,6 @@ std::uint64_t& Schedule::allowance_for(const Group& group) {
     return allowances_[call == posix::Call::open || call == posix::Call::read ? 1 : 2];
 }
 
-Backlog Schedule::backlog() const {
-    Backlog tasks;
-    for (const auto& [lane, queue] : lanes_) {
-        for (const auto& [order, group] : queue.waiting) {
-            ++tasks[{next_depth(*group), lane}];
-            tasks[{Depth::repeat, lane}] += group->tasks.size() - group->taken - 1;
-        }
-    }
-    return tasks;
-}
-
 std::optional<Schedule::Turn> Schedule::take(const Allows& allows) {
     const auto is_closed = [this](const Group& group) {
         return group.failures > 1 || group.cost > allowance_for(group);

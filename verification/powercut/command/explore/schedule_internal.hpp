@@ -75,8 +75,6 @@ struct Lane {
 /// What a task is the first of in its lane.
 enum class Depth : std::uint8_t { call_site, kind, group, repeat };
 
-using Backlog = std::map<std::pair<Depth, Lane>, std::uint64_t>;
-
 /// Tasks that are alike. `tasks` is a sample of them that starts with the earliest.
 struct Group {
     Lane lane{};
@@ -119,8 +117,6 @@ class Schedule {
 
     void add(std::vector<Group> groups);
     std::optional<Turn> take(const Allows& allows);
-    /// How many tasks have not been taken.
-    [[nodiscard]] Backlog backlog() const;
     [[nodiscard]] const std::map<std::uint64_t, Group>& groups() const { return groups_; }
 
   private:

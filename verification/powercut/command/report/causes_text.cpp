@@ -38,13 +38,6 @@ std::vector<ShownCause> distinct_causes(const Report& report) {
     return causes;
 }
 
-std::string labelled(std::string_view label, const std::vector<std::string>& lines) {
-    std::string text;
-    for (const std::string& line : lines)
-        if (!line.empty()) text += fmt::format("{:11}{}\n", text.empty() ? label : "", line);
-    return text;
-}
-
 std::string phases_text(const ShownCause& cause) {
     std::set<std::string_view> others;
     for (const Finding* finding : std::span(cause.findings).subspan(1))
@@ -102,6 +95,28 @@ std::string shown_text(const std::vector<ShownCause>& causes) {
 }
 
 } // namespace
+
+std::string labelled(std::string_view label, const std::vector<std::string>& lines) {
+    std::string text;
+    for (const std::string& line : lines)
+        if (!line.empty()) text += fmt::format("{:11}{}\n", text.empty() ? label : "", line);
+    return text;
+}
+
+std::size_t count_distinct_causes(const Report& report) {
+    return distinct_causes(report).size();
+}
+
+std::string renamed_text(std::span<const RenamedEntry> entries) {
+    std::string text;
+    for (const RenamedEntry& one : entries) {
+        text += labelled(
+            "renamed?",
+            {one.place + " differs only in its function. If that was renamed, change the line to",
+             one.replacement});
+    }
+    return text;
+}
 
 std::string causes_text(const Report& report, std::uint64_t lines_max) {
     std::vector<ShownCause> causes = distinct_causes(report);

@@ -217,7 +217,26 @@ std::string hazards_text(const Report& report) {
         text +=
             fmt::format("{:14}{}\n", to_string(hazard), row_text(report.hazards[row_of(hazard)]));
     }
-    return text + "\n";
+    return text;
+}
+
+std::string skipped_text(const Report& report) {
+    if (!report.quick || !report.states) return "";
+    const StateCounts& states = *report.states;
+    const std::uint64_t errors = states.syncs_to_fail + states.errors_to_inject;
+    std::vector<std::string> parts;
+    if (states.groups_checked < states.groups) {
+        parts.push_back(fmt::format(
+            "{} of {} groups of states", states.groups - states.groups_checked, states.groups));
+    } else if (states.checked < states.total) {
+        parts.push_back(
+            fmt::format("{} of {} states", states.total - states.checked, states.total));
+    }
+    if (const std::uint64_t done = states.syncs_failed + states.errors_injected; done < errors)
+        parts.push_back(fmt::format("{} of {} I/O errors", errors - done, errors));
+    if (states.writer_stopped)
+        parts.push_back(fmt::format("the writer's work after line {}", states.lines));
+    return "skipped " + (parts.empty() ? "nothing" : strings::joined(parts));
 }
 
 std::string gaps_text(const Report& report) {
@@ -360,6 +379,15 @@ void write_search(JsonWriter& json, const Report& report) {
     write_findings(json, "accepted", report.accepted);
     json.strings("stale_entries", report.stale_entries);
     json.strings("new_entries", report.new_entries);
+    json.array("renamed_entries");
+    for (const RenamedEntry& one : report.renamed_entries) {
+        json.object_item();
+        json.field("place", one.place);
+        json.field("entry", one.entry);
+        json.field("replacement", one.replacement);
+        json.end();
+    }
+    json.end();
     if (report.failure || report.causes.empty()) return;
     const Finding& first = report.causes[0];
     json.object("failure");

@@ -201,11 +201,8 @@ void write_failure(JsonWriter& json, const Report& report) {
     json.end();
 }
 
-} // namespace
-
-std::string to_text(const Report& report) {
-    std::string text = hazards_text(report) +
-                       (report.states ? states_text(*report.states, !report.causes.empty()) : "");
+std::string describe_run(const Report& report) {
+    std::string text = (report.states ? states_text(*report.states, !report.causes.empty()) : "");
     if (report.recorder == Recorder::ptrace) text += "recorder      ptrace\n";
     if (report.replayed_cuts > 0) {
         text +=
@@ -213,17 +210,31 @@ std::string to_text(const Report& report) {
     }
     // A failure that a replay finds ends the run before the cuts that are counted here.
     if (report.cuts > 0 && !(report.failure && report.failure->replayed)) text += coverage(report);
-    if (report.verdict == Verdict::pass) text += gaps_text(report);
+    if (report.verdict == Verdict::pass) {
+        const std::string skipped = skipped_text(report);
+        text += skipped.empty() ? gaps_text(report) : "quick         " + skipped + "\n";
+    }
     for (const Finding& known : report.accepted)
         text += "accepted      " + known.signature + "\n";
     for (const std::string& warning : report.warnings)
         text += "warning: " + warning + "\n";
-    text += fmt::format(
+    return text;
+}
+
+} // namespace
+
+std::string to_text(const Report& report) {
+    const std::string run = describe_run(report);
+    const std::string verdict = fmt::format(
         "{}: {}\n{}", to_string(report.verdict), report.reason, quoted_output(report.output));
+    if (report.causes.empty() && !report.failure)
+        return hazards_text(report) + "\n" + run + verdict;
     const std::string cut =
         report.failure ? (report.causes.empty() ? "" : "\n") + describe_failure(report) : "";
-    const std::uint64_t used = std::min(count_lines(text + cut), screen_lines);
-    return text + causes_text(report, screen_lines - used) + cut;
+    const std::string rest =
+        renamed_text(report.renamed_entries) + cut + "\n" + hazards_text(report) + run;
+    const std::uint64_t used = std::min(count_lines(verdict + rest), screen_lines);
+    return verdict + causes_text(report, screen_lines - used) + rest;
 }
 
 std::string to_json(const Report& report) {
@@ -233,6 +244,7 @@ std::string to_json(const Report& report) {
     json.field("reason", report.reason);
     if (report.recorder)
         json.field("recorder", report.recorder == Recorder::fuse ? "fuse" : "ptrace");
+    if (report.quick) json.field_bool("quick", true);
     write_hazards(json, report);
     json.field_bool("control_caught", report.control_caught);
     json.field("cuts", report.cuts);

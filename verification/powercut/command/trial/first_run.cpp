@@ -266,16 +266,17 @@ class FirstRunner {
     Step record_writer(bool preview) {
         using namespace std::chrono_literals;
         using std::chrono::nanoseconds;
-        // Enough to meet twice what happens once in 500 writes.
-        first_.enough = {
-            1200, std::max<nanoseconds>(plan_.load, 1s), std::max<nanoseconds>(plan_.load, 5s)};
+        const Enough brief{64, 100ms, 1s};
+        // The whole recording is enough to meet twice what happens once in 500 writes.
+        first_.enough = plan_.quick ? brief : Enough{1200, 1s, 5s};
+        first_.enough.least = std::max<nanoseconds>(first_.enough.least, plan_.load);
+        first_.enough.most = std::max<nanoseconds>(first_.enough.most, plan_.load);
         first_.enough.grace = current_grace();
         posix::RecordOptions options{.races = true, .stacks = true};
         if (plan_.load <= 1s) options.enough_lines = recorded_lines_max;
         if (plan_.load <= 1s) options.enough_operations = posix::operations_max / 10;
         PROMTACT_TRY(executor_.boot(start_, subject_.after_setup, options));
         // A writer that ends by itself this early is recorded only once.
-        const Enough brief{64, 100ms, 1s};
         PROMTACT_TRY_ASSIGN(
             const Outcome outcome, executor_.write(1, "", preview ? brief : first_.enough));
         const bool silent = executor_.backend().status().lines == 0;
@@ -398,7 +399,8 @@ class FirstRunner {
     Step lose_a_run() {
         std::string lines = lines_;
         if (plan_.cuts_per_disk > 1 && first_.sound) {
-            Enough some{200, {}, few_lines(plan_).most};
+            Enough some{
+                std::min<std::uint64_t>(first_.enough.lines, 200), {}, few_lines(plan_).most};
             some.grace = some.most * (first_.enough.grace / std::chrono::seconds(5));
             ModelTrial trial(executor_, end_, outside_);
             PROMTACT_TRY_ASSIGN(const Outcome again, trial.run_writer(2, lines, some));

@@ -80,6 +80,8 @@ struct Plan {
     bool write_accept = false;
     /// If unset, adapt_to_user() chooses, and run() uses FUSE. A plan's file has no such field.
     std::optional<Recorder> recorder{};
+    /// Records a writer only briefly, and makes the default budget small.
+    bool quick = false;
 
     friend bool operator==(const Plan&, const Plan&) = default;
 };

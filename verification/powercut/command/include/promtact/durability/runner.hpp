@@ -63,6 +63,13 @@ struct Failure {
     std::vector<powercut::FileChange::Kind> change_kinds{}; // of each of `changes`
 };
 
+/// An entry of Plan::accept that matched nothing, and would accept a cause but for its function.
+struct RenamedEntry {
+    std::string place{}; // "file:line"
+    std::string entry{};
+    std::string replacement{};
+};
+
 /// A verdict, and what it covers.
 struct Report {
     Verdict verdict = Verdict::pass;
@@ -99,6 +106,8 @@ struct Report {
     /// Words of a command that failed without a crash, each with what was probably meant.
     std::vector<std::pair<std::string, std::string>> corrections{};
     std::optional<Recorder> recorder{}; // if one was used
+    bool quick = false;                 // Plan::quick
+    std::vector<RenamedEntry> renamed_entries{};
 };
 
 /// The caller's side of a run.
@@ -108,7 +117,8 @@ struct RunOptions {
     std::function<bool()> interrupted{};
     /// Optional. Gets each new cause before a real file system tries it, until one fails the run.
     std::function<void(const Finding& cause)> found{};
-    /// Optional. Gets an estimate for the rest of the run, just before some calls of `progress`.
+    /// Optional. Gets an estimate for the rest of the sampled cuts, just before some calls of
+    /// `progress`.
     std::function<void(std::chrono::nanoseconds)> time_left{};
 };
 
@@ -127,6 +137,9 @@ recheck(const Plan& plan, const std::filesystem::path& directory, const RunOptio
 /// For people. It contains the commands' output as they printed it. Causes after the first are
 /// shortened to fit a screen.
 std::string to_text(const Report& report);
+/// For a terminal: the first cause in at most 12 lines, or a pass in at most 5. Any other report
+/// is as in to_text().
+std::string to_summary(const Report& report);
 /// Schema promtact.powercut/1.
 std::string to_json(const Report& report);
 /// A page with the timeline of each cause. It needs no other file.

@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// A report for a terminal: what went wrong and what to do, or what a pass is worth.
+#include <algorithm>
+#include <map>
+
+#include <fmt/format.h>
+
+#include <promtact/base/counted.hpp>
+#include <promtact/base/text.hpp>
+
+#include "explain/findings_internal.hpp"
+#include "explain/source_internal.hpp"
+#include "machine/commands_internal.hpp"
+
+namespace promtact::durability {
+namespace summary {
+namespace {
+
+constexpr std::uint64_t pass_lines_max = 5;
+
+std::string hazards_line(const Report& report) {
+    using Status = HazardRow::Status;
+    constexpr std::array names{"failed: ", "warning: ", "survived: ", "not tested: "};
+    std::map<std::size_t, std::vector<std::string>> groups;
+    for (const Hazard hazard : all_hazards) {
+        const HazardRow& row = report.hazards[row_of(hazard)];
+        const std::size_t group = row.status == Status::failed     ? (row.warning ? 1 : 0)
+                                  : row.status == Status::survived ? 2
+                                                                   : 3;
+        const bool explains = report.verdict == Verdict::pass && !row.reason.empty();
+        groups[group].push_back(
+            std::string(to_string(hazard)) + (explains ? " (" + row.reason + ")" : ""));
+    }
+    std::vector<std::string> parts;
+    parts.reserve(groups.size());
+    for (const auto& [group, hazards] : groups)
+        parts.push_back(names.at(group) + strings::joined(hazards));
+    return labelled("hazards", {strings::joined(parts, "; ")});
+}
+
+std::string checked_line(const Report& report) {
+    if (report.quick && report.states) return labelled("quick", {skipped_text(report)});
+    std::vector<std::string> parts;
+    if (const auto& states = report.states) {
+        parts.push_back(fmt::format("{} of {} crash states", states->checked, states->total));
+        if (const std::uint64_t errors = states->syncs_failed + states->errors_injected; errors > 0)
+            parts.push_back(strings::counted(errors, "I/O error"));
+    }
+    if (report.cuts > 0) parts.push_back(strings::counted(report.cuts, "real cut"));
+    return labelled("checked", {strings::joined(parts)});
+}
+
+std::string more_line(const std::vector<std::pair<std::uint64_t, const char*>>& counts) {
+    std::vector<std::string> parts;
+    for (const auto& [count, what] : counts)
+        if (count > 0) parts.push_back(strings::counted(count, what));
+    const std::string counted = strings::joined(parts) + (parts.empty() ? "" : " and ");
+    return labelled("more", {"--verbose shows " + counted + "the details"});
+}
+
+// The second line of a warning has the first item of a list.
+std::string warning_line(std::string warning) {
+    if (const std::size_t end = warning.find('\n'); end != std::string::npos) {
+        const std::size_t next = warning.find('\n', end + 1);
+        if (next != std::string::npos) warning.replace(next, warning.size(), " ...");
+        warning.replace(end, warning.find_first_not_of(' ', end + 1) - end, " ");
+    }
+    return "warning: " + warning + "\n";
+}
+
+std::string pass_text(const Report& report) {
+    std::string text =
+        "pass: " + report.reason + "\n" + hazards_line(report) + checked_line(report);
+    const std::size_t room = pass_lines_max - count_lines(text);
+    const std::size_t shown = report.warnings.size() <= room ? report.warnings.size() : room - 1;
+    for (const std::string& warning : std::span(report.warnings).first(shown))
+        text += warning_line(warning);
+    if (shown == report.warnings.size()) return text;
+    return text + more_line({{report.warnings.size() - shown, "more warning"}});
+}
+
+// A name from the program may have line breaks.
+std::string row(std::string_view label, std::string value) {
+    std::ranges::replace(value, '\n', ' ');
+    return labelled(label, {value});
+}
+
+std::string failure_text(const Report& report) {
+    const Finding& cause = report.causes[0];
+    const std::vector<std::string> source = source_text(cause);
+    std::string text = fmt::format("{}: {}\n", to_string(report.verdict), report.reason);
+    text += row("cause", cause.explanation) + row("harm", harm_text(cause));
+    text += row("source", source.empty() ? "" : source[0]) + row("remedy", cause.remedy);
+    text += row("confirmed", confirmation_text(cause));
+    const std::string_view output = strings::trimmed(cause.output, "\r\n");
+    text += row("output", std::string(output.substr(output.rfind('\n') + 1)));
+    const std::span<const RenamedEntry> renamed = report.renamed_entries;
+    text += renamed_text(renamed.first(std::min<std::size_t>(renamed.size(), 1)));
+    text += hazards_line(report);
+    const std::size_t shown = report.warnings.empty() ? 0 : 1;
+    if (shown > 0) text += warning_line(report.warnings[0]);
+    return text + more_line(
+                      {{count_distinct_causes(report) - 1, "more cause"},
+                       {report.warnings.size() - shown, "more warning"}});
+}
+
+} // namespace
+} // namespace summary
+
+std::string to_summary(const Report& report) {
+    if (report.verdict == Verdict::pass) return summary::pass_text(report);
+    const bool failed = report.verdict == Verdict::fail || report.verdict == Verdict::stuck;
+    // A real cut without a matching cause has only its own description.
+    const bool explained =
+        !report.causes.empty() && (!report.failure || !report.causes[0].confirmed_on.empty());
+    return failed && explained ? summary::failure_text(report) : to_text(report);
+}
+
+} // namespace promtact::durability
