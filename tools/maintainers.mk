@@ -3,7 +3,7 @@
 #
 # The verbs for working on Promtact. The Makefile includes this file, and `make help-all` lists them.
 
-.PHONY: setup benchmarks mutants test-release bench evidence evidence-update evidence-check test-hosts \
+.PHONY: setup benchmarks mutants test-release test-powercut-deep bench evidence evidence-update evidence-check test-hosts \
   test-diagnoses test-watch bench-watch findings published-bugs powercut-scores chaos-scores \
   published-cluster-bugs verify fuzz fmt lint lint-full coverage asan ubsan tsan portable-arm64 \
   portable-arm64-binary portable-arm64-sources portable-sources test-kernels test-arm64 ci nightly
@@ -19,6 +19,9 @@ mutants: ## build the Raft, WAL and service mutants and run their tests
 
 test-release: ## run every test of a release and write results/RELEASE.md; takes hours, and resumes (root; LIST=1, ONLY=parts)
 	@tools/nightly --set tests $(if $(LIST),--list) $(foreach part,$(ONLY),--only '$(part)')
+
+test-powercut-deep: ## give each subject of powercut 2,000 states instead of the release's 400; takes hours, and resumes (root)
+	@tools/nightly --set deep $(if $(LIST),--list)
 
 bench: benchmarks ## micro-benchmarks and the storage ladder; JSON in build/bench
 	@tools/run_bench.sh

@@ -12,6 +12,7 @@ from pathlib import Path
 
 SOURCE = Path(__file__).resolve().parent.parent
 COPIED = ("tools/nightly tools/campaigns tools/run_dist.sh tools/source_archive.sh CMakeLists.txt "
+          "tools/tidy_rules cmake/layers.txt "
           "cmake/archive_commit.txt cmake/PromtactBuildInfo.cmake .gitignore .gitattributes")
 os.environ.pop("MAKEFLAGS", None)
 
@@ -50,11 +51,29 @@ class Release(unittest.TestCase):
 
     def test_a_part_runs_again_only_after_a_change_to_the_product_or_to_itself(self):
         self.assertEqual(self.ran("--check", code=1), [])
-        for file, parts in (("first", "pure asan"), ("docs/a.md", ""), ("wal/a_test.cpp", "asan"),
-                            ("wal/a.cpp", "pure asan"), (".ci/setup", "pure asan")):
+        for file, parts in (("first", "asan pure"), ("docs/a.md", ""), ("wal/a_test.cpp", "asan"),
+                            ("wal/a.cpp", "asan pure"), (".ci/setup", "asan pure")):
             self.commit(file)
             self.assertEqual(self.ran("--only ci-asan"), parts.split(), file)
         self.assertEqual(self.ran("--check"), [])
+
+    def test_a_long_part_runs_again_only_after_a_change_to_its_units_or_to_what_they_include(self):
+        self.write("Makefile", "build:\n")
+        self.write("build/dev/wal/wal_campaign_tests", "#!/bin/sh\necho wal >>build/ran\n")
+        for file, runs in (("first", True), ("gates/stalls/watch.cpp", False),
+                           ("raft/core/a.cpp", False), ("harness/commands/wal.cpp", False),
+                           ("wal/core/a.cpp", True), ("uring/a.cpp", True), ("base/a.hpp", True),
+                           ("wal/tests/a_campaign.cpp", True), ("cmake/a.cmake", True)):
+            self.commit(file)
+            self.write("build/ran", "")
+            self.shell("tools/nightly --only wal-crash-images")
+            self.assertEqual(self.shell("cat build/ran"), "wal\n" * runs, file)
+
+    def test_the_release_has_400_states_and_the_deep_set_2000(self):
+        for group, has, lacks in (("tests", "400", "2,000"), ("deep", "2,000", "400")):
+            listed = self.shell(f"tools/nightly --set {group} --list")
+            self.assertIn(f"{has} states", listed)
+            self.assertNotIn(f"{lacks} states", listed)
 
     def test_the_summary_has_the_last_pass_its_skips_and_a_later_failure(self):
         self.write("build/CTestTestfile.cmake", "add_test(Runs true)\nadd_test(Needs.Root false)\n"

@@ -19,6 +19,9 @@ SCRIPTS = (r"^verification/campaigns/",)
 # Any test and its data, for the campaigns that choose their tests by label.
 TESTS = (r"^(?!docs/|results/|tools/|\.)(?!.*\.md$)", r"^tools/run_tests\.sh")
 
+# The harness may include every unit, so a campaign names only the files of its own commands.
+PROGRAM = (r"^harness/[^/]*$",)
+
 
 @dataclass(frozen=True)
 class Campaign:
@@ -26,9 +29,10 @@ class Campaign:
     minutes: int  # the time limit of the command
     what: str
     command: Words
-    reads: Words = ()  # patterns of the files outside the product that it depends on
+    reads: Words = ()  # patterns of the files outside its units that it depends on
     build: Words = ()  # variables of a `make build` that comes first
     qualifies: str = ""  # if set, `evidence run` records its measurements of these folders
+    units: Words = ()  # of cmake/layers.txt, which it tests; none: the whole product
 
 
 def built(preset: str, targets: str) -> Words:
@@ -43,30 +47,48 @@ def on_modelled_hosts(name: str, minutes: int, what: str, script: str, program: 
     """Unlike the verb of that name, it rewrites no page, and keeps the exit code 77."""
     command = (*PYTHON, f"gates/testing/etcd_hosts/{script}", program,
                "build/release/gates/promtact_model_disk")
-    return Campaign(name, minutes, what, command, (r"^gates/testing/etcd_hosts/(?!.*_test\.py)",),
-                    built("release", "promtact promtact_host promtact_model_disk"))
+    reads = (r"^gates/testing/etcd_hosts/(?!.*_test\.py)", "^harness/commands/gates", *PROGRAM)
+    return Campaign(name, minutes, what, command, reads,
+                    built("release", "promtact promtact_host promtact_model_disk"),
+                    units=("gates", "chaos"))
 
 
-def powercut_campaigns() -> list[Campaign]:
+def wal_campaign(name: str, minutes: int, what: str, program: str) -> Campaign:
+    return Campaign(name, minutes, what, (f"build/dev/wal/{program}",),
+                    (r"^wal/tests/(?!.*_test\.cpp)",), built("dev", program),
+                    units=("wal_testing",))
+
+
+def powercut_campaign(name: str, minutes: int, what: str, *flags: str) -> Campaign:
     subjects = "verification/powercut/subjects"
-    cases = (*PYTHON, f"{subjects}/subjects_test.py", "build/dev/bin/promtact",
-             f"build/dev/{subjects}/powercut_subjects", "--campaign")
-    reads, build = (rf"^{subjects}/(?!README)",), built("dev", "all")
+    command = (*PYTHON, f"{subjects}/subjects_test.py", "build/dev/bin/promtact",
+               f"build/dev/{subjects}/powercut_subjects", "--campaign", *flags)
+    reads = (rf"^{subjects}/(?!README)", r"^examples/powercut/(?!README)",
+             "^harness/commands/(powercut|wal)", *PROGRAM)
+    return Campaign(name, minutes, what, command, reads, built("dev", "all"),
+                    units=("durability", "cli", "wal_uring"))
+
+
+def deep_campaigns() -> list[Campaign]:
+    """They take over 4 hours, and a release does not need them."""
     parts = 5  # odd, so that each has both planted bugs and their correct twins
     return [
-        *(Campaign(f"powercut-subjects-{part}", 90,
-                   "planted bugs fail, and correct stores pass 2,000 states",
-                   (*cases, "--part", str(part), str(parts), "--only", "^(?!postgres$)"),
-                   reads, build) for part in range(1, parts + 1)),
+        *(powercut_campaign(f"powercut-subjects-{part}", 90,
+                            "optional: planted bugs fail, and correct stores pass 2,000 states",
+                            "--part", str(part), str(parts), "--only", "^(?!postgres$)")
+          for part in range(1, parts + 1)),
         # This case takes as long as a whole part.
-        Campaign("powercut-postgres", 120, "PostgreSQL has only its known failure in 2,000 states",
-                 (*cases, "--only", "^postgres$"), reads, build)]
+        powercut_campaign("powercut-postgres", 120,
+                          "optional: PostgreSQL has only its known failure in 2,000 states",
+                          "--only", "^postgres$")]
 
 
 def test_campaigns() -> list[Campaign]:
-    """A fix to the product voids every pass, so the parts that most often need one come first."""
+    """Sanitizers and short parts come first, so that their fixes precede the long campaigns."""
     return [
         Campaign("ci", 90, "lint and the ordinary tests", (".ci/run",), EVERYTHING),
+        ci_step("asan", 120, "unit tests and searches under ASan and UBSan", TESTS),
+        ci_step("tsan", 120, "units with threads and searches under TSan", TESTS),
         ci_step("pure", 30, "the build without kernel libraries"),
         ci_step("gates", 30, "the quick gates pass in their time limit", ("^tools/run_gates",)),
         ci_step("raft-sweep", 30, "a sweep of new Raft seeds", SCRIPTS),
@@ -77,36 +99,37 @@ def test_campaigns() -> list[Campaign]:
                  built("release", "promtact")),
         Campaign("archive", 30, "a build from the source archive passes the host's gates",
                  ("tools/archive_test.sh",), ("^tools/.*archive", r"^\.gitattributes", *CI)),
-        Campaign("newest-debian", 60, "the build with Debian testing's compiler and libraries",
-                 ("env", "SUITE=testing", "tools/bare_debian.sh", "release"),
-                 ("^tools/bare_debian", *CI)),
-        on_modelled_hosts("test-watch", 45, "`gates watch` agrees with the clients of real servers",
-                          "watch_campaign.py", PROMTACT),
-        on_modelled_hosts("test-watch-probed", 45, "the same for a watch with a probe",
-                          "watch_probed.py", PROMTACT),
         Campaign("mutant-tests", 30, "the mutants build, and a sample of them is killed",
                  (*MAKE, "mutants"), TESTS + VERBS),
-        ci_step("asan", 120, "unit tests and searches under ASan and UBSan", TESTS),
-        ci_step("tsan", 120, "units with threads and searches under TSan", TESTS),
-        ci_step("slow", 90, "the tests that take too long for CI",  # some run a guide's commands
-                (r"^(?!results/|docs/accuracy/|CHANGELOG|README)",)),
         Campaign("campaign-tests", 45, "the tests labelled campaign, except the 3 longest",
                  ("tools/run_tests.sh", "--test-dir", "build/dev", "-L", "campaign",
                   "-E", "^(WalCrashCampaign|WalKillCampaign|PowercutSubjects)[.]"),
                  TESTS, built("dev", "all promtact_long_tests")),
+        on_modelled_hosts("test-watch", 45, "`gates watch` agrees with the clients of real servers",
+                          "watch_campaign.py", PROMTACT),
+        on_modelled_hosts("test-watch-probed", 45, "the same for a watch with a probe",
+                          "watch_probed.py", PROMTACT),
+        Campaign("newest-debian", 60, "the build with Debian testing's compiler and libraries",
+                 ("env", "SUITE=testing", "tools/bare_debian.sh", "release"),
+                 ("^tools/bare_debian", *CI)),
+        ci_step("slow", 90, "the tests that take too long for CI",  # some run a guide's commands
+                (r"^(?!results/|docs/accuracy/|CHANGELOG|README)",)),
         on_modelled_hosts("test-hosts", 150, "the gates agree with etcd on modelled hosts",
                           "compare.py", f"{PROMTACT}-host"),
         Campaign("kernels", 90, "the README's commands on stock kernels, on arm64 and in Podman",
                  (*MAKE, "test-kernels", "PAGE=build/kernels/platforms.md"),
                  ("^verification/kernels/", "^tools/portable/", *VERBS)),
-        Campaign("wal-kills", 60, "a WAL writer, killed 10,000 times",
-                 ("build/dev/wal/wal_kill_campaign_tests",), (r"^wal/tests/(?!.*_test\.cpp)",),
-                 built("dev", "wal_kill_campaign_tests")),
-        Campaign("wal-crash-images", 120, "the WAL recovers a million crash images",
-                 ("build/dev/wal/wal_campaign_tests",), (r"^wal/tests/(?!.*_test\.cpp)",),
-                 built("dev", "wal_campaign_tests")),
-        *powercut_campaigns(),
+        wal_campaign("wal-kills", 60, "a WAL writer, killed 10,000 times",
+                     "wal_kill_campaign_tests"),
+        wal_campaign("wal-crash-images", 120, "the WAL recovers a million crash images",
+                     "wal_campaign_tests"),
+        powercut_campaign("powercut", 150, "planted bugs fail, and correct stores pass 400 states",
+                          "--states", "400"),
     ]
+
+
+def summarised_campaigns() -> list[Campaign]:
+    return test_campaigns() + deep_campaigns()
 
 
 def nightly_campaigns(host: Words) -> list[Campaign]:

@@ -7,7 +7,7 @@ import re
 from pathlib import Path
 from typing import NamedTuple
 
-from .catalog import test_campaigns
+from .catalog import summarised_campaigns
 from .stamps import FOLDER, SUMMARY
 
 HEAD = """<!-- Written by `make test-release`; do not edit. -->
@@ -55,7 +55,7 @@ def read() -> dict[str, Row]:
 def page(rows: dict[str, Row]) -> str:
     """The table counts the skipped tests, and a list below it names them."""
     table, names = "", ""
-    for part in test_campaigns():
+    for part in summarised_campaigns():
         row = rows.get(part.name, Row())
         if count := row.skipped.count("`") // 2:
             names += f"* `{part.name}`: {row.skipped}\n"

@@ -68,8 +68,12 @@ def is_test_code(source):
 
 
 def read_layers(tree):
+    return parse_layers(tree.file(LAYERS).lines)
+
+
+def parse_layers(lines: list[str]) -> Layers:
     layers = Layers()
-    for number, line in enumerate(tree.file(LAYERS).lines, 1):
+    for number, line in enumerate(lines, 1):
         words = line.split("#", 1)[0].split()
         if not words:
             continue

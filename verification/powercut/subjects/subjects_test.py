@@ -44,7 +44,7 @@ def has_io_uring(program: str) -> bool:
         return subprocess.run(command, capture_output=True, check=False).returncode != UNSUPPORTED
 
 
-def subject_cases(program: str, campaign: bool) -> Iterator[Case]:
+def subject_cases(program: str, campaign: bool, campaign_states: int) -> Iterator[Case]:
     names = subprocess.check_output([program, "list"], text=True).split()
     if sorted(names) != sorted(SUBJECTS):
         sys.exit(f"causes.py and the program differ in {set(names) ^ set(SUBJECTS)}")
@@ -61,7 +61,7 @@ def subject_cases(program: str, campaign: bool) -> Iterator[Case]:
             if variant == "broken":
                 yield Case(f"{name} broken", flags, cause, lacks=lacks)
             else:
-                states = 2000 if campaign else 150
+                states = campaign_states if campaign else 150
                 yield Case(f"{name} correct", [*flags, "--states", str(states)], None,
                            states if campaign else writes // 4, lacks)
 
@@ -74,19 +74,19 @@ def parallel_cases(cases: list[Case]) -> Iterator[Case]:
                             flags=[*case.flags, "--jobs", jobs, "--states", "40"])
 
 
-def wal_creation_case(campaign: bool) -> Case:
+def wal_creation_case(states: int) -> Case:
     """Whatever a crash or a failed sync leaves of `wal create` must become a usable log."""
     create = "promtact wal create log --segment-bytes 16384"
     checker = f"read done || {create}; echo x | promtact wal append log"
-    states = 2000 if campaign else 400
     flags = ["--confirm", "none", "--states", str(states), "--checker", checker]
     return Case("wal-create", [*flags, "--", *create.split()], None, states // 4)
 
 
-def example_cases() -> Iterator[Case]:
+def example_cases(states: int) -> Iterator[Case]:
     def example(name: str, cause: Optional[Cause] = None, lacks: str = "") -> Case:
-        flags = ["-c", str(EXAMPLES / f"{name}.json"), *([] if cause else ["--states", "2000"])]
-        return Case(name, flags, cause, 2000, lacks)
+        flags = ["-c", str(EXAMPLES / f"{name}.json")]
+        return Case(name, flags if cause else [*flags, "--states", str(states)], cause, states,
+                    lacks)
 
     def unless(package: str, *probe: str) -> str:
         return "" if succeeds(*probe) else package
@@ -167,7 +167,8 @@ def main() -> int:
     parser.add_argument("promtact", type=os.path.abspath)
     parser.add_argument("powercut_subjects", type=os.path.abspath)
     parser.add_argument("--campaign", action="store_true",
-                        help="default settings, 2,000 states for each twin, and the examples")
+                        help="default settings, --states for each twin, and the examples")
+    parser.add_argument("--states", type=int, default=2000, help="of a campaign; default 2,000")
     parser.add_argument("--only", default="", metavar="REGEX", help="such as 'uring.* broken'")
     parser.add_argument("--part", type=int, nargs=2, default=(1, 1), metavar=("I", "N"),
                         help="run every N-th case, from the I-th on")
@@ -180,15 +181,15 @@ def main() -> int:
     command += ["--jobs", given.jobs] if given.jobs else []
     os.environ["PATH"] = os.path.dirname(given.promtact) + os.pathsep + os.environ["PATH"]
 
-    cases = list(subject_cases(given.powercut_subjects, given.campaign))
+    cases = list(subject_cases(given.powercut_subjects, given.campaign, given.states))
     # Only the plainest subject may excuse the host. On another, `unsupported` is a wrong result.
     probe = powercut(command, cases[0]._replace(flags=cases[0].flags[:4] + ["--confirm", "none"]))
     if os.geteuid() != 0 or not os.path.exists("/dev/fuse") or probe.returncode == UNSUPPORTED:
         print(f"skipped: needs root and FUSE\n{probe.stdout}{probe.stderr}")
         return UNSUPPORTED
     cases += [] if given.jobs or given.campaign else list(parallel_cases(cases))
-    cases.append(wal_creation_case(given.campaign))
-    cases += example_cases() if given.campaign else []
+    cases.append(wal_creation_case(given.states if given.campaign else 400))
+    cases += example_cases(given.states) if given.campaign else []
     cases = [case for case in cases[part - 1::parts] if re.search(given.only, case.name)]
     if not cases:
         parser.error(f"no case matches {given.only}")
