@@ -10,7 +10,7 @@ from pathlib import Path
 # Files added after this commit are checked whole. In older files only changed lines are.
 BASELINE = "6b73aed914133e9bc8d0244579d4f09e8de0a630"
 # The last release. It passed lint, which therefore reads only what differs from it.
-RELEASE = "e1ec494410d7f4c3110332e3cecea9f041836d56"
+RELEASE = "5272fad3276a7952538da84643c5f4145b8e8a57"
 DIFF = ("diff", "--find-renames", "-l0", "--no-ext-diff", "--no-color", "--no-prefix")
 
 

@@ -37,7 +37,9 @@ constexpr Release releases[] = {
     {"bc3a1aec", "bc3a1aec000000000000000000000001", "ddb5dadb298b4ef6669c655ae630c136",
      "5600a92bf58c2c8dd24e44424a097598", false, true},
     {"e1ec4944", "e1ec4944000000000000000000000001", "822ff82daeeb2fb9f4086c13c6086c84",
-     "a6dd6708e0b69e5230f8e0426ca6d86a", false, true}};
+     "a6dd6708e0b69e5230f8e0426ca6d86a", false, true},
+    {"5272fad3", "5272fad3000000000000000000000001", "007c0d18d9c9b7b1bb7c464c46bdf470",
+     "1f85d770840f4e0a0170fa584e3c9f9f", false, true}};
 
 struct ServiceReleased : Service, ::testing::WithParamInterface<std::size_t> {
     const Release& release = releases[GetParam()];
