@@ -67,6 +67,10 @@ class Commands(InTemporaryDirectory):
         for file, balances in (("online", "70,130,100\n"), ("offline", "70,125,105\n")):
             self.up(f"from-{file}", "--program", BANK, "--nodes", "1", "--restore", file)
             self.assertEqual(self.ctl(f"from-{file}", "query", "balances"), balances)
+        self.assertIn("restore() was not run", self.call(
+            PROMTACT, "backup", "verify", "--file", "online"))
+        self.assertIn("omit --restore", self.call(
+            PROMTACT, "cluster", "up", "--directory", "demo", "--restore", "online", code=3))
         self.assertIn('has the state machine "bank", but this program runs "key-value"', self.call(
             PROMTACT, "serve", "-c", "demo/cluster.json", "--id", "1", code=3))
 

@@ -22,7 +22,7 @@ namespace {
 
 constexpr std::string_view backup_footer = R"(modes:
   create    from a running cluster (--config or --address), or from a stopped node (--data-dir)
-  verify    check the checksum and load the whole state
+  verify    check the checksum and load the whole state, but without running your state machine
   restore   into an empty data directory (--data-dir, or --config with --id); repeat this for every
             founding member of the new cluster, then start them
 
@@ -125,6 +125,8 @@ struct BackupCommand {
                 info.machine.empty() ? fmt::format("keys={}", info.keys)
                                      : "machine=" + info.machine,
                 info.term, info.index, info.bytes, info.digest.empty() ? "unknown" : info.digest));
+            if (!info.machine.empty())
+                print("the state machine's restore() was not run; only a restore tests it\n");
             if (mode == "restore") {
                 print(
                     "restored into " + data_dir + "; restore every founder before you start any\n");

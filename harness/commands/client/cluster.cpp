@@ -113,7 +113,14 @@ struct ClusterCommand {
     Result<LocalCluster> create_or_resume() {
         std::error_code ignored;
         layout.restore = restore;
-        if (!restore.empty() || !std::filesystem::exists(directory + "/cluster.json", ignored)) {
+        const bool exists = std::filesystem::exists(directory + "/cluster.json", ignored);
+        if (exists && !restore.empty()) {
+            return Error{
+                Errc::refused, 0,
+                "a new cluster needs an empty directory, and " + directory +
+                    " is not empty; omit --restore to resume the cluster in it"};
+        }
+        if (!exists) {
             PROMTACT_TRY_ASSIGN(LocalCluster made, LocalCluster::create(directory, layout, launch));
             PROMTACT_TRY(made.remember_program());
             return made;

@@ -21,6 +21,8 @@ constexpr std::string_view copy_is_independent = "a copy does not change with it
 constexpr std::string_view nothing_throws = "the state machine does not throw";
 constexpr std::string_view applied_once = "each command is applied once, in one order";
 
+constexpr std::string_view snapshot_hint =
+    "; look for a field that is not restored, or an apply() that follows a hash table's order";
 constexpr std::string_view determinism_hint =
     "; apply() must not use a clock, random numbers, addresses or state outside the machine";
 
@@ -147,10 +149,11 @@ void MachineOracle::fail(std::string_view property, const std::string& text) {
     if (first > 0) commands.push_back(std::to_string(first) + " earlier commands");
     for (std::size_t place = first; place < history_.size(); ++place)
         commands.push_back(shown_bytes(history_[place].command));
+    const std::string_view hint = property == snapshot_restores ? snapshot_hint : "";
     world_.violate(
         property,
         (commands.empty() ? "in the initial state" : "after " + strings::joined(commands)) + ": " +
-            text);
+            text + std::string(hint));
 }
 
 void MachineOracle::begin() {
@@ -225,18 +228,27 @@ void MachineOracle::check_snapshot(const Applied& last) {
         same = test_.equal ? test_.equal(*reference_, *fresh)
                            : same_but_for_order(fresh->snapshot(), image_);
     });
+    just_restored_ = std::move(fresh);
     if (!same) {
+        look_for_a_telling_query();
         return fail(
             snapshot_restores,
             test_.equal ? "a machine that restores this snapshot is not equal to the original"
                         : "a machine that restores this snapshot then writes another one; define "
                           "operator== if equal states can have different snapshots");
     }
-    just_restored_ = std::move(fresh);
     // A field that a snapshot lacks may show only many commands later.
     if (!draws_.one_in(std::min<std::size_t>(history_.size(), 16))) return;
     restored_ = std::move(just_restored_);
     restored_at_ = history_.size();
+}
+
+/// An answer that differs names the lost field better than an inequality does.
+void MachineOracle::look_for_a_telling_query() {
+    Random random(
+        Draws::stream_of(world_.seed, Draws::Stream::generator, 0)); // requests begin at 1
+    for (int tries = 0; test_.query && !failed_ && tries < 32; ++tries)
+        compare_answers(test_.query(random));
 }
 
 void MachineOracle::check_invariants() {

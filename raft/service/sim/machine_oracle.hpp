@@ -66,6 +66,7 @@ class MachineOracle {
     void extend(std::uint64_t number, std::string_view command);
     void check_twin(const Applied& last);
     void check_snapshot(const Applied& last);
+    void look_for_a_telling_query();
     void check_invariants();
 
     const World& world_;

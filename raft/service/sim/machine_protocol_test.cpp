@@ -163,7 +163,11 @@ TEST_P(MachineBug, IsReportedByItsPropertyAndReplays) {
     EXPECT_EQ(report.verdict, engine::Verdict::fail);
     ASSERT_TRUE(report.stop && report.stop->violation);
     EXPECT_EQ(report.stop->violation->property, planted.property) << report.text;
-    EXPECT_EQ(sim::run_case(protocol, run).end.trace, report.end.trace);
+    const sim::RunReport again = sim::run_case(protocol, run);
+    EXPECT_EQ(again.end.trace, report.end.trace);
+    EXPECT_EQ(again.text, report.text);
+    if (planted.bug != Bug::last_not_saved) return;
+    EXPECT_THAT(report.text, ::testing::HasSubstr("the query \"all\" gets"));
 }
 
 constexpr const char* agree = "replicas that apply the same commands agree";
@@ -178,6 +182,7 @@ INSTANTIATE_TEST_SUITE_P(
         Planted{"ClockInReply", Bug::clock_in_reply, false, agree},
         Planted{"FieldOfAReply", Bug::count_not_saved, false, restores},
         Planted{"FieldOfAQuery", Bug::last_not_saved, false, restores},
+        Planted{"ComparedFieldOfAQuery", Bug::last_not_saved, true, restores},
         Planted{"HiddenField", Bug::hidden_not_saved, true, restores},
         Planted{"FieldNotRestored", Bug::sum_not_restored, false, restores},
         Planted{"ShallowCopy", Bug::shallow_copy, false, copies},
