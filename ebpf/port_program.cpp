@@ -82,6 +82,8 @@ void PortProgram::prepare(std::uint32_t slot, const promtact_rule& rule) noexcep
     PROMTACT_ASSERT((table().active & bit) == 0);
     SharedWord(table().of_kind[table().rules[slot].kind]).fetch_and(~bit);
     SharedWord(table().of_kind[rule.kind]).fetch_or(bit);
+    SharedWord(table().limiting).fetch_and(~bit);
+    if (rule.reach == PROMTACT_REACH_LIMIT) SharedWord(table().limiting).fetch_or(bit);
     SharedWord(table().fired[slot]).store(0);
     table().rules[slot] = rule;
     std::ranges::fill(table().bursts[slot], 0);
@@ -115,6 +117,15 @@ void PortProgram::activate(std::uint64_t slots) noexcept {
 
 void PortProgram::silence(std::uint64_t nodes) noexcept {
     SharedWord(table().silent).store(nodes);
+}
+
+void PortProgram::watch_tcp() noexcept {
+    SharedWord(table().watches_tcp).store(1);
+}
+
+bool PortProgram::only_refused(std::uint16_t port) const noexcept {
+    return std::atomic_ref(table().refused[port]).load() != 0 &&
+           std::atomic_ref(table().accepted[port]).load() == 0;
 }
 
 std::uint64_t PortProgram::fired(std::uint32_t slot) const noexcept {

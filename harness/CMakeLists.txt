@@ -42,6 +42,7 @@ if(PROMTACT_KERNEL)
        commands/chaos_link.cpp
        commands/chaos_progress.cpp
        commands/chaos_search.cpp
+       commands/chaos_signals.cpp
        commands/chaos_verbs.cpp
        commands/client/bench_service.cpp
        commands/compose.cpp

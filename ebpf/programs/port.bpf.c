@@ -11,11 +11,13 @@
 #include <promtact/ebpf/port_shared.h>
 
 #include "index.bpf.h"
+#include "limit.bpf.h"
 #include "skb.bpf.h"
 
 #define CATCH_UP_MAX 256
 #define COPY_BIT (1ULL << 63) /* engine::copy_bit */
 #define IPV4_SOURCE_OFFSET 12
+#define IPV6_SOURCE_OFFSET 8
 #define TCP_SEQUENCE_OFFSET 4
 #define TCP_FLAGS_OFFSET 13
 #define TCP_CHECK_OFFSET 16
@@ -88,8 +90,31 @@ static __always_inline int is_syn(struct __sk_buff* skb) {
 
 /* Whether the segment neither opens nor closes its connection. */
 static __always_inline int can_reset(struct __sk_buff* skb) {
-    return skb->protocol == bpf_htons(ETH_P_IP) &&
-           (tcp_flags(skb) & (TCP_FIN | TCP_SYN | TCP_RST | TCP_ACK)) == TCP_ACK;
+    return (tcp_flags(skb) & (TCP_FIN | TCP_SYN | TCP_RST | TCP_ACK)) == TCP_ACK;
+}
+
+/* See PROMTACT_REACH_DATA. */
+__noinline int has_data(struct __sk_buff* skb) {
+    struct packet packet = {};
+    pull_headers(skb);
+    parse((void*)(long)skb->data, (void*)(long)skb->data_end, &packet);
+    if (packet.protocol != IPPROTO_TCP) return 1;
+    return packet.end > payload_offset(skb, &packet) || tcp_flags(skb) & TCP_FIN;
+}
+
+/* Notes how a port answers a SYN. Returns whether the segment is a prod. */
+__noinline int watch_tcp(struct __sk_buff* skb) {
+    struct packet packet = {};
+    struct tcphdr tcp = {};
+    const int flags = tcp_flags(skb);
+    if (flags == PROMTACT_PROD_FLAGS) return 1;
+    if (!(flags & TCP_ACK) || !(flags & (TCP_SYN | TCP_RST))) return 0;
+    parse((void*)(long)skb->data, (void*)(long)skb->data_end, &packet);
+    if (bpf_skb_load_bytes(skb, packet.transport, &tcp, sizeof tcp)) return 0;
+    const __u16 port = bpf_ntohs(tcp.source);
+    if (tcp.syn) table.accepted[port] = 1;
+    if (tcp.rst && tcp.seq == 0) table.refused[port] = 1;
+    return 0;
 }
 
 /* The source port above the destination port; 0 unless the packet is TCP or UDP. */
@@ -125,8 +150,12 @@ __noinline int rule_hits(struct __sk_buff* skb, __u64 rules, __u64 slot, __u64 l
     if (!(receivers >> link % PROMTACT_PORT_NODES & 1)) return 0;
     if (rule->only_port) {
         const __u32 ports = ports_of(skb);
-        if ((ports & 0xFFFF) != rule->only_port && ports >> 16 != rule->only_port) return 0;
+        const int to = (ports & 0xFFFF) == rule->only_port && rule->side != PROMTACT_SIDE_SOURCE;
+        const int from = ports >> 16 == rule->only_port && rule->side != PROMTACT_SIDE_DESTINATION;
+        if (!to && !from) return 0;
     }
+    if (rule->reach == PROMTACT_REACH_DATA) return has_data(skb) != 0;
+    if (rule->reach != PROMTACT_REACH_BY_KIND) return 1;
     switch (rule->kind) {
     case PROMTACT_RULE_FLAP:
         return (bpf_ktime_get_ns() - rule->origin_ns) % rule->cycle_ns >= rule->up_ns;
@@ -241,7 +270,7 @@ static __always_inline int divert(struct __sk_buff* skb, struct promtact_relay_t
 
 /* Exchanges two adjacent fields, which leaves every checksum valid. */
 static __always_inline long swap_fields(struct __sk_buff* skb, __u32 offset, __u32 size) {
-    __u8 both[2 * ETH_ALEN] = {};
+    __u8 both[2 * sizeof(struct in6_addr)] = {};
     return bpf_skb_load_bytes(skb, offset, both, 2 * size) ||
            bpf_skb_store_bytes(skb, offset, both + size, size, 0) ||
            bpf_skb_store_bytes(skb, offset + size, both, size, 0);
@@ -276,14 +305,18 @@ __noinline int reset_both_ends(struct __sk_buff* skb, __u32 from, __u32 to) {
         return 0;
     }
     skb->mark = to;
-    return !swap_fields(skb, 0, ETH_ALEN) && !swap_fields(skb, ETH_HLEN + IPV4_SOURCE_OFFSET, 4) &&
-           !swap_fields(skb, tcp, 2) && !swap_fields(skb, tcp + TCP_SEQUENCE_OFFSET, 4);
+    const long failed = skb->protocol == bpf_htons(ETH_P_IP)
+                            ? swap_fields(skb, ETH_HLEN + IPV4_SOURCE_OFFSET, 4)
+                            : swap_fields(skb, ETH_HLEN + IPV6_SOURCE_OFFSET, 16);
+    return !failed && !swap_fields(skb, 0, ETH_ALEN) && !swap_fields(skb, tcp, 2) &&
+           !swap_fields(skb, tcp + TCP_SEQUENCE_OFFSET, 4);
 }
 
 static __always_inline int reset(struct __sk_buff* skb, __u64 rules, __u32 from, __u32 to) {
     const __u32 senders_port = skb->ingress_ifindex;
     /* A closed port also gets packets that no reset answers. */
-    if (!can_reset(skb) && !(skb->protocol == bpf_htons(ETH_P_IP) && is_syn(skb))) {
+    const int flags = tcp_flags(skb);
+    if (!(flags & (TCP_SYN | TCP_ACK)) || flags & TCP_RST) {
         count_fired(rules);
         return TC_ACT_SHOT;
     }
@@ -293,6 +326,16 @@ static __always_inline int reset(struct __sk_buff* skb, __u64 rules, __u32 from,
     }
     count_fired(rules);
     return bpf_redirect(senders_port, 0);
+}
+
+/* Counts what apply_limit() has done, and returns what is left to do. */
+__noinline int limit_reply(struct __sk_buff* skb, __u64 rules) {
+    const struct promtact_rule* rule = &table.rules[lowest_slot(rules)];
+    const int verdict = apply_limit(skb, rule->seed, rule->only_port, rule->limit);
+    if (verdict == LIMIT_SHORTENED || verdict == LIMIT_DROP) count_fired(rules);
+    if (verdict != LIMIT_FAILED) return verdict;
+    __sync_fetch_and_add(&table.errors, 1);
+    return LIMIT_DROP;
 }
 
 /* A bridge floods unicast frames until it has learnt their address. Node n's address ends in n. */
@@ -313,6 +356,7 @@ int promtact_port(struct __sk_buff* skb) {
     if (!mark && ONCE(table.silent) >> (from - 1) & 1) return TC_ACT_SHOT;
     if (!to) return NO_OPINION;
     if (is_for_another_node(skb, to)) return TC_ACT_SHOT;
+    if (!mark && table.watches_tcp && watch_tcp(skb)) return NO_OPINION;
 
     const __u64 link = ((from - 1) * PROMTACT_PORT_NODES + to - 1) % PROMTACT_PORT_LINKS;
     const __u64 active = ONCE(table.active);
@@ -325,7 +369,14 @@ int promtact_port(struct __sk_buff* skb) {
     const __u64 hits = hits_among(skb, active, link, index);
     const __u64 not_drops = KIND(DUPLICATE) | KIND(CORRUPT) | KIND(RESET) | KIND(RELAY);
     if (count_fired(hits & ~not_drops)) return TC_ACT_SHOT;
-    if (hits & KIND(RESET)) return reset(skb, hits & KIND(RESET), from, to);
+    const __u64 limits = hits & table.limiting;
+    __u64 resets = hits & KIND(RESET) & ~limits;
+    if (limits && !resets) {
+        const int verdict = limit_reply(skb, limits);
+        if (verdict == LIMIT_DROP) return TC_ACT_SHOT;
+        if (verdict == LIMIT_RESET) resets = limits;
+    }
+    if (resets) return reset(skb, resets, from, to);
     struct promtact_relay_trailer trailer = {
         hits & KIND(RELAY), index, bpf_ktime_get_ns(), from, to};
     const __u64 damage = hits & KIND(CORRUPT);

@@ -7,12 +7,14 @@
 #include <utility>
 
 #include <sys/resource.h>
+#include <unistd.h>
 
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/base/process.hpp>
 #include <promtact/base/read_file.hpp>
 #include <promtact/base/shell_word.hpp>
+#include <promtact/chaos/invoker.hpp>
 #include <promtact/chaos/output_directory.hpp>
 #include <promtact/chaos/run.hpp>
 #include <promtact/chaos_search/junit.hpp>
@@ -27,6 +29,7 @@
 
 #include "chaos_progress.hpp"
 #include "chaos_search.hpp"
+#include "chaos_signals.hpp"
 #include "container_flags.hpp"
 
 namespace promtact::harness {
@@ -37,11 +40,11 @@ constexpr std::string_view footer = R"(examples:
   promtact chaos -c examples/chaos/smoke.json --yes-really --out chaos-out
   promtact chaos -c examples/chaos/etcd.json --yes-really -- bash
   promtact chaos -c my.json --yes-really --search --junit chaos.xml
-  promtact chaos -c my.json --yes-really --search -- pytest
+  promtact chaos -c my.json --yes-really --sudo --search -- pytest
   promtact chaos -c scenario.json --yes-really -- python3 node.py
   promtact chaos --maelstrom lin-kv --yes-really -- ruby raft.rb
   promtact-chaos --yes-really --delay 25ms --loss 10 -- ping -c 20 192.0.2.2
-  promtact chaos --yes-really --loopback --port 6379 --delay 25ms -- pytest
+  promtact chaos --yes-really --sudo --loopback --forward 5432 --delay 25ms -- pytest
 
 A command after -- is a node program if the scenario has the protocol "program.NAME" or no "tick".
 Otherwise it runs in the client namespace instead of the workload. If it fails, its exit code
@@ -158,7 +161,7 @@ finish(const Job& job, const chaos::JunitCase& test, const std::filesystem::path
         .logs = test.logs};
     if (!job.reports.html.empty() && !shown.empty())
         conclusion.page = read_text_file(shown / "report.html", Bytes{1U << 30}).value_or("");
-    if (InterruptGuard::seen()) code = exit_interrupted;
+    if (job.run.interrupted()) code = exit_interrupted;
     PROMTACT_TRY(conclude(std::move(conclusion), code, job.reports, summary_stream(job)));
     return code;
 }
@@ -257,6 +260,8 @@ ContainerNeeds needs_of(const Job& job) {
 int report_with_advice(const Error& error, const ContainerNeeds& needs) {
     const int exit = report_error(error);
     if (exit == 1 || exit == 77) print_lines(stderr, container_advice(needs));
+    if (error.code == Errc::denied && ::geteuid() != 0)
+        print_lines(stderr, "add --sudo, which uses root for all but the test after --");
     return exit;
 }
 
@@ -275,7 +280,6 @@ int run_job(Job job) {
         sim::program::offer_packages();
     job.run.server = process::this_program().string();
     job.run.progress = [](const std::string& line) { print_lines(stderr, line); };
-    job.run.interrupted = InterruptGuard::seen;
     const Result<int> code = job.search ? run_search(job) : run_scenario(job);
     if (code) return *code;
     const int exit = report_with_advice(code.error(), needs_of(job));
@@ -327,7 +331,54 @@ Result<void> add_search(Job& job, const ChaosSearchFlags& search, bool out_given
     return {};
 }
 
-int run(std::span<const std::string> arguments) {
+// What a link and a scenario each do not take.
+Result<void> check_flags(const Job& job, const FlagSet& flags) {
+    const auto bad = [](std::string cause) {
+        return Error{Errc::invalid_argument, 0, std::move(cause)};
+    };
+    const auto link_flag = flags.given_besides(
+        {"c",          "config",      "out",          "seed",         "json",        "junit",
+         "html",       "yes-really",  "faults",       "runs",         "time",        "kinds",
+         "weights",    "shard",       "shrink-time",  "reruns",       "save",        "search",
+         "jobs",       "no-feedback", "maelstrom",    "node-program", "consistency", "accept",
+         "keep-going", "longest-run", "no-checklist", "sudo"});
+    if (!job.config.empty() && link_flag)
+        return bad(*link_flag + " cannot be combined with a scenario; add a fault to the file");
+    if (job.config.empty() && (job.json || flags.given("out")))
+        return bad("--out and --json need a scenario (-c FILE)");
+    if (job.config.empty() && flags.given("junit"))
+        return bad("--junit needs a scenario (-c FILE)");
+    if (job.config.empty() && flags.given("html")) return bad("--html needs a scenario (-c FILE)");
+    return {};
+}
+
+int call_sudo(
+    const Job& job, const ChaosSearchFlags& search, std::span<const std::string> arguments) {
+    if (job.program)
+        return misuse("--sudo is for a test; node programs run as root, so use sudo promtact");
+    if (search.finds_its_shard())
+        return misuse("--sudo hides the environment from the runner, so give --shard as I/N");
+    if (!job.run.command.empty()) {
+        const auto found = process::find_program(job.run.command[0]);
+        if (!found) return report_error(found.error());
+    }
+    const Result<int> code = chaos::run_under_sudo(arguments, ChaosSignals::received);
+    return code ? *code : report_error(code.error());
+}
+
+void watch_signals(chaos::RunOptions& run) {
+    const auto received = [invoker = run.invoker] {
+        const int passed = invoker != nullptr ? invoker->signal() : 0;
+        const int own = ChaosSignals::received();
+        return passed == SIGKILL || own == 0 ? passed : own;
+    };
+    run.interrupted = [received] { return received() != 0; };
+    // Without a signal, it is a search that has no more use for the run.
+    run.command_signal = [received] { return received() != 0 ? received() : SIGKILL; };
+}
+
+// `invoker` is null unless this is the runner of --sudo.
+int run(std::span<const std::string> arguments, const chaos::Invoker* invoker) {
     Job job;
     std::string out = "chaos-out";
     std::string seed_text;
@@ -335,6 +386,7 @@ int run(std::span<const std::string> arguments) {
     std::string level;
     bool node_program = false;
     bool confirmed = false;
+    bool sudo = false;
     FlagSet flags(
         "promtact chaos",
         "Run a cluster in isolated network namespaces under faults, and check its history.");
@@ -348,17 +400,18 @@ int run(std::span<const std::string> arguments) {
     flags.text("html=FILE", job.reports.html, "write a self-contained report to this file");
     flags.flag(
         "yes-really", confirmed, "confirm creating namespaces and running the scenario's commands");
+    flags.flag("sudo", sudo, "call sudo to set up, and run the test after -- as yourself");
     flags.flag("node-program", node_program, "the command after -- is a node program");
     flags.text("maelstrom=WORKLOAD", maelstrom, "it is a Maelstrom node, such as for broadcast");
     flags.text("consistency=LEVEL", level, "with --maelstrom: the isolation level to check");
     ChaosSearchFlags search(flags);
     ChaosLink link(flags);
-    flags.common({"c", "yes-really", "out", "search", "duration"});
+    flags.common({"c", "yes-really", "sudo", "out", "search", "duration"});
     flags.footer(footer);
     const auto dashes = std::ranges::find(arguments, "--");
     flags.trailing_command({dashes + (dashes == arguments.end() ? 0 : 1), arguments.end()});
     if (const auto exit = flags.parse({arguments.begin(), dashes})) return *exit;
-    job.run = {.out = out, .command_line = command_line(arguments)};
+    job.run = {.out = out, .command_line = command_line(arguments), .invoker = invoker};
     if (dashes != arguments.end()) {
         job.run.command.assign(dashes + 1, arguments.end());
         if (job.run.command.empty())
@@ -370,31 +423,25 @@ int run(std::span<const std::string> arguments) {
     const Result<void> added = [&]() -> Result<void> {
         PROMTACT_TRY_ASSIGN(job.search, search.options());
         PROMTACT_TRY(add_program(job, node_program, maelstrom, level));
-        return add_search(job, search, flags.given("out"));
+        PROMTACT_TRY(add_search(job, search, flags.given("out")));
+        return check_flags(job, flags);
     }();
     if (!added) return report_error(added.error());
-
-    const auto link_flag = flags.given_besides(
-        {"c",          "config",      "out",         "seed",         "json",        "junit",
-         "html",       "yes-really",  "faults",      "runs",         "time",        "kinds",
-         "weights",    "shard",       "shrink-time", "reruns",       "save",        "search",
-         "jobs",       "no-feedback", "maelstrom",   "node-program", "consistency", "accept",
-         "keep-going", "longest-run", "no-checklist"});
-    if (!job.config.empty() && link_flag)
-        return misuse(*link_flag + " cannot be combined with a scenario; add a fault to the file");
-    if (job.config.empty() && (job.json || flags.given("out")))
-        return misuse("--out and --json need a scenario (-c FILE)");
-    if (job.config.empty() && flags.given("junit"))
-        return misuse("--junit needs a scenario (-c FILE)");
-    if (job.config.empty() && flags.given("html"))
-        return misuse("--html needs a scenario (-c FILE)");
     if (!confirmed) return ask_to_confirm(job);
 
-    const InterruptGuard guard;
+    const ChaosSignals signals(invoker != nullptr);
+    if (sudo && ::geteuid() != 0) return call_sudo(job, search, arguments);
+    watch_signals(job.run);
     if (!job.config.empty()) return run_job(std::move(job));
-    const Result<int> code = link.run(*seed, job.run.command);
+    const Result<int> code = link.run(*seed, job.run);
     const bool relay = flags.given("delay") || flags.given("rate");
     return code ? *code : report_with_advice(code.error(), {.relay = relay});
+}
+
+int run_for_user(const std::string& socket_name, std::span<const std::string> arguments) {
+    chaos::Invoker invoker;
+    const Result<void> met = invoker.meet(socket_name);
+    return met ? run(arguments, &invoker) : report_error(met.error());
 }
 
 } // namespace
@@ -412,8 +459,14 @@ int run_chaos(std::span<const std::string> arguments) {
     // The runner starts this in each node's namespace.
     if (!arguments.empty() && arguments[0] == "--host-node")
         return node_host::run(arguments.subspan(1));
+    if (arguments.size() > 1 && arguments[0] == chaos::runner_word)
+        return chaos_command::run_for_user(arguments[1], arguments.subspan(2));
+    if (!arguments.empty() && arguments[0] == chaos::test_word) {
+        chaos_command::report_error(chaos::become_test(arguments.subspan(1)));
+        return 127; // as a shell does
+    }
     if (const auto exit = run_chaos_verb(arguments)) return *exit;
-    return chaos_command::run(arguments);
+    return chaos_command::run(arguments, nullptr);
 }
 
 } // namespace promtact::harness

@@ -12,6 +12,10 @@
 #include <promtact/base/result.hpp>
 #include <promtact/harness/flags.hpp>
 
+namespace promtact::chaos {
+struct RunOptions;
+} // namespace promtact::chaos
+
 namespace promtact::harness {
 
 int run_chaos(std::span<const std::string> arguments);
@@ -28,6 +32,7 @@ class ChaosFaultFlags {
     /// Adds those that a run can change. `prefix` starts the help of each.
     void add_faults(FlagSet& flags, const std::string& prefix);
     void add_ports(FlagSet& flags);
+    void add_forwarded_ports(FlagSet& flags);
     /// `name` is as for FlagSet::text().
     void add(FlagSet& flags, const std::string& name, const std::string& help);
     [[nodiscard]] std::map<std::string, std::string> given() const;
@@ -35,7 +40,9 @@ class ChaosFaultFlags {
   private:
     std::map<std::string, std::string> values_{};
     std::vector<std::string> ports_{};
+    std::vector<std::string> forwarded_{};
     bool cut_ = false;
+    bool reject_ = false;
 };
 
 /// `promtact chaos` without a scenario: one link, whose faults are given by flags.
@@ -43,8 +50,8 @@ class ChaosLink {
   public:
     /// Adds its flags. Lifetime: this object outlives flags.parse()
     explicit ChaosLink(FlagSet& flags);
-    /// See chaos::run_link().
-    Result<int> run(std::uint64_t seed, const std::vector<std::string>& command) const;
+    /// See chaos::run_link(). It takes the command, its user and its signal from `run`.
+    Result<int> run(std::uint64_t seed, const chaos::RunOptions& run) const;
 
   private:
     ChaosFaultFlags faults_{};

@@ -89,7 +89,7 @@ Result<std::optional<chaos::SearchOptions>> ChaosSearchFlags::options() const {
 
 std::string
 ChaosSearchFlags::path_for(const std::string& path, const chaos::SearchOptions& options) const {
-    return sim::shard_path(path, {options.shard, options.shards}, shard_.starts_with("auto"));
+    return sim::shard_path(path, {options.shard, options.shards}, finds_its_shard());
 }
 
 } // namespace promtact::harness

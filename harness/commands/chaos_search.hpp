@@ -23,6 +23,9 @@ class ChaosSearchFlags {
     [[nodiscard]] std::string
     path_for(const std::string& path, const chaos::SearchOptions& options) const;
 
+    /// Whether the environment decides the shard.
+    [[nodiscard]] bool finds_its_shard() const { return shard_.starts_with("auto"); }
+
   private:
     const FlagSet& flags_;
     bool search_ = false;

@@ -20,6 +20,9 @@ namespace {
 
 constexpr std::string_view set_footer = R"(examples:
   promtact chaos set --cut --port 6379
+  promtact chaos set --reject --port 5432
+  promtact chaos set --cut --direction replies --port 5432
+  promtact chaos set --cut-after 100 --port 5432
   promtact chaos set --run 4242 --delay 100ms --jitter 20ms
   promtact chaos set --cut --from leader
   promtact chaos set --loss 10 --from 1,2 --to clients

@@ -35,6 +35,7 @@ promtact_library(chaos UNIT verification/chaos
           verdict/checks.cpp verdict/log_watch.cpp verdict/outage.cpp verdict/violations.cpp
           hosted/client.cpp hosted/convergence.cpp hosted/declaration.cpp hosted/hub.cpp hosted/ledger.cpp
           live/channel.cpp live/cluster_control.cpp live/link.cpp live/link_faults.cpp live/request.cpp
+          live/forwarder.cpp live/own_name.cpp live/prod.cpp user/invoker.cpp user/test_process.cpp
           hosted/kafka.cpp hosted/own_workload.cpp hosted/traffic.cpp
           hosted/line_stream.cpp hosted/maelstrom.cpp hosted/operator.cpp hosted/session.cpp plan/hosted_plan.cpp
   DEPENDS promtact::base promtact::history promtact::netns promtact::sandbox promtact::workload
@@ -108,5 +109,7 @@ endforeach()
 promtact_fuzz(live_request live/live_request_fuzz.cpp DEPENDS promtact::chaos)
 promtact_script_test(ChaosLiveFaults.Command KERNEL LABELS kernel chaos
   COMMAND python3 -B verification/chaos/tests/live_faults_test.py "$<TARGET_FILE:promtact>")
+promtact_script_test(ChaosOrdinaryProject.Command KERNEL LABELS kernel chaos
+  COMMAND python3 -B verification/chaos/tests/ordinary_project_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(ChaosExample.LoopbackMatchesPingAndIperf KERNEL TIMEOUT 900 LABELS slow chaos
   COMMAND python3 -B verification/chaos/live/accuracy.py "$<TARGET_FILE:promtact>")

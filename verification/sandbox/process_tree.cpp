@@ -25,13 +25,15 @@ namespace {
 struct Member {
     std::filesystem::path directory{}; // in the sandbox's /proc
     std::uint64_t parent = 0;
+    std::uint64_t group = 0;
     char state = 'X';
 };
 
 Member read_member(const std::filesystem::path& directory) {
     Member member{.directory = directory};
     const std::string text = read_text_file(directory / "stat", Bytes{4096}).value_or("");
-    std::istringstream(text.substr(text.rfind(')') + 1)) >> member.state >> member.parent;
+    std::istringstream(text.substr(text.rfind(')') + 1)) >> member.state >> member.parent >>
+        member.group;
     return member;
 }
 
@@ -69,6 +71,17 @@ bool has_stopped(const Member& member) {
            std::string_view::npos;
 }
 
+bool catches(const Member& member, int signal) {
+    constexpr std::string_view field = "\nSigCgt:";
+    const std::string text =
+        read_text_file(member.directory / "status", Bytes{1U << 20}).value_or("");
+    const std::size_t at = text.find(field);
+    std::uint64_t caught = 0;
+    if (at != std::string::npos)
+        std::istringstream(text.substr(at + field.size())) >> std::hex >> caught;
+    return (caught >> (signal - 1) & 1U) != 0;
+}
+
 } // namespace
 
 bool stop_process_tree(int keeper) {
@@ -94,6 +107,17 @@ void continue_process_tree(int keeper) {
     for (auto generation = all.rbegin(); generation != all.rend(); ++generation) {
         for (const Member& member : *generation)
             send_signal(member, SIGCONT);
+    }
+}
+
+void interrupt_program(int keeper, int signal) {
+    const std::vector<std::vector<Member>> all = generations(keeper);
+    for (const std::vector<Member>& generation : all) {
+        for (const Member& member : generation) {
+            // The program is init's first child.
+            if (member.group == all[0][0].group)
+                send_signal(member, catches(member, signal) ? signal : SIGINT);
+        }
     }
 }
 

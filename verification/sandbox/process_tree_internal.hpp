@@ -11,5 +11,7 @@ namespace promtact::sandbox {
 bool stop_process_tree(int keeper);
 /// Children first.
 void continue_process_tree(int keeper);
+/// See chaos::Sandbox::interrupt().
+void interrupt_program(int keeper, int signal);
 
 } // namespace promtact::sandbox

@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include <promtact/base/kill_point.hpp>
+#include <promtact/base/read_file.hpp>
 #include <promtact/chaos/sandbox.hpp>
 #include <promtact/sandbox/pid_namespace.hpp>
 
@@ -75,12 +76,16 @@ Result<Sandbox> Sandbox::start(
         return Error::from_errno(errno, "create a socket pair");
     UniqueFd ours(ends[0]);
     const UniqueFd theirs(ends[1]);
-    const bool terminal = options.input.empty() && ::tcgetpgrp(STDIN_FILENO) == ::getpgrp();
+    const pid_t foreground = options.input.empty() ? ::tcgetpgrp(STDIN_FILENO) : -1;
+    const bool terminal = foreground == ::getpgrp();
+    const bool background = foreground > 0 && !terminal;
     options.namespaces = {where.fd()};
     const std::string pids = sandbox::pid_base();
     options.before_exec = [&, first = std::move(options.before_exec)] {
         int error = first ? first() : 0;
         if (error == 0) error = enter_sandbox(theirs.get(), input, terminal, pids);
+        // The owner of the socket is how we learn the program's pid outside its namespace.
+        if (error == 0 && background) ::fcntl(ours.get(), F_SETOWN, ::getpid());
         return error == 0 && inside ? inside() : error;
     };
     // The host's HTTP proxy is unreachable from the fabric.
@@ -91,10 +96,27 @@ Result<Sandbox> Sandbox::start(
         return std::move(keeper).error();
     }
     kill_point();
-    return Sandbox(*std::move(keeper), std::move(ours), terminal);
+    Sandbox started(*std::move(keeper), std::move(ours), terminal);
+    started.in_background_ = background;
+    return started;
+}
+
+// A shell or sudo moves a job to the foreground only once that has stopped, and cannot see the
+// program. sudo starts a command in the background of its terminal whenever it writes to a pipe.
+void Sandbox::offer_terminal() {
+    const pid_t program = ::fcntl(control_.get(), F_GETOWN);
+    const std::string status =
+        read_text_file("/proc/" + std::to_string(program) + "/stat", Bytes{4096}).value_or("");
+    if (program <= 0 || !status.substr(status.rfind(')') + 1).starts_with(" T")) return;
+    in_background_ = false;
+    // The first call stops us with SIGTTOU until we are in the foreground.
+    terminal_ =
+        ::tcsetpgrp(STDIN_FILENO, ::getpgrp()) == 0 && ::tcsetpgrp(STDIN_FILENO, program) == 0;
+    if (terminal_) ::kill(-program, SIGCONT);
 }
 
 std::optional<int> Sandbox::exit_code(std::chrono::milliseconds wait) {
+    if (in_background_) offer_terminal();
     const auto ended = keeper_.wait(wait);
     return ended ? std::optional(ended->code) : std::nullopt;
 }
@@ -113,6 +135,10 @@ void Sandbox::send_kill() {
 
 void Sandbox::send_signal(int signal) {
     sandbox::signal_all(control_.get(), signal);
+}
+
+void Sandbox::interrupt(int signal) {
+    if (keeper_.running()) sandbox::interrupt_program(keeper_.pid(), signal);
 }
 
 bool Sandbox::pause() {

@@ -2,9 +2,9 @@
 # Copyright the Promtact authors
 """Cuts a client off from Redis, and checks that it times out and then reconnects.
 
-It needs redis-server, pytest and redis-py. Run it as root:
+It needs redis-server, pytest and redis-py. Run it as yourself:
 
-    promtact chaos --yes-really --loopback -- pytest test_reconnect.py
+    promtact chaos --yes-really --sudo --loopback -- pytest test_reconnect.py
 """
 
 import subprocess

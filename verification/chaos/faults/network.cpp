@@ -170,6 +170,10 @@ struct Network::State {
         return {};
     }
 
+    // Takes a slot for the fault. Returns the rule for PortProgram::prepare().
+    std::pair<std::uint32_t, promtact_rule>
+    add_rule(const Network& network, std::uint32_t id, const Fault& fault);
+
     NetworkOptions options;
     netns::Fabric fabric;
     std::optional<ebpf::PortProgram> program{};
@@ -209,11 +213,41 @@ const netns::Fabric& Network::fabric() const noexcept {
 }
 
 void Network::start(std::uint32_t id, const Fault& fault) {
-    add_rule(id, fault, 0, 0, false);
+    start_on_port(id, fault, 0);
 }
 
 void Network::start_on_port(std::uint32_t id, const Fault& fault, std::uint16_t port) {
-    add_rule(id, fault, port, 0, false);
+    auto [slot, rule] = state_->add_rule(*this, id, fault);
+    rule.only_port = port;
+    state_->program->prepare(slot, rule);
+}
+
+void Network::start_within(std::uint32_t id, const Fault& fault, const PortScope& scope) {
+    PROMTACT_ASSERT(scope.port != 0 || (scope.direction == Direction::both && !scope.reply_bytes));
+    PROMTACT_ASSERT(!scope.reply_bytes || fault.kind == FaultKind::reset);
+    auto [slot, rule] = state_->add_rule(*this, id, fault);
+    rule.only_port = scope.port;
+    if (scope.reply_bytes) {
+        rule.reach = PROMTACT_REACH_LIMIT;
+        rule.limit = *scope.reply_bytes;
+    } else if (scope.direction != Direction::both) {
+        const bool replies = scope.direction == Direction::replies;
+        rule.side = replies ? PROMTACT_SIDE_SOURCE : PROMTACT_SIDE_DESTINATION;
+        if (rule.kind == PROMTACT_RULE_BLOCK || rule.kind == PROMTACT_RULE_RESET)
+            rule.reach = PROMTACT_REACH_DATA;
+    } else if (rule.kind == PROMTACT_RULE_RESET) {
+        rule.reach = PROMTACT_REACH_ALL;
+    }
+    state_->program->prepare(slot, rule);
+}
+
+void Network::watch_tcp() {
+    PROMTACT_ASSERT(state_->options.faults);
+    state_->program->watch_tcp();
+}
+
+bool Network::only_refused(std::uint16_t port) const {
+    return state_->program && state_->program->only_refused(port);
 }
 
 Result<void> Network::allow(const Fault& fault) {
@@ -235,35 +269,33 @@ Result<void> Network::allow(const Fault& fault) {
 // Port 0 stands for the fault as it is.
 void Network::close_port(std::uint32_t id, const Fault& fault, std::uint16_t port, bool reject) {
     PROMTACT_ASSERT(port == 0 || fault.kind == FaultKind::link);
-    add_rule(id, fault, 0, port, reject);
+    auto [slot, rule] = state_->add_rule(*this, id, fault);
+    rule.port = port;
+    if (reject) rule.kind = PROMTACT_RULE_RESET;
+    state_->program->prepare(slot, rule);
 }
 
-void Network::add_rule(
-    std::uint32_t id, const Fault& fault, std::uint16_t only_port, std::uint16_t closed_port,
-    bool reject) {
-    State& state = *state_;
-    PROMTACT_ASSERT(state.options.faults);
+std::pair<std::uint32_t, promtact_rule>
+Network::State::add_rule(const Network& network, std::uint32_t id, const Fault& fault) {
+    PROMTACT_ASSERT(options.faults);
     const bool relayed = needs_relay(fault.kind);
-    PROMTACT_ASSERT(!state.free_slots.empty() && !state.started.contains(id));
-    PROMTACT_ASSERT(!relayed || state.relay.has_value());
-    PROMTACT_ASSERT(state.options.clients || !scenario::names_clients(fault));
-    const std::uint32_t slot = state.free_slots.front();
-    state.free_slots.pop_front();
-    if (const auto previous = std::exchange(state.owners[slot], id))
-        state.started[*previous] = {.fired = fired(*previous), .cut = cut_links(*previous)};
-    state.started[id] = {.slot = slot, .relayed = relayed};
+    PROMTACT_ASSERT(!free_slots.empty() && !started.contains(id));
+    PROMTACT_ASSERT(!relayed || relay.has_value());
+    PROMTACT_ASSERT(options.clients || !scenario::names_clients(fault));
+    const std::uint32_t slot = free_slots.front();
+    free_slots.pop_front();
+    if (const auto previous = std::exchange(owners[slot], id)) {
+        started[*previous] = {
+            .fired = network.fired(*previous), .cut = network.cut_links(*previous)};
+    }
+    started[id] = {.slot = slot, .relayed = relayed};
 
-    const Fault timed =
-        in_wall_time(with_host_ids(fault, state.options.nodes), state.options.tick_ns);
-    const std::uint64_t seed = state.options.seed;
+    const Fault timed = in_wall_time(with_host_ids(fault, options.nodes), options.tick_ns);
+    const std::uint64_t seed = options.seed;
     const std::uint64_t own_seed = promtact_choose(seed, PROMTACT_PURPOSE_FAULT, id, 0);
-    if (relayed) state.relay->prepare(slot, id, timed, seed);
-    promtact_rule rule = rule_for(timed, id >= background_id ? seed : own_seed);
-    rule.port = closed_port;
-    rule.only_port = only_port;
-    if (reject) rule.kind = PROMTACT_RULE_RESET;
-    state.program->prepare(slot, rule);
-    state.active |= std::uint64_t{1} << slot;
+    if (relayed) relay->prepare(slot, id, timed, seed);
+    active |= std::uint64_t{1} << slot;
+    return {slot, rule_for(timed, id >= background_id ? seed : own_seed)};
 }
 
 void Network::stop(std::uint32_t id) {

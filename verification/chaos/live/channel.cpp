@@ -142,7 +142,7 @@ Result<std::string> receive_answer(const UniqueFd& socket, UniqueFd& passed) {
 Result<std::string> ask(std::uint64_t run, Verb verb, const FaultFlags& flags, UniqueFd& passed) {
     PROMTACT_TRY_ASSIGN(const Request request, read_request(verb, flags));
     if (verb == Verb::set && request.settings.empty())
-        return misuse("name a fault: --cut, --delay, --loss or --rate");
+        return misuse("name a fault: --cut, --reject, --cut-after, --delay, --loss or --rate");
     const UniqueFd socket(::socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0));
     const timeval patience{60, 0}; // a power cut can keep the run's thread busy for seconds
     for (const int option : {SO_RCVTIMEO, SO_SNDTIMEO})

@@ -101,6 +101,12 @@ Result<Answer> ClusterControl::answer(const Request& request, std::uint32_t lead
     if (request.verb == Verb::peer) return misuse("this run is a cluster, which has no peer");
     if (!request.ports.empty())
         return misuse("--port is for one link; in a cluster, name nodes with --from and --to");
+    for (const Setting& one : request.settings) {
+        if (one.fault.kind != FaultKind::reset && one.direction == Direction::both) continue;
+        return misuse(
+            one.flags + " is for one link; a cluster has --from and --to, and a scenario has the "
+                        "faults `port` and `reset`");
+    }
     Fault named;
     PROMTACT_TRY_ASSIGN(named.a, read_nodes(run_.plan, "from", request.from));
     PROMTACT_TRY_ASSIGN(named.b, read_nodes(run_.plan, "to", request.to));

@@ -3,7 +3,9 @@
 //
 // The life of one link: its namespaces, the user's command, and the requests that arrive meanwhile.
 #include <csignal>
+#include <thread>
 
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include <fmt/core.h>
@@ -15,7 +17,10 @@
 #include <promtact/netns/loopback.hpp>
 
 #include "channel_internal.hpp"
+#include "forwarder_internal.hpp"
 #include "link_faults_internal.hpp"
+#include "own_name_internal.hpp"
+#include "user/test_process_internal.hpp"
 
 namespace promtact::chaos {
 namespace live {
@@ -27,9 +32,11 @@ std::string banner(const LinkOptions& options, const netns::Fabric& fabric) {
     };
     const char* until = options.command.empty() ? "SIGINT or SIGTERM" : "the command exits";
     if (options.loopback) {
+        const auto forwarded = options.faults.find("forward");
         return fmt::format(
-            "a private localhost, without the host's servers, is up until {}\n"
-            "  from another terminal: {}",
+            "a private localhost, {}, is up until {}\n  from another terminal: {}",
+            forwarded == options.faults.end() ? "without the host's servers"
+                                              : "with the host's port " + forwarded->second,
             until, enter(near_end));
     }
     std::string peer = enter(far_end);
@@ -42,6 +49,23 @@ std::string banner(const LinkOptions& options, const netns::Fabric& fabric) {
     return fmt::format(
         "the link is up until {}\n  host 192.0.2.1: {}\n  peer 192.0.2.2: {}", until,
         enter(near_end), peer);
+}
+
+Result<Sandbox> start_command(const LinkOptions& options, const netns::Namespace& where) {
+    std::optional<Result<Sandbox>> started;
+    const auto start = [&] {
+        started.emplace(start_test(where, foreground(options.command), options.invoker));
+    };
+    options.loopback ? with_own_name(start, options.progress) : start();
+    return *std::move(started);
+}
+
+// A forwarded connection takes two descriptors. The command keeps the limit that it was given.
+void allow_many_connections() {
+    rlimit files{};
+    if (::getrlimit(RLIMIT_NOFILE, &files) != 0) return;
+    files.rlim_cur = files.rlim_max;
+    ::setrlimit(RLIMIT_NOFILE, &files);
 }
 
 Result<int> hold(const LinkOptions& options, const netns::Fabric& fabric, LinkFaults& faults) {
@@ -59,16 +83,20 @@ Result<int> hold(const LinkOptions& options, const netns::Fabric& fabric, LinkFa
     };
     std::optional<Sandbox> command;
     if (!options.command.empty()) {
-        PROMTACT_TRY_ASSIGN(
-            Sandbox started, Sandbox::start(fabric.host(near_end), foreground(options.command)));
+        PROMTACT_TRY_ASSIGN(Sandbox started, start_command(options, fabric.host(near_end)));
         command.emplace(std::move(started));
     }
-    while (!options.interrupted()) {
+    allow_many_connections();
+    while (options.signal() == 0) {
         channel.serve(std::chrono::milliseconds(20), handler);
         if (!command) continue;
         if (const auto code = command->exit_code()) return *code;
     }
-    return command ? 128 + SIGINT : 0;
+    if (!command) return 0;
+    PROMTACT_TRY(faults.change({.verb = Verb::heal})); // a teardown needs its servers
+    end_test(
+        *command, options.signal, [&] { channel.serve({}, handler); }, options.progress);
+    return 128 + SIGINT;
 }
 
 } // namespace
@@ -91,9 +119,18 @@ Result<int> run_link(const LinkOptions& options) {
     }
     live::LinkFaults faults(plan, network);
     PROMTACT_TRY(faults.begin(peer));
+    live::Forwarder forwarder;
+    PROMTACT_TRY(forwarder.start(fabric.host(live::near_end), plan.forwarded, options.invoker));
     PROMTACT_TRY_ASSIGN(const int code, live::hold(options, fabric, faults));
+    // The command's last connection may still be on its way to the forwarder.
+    if (!plan.forwarded.empty() && options.signal() == 0) {
+        std::this_thread::sleep_for(
+            std::min<std::chrono::nanoseconds>(faults.longest_delay(), std::chrono::seconds(5)));
+    }
+    const std::string refusals =
+        forwarder.finish(std::chrono::seconds(options.signal() == 0 ? 1 : 0));
     PROMTACT_TRY_ASSIGN(const std::string summary, faults.summary());
-    options.progress(summary);
+    options.progress(summary + refusals);
     return code;
 }
 

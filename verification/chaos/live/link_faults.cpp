@@ -9,6 +9,7 @@
 
 #include "faults/relay_internal.hpp"
 #include "link_faults_internal.hpp"
+#include "prod_internal.hpp"
 
 namespace promtact::chaos::live {
 namespace {
@@ -38,6 +39,8 @@ Result<LinkPlan> read_link_plan(const LinkOptions& options) {
     FaultFlags flags = options.faults;
     LinkPlan plan{.loopback = options.loopback};
     plan.at_xdp.seed = options.seed;
+    PROMTACT_TRY_ASSIGN(plan.forwarded, take_ports(flags, "forward"));
+    if (!plan.forwarded.empty() && !plan.loopback) return misuse("--forward needs --loopback");
     PROMTACT_TRY(take_xdp_flags(flags, plan));
     for (const auto& [flag, kind] :
          {std::pair("tc-drop", FaultKind::loss), std::pair("tc-corrupt", FaultKind::corrupt)}) {
@@ -63,6 +66,7 @@ Result<void> LinkFaults::begin(const ebpf::AttachTarget& peer) {
         PROMTACT_TRY(xdp_.emplace(std::move(program)).write(plan_.at_xdp));
         PROMTACT_TRY(xdp_->attach_xdp(peer, ebpf::XdpMode::native));
     }
+    network_.watch_tcp();
     origin_ns_ = monotonic_ns();
     PROMTACT_TRY(set(plan_.at_tc, ports_for({}), true));
     return change(plan_.changeable);
@@ -75,11 +79,18 @@ std::set<std::uint16_t> LinkFaults::ports_for(const Request& request) const {
 
 // Faults act on the way back from the peer. On the detour of loopback, a request and its reply
 // both come that way, so each gets half of the delay and the round trip grows by all of it.
-Fault LinkFaults::placed(Fault fault) const {
-    if (fault.kind == FaultKind::rate && !plan_.loopback) return fault; // both directions
+// Resets come on the way out, so that nothing is reset twice.
+Fault LinkFaults::placed(const Setting& setting) const {
+    Fault fault = setting.fault;
+    const bool directed = setting.direction != Direction::both;
+    const bool resets = fault.kind == FaultKind::reset;
+    if (!plan_.loopback && (fault.kind == FaultKind::rate || resets || directed))
+        return fault; // both ways
     fault.a.emplace_back(far_end);
     fault.b.emplace_back(near_end);
-    if (auto* delay = std::get_if<DelayParams>(&fault.params); delay != nullptr && plan_.loopback) {
+    if (resets) fault.a.swap(fault.b);
+    auto* delay = std::get_if<DelayParams>(&fault.params);
+    if (delay != nullptr && plan_.loopback && !directed) {
         delay->base.count -= delay->base.count / 2;
         delay->jitter.count /= 2;
     }
@@ -104,13 +115,18 @@ Result<void> LinkFaults::set(
     const auto replaced = [&](const Rule& rule) {
         return rule.at_tc == at_tc && (ports.contains(0) || ports.contains(rule.port)) &&
                std::ranges::any_of(settings, [&](const Setting& one) {
-                   return one.fault.kind == rule.setting.fault.kind;
+                   const Direction old = rule.setting.direction;
+                   return one.fault.kind == rule.setting.fault.kind &&
+                          (one.direction == old || one.direction == Direction::both ||
+                           old == Direction::both);
                });
     };
     std::size_t active = 0;
     for (const Rule& rule : rules_)
         if (!rule.end_ns && !replaced(rule)) ++active;
     for (const Setting& one : settings) {
+        if (ports.contains(0) && (one.reply_bytes || one.direction != Direction::both))
+            return misuse(one.flags + " needs --port, which says where the server is");
         if (one.off) continue;
         PROMTACT_TRY(network_.allow(one.fault));
         active += ports.size();
@@ -123,7 +139,8 @@ Result<void> LinkFaults::set(
         if (one.off) continue;
         for (const std::uint16_t port : ports) {
             rules_.push_back({one, port, at_tc, next_id(one.fault.kind, at_tc), monotonic_ns()});
-            network_.start_on_port(rules_.back().id, placed(one.fault), port);
+            network_.start_within(
+                rules_.back().id, placed(one), {port, one.direction, one.reply_bytes});
         }
     }
     return {};
@@ -153,6 +170,12 @@ Result<void> LinkFaults::change(const Request& request) {
         request.verb == Verb::heal ? heal(request.ports)
                                    : set(request.settings, ports_for(request), false));
     network_.commit();
+    for (const Setting& one : request.settings) {
+        if (one.fault.kind != FaultKind::reset || one.reply_bytes) continue;
+        if (one.direction != Direction::both) continue;
+        for (const std::uint32_t end : {near_end, far_end})
+            prod_connections(network_.fabric().host(end), ports_for(request));
+    }
     return {};
 }
 
@@ -162,6 +185,16 @@ std::string LinkFaults::describe() const {
     for (const Rule& rule : rules_)
         if (!rule.end_ns) names.push_back(rule.name());
     return in_force(names);
+}
+
+std::chrono::nanoseconds LinkFaults::longest_delay() const {
+    std::uint64_t longest_ns = 0;
+    for (const Rule& rule : rules_) {
+        const auto* delay = std::get_if<DelayParams>(&rule.setting.fault.params);
+        if (delay != nullptr && !rule.end_ns)
+            longest_ns = std::max(longest_ns, delay->base.count + delay->jitter.count);
+    }
+    return std::chrono::nanoseconds(longest_ns);
 }
 
 std::uint64_t LinkFaults::hits(FaultKind kind, bool at_tc) const {
@@ -178,6 +211,26 @@ std::string LinkFaults::why_untouched() const {
     return plan_.loopback
                ? "nothing was sent over loopback, which Unix sockets do not use"
                : "nothing was sent to 192.0.2.2; for a test on localhost, add --loopback";
+}
+
+// A test that expects errors may pass without ever having reached its server.
+std::string LinkFaults::refusal_warnings() const {
+    constexpr std::size_t shown_max = 5;
+    std::set<std::uint16_t> faulted;
+    for (const Rule& rule : rules_)
+        faulted.insert(rule.port);
+    if (xdp_) faulted.insert(0);
+    std::string text;
+    std::size_t shown = 0;
+    for (std::uint16_t port = 1; port != 0 && shown < shown_max; ++port) {
+        if (!network_.only_refused(port) || !(faulted.contains(0) || faulted.contains(port)))
+            continue;
+        ++shown;
+        text += fmt::format("\nwarning: every connection to port {} was refused", port);
+        if (plan_.loopback)
+            text += fmt::format("; for a server on the host, add --forward {}", port);
+    }
+    return text;
 }
 
 Result<std::string> LinkFaults::summary() const {
@@ -207,10 +260,12 @@ Result<std::string> LinkFaults::summary() const {
         add_row(rule.name(), rule.begin_ns, rule.end_ns, network_.fired(rule.id));
     text += fmt::format(
         "packets hit: delay={} loss={} xdp-drop={} tc-drop={} tc-corrupt={} block-source={} "
-        "block-destination={} rate={} cut={}",
+        "block-destination={} rate={} cut={} reset={}",
         hits(FaultKind::delay), hits(FaultKind::loss), dropped, hits(FaultKind::loss, true),
-        hits(FaultKind::corrupt, true), from, to, hits(FaultKind::rate), hits(FaultKind::split));
+        hits(FaultKind::corrupt, true), from, to, hits(FaultKind::rate), hits(FaultKind::split),
+        hits(FaultKind::reset));
     if (total == 0) text += "\nwarning: no packet met a fault: " + why_untouched();
+    text += refusal_warnings();
     if (lost > 0) {
         text += "\nwarning: the injector could not keep up, and lost " +
                 strings::counted(lost, "packet");

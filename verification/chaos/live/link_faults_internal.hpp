@@ -21,6 +21,7 @@ struct LinkPlan {
     ebpf::FaultPolicy at_xdp{};
     std::vector<std::string> xdp_flags{}; // empty if `at_xdp` drops nothing
     bool loopback = false;
+    std::set<std::uint16_t> forwarded{};
 };
 
 /// Errors: invalid_argument naming the flag
@@ -35,6 +36,8 @@ class LinkFaults {
     /// Nothing changes after an error.
     Result<void> change(const Request& request);
     [[nodiscard]] std::string describe() const;
+    /// The longest that a fault in force holds a packet back.
+    [[nodiscard]] std::chrono::nanoseconds longest_delay() const;
     /// Each fault with its window and its packets, the totals, and any warning.
     Result<std::string> summary() const;
 
@@ -50,10 +53,11 @@ class LinkFaults {
         [[nodiscard]] std::string name() const;
     };
     [[nodiscard]] std::set<std::uint16_t> ports_for(const Request& request) const;
-    [[nodiscard]] Fault placed(Fault fault) const;
+    [[nodiscard]] Fault placed(const Setting& setting) const;
     [[nodiscard]] std::uint32_t next_id(FaultKind kind, bool at_tc) const;
     [[nodiscard]] std::uint64_t hits(FaultKind kind, bool at_tc = false) const;
     [[nodiscard]] std::string why_untouched() const;
+    [[nodiscard]] std::string refusal_warnings() const;
     Result<void>
     set(const std::vector<Setting>& settings, const std::set<std::uint16_t>& ports, bool at_tc);
     Result<void> heal(const std::set<std::uint16_t>& ports);

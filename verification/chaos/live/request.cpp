@@ -87,6 +87,31 @@ Result<Setting> read_rate(const std::string& text) {
     return Setting{{.kind = FaultKind::rate, .params = rate}, text == "0", "--rate " + text};
 }
 
+Result<Setting> read_cut_after(const std::string& text) {
+    constexpr std::uint64_t bytes_max = 1'000'000'000; // sequence numbers wrap soon after
+    const std::uint64_t bytes = parse_u64(text).value_or(UINT64_MAX);
+    if (bytes > bytes_max)
+        return bad_flag("cut-after", text, "a number of bytes from 0 to 1000000000");
+    return Setting{
+        .fault = {.kind = FaultKind::reset, .params = ResetParams{Ppm(Ppm::one)}},
+        .flags = "--cut-after " + text,
+        .reply_bytes = static_cast<std::uint32_t>(bytes)};
+}
+
+Result<void> apply_direction(const std::string& text, std::vector<Setting>& settings) {
+    if (text != "requests" && text != "replies")
+        return bad_flag("direction", text, "requests or replies");
+    if (settings.empty()) return misuse("--direction needs a fault, such as --cut");
+    for (Setting& one : settings) {
+        if (one.reply_bytes && text == "requests")
+            return misuse("--cut-after acts on replies, and excludes --direction requests");
+        if (one.reply_bytes) continue;
+        one.direction = text == "requests" ? Direction::requests : Direction::replies;
+        one.flags += " --direction " + text;
+    }
+    return {};
+}
+
 Result<std::vector<Setting>> take_settings(FaultFlags& flags) {
     std::vector<Setting> all;
     const auto jitter = take(flags, "jitter");
@@ -106,6 +131,17 @@ Result<std::vector<Setting>> take_settings(FaultFlags& flags) {
         all.emplace_back().fault.kind = FaultKind::split;
         all.back().flags.append("--cut");
     }
+    if (take(flags, "reject")) {
+        if (flags.contains("cut-after"))
+            return misuse("--reject and --cut-after exclude each other");
+        const Fault fault{.kind = FaultKind::reset, .params = ResetParams{Ppm(Ppm::one)}};
+        all.push_back({fault, false, "--reject"});
+    }
+    if (const auto bytes = take(flags, "cut-after")) {
+        PROMTACT_TRY_ASSIGN(all.emplace_back(), read_cut_after(*bytes));
+    }
+    if (const auto direction = take(flags, "direction"))
+        PROMTACT_TRY(apply_direction(*direction, all));
     return all;
 }
 
@@ -132,13 +168,19 @@ Result<Ppm> read_percent(std::string_view flag, std::string_view text) {
     return bad_flag(flag, text, "a percentage from 0 to 100");
 }
 
+Result<std::set<std::uint16_t>> take_ports(FaultFlags& flags, const std::string& name) {
+    std::set<std::uint16_t> ports;
+    for (const std::string& word : take_list(flags, name)) {
+        const std::uint64_t port = parse_u64(word).value_or(0);
+        if (port == 0 || port > UINT16_MAX) return bad_flag(name, word, "a port from 1 to 65535");
+        ports.insert(static_cast<std::uint16_t>(port));
+    }
+    return ports;
+}
+
 Result<Request> read_request(Verb verb, FaultFlags flags) {
     Request request{.verb = verb, .from = take_list(flags, "from"), .to = take_list(flags, "to")};
-    for (const std::string& word : take_list(flags, "port")) {
-        const std::uint64_t port = parse_u64(word).value_or(0);
-        if (port == 0 || port > UINT16_MAX) return bad_flag("port", word, "a port from 1 to 65535");
-        request.ports.insert(static_cast<std::uint16_t>(port));
-    }
+    PROMTACT_TRY_ASSIGN(request.ports, take_ports(flags, "port"));
     if (verb == Verb::set) {
         PROMTACT_TRY_ASSIGN(request.settings, take_settings(flags));
     }

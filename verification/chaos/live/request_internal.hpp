@@ -8,6 +8,7 @@
 
 #include <promtact/base/fault.hpp>
 #include <promtact/chaos/live.hpp>
+#include <promtact/chaos/network.hpp>
 
 namespace promtact::chaos::live {
 
@@ -18,6 +19,8 @@ struct Setting {
     Fault fault{};       // without nodes
     bool off = false;    // the value was 0
     std::string flags{}; // "--delay 25ms --jitter 5ms"
+    Direction direction = Direction::both;
+    std::optional<std::uint32_t> reply_bytes{}; // of --cut-after, whose fault is a `reset`
 };
 
 struct Request {
@@ -36,6 +39,8 @@ Result<Request> decode(std::string_view message);
 
 /// Removes the flag, and returns its value.
 std::optional<std::string> take(FaultFlags& flags, const std::string& name);
+/// Removes the flag, and returns the ports that it lists.
+Result<std::set<std::uint16_t>> take_ports(FaultFlags& flags, const std::string& name);
 Result<Ppm> read_percent(std::string_view flag, std::string_view text);
 Error bad_flag(std::string_view flag, std::string_view text, std::string_view wanted);
 Error misuse(std::string message);

@@ -177,7 +177,9 @@ Result<void> check_programs(const Plan& plan, const RunOptions& options) {
         PROMTACT_TRY_ASSIGN(const sandbox::Root root, sandbox::Root::open(source));
         PROMTACT_TRY(sandbox::Account::named(user, root));
     }
-    if (!options.command.empty()) PROMTACT_TRY(process::find_program(options.command[0]));
+    // An invoker has looked for the command in its own PATH.
+    if (!options.command.empty() && options.invoker == nullptr)
+        PROMTACT_TRY(process::find_program(options.command[0]));
     return {};
 }
 

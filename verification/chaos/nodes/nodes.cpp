@@ -10,6 +10,7 @@
 #include "nodes_internal.hpp"
 #include "output_internal.hpp"
 #include "plan/settings_internal.hpp"
+#include "user/test_process_internal.hpp"
 #include "verdict/violations_internal.hpp"
 
 namespace promtact::chaos {
@@ -70,7 +71,9 @@ Result<Sandbox> Nodes::start_command() {
         program = {.argv = site_.options.command, .log = site_.log("command")};
     describe_run_to(program);
     site_.clients->place(program);
-    return Sandbox::start(site_.fabric.host(Fabric::clients), std::move(program));
+    return start_test(
+        site_.fabric.host(Fabric::clients), std::move(program), site_.options.invoker,
+        hide_nodes_files(site_.options.out, site_.options.unattended));
 }
 
 Result<void> Nodes::create_clients_machine() {

@@ -108,6 +108,9 @@ class PlanReader {
         cluster_.install = fields.optional_string("install").value_or("");
         cluster_.hold_calls = fields.optional_bool("holdCalls").value_or(true);
         cluster_.await_contact = fields.optional_bool("awaitContact").value_or(false);
+        cluster_.await_requests = fields.optional_u64("awaitRequests", 1, UINT64_MAX).value_or(1);
+        if (cluster_.await_requests > 1 && !cluster_.await_contact)
+            fields.complain("awaitRequests", R"(needs "awaitContact": true)");
         if (const auto text = fields.optional_string("commandGrace")) {
             const auto grace = parse_duration(*text);
             if (!grace) fields.complain("commandGrace", "says " + grace.error().context);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
+#include <sstream>
 #include <utility>
 
 #include <fmt/core.h>
@@ -44,6 +45,16 @@ void check_registers(const lin::CheckOptions& limits, Report& report) {
     }
     if (report.analysis.verdict == lin::Verdict::budget_exhausted)
         report.add(Verdict::budget_exhausted, report.analysis.summary);
+}
+
+std::vector<std::string> last_lines(const std::filesystem::path& log) {
+    constexpr std::ptrdiff_t lines_max = 30;
+    std::vector<std::string> lines;
+    std::istringstream tail(log_tail(log));
+    for (std::string line; std::getline(tail, line);)
+        lines.push_back(std::move(line));
+    lines.erase(lines.begin(), lines.end() - std::min(lines_max, std::ssize(lines)));
+    return lines;
 }
 
 // `complete`: the run reached its end, so that what it lacks is worth reporting.
@@ -92,6 +103,9 @@ void conclude_run(
     }
     load.conclude(complete);
     conclude_actions(report, complete);
+    const bool hung = !report.command_exit && report.verdict == Verdict::stuck;
+    if (options.unattended && (hung || report.command_exit.value_or(0) != 0))
+        report.command_output = last_lines(options.out / "logs/command.log");
     if (report.command_exit.value_or(0) != 0) {
         report.add(
             Verdict::fail,

@@ -8,10 +8,12 @@
 #include <arpa/inet.h>
 #include <sys/socket.h>
 
+#include <fmt/core.h>
 #include <linux/if_ether.h>
 #include <linux/if_packet.h>
 
 #include "contact_internal.hpp"
+#include "faults/actions_internal.hpp"
 
 namespace promtact::chaos {
 namespace contact {
@@ -28,11 +30,12 @@ std::uint32_t big_endian(std::span<const std::uint8_t> bytes) {
 }
 
 // Only a later request can show what the fault did.
-bool surrounds(const std::vector<std::uint64_t>& contacts_ns, const FaultReport& fault) {
-    const auto next = std::ranges::upper_bound(contacts_ns, fault.begin_ns);
+bool surrounds(
+    const std::vector<std::uint64_t>& contacts_ns, std::uint64_t begin_ns, std::uint64_t end_ns) {
+    const auto next = std::ranges::upper_bound(contacts_ns, begin_ns);
     if (next == contacts_ns.end()) return false;
     PROMTACT_ASSERT(next != contacts_ns.begin()); // the first contact is time 0
-    return *next <= fault.end_ns + pause_max_ns || fault.begin_ns <= *(next - 1) + pause_max_ns;
+    return *next <= end_ns + pause_max_ns || begin_ns <= *(next - 1) + pause_max_ns;
 }
 
 } // namespace
@@ -95,6 +98,11 @@ std::set<std::uint32_t> ContactWatch::take() {
     return std::exchange(contacted_, {});
 }
 
+std::uint64_t ContactWatch::requests() {
+    const std::lock_guard lock(mutex_);
+    return requests_;
+}
+
 void ContactWatch::set_probed(std::uint32_t node, bool probed) {
     const std::lock_guard lock(mutex_);
     drain();
@@ -118,18 +126,40 @@ void ContactWatch::see(std::span<const std::uint8_t> packet) {
     if (packet[0] >> 4U != 4 || node == nodes_.end()) return;
     const std::size_t ip_bytes = std::size_t{4} * (packet[0] & 0xfU);
     const auto transport = packet.subspan(ip_bytes);
+    Flow& flow = flows_[{node->second, big_endian(transport.first(4))}];
+    bool is_new = true;
     if (packet[9] == IPPROTO_TCP) {
         // An acknowledgement, a keepalive or the close at the command's exit asks for nothing.
         const std::size_t tcp_bytes = std::size_t{4} * (transport[12] / 16U);
         const bool syn = (transport[13] & 2U) != 0;
         if (!syn && big_endian(packet.subspan(2, 2)) == ip_bytes + tcp_bytes) return;
+        const std::uint32_t sequence = big_endian(transport.subspan(4, 4));
+        if (syn && flow.opening != sequence) flow = {.opening = sequence}; // the ports are reused
+        is_new = !flow.newest || static_cast<std::int32_t>(sequence - *flow.newest) > 0;
+        if (is_new) flow.newest = sequence;
     }
-    const std::pair flow(node->second, big_endian(transport.first(4)));
-    if (!begun_) older_.insert(flow);
-    if (!older_.contains(flow) && !probed_.contains(node->second)) contacted_.insert(node->second);
+    flow.older = flow.older || !begun_;
+    if (is_new && !flow.older && !probed_.contains(node->second)) flow.commands = true;
+    if (!flow.commands) return;
+    contacted_.insert(node->second);
+    if (is_new) ++requests_;
 }
 
-void require_contact(const Plan& plan, Report& report) {
+bool met_actions(const Report& report, std::span<const ActionReport> steps) {
+    PROMTACT_ASSERT(steps.front().started);
+    const bool stops = steps.front().action.kind == ActionKind::stop;
+    return contact::surrounds(
+        report.contacts_ns, stops ? steps.front().end_ns : steps.front().begin_ns,
+        std::max(steps.front().end_ns, steps.back().end_ns));
+}
+
+void require_contact(const Plan& plan, const RunOptions& options, Report& report) {
+    if (report.contacts_ns.empty() && report.command_requests > 0) {
+        return report.add(
+            Verdict::vacuous, fmt::format(
+                                  "the test sent only {} of the {} requests that the faults await",
+                                  report.command_requests, plan.cluster.await_requests));
+    }
     if (report.contacts_ns.empty()) {
         std::string reason = "the test sent nothing to a node; CHAOS_NODES has their addresses";
         if (plan.cluster.status) {
@@ -143,12 +173,18 @@ void require_contact(const Plan& plan, Report& report) {
         const FaultReport& fault = report.faults[index];
         const bool listed = fault.repeats.value_or(index) < plan.scenario.faults.size();
         if (!listed || !fault.started) continue;
-        if (contact::surrounds(report.contacts_ns, fault)) return;
+        if (contact::surrounds(report.contacts_ns, fault.begin_ns, fault.end_ns)) return;
         if (missed == nullptr) missed = &fault;
     }
-    if (missed == nullptr) return;
-    report.add(
-        Verdict::vacuous, missed->name() + " came when the test had no contact with the nodes");
+    std::string name = missed != nullptr ? missed->name() : "";
+    for (const ActionReport& one : report.actions) {
+        if (missed != nullptr || options.repeated || !one.started || !one.action.item) continue;
+        if (one.action.kind == ActionKind::start) continue; // which disturbs nobody
+        if (met_actions(report, {&one, 1})) return;
+        if (name.empty()) name = action_title(one.action);
+    }
+    if (!name.empty())
+        report.add(Verdict::vacuous, name + " came when the test had no contact with the nodes");
 }
 
 } // namespace promtact::chaos

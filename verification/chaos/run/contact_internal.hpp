@@ -2,7 +2,8 @@
 // Copyright the Promtact authors
 //
 // Sees when the command after -- sends to a node. The runner's probes share the command's host, so
-// a packet does not count while its node is probed, or if its connection is older than the command.
+// a connection counts only if it is younger than the command, and once it has sent something new
+// while its node was not probed.
 #pragma once
 
 #include <mutex>
@@ -27,9 +28,17 @@ class ContactWatch {
     void begin();
     /// The nodes that the command has contacted since the last call.
     std::set<std::uint32_t> take();
+    /// How many requests take() has seen in all. A retransmission is none.
+    std::uint64_t requests();
 
   private:
     class Probe;
+    struct Flow {
+        bool older = false;                     // than the command
+        bool commands = false;                  // it is known to be the command's
+        std::optional<std::uint32_t> opening{}; // the sequence number of its SYN
+        std::optional<std::uint32_t> newest{};  // and of its newest segment
+    };
     void set_probed(std::uint32_t node, bool probed);
     void drain();
     void see(std::span<const std::uint8_t> packet);
@@ -39,12 +48,18 @@ class ContactWatch {
 
     std::mutex mutex_; // guards the rest, and reads of socket_
     bool begun_ = false;
-    std::set<std::pair<std::uint32_t, std::uint32_t>> older_{}; // a node, and both ports
+    std::map<std::pair<std::uint32_t, std::uint32_t>, Flow> flows_{}; // by node and both ports
+    std::uint64_t requests_ = 0;
     std::set<std::uint32_t> probed_{};
     std::set<std::uint32_t> contacted_{};
 };
 
+/// Whether the command had contact around these steps of an operator. A server may go on serving
+/// after SIGTERM, so a stop counts from its exit. Requires: the first step has started
+bool met_actions(const Report& report, std::span<const ActionReport> steps);
+
 /// Makes the run vacuous if the command had no contact, or none around any of the plan's faults.
-void require_contact(const Plan& plan, Report& report);
+/// Without faults, it must have met an action. A search does that for the actions that it drew.
+void require_contact(const Plan& plan, const RunOptions& options, Report& report);
 
 } // namespace promtact::chaos

@@ -11,6 +11,7 @@
 #include "faults/connections_internal.hpp"
 #include "live/cluster_control_internal.hpp"
 #include "live_run_internal.hpp"
+#include "user/test_process_internal.hpp"
 #include "verdict/causes_internal.hpp"
 #include "verdict/checks_internal.hpp"
 #include "verdict/findings_internal.hpp"
@@ -35,9 +36,14 @@ class LiveRun {
         for (Node& node : nodes_)
             if (plan_.cluster.disk) PROMTACT_TRY(node.create_disk());
         if (start()) {
-            const bool survived = inject();
+            std::optional<Sandbox> command;
+            const bool survived = inject(command);
             clock_.enter(&PhaseTimes::recovery_ns);
+            const bool tears_down = command && options_.interrupted();
+            if (!tears_down) command.reset();
             const bool healed = monitor_.succeeded(nemesis_.heal(driver_.now_ns()));
+            if (tears_down) tear_down(*command);
+            command.reset();
             const bool test_passed = awaits_contact_ && report_.command_exit == 0;
             if (survived && healed && (options_.command.empty() || test_passed)) recover();
             report_.duration_ns = driver_.now_ns();
@@ -71,17 +77,17 @@ class LiveRun {
                load_->try_fresh_keys([this] { return monitor_.healthy(); });
     }
 
-    bool inject() {
+    bool inject(std::optional<Sandbox>& command) {
         options_.progress("the cluster is ready");
         for (Node& node : nodes_)
             node.outside().begin_load();
-        std::optional<Sandbox> command;
         if (awaits_contact_ && !await_contact(command)) {
             load_->begin();
             return report_.verdict == Verdict::pass;
         }
         // Without that wait, faults that start at step 0 are in force before the first request.
         const bool started = monitor_.succeeded(nemesis_.advance(0, monitor_.leader()));
+        contact_.take(); // what it sent meanwhile may have come before those faults
         clock_.enter(&PhaseTimes::workload_ns);
         load_->begin();
         monitor_.begin();
@@ -98,6 +104,7 @@ class LiveRun {
             if (!monitor_.succeeded(nemesis_.advance(now, monitor_.leader()))) return false;
             control.serve(monitor_.leader());
             actions_.advance(monitor_.leader());
+            note_contact(now); // likewise
             load_->offer(now, step, monitor_.leader());
             for (const Event& event : actions_.take_events())
                 nemesis_.announce(event, driver_.now_ns());
@@ -114,6 +121,15 @@ class LiveRun {
         return false;
     }
 
+    void tear_down(Sandbox& command) {
+        if (options_.command_signal() == SIGKILL) return;
+        monitor_.succeeded(nodes_.start_missing());
+        live::ClusterControl control(context_, network_);
+        monitor_.succeeded(control.open());
+        const auto serve = [&] { control.serve(monitor_.leader()); };
+        end_test(command, options_.command_signal, serve, options_.progress);
+    }
+
     bool start_command(std::optional<Sandbox>& command) {
         auto sandbox = nodes_.start_command();
         if (!monitor_.succeeded(sandbox)) return false;
@@ -122,7 +138,7 @@ class LiveRun {
         return true;
     }
 
-    // Also returns false if the command exits without any contact.
+    // Also returns false if the command exits before the awaited request.
     bool await_contact(std::optional<Sandbox>& command) {
         clock_.enter(&PhaseTimes::workload_ns);
         const std::uint64_t began_ns = driver_.now_ns();
@@ -133,7 +149,8 @@ class LiveRun {
             report_.command_lead_ns = driver_.now_ns() - began_ns;
             if (!monitor_.succeeded(nodes_.start_missing())) return false;
             if (!poll_command(*command, report_.command_lead_ns)) return false;
-            if (!contact_.take().empty()) {
+            contact_.take();
+            if (contact_.requests() >= plan_.cluster.await_requests) {
                 report_.contacts_ns = {0};
                 return true;
             }
@@ -150,7 +167,8 @@ class LiveRun {
         const auto probed = [&](std::uint32_t id) {
             return nodes_[id].any_starting() && std::ranges::any_of(plan_.timings, on_ready);
         };
-        if (!std::ranges::all_of(contact_.take(), probed)) report_.contacts_ns.push_back(now_ns);
+        if (!std::ranges::all_of(contact_.take(), probed) && report_.contacts_ns.back() != now_ns)
+            report_.contacts_ns.push_back(now_ns);
     }
 
     bool poll_command(Sandbox& command, std::uint64_t now) {
@@ -227,8 +245,9 @@ class LiveRun {
     void check(bool own_checks) {
         clock_.enter(&PhaseTimes::check_ns);
         report_.network = network_.statistics();
+        report_.command_requests = contact_.requests();
         conclude_run(context_, *load_, monitor_, actions_.with_stops(nemesis_.kills_ns()));
-        if (awaits_contact_ && report_.command_exit == 0) require_contact(plan_, report_);
+        if (awaits_contact_ && report_.command_exit == 0) require_contact(plan_, options_, report_);
         if (own_checks) {
             monitor_.succeeded(run_checks(
                 plan_, options_, nodes_, [this] { monitor_.note_exits(); }, report_));

@@ -10,6 +10,7 @@ Result<SearchReport> run_baseline(ScenarioFile& file, SearchOptions& options) {
     PROMTACT_TRY_ASSIGN(Plan plan, read_plan(file.text({}, options.file), options.file));
     plan.faults.clear(); // those that dropPermille and the like stand for
     plan.cluster.await_contact = true;
+    plan.cluster.await_requests = 1;
     options.run.unattended = true;
     RunOptions run = options.run;
     run.out /= "runs/0";
@@ -26,7 +27,9 @@ Result<SearchReport> run_baseline(ScenarioFile& file, SearchOptions& options) {
         .duration_ns = watch.ns(),
         .checklist = {row_of("no faults", {result}, {}, 0)},
         .test = run.command,
-        .test_outputs = run.out.parent_path()};
+        .test_outputs = run.out.parent_path(),
+        .test_requests = result.command_requests,
+        .test_output = result.command_output};
     if (result.verdict != Verdict::pass) {
         const bool failed = result.command_exit.value_or(0) != 0;
         report.reasons.emplace(

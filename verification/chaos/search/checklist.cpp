@@ -115,10 +115,9 @@ class Builder {
         const auto limit = plan_.cluster.outage_max.value_or(std::chrono::nanoseconds{});
         const std::uint64_t recovery_ns =
             std::min(load_ns_ / 4, recovery_max_ns) + static_cast<std::uint64_t>(limit.count());
-        // A test should have written something by then, and still have work left.
+        // With a test, step 0 waits for checklist_test_percent of its requests.
         const std::uint64_t start =
-            file_.test_steps() ? std::min(file_.contact_step(25) + 1, file_.contact_step(50))
-                               : begin_ + std::min(load_ns_ / 4, warm_up_max_ns) / tick_ns_;
+            file_.test_steps() ? 0 : begin_ + std::min(load_ns_ / 4, warm_up_max_ns) / tick_ns_;
         const std::uint64_t healed = start + 1 + length_ns / tick_ns_;
         const std::uint64_t end = healed + recovery_ns / tick_ns_;
         if (length_ns > fault_ns_ && !file_.fits(healed)) return false;
@@ -152,6 +151,15 @@ class Builder {
     std::vector<ChecklistEntry> entries_{};
 };
 
+bool stays_down(const Report& report, std::uint64_t load_ns) {
+    // Clients pause between their attempts, so the last one ends a little before the load.
+    if (!report.gap || report.gap->end_ns + 200 * ms < load_ns) return false;
+    return std::ranges::none_of(report.history.operations, [&](const history::Operation& one) {
+        return one.completed() && one.function != history::Function::read &&
+               one.end_ns >= report.gap->end_ns && one.end_ns < load_ns;
+    });
+}
+
 } // namespace
 } // namespace checklist
 
@@ -177,8 +185,7 @@ ChecklistRow row_of(
         .run = trial.number,
         .outage = report.outage,
         .gap = report.gap,
-        // Clients pause between their attempts, so the last one ends a little before the load.
-        .gap_open = report.gap && report.gap->end_ns + 200 * checklist::ms >= load_ns,
+        .gap_open = checklist::stays_down(report, load_ns),
         .test_ns = report.command_end_ns};
     if (row.test_ns) *row.test_ns += report.command_lead_ns;
     if (!trial.symptoms.empty()) row.reason = trial.symptoms.front().title;
@@ -190,14 +197,23 @@ ChecklistRow row_of(
     return row;
 }
 
+std::string output_text(const std::vector<std::string>& lines) {
+    std::string text = lines.empty() ? "" : "the test's output ends:\n";
+    for (const std::string& line : lines)
+        text += "  | " + line + "\n";
+    return text;
+}
+
 std::string row_text(const ChecklistRow& row) {
     if (!row.verdict) return fmt::format("{:<28} not covered", row.name);
     std::string text =
         fmt::format("{:<28} {:<7} run {}", row.name, to_string(*row.verdict), row.run);
     if (row.gap) {
-        text += fmt::format(
-            "; no update for {}{:.2f} s", row.gap_open ? "at least " : "",
-            static_cast<double>(row.gap->length_ns()) / 1e9);
+        const double seconds = static_cast<double>(row.gap->length_ns()) / 1e9;
+        text +=
+            row.gap_open
+                ? fmt::format("; no write succeeded again in the workload's last {:.2f} s", seconds)
+                : fmt::format("; no update for {:.2f} s", seconds);
     }
     if (row.test_ns)
         text += fmt::format("; the test ran for {:.2f} s", static_cast<double>(*row.test_ns) / 1e9);

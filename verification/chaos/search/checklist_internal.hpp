@@ -10,6 +10,9 @@
 
 namespace promtact::chaos {
 
+/// A test should have written something by this share of its requests, and still have work left.
+inline constexpr std::uint64_t checklist_test_percent = 25;
+
 struct ChecklistEntry {
     std::string name{};
     std::vector<Item> items{}; // empty: the file's own faults
@@ -25,6 +28,9 @@ std::vector<ChecklistEntry> checklist_for(
 ChecklistRow row_of(
     std::string name, const TrialRun& trial, std::span<const ItemOutcome> outcomes,
     std::uint64_t load_ns);
+
+/// Report::command_output under a heading, in whole lines. Empty if that is.
+std::string output_text(const std::vector<std::string>& lines);
 
 /// One line, without its end.
 std::string row_text(const ChecklistRow& row);

@@ -47,6 +47,10 @@ class Checklist(Case):
         failure = result["failure"]
         self.assertEqual((failure["accept"], failure["reproduced"]), ("test 3", 1))
         self.assertEqual([fault.get("times") for fault in failure["faults"]], [None])
+        self.assertEqual(failure["test_output"], ["it's gone"])
+        self.assertRegex(self.output, r"(?s)output ends:\n  \| it's gone\n.*\nverdict: fail\n"
+                                      r".*\nchecklist:\n(  [^\n]*\n){3}result: fail\n$")
+        self.assertIn("Its last lines", (self.home / failure["report"] / "report.html").read_text())
         self.assertIn("<strong>fail</strong><p>The command failed.</p>",
                       (self.home / failure["report"] / "report.html").read_text().replace("\n", ""))
         (self.home / "chaos-out.json").write_text("crash")
@@ -66,6 +70,39 @@ class Checklist(Case):
     def test_a_fault_after_the_last_contact_is_no_pass(self):
         result = self.search(KILLS, 1, "crash 1 came when the test had no contact", test=AWAIT)
         self.assertEqual(self.rows(result)[:2], [("no faults", "pass"), ("kill node 1", "vacuous")])
+
+    def test_faults_follow_the_requests_of_a_test_that_was_slower_and_busier_at_first(self):
+        # The first run also sends 200 more, so the first attempt waits for a request in vain.
+        test = (f'[ "${{CHAOS_OUT##*/}}" != 0 ] || {{ {SEND}sleep 1; '
+                'bash -c "for i in {1..200}; do echo >/dev/udp/192.0.2.1/9; done"; }; '
+                f"for i in 1 2 3 4 5 6 7 8; do {SEND}done; "
+                'grep -Eqs \'"awaitRequests": [1-8]\\b\' "$CHAOS_OUT.json" || exit 0; ' + TALK)
+        result = self.search(KILLS, 0, "sent only 8 of the", "repeating it from request 3",
+                             test=test)
+        self.assertEqual(self.rows(result), [("no faults", "pass"), ("kill node 1", "pass")])
+
+    def test_a_stop_must_meet_the_test(self):
+        flags = "--runs 1 --faults 1 --weights stop --no-feedback"
+        self.search(flags, 1, "stop 1 came when the test had no contact", test=SEND)
+        self.search(flags, 0, test=TALK.replace("crash", "stop"))
+        cluster = {**SERVER, "awaitContact": True,
+                   "actions": [{"type": "restart", "nodes": 1, "start": 5}]}
+        self.finish(self.chaos(cluster, SEND, out="once"), 1, "restart 1 came when")
+
+    def test_a_row_says_when_no_write_succeeded_again(self):
+        # The server takes writes only in its first incarnation, and again for the read-back.
+        script = "cd {data}; [ ! -e up ] || : >again; : >up; exec sleep 600"
+        (self.home / "client.sh").write_text(
+            (self.home / "client.sh").read_text().replace("  case $line in", '''
+              case $line in *'"write"'*) [ ! -e "$1/again" ] || line=x type=fail;; esac
+              case $line in'''))
+        cluster = {"command": ["sh", "-c", script],
+                   "ready": {"command": ["test", "-e", "{data}/up"], "timeout": "1s"},
+                   "client": {"command": ["sh", "client.sh", "{data}", "/"], "timeout": "100s",
+                              "rate": 30, "freshKeys": False}}
+        result = self.search("--weights crash --shrink-time 0 --reruns 0 --runs 1", 1,
+                             "no write succeeded again", cluster=cluster, steps=200)
+        self.assertTrue(result["checklist"][0]["gap_open"])
 
     def test_probes_and_loopback_are_no_contact(self):
         (self.home / "probe.sh").write_text(PROBE)

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
+#include <utility>
+
 #include <promtact/base/text.hpp>
 
 #include "guide_internal.hpp"
@@ -306,7 +308,16 @@ Proposal Guide::propose(std::uint64_t seed) {
     const std::uint64_t steps = file_.load_steps();
     const std::uint64_t begin = file_.plan().scenario.workload.value_or(Workload{}).start.value();
     std::uint64_t step = begin + (steps - begin) * (calm ? 70 : dice.scale(10, 40)) / 100;
-    if (file_.test_steps()) step = file_.contact_step(dice.below(76));
+    std::uint64_t test_end = file_.test_steps().value_or(UINT64_MAX);
+    if (file_.test_steps()) {
+        const std::uint64_t percent = dice.below(76);
+        step = file_.contact_step(percent);
+        // The file's own faults and actions keep their times from the first request.
+        if (file_.schedule().items.empty() && file_.actions().empty()) {
+            proposal.test_percent = percent;
+            test_end -= std::min(test_end, std::exchange(step, 0));
+        }
+    }
     force_failover(proposal, step, dice);
     if (!proposal.items.empty()) step = proposal.items.back().slot_end;
     std::vector<double> due = turns_;
@@ -325,7 +336,7 @@ Proposal Guide::propose(std::uint64_t seed) {
         used += episode->faults();
         step = proposal.items.back().slot_end + dice.below(1 + steps / options_.faults / 2);
         if (!episode->moment->name.empty()) targets.push_back(episode->moment->name);
-        if (step >= file_.test_steps().value_or(UINT64_MAX)) break;
+        if (step >= test_end) break;
         if (!file_.fits(step + meter_.pace().length_ns(4) / file_.plan().scenario.tick_ns)) break;
     }
     add_maintenance(proposal, dice);

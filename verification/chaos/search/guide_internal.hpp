@@ -17,6 +17,8 @@ struct Proposal {
     std::vector<Item> items{};
     SearchStrategy strategy = SearchStrategy::drawn;
     std::string origin{}; // what it owes to earlier runs; empty if its seed alone decides it
+    /// Its steps count from when a test has sent this share of its usual requests.
+    std::optional<std::uint64_t> test_percent{};
 };
 
 /// A fault of this length outlasts maxOutage. Requires: the cluster has that limit

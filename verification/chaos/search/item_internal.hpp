@@ -44,6 +44,7 @@ struct Item {
     /// The steps of its episode, including the recovery. Both are 0 outside of episodes.
     std::uint64_t slot_begin = 0;
     std::uint64_t slot_end = 0;
+    std::uint64_t request = 0; // of a test, from which the run's steps count; 0: as in the file
 
     [[nodiscard]] bool is_action() const { return form != ItemForm::fault; }
     /// Whether the nodes that it is about are its receivers.

@@ -6,6 +6,7 @@
 
 #include <promtact/scenario/kernel.hpp>
 
+#include "chaos/run/contact_internal.hpp"
 #include "outcomes_internal.hpp"
 
 namespace promtact::chaos {
@@ -35,7 +36,9 @@ ItemOutcome outcome_of_action(const Report& report, std::size_t item, std::strin
         if (first.action.item != item || first.action.call_size == 0 || !first.started) continue;
         const auto call = std::span(report.actions).subspan(at, first.action.call_size);
         const auto failed = std::ranges::find_if(call, &ActionReport::failed);
-        if (failed == call.end()) outcome.fired = true;
+        // Actions are completed even after a test has passed.
+        const bool unmet = report.command_exit == 0 && !met_actions(report, call);
+        if (failed == call.end() && !unmet) outcome.fired = true;
         if (failed != call.end()) outcome.failure = failed->outcome;
         if (outcome.occurrences++ > 0) continue;
         if (first.action.on_target) outcome.title += fmt::format(" {}", first.action.node);
@@ -71,7 +74,14 @@ void require_drawn_fault(Report& report, std::span<const ItemOutcome> drawn) {
         const bool quiet = one.fault && scenario::is_quiet(report.faults[*one.fault].fault);
         return one.fired && (drawn.size() == 1 || !quiet);
     });
-    if (!fired) report.add(Verdict::vacuous, "none of the drawn faults fired");
+    if (fired) return;
+    const auto unmet = std::ranges::find_if(drawn, [](const ItemOutcome& one) {
+        return !one.fault && one.occurrences > 0 && one.failure.empty();
+    });
+    report.add(
+        Verdict::vacuous, unmet != drawn.end() && report.command_exit
+                              ? unmet->title + " came when the test had no contact with the nodes"
+                              : "none of the drawn faults fired");
 }
 
 bool was_disturbed(const Report& report) {

@@ -211,6 +211,8 @@ std::string ScenarioFile::text(const Schedule& schedule, const fs::path& path) c
         original != nullptr || !calls.children.empty()) {
         JsonValue cluster = original != nullptr ? *original : JsonValue{.kind = JsonKind::object};
         if (!calls.children.empty()) set_member(cluster, "actions", std::move(calls));
+        for (const Item& item : schedule.items)
+            if (item.request > 0) set_member(cluster, "awaitRequests", json_number(item.request));
         std::erase_if(cluster.children, [](const auto& one) { return one.name == "directory"; });
         if (const std::string there = path_from(directory, plan_.directory); there != ".")
             set_member(cluster, "directory", json_text(there));

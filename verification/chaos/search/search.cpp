@@ -68,6 +68,7 @@ class Searcher {
         report_.name = file.plan().scenario.name;
         report_.node_names = node_names_of(file.plan());
         report_.jobs = trials_.jobs();
+        report_.sudo = options.run.invoker != nullptr;
         if (const auto& disk = file.plan().cluster.disk; disk && disk->file_system == "posix")
             on_ext4_ = file.on_file_system("ext4");
         for (const Kind& one : kinds_)
@@ -114,6 +115,7 @@ class Searcher {
         Proposal proposal{};
         std::uint64_t confirms = 0;         // the failed run on `posix` that it repeats on ext4
         std::optional<std::size_t> entry{}; // of the checklist
+        std::uint32_t repeats = 0;          // of that entry, because a test ended too soon
     };
     struct Found {
         Schedule schedule{};
@@ -153,6 +155,8 @@ class Searcher {
             for (const std::string& line : *lines)
                 options_.run.progress("  " + with_names(line, report_.node_names));
         }
+        if (!result.command_output.empty())
+            options_.run.progress(output_text(result.command_output));
         options_.run.progress("report: " + (found.trial.directory / "report.html").string());
         const std::filesystem::path path = path_of(found, first);
         PROMTACT_TRY(save_schedule(options_, file, found.schedule, path));
@@ -248,9 +252,14 @@ class Searcher {
                 fmt::format("checklist {}/{}: {}", started_, checklist_.size(), entry.name));
             if (!entry.items.empty()) run.schedule = {run.schedule.seed, {}, entry.steps_max};
             run.proposal = {entry.items, SearchStrategy::checklist};
+            if (file_.test_steps()) run.proposal.test_percent = checklist_test_percent;
         } else {
             ++random_started_;
             run.proposal = guide_.propose(run.schedule.seed);
+        }
+        for (Item& item : run.proposal.items) {
+            if (const auto percent = run.proposal.test_percent)
+                item.request = 1 + report_.test_requests * *percent / 100;
         }
         std::ranges::copy(run.proposal.items, std::back_inserter(run.schedule.items));
         if (!options_.feedback || options_.faults == 0) trials_.stop_observing_syncs();
@@ -328,6 +337,31 @@ class Searcher {
         return true;
     }
 
+    // A test sends more in a run in which it has to poll for something, so the run without faults
+    // can mislead. A row whose fault then missed the test has tested nothing.
+    bool repeat_earlier(Started run, const TrialRun& trial) {
+        constexpr std::uint32_t repeats_max = 2;
+        const Report& result = trial.report;
+        if (result.verdict != Verdict::vacuous || result.command_exit != 0) return false;
+        if (run.proposal.items.empty() || run.proposal.items[0].request <= 1) return false;
+        if (result.command_requests > 0)
+            report_.test_requests = std::min(report_.test_requests, result.command_requests);
+        if (!run.entry || run.repeats++ == repeats_max) return false;
+        const std::uint64_t request =
+            std::min(run.proposal.items[0].request - 1, report_.test_requests) / 4 + 1;
+        for (Item& item : run.proposal.items)
+            item.request = request;
+        run.schedule.items = run.proposal.items;
+        options_.run.progress(fmt::format(
+            "run {} missed the test ({}); repeating it from request {}", trial.number,
+            result.reasons.front(), request));
+        ++repeated_;
+        Trials::discard(trial.directory);
+        const std::uint64_t number = trials_.start(file_, run.schedule, true);
+        running_.emplace(number, std::move(run));
+        return true;
+    }
+
     void finish_run(const Started& run, TrialRun& trial) {
         if (repeat_untraced(run, trial)) return;
         Report& result = trial.report;
@@ -336,6 +370,7 @@ class Searcher {
         const std::vector<ItemOutcome> outcomes = outcomes_of(file_, run.schedule, result);
         const auto drawn = std::span(outcomes).last(run.proposal.items.size());
         require_drawn_fault(result, drawn);
+        if (repeat_earlier(run, trial)) return;
         const bool counts = result.verdict == Verdict::pass || failed;
         count_faults(run.proposal, drawn, result, counts);
         // A node that crashes by itself and starts again has met a `restart`.
@@ -377,6 +412,7 @@ class Searcher {
             if (!one.fired) text += one.failure.empty() ? " (never fired)" : " (failed)";
         }
         run.strategy = started.proposal.strategy;
+        if (!started.proposal.items.empty()) run.await_requests = started.proposal.items[0].request;
         for (std::size_t index = 0; index < outcomes.size(); ++index) {
             const std::string& target = started.schedule.items[index].target;
             if (!target.empty()) run.targets.push_back(target);
@@ -427,8 +463,8 @@ class Searcher {
         }
         options_.run.progress(fmt::format(
             "run {}{}, seed {}: {}{}{}{}{}", run.number,
-            timed() ? "" : fmt::format("/{}", checklist_.size() + share()), format_seed(run.seed),
-            to_string(run.verdict), run.faults.empty() ? "" : "; ",
+            timed() ? "" : fmt::format("/{}", checklist_.size() + share() + repeated_),
+            format_seed(run.seed), to_string(run.verdict), run.faults.empty() ? "" : "; ",
             strings::joined(run.faults, "; "), run.origin.empty() ? "" : "; from " + run.origin,
             found == 0 ? "" : "; " + strings::counted(found, "new behaviour")));
         if (run.verdict == Verdict::vacuous || run.verdict == Verdict::invalid)
@@ -451,7 +487,8 @@ class Searcher {
             .file_system = file.plan().cluster.disk ? file.plan().cluster.disk->file_system : "",
             .run = number,
             .strategy = std::ranges::find(report_.runs, number, &SearchRun::number)->strategy,
-            .accept = symptom.entry};
+            .accept = symptom.entry,
+            .test_output = trial.report.command_output};
         const bool exact =
             options_.keep_going &&
             std::ranges::count(report_.symptoms, symptom.title, &SymptomGroup::violation) > 1;
@@ -533,6 +570,7 @@ class Searcher {
     Trials trials_;
     std::uint64_t started_ = 0;
     std::uint64_t random_started_ = 0;
+    std::uint64_t repeated_ = 0;                            // by repeat_earlier()
     std::map<std::uint64_t, Started> running_{};            // by number
     std::optional<ScenarioFile> on_ext4_{};                 // set for a search on `posix`
     std::deque<Started> unconfirmed_{};                     // runs on it that have yet to start

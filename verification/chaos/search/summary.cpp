@@ -73,6 +73,7 @@ void write_checklist(JsonWriter& json, const SearchReport& report) {
         if (!row.reason.empty()) json.field("reason", row.reason);
         if (row.test_ns) json.field("test_ns", *row.test_ns);
         write_outage(json, row.outage, row.gap);
+        if (row.gap) json.field_bool("gap_open", row.gap_open);
         json.end();
     }
     json.end();
@@ -154,11 +155,12 @@ std::optional<Outage> longest_of(const SearchReport& report, RunPeriod period) {
     return run != nullptr ? run->*period : std::nullopt;
 }
 
-std::string failure_text(const SearchFailure& failure, const Command& test) {
+std::string failure_text(const SearchFailure& failure, const SearchReport& report) {
     std::string text = fmt::format(
         "found: {}{}, with seed {} after {} s\n", failure.violation,
         failure.file_system.empty() ? "" : " on " + failure.file_system, format_seed(failure.seed),
         failure.found_ns / 1'000'000'000);
+    text += output_text(failure.test_output);
     text += fmt::format(
         "shrinking: {} of {} left after {}{}\n", failure.faults.size() + failure.actions.size(),
         counted(failure.original_faults, "fault"), counted(failure.shrink_runs, "run"),
@@ -189,7 +191,8 @@ std::string failure_text(const SearchFailure& failure, const Command& test) {
                   shell_word(failure.accept_file.string());
     return text + fmt::format(
                       "rerun: promtact chaos -c {} --yes-really{}\nas drawn: {}\nreport: {}\n",
-                      shell_word(failure.scenario.string()), flags + after_dashes(test),
+                      shell_word(failure.scenario.string()),
+                      (report.sudo ? " --sudo" : "") + flags + after_dashes(report.test),
                       failure.original.string(), (failure.report / "report.html").string());
 }
 
@@ -212,6 +215,7 @@ void write_failure(JsonWriter& json, const SearchFailure& failure) {
     json.field("reruns", failure.reruns.count);
     json.field("reproduced", failure.reruns.reproduced);
     json.strings("causes", failure.causes);
+    if (!failure.test_output.empty()) json.strings("test_output", failure.test_output);
     for (const auto& [name, other] :
          {std::pair("on_ext4", failure.on_ext4), {"alternative", failure.alternative}}) {
         if (!other) continue;
@@ -238,6 +242,7 @@ void write_findings(JsonWriter& json, const SearchReport& report) {
         json.end();
     }
     if (!report.test.empty()) json.strings("test", report.test);
+    if (!report.test_output.empty()) json.strings("test_output", report.test_output);
     write_checklist(json, report);
     json.array("restarts");
     for (const auto& [node, count] : report.restarts) {
@@ -262,11 +267,11 @@ void write_findings(JsonWriter& json, const SearchReport& report) {
 } // namespace
 
 std::string to_text(const SearchReport& report) {
-    std::string text = checklist_text(report) + covered_text(report) + outage_text(report);
+    std::string text = covered_text(report) + outage_text(report) + output_text(report.test_output);
     if (!report.node_names.empty()) text += "nodes: " + names_legend(report.node_names) + "\n";
-    if (report.failure) text += failure_text(*report.failure, report.test);
+    if (report.failure) text += failure_text(*report.failure, report);
     for (const SearchFailure& failure : report.other_failures)
-        text += failure_text(failure, report.test);
+        text += failure_text(failure, report);
     if (!report.symptoms.empty()) text += "symptoms:\n";
     for (const SymptomGroup& group : report.symptoms) {
         text += fmt::format(
@@ -279,10 +284,11 @@ std::string to_text(const SearchReport& report) {
     text += fmt::format("verdict: {}\n", to_string(report.verdict));
     for (const std::string& reason : report.reasons)
         text += "  " + with_names(reason, report.node_names) + "\n";
-    if (!report.failure) return text;
-    for (const std::string& cause : report.failure->causes)
-        text += "  " + with_names(cause, report.node_names) + "\n";
-    return text;
+    if (report.failure) {
+        for (const std::string& cause : report.failure->causes)
+            text += "  " + with_names(cause, report.node_names) + "\n";
+    }
+    return text + checklist_text(report);
 }
 
 std::string to_json(const SearchReport& report, const SearchOptions& options) {
@@ -340,6 +346,7 @@ std::string to_json(const SearchReport& report, const SearchOptions& options) {
         json.literals("actions", run.actions);
         json.field("strategy", strategy_name(run.strategy));
         json.field("steps", run.steps);
+        if (run.await_requests > 0) json.field("await_requests", run.await_requests);
         json.strings("symptoms", run.symptoms);
         write_phases(json, run.phases);
         if (!run.target.empty()) {

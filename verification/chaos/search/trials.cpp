@@ -55,6 +55,7 @@ std::uint64_t Trials::start(const ScenarioFile& file, const Schedule& schedule, 
     options.progress = [this, number](const std::string& line) { options_.status(number, line); };
     options.interrupted = [this] { return cancelled_ || options_.run.interrupted(); };
     options.command_line = "promtact chaos -c " + shell_word(scenario.string()) + " --yes-really" +
+                           (options.invoker != nullptr ? " --sudo" : "") +
                            after_dashes(options.command);
     options.observe = observe;
     options.observe_syncs = observe_syncs_;

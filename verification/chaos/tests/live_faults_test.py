@@ -10,6 +10,7 @@ import pathlib
 import random
 import re
 import shutil
+import signal
 import subprocess
 import sys
 import textwrap
@@ -44,6 +45,16 @@ def exchange(host, size):
     far.send(b"x")
     assert client.recv(1) == b"x"
     return time.monotonic() - start
+def pair(host, listen=None):
+    with socket.create_server((listen or host, 7000), family=family(listen or host),
+                              dualstack_ipv6=bool(listen)) as server:
+        return socket.create_connection((host, 7000), 60), server.accept()[0]
+def raises(kind, call, *arguments):
+    try:
+        call(*arguments)
+    except kind:
+        return
+    raise AssertionError(kind)
 def refused(host, wait):
     try:
         socket.create_connection((host, 9), wait)
@@ -116,12 +127,114 @@ class Link(Live):
                       f"check({probe}, {all(port != probe for _, port in faults)})"]
         self.link("--loopback", "\n".join(lines))
 
+    def test_reject_resets_idle_connections_and_refuses_new_ones(self):
+        output = self.link("--loopback --port 7000 --delay 2ms", """
+            pairs = [pair(host) for host in HOSTS] + [pair(HOSTS[0], "::") for _ in HOSTS[1:]]
+            servers = [socket.create_server((host, 7000), family=family(host)) for host in HOSTS]
+            chaos("set --reject")
+            for host in HOSTS:
+                raises(ConnectionRefusedError, socket.create_connection, (host, 7000), 60)
+            for ends in pairs:
+                for end in ends:
+                    end.settimeout(60)
+                    raises(ConnectionResetError, end.recv, 1)
+            chaos("heal")
+            for host in HOSTS:
+                socket.create_connection((host, 7000), 60)
+            """)
+        self.assertNotIn("warning", output)
+
+    def test_a_direction_lets_the_request_run_and_loses_its_reply(self):
+        self.link("--loopback --port 7000", """
+            for host in HOSTS:
+                chaos("set --cut --direction replies")
+                client, server = pair(host)
+                client.sendall(bytes(100_000))  # which needs the server's acknowledgements
+                assert len(server.makefile("rb").read(100_000)) == 100_000
+                server.send(b"late")
+                assert not select.select([client], [], [], .05)[0]
+                chaos("heal")
+                assert client.recv(9) == b"late"
+                chaos("set --cut --direction requests")
+                client.send(b"lost"), server.send(b"news")
+                assert client.recv(9) == b"news" and not select.select([server], [], [], .05)[0]
+                chaos("heal")
+                chaos("set --reject --direction replies")
+                client, server = pair(host)
+                client.send(b"commit")
+                assert server.recv(9) == b"commit"
+                server.send(b"ok")
+                raises(ConnectionResetError, client.recv, 9)
+                chaos("heal")
+            chaos("set --delay 50ms --direction requests")
+            assert exchange(HOSTS[0], 1) >= .05
+            """)
+
+    def test_exactly_the_first_bytes_of_a_reply_arrive(self):
+        seed = int(os.environ.get("SEED", "1"))
+        print("SEED", seed)
+        sizes = [0, 1, 1428, 1448, *random.Random(seed).sample(range(60_000), 4)]
+        for faults in "", "--delay 2ms --loss 1":
+            self.link(f"--loopback --port 7000 {faults}", f"""
+                for size in {sizes}:
+                    chaos("set --cut-after %d" % size)
+                    for host in HOSTS:
+                        (client, server), data = pair(host), os.urandom(size + 3000)
+                        server.sendall(data[:size // 2]), server.sendall(data[size // 2:])
+                        assert client.makefile("rb").read() == data[:size], (host, size)
+                        server.settimeout(60)
+                        raises(ConnectionResetError, server.recv, 1)
+                client, server = pair(HOSTS[0])
+                chaos("set --cut-after 5")
+                server.send(b"whole"), server.close()
+                assert client.makefile("rb").read() == b"whole"
+                """)
+
+    def test_the_new_faults_also_act_on_a_server_at_the_far_end(self):
+        self.link("--port 7 --cut-after 3", """
+            code = ("import socket; s = socket.create_server(('192.0.2.2', 7)); print(flush=True);"
+                    "c = s.accept()[0]; c.send(b'oneway'); d = s.accept()[0]; d.recv(1)")
+            far = subprocess.Popen(["promtact", "chaos", "peer", "--", sys.executable, "-c", code],
+                                   stdout=subprocess.PIPE)
+            far.stdout.readline()
+            assert socket.create_connection(("192.0.2.2", 7), 60).makefile("rb").read() == b"one"
+            idle = socket.create_connection(("192.0.2.2", 7), 60)
+            chaos("set --reject")
+            raises(ConnectionResetError, idle.recv, 1)
+            raises(ConnectionRefusedError, socket.create_connection, ("192.0.2.2", 7), 60)
+            """)
+
+    def test_a_port_that_always_refused_gets_a_warning(self):
+        output = self.link("--loopback --delay 1ms", """
+            assert refused(HOSTS[0], 60)
+            raises(ConnectionRefusedError, socket.create_connection, (HOSTS[0], 7000), 60)
+            pair(HOSTS[0])
+            """, "every connection to port 9 was refused", "add --forward 9")
+        self.assertNotIn("port 7000", output)
+
+    def test_a_signal_heals_the_faults_and_lets_the_test_tear_down(self):
+        for number, trap in (signal.SIGTERM, ""), (signal.SIGHUP, "signal.SIGHUP"):
+            run = self.start("chaos", "--yes-really", "--loopback", "--cut", *python(f"""
+                import signal
+                for number in [{trap}]: signal.signal(number, lambda *_: sys.exit("trapped"))
+                try:
+                    print("testing", flush=True)
+                    time.sleep(600)
+                finally:
+                    check(7000, True), chaos("heal"), print("torn down")
+                """))
+            self.assertIn("testing\n", run.stdout)
+            run.send_signal(number)
+            self.finish(run, 130, "torn down", "trapped" if trap else "KeyboardInterrupt")
+
     def test_a_refused_change_changes_nothing(self):
         self.link("--loopback --xdp-drop 100", """
             check(7000, False)
             chaos("heal")
             chaos("set --cut --port " + ",".join(map(str, range(7000, 7033))), 2)
             chaos("set --cut --from 1", 2)
+            chaos("set --cut --direction replies", 2)
+            chaos("set --cut-after 1", 2)
             check(7000, True)
             chaos("set --cut")
             chaos("heal --port 7000", 2)
@@ -176,9 +289,14 @@ class Link(Live):
 
     def test_bad_flags_are_named(self):
         for flags in ("--rate 10", "--rate 1mbps", "--rate nanbit", "--port 0", "--port 1,,2",
-                      "--port 65536", "--jitter 1ms", "--jitter 2ms --delay 1ms"):
+                      "--port 65536", "--jitter 1ms", "--jitter 2ms --delay 1ms",
+                      "--direction up --cut", "--direction replies", "--cut-after 1k",
+                      "--cut-after 1000000001", "--cut-after 1 --reject",
+                      "--cut-after 1 --direction requests"):
             self.ask("set " + flags, 2, flags.split()[0])
         self.ask("set", 2, "name a fault")
+        self.ask("--yes-really --forward 1 -- true", 2, "--forward needs --loopback")
+        self.ask("--yes-really --loopback --forward 0 -- true", 2, '--forward "0"')
         self.ask("--yes-really --xdp-drop 1 --port 1 -- true", 2, "cannot be limited")
 
     @unittest.skipUnless(shutil.which("redis-server"), "needs redis-server")
@@ -201,6 +319,7 @@ class Cluster(Live):
             start = time.monotonic()
             assert refused("192.0.2.1", 60) and time.monotonic() - start >= .1
             chaos("set --loss 50")
+            chaos("set --reject", 2)
             for flags in "", "--from 3", "--from leader", "--from all", "--from 1 --to 1,2":
                 chaos("set --cut " + flags, 2)
             """))

@@ -61,6 +61,10 @@ void add_headline(history::Run& page, const Report& report) {
     };
     add_table("Reasons", "What decided the verdict", report.reasons);
     add_table("Evidence", "What happened around the failure", report.causes);
+    history::NamedTable output{.name = "The test's output", .rows = {{"Its last lines"}}};
+    for (const std::string& line : report.command_output)
+        output.rows.push_back({line});
+    if (!report.command_output.empty()) page.findings.push_back(std::move(output));
 }
 
 } // namespace promtact::chaos

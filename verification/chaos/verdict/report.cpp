@@ -327,6 +327,7 @@ std::string report_json(const Plan& plan, const RunOptions& options, const Repor
     json.field("kernel", kernel_release());
     json.field("command", options.command_line);
     if (report.command_exit) json.field_signed("command_exit", *report.command_exit);
+    if (!report.command_output.empty()) json.strings("command_output", report.command_output);
     json.field("duration_ns", report.duration_ns);
     write_phases(json, report.phases);
     write_faults(json, report);

@@ -40,6 +40,11 @@ class PortProgram {
     /// Drops, uncounted, every frame that these nodes send from now on. Bit 0 is node 1.
     void silence(std::uint64_t nodes) noexcept;
 
+    /// From now on, notes how TCP ports answer connections, and passes PROMTACT_PROD_FLAGS.
+    void watch_tcp() noexcept;
+    /// Whether the port has refused a connection since then, without a rule, and accepted none.
+    [[nodiscard]] bool only_refused(std::uint16_t port) const noexcept;
+
     [[nodiscard]] std::uint64_t fired(std::uint32_t slot) const noexcept;
     /// Whether the slot has a rule for a port, and that has stopped a packet of the link.
     [[nodiscard]] bool

@@ -27,6 +27,23 @@ enum promtact_rule_kind {
     PROMTACT_RULE_RELAY      /* divert all to the TAP device */
 };
 
+/* Which end of a packet must have a rule's `only_port`. */
+enum promtact_rule_side { PROMTACT_SIDE_EITHER, PROMTACT_SIDE_DESTINATION, PROMTACT_SIDE_SOURCE };
+
+/* Which of the packets that match its links and its port a rule hits. */
+enum promtact_rule_reach {
+    PROMTACT_REACH_BY_KIND,
+    PROMTACT_REACH_ALL,
+    PROMTACT_REACH_DATA, /* all but the TCP segments that have neither payload nor a FIN */
+    PROMTACT_REACH_LIMIT /* reset: only what `only_port` sends beyond `limit` on a connection */
+};
+
+/*
+ * With `watches_tcp`, a segment with exactly these flags passes every rule. A socket answers it
+ * with an acknowledgement, which a rule can then turn into a reset.
+ */
+enum promtact_prod { PROMTACT_PROD_FLAGS = 0x32 /* URG, ACK and SYN */ };
+
 /* One fault. It does not change while it is active. */
 struct promtact_rule {
     promtact_u64 receivers[PROMTACT_PORT_NODES]; /* bit to - 1 of entry from - 1 */
@@ -43,6 +60,9 @@ struct promtact_rule {
     promtact_u32 repair_checksum; /* corrupt */
     promtact_u32 port;      /* block, reset: only this TCP and UDP port of the receivers; 0: any */
     promtact_u32 only_port; /* only packets with this TCP or UDP port at either end; 0: any */
+    promtact_u32 side;
+    promtact_u32 reach;
+    promtact_u32 limit; /* in bytes, below 2^30 */
 };
 
 /* Sets of rules are bit masks, so one store to `active` switches any number of faults at once. */
@@ -58,7 +78,12 @@ struct promtact_port_table {
     struct promtact_rule rules[PROMTACT_PORT_RULES];
     /* A rule's state on each link: the chain of a burst, or 1 once a closed port has been hit. */
     promtact_u64 bursts[PROMTACT_PORT_RULES][PROMTACT_PORT_LINKS];
-    promtact_u64 silent; /* bit n - 1: drop whatever node n sends */
+    promtact_u64 silent;      /* bit n - 1: drop whatever node n sends */
+    promtact_u64 limiting;    /* the rules with PROMTACT_REACH_LIMIT */
+    promtact_u64 watches_tcp; /* whether the two arrays below are filled */
+    /* By TCP port: 1 once it has accepted, or refused, a connection. */
+    unsigned char accepted[65536];
+    unsigned char refused[65536];
 };
 
 /* Appended to a diverted frame. */

@@ -16,7 +16,10 @@
 
 namespace promtact::chaos {
 
-/// Values as typed, by the flag's name without dashes: {"delay", "25ms"}. "cut" has no value.
+class Invoker;
+
+/// Values as typed, by the flag's name without dashes: {"delay", "25ms"}. "cut" and "reject" have
+/// none.
 using FaultFlags = std::map<std::string, std::string>;
 
 /// One link between two new namespaces.
@@ -26,7 +29,9 @@ struct LinkOptions {
     std::uint64_t seed = 0;
     std::vector<std::string> command{};
     std::function<void(const std::string&)> progress = [](const std::string&) {};
-    std::function<bool()> interrupted = [] { return false; };
+    /// The signal that has interrupted the run, or 0. The command gets it, and time to tear down.
+    std::function<int()> signal = [] { return 0; };
+    const Invoker* invoker = nullptr; // runs the command; null: we do
 };
 
 /// Holds the link until the command exits or, without one, until an interrupt. Returns the exit

@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <set>
 #include <utility>
 
@@ -58,6 +59,17 @@ struct NetworkStatistics {
     bool counted = true; // whether `packets` is known
 };
 
+/// Requests go to a port, and replies come from it.
+enum class Direction : std::uint8_t { both, requests, replies };
+
+/// Narrows a fault to the traffic of a port.
+struct PortScope {
+    std::uint16_t port = 0;                // TCP and UDP; 0: all packets
+    Direction direction = Direction::both; // requires a port
+    /// Of a `reset`: instead, each connection ends after the port has sent this many more bytes.
+    std::optional<std::uint32_t> reply_bytes{};
+};
+
 /// A fabric with its fault injectors. Not thread-safe.
 class Network {
   public:
@@ -78,6 +90,13 @@ class Network {
     void start(std::uint32_t id, const Fault& fault);
     /// Like start(), for the TCP and UDP packets that have this port at either end. 0: all packets.
     void start_on_port(std::uint32_t id, const Fault& fault, std::uint16_t port);
+    /// Like start(), within the scope. A `reset` hits every packet, and so refuses connections too.
+    /// In one direction, it and a partition spare the handshake and bare acknowledgements.
+    void start_within(std::uint32_t id, const Fault& fault, const PortScope& scope);
+    /// Enables only_refused(). Requires: NetworkOptions::faults
+    void watch_tcp();
+    /// Whether the TCP port has refused a connection by itself, and accepted none.
+    [[nodiscard]] bool only_refused(std::uint16_t port) const;
     /// Adds what start() requires for a fault that the options did not foresee.
     /// Errors: as create(); invalid_argument if there is no room for the clients' links
     Result<void> allow(const Fault& fault);
@@ -105,9 +124,6 @@ class Network {
   private:
     struct State;
     explicit Network(std::unique_ptr<State> state) noexcept;
-    void add_rule(
-        std::uint32_t id, const Fault& fault, std::uint16_t only_port, std::uint16_t closed_port,
-        bool reject);
     std::unique_ptr<State> state_;
 };
 

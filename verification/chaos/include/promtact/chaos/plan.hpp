@@ -263,6 +263,9 @@ struct Cluster {
     bool await_contact = false;
     /// If set, the run is `stuck` once that command has taken this much more than twice the steps.
     std::optional<std::chrono::nanoseconds> command_grace{};
+    /// With `await_contact`: the time starts at this request. That is a packet to a node which
+    /// opens a connection or has new data.
+    std::uint64_t await_requests = 1;
 
     /// Whether the nodes run promtactd.
     [[nodiscard]] bool built_in() const { return command.empty() && !has_roots && roles.empty(); }

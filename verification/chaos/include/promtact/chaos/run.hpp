@@ -4,6 +4,7 @@
 // One chaos run: start the cluster, load it under the plan's faults, heal, read back, and check.
 #pragma once
 
+#include <csignal>
 #include <functional>
 
 #include <promtact/chaos/network.hpp>
@@ -13,6 +14,8 @@
 #include <promtact/history/workload.hpp>
 
 namespace promtact::chaos {
+
+class Invoker;
 
 /// One thing that a power cut did to a node's files.
 struct CutChange {
@@ -270,6 +273,9 @@ struct Report {
     std::uint64_t command_lead_ns = 0;
     /// Likewise: when it exchanged packets with a node, ascending and to about 10 ms.
     std::vector<std::uint64_t> contacts_ns{};
+    std::uint64_t command_requests = 0; // likewise: how many it sent; see Cluster::await_requests
+    /// With RunOptions::unattended: the last lines of a command that failed or did not exit.
+    std::vector<std::string> command_output{};
 
     /// Records a reason not to pass.
     void add(Verdict found, std::string reason);
@@ -295,6 +301,10 @@ struct RunOptions {
     std::set<std::size_t> optional_faults{}; // indices of those that need not fire
     /// `command` gets no input and writes to logs/command.log.
     bool unattended = false;
+    /// What `command` gets once `interrupted` is true. After any signal but SIGKILL, the faults
+    /// heal and it has 10 s to tear down.
+    std::function<int()> command_signal = [] { return SIGKILL; };
+    const Invoker* invoker = nullptr; // the user of `promtact chaos --sudo`, who runs `command`
 };
 
 /// Writes report.json, report.html and history.edn, whatever the verdict.

@@ -15,9 +15,9 @@ namespace promtact::chaos {
 class Sandbox {
   public:
     /// `input`, if given, becomes the program's standard input. A program that inherits ours
-    /// (options.input is empty) also gets our terminal until it ends.
-    /// options.before_exec runs first, outside the PID namespace.
-    /// Errors: those of Process::start()
+    /// (options.input is empty) also gets our terminal until it ends. If we are in the background,
+    /// it gets it in a call of exit_code() after it has stopped for it. options.before_exec runs
+    /// first, outside the PID namespace. Errors: those of Process::start()
     static Result<Sandbox>
     start(const netns::Namespace& where, process::Options options, int input = -1);
     /// `inside` runs last, in the process that becomes the program, and returns 0 or an errno. It
@@ -36,6 +36,9 @@ class Sandbox {
     void send_kill();
     /// The same for any signal.
     void send_signal(int signal);
+    /// Signals the program's process group, as a terminal would. A process that does not catch
+    /// `signal` gets SIGINT instead, which is the only one on which Python unwinds.
+    void interrupt(int signal);
     /// SIGSTOP. Returns true once the kernel has reported every process as stopped.
     bool pause();
     /// SIGCONT.
@@ -45,9 +48,12 @@ class Sandbox {
     Sandbox(process::Process keeper, UniqueFd control, bool terminal) noexcept
         : keeper_(std::move(keeper)), control_(std::move(control)), terminal_(terminal) {}
 
+    void offer_terminal();
+
     process::Process keeper_;
     UniqueFd control_;
     bool terminal_;
+    bool in_background_ = false; // of the terminal that the program has inherited
 };
 
 /// Options for a user's command: our standard streams and terminal.

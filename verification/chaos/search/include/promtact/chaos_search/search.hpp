@@ -83,7 +83,8 @@ struct SearchRun {
     std::vector<std::string> symptoms{}; // as lines for SearchOptions::accept
     std::uint64_t steps = 0;
     PhaseTimes phases{};
-    std::optional<Outage> gap{}; // its longest
+    std::optional<Outage> gap{};      // its longest
+    std::uint64_t await_requests = 0; // its Cluster::await_requests; 0: the file's
 };
 
 /// What became of the drawn faults of one kind.
@@ -126,6 +127,7 @@ struct SearchFailure {
     SearchStrategy strategy = SearchStrategy::drawn; // of that run
     std::string accept{};                            // its symptom
     std::filesystem::path accept_file{};             // set if its runs showed accepted symptoms too
+    std::vector<std::string> test_output{}; // Report::command_output of the run that found it
 };
 
 /// The runs that showed one symptom.
@@ -173,6 +175,9 @@ struct SearchReport {
     std::vector<std::string> test{};      // the command that replaced the workload
     std::filesystem::path test_outputs{}; // holds a directory for each of its runs that is kept
     std::map<std::uint32_t, std::uint64_t> restarts{}; // as in Report, of all `runs`
+    std::uint64_t test_requests = 0;                   // the fewest that it is known to send
+    std::vector<std::string> test_output{}; // Report::command_output of the run without faults
+    bool sudo = false;                      // RunOptions::invoker ran the test
 };
 
 /// Writes search.json to the output directory, whatever the verdict.

@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// Connects TCP ports of the private localhost to the same ports of the host's. The faults act
+// between the test and this relay, so to the host it is one more ordinary client.
+#pragma once
+
+#include <atomic>
+#include <list>
+#include <map>
+#include <set>
+#include <thread>
+
+#include <promtact/chaos/invoker.hpp>
+#include <promtact/netns/namespace.hpp>
+
+namespace promtact::chaos::live {
+
+struct ForwardedConnection;
+
+/// Relays on a thread of its own. One other thread uses it, in the host's network namespace.
+class Forwarder {
+  public:
+    Forwarder();
+    Forwarder(const Forwarder&) = delete;
+    ~Forwarder();
+
+    /// The connections to the host belong to `invoker`, unless that is null.
+    Result<void> start(
+        const netns::Namespace& where, const std::set<std::uint16_t>& ports,
+        const Invoker* invoker);
+    /// Lets what is in flight arrive for up to `wait`, and ends the relay. Returns a line with a
+    /// warning for each port that the host always refused, each after a line break.
+    std::string finish(std::chrono::milliseconds wait);
+
+  private:
+    struct Listener {
+        UniqueFd socket{};
+        std::uint16_t port = 0;
+        int family = 0;
+    };
+    void run();
+    void await_events();
+    void admit(const Listener& listener);
+    bool connect(ForwardedConnection& connection);
+
+    std::vector<Listener> listeners_{};
+    std::list<ForwardedConnection> connections_;
+    std::map<std::uint16_t, bool> reached_{}; // by port, once a connection has been tried
+    bool starved_ = false;                    // of descriptors
+    std::atomic<bool> stopping_ = false;
+    std::atomic<bool> idle_ = true;
+    std::thread thread_{};
+};
+
+} // namespace promtact::chaos::live
