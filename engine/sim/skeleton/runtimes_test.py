@@ -114,9 +114,10 @@ class Runtime:
             with subprocess.Popen(command, cwd=self.project, stdout=subprocess.PIPE) as client:
                 server.settimeout(120)
                 ends = [server.accept()[0], server.accept()[0]]
-                if killed:  # the sockets pass to a process that is then killed
-                    holder = subprocess.Popen(["sleep", "60"],
-                                              pass_fds=[one.fileno() for one in (server, *ends)])
+                # The connections pass to a process that is then killed. The listener closes first,
+                # or the client could connect again while that process is still dying.
+                if killed:
+                    holder = subprocess.Popen(["sleep", "60"], pass_fds=[e.fileno() for e in ends])
                 for one in (server, *ends):
                     self.addCleanup(one.close)
                     one.close() if killed else fall_silent(one)
