@@ -311,6 +311,10 @@ TEST_F(OneVerdict, ASafeSizeQualifiesOnlyForThatSize) {
         run({weaker});
         expect_everywhere(Fitness::unknown, partly);
     }
+    GateRecord healthy = with_row("host_health", CheckResult::pass);
+    add_profile(healthy.parameters, stated);
+    run({healthy});
+    EXPECT_THAT(served().reason, HasSubstr("to ask about that, give --snapshot-size 90MiB"));
     run({with_row("host_health", CheckResult::unknown)});
     EXPECT_THAT(reported_.headline(), HasSubstr("This host is undecided"));
     run({with_row("host_health", CheckResult::fail)});

@@ -97,10 +97,13 @@ void add_recorded_rows(Finding& finding, const Profile& profile) {
         safe_size_for(record, profile) >= profile.snapshot_bytes)
         rows.front().result = CheckResult::pass;
     if (record.verdict != Verdict::pass || result_covers(record, profile)) return;
+    const Profile measured = recorded_profile(record.parameters);
+    const std::string flags(strings::trimmed(measured.flags()));
     rows.push_back(
         {record.id + "_profile", std::string(finding.role.title), "another profile", "this profile",
          CheckResult::unknown, "run " + how_to_clear(record, profile),
-         "measured only for " + recorded_profile(record.parameters).text()});
+         "measured only for " + measured.text() +
+             (flags.empty() ? "" : "; to ask about that, give " + flags)});
 }
 
 Finding finding_of(Standing standing, const Profile& profile) {
