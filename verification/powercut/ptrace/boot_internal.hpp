@@ -103,6 +103,7 @@ class Boot {
     const Tree& tree;
     Extras extras{};
     std::map<std::pair<std::uint64_t, int>, Listing> listings{}; // by process and descriptor
+    std::set<std::string> copied_to_write{};                     // files of the host
     TracedRun run{};
     PrivateChanges private_changes = PrivateChanges::none;
     bool read_boot_id = false;

@@ -76,6 +76,7 @@ class DataCall {
         if (kind_ == Kind::list) return list_host_directory(boot_, stop_, place_);
         if (kind_ == Kind::read && place_.path == "/proc/sys/kernel/random/boot_id")
             return read_boot_id();
+        if (kind_ == Kind::read || kind_ == Kind::mmap) refuse_stale_read(boot_, stop_, place_);
         const bool writes = kind_ <= Kind::fallocate;
         if (writes && boot_.has_mappings() && place_.path == boot_.layout.output) {
             boot_.record_stores();

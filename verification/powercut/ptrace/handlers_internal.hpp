@@ -33,6 +33,8 @@ bool follow(Stop& stop, const FileArgument& file, const Place& place);
 /// Returns the private copy of a place that the overlay covers, and any other as it is. Empty if
 /// the call has been dealt with. Otherwise Boot::change_other() must follow.
 std::optional<Place> make_private(Boot& boot, Stop& stop, const Place& place, Change change);
+/// Refuses to read a file of the host through a descriptor that is older than its changed copy.
+void refuse_stale_read(Boot& boot, Stop& stop, const Place& place);
 /// For the kind `lookup`.
 void handle_lookup(Boot& boot, Stop& stop);
 /// For the kind `list`.

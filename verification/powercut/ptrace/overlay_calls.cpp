@@ -101,9 +101,20 @@ std::optional<Place> make_private(Boot& boot, Stop& stop, const Place& place, Ch
     const Result<void> copied = boot.overlay.copy_up(
         place.path, change == Change::removal || change == Change::emptying,
         boot.recorder.options().bytes_max);
+    if (copied && (change == Change::content || change == Change::emptying))
+        boot.copied_to_write.insert(place.path);
     if (copied) return Place{.path = boot.overlay.real_path(place.path), .detour = true};
     boot.refuse_change(stop, place, describe(copied.error()));
     return std::nullopt;
+}
+
+void refuse_stale_read(Boot& boot, Stop& stop, const Place& place) {
+    if (!boot.copied_to_write.contains(place.path)) return;
+    const struct stat original = place.status();
+    const struct stat copy = Place{.path = boot.overlay.real_path(place.path)}.status();
+    if (copy.st_size != original.st_size || copy.st_mtim.tv_sec != original.st_mtim.tv_sec ||
+        copy.st_mtim.tv_nsec != original.st_mtim.tv_nsec)
+        boot.refuse_change(stop, place, "this descriptor does not show the program's later change");
 }
 
 void handle_lookup(Boot& boot, Stop& stop) {

@@ -238,6 +238,24 @@ class HostFiles(Traced):
         self.expect(77, *ONCE, "--memory", "32MiB", "--", "sh", "-c", f"echo >>~/big; {SAVE}",
                     says=f"{self.host}/big would exceed --memory")
 
+    def test_a_descriptor_that_would_miss_a_change_gives_no_pass(self):
+        self.as_user("echo old >log")
+        for code, says, write in ((0, "pass:", ":"), (77, "refused read.*host/log", "echo")):
+            self.expect(code, *ONCE, "--", "sh", "-c",
+                        f"exec 3<~/log; {write} >>~/log; read x <&3; {SAVE}", says=says)
+
+    def test_threads_under_signals_keep_their_private_files(self):
+        self.expect(0, *ONCE, "--", *PYTHON, "-c", f"""import os, signal, threading
+signal.signal(signal.SIGALRM, lambda *_: None); signal.setitimer(0, .001, .001)
+def work(name):
+    with open(name, 'w') as file: file.write(name)
+    os.rename(name, name + '.new'); assert open(name + '.new').read() == name
+threads = [threading.Thread(target=work, args=[f'{self.host}/{{n}}']) for n in range(50)]
+for step in threading.Thread.start, threading.Thread.join: list(map(step, threads))
+signal.setitimer(0, 0); assert len(os.listdir('{self.host}')) == 50
+assert all(name.endswith('.new') for name in os.listdir('{self.host}')); os.system('{SAVE}')""")
+        self.assertEqual(os.listdir(self.host), [])
+
     def test_sockets_in_private_files_and_datagrams_that_nobody_reads(self):
         output = self.expect(0, *ONCE, "--", *PYTHON, "-c", f"""import os
 from socket import *

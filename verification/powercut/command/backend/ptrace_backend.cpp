@@ -139,9 +139,10 @@ class PtraceBackend final : public Backend {
         std::error_code ignored;
         const std::string directory = std::filesystem::canonical(plan_.directory, ignored);
         std::vector<std::string> files;
-        for (const std::string& path : checked_)
+        for (const std::string& path : checked_) {
             if (sandbox::is_within(path, directory) && !written_.contains(path))
                 files.push_back(path);
+        }
         if (files.empty() || plan_.test) return;
         report.warnings.push_back(
             "the checker's changes did not reach the host: " + summary_of(files) +

@@ -266,9 +266,10 @@ Result<bool> Explorer::survives(Executor& executor, const Turn& turn, FailingSta
         ++turn.group->failures;
         ++spent.failures[{turn.group->lane.phase, turn.group->lane.hazard()}];
         failing.outcome = checked.outcome;
-        if (can_keep && failing.check == Check::restart && failing.outcome.role == Role::checker)
+        if (can_keep && failing.check == Check::restart && failing.outcome.role == Role::checker) {
             failing.restarted =
                 &scenarios_.emplace_back(subject_.recovery(failing, std::move(checked)));
+        }
         failing_states_.insert_or_assign(turn.number, std::move(failing));
         return false;
     }
