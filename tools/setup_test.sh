@@ -26,7 +26,7 @@ expect() {
 expect 0 '^$' --for build
 expect 1 'apt-get install --no-remove --no-install-recommends promtact-needed$' --for test
 expect 1 'missing: dpkg 9999 or later.*podman build --output dist' --for lint
-expect 2 'takes build, test, suite or lint' --for gates
+expect 2 'takes build, test, dist, suite or lint' --for gates
 
 # A server that already has a systemd unit is left alone.
 printf '%s 9999 build required a server\n' etcd-server nats-server postgresql-15 >>"$list"
