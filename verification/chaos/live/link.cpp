@@ -27,8 +27,10 @@ namespace live {
 namespace {
 
 std::string banner(const LinkOptions& options, const netns::Fabric& fabric) {
-    const auto enter = [&fabric](std::uint32_t end) {
-        return fmt::format("nsenter --net=/proc/{}/fd/{}", ::getpid(), fabric.host(end).fd());
+    const auto enter = [&](std::uint32_t end) {
+        return fmt::format(
+            "{}nsenter --net=/proc/{}/fd/{}", options.invoker != nullptr ? "sudo " : "", ::getpid(),
+            fabric.host(end).fd());
     };
     const char* until = options.command.empty() ? "SIGINT or SIGTERM" : "the command exits";
     if (options.loopback) {
