@@ -40,7 +40,7 @@ UNWRITTEN = {("shrink", "out"), ("chaos", "save"), ("bench storage", "html"),
 # Flags that are only read, and those whose protection their command's own tests cover.
 INPUTS = {"c", "ca", "cert", "tls-key", "value-file", "restore", "expect", "jar", "spec", "root",
           "recheck", "bpf-object", "scenarios", "again", "wal append file", "wal import file",
-          "accept", "compose images", "gates watch cgroup"}
+          "accept", "compose images", "gates watch cgroup", "cluster program"}
 ELSEWHERE = {"directory", "data-dir", "backup file", "backup backup-dir", "uring-bench file",
              "sweep corpus", "mutants out", "chaos out", "powercut out", "verify out",
              "checkpoint", "snapshot-directory", "powercut write-accept"}

@@ -120,6 +120,9 @@ TEST(WireCodec, ClientMessagesRoundTrip) {
              {.op = Op::member_promote, .force = true, .member = 4},
              {.op = Op::member_remove, .member = 4},
              {.op = Op::transfer, .member = 4},
+             {.op = Op::command, .session = 2, .number = 4, .first_unanswered = 3, .value = binary},
+             {.op = Op::query, .stale = true, .value = binary},
+             {.op = Op::barrier},
              {.op = Op::backup, .offset = 1ULL << 40}}) {
         EXPECT_EQ(*decode_request(payload(framed(request))), request) << to_string(request.op);
     }
