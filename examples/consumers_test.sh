@@ -54,6 +54,10 @@ case $mode in
     quietly cmake --build "$work/quorum/build"
     quietly ctest --test-dir "$work/quorum/build" --output-on-failure
     "$work/quorum/build/quorum" sweep -c "$work/quorum/scenario.json" --seeds 50 >/dev/null 2>&1
+    "$work/prefix/bin/promtact" new "$work/bank" --template service >/dev/null
+    quietly cmake -G Ninja -S "$work/bank" -B "$work/bank/build" "-DCMAKE_PREFIX_PATH=$work/prefix"
+    quietly cmake --build "$work/bank/build"
+    quietly ctest --test-dir "$work/bank/build" --output-on-failure
     # Negative control: a component that does not exist is refused by name.
     cp -r "$examples/consumer_find_package" "$work/wrong"
     sed -i 's/COMPONENTS .*)/COMPONENTS no_such_part)/' "$work/wrong/CMakeLists.txt"

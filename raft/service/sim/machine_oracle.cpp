@@ -200,9 +200,10 @@ void MachineOracle::check_twin(const Applied& last) {
     sim::with_shifted_clocks(
         history_.size(), [&] { guarded("apply()", [&] { reply = twin_->apply(last.command); }); });
     // The text omits the replies, because a replay would not repeat them.
-    if (reply != last.reply)
+    if (reply != last.reply) {
         return fail(
             replicas_agree, "two replicas reply differently" + std::string(determinism_hint));
+    }
     guarded("the comparison of two states", [&] {
         same = test_.equal ? test_.equal(*reference_, *twin_) : twin_->snapshot() == image_;
     });

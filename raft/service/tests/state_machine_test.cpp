@@ -41,10 +41,8 @@ class Tape {
   public:
     explicit Tape(Controls* controls, std::string prefix = "")
         : controls_(controls), prefix_(std::move(prefix)) {}
-    Tape(const Tape& other) : controls_(other.controls_), prefix_(other.prefix_) {
-        controls_->copy.pass();
-        text_ = other.text_;
-    }
+    Tape(const Tape& other)
+        : controls_(other.controls_), prefix_(other.prefix_), text_(other.text_after_copy_gate()) {}
     Tape& operator=(const Tape&) = delete;
 
     std::string apply(std::string_view command) {
@@ -68,6 +66,11 @@ class Tape {
     }
 
   private:
+    [[nodiscard]] std::string text_after_copy_gate() const {
+        controls_->copy.pass();
+        return text_;
+    }
+
     Controls* controls_;
     std::string prefix_;
     std::string text_{};
