@@ -126,7 +126,10 @@ def summary(bugs: list[Bug]) -> str:
 
 
 def table(heads: list[str], rows: Iterable[list[str]]) -> str:
-    return "\n".join(f"| {' | '.join(row)} |" for row in [heads, ["---"] * len(heads), *rows])
+    """Leaves out the column of a step that was run for no bug."""
+    columns = [(head, "---", *cells) for head, *cells in zip(heads, *rows)
+               if set(cells) != {NOT_RUN}]
+    return "\n".join(f"| {' | '.join(row)} |" for row in zip(*columns))
 
 
 def page(bugs: list[Bug]) -> str:

@@ -71,8 +71,13 @@ class Result:
         if one.source not in ("", STRESS_NG):
             name = f"[{name}](https://github.com/{one.source})"
         cells = [name, one.model + "; began before the watch" * one.early, one.cause or "healthy",
-                 f"{self.wait:.2f} s", f"{self.verdict()} {self.cause()}".strip(), self.outcome()]
+                 f"{self.wait:.2f} s", marked(f"{self.verdict()} {self.cause()}", self.outcome())]
         return f"| {' | '.join(cells)} |"
+
+
+def marked(answer: str, outcome: str) -> str:
+    """The watch's answer, followed by what is wrong with it."""
+    return answer.strip() + ("" if outcome == "right" else f": {outcome}")
 
 
 def observe(rig: Rig, clients: list[Client]) -> Result:
@@ -205,8 +210,8 @@ def main() -> int:
     good, text = score(results)
     print(text)
     if options.page:
-        head = [text, setup, "", "| Host | Model | Expected | Longest wait | `watch` | Outcome |",
-                "|---|---|---|---|---|---|"]
+        head = [text, setup, "", "| Host | Model | Expected | Longest wait | `watch` |",
+                "|---|---|---|---|---|"]
         replace_section(options.page, "test-watch", "\n".join(head + [r.row() for r in results]))
     return 0 if good else 1
 

@@ -26,7 +26,7 @@ from clients import Client, Load
 from disturbances import Rig
 from incidents import Incident
 from machine import Disk, Host, Machine, Unsupported, eventually, isolate, run
-from watch_campaign import defer_interrupts, describe_machine, keep_logs, parse_options
+from watch_campaign import defer_interrupts, describe_machine, keep_logs, marked, parse_options
 from watch_workloads import CASES, Case, Operator, probe_of
 from watching import Watch, replace_section
 
@@ -63,12 +63,12 @@ class Result:
         return "right" if self.case.doing in ("", self.doing()) else "**wrong cause**"
 
     def row(self) -> str:
-        seen = ["", "", "no result", ""]
+        seen = ["", "", marked("no result", self.outcome()), ""]
         if self.watched:
             seen = [f"{self.wait:.2f} s", str(self.watched["stalls"]),
-                    f"{self.watched['verdict']} {self.doing()}".strip(),
+                    marked(f"{self.watched['verdict']} {self.doing()}", self.outcome()),
                     ", ".join(self.critical) or "none"]
-        return f"| {' | '.join([self.case.name, self.case.model, *seen, self.outcome()])} |"
+        return f"| {' | '.join([self.case.name, self.case.model, *seen])} |"
 
 
 def start_prometheus(machine: Machine) -> None:
@@ -191,8 +191,8 @@ def main() -> int:
     print(text, setup, sep="\n")
     if options.page:
         head = [text, setup, "",
-                "| Run | Work | Longest wait | Stalls | `watch` | Critical alerts | Outcome |",
-                "|---|---|---|---|---|---|---|"]
+                "| Run | Work | Longest wait | Stalls | `watch` | Critical alerts |",
+                "|---|---|---|---|---|---|"]
         replace_section(options.page, "test-watch PART=probed",
                         "\n".join(head + [one.row() for one in results]))
     return 0 if good else 1
