@@ -17,10 +17,18 @@ namespace promtact::sim {
 
 /// How the text of a run that is vacuous for an unchecked property begins.
 inline constexpr std::string_view unchecked_prefix = "property not checked: ";
+
+// A saved case has no field for the kind of its property, so these texts are part of its format.
 /// The text of a violation of NodeOptions::invariants.
 inline constexpr std::string_view invariant_text = "the invariant does not hold";
+/// How that text begins if the invariant holds again at the end of the step.
+inline constexpr std::string_view brief_invariant_prefix =
+    "the invariant did not hold after a handler in step ";
 /// Its key, if the predicate gave a text of its own.
 inline constexpr std::string_view invariant_key = "invariant";
+/// How the text of a failed check() begins.
+inline constexpr std::string_view check_prefix = "violated on node ";
+
 /// Counts the calls of check() whose names came too late to get a count of their own.
 inline constexpr std::string_view other_checks_property = "other calls of check()";
 /// Of sim::Node with a workload. A sweep needs only one run that checks it.

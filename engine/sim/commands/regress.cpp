@@ -30,8 +30,6 @@ namespace promtact::sim {
 namespace {
 
 constexpr std::uint64_t extra_steps_max = 1'000'000;
-/// A saved case has no other sign that its property is a check().
-constexpr std::string_view saved_check_prefix = "violated on node ";
 
 struct RegressFlags {
     std::vector<std::string> paths{};
@@ -100,14 +98,24 @@ RunReport run_saved(const Protocol& protocol, Recording& saved) {
     return is_suspect(report) ? run_twice(protocol, saved.run).report : report;
 }
 
+enum class SavedProperty : std::uint8_t {
+    declared, // an invariant or a liveness bound, which every run lists
+    check,    // a check(), which a run lists only if a node calls it
+    other,    // which gets its name only when it is violated
+};
+
+SavedProperty property_of(const Outcome& saved) {
+    if (saved.verdict == engine::Verdict::stuck || saved.key == invariant_key ||
+        saved.text == invariant_text || saved.text.starts_with(brief_invariant_prefix))
+        return SavedProperty::declared;
+    return saved.text.starts_with(check_prefix) ? SavedProperty::check : SavedProperty::other;
+}
+
 /// Why a run without a failure says nothing about the saved one; empty if it does. A fix may leave
 /// no request waiting, or the clients of a shrunk case without answers.
 std::string untested_text(const Outcome& saved, const PropertyCount* own) {
     if (own == nullptr) {
-        // Other properties get their name only when they are violated.
-        const bool declared = saved.verdict == engine::Verdict::stuck ||
-                              saved.text == invariant_text || saved.key == invariant_key;
-        if (!declared || saved.property.empty()) return {};
+        if (property_of(saved) != SavedProperty::declared || saved.property.empty()) return {};
         return fmt::format(
             "{}{}: the protocol does not declare it", unchecked_prefix, saved.property);
     }
@@ -132,7 +140,7 @@ Regression regression_of(const Outcome& saved, const RunReport& report) {
             one.text = "no longer fails, but note: " + now.text;
         // Not vacuous, because a fix leaves a check(false, ...) unreached for good.
         if (own == nullptr && one.verdict == engine::Verdict::pass &&
-            saved.text.starts_with(saved_check_prefix)) {
+            property_of(saved) == SavedProperty::check) {
             if (find_property(report.properties, other_checks_property) != nullptr) {
                 one.text = fmt::format(
                     "no longer fails, but note: check() has too many names to tell whether \"{}\" "

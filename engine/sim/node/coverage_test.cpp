@@ -493,6 +493,21 @@ TEST_F(Coverage, RegressIsVacuousWithoutTheSavedInvariant) {
         HasSubstr("verdict   vacuous"));
 }
 
+TEST_F(Coverage, RegressIsVacuousWithoutAnInvariantThatBrokeForLessThanAStep) {
+    const auto flash = [](Actor& node) {
+        node.holds = true;
+        node.send(NodeId(1), {});
+    };
+    const auto release = [](Actor& node) { node.holds = false; };
+    const Captured sweep = command(
+        run_sweep, actors({flash, release}, holders_at_most(0)), R"("nodes": 1, "steps": 100)",
+        {"--corpus", path("found")});
+    ASSERT_THAT(sweep.output, HasSubstr("did not hold after a handler"));
+    EXPECT_THAT(
+        run_captured(run_regress, actors({flash, release}), {path("found")}).output,
+        HasSubstr("verdict   vacuous"));
+}
+
 /// Loses the requests of its first ticks. With the bug it never answers.
 Protocol server(bool bug, std::uint64_t within) {
     const auto serve = [bug](Actor& node, const Request& request) {

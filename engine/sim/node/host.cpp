@@ -387,7 +387,8 @@ void NodeBase::reply_unknown(const Request& request) {
 void NodeBase::check(bool holds, std::string_view property) {
     count_check(host_.world_.checks, property.empty() ? "check()" : property);
     if (holds) return;
-    host_.world_.violate(std::string(property), "violated on node " + std::to_string(id().value()));
+    host_.world_.violate(
+        std::string(property), std::string(check_prefix) + std::to_string(id().value()));
 }
 
 void NodeBase::reach(std::string_view goal) {

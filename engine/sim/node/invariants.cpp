@@ -151,8 +151,7 @@ std::optional<engine::Broken> NodeInvariants::check(std::size_t index) {
     }
     if (!one.holds_now) return engine::Broken{.text = std::string(invariant_text)};
     return engine::Broken{
-        .text = "the invariant did not hold after a handler in step " +
-                std::to_string(one.found->step.value())};
+        .text = std::string(brief_invariant_prefix) + std::to_string(one.found->step.value())};
 }
 
 } // namespace promtact::sim::detail
