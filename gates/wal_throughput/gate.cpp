@@ -211,8 +211,7 @@ void note(GateReport& report, const Row& row, const Pairs& pairs, std::uint64_t 
     report.parameters.push_back({name + "_rounds", std::uint64_t{pairs.ratios_ppm.size()}});
     report.parameters.push_back({name + "_limit_ppm", row.limit_ppm});
     const auto percent = [](std::uint64_t value) { return value_text(value, "ppm"); };
-    report.summary += (report.summary.empty() ? "" : ", ") + percent(ratio.median) + " (" +
-                      percent(bare.median) + ")";
+    report.summary += (report.summary.empty() ? "" : ", ") + percent(ratio.median);
     const bool shared_cpu = foreign_percent >= 10;
     const Verdict verdict = verdict_for(ratio, row, shared_cpu);
     if (verdict == Verdict::pass) return;
@@ -317,7 +316,8 @@ Result<GateReport> run_wal_throughput(const GateContext& context) {
     context.step("close the log");
     PROMTACT_TRY(log->close());
     if (is_grey(report.verdict)) report.reason.insert(0, "inconclusive: ");
-    report.summary += " of the format loop (of bare synced writes) with 1, 8 and 64 writers";
+    report.summary = "with 1, 8 and 64 writers, the WAL reaches " + report.summary +
+                     " of the rate of a loop that only checksums and writes the same records";
     return report;
 }
 

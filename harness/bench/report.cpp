@@ -156,7 +156,8 @@ ladder_record(const std::vector<SectionResult>& results, const Circumstances& ci
             failed += rung.failure.empty() ? 0 : 1;
         }
     }
-    record.summary = std::to_string(rungs - failed) + " of " + std::to_string(rungs) + " rungs ran";
+    record.summary = "measured " + std::to_string(rungs - failed) + " of " + std::to_string(rungs) +
+                     " ways to write durably";
     return record;
 }
 
