@@ -64,8 +64,8 @@ function(discover_tests)
     set_tests_properties("${name}" PROPERTIES WORKING_DIRECTORY "${directory}" SKIP_RETURN_CODE 77
                          TIMEOUT ${arg_TIMEOUT})
     promtact_label_test("${name}" ${level} ${kind} ${arg_UNIT})
-    if(arg_WAITS)
-      set_tests_properties("${name}" PROPERTIES PROCESSORS 2)
+    if(arg_WAITS) # they start early, so that other tests can use the CPUs meanwhile
+      set_tests_properties("${name}" PROPERTIES PROCESSORS 2 COST 500)
     endif()
     if(arg_KIND STREQUAL "kernel")
       promtact_kernel_lock("${name}" "${case}")
