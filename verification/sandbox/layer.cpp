@@ -28,11 +28,6 @@ bool LayerFile::operator==(const LayerFile& other) const {
            (content == other.content || bytes() == other.bytes());
 }
 
-bool is_within(std::string_view path, std::string_view directory) {
-    return path.starts_with(directory) &&
-           (path.size() == directory.size() || directory == "/" || path[directory.size()] == '/');
-}
-
 Result<void> put_file(int root, const std::filesystem::path& path, const LayerFile& file) {
     const std::string what = "write " + path.string();
     const UniqueFd parent =

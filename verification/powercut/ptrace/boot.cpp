@@ -59,7 +59,7 @@ Boot::~Boot() {
 
 Area Boot::area_of(const Place& place) const {
     PROMTACT_ASSERT(place.error == 0);
-    const auto has = [&](const std::string& directory) { return lies_in(place.path, directory); };
+    const auto has = [&](const std::string& directory) { return is_within(place.path, directory); };
     if (has(layout.disk)) return Area::recorded;
     if (has(layout.work)) return place.path == layout.work ? Area::host : Area::work;
     if (!place.path.starts_with('/') || std::ranges::any_of(layout.shared, has) ||
@@ -73,7 +73,7 @@ Area Boot::area_of(const Place& place) const {
 }
 
 Inode Boot::inode_at(std::string_view path) const {
-    if (!lies_in(path, layout.disk)) return 0;
+    if (!is_within(path, layout.disk)) return 0;
     Inode inode = root_inode;
     for (path.remove_prefix(layout.disk.size()); inode != 0 && !path.empty();) {
         const std::string_view name = path.substr(1, path.find('/', 1) - 1);
@@ -85,7 +85,7 @@ Inode Boot::inode_at(std::string_view path) const {
 
 Inode Boot::inode_of(const Mapping& mapping) const {
     const std::string& path = mapping.place.path;
-    const bool lost = path.ends_with(deleted_mark) && lies_in(path, layout.disk) &&
+    const bool lost = path.ends_with(deleted_mark) && is_within(path, layout.disk) &&
                       unnamed.contains(mapping.number);
     return lost ? unnamed.at(mapping.number) : inode_at(path);
 }

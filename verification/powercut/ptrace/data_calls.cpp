@@ -82,7 +82,8 @@ class DataCall {
             boot_.record_stores();
             recorder_.expect_line(stop_.thread);
         }
-        if (!lies_in(place_.path, boot_.layout.work) || boot_.area_of(place_) != Area::work) return;
+        if (!is_within(place_.path, boot_.layout.work) || boot_.area_of(place_) != Area::work)
+            return;
         const struct stat file = place_.status();
         const std::uint64_t used = static_cast<std::uint64_t>(file.st_blocks) * 512;
         if (std::max(used, kind_ == Kind::fallocate ? stop_.word(3) : 0) >

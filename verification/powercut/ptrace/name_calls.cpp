@@ -315,7 +315,7 @@ class NameCall {
     void move_other(const Place& from, const Place& to) {
         const auto in_overlay = [&](const Place& place) {
             return boot_.area_of(place) == Area::covered ||
-                   lies_in(place.path, boot_.overlay.upper());
+                   is_within(place.path, boot_.overlay.upper());
         };
         const bool from_host = boot_.area_of(from) == Area::host;
         if (from_host || boot_.area_of(to) == Area::host) {

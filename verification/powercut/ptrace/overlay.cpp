@@ -80,7 +80,7 @@ Overlay::Overlay(const std::string& work, std::vector<std::string> shared)
 
 bool Overlay::covers(std::string_view path) const {
     constexpr std::string_view memory = "/dev/shm/"; // TMPDIR may be a directory there
-    const auto has = [&](std::string_view directory) { return lies_in(path, directory); };
+    const auto has = [&](std::string_view directory) { return is_within(path, directory); };
     if (!path.starts_with('/') || has(work_) || std::ranges::any_of(shared_, has)) return false;
     if (path.starts_with(memory)) return path.find('/', memory.size()) != std::string_view::npos;
     return !has("/dev") && !has("/proc") && !has("/sys");
@@ -93,7 +93,7 @@ bool Overlay::is_private(std::string_view path) const {
 }
 
 bool Overlay::may_take(const std::string& path) const {
-    const auto is_below = [&](const std::string& one) { return lies_in(one, path); };
+    const auto is_below = [&](const std::string& one) { return is_within(one, path); };
     return covers(path) && !is_below(work_) && std::ranges::none_of(shared_, is_below);
 }
 
@@ -103,7 +103,7 @@ std::string Overlay::real_path(const std::string& path) const {
 }
 
 std::string Overlay::seen_path(const std::string& real) const {
-    if (!lies_in(real, upper_)) return real;
+    if (!is_within(real, upper_)) return real;
     return real == upper_ ? "/" : real.substr(upper_.size());
 }
 

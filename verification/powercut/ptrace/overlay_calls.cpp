@@ -40,7 +40,7 @@ int permission_error(const Place& place, const struct stat& file, Change change)
 
 void give_working_directory(const Overlay& overlay, Stop& stop) {
     const Place real = place_of(stop, AT_FDCWD);
-    if (real.error != 0 || !lies_in(real.path, overlay.upper())) return;
+    if (real.error != 0 || !is_within(real.path, overlay.upper())) return;
     if (real.status().st_nlink == 0) return stop.answer(ENOENT);
     const std::string seen = overlay.seen_path(real.path) + '\0';
     if (seen.size() > stop.word(1)) return stop.answer(ERANGE);

@@ -12,11 +12,6 @@
 
 namespace promtact::posix::traced {
 
-bool lies_in(std::string_view path, std::string_view directory) {
-    return path.starts_with(directory) &&
-           (path.size() == directory.size() || path[directory.size()] == '/' || directory == "/");
-}
-
 std::string link_target(int directory, const char* path) {
     std::array<char, PATH_MAX> text; // NOLINT: filled by readlinkat()
     const ssize_t got = ::readlinkat(directory, path, text.data(), text.size());
@@ -78,7 +73,7 @@ Place place_of(
             at = next == overlay.upper() ? "" : next;
             continue;
         }
-        if (last && lies_in(at, "/proc") && at.ends_with("/fd"))
+        if (last && is_within(at, "/proc") && at.ends_with("/fd"))
             return {0, is_of_own_process(stop, next) ? target : next, next, detour};
         if (++links > links_max) return {.error = ELOOP, .detour = detour};
         if (target.starts_with('/')) at = root;

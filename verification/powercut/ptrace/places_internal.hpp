@@ -10,6 +10,8 @@
 
 #include <sys/stat.h>
 
+#include <promtact/base/path_prefix.hpp>
+
 #include "overlay_internal.hpp"
 #include "tracer_internal.hpp"
 
@@ -56,8 +58,6 @@ class FdInfo {
 
 /// Whether the path is in the directory that /proc has for a traced thread.
 bool is_of_own_process(const Stop& stop, std::string_view path);
-/// Whether `path` is `directory` or below it.
-bool lies_in(std::string_view path, std::string_view directory);
 /// Empty, with errno set, if that is no symbolic link.
 std::string link_target(int directory, const char* path);
 

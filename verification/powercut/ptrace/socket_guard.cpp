@@ -211,11 +211,11 @@ SocketGuard::Route SocketGuard::route_local(Stop& stop, const Address& address) 
     const Place place = address.abstract
                             ? Place{.path = address.name}
                             : place_of(stop, boot_.overlay, AT_FDCWD, address.name, true);
-    if (names_.contains(place.path) || lies_in(place.path, boot_.layout.work))
+    if (names_.contains(place.path) || is_within(place.path, boot_.layout.work))
         return address_of(stop, address, place);
     // The C library tries these daemons, and does without them.
-    const bool optional = address.name == "/dev/log" || lies_in(place.path, "/run/nscd") ||
-                          lies_in(place.path, "/run/systemd/userdb");
+    const bool optional = address.name == "/dev/log" || is_within(place.path, "/run/nscd") ||
+                          is_within(place.path, "/run/systemd/userdb");
     if (optional || (!address.abstract && place.status().st_mode == 0)) {
         stop.answer(place.error != 0 ? place.error : ENOENT);
     } else {

@@ -10,29 +10,18 @@ import re
 import signal
 import subprocess
 import sys
-import tempfile
 import time
 import unittest
 from pathlib import Path
 
-PROMTACT = str(Path(sys.argv.pop(1)).resolve())
+from powercut_case import PROMTACT, PowercutCase, main
+
 HERE = Path(__file__).resolve().parent
 MODEL = ("--fs", "posix", "--confirm", "none")
 COUNTER = "cd {data}; [ ! -e n -o -s n ] && [ 0$(cat n) -ge 0$(tail -n1) ]"
 
 
-class Case(unittest.TestCase):
-    def setUp(self):
-        work = tempfile.TemporaryDirectory()
-        self.addCleanup(work.cleanup)
-        self.work = Path(work.name)
-
-    def text(self, code, *flags):
-        done = subprocess.run([PROMTACT, "powercut", *flags], cwd=self.work, capture_output=True,
-                              text=True, check=False)
-        self.assertEqual(done.returncode, code, done.stdout + done.stderr)
-        return done.stdout
-
+class Case(PowercutCase):
     def report(self, code, *flags):
         return json.loads(self.text(code, "--json", *flags))
 
@@ -276,7 +265,4 @@ class LongRuns(Case):
 
 
 if __name__ == "__main__":
-    if subprocess.run([PROMTACT, "powercut", "--fs", "posix,ext4", "--", "true"],
-                      capture_output=True, check=False).returncode == 77:
-        sys.exit(77)
-    unittest.main()
+    main()

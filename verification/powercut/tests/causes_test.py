@@ -7,12 +7,11 @@ import json
 import signal
 import subprocess
 import sys
-import tempfile
 import time
-import unittest
 from pathlib import Path
 
-PROMTACT = str(Path(sys.argv.pop(1)).resolve())
+from powercut_case import PROMTACT, PowercutCase, main
+
 MODEL = ("--fs", "posix", "--confirm", "none")
 SED = "sed -i s/old/new/ f"
 # Replaces its database with a copy at each start, and then logs in many different situations.
@@ -93,20 +92,7 @@ def indexed_store(on_error, first_check=""):
             "! grep -ao 't[0-9]*' index | grep -vxFf - {acks}")
 
 
-class Causes(unittest.TestCase):
-    def setUp(self):
-        work = tempfile.TemporaryDirectory()
-        self.addCleanup(work.cleanup)
-        self.work = Path(work.name)
-
-    def powercut(self, verdict, *flags):
-        done = subprocess.run([PROMTACT, "powercut", "--json", *flags], cwd=self.work,
-                              capture_output=True, text=True, check=False)
-        self.assertEqual(done.returncode, int(verdict != "pass"), done.stdout + done.stderr)
-        report = json.loads(done.stdout)
-        self.assertEqual(report["verdict"], verdict, done.stdout)
-        return report
-
+class Causes(PowercutCase):
     def once(self, verdict, command, *flags, confirm="none"):
         return self.powercut(verdict, "--setup", "echo old >f", "--confirm", confirm, *flags,
                              "--", "sh", "-ec", command)
@@ -407,7 +393,4 @@ class Causes(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    if subprocess.run([PROMTACT, "powercut", "--fs", "posix,ext4", "--", "true"],
-                      capture_output=True, check=False).returncode == 77:
-        sys.exit(77)
-    unittest.main()
+    main()

@@ -4,12 +4,9 @@
 
 import json
 import subprocess
-import sys
-import tempfile
-import unittest
-from pathlib import Path
 
-PROMTACT = str(Path(sys.argv.pop(1)).resolve())
+from powercut_case import PROMTACT, PowercutCase, main
+
 HAZARDS = ["kill", "full-disk", "power-cut", "disk-errors", "posix"]
 MODEL = ("--fs", "posix", "--confirm", "none")
 # Each has one bug. Its rows: Survived or Failed.
@@ -36,20 +33,7 @@ def store(start, checker=LOGGED):
             "--checker", checker)
 
 
-class Hazards(unittest.TestCase):
-    def setUp(self):
-        work = tempfile.TemporaryDirectory()
-        self.addCleanup(work.cleanup)
-        self.work = Path(work.name)
-
-    def powercut(self, verdict, *flags):
-        done = subprocess.run([PROMTACT, "powercut", "--json", *flags], cwd=self.work,
-                              capture_output=True, text=True, check=False)
-        self.assertEqual(done.returncode, int(verdict != "pass"), done.stdout + done.stderr)
-        report = json.loads(done.stdout)
-        self.assertEqual(report["verdict"], verdict, done.stdout)
-        return report
-
+class Hazards(PowercutCase):
     def test_each_row_says_the_same_alone_and_with_the_others(self):
         for command, expected in COMMANDS.items():
             with self.subTest(command):
@@ -143,7 +127,4 @@ class Hazards(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    if subprocess.run([PROMTACT, "powercut", "--fs", "posix,ext4", "--", "true"],
-                      capture_output=True, check=False).returncode == 77:
-        sys.exit(77)
-    unittest.main()
+    main()

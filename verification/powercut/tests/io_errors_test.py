@@ -4,12 +4,11 @@
 
 import json
 import subprocess
-import sys
 import tempfile
 import unittest
 from pathlib import Path
 
-PROMTACT = str(Path(sys.argv.pop(1)).resolve())
+from powercut_case import PROMTACT, main
 
 
 class Errors(unittest.TestCase):
@@ -158,7 +157,4 @@ class Errors(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    if subprocess.run([PROMTACT, "powercut", "--fs", "posix,ext4", "--", "true"],
-                      capture_output=True, check=False).returncode == 77:
-        sys.exit(77)
-    unittest.main()
+    main()

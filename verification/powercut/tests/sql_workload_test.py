@@ -4,29 +4,17 @@
 
 import json
 import shutil
-import subprocess
 import sys
-import tempfile
-import unittest
 from pathlib import Path
 
-PROMTACT = str(Path(sys.argv.pop(1)).resolve())
+from powercut_case import PowercutCase, main
 
 
-class SqlWorkload(unittest.TestCase):
+class SqlWorkload(PowercutCase):
     def setUp(self):
-        work = tempfile.TemporaryDirectory()
-        self.addCleanup(work.cleanup)
-        self.work = Path(work.name, "sql")
+        super().setUp()
+        self.work /= "sql"
         shutil.copytree(Path(__file__).resolve().parents[3] / "examples/sql", self.work)
-
-    def powercut(self, verdict, *flags):
-        done = subprocess.run([PROMTACT, "powercut", "--json", *flags], cwd=self.work,
-                              capture_output=True, text=True, check=False)
-        self.assertEqual(done.returncode, int(verdict != "pass"), done.stdout + done.stderr)
-        report = json.loads(done.stdout)
-        self.assertEqual(report["verdict"], verdict, done.stdout)
-        return report
 
     def sqlite(self, verdict, settings, *flags):
         command = f"{sys.executable} -B sqlite_sql.py %s {{data}} {{acks}} {settings}"
@@ -44,7 +32,4 @@ class SqlWorkload(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    if subprocess.run([PROMTACT, "powercut", "--fs", "posix,ext4", "--", "true"],
-                      capture_output=True, check=False).returncode == 77:
-        sys.exit(77)
-    unittest.main()
+    main()

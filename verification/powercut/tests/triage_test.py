@@ -5,13 +5,10 @@
 import json
 import re
 import shlex
-import subprocess
 import sys
-import tempfile
-import unittest
-from pathlib import Path
 
-PROMTACT = str(Path(sys.argv.pop(1)).resolve())
+from powercut_case import PowercutCase, main
+
 SAVE = "seq 4000 >t; sync t; mv t f; sync ."
 NOISY = f"echo 2 >app.pid; echo start >>app.log || :; {SAVE}; echo done >>app.log || :"
 # The file `state` is empty during the whole save.
@@ -24,18 +21,12 @@ def once(script):
             "seq 3000 >f; echo 1 | tee app.log app.pid state", "--", "sh", "-ec", script)
 
 
-class Triage(unittest.TestCase):
-    def setUp(self):
-        work = tempfile.TemporaryDirectory(suffix=" it's")
-        self.addCleanup(work.cleanup)
-        self.work = Path(work.name)
-        self.known = self.work / "known"
+class Triage(PowercutCase):
+    suffix = " it's"
 
-    def text(self, code, *flags):
-        done = subprocess.run([PROMTACT, "powercut", *flags], cwd=self.work, capture_output=True,
-                              text=True, check=False)
-        self.assertEqual(done.returncode, code, done.stdout + done.stderr)
-        return done.stdout or done.stderr
+    def setUp(self):
+        super().setUp()
+        self.known = self.work / "known"
 
     def causes(self, key, *flags):
         return [cause[key] for cause in json.loads(self.text(1, "--json", *flags))["causes"]]
@@ -222,7 +213,4 @@ class Triage(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    if subprocess.run([PROMTACT, "powercut", "--fs", "posix,ext4", "--", "true"],
-                      capture_output=True, check=False).returncode == 77:
-        sys.exit(77)
-    unittest.main()
+    main()

@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include <promtact/base/path_prefix.hpp>
 #include <promtact/base/result.hpp>
 
 namespace promtact::sandbox {
@@ -35,8 +36,7 @@ struct LayerFile {
 /// By absolute path, without symbolic links.
 using Layer = std::map<std::string, LayerFile>;
 
-/// Whether `path` is `directory` or below it.
-bool is_within(std::string_view path, std::string_view directory);
+using promtact::is_within;
 
 /// Makes `path` below the directory `root` equal to `file`. Removes what is in the way, and follows
 /// no symbolic link. Errors: by errno
