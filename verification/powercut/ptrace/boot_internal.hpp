@@ -104,6 +104,7 @@ class Boot {
     Extras extras{};
     std::map<std::pair<std::uint64_t, int>, Listing> listings{}; // by process and descriptor
     std::set<std::string> copied_to_write{};                     // files of the host
+    std::vector<std::string> copied_directories{};               // to change their attributes
     TracedRun run{};
     PrivateChanges private_changes = PrivateChanges::none;
     bool read_boot_id = false;

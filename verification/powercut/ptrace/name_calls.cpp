@@ -144,7 +144,7 @@ class NameCall {
         return rule_.kind == Kind::chown && keeps(0, file.st_uid) && keeps(1, file.st_gid);
     }
 
-    // A directory is copied with all below it, which its attributes are not worth.
+    // A directory is copied with all below it, which its times are not worth.
     void change_covered(const Place& place, const struct stat& file) {
         const bool directory = S_ISDIR(file.st_mode);
         if (rule_.kind == Kind::unlink || rule_.kind == Kind::rmdir) {
@@ -154,11 +154,13 @@ class NameCall {
             stop_.answer(rule_.file.path < 0 ? EINVAL : EISDIR); // no descriptor can write there
         } else if (keeps_rights(file) || (directory && rule_.kind == Kind::set_time)) {
             stop_.answer(0); // a crash state does not keep the times of directories
-        } else if (directory || rule_.file.path < 0) {
+        } else if (directory && rule_.kind == Kind::chmod && rule_.file.path < 0) {
+            // `install -d` does this. The descriptor would reach the host's directory.
+            if (const auto own = make_private(boot_, stop_, place, Change::rights))
+                stop_.answer(::chmod(own->reach(), operand(0) & 07777U) == 0 ? 0 : errno);
+        } else if (rule_.file.path < 0) {
             boot_.refuse_change(
-                stop_, place,
-                directory ? "it cannot change the attributes of the host's directories"
-                          : "it cannot change the host's files through a read-only descriptor");
+                stop_, place, "it cannot change the host's files through a read-only descriptor");
         } else {
             change_other(
                 place, rule_.kind == Kind::truncate ? Change::content

@@ -38,6 +38,12 @@ int permission_error(const Place& place, const struct stat& file, Change change)
     return file.st_mode != 0 && sticky && !owns(file) && !owns(directory) ? EPERM : 0;
 }
 
+bool in_copied_directory(const Boot& boot, const Place& place) {
+    return std::ranges::any_of(boot.copied_directories, [&](const std::string& directory) {
+        return lies_in(place.path, directory);
+    });
+}
+
 void give_working_directory(const Overlay& overlay, Stop& stop) {
     const Place real = place_of(stop, AT_FDCWD);
     if (real.error != 0 || !is_within(real.path, overlay.upper())) return;
@@ -103,13 +109,15 @@ std::optional<Place> make_private(Boot& boot, Stop& stop, const Place& place, Ch
         boot.recorder.options().bytes_max);
     if (copied && (change == Change::content || change == Change::emptying))
         boot.copied_to_write.insert(place.path);
+    if (copied && S_ISDIR(file.st_mode) && change != Change::name && change != Change::removal)
+        boot.copied_directories.push_back(place.path);
     if (copied) return Place{.path = boot.overlay.real_path(place.path), .detour = true};
     boot.refuse_change(stop, place, describe(copied.error()));
     return std::nullopt;
 }
 
 void refuse_stale_read(Boot& boot, Stop& stop, const Place& place) {
-    if (!boot.copied_to_write.contains(place.path)) return;
+    if (!boot.copied_to_write.contains(place.path) && !in_copied_directory(boot, place)) return;
     const struct stat original = place.status();
     const struct stat copy = Place{.path = boot.overlay.real_path(place.path)}.status();
     if (copy.st_size != original.st_size || copy.st_mtim.tv_sec != original.st_mtim.tv_sec ||
@@ -126,6 +134,10 @@ void handle_lookup(Boot& boot, Stop& stop) {
 // The descriptor is that of the host's directory. Its position only tells a new listing from the
 // rest of one, so the kernel makes the first call.
 void list_host_directory(Boot& boot, Stop& stop, const Place& directory) {
+    if (in_copied_directory(boot, directory)) {
+        return boot.refuse_change(
+            stop, directory, "this descriptor does not show the program's later change");
+    }
     const bool altered = boot.overlay.alters(directory.path);
     if (!altered && boot.listings.empty()) return;
     const int fd = stop.integer(0);

@@ -238,6 +238,18 @@ class HostFiles(Traced):
         self.expect(77, *ONCE, "--memory", "32MiB", "--", "sh", "-c", f"echo >>~/big; {SAVE}",
                     says=f"{self.host}/big would exceed --memory")
 
+    def test_a_directory_of_the_host_gets_a_private_mode(self):
+        self.as_user("mkdir -m 755 cache; echo old >cache/f")
+        by_descriptor = f"{' '.join(PYTHON)} -c 'import os; os.chmod(3, 0o711); os.chmod(3, 0o700)'"
+        for chmod in ("chmod 700 ~/cache", "install -dm 700 ~/cache", by_descriptor + " 3<~/cache"):
+            self.expect(0, *ONCE, "--", "sh", "-ec", f"""mkdir -p ~/cache; {chmod}; cd ~/cache
+                [ $(stat -c %a .) = 700 ]; grep old f; echo new >f; cd -; {SAVE}""")
+        for path, read in (("cache/f", "read x <&3"),
+                           ("cache", f"{' '.join(PYTHON)} -c 'import os; os.listdir(3)'")):
+            self.expect(77, *ONCE, "--", "sh", "-c", f"""exec 3<~/{path}; chmod 700 ~/cache
+                echo >>~/cache/f; echo >~/cache/g; {read}; {SAVE}""", says="later change")
+        self.assertEqual(self.as_user("stat -c %a cache; cat cache/*"), "755\nold\n")
+
     def test_a_descriptor_that_would_miss_a_change_gives_no_pass(self):
         self.as_user("echo old >log")
         for code, says, write in ((0, "pass:", ":"), (77, "refused read.*host/log", "echo")):
@@ -303,7 +315,7 @@ class Guards(Traced):
             "os.rename('H/f', '../../f')", "os.link('H/f', 'l')",
             "os.link('H/f', '../../f')", "os.mknod('../../n'); os.rename('../../n', 'H/f')",
             "os.chmod('H/f', 0)", "os.chown('H/f', 7, 7)", "os.utime('H/f')",
-            "os.setxattr('H/f', 'user.a', b'')",
+            "os.setxattr('H/f', 'user.a', b'')", "os.chown('H/', 7, 7)", "os.chmod('H/d', 0)",
             "os.utime(os.open('H/f', 0))", "open('/dev/fd/%d' % os.open('H/f', 0), 'w')",
             "os.unlink('f', dir_fd=os.open('H/', 0))", "open('/proc/self/root/H/f', 'w')",
             "os.symlink('H/', 'out'); open('out/f', 'w')",
@@ -316,7 +328,7 @@ class Guards(Traced):
         for attempt in private:  # each meets the host's file, and not an earlier one's copy
             self.expect(0, *ONCE, "--", *PYTHON, "-c", ATTEMPTS, attempt, user=0, before=bare)
         for attempt in (f"os.chmod(os.open('{self.host}/f', 0), 0)",
-                        f"os.chown('{self.host}', 7, 7)"):
+                        f"os.chown(os.open('{self.host}', 0), 7, 7)"):
             self.expect(77, *ONCE, "--", *PYTHON, "-c", ATTEMPTS, attempt, user=0, before=bare,
                         says=f'refused .*"{self.host}')
         self.assertEqual([path.stat().st_ctime_ns for path in paths], before)
@@ -386,12 +398,13 @@ os.killpg(child, 15)
 os.system("{SAVE}")""")
 
     def test_a_refusal_is_never_the_programs_failure(self):
-        says = f'refused fchmodat\\("{self.host}"\\).* copy .* into {{data}} with --setup'
-        output = self.expect(77, "--", "sh", "-c", f"chmod 711 ~; {SAVE}", says=says)
+        says = f'refused fchmodat\\("{self.home}/tmp"\\).* copy .* into {{data}} with --setup'
+        chmod = "chmod 711 $TMPDIR"  # it holds the work directory, and so cannot be copied
+        output = self.expect(77, "--", "sh", "-c", f"{chmod}; {SAVE}", says=says)
         self.assertNotIn("--share", output)  # every run would change the user's real files
-        self.expect(77, "--states", "9", "--writer", "chmod 711 ~; echo >{data}/f; sync; echo k",
+        self.expect(77, "--states", "9", "--writer", chmod + "; echo >{data}/f; sync; echo k",
                     "--checker", "! read k || test -e host/x", says=says)
-        only_in_recovery = "if [ -e t ]; then chmod 711 ~ || exit; fi"
+        only_in_recovery = f"if [ -e t ]; then {chmod} || exit; fi"
         self.expect(77, "--checker", only_in_recovery + "; ! read k || test -s f", "--",
                     "sh", "-c", SAVE, says=says)
 
