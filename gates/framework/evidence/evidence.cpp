@@ -285,6 +285,12 @@ std::vector<HostEvidence> hosts_of(const Evidence& evidence) {
     return hosts;
 }
 
+bool has_gates(const HostEvidence& host) {
+    return std::ranges::any_of(host.results, [](const StandingResult& result) {
+        return result.record().kind == RecordKind::gate;
+    });
+}
+
 std::vector<fs::path>
 stray_documents(const fs::path& root, const std::vector<Document>& documents) {
     std::set<fs::path> rendered;

@@ -253,6 +253,31 @@ TEST_F(EvidenceAccept, FuzzTargetsShareARowUnlessTheyFailed) {
             HasSubstr("fuzz_third-fail) | **fail**")));
 }
 
+TEST_F(EvidenceAccept, AHostWithOnlyBenchmarksHasNoVerdictButShowsItsFailures) {
+    const auto benchmark = [&](Verdict verdict) {
+        const auto edit = [&](GateRecord& result) {
+            result.kind = RecordKind::benchmark;
+            result.control.reset();
+            result.verdict = verdict;
+            if (verdict != Verdict::pass) result.reason = "too slow";
+        };
+        tree.add(1000, edit, false);
+        tree.write("results/accepted.json", to_json(std::vector<CampaignName>{}));
+        accept();
+        EXPECT_THAT(findings.problems, IsEmpty());
+        for (const char* page :
+             {"README.md", "results/EVIDENCE.md", "results/hosts/test-host/README.md"})
+            EXPECT_THAT(tree.read(page), Not(HasSubstr("undecided"))) << page;
+    };
+    benchmark(Verdict::pass);
+    EXPECT_THAT(tree.read("README.md"), Not(HasSubstr("all pass")));
+    benchmark(Verdict::fail);
+    EXPECT_THAT(tree.read("README.md"), HasSubstr("all pass but `good`"));
+    record("full", Verdict::pass, "other");
+    accept();
+    EXPECT_THAT(tree.read("README.md"), HasSubstr("undecided"));
+}
+
 TEST_F(EvidenceAccept, AnInconclusiveRunEndsTheClaimOfAnEarlierPass) {
     headline("all {rate} survived");
     const CampaignName passed = record("full", Verdict::pass);

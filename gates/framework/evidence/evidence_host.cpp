@@ -89,11 +89,12 @@ class HostPage {
     std::vector<Document>
     render(const std::vector<Headline>& headlines, const std::vector<Headline>& pictured) {
         const Campaign& newest = host_.newest();
+        const std::string verdict =
+            has_gates(host_) ? verdict_section(accepted_verdict(host_.campaigns)) + "\n" : "";
         std::string text = generated_banner() + "# " + newest.host +
                            "\n\nNewest accepted campaign: " + newest.name + ", " +
-                           campaign_time(newest.name) + ".\n\n" + report_link() +
-                           verdict_section(accepted_verdict(host_.campaigns)) + "\n## Host\n\n" +
-                           facts_table(newest.facts) +
+                           campaign_time(newest.name) + ".\n\n" + report_link() + verdict +
+                           "## Host\n\n" + facts_table(newest.facts) +
                            "\n## Results\n\nEach result shows its headline measurements and links "
                            "to the file that has all of them.\n\n";
         for (const StandingResult& result : host_.results) {

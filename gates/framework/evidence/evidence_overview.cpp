@@ -127,9 +127,9 @@ std::string evidence_page(const Evidence& evidence) {
             ". A result that was not recorded at that commit has an age: the time between its run "
             "and the newest.\n";
     for (const HostEvidence& host : hosts_of(evidence)) {
-        text += "\n## " + host.newest().host + "\n\n" + host_line(host.newest()) +
-                verdict_sentence(accepted_verdict(host.campaigns)) + "\n\n" +
-                summary_table(evidence, host, *newest);
+        text += "\n## " + host.newest().host + "\n\n" + host_line(host.newest());
+        if (has_gates(host)) text += verdict_sentence(accepted_verdict(host.campaigns)) + "\n\n";
+        text += summary_table(evidence, host, *newest);
     }
     return text;
 }

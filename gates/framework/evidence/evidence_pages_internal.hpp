@@ -71,4 +71,7 @@ std::vector<Document> host_documents(
     const HostEvidence& host, const std::vector<Headline>& headlines,
     const std::vector<Headline>& pictured);
 
+/// A host on which only benchmarks ran has no verdict to show.
+bool has_gates(const HostEvidence& host);
+
 } // namespace promtact::gates

@@ -127,12 +127,13 @@ std::string host_link(const Evidence& evidence, const HostEvidence& host) {
         others.push_back(
             "`" + record.id + "` (" + (slow ? "below target" : verdict_cell(record)) + ")");
     }
+    if (others.empty() && !has_gates(host)) return {};
     const std::string& name = host.newest().host;
     const HostVerdict verdict = accepted_verdict(host.campaigns);
     const bool fit = verdict.overall().answer == Fitness::yes;
     return "\n[" + name + "](results/hosts/" + name + "/README.md)" + (fit ? " is qualified" : "") +
            ": all pass" + (others.empty() ? "" : " but " + strings::joined(others)) + "." +
-           (fit ? "" : " " + verdict_sentence(verdict));
+           (fit || !has_gates(host) ? "" : " " + verdict_sentence(verdict));
 }
 
 const StandingResult*
