@@ -40,7 +40,7 @@ int permission_error(const Place& place, const struct stat& file, Change change)
 
 bool in_copied_directory(const Boot& boot, const Place& place) {
     return std::ranges::any_of(boot.copied_directories, [&](const std::string& directory) {
-        return lies_in(place.path, directory);
+        return is_within(place.path, directory);
     });
 }
 
