@@ -13,8 +13,6 @@ changes=$(git status --porcelain | sed '\|^?? results/hosts/|d')
 [[ -z $changes ]] || die "the files of a release must come from a commit; commit or stash these first:"$'\n'"$changes"
 
 .ci/setup --for dist
-{ command -v tsc >/dev/null && /usr/bin/python3 -c 'import setuptools, wheel'; } ||
-  die "the Python and npm packages need python3-setuptools, python3-wheel and node-typescript"
 
 mkdir -p dist
 rm -f dist/SHA256SUMS

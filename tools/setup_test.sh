@@ -28,6 +28,13 @@ expect 1 'apt-get install --no-remove --no-install-recommends promtact-needed$' 
 expect 1 'missing: dpkg 9999 or later.*podman build --output dist' --for lint
 expect 2 'takes build, test, dist, suite or lint' --for gates
 
+# `make dist` fails without any one of its packages, so each must be a reason to install.
+while read -r row; do
+  echo "promtact-absent ${row#* }" >"$tools/list"
+  list=$tools/list expect 1 'missing: promtact-absent' --for dist
+done < <(awk '$3 == "dist"' .ci/packages.txt)
+rm "$tools/list"
+
 # A server that already has a systemd unit is left alone.
 printf '%s 9999 build required a server\n' etcd-server nats-server postgresql-15 >>"$list"
 ln -s /bin/false "$tools/systemctl"
