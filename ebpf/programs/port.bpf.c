@@ -111,9 +111,10 @@ __noinline int watch_tcp(struct __sk_buff* skb) {
     if (!(flags & TCP_ACK) || !(flags & (TCP_SYN | TCP_RST))) return 0;
     parse((void*)(long)skb->data, (void*)(long)skb->data_end, &packet);
     if (bpf_skb_load_bytes(skb, packet.transport, &tcp, sizeof tcp)) return 0;
-    const __u16 port = bpf_ntohs(tcp.source);
-    if (tcp.syn) table.accepted[port] = 1;
-    if (tcp.rst && tcp.seq == 0) table.refused[port] = 1;
+    /* Linux 6.12 and older lose a value's bounds in a byte swap. volatile keeps the masks. */
+    const volatile __u64 port = bpf_ntohs(tcp.source);
+    if (tcp.syn) table.accepted[port & 0xFFFF] = 1;
+    if (tcp.rst && tcp.seq == 0) table.refused[port & 0xFFFF] = 1;
     return 0;
 }
 
