@@ -21,8 +21,9 @@ from shell import Wrong, expect, shell
 Cell = Callable[[], str]
 EVERYWHERE: list[Cell] = [
     host.gates_user, host.gates_sudo, host.watch_user, host.watch_sudo, tool.node_program,
-    tool.chaos_user, tool.chaos_sudo, tool.chaos_redis, tool.chaos_traced, tool.powercut_user,
-    tool.powercut_sudo, tool.powercut_tmpfile, tool.powercut_scratch, tool.service, tool.wal]
+    tool.chaos_user, tool.chaos_sudo, tool.chaos_redis, tool.chaos_traced, tool.chaos_loopback,
+    tool.powercut_user, tool.powercut_sudo, tool.powercut_tmpfile, tool.powercut_scratch,
+    tool.service, tool.wal]
 # Each of these tests a setup instead of a kernel, so one guest runs it.
 SETUPS: dict[str, list[Cell]] = {
     "amd64-5.10": [host.no_jit, restricted.no_hooks, restricted.no_classifier,

@@ -67,8 +67,9 @@ def podman_gates() -> str:
 
 
 def advised_flags(command: str) -> list[str]:
-    refusal = shell(f"{PODMAN} {TOOLS} {command}", "and add: ", 77)
-    words = shlex.split(refusal.split("and add: ")[1].splitlines()[0])
+    advice = "start this container as root, and add: "
+    refusal = shell(f"{PODMAN} {TOOLS} {command}", advice, 77)
+    words = shlex.split(refusal.split(advice)[1].splitlines()[0])
     return [shlex.join(pair) for pair in zip(words[::2], words[1::2])]
 
 

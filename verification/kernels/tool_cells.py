@@ -110,6 +110,30 @@ def chaos_traced() -> str:
     return "pass"
 
 
+# The cut falls inside the first segment, which the kernel must then shorten.
+CUT_REPLY = """import socket
+listener = socket.create_server(("127.0.0.1", 7000))
+client = socket.create_connection(("127.0.0.1", 7000), 60)
+server = listener.accept()[0]
+server.sendall(bytes(range(200)))
+assert client.makefile("rb").read() == bytes(range(101))
+"""
+REFUSED = """import errno, socket
+listener = socket.create_server(("127.0.0.1", 7000))
+assert socket.socket().connect_ex(("127.0.0.1", 7000)) == errno.ECONNREFUSED
+"""
+NO_SERVER = 'import socket; socket.socket().connect_ex(("127.0.0.1", 7000))'
+
+
+def chaos_loopback() -> str:
+    """`sudo chaos --loopback` with `--cut-after`, `--reject` and no server"""
+    chaos = "sudo promtact chaos --yes-really --loopback --port 7000"
+    shell(f"{chaos} --cut-after 101 -- python3 -c '{CUT_REPLY}'")
+    shell(f"{chaos} --reject -- python3 -c '{REFUSED}'")
+    shell(f"{chaos} --delay 1ms -- python3 -c '{NO_SERVER}'", "connection to port 7000 was refused")
+    return "pass"
+
+
 def node_program() -> str:
     """`sweep` on the Python template, with and without its bug"""
     sweep = ("promtact sweep -c abd/scenario.json --seed 2 --runs 1 --shrink-runs 0 "
