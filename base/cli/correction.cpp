@@ -29,6 +29,12 @@ bool is_program(const std::string& word, const Syntax& syntax) {
     return !operand && process::find_program(word).has_value();
 }
 
+bool is_forgotten_directory(const std::string& word, const Syntax& syntax) {
+    return syntax.positionals_max == 0 && !syntax.lacks_program &&
+           std::ranges::count(syntax.names, "directory", &FlagName::name) > 0 &&
+           file_kind(word) == FileKind::directory;
+}
+
 } // namespace
 
 std::optional<std::vector<std::string>>
@@ -41,6 +47,8 @@ corrected_words(std::span<const std::string> words, const Syntax& syntax) {
         const bool positional = std::ranges::binary_search(places, at);
         if (positional && is_config_file(words[at], syntax)) {
             corrected.insert(corrected.end(), {"-c", words[at]});
+        } else if (positional && is_forgotten_directory(words[at], syntax)) {
+            corrected.insert(corrected.end(), {"--directory", words[at]});
         } else if (positional && syntax.lacks_program && is_program(words[at], syntax)) {
             program = words.subspan(at);
         } else {

@@ -20,8 +20,9 @@ struct Syntax {
     bool lacks_program = false; // it takes `-- COMMAND`, and got none
 };
 
-/// The words with a forgotten `-c` before a JSON file and a forgotten `--` before a program.
-/// nullopt if neither is missing, or if the flags would still be wrong. Looks at the named files.
+/// The words with a forgotten `-c` before a JSON file, `--directory` before a directory, or `--`
+/// before a program. nullopt if none is missing, or if the flags would still be wrong. Looks at the
+/// named files.
 std::optional<std::vector<std::string>>
 corrected_words(std::span<const std::string> words, const Syntax& syntax);
 

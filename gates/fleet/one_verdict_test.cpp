@@ -139,7 +139,6 @@ TEST_F(OneVerdict, ANewSetupVoidsAPassButClearsNoFailure) {
     const auto changed = [&](const char* what) -> HostFacts& { return before[what] = now; };
     changed("kernel release").kernel.release = "5.10.0";
     changed("kernel build").kernel.version = "#0";
-    changed("device name").storage.device = "sdzz";
     changed("size").storage.size_bytes = 4096;
     changed("write cache").storage.write_cache = "other";
     changed("filesystem type").storage.filesystem = "other";
@@ -163,6 +162,39 @@ TEST_F(OneVerdict, ANewSetupVoidsAPassButClearsNoFailure) {
         run_disk();
         expect_everywhere(Fitness::yes);
     }
+}
+
+TEST_F(OneVerdict, ANewDeviceNameChangesNoVerdict) {
+    const std::string name = facts_.storage.device;
+    for (const Verdict pull : {Verdict::pass, Verdict::fail}) {
+        fs::remove_all(hosts_[0]);
+        facts_.storage.device = "md0";
+        run(
+            {ended("direct_wal"), disk_with(ms), with_row("disk_at_work", CheckResult::pass),
+             ended("plug_pull", pull)});
+        const HostVerdict before = reported_;
+        facts_.storage.device = name;
+        run({ended("uring_probe")});
+        expect_everywhere(pull == Verdict::pass ? Fitness::yes : Fitness::no);
+        EXPECT_EQ(reported_.not_run_text(), before.not_run_text());
+        EXPECT_TRUE(
+            qualify(qualification_question("direct_wal", 2, root_.path()), hosts_).qualified);
+        run({ended("direct_wal")});
+        expect_everywhere(before.overall().answer);
+    }
+}
+
+TEST_F(OneVerdict, ANewDeviceNameNeitherHidesDamageNorMakesItPermanent) {
+    const std::string name = std::exchange(facts_.storage.device, "md0");
+    run_disk();
+    run_disk();
+    std::ofstream(newest_ / "durable_write_file.json") << "{";
+    EXPECT_THAT(served().reason, HasSubstr("checksum differs"));
+    EXPECT_EQ(summary().count(HostStatus::damaged), 1U);
+    facts_.storage.device = name;
+    run_disk();
+    EXPECT_TRUE(served().qualified);
+    EXPECT_EQ(summary().overall().answer, Fitness::yes);
 }
 
 TEST_F(OneVerdict, AQuickPassUnderANewKernelOrRevisionClearsNoFullFailure) {
@@ -217,6 +249,40 @@ TEST_F(OneVerdict, AFailureFollowsAGrownDiskButNotAReplacedOne) {
             run_disk();
             EXPECT_EQ(served().qualified, !grown) << gate << ": " << served().reason;
         }
+    }
+}
+
+// The answer for the disk "ours" in this machine, after a campaign on a disk of the same name.
+Fitness after_a_campaign(std::vector<GateRecord> records, const Origin& then, const char* disk) {
+    const Subject subject{.origin = {"this machine", "this filesystem"}, .disk = "ours"};
+    Campaign earlier{.records = std::move(records)};
+    for (GateRecord& record : earlier.records) {
+        set_origin(record, then);
+        record.parameters.push_back({std::string(disk_fingerprint_parameter), std::string(disk)});
+    }
+    const PastRun past{&earlier};
+    const bool failure = earlier.records.front().verdict == Verdict::fail;
+    RunOutcome outcome{.earlier = results_for(subject, {&past, 1})};
+    if (failure) outcome.records = {ended("direct_wal"), disk_with(ms)};
+    return recorded_host_verdict(outcome).overall().answer;
+}
+
+TEST(SameDisk, AFailedPlugPullTestFollowsItsDiskIntoAnotherMachine) {
+    const std::vector failure{ended("plug_pull", Verdict::fail)};
+    const Origin elsewhere{"another machine", "before mkfs"};
+    EXPECT_EQ(after_a_campaign(failure, elsewhere, "ours"), Fitness::no);
+    EXPECT_EQ(after_a_campaign(failure, elsewhere, "its twin"), Fitness::yes);
+}
+
+TEST(SameDisk, AnotherDiskUnderTheOldNameInheritsNothing) {
+    const std::vector passes{ended("direct_wal"), disk_with(ms)};
+    EXPECT_EQ(after_a_campaign(passes, {"this machine", "this filesystem"}, "ours"), Fitness::yes);
+    const Origin replaced{"this machine", "of its twin"};
+    EXPECT_EQ(after_a_campaign(passes, replaced, "its twin"), Fitness::unknown);
+    for (const char* gate : {"plug_pull", "disk_at_work"}) {
+        const std::vector failure{ended(gate, Verdict::fail)};
+        EXPECT_EQ(after_a_campaign(failure, replaced, "its twin"), Fitness::yes) << gate;
+        EXPECT_EQ(after_a_campaign(failure, replaced, "ours"), Fitness::no) << gate;
     }
 }
 

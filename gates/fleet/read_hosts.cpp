@@ -17,6 +17,7 @@
 #include <promtact/gates/standing.hpp>
 
 #include "framework/record/roles_internal.hpp"
+#include "framework/record/same_disk_internal.hpp"
 
 namespace promtact::gates {
 namespace fleet_read {
@@ -119,7 +120,11 @@ class HostReader {
 
     [[nodiscard]] bool superseded(const fs::path& place) const {
         const std::string text = read_text_file(place / "host.json", host_facts_max).value_or({});
-        const HostFacts facts = host_facts_from_json(text, "").value_or({});
+        HostFacts facts = host_facts_from_json(text, "").value_or({});
+        const auto renamed = std::ranges::find_if(runs_, [&](const PastRun& later) {
+            return same_disk::names_filesystem(place, origin_of(*later.campaign).filesystem);
+        });
+        if (renamed != runs_.end()) facts.storage.device = renamed->campaign->facts.storage.device;
         const bool adds_paths = network_started_s_ - campaign_start_s(place) < network_runs_span_s;
         return !runs_.empty() && std::ranges::all_of(gates_in_campaign(place), [&](const auto& id) {
             return seen_.contains(key_of(id, facts)) &&

@@ -141,6 +141,9 @@ case $2 in
       expect 1 0 trusts unshare --uts sh -c 'echo twin >/proc/sys/kernel/hostname; exec "$@"' sh
       echo fedcba9876543210fedcba9876543210 >other
       expect 1 0 trusts unshare --mount sh -c 'mount --bind other /etc/machine-id; exec "$@"' sh
+      unmount; former=$loop
+      loop=$(losetup --find --show image); losetup -d "$former"; mount "$loop" disk
+      expect 0 1 knows # under a new device name
       unmount; format $kind
       expect 1 0 trusts
       unmount

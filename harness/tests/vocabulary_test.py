@@ -89,6 +89,7 @@ class Vocabulary(unittest.TestCase):
                      "chaos [-c ]s.json -- sh", "chaos -c s.json --yes-really [-- ]sh node.sh",
                      "powercut [-c ]missing.json", "powercut [-- ]sh -c 'echo > f' a.json",
                      "powercut --setup 'echo old > f' [-- ]sed -i s/old/new/ f",
+                     "probe [--directory ]/var/tmp", "probe --json [--directory ]. --for etcd",
                      "serve [-c ]examples/cluster.json --id 1",
                      "ctl [-c ]examples/cluster.json get key",
                      "backup create [-c ]examples/cluster.json --file b",
@@ -105,7 +106,8 @@ class Vocabulary(unittest.TestCase):
                      "simulate -c a.json b.json", "simulate a.json --no-such-flag",
                      "simulate -c a.json no-such-program", "simulate -c a.json --json false",
                      "simulate -c a.json sh -- sh", "simulate a.json -- sh '\x1b[2J'",
-                     "regress test missing", "version a.json", "version sh"):
+                     "regress test missing", "version a.json", "version sh", "version .",
+                     "probe missing", "probe --directory . ."):
             self.assertEqual(self.correction(line), [], line)
 
     def test_check_ends_with_the_shared_word(self):

@@ -24,6 +24,7 @@
 #include "framework/evidence/machines_internal.hpp"
 #include "framework/host/host_text_internal.hpp"
 #include "framework/record/roles_internal.hpp"
+#include "framework/record/same_disk_internal.hpp"
 #include "framework/record/snapshot_check_internal.hpp"
 
 namespace promtact::gates {
@@ -55,12 +56,15 @@ bool is_published(const PastRun& run) {
 }
 
 // Each of its gates counts as an error, so that no older pass stands in for it.
-Campaign damaged_campaign(const fs::path& place, const Error& error, const HostFacts& assumed) {
+Campaign damaged_campaign(const fs::path& place, const Error& error, const Subject& subject) {
+    const HostFacts assumed{.kernel = subject.kernel, .storage = subject.storage};
     const std::string facts = read_text_file(place / "host.json", Bytes{1 << 20}).value_or({});
     Campaign campaign{
         .host = place.parent_path().filename(),
         .name = place.filename(),
         .facts = host_facts_from_json(facts, "").value_or(assumed)};
+    if (same_disk::names_filesystem(place, subject.origin.filesystem))
+        campaign.facts.storage.device = subject.storage.device; // it may have been renamed since
     const std::string first_problem = error.context.substr(0, error.context.find('\n'));
     for (const std::string& gate : gates_in_campaign(place)) {
         const std::string text =
@@ -104,8 +108,7 @@ class LocalRuns {
         Result<Campaign> loaded = load_campaign(place);
         if (!loaded) {
             damaged_.insert(place);
-            loaded = damaged_campaign(
-                place, loaded.error(), {.kernel = subject.kernel, .storage = subject.storage});
+            loaded = damaged_campaign(place, loaded.error(), subject);
         }
         std::erase_if(
             loaded->records, [](const auto& one) { return one.kind != RecordKind::gate; });
@@ -161,7 +164,8 @@ std::string why_no_answer(
         return "was recorded under kernel " + kernel.release + " " + kernel.version + ", this is " +
                question.kernel + " " + question.kernel_version;
     }
-    if (!question.device.empty() && facts.storage.device != question.device) {
+    const bool identified = !question.filesystem.empty() && !origin_of(record).filesystem.empty();
+    if (!identified && !question.device.empty() && facts.storage.device != question.device) {
         return "was recorded for device " + facts.storage.device + ", the data is on " +
                question.device;
     }

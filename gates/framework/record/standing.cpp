@@ -8,11 +8,11 @@
 #include <promtact/base/clock.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/gates/check.hpp>
-#include <promtact/gates/disk_fingerprint.hpp>
 #include <promtact/gates/disk_verdict.hpp>
 #include <promtact/gates/standing.hpp>
 
 #include "framework/record/roles_internal.hpp"
+#include "framework/record/same_disk_internal.hpp"
 #include "framework/record/snapshot_check_internal.hpp"
 
 namespace promtact::gates {
@@ -23,78 +23,6 @@ using Kind = GateRole::Kind;
 
 // Marks an earlier result that is listed among those of a run. It still counts as earlier.
 constexpr const char* shown_parameter = "shown_from_an_earlier_run";
-
-// Device names are reused, by the next loop device or after a reboot.
-std::string disk_identity(const StorageFacts& disk) {
-    std::string text = disk.device + " (model " + disk.model;
-    if (disk.size_bytes) text += ", " + std::to_string(*disk.size_bytes) + " bytes";
-    return text + ")";
-}
-
-std::string disk_setup(const StorageFacts& disk) {
-    return disk_identity(disk) + " with " + disk.filesystem + " and " + disk.write_cache + " cache";
-}
-
-// Lost writes are the hardware's fault, so a failure follows its disk through a new filesystem and,
-// by the serial number, into another machine.
-bool plug_pull_fits(const Subject& subject, const PastRun& run, const GateRecord& record) {
-    const std::string disk = parameter_of(record, disk_fingerprint_parameter);
-    const bool by_serial = !disk.empty() && !subject.disk.empty();
-    const bool same_name =
-        disk_identity(run.campaign->facts.storage) == disk_identity(subject.storage);
-    const Origin origin = origin_of(record);
-    const bool same_filesystem =
-        !origin.filesystem.empty() && origin.filesystem == subject.origin.filesystem;
-    if (by_serial ? disk != subject.disk : !same_name && !same_filesystem) return false;
-    if (record.verdict == Verdict::fail) return by_serial || subject.origin.same_machine(origin);
-    return other_machine(subject.origin, run, record).empty() &&
-           (by_serial || subject.origin.same_filesystem(origin));
-}
-
-// Whether this machine measured the subject's disk, whatever its setup was at the time.
-bool measured_this_disk(const Subject& subject, const PastRun& run, const GateRecord& record) {
-    const Origin origin = origin_of(record);
-    if (!other_machine(subject.origin, run, record).empty()) return false;
-    if (!origin.filesystem.empty() && origin.filesystem == subject.origin.filesystem) return true;
-    const StorageFacts& then = run.campaign->facts.storage;
-    const std::string disk = parameter_of(record, disk_fingerprint_parameter);
-    if (disk.empty() || subject.disk.empty())
-        return then.size_bytes && disk_identity(then) == disk_identity(subject.storage);
-    if (disk == subject.disk) return true;
-    // The fingerprint includes the size, but a volume that has grown is the same disk.
-    StorageFacts before_resize = subject.storage;
-    before_resize.size_bytes = then.size_bytes;
-    return disk == disk_fingerprint(before_resize);
-}
-
-// Empty if the result is one of the subject.
-std::string misfit(const Subject& subject, const PastRun& run, const GateRecord& record) {
-    const GateRole& role = role_of(record.id);
-    if (role.kind == Kind::power_cut)
-        return plug_pull_fits(subject, run, record) ? "" : "was recorded for another disk";
-    if (std::string why = other_machine(subject.origin, run, record); !why.empty()) return why;
-    if (!concerns_one_disk(record)) return {};
-    const HostFacts& facts = run.campaign->facts;
-    const bool required = role.presence == GateRole::Presence::required;
-    // The other gates need not run again after a change of setup.
-    const bool bound = !origin_of(record).filesystem.empty() && !subject.origin.filesystem.empty();
-    if ((required || !bound) && disk_setup(facts.storage) != disk_setup(subject.storage)) {
-        return "was recorded for device " + disk_setup(facts.storage) + ", the data is on " +
-               disk_setup(subject.storage);
-    }
-    if (!subject.origin.same_filesystem(origin_of(record)))
-        return "was recorded on another filesystem";
-    const KernelFacts& kernel = subject.kernel;
-    const bool same_kernel = facts.kernel.release == kernel.release &&
-                             (kernel.version.empty() || facts.kernel.version == kernel.version);
-    if (required && !same_kernel) {
-        return "was recorded under kernel " + facts.kernel.release + " " + facts.kernel.version +
-               ", this is " + kernel.release + " " + kernel.version;
-    }
-    if (record.revision >= role.revision_min) return {};
-    return "was recorded at revision " + std::to_string(record.revision) + ", revision " +
-           std::to_string(role.revision_min) + " is needed";
-}
 
 std::uint64_t number_of(const GateRecord& record, std::string_view name) {
     const auto found = std::ranges::find(record.parameters, name, &Parameter::name);
@@ -307,21 +235,6 @@ bool missed_own_speed_target(const GateRecord& record) {
            record.verdict == Verdict::fail && !record.measurements.empty();
 }
 
-bool concerns_one_disk(const GateRecord& record) {
-    // host_health checks the volume's space and limits too.
-    return is_disk_gate(record.id) || record.tier == "storage" ||
-           role_of(record.id).kind == GateRole::Kind::health;
-}
-
-std::string other_machine(const Origin& origin, const PastRun& run, const GateRecord& record) {
-    const Origin recorded = origin_of(record);
-    if (!origin.same_machine(recorded))
-        return "was recorded on another machine, or under another host name";
-    if (recorded.machine.empty() && !run.own)
-        return "was recorded by an earlier release, possibly on another machine";
-    return {};
-}
-
 std::vector<DiskResult> results_for(const Subject& subject, std::span<const PastRun> runs) {
     std::map<std::string, standing_rules::History> kept;
     std::map<std::string, std::string> misfits;
@@ -342,7 +255,7 @@ std::vector<DiskResult> results_for(const Subject& subject, std::span<const Past
         const bool beside = filesystem_seen && !subject.origin.same_filesystem(origin);
         for (const GateRecord& record : run.campaign->records) {
             if (record.kind != RecordKind::gate) continue;
-            const std::string why = standing_rules::misfit(subject, run, record);
+            const std::string why = same_disk::misfit(subject, run, record);
             if (why.empty()) {
                 standing_rules::add_newest(kept[record.id], {record, &run.place, subject.profile});
                 continue;
@@ -350,7 +263,7 @@ std::vector<DiskResult> results_for(const Subject& subject, std::span<const Past
             misfits[record.id] = record.id + " " + why;
             const bool follows = here ? !beside &&
                                             role_of(record.id).kind != GateRole::Kind::volume &&
-                                            standing_rules::measured_this_disk(subject, run, record)
+                                            same_disk::measured_this_disk(subject, run, record)
                                       : run.same_volume && is_disk_gate(record.id);
             if (follows) {
                 standing_rules::add_borrowed(

@@ -207,6 +207,9 @@ Standing on_this_overlay(Standing writes, const StorageStack& stack) {
     if (!writes.record || stack.mount.filesystem != "overlay") return writes;
     const std::string device = parameter_of(*writes.record, "device");
     if (device.empty() || device == (stack.device ? stack.device->name : "unknown")) return writes;
+    // The fingerprint of the filesystem has matched, so the device was only renamed.
+    if (stack.device && device != "unknown" && !origin_of(*writes.record).filesystem.empty())
+        return writes;
     return {
         {.gate = writes.gate,
          .why_none = writes.gate + " measured an overlay on device " + device}};

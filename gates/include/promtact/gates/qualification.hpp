@@ -56,7 +56,7 @@ struct DiskResult {
 
 /// The recorded results that decide whether a disk is qualified: direct_wal and durable_write_file
 /// for this kernel, and the newest plug_pull that passed or failed, under any kernel. A disk is
-/// recognised by its name, model and size; the first two also need the same filesystem type and
+/// recognised by its serial number and filesystem; the first two also need the same size and
 /// write cache mode. Only this machine's results count, and a shorter run clears no failure.
 std::vector<DiskResult> find_disk_results(
     const KernelFacts& kernel, const StorageFacts& storage,
