@@ -27,7 +27,7 @@ if(PROMTACT_KERNEL)
     storage_support/direct_target.cpp storage_support/durable_write.cpp storage_support/flush_evidence.cpp
     storage_support/guarded_path.cpp storage_support/node_storage.cpp storage_support/sync_writer.cpp
     storage_support/append_log.cpp storage_support/checklist.cpp storage_support/pause_watch.cpp
-    storage_support/volume_room.cpp
+    storage_support/nvme.cpp storage_support/thin_pool.cpp storage_support/volume_room.cpp
     storage_support/latency_timeline.cpp storage_support/timed_writes.cpp storage_support/write_timer.cpp
     DEPENDS promtact::ebpf promtact::gate_peer promtact::gates promtact::netns promtact::uring promtact::wal_uring
             promtact::gate_stalls promtact_chaos_network)
@@ -60,6 +60,8 @@ if(PROMTACT_KERNEL)
                        COMMAND python3 gates/fleet/playbook_test.py $<TARGET_FILE:promtact>)
 
   # The gates run in the order of these lines.
+  promtact_gate(hardware_health HOST GROUP hardware KIND unit DEPENDS promtact::gate_peer
+                SOURCES hardware_health/links.cpp hardware_health/readings.cpp hardware_health/rules.cpp)
   promtact_gate(uring_probe HOST GROUP storage_support DEPENDS promtact::uring)
   promtact_gate(direct_io HOST GROUP storage_support DEPENDS promtact::uring)
   promtact_gate(direct_wal HOST GROUP storage_support DEPENDS promtact::wal_uring promtact::uring)

@@ -8,7 +8,7 @@
 #include <promtact/base/block_device.hpp>
 #include <promtact/base/unique_fd.hpp>
 
-#include "fake_system_internal.hpp"
+#include "fake_system.hpp"
 
 namespace promtact {
 namespace {

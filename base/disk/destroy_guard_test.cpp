@@ -7,7 +7,7 @@
 
 #include <promtact/base/destroy_guard.hpp>
 
-#include "fake_system_internal.hpp"
+#include "fake_system.hpp"
 
 namespace promtact {
 namespace {

@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
+#include <algorithm>
+
 #include <promtact/base/disk_watch.hpp>
 #include <promtact/base/list_directory.hpp>
 
-namespace promtact {
-namespace {
+#include "small_file_internal.hpp"
 
-// With native NVMe multipath, requests to nvme0n1 are counted on one hidden disk per controller:
-// nvme0c0n1, nvme0c1n1 and so on. These are not among its slaves and have no device number.
+namespace promtact {
+
+// The hidden disks are not among the slaves, and have no device number.
 std::vector<std::string> counting_disks(const std::string& disk, const SystemRoots& roots) {
     const std::size_t split = disk.rfind('n');
     if (!disk.starts_with("nvme") || split == 0) return {disk};
@@ -20,7 +22,20 @@ std::vector<std::string> counting_disks(const std::string& disk, const SystemRoo
     return paths;
 }
 
-} // namespace
+bool has_request_queue(const std::string& disk, const SystemRoots& roots) {
+    const std::string counting = counting_disks(disk, roots).front();
+    return file_kind(roots.sys + "/block/" + counting + "/mq") == FileKind::directory;
+}
+
+std::vector<std::string> active_slaves(const BlockDeviceFacts& device, const SystemRoots& roots) {
+    std::vector<std::string> slaves = device.slaves;
+    std::erase_if(slaves, [&](const std::string& slave) {
+        const std::string member = roots.sys + "/block/" + device.name + "/md/dev-" + slave;
+        return read_trimmed(member + "/slot").value_or("") == "none" ||
+               read_trimmed(member + "/state").value_or("").find("faulty") != std::string::npos;
+    });
+    return slaves;
+}
 
 DiskTraffic& DiskTraffic::operator+=(const DiskTraffic& other) noexcept {
     flushes += other.flushes;
@@ -39,15 +54,21 @@ DiskTraffic operator-(const DiskTraffic& later, const DiskTraffic& earlier) noex
 
 Result<DiskWatch> DiskWatch::below(const BlockDeviceFacts& device, const SystemRoots& roots) {
     std::vector<BlockDeviceFacts> disks;
-    for (const std::string& name : devices_below(device, roots)) {
-        PROMTACT_TRY_ASSIGN(BlockDeviceFacts facts, find_block_device(name, roots));
-        if (facts.is_partition() || !facts.slaves.empty()) continue;
-        PROMTACT_TRY_ASSIGN(const BlockCounters counters, read_block_counters(name, roots));
-        if (!counters.flushes) {
-            return Error{
-                Errc::unsupported, 0,
-                "count flushes of " + name + ": its stat file has no flush counter"};
+    std::vector<std::string> names{device.name};
+    // The list grows while it is walked; each name enters once, so the walk ends.
+    for (std::size_t i = 0; i < names.size(); ++i) {
+        PROMTACT_TRY_ASSIGN(BlockDeviceFacts facts, find_block_device(names[i], roots));
+        const bool queued = has_request_queue(facts.name, roots);
+        const std::vector<std::string> lower =
+            facts.is_partition() ? std::vector{facts.disk} : active_slaves(facts, roots);
+        if (!queued && !lower.empty()) {
+            for (const std::string& name : lower)
+                if (std::ranges::count(names, name) == 0) names.push_back(name);
+            continue;
         }
+        PROMTACT_TRY_ASSIGN(const BlockCounters counters, read_block_counters(facts.name, roots));
+        if (!counters.flushes || (!queued && facts.has_volatile_cache()))
+            return Error{Errc::unsupported, 0, "the kernel has no flush counter for " + facts.name};
         disks.push_back(std::move(facts));
     }
     PROMTACT_ASSERT(!disks.empty()); // the device itself is one when nothing lies below
@@ -65,6 +86,12 @@ bool DiskWatch::expects_flushes() const noexcept {
     for (const BlockDeviceFacts& disk : disks_)
         if (disk.has_volatile_cache()) return true;
     return false;
+}
+
+DiskWatch DiskWatch::cached() const {
+    DiskWatch some = *this;
+    std::erase_if(some.disks_, [](const auto& disk) { return !disk.has_volatile_cache(); });
+    return some;
 }
 
 Result<DiskTraffic> DiskWatch::read() const {

@@ -4,7 +4,7 @@
 
 #include <promtact/base/disk_watch.hpp>
 
-#include "fake_system_internal.hpp"
+#include "fake_system.hpp"
 
 namespace promtact {
 namespace disk_watch_test {
@@ -30,6 +30,8 @@ class StackedDisks : public ::testing::Test {
         system_.stack("md0", "dm-0");
         system_.write("sys/devices/sdb/queue/write_cache", "write through\n");
         system_.write("sys/devices/sdc/queue/write_cache", "write back\n");
+        system_.write("sys/devices/sdb/mq/0", "");
+        system_.write("sys/devices/sdc/mq/0", "");
         counters(system_, "sdb", 1, 1);
         counters(system_, "sdc", 1, 1);
     }
@@ -72,6 +74,34 @@ TEST_F(StackedDisks, ADiskThatDoesNotCountIsUnsupportedByName) {
     ASSERT_FALSE(watch);
     EXPECT_EQ(watch.error().code, Errc::unsupported);
     EXPECT_NE(watch.error().context.find("sdc"), std::string::npos);
+}
+
+TEST_F(StackedDisks, ASpareOrFaultyMemberGetsNoFlush) {
+    for (const auto& [slot, state] : {std::pair{"none", "spare"}, {"1", "faulty,blocked"}}) {
+        system_.write("sys/devices/md0/md/dev-sdc/slot", slot);
+        system_.write("sys/devices/md0/md/dev-sdc/state", state);
+        EXPECT_EQ(watch()->names(), "sdb") << state;
+        EXPECT_FALSE(watch()->expects_flushes()) << state;
+    }
+    system_.write("sys/devices/md0/md/dev-sdc/state", "spare"); // it is being rebuilt into slot 1
+    EXPECT_EQ(watch()->cached().names(), "sdc");
+}
+
+TEST_F(StackedDisks, MultipathCountsAtTheFirstRequestQueue) {
+    system_.write("sys/devices/dm-0/mq/0", "");
+    counters(system_, "dm-0", 400, 400);
+
+    EXPECT_EQ(watch()->names(), "dm-0");
+    EXPECT_EQ(watch()->read()->flushes, 400U);
+}
+
+TEST_F(StackedDisks, ACacheWithoutARequestQueueCannotBeWatched) {
+    std::filesystem::remove_all(system_.roots().sys + "/devices/sdb/mq");
+    EXPECT_TRUE(watch()) << "it has no cache, so it needs no flush";
+
+    std::filesystem::remove_all(system_.roots().sys + "/devices/sdc/mq");
+    ASSERT_FALSE(watch());
+    EXPECT_EQ(watch().error().code, Errc::unsupported);
 }
 
 TEST(DiskTraffic, NeverGoesBackwards) {

@@ -5,7 +5,7 @@
 #include <promtact/base/control_groups.hpp>
 #include <promtact/base/cores.hpp>
 
-#include "disk/fake_system_internal.hpp"
+#include "fake_system.hpp"
 
 namespace promtact::control_groups_test {
 

@@ -23,6 +23,7 @@
 #include "stalls/gate_trace_internal.hpp"
 #include "storage_support/checklist_internal.hpp"
 #include "storage_support/direct_target_internal.hpp"
+#include "storage_support/thin_pool_internal.hpp"
 #include "storage_support/volume_room_internal.hpp"
 
 namespace promtact::gates {
@@ -47,6 +48,8 @@ std::string snapshot_directory_defect(const Profile& profile) {
     if (!stack.lost_below.empty()) return stack.lost_below;
     if (const auto file = ScratchFile::create(directory); !file) return describe(file.error());
     const std::uint64_t needed = std::max(room_min, profile.snapshot_bytes);
+    if (PoolShare(directory).left().value_or(UINT64_MAX) < room_min)
+        return "its thin pool has less than " + size_text(2 * room_min) + " free";
     return room_bytes(directory) < needed ? "it has less than " + size_text(needed) + " free" : "";
 }
 
@@ -82,20 +85,24 @@ GateReport skipped(
 }
 
 // Nobody chose to do without the check, so the host is undecided.
-GateReport skipped_for(const Profile& profile, const std::string& user) {
+GateReport skipped_for(const GateContext& context) {
+    const auto device = inspect_storage(snapshot_directory(context)).device;
+    const bool resyncing = device && !disk_users::syncing_array(device->name).empty();
     GateReport report = skipped(
-        profile, "the disk is in use, and a snapshot could stall a live database",
+        context.options().profile, "the disk is in use, and a snapshot could stall a live database",
         "wait until the disk is idle; or add --bulk-io force to accept stalls of seconds, or "
         "--bulk-io skip to do without this check",
         CheckResult::unknown);
     add_check(
-        report, {.id = "disk_in_use",
-                 .title = "Other use of the disk",
-                 .value = "in use",
-                 .limit = "idle",
-                 .result = CheckResult::warning,
-                 .remedy = "unless this is the database itself, give the log its own disk",
-                 .detail = user});
+        report,
+        {.id = "disk_in_use",
+         .title = "Other use of the disk",
+         .value = "in use",
+         .limit = "idle",
+         .result = CheckResult::warning,
+         .remedy = resyncing ? "wait for the end of the resync, which /proc/mdstat shows"
+                             : "unless this is the database itself, give the log its own disk",
+         .detail = context.options().disk_user});
     return report;
 }
 
@@ -103,20 +110,39 @@ bool loads_disk(const GateOptions& options) {
     return options.bulk_io != BulkIo::skip && !is_trial(options);
 }
 
-std::uint64_t
-affordable_bytes(const GateContext& context, std::uint64_t wanted, std::span<const Round> earlier) {
-    const std::uint64_t room = room_bytes(snapshot_directory(context));
-    return room < room_min ? 0 : round_bytes(wanted, room, earlier);
-}
+// The space for the snapshots. A file takes half of it at most.
+class Space {
+  public:
+    explicit Space(const GateContext& context)
+        : directory_(snapshot_directory(context)), pool_(directory_),
+          stream_bytes_(affordable(snapshot_sizes(context.options()).back(), {})) {}
+
+    [[nodiscard]] std::uint64_t
+    affordable(std::uint64_t wanted, std::span<const Round> earlier) const {
+        std::uint64_t room = room_bytes(directory_);
+        if (const auto share = pool_.left()) room = std::min(room, 2 * *share);
+        return room < room_min ? 0 : round_bytes(wanted, room, earlier);
+    }
+    // For all files of a stream together; 0 once another program has taken the room.
+    [[nodiscard]] std::uint64_t stream_bytes() const {
+        return room_bytes(directory_) < room_min / 4 ? 0 : stream_bytes_;
+    }
+
+  private:
+    std::filesystem::path directory_;
+    PoolShare pool_;
+    std::uint64_t stream_bytes_;
+};
 
 std::optional<Load> load_after(
-    std::span<const Round> rounds, std::chrono::nanoseconds elapsed, const GateContext& context) {
+    std::span<const Round> rounds, std::chrono::nanoseconds elapsed, const GateContext& context,
+    const Space& space) {
     const GateOptions& options = context.options();
     const std::vector<std::uint64_t> sizes = snapshot_sizes(options);
     if (!options.disk_user.empty() && !is_trial(options)) {
         if (elapsed > growth_time) return std::nullopt;
         const Allowance allowed{
-            .file_bytes = affordable_bytes(context, sizes.back(), {}),
+            .file_bytes = space.stream_bytes(),
             .total_bytes = std::reduce(sizes.begin(), sizes.end())};
         return next_load(rounds, allowed, options.profile);
     }
@@ -124,24 +150,27 @@ std::optional<Load> load_after(
     if (next == sizes.size()) return std::nullopt;
     const bool repeats = next > 0 && sizes[next] == sizes[next - 1];
     if (elapsed > (repeats ? repeat_time : growth_time)) return std::nullopt;
-    const std::uint64_t bytes = affordable_bytes(context, sizes[next], rounds);
+    const std::uint64_t bytes = space.affordable(sizes[next], rounds);
     return bytes == 0 ? std::nullopt : std::optional(Load{bytes});
 }
 
 Result<std::vector<Round>> run_rounds(const GateContext& context, const Profile& profile) {
     std::vector<Round> rounds;
+    std::optional<ScratchFile> kept;
     if (context.sabotaged()) { // the log's first sync stalls; a small snapshot is enough to show it
         const Load load{
             .bytes = mebibyte, .injected = std::chrono::nanoseconds(stall_ns_max(profile))};
-        PROMTACT_TRY_ASSIGN(rounds.emplace_back(), run_round(context, load));
+        PROMTACT_TRY_ASSIGN(rounds.emplace_back(), run_round(context, load, kept));
         return rounds;
     }
     const MonotonicClock clock;
     const auto began = clock.now();
-    while (const std::optional<Load> load = load_after(rounds, clock.now() - began, context)) {
-        PROMTACT_TRY_ASSIGN(rounds.emplace_back(), run_round(context, *load));
+    const Space space(context);
+    while (const auto load = load_after(rounds, clock.now() - began, context, space)) {
+        PROMTACT_TRY_ASSIGN(rounds.emplace_back(), run_round(context, *load, kept));
         if (rounds.back().slowest.took_ns >= stall_ns_max(profile)) break;
     }
+    if (kept) PROMTACT_TRY(delete_kept(context, rounds.back(), kept));
     if (rounds.empty()) return Error{Errc::unsupported, 0, "the volume has no room for a snapshot"};
     return rounds;
 }
@@ -289,7 +318,7 @@ Result<GateReport> run_disk_at_work(const GateContext& context) {
             "correct that, or name another with --snapshot-directory", CheckResult::unknown);
     }
     if (!options.disk_user.empty() && !options.disk_rests)
-        return disk_at_work::skipped_for(options.profile, options.disk_user);
+        return disk_at_work::skipped_for(context);
     // The control need not wait out a long election timeout.
     const Profile profile = context.sabotaged() ? Profile{} : options.profile;
     stalls::GateTrace trace(

@@ -105,32 +105,41 @@ struct QueueingDisk {
     std::function<std::uint64_t(std::uint64_t)>
         extra_ns{}; // by the number of the piece or deletion
     bool log_elsewhere = false;
+    std::uint64_t allocation_ns_per_mib = 0;
+
+    std::uint64_t wait(Round& round, std::uint64_t ns, Phase phase, std::uint64_t& events) const {
+        const std::uint64_t extra = extra_ns ? extra_ns(events++) : 0;
+        if (ns + extra >= round.load.slow_ns) round.abandoned = ++round.stalls > 1;
+        const std::uint64_t log_ns = log_elsewhere ? 0 : ns + extra;
+        round.log_ns[phase].record(log_ns);
+        round.slowest.took_ns = std::max(round.slowest.took_ns, log_ns);
+        return extra;
+    }
+
+    void remove(Round& round, std::uint64_t& events) const {
+        const std::uint64_t mib = round.load.keeps_file ? 0 : round.file_bytes() / mebibyte;
+        round.delete_ns = mib * discard_ns_per_mib;
+        round.delete_ns += wait(round, round.delete_ns, deleting, events);
+    }
 
     Round take(const Load& load, std::uint64_t& events) const {
         Round round{.load = load, .window = load.window};
-        const auto wait = [&](std::uint64_t ns, Phase phase) {
-            const std::uint64_t extra = extra_ns ? extra_ns(events++) : 0;
-            if (ns + extra >= load.slow_ns) round.abandoned = ++round.stalls > 1;
-            const std::uint64_t log_ns = log_elsewhere ? 0 : ns + extra;
-            round.log_ns[phase].record(log_ns);
-            round.slowest.took_ns = std::max(round.slowest.took_ns, log_ns);
-            return extra;
-        };
         Window& window = round.window;
         while (round.bytes < load.bytes && !round.abandoned &&
                round.took_ns[writing] < load.phase_ns_max) {
             const std::uint64_t bytes = std::min(window.piece_bytes, load.bytes - round.bytes);
-            const std::uint64_t pace = round.bytes < burst_bytes ? 0 : ns_per_mib;
+            std::uint64_t pace = round.bytes < burst_bytes ? 0 : ns_per_mib;
+            if (!load.overwrites && round.bytes < load.file_bytes) pace += allocation_ns_per_mib;
             const std::uint64_t write_ns = window.write_bytes * pace / mebibyte;
-            round.pieces.push_back({bytes, bytes * pace / mebibyte + wait(write_ns, writing)});
+            round.pieces.push_back(
+                {bytes, bytes * pace / mebibyte + wait(round, write_ns, writing, events)});
             round.bytes += bytes;
             round.took_ns[writing] += round.pieces.back().took_ns;
             window = {
                 next_write_bytes(window.write_bytes, write_ns, load),
                 next_piece_bytes(window.piece_bytes, 0, load, true)};
         }
-        round.delete_ns = round.file_bytes() / mebibyte * discard_ns_per_mib;
-        round.delete_ns += wait(round.delete_ns, deleting);
+        remove(round, events);
         return round;
     }
 
@@ -141,12 +150,15 @@ struct QueueingDisk {
         std::vector<Round> all;
         std::uint64_t events = 0;
         std::uint64_t written = 0;
+        std::uint64_t allocated = 0;
         while (const auto load = next_load(all, allowed, profile)) {
             EXPECT_LE(load->file_bytes, all.empty() ? mebibyte : 2 * all.back().file_bytes());
-            EXPECT_LE(load->file_bytes, allowed.file_bytes);
+            allocated += load->overwrites ? 0 : load->file_bytes;
             written += all.emplace_back(take(*load, events)).bytes;
         }
+        if (std::exchange(all.back().load.keeps_file, false)) remove(all.back(), events);
         EXPECT_LE(written, allowed.total_bytes);
+        EXPECT_LE(allocated, allowed.file_bytes) << "a thin pool loses one snapshot at most";
         return all;
     }
     [[nodiscard]] std::uint64_t mib(const Profile& profile = {}, const Layout& layout = {}) const {
@@ -194,6 +206,11 @@ TEST(DiskAtWorkStream, NamesBothNextStepsAndOffersNoTinySize) {
     EXPECT_EQ(QueueingDisk{22 * ms}.mib(), 32U);
     EXPECT_EQ(QueueingDisk{25 * ms}.mib(), 0U);
     EXPECT_EQ(QueueingDisk{25 * ms}.result(), CheckResult::unknown);
+}
+
+TEST(DiskAtWorkStream, OverwritingDoesNotHideSlowAllocation) {
+    const QueueingDisk thin{.ns_per_mib = ms, .allocation_ns_per_mib = 7 * ms};
+    EXPECT_EQ(thin.mib(), QueueingDisk{8 * ms}.mib());
 }
 
 TEST(DiskAtWorkStream, OneHiccupDecidesNothing) {

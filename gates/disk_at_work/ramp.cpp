@@ -29,6 +29,22 @@ std::uint64_t adapted(std::uint64_t bytes, std::uint64_t took_ns, std::uint64_t 
     return took_ns < limit_ns / 2 ? 2 * bytes : bytes;
 }
 
+// A filesystem puts each new file on new blocks, and a thin pool never gets them back. All files
+// together must therefore fit the allowance, and the last one that does serves the later rounds.
+void choose_file(std::span<const Round> earlier, const Allowance& allowed, Load& load) {
+    const Round& last = earlier.back();
+    load.overwrites = last.load.keeps_file;
+    if (load.overwrites) return;
+    std::uint64_t left = allowed.file_bytes;
+    for (const Round& round : earlier)
+        left -= std::min(left, round.load.file_bytes);
+    const std::uint64_t deletable = adapted(last.file_bytes(), last.delete_ns, load.slow_ns);
+    load.file_bytes = std::clamp(
+        deletable / mebibyte * mebibyte, mebibyte, std::min(load.bytes, std::max(left, mebibyte)));
+    // With less than this left, the next file would be smaller than this one.
+    load.keeps_file = left < 2 * load.file_bytes;
+}
+
 } // namespace
 
 // A sync writes its data, the journal and a commit record, and flushes twice. Each of those 5
@@ -71,7 +87,8 @@ next_load(std::span<const Round> earlier, const Allowance& allowed, const Profil
             .window = {.write_bytes = write_bytes_min, .piece_bytes = mebibyte},
             .slow_ns = harmless_ns(profile),
             .fatal_ns = std::min(stall_ns_max(profile), stall_ns_max({})),
-            .phase_ns_max = std::min(limits_per_step * stall_ns_max(profile), step_ns_max)};
+            .phase_ns_max = std::min(limits_per_step * stall_ns_max(profile), step_ns_max),
+            .keeps_file = allowed.file_bytes < 2 * mebibyte};
     }
     const Round& last = earlier.back();
     Load load = last.load;
@@ -82,9 +99,7 @@ next_load(std::span<const Round> earlier, const Allowance& allowed, const Profil
     // A round that outlasts the limit is already larger than any safe size.
     if (last.took_ns[writing] < stall_ns_max(profile))
         load.bytes = std::min(2 * load.bytes, profile.snapshot_bytes);
-    const std::uint64_t deletable = adapted(last.file_bytes(), last.delete_ns, load.slow_ns);
-    load.file_bytes = std::clamp(
-        deletable / mebibyte * mebibyte, mebibyte, std::min(load.bytes, allowed.file_bytes));
+    choose_file(earlier, allowed, load);
     load.window = last.window;
     std::uint64_t written = 0;
     for (const Round& round : earlier)

@@ -23,7 +23,7 @@ next_piece_bytes(std::uint64_t bytes, std::uint64_t sync_ns, const Load& load, b
 
 /// What the gate can still afford.
 struct Allowance {
-    std::uint64_t file_bytes = 0;
+    std::uint64_t file_bytes = 0;  // of all files together, including the deleted ones
     std::uint64_t total_bytes = 0; // of all rounds, including the earlier ones
 };
 

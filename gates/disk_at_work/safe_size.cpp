@@ -40,11 +40,28 @@ std::uint64_t write_rate(std::span<const Round> step) {
     return std::min(piece_rate(all), later);
 }
 
+// A snapshot goes to new blocks, which a thin volume may write more slowly than it overwrites.
+std::uint64_t new_block_rate(std::span<const Round> rounds) {
+    std::uint64_t fastest = 1;
+    for (const Round& round : rounds) {
+        std::uint64_t at = 0;
+        for (const Piece& piece : round.pieces) {
+            if (round.load.overwrites || at >= round.load.file_bytes) break;
+            fastest = std::max(fastest, piece_rate(piece));
+            at += piece.bytes;
+        }
+    }
+    return fastest;
+}
+
 // The median, by how long each deletion held the log.
 std::uint64_t delete_rate(std::span<const Round> rounds) {
     std::vector<std::uint64_t> rates;
-    for (const Round& round : rounds.last(std::min(recent_count, rounds.size())))
-        rates.push_back(rate_of(round.file_bytes(), round.log_ns[deleting].max()));
+    for (auto round = rounds.rbegin(); round != rounds.rend(); ++round) {
+        if (round->load.keeps_file || rates.size() == recent_count) continue;
+        rates.push_back(rate_of(round->file_bytes(), round->log_ns[deleting].max()));
+    }
+    PROMTACT_ASSERT(!rates.empty());
     std::ranges::sort(rates);
     return rates[(rates.size() - 1) / 2];
 }
@@ -83,8 +100,8 @@ Bottleneck bottleneck_of(std::span<const Round> rounds, const Layout& layout) {
     const std::span<const Round> step = last_step(rounds);
     const Bottleneck deletion{delete_rate(rounds), deleting};
     if (layout.log_apart && !log_waits_for_stream(step)) return deletion;
-    return std::ranges::min(
-        Bottleneck{write_rate(step)}, deletion, {}, &Bottleneck::bytes_per_second);
+    const Bottleneck writes{std::min(write_rate(step), new_block_rate(rounds))};
+    return std::ranges::min(writes, deletion, {}, &Bottleneck::bytes_per_second);
 }
 
 std::uint64_t

@@ -55,9 +55,9 @@ struct Logs {
 class Snapshot {
   public:
     Snapshot(
-        const GateContext& context, ScratchFile file, std::span<std::byte> buffer, Logs& logs,
-        Round& round)
-        : context_(context), file_(std::move(file)), buffer_(buffer), logs_(logs), round_(round) {
+        const GateContext& context, std::optional<ScratchFile>& file, std::span<std::byte> buffer,
+        Logs& logs, Round& round)
+        : context_(context), file_(file), buffer_(buffer), logs_(logs), round_(round) {
         fill_pattern(buffer_, context.options().seed, clock_.now_ns());
     }
 
@@ -193,7 +193,7 @@ class Snapshot {
         note_wait(logs_.take_slowest_ns()); // of the read
         const std::uint64_t idle_ns = logs_.take_slowest_ns();
         note_wait(idle_ns);
-        file_.reset();
+        if (!load_.keeps_file) file_.reset();
         // host_health reports a filesystem that cannot do this.
         static_cast<void>(sync_directory(snapshot_directory(context_)).has_value());
         if (!is_trial(context_.options())) std::this_thread::sleep_for(discard_wait);
@@ -204,7 +204,7 @@ class Snapshot {
     }
 
     const GateContext& context_;
-    std::optional<ScratchFile> file_;
+    std::optional<ScratchFile>& file_;
     std::span<std::byte> buffer_;
     Logs& logs_;
     Round& round_;
@@ -227,19 +227,13 @@ void add_syncs(
     }
 }
 
-} // namespace
-
-std::filesystem::path snapshot_directory(const GateContext& context) {
-    const std::string& named = context.options().profile.snapshot_directory;
-    return named.empty() ? target_directory(context) : std::filesystem::path(named);
-}
-
-Result<Round> run_round(const GateContext& context, const Load& load) {
-    PROMTACT_ASSERT(load.bytes > 0);
-    PROMTACT_ASSERT(load.bytes % mebibyte == 0);
+Result<void> run_phases(
+    const GateContext& context, std::span<const Phase> chosen, std::optional<ScratchFile>& file,
+    Round& round) {
+    const Load& load = round.load;
     PROMTACT_TRY_ASSIGN(ScratchFile log_file, ScratchFile::create(target_directory(context)));
-    PROMTACT_TRY_ASSIGN(ScratchFile file, ScratchFile::create(snapshot_directory(context)));
     const MonotonicClock clock;
+    std::uint64_t from_ns = clock.now_ns();
     const PauseWatch watch;
     Logs logs{{std::move(log_file), {.rest = append_rest, .injected = load.injected}}};
     if (load.streamed() && !context.options().profile.snapshot_directory.empty()) {
@@ -247,21 +241,49 @@ Result<Round> run_round(const GateContext& context, const Load& load) {
         logs.beside.emplace(std::move(second), BackgroundLog::Pace{.rest = append_rest});
     }
     PROMTACT_TRY_ASSIGN(const auto buffer, uring::AlignedBuffer::allocate(1, write_bytes_max));
-    Round round{.load = load, .window = load.window};
-    Snapshot snapshot(context, std::move(file), buffer.all(), logs, round);
+    Snapshot snapshot(context, file, buffer.all(), logs, round);
     PhaseSpans spans{};
-    for (const Phase phase : phases) {
-        spans[phase].from_ns = clock.now_ns();
+    for (const Phase phase : chosen) {
+        const std::uint64_t began_ns = clock.now_ns();
         context.step(phase_names[phase] + (" a snapshot of " + size_text(load.bytes)));
         PROMTACT_TRY(snapshot.run(phase));
-        spans[phase].to_ns = clock.now_ns();
-        round.took_ns[phase] = spans[phase].length();
+        spans[phase] = {from_ns, clock.now_ns()};
+        from_ns = spans[phase].to_ns;
+        round.took_ns[phase] = from_ns - began_ns;
     }
     if (logs.beside) PROMTACT_TRY(logs.beside->finish());
     PROMTACT_TRY_ASSIGN(const std::vector<TimeSpan> syncs, logs.log.finish());
     spans[deleting].to_ns = clock.now_ns();
     add_syncs(syncs, spans, watch, round);
+    return {};
+}
+
+} // namespace
+
+std::filesystem::path snapshot_directory(const GateContext& context) {
+    const std::string& named = context.options().profile.snapshot_directory;
+    return named.empty() ? target_directory(context) : std::filesystem::path(named);
+}
+
+Result<Round>
+run_round(const GateContext& context, const Load& load, std::optional<ScratchFile>& kept) {
+    PROMTACT_ASSERT(load.bytes > 0);
+    PROMTACT_ASSERT(load.bytes % mebibyte == 0);
+    PROMTACT_ASSERT(load.overwrites == kept.has_value());
+    if (!kept) {
+        PROMTACT_TRY_ASSIGN(kept, ScratchFile::create(snapshot_directory(context)));
+    }
+    Round round{.load = load, .window = load.window};
+    PROMTACT_TRY(run_phases(context, phases, kept, round));
     return round;
+}
+
+Result<void>
+delete_kept(const GateContext& context, Round& last, std::optional<ScratchFile>& kept) {
+    PROMTACT_ASSERT(last.load.keeps_file);
+    PROMTACT_ASSERT(kept.has_value());
+    last.load.keeps_file = false;
+    return run_phases(context, std::array{deleting}, kept, last);
 }
 
 } // namespace promtact::gates::disk_at_work

@@ -10,8 +10,10 @@
 #include <cstddef>
 #include <cstdint>
 #include <filesystem>
+#include <optional>
 #include <vector>
 
+#include <promtact/base/scratch_file.hpp>
 #include <promtact/gates/gate.hpp>
 
 namespace promtact::gates::disk_at_work {
@@ -45,6 +47,9 @@ struct Load {
     std::uint64_t fatal_ns = UINT64_MAX; // ...and so does the first of this length
     std::uint64_t phase_ns_max = UINT64_MAX; // writing and reading each end after this
     std::chrono::nanoseconds injected{};     // delays the log's first sync
+    /// The round leaves its file to the next, instead of deleting it.
+    bool keeps_file = false;
+    bool overwrites = false; // it got its file from the round before
 
     [[nodiscard]] bool streamed() const { return file_bytes > 0; }
 };
@@ -85,8 +90,12 @@ struct Layout {
 /// The profile's, or else that of the log.
 std::filesystem::path snapshot_directory(const GateContext& context);
 
-/// The files have no names, so they vanish with the process.
-/// Requires: load.bytes is a positive number of MiB. Errors: those of the filesystem.
-Result<Round> run_round(const GateContext& context, const Load& load);
+/// The files have no names, so they vanish with the process. `kept` carries the snapshot from one
+/// round to the next. Requires: load.bytes is a positive number of MiB.
+/// Errors: those of the filesystem.
+Result<Round>
+run_round(const GateContext& context, const Load& load, std::optional<ScratchFile>& kept);
+/// Deletes the file that the last round kept, and adds the log's syncs meanwhile to that round.
+Result<void> delete_kept(const GateContext& context, Round& last, std::optional<ScratchFile>& kept);
 
 } // namespace promtact::gates::disk_at_work

@@ -6,6 +6,7 @@
 
 #include <promtact/gates/storage_stack.hpp>
 
+#include "framework/record/unseen_flushes_internal.hpp"
 #include "storage_support/direct_target_internal.hpp"
 #include "storage_support/durable_write_internal.hpp"
 
@@ -80,6 +81,7 @@ Result<GateReport> run_durable_write_file(const GateContext& context) {
         context.sabotaged() ? uring::WriteMode::write_only : uring::WriteMode::separate;
     PROMTACT_TRY_ASSIGN(GateReport report, run_durable_writes(context, std::move(target), mode));
     report.parameters.push_back({"mount_options", stack.mount.options});
+    add_anonymous_mount(report, target_directory(context));
     return report;
 }
 

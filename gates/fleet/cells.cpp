@@ -76,12 +76,21 @@ std::string metric_text(const MetricValues& values, std::string_view key) {
                                      : value_text(found->second, unit);
 }
 
+CheckResult hardware_result(const HostVerdict& verdict) {
+    for (const Check& check : verdict.checks) { // worst first
+        if (!check.id.starts_with("hardware_") || check.id.ends_with("_failed_earlier")) continue;
+        if (check.result >= CheckResult::warning || check.id == "hardware_drive")
+            return check.result;
+    }
+    return CheckResult::not_run;
+}
+
 Cells host_head() {
     Cells cells{"host", "verdict"};
     add_titles(shown_of_disk, cells);
     cells.emplace_back("good paths");
     add_titles(shown_of_worst_path, cells);
-    cells.emplace_back("measured");
+    cells.insert(cells.end(), {"measured", "hardware"});
     return cells;
 }
 
@@ -96,6 +105,7 @@ Cells host_cells(const FleetHost& host) {
     add_values(shown_of_worst_path, host.worst_path, cells);
     const bool dated = host.verdict && !host.verdict->disk_measured_at.empty();
     cells.push_back(dated ? host.verdict->disk_measured_at.substr(0, 10) : "-");
+    cells.emplace_back(host.verdict ? to_string(hardware_result(*host.verdict)) : "-");
     return cells;
 }
 

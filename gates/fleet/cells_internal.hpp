@@ -22,6 +22,9 @@ const Metric& metric_of(std::string_view key);
 /// True for rates and sizes.
 bool more_is_better(const Metric& metric);
 
+/// The worst fault that hardware_health found, and otherwise the result of the drives' own reports.
+CheckResult hardware_result(const HostVerdict& verdict);
+
 Cells host_head();
 Cells host_cells(const FleetHost& host);
 /// Why the host is not qualified, and its outliers.

@@ -7,6 +7,8 @@
 #include <promtact/base/text.hpp>
 #include <promtact/gates/fleet.hpp>
 
+#include "cells_internal.hpp"
+
 namespace promtact::gates {
 namespace fleet_sheet {
 namespace {
@@ -76,7 +78,7 @@ std::string fleet_csv(const Fleet& fleet) {
     std::string csv = "host,status,reason,outliers,disk,network,kernel,filesystem,device,measured_"
                       "at,paths,bad_paths" +
                       fleet_sheet::keys_of(disk_metrics) +
-                      fleet_sheet::keys_of(path_metrics, "worst_") + "\r\n";
+                      fleet_sheet::keys_of(path_metrics, "worst_") + ",hardware\r\n";
     const HostVerdict none;
     for (const FleetHost& host : fleet.hosts) {
         const HostVerdict& verdict = host.verdict ? *host.verdict : none;
@@ -85,10 +87,13 @@ std::string fleet_csv(const Fleet& fleet) {
              host.verdict ? to_string(verdict.disk.answer) : "",
              host.verdict ? to_string(verdict.network.answer) : "", verdict.kernel,
              verdict.filesystem, verdict.device});
-        csv += "," + verdict.disk_measured_at + "," + std::to_string(host.paths) + "," +
-               std::to_string(host.bad_paths) +
-               fleet_sheet::numbers_of(disk_metrics, verdict.metrics) +
-               fleet_sheet::numbers_of(path_metrics, host.worst_path) + "\r\n";
+        csv +=
+            "," + verdict.disk_measured_at + "," + std::to_string(host.paths) + "," +
+            std::to_string(host.bad_paths) +
+            fleet_sheet::numbers_of(disk_metrics, verdict.metrics) +
+            fleet_sheet::numbers_of(path_metrics, host.worst_path) + "," +
+            fleet_sheet::text_cell(host.verdict ? to_string(fleet::hardware_result(verdict)) : "") +
+            "\r\n";
     }
     return csv;
 }

@@ -2,6 +2,8 @@
 // Copyright the Promtact authors
 #include <promtact/gates/fleet.hpp>
 
+#include "cells_internal.hpp"
+
 namespace promtact::gates {
 namespace fleet_document {
 namespace {
@@ -20,6 +22,7 @@ void write_host(JsonWriter& json, const FleetHost& host) {
         if (!verdict->diagnoses.empty())
             json.field("cause", to_string(verdict->diagnoses.front().cause));
         json.strings("warnings", verdict->warnings);
+        json.field("hardware", to_string(fleet::hardware_result(*verdict)));
         json.object("disk");
         write_assessment(json, verdict->disk);
         json.field("filesystem", verdict->filesystem);

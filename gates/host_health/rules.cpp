@@ -18,7 +18,6 @@ namespace {
 constexpr std::uint64_t percent = 10'000; // in ppm
 constexpr std::uint64_t heartbeat_ns = 100'000'000;
 constexpr std::uint64_t watched_ns_min = std::chrono::nanoseconds{disk_duration_min}.count();
-constexpr std::uint64_t etcd_log_bytes = 192 * mebibyte; // 3 segments
 
 std::string percent_text(std::uint64_t ppm) {
     return grouped(ppm / percent) + " %";
@@ -88,7 +87,7 @@ constexpr Rule pressure_rule{"memory_pressure", "Time waiting for memory", perce
 constexpr Rule swap_rule{"swapping", "Swapping in", rate_text,
     4 * mebibyte, mebibyte / 16, more_memory};
 constexpr Rule space_rule{"free_space", "Free space", size_text,
-    etcd_log_bytes + snapshot_bytes, 2 * gibibyte, "free space, or grow the volume or the quota"};
+    {}, 0, "free space, or grow the volume or the quota"};
 constexpr Rule inode_rule{"free_inodes", "Free inodes", grouped,
     32, 1000, "delete files, or raise the inode quota"};
 constexpr Rule descriptor_rule{"open_files", "Open file limit", grouped,
@@ -206,7 +205,7 @@ void add_unwise_settings(const Settings& settings, std::vector<Check>& checks) {
 std::vector<Check> check_host(const Host& host) {
     const auto& [settings, limits, seen, profile, filesystem] = host;
     const SystemRequirements& system = profile.requirements();
-    const std::uint64_t space = etcd_log_bytes + profile.snapshot_bytes;
+    const SpaceLimits space = space_limits(profile);
     Reading memory = settings.memory_bytes;
     if (limits.data_bytes < memory.value_or(unlimited)) memory = limits.data_bytes;
     const Reading cpus_min = system.cpus_min > 0 ? system.cpus_min * 100 * percent : Reading{};
@@ -224,7 +223,7 @@ std::vector<Check> check_host(const Host& host) {
             .at_least(memory),
         pressure_rule.under(seen.memory_stall_ppm),
         swap_rule.under(seen.swap_in_per_second),
-        space_rule.with(space, std::max(space_rule.advised, 2 * space)).at_least(limits.room.bytes),
+        space_rule.with(space.required, space.advised).at_least(limits.room.bytes),
         inode_rule.at_least(limits.room.inodes),
         file_check(limits.file_operations),
         descriptor_rule.with(system.open_files_min, system.open_files_advised)

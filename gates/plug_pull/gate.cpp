@@ -15,6 +15,7 @@
 #include <promtact/gates/format.hpp>
 
 #include "files_internal.hpp"
+#include "framework/record/unseen_flushes_internal.hpp"
 #include "peer_support/session_internal.hpp"
 #include "verify_internal.hpp"
 
@@ -113,6 +114,7 @@ Result<GateReport> run(const GateContext& context) {
     GateReport report = report_of(found);
     if (const std::string disk = disk_fingerprint(collect_storage_facts(directory)); !disk.empty())
         report.parameters.push_back({std::string(disk_fingerprint_parameter), disk});
+    add_anonymous_mount(report, directory);
     return report;
 }
 

@@ -25,6 +25,12 @@ Result<void> write_whole(int fd, std::span<std::byte> data, std::uint64_t offset
 
 Result<void> AppendLog::make_room() {
     if (end_ + append_bytes <= append_file_bytes) return {};
+    if (std::exchange(filled_, true) && pool_.left().value_or(UINT64_MAX) < append_file_bytes) {
+        return Error{
+            Errc::unsupported, 0,
+            "the log has taken half of the thin pool's free space; run fstrim, extend the pool, or "
+            "give a shorter --duration"};
+    }
     end_ = 0;
     if (::ftruncate(file_.fd(), 0) != 0) return Error::from_errno(errno, "truncate the log");
     // Not posix_fallocate(), whose fallback would write the blocks.

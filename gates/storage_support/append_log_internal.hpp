@@ -18,6 +18,7 @@
 #include <promtact/base/scratch_file.hpp>
 
 #include "storage_support/pause_watch_internal.hpp"
+#include "storage_support/thin_pool_internal.hpp"
 
 namespace promtact::gates {
 
@@ -32,12 +33,15 @@ class AppendLog {
   public:
     explicit AppendLog(ScratchFile file) : file_(std::move(file)) {}
 
-    /// Call it before each append.
+    /// Call it before each append. Errors: of the filesystem; unsupported if the log has taken its
+    /// share of a thin pool, since it gets new blocks each time that it is emptied.
     Result<void> make_room();
     Result<void> append(std::span<std::byte> data);
 
   private:
     ScratchFile file_;
+    PoolShare pool_{file_.directory()};
+    bool filled_ = false;
     std::uint64_t end_ = append_file_bytes;
 };
 

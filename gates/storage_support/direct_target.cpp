@@ -16,6 +16,7 @@
 #include <promtact/uring/direct_file.hpp>
 
 #include "storage_support/direct_target_internal.hpp"
+#include "storage_support/thin_pool_internal.hpp"
 
 namespace promtact::gates {
 namespace {
@@ -72,6 +73,12 @@ require_space(const GateContext& context, std::uint64_t total_bytes, std::uint64
         return Error{
             Errc::unsupported, 0,
             "needs " + mib(total_bytes) + " of free space, found " + mib(available)};
+    }
+    if (const auto share = PoolShare(target_directory(context)).left();
+        share && *share < total_bytes) {
+        return Error{
+            Errc::unsupported, 0,
+            "needs " + mib(2 * total_bytes) + " free in the thin pool, found " + mib(2 * *share)};
     }
     rlimit limit{};
     if (::getrlimit(RLIMIT_FSIZE, &limit) == 0 && limit.rlim_cur < file_bytes) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <chrono>
+#include <iterator>
 #include <optional>
 #include <thread>
 #include <utility>
@@ -14,6 +15,7 @@
 #include <promtact/gates/format.hpp>
 #include <promtact/uring/block_writer.hpp>
 
+#include "framework/record/unseen_flushes_internal.hpp"
 #include "stalls/gate_trace_internal.hpp"
 #include "storage_support/direct_target_internal.hpp"
 #include "storage_support/durable_write_internal.hpp"
@@ -39,6 +41,7 @@ struct Tally {
     WriteTally writes{};
     std::vector<FlushSegment> segments{};
     DiskTraffic traffic{};
+    std::uint64_t cached_writes = 0; // those of the traffic that went to a volatile cache
 };
 
 // The counters of the disks below the target, or why there are none.
@@ -102,6 +105,8 @@ Result<Tally> write_all(
     const DurableTarget& target) {
     const DurablePlan plan = durable_plan(context);
     Tally tally;
+    const Watch cached = watch ? watch->cached() : watch;
+    PROMTACT_TRY_ASSIGN(const DiskTraffic cached_before, traffic_of(cached));
     std::uint64_t like_ns = 0;
     for (std::uint64_t s = 0; s < plan.segments; ++s) {
         const std::string of = std::to_string(s + 1) + "/" + std::to_string(plan.segments);
@@ -114,6 +119,8 @@ Result<Tally> write_all(
         tally.segments.push_back(segment);
         if (context.out_of_time()) break;
     }
+    PROMTACT_TRY_ASSIGN(const DiskTraffic cached_after, traffic_of(cached));
+    tally.cached_writes = (cached_after - cached_before).writes;
     return tally;
 }
 
@@ -165,10 +172,20 @@ GateReport unverified(const std::string& why, std::string remedy) {
         .summary = "not verified"};
 }
 
-GateReport dropped(std::string why) {
+// No other run of this gate would see them.
+GateReport unseen(const std::string& why) {
+    GateReport report = unverified(
+        why, "run promtact gates plug-pull in this directory, since its pass answers this check; "
+             "in a container, test a volume");
+    report.parameters.push_back({unseen_flushes_parameter, true});
+    return report;
+}
+
+GateReport dropped(std::string why, std::string remedy = {}) {
     return {
         .verdict = Verdict::fail,
         .reason = std::move(why),
+        .remedy = std::move(remedy),
         .summary = "DO NOT reach stable storage"};
 }
 
@@ -177,9 +194,13 @@ GateReport dropped(std::string why) {
 GateReport check_flushes(
     const DurableTarget& target, const Watch& watch, const Tally& tally, std::uint64_t syncs) {
     if (!target.not_durable.empty()) return dropped(target.not_durable);
-    if (!watch) {
-        return unverified(
-            watch.error().context, "test a directory on a local disk; in a container, a volume");
+    if (!watch) return unseen(watch.error().context);
+    if (const auto hidden = find_hidden_cache(*watch)) {
+        return dropped(
+            "the write cache of " + hidden->drive + " is on, but " + hidden->queue +
+                " is set to write through, so the kernel sends it no flush",
+            "write \"write back\" to /sys/block/" + hidden->queue +
+                "/queue/write_cache, and remove the script or udev rule that changed it");
     }
     const std::string disks = watch->names();
     const std::string writes = grouped(tally.writes.latency.count()) + " writes reported durable";
@@ -196,6 +217,9 @@ GateReport check_flushes(
             "other programs flush " + disks + " too often", "run it again when the disk is idle");
     }
     if (judgement.evidence == FlushEvidence::missing) {
+        // A cache device may have taken the writes, or the disk may hold only a pool's metadata.
+        if (4 * tally.cached_writes < tally.traffic.writes)
+            return unseen("the writes went past " + watch->cached().names() + " to another disk");
         return dropped(
             disks + " has a write-back cache, but only " + grouped(tally.traffic.flushes) +
             " flushes reached it for " + writes);
@@ -290,7 +314,8 @@ run_durable_writes(const GateContext& context, DurableTarget target, WriteMode m
         SyncWriter writer, SyncWriter::open(std::exchange(target.writer, {}), mode));
     PROMTACT_TRY_ASSIGN(const Tally tally, write_all(context, writer, watch, target));
     GateReport report = check_flushes(target, watch, tally, writer.syncs());
-    report.parameters = parameters_of(target, watch, writer, tally);
+    std::ranges::move(
+        parameters_of(target, watch, writer, tally), std::back_inserter(report.parameters));
     report.parameters.push_back({"sample", std::string(to_string(context.options().sample))});
     report.parameters.push_back({"write_mode", std::string(to_string(mode))});
     report.parameters.push_back({"flushes", report.summary});

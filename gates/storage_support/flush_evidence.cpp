@@ -4,8 +4,11 @@
 #include <vector>
 
 #include <promtact/base/assert.hpp>
+#include <promtact/base/list_directory.hpp>
 
+#include "framework/host/host_text_internal.hpp"
 #include "storage_support/flush_evidence_internal.hpp"
+#include "storage_support/nvme_internal.hpp"
 
 namespace promtact::gates {
 namespace {
@@ -19,7 +22,42 @@ std::uint64_t expected_background(const FlushSegment& segment) {
     return segment.idle_flushes * active_us / idle_us;
 }
 
+// Writing to queue/write_cache changes only the kernel's view. SCSI and virtio keep the drive's own
+// in cache_type, and NVMe offers FUA only if the drive has a cache.
+bool cache_is_on(const BlockDeviceFacts& drive, const SystemRoots& roots) {
+    if (drive.has_volatile_cache()) return true;
+    const std::filesystem::path folder = roots.sys + "/block/" + drive.name;
+    std::vector<std::filesystem::path> places{folder};
+    for (const std::string& unit : list_directory(folder / "device/scsi_disk").value_or({}))
+        places.push_back(folder / "device/scsi_disk" / unit);
+    for (const std::filesystem::path& place : places) {
+        if (const auto type = read_fact(place / "cache_type"))
+            return type->starts_with("write back");
+    }
+    return nvme::is_drive(drive) && drive.fua == true;
+}
+
 } // namespace
+
+std::optional<HiddenCache> find_hidden_cache(const DiskWatch& watch, const SystemRoots& roots) {
+    for (const BlockDeviceFacts& counted : watch.disks()) {
+        for (const std::string& name : devices_below(counted, roots)) {
+            const auto drive = find_block_device(name, roots);
+            if (!drive || !drive->slaves.empty() || !cache_is_on(*drive, roots)) continue;
+            std::vector<std::string> queues = counting_disks(name, roots);
+            queues.insert(queues.end(), {name, counted.name});
+            const auto set = std::ranges::find_if(queues, [&](const std::string& queue) {
+                const std::string file = roots.sys + "/block/" + queue + "/queue/write_cache";
+                return read_fact(file) == "write through";
+            });
+            if (set == queues.end()) continue;
+            // The cache is on by default, and only root can learn that it was turned off.
+            if (nvme::is_drive(*drive) && !nvme::cache_enabled(*drive).value_or(true)) continue;
+            return HiddenCache{name, *set};
+        }
+    }
+    return std::nullopt;
+}
 
 FlushJudgement judge_flushes(std::span<const FlushSegment> segments) {
     PROMTACT_ASSERT(!segments.empty());

@@ -6,7 +6,11 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <span>
+#include <string>
+
+#include <promtact/base/disk_watch.hpp>
 
 namespace promtact::gates {
 
@@ -37,5 +41,12 @@ struct FlushJudgement {
 /// when the background alone exceeds a quarter of the operations.
 /// Requires: !segments.empty(), every operations and idle_ns > 0
 FlushJudgement judge_flushes(std::span<const FlushSegment> segments);
+
+/// A drive whose cache is on, below a queue that was set to "write through" and so sends no flush.
+struct HiddenCache {
+    std::string drive{};
+    std::string queue{}; // the name in /sys/block of what was set
+};
+std::optional<HiddenCache> find_hidden_cache(const DiskWatch& watch, const SystemRoots& roots = {});
 
 } // namespace promtact::gates

@@ -10,6 +10,7 @@
 #include <promtact/gates/format.hpp>
 
 #include "storage_support/node_storage_internal.hpp"
+#include "storage_support/thin_pool_internal.hpp"
 
 namespace promtact::gates {
 namespace {
@@ -36,11 +37,13 @@ Result<NodeStorage>
 make_node_storage(const std::filesystem::path& parent, const std::string& disk_user) {
     std::filesystem::path place = parent.empty() ? "." : parent;
     std::string remark;
+    std::string why = disk_user;
+    if (why.empty() && PoolShare(place).left().value_or(UINT64_MAX) < node_storage_bytes)
+        why = "the thin pool is nearly full";
     PROMTACT_TRY_ASSIGN(const std::uint64_t sync_ns, fastest_sync_ns(place));
-    if (sync_ns > shared_disk_sync_ns_max || !disk_user.empty()) {
-        const std::string why =
-            !disk_user.empty() ? disk_user
-                               : "a synced write takes " + duration_text(sync_ns) + " on this disk";
+    if (why.empty() && sync_ns > shared_disk_sync_ns_max)
+        why = "a synced write takes " + duration_text(sync_ns) + " on this disk";
+    if (!why.empty()) {
         place = "/dev/shm";
         static_cast<void>(reap_stale(place).has_value()); // another user's leftovers may stay
         std::error_code error;

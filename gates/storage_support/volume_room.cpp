@@ -10,6 +10,7 @@
 #include <promtact/base/block_device.hpp>
 #include <promtact/base/unique_fd.hpp>
 
+#include "storage_support/checklist_internal.hpp"
 #include "storage_support/volume_room_internal.hpp"
 
 namespace promtact::gates {
@@ -37,6 +38,12 @@ void VolumeRoom::apply(const dqblk& quota) {
         lower(bytes, blocks * QIF_DQBLKSIZE, quota.dqb_curspace);
     for (const std::uint64_t limit : {quota.dqb_isoftlimit, quota.dqb_ihardlimit})
         lower(inodes, limit, quota.dqb_curinodes);
+}
+
+SpaceLimits space_limits(const Profile& profile) {
+    constexpr std::uint64_t etcd_log_bytes = 192 * mebibyte; // 3 segments
+    const std::uint64_t required = etcd_log_bytes + profile.snapshot_bytes;
+    return {required, std::max(2 * gibibyte, 2 * required)};
 }
 
 VolumeRoom volume_room(const std::filesystem::path& directory) {

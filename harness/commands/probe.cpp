@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
+#include <algorithm>
 #include <cstdio>
 #include <filesystem>
 #include <system_error>
@@ -88,7 +89,17 @@ void add_gates(probe::Report& report, const std::filesystem::path& directory) {
     }
 }
 
-/// What `serve -require-qualified` would decide.
+/// A reading of its own, because the hardware may have changed since the gates ran.
+gates::GateReport ask_hardware(const gates::GateOptions& options) {
+    const std::span<const gates::GateEntry> all = gates::catalog();
+    const auto gate = std::ranges::find(
+        all, "hardware_health", [](const gates::GateEntry& entry) { return entry.info->id; });
+    PROMTACT_ASSERT(gate != all.end());
+    return gate->body(gates::GateContext(options, false, {}))
+        .value_or({.verdict = gates::Verdict::error});
+}
+
+/// What `serve -require-qualified` would decide, if the gates had recorded that reading.
 void add_qualification(probe::Report& report, const gates::Qualification& answer) {
     probe::Section section(report, "storage");
     if (answer.qualified) return section.yes("qualified", answer.reason);
@@ -97,13 +108,14 @@ void add_qualification(probe::Report& report, const gates::Qualification& answer
 
 void collect(
     probe::Report& report, const std::filesystem::path& directory,
-    const gates::Qualification& answer) {
+    const gates::Qualification& answer, const gates::GateReport& hardware) {
     const probe::Roots roots;
     probe::add_kernel(report, roots);
     probe::add_privileges(report, roots);
     probe::add_io_uring(report, directory);
     probe::add_storage(report, roots, directory);
     add_qualification(report, answer);
+    probe::add_hardware(report, gates::recorded_checks(hardware.parameters));
     probe::add_network(report);
     probe::add_bpf(report);
     probe::add_devices(report, roots);
@@ -185,7 +197,10 @@ int run_probe(std::span<const std::string> arguments) {
     gates::Qualification answer;
     if (options.report || options.json) {
         answer = gates::qualify_storage_for(*profile, directory, searched_folders(options.results));
-        collect(report, directory, answer);
+        const auto hardware = ask_hardware({.directory = directory, .profile = *profile});
+        if (hardware.verdict == gates::Verdict::fail)
+            answer = {.reason = "its hardware now reports a fault: " + hardware.reason};
+        collect(report, directory, answer, hardware);
     }
     if (options.json) {
         std::fputs(probe::as_json(report).c_str(), stdout);

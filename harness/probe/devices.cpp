@@ -49,6 +49,24 @@ void add_device(Section& section, const Roots& roots, const Device& device) {
 
 } // namespace
 
+void add_hardware(Report& report, std::span<const gates::Check> checks) {
+    Section section(report, "hardware");
+    for (const gates::Check& check : checks) {
+        const std::string name = check.id.substr(check.id.find('_') + 1);
+        if (check.result == gates::CheckResult::pass) {
+            section.yes(name, check.title + ": " + check.value);
+        } else if (check.result == gates::CheckResult::not_run) {
+            section.unknown(name, check.detail, check.remedy);
+        } else {
+            section.no(
+                name,
+                std::string(to_string(check.result)) + ", " + check.title + ": " + check.value +
+                    (check.detail.empty() ? "" : "; " + check.detail),
+                check.remedy);
+        }
+    }
+}
+
 void add_devices(Report& report, const Roots& roots) {
     Section section(report, "devices");
     for (const Device& device : devices)

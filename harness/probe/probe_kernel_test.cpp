@@ -83,6 +83,8 @@ TEST(Probe, AnswersEveryQuestionOfTheGates) {
              {"storage", "direct_io_alignment"},
              {"storage", "atomic_writes"},
              {"storage", "write_cache"},
+             {"hardware", "drive"},
+             {"hardware", "link"},
              {"network", "namespace"},
              {"network", "veth"},
              {"network", "netem"},

@@ -6,6 +6,9 @@
 #pragma once
 
 #include <filesystem>
+#include <span>
+
+#include <promtact/gates/check.hpp>
 
 #include "probe/report.hpp"
 #include "probe/roots.hpp"
@@ -24,6 +27,9 @@ void add_io_uring(Report& report, const std::filesystem::path& directory);
 /// The directory that storage gates write to, its filesystem and its block device. The alignment
 /// facts come from a nameless file in it that nothing but this process ever sees.
 void add_storage(Report& report, const Roots& roots, const std::filesystem::path& directory);
+
+/// The rows of a reading of hardware_health. A warning is a `no` too, and says that it is one.
+void add_hardware(Report& report, std::span<const gates::Check> checks);
 
 /// Network namespaces, and the kernel options that packet gates need.
 void add_network(Report& report);

@@ -8,6 +8,7 @@
 
 #include <sys/stat.h>
 
+#include <promtact/base/disk_watch.hpp>
 #include <promtact/gates/storage_stack.hpp>
 
 #include "disk_users_internal.hpp"
@@ -33,7 +34,11 @@ bool is_heavy(std::span<const Load> slots) {
 // Source: Documentation/block/stat.rst
 class DeviceCounters {
   public:
-    explicit DeviceCounters(BlockDeviceFacts device) : device_(std::move(device)) {}
+    DeviceCounters(BlockDeviceFacts device, const std::string& counting, const SystemRoots& roots)
+        : device_(std::move(device)), file_(roots.sys + "/class/block/" + counting + "/stat"),
+          sees_syncs_(
+              !device_.is_partition() &&
+              (device_.slaves.empty() || has_request_queue(device_.name, roots))) {}
 
     // Raises `load` to what the device served since the last call.
     void add_to(Load& load) {
@@ -45,7 +50,7 @@ class DeviceCounters {
         load.requests = std::max(load.requests, grown(0) + grown(4));
         load.bytes = std::max(load.bytes, (grown(2) + grown(6)) * 512);
         load.busy_ms = std::max(load.busy_ms, grown(9));
-        if (device_.is_partition() || !device_.slaves.empty()) return;
+        if (!sees_syncs_) return;
         // Without a volatile cache, or with FUA, a sync may reach the disk as a plain write.
         const bool flushes_show =
             device_.has_volatile_cache() && device_.fua != true && number_in_column(line_, 15) > 0U;
@@ -54,26 +59,23 @@ class DeviceCounters {
     }
 
   private:
-    [[nodiscard]] std::string read() const {
-        return read_fact("/sys/class/block/" + device_.name + "/stat").value_or("");
-    }
+    [[nodiscard]] std::string read() const { return read_fact(file_).value_or(""); }
 
     BlockDeviceFacts device_;
+    std::string file_;
+    bool sees_syncs_;
     std::string line_ = read();
 };
 
 std::string device_user(const BlockDeviceFacts& top, const std::function<void()>& wait) {
-    std::vector<DeviceCounters> devices;
-    for (const std::string& name : devices_below(top))
-        if (const auto device = find_block_device(name)) devices.emplace_back(*device);
+    const std::function<Load()> meter = load_meter(top);
     const Use use = watch_use([&] {
         wait();
-        Load load;
-        for (DeviceCounters& device : devices)
-            device.add_to(load);
-        return load;
+        return meter();
     });
     if (use == Use::rests) return {};
+    if (const std::string array = syncing_array(top.name); !array.empty())
+        return "the array " + array + " is resyncing";
     return use == Use::heavy ? top.name + " is in heavy use"
                              : "another program keeps syncing to " + top.name;
 }
@@ -96,6 +98,26 @@ std::string file_user(const Writers& writers, const std::function<void()>& wait)
 }
 
 } // namespace
+
+std::function<Load()> load_meter(const BlockDeviceFacts& top, const SystemRoots& roots) {
+    std::vector<DeviceCounters> devices;
+    for (const std::string& name : devices_below(top, roots)) {
+        const auto device = find_block_device(name, roots);
+        if (!device) continue;
+        if (device->is_partition()) {
+            devices.emplace_back(*device, name, roots);
+            continue;
+        }
+        for (const std::string& counting : counting_disks(name, roots))
+            devices.emplace_back(*device, counting, roots);
+    }
+    return [devices]() mutable {
+        Load load;
+        for (DeviceCounters& device : devices)
+            device.add_to(load);
+        return load;
+    };
+}
 
 Use watch_use(const std::function<Load()>& next) {
     std::vector<Load> slots;

@@ -32,8 +32,19 @@ inline constexpr std::size_t slots_max = 80;
 /// A disk that rests may still hold a live database, so this can only forbid a load.
 enum class Use : std::uint8_t { rests, syncs, heavy };
 
+/// Returns a function that gives what the devices below `top` served since its previous call.
+std::function<Load()> load_meter(const BlockDeviceFacts& top, const SystemRoots& roots = {});
+
 /// Takes slots until the last quiet_slots had no sync and little load, or slots_max have passed.
 Use watch_use(const std::function<Load()>& next);
+
+/// `top` and all devices below it, also below loop devices and the other members of a btrfs.
+std::vector<BlockDeviceFacts>
+devices_reached(const std::string& top, const SystemRoots& roots = {});
+/// Of these, a drive that an md array has only as a spare, or has given up, gets no writes.
+bool gets_writes(const std::string& device, const std::string& top, const SystemRoots& roots = {});
+/// An md array below `top` that is being resynced, rebuilt or scrubbed; empty if there is none.
+std::string syncing_array(const std::string& top, const SystemRoots& roots = {});
 
 /// Whether writes to two block devices, given by their kernel names, can wait for each other.
 bool share_a_disk(const std::string& one, const std::string& other, const SystemRoots& roots = {});

@@ -11,6 +11,7 @@
 
 #include <linux/magic.h>
 
+#include <promtact/base/disk_watch.hpp>
 #include <promtact/base/list_directory.hpp>
 #include <promtact/gates/storage_stack.hpp>
 
@@ -41,15 +42,20 @@ std::vector<std::string> btrfs_members(const std::string& name, const SystemRoot
     return {};
 }
 
-// The names of the devices, backing files and controllers that a device's writes reach.
-std::set<std::string> parts_below(const std::string& top, const SystemRoots& roots) {
+enum class Members : std::uint8_t { all, active };
+
+// The names of the devices, and the paths of the backing files and controllers, below a device.
+std::set<std::string>
+parts_below(const std::string& top, const SystemRoots& roots, Members members = Members::all) {
     std::set<std::string> parts;
     for (std::vector<std::string> names{top}; !names.empty();) {
         const auto device = find_block_device(names.back(), roots);
         names.pop_back();
         if (!device || !parts.insert(device->name).second) continue;
         names.push_back(device->disk);
-        std::ranges::copy(device->slaves, std::back_inserter(names));
+        std::ranges::copy(
+            members == Members::all ? device->slaves : active_slaves(*device, roots),
+            std::back_inserter(names));
         std::ranges::copy(btrfs_members(device->name, roots), std::back_inserter(names));
         const std::filesystem::path folder = roots.sys + "/class/block/" + device->name;
         std::error_code none;
@@ -84,6 +90,27 @@ bool overlay_writes_to(
 }
 
 } // namespace
+
+std::vector<BlockDeviceFacts> devices_reached(const std::string& top, const SystemRoots& roots) {
+    std::vector<BlockDeviceFacts> devices;
+    for (const std::string& part : parts_below(top, roots)) {
+        if (part.starts_with('/')) continue;
+        if (const auto device = find_block_device(part, roots)) devices.push_back(*device);
+    }
+    return devices;
+}
+
+bool gets_writes(const std::string& device, const std::string& top, const SystemRoots& roots) {
+    return parts_below(top, roots, Members::active).contains(device);
+}
+
+std::string syncing_array(const std::string& top, const SystemRoots& roots) {
+    for (const BlockDeviceFacts& device : devices_reached(top, roots)) {
+        const auto action = read_fact(roots.sys + "/block/" + device.name + "/md/sync_action");
+        if (action && action != "idle" && action != "frozen") return device.name;
+    }
+    return {};
+}
 
 bool share_a_disk(const std::string& one, const std::string& other, const SystemRoots& roots) {
     const std::set<std::string> parts = parts_below(one, roots);

@@ -10,6 +10,7 @@
 #include <promtact/gates/checklist.hpp>
 
 #include "findings_internal.hpp"
+#include "framework/record/unseen_flushes_internal.hpp"
 
 namespace promtact::gates {
 namespace finding_rules {
@@ -344,8 +345,11 @@ HostFindings collect_findings(const RunOutcome& outcome, const StorageStack& sta
             continue;
         }
         Standing standing = standing_result(outcome, std::string(role.id));
-        if (role.kind == rules::Kind::latency)
+        if (role.kind == rules::Kind::latency) {
             standing = rules::on_this_overlay(std::move(standing), stack);
+            const auto& cut = found.of(rules::Kind::power_cut).source.record;
+            if (standing.record && cut) answer_unseen_flushes(*standing.record, *cut);
+        }
         found.all.push_back(rules::finding_of(std::move(standing), outcome.profile));
     }
     for (const std::string& id : rules::plain_gates(outcome))

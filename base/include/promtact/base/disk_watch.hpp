@@ -25,11 +25,24 @@ struct DiskTraffic {
 /// Later minus earlier; a counter that went backwards (a device was re-made) counts as 0.
 DiskTraffic operator-(const DiskTraffic& later, const DiskTraffic& earlier) noexcept;
 
-/// The disks at the bottom of a device's stack. Flushes are counted there: drivers such as dm and
-/// md pass them on without counting.
+/// The names in /sys/block that count a disk's requests. With native NVMe multipath, those of
+/// nvme0n1 are one hidden disk per controller, such as nvme0c0n1. Any other disk counts its own.
+std::vector<std::string> counting_disks(const std::string& disk, const SystemRoots& roots = {});
+
+/// Whether the kernel queues a disk's requests, and so counts its flushes. Drivers such as md, most
+/// of dm, pmem and ZFS volumes have no queue.
+bool has_request_queue(const std::string& disk, const SystemRoots& roots = {});
+
+/// The slaves that a device writes to: all but the spare and faulty members of an md array.
+std::vector<std::string>
+active_slaves(const BlockDeviceFacts& device, const SystemRoots& roots = {});
+
+/// The disks of a device's stack at which its flushes are counted. On each way down, that is the
+/// first with a request queue, such as a drive or a dm-multipath device, or else the last.
 class DiskWatch {
   public:
-    /// Errors: unsupported when a disk below has no flush counter (Linux before 5.5, zram).
+    /// Errors: unsupported when such a disk has no flush counter (Linux before 5.5), or has a
+    /// volatile cache but no request queue.
     static Result<DiskWatch> below(const BlockDeviceFacts& device, const SystemRoots& roots = {});
 
     [[nodiscard]] const std::vector<BlockDeviceFacts>& disks() const noexcept { return disks_; }
@@ -37,6 +50,9 @@ class DiskWatch {
     [[nodiscard]] std::string names() const;
     /// True when some disk declares a volatile cache, so that a sync must reach it as a flush.
     [[nodiscard]] bool expects_flushes() const noexcept;
+
+    /// The watch of only those disks that declare a volatile cache.
+    [[nodiscard]] DiskWatch cached() const;
 
     /// The sums since the devices were made.
     [[nodiscard]] Result<DiskTraffic> read() const;

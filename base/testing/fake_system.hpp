@@ -14,7 +14,7 @@
 
 #include <promtact/base/mount_table.hpp>
 
-#include "testing/temporary_directory.hpp"
+#include "temporary_directory.hpp"
 
 namespace promtact::testing {
 

@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <sys/statvfs.h>
+
+#include <promtact/base/sha256.hpp>
+#include <promtact/gates/origin.hpp>
+#include <promtact/gates/storage_stack.hpp>
+
+#include "unseen_flushes_internal.hpp"
+
+namespace promtact::gates {
+namespace {
+
+constexpr const char* anonymous_mount_parameter = "mount_fingerprint";
+
+} // namespace
+
+void add_anonymous_mount(GateReport& report, const std::filesystem::path& directory) {
+    struct statvfs facts {};
+    if (::statvfs(directory.c_str(), &facts) == 0 && facts.f_fsid != 0) return;
+    const Mount mount = inspect_storage(directory).mount;
+    const std::string text = mount.filesystem + "\n" + mount.source + "\n" + mount.mount_point;
+    report.parameters.push_back({anonymous_mount_parameter, to_hex(sha256(text)).substr(0, 16)});
+}
+
+void answer_unseen_flushes(GateRecord& writes, const GateRecord& cut) {
+    if (writes.verdict != Verdict::unsupported || cut.verdict != Verdict::pass) return;
+    if (parameter_of(writes, unseen_flushes_parameter).empty()) return;
+    const std::string filesystem = origin_of(writes).filesystem;
+    if (filesystem.empty() || filesystem != origin_of(cut).filesystem) return;
+    if (parameter_of(writes, anonymous_mount_parameter) !=
+        parameter_of(cut, anonymous_mount_parameter))
+        return;
+    writes.verdict = Verdict::pass;
+    writes.reason = "flushes cannot be counted here, but the plug-pull test of " +
+                    cut.run.started_at.substr(0, 10) + " lost no synced block";
+}
+
+} // namespace promtact::gates

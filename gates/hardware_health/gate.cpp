@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include "hardware_health/gate.hpp"
+
+#include <algorithm>
+#include <vector>
+
+#include <promtact/base/counted.hpp>
+#include <promtact/base/text.hpp>
+
+#include "hardware_health/rules_internal.hpp"
+#include "storage_support/checklist_internal.hpp"
+#include "storage_support/direct_target_internal.hpp"
+
+namespace promtact::gates {
+namespace hardware_health {
+namespace {
+
+constexpr std::string_view qualified[] = {"base"};
+
+// peer_network reports a name that does not resolve.
+std::vector<peer::Address> addresses_of(std::span<const Peer> peers) {
+    std::vector<peer::Address> addresses;
+    for (const Peer& one : peers)
+        if (const auto found = peer::resolve(one.address)) addresses.push_back(found->front());
+    return addresses;
+}
+
+GateReport report_of(std::span<const Check> checks) {
+    GateReport report = checklist_report(checks);
+    std::vector<std::string> parts;
+    std::size_t unread = 0;
+    for (const Check& check : checks) {
+        if (check.result == CheckResult::warning) parts.push_back(check.title + ": " + check.value);
+        if (check.result == CheckResult::not_run) ++unread;
+    }
+    if (unread == checks.size()) {
+        report.verdict = Verdict::unsupported;
+        report.reason = "this host shows nothing of its hardware";
+        return report;
+    }
+    if (parts.empty() && report.verdict == Verdict::pass)
+        parts.push_back("no fault in " + strings::counted(checks.size() - unread, "reading"));
+    if (unread > 0) parts.push_back(std::to_string(unread) + " not run");
+    report.summary = strings::joined(parts, "; ");
+    return report;
+}
+
+} // namespace
+} // namespace hardware_health
+
+const GateInfo hardware_health_info{
+    .id = "hardware_health",
+    .tier = Tier::storage,
+    .title = "The hardware reports no fault that can lose or refuse a write",
+    .qualifies = hardware_health::qualified,
+    .budget = std::chrono::seconds{20},
+    .establishes = "when they were asked, no NVMe drive below the directory reported itself "
+                   "failing, and no thin pool was short of space, as far as this user could see",
+    .does_not_establish = "the health of other kinds of drive, of hardware behind a RAID "
+                          "controller or a hypervisor, or at any later time",
+    .control = "failing_drive",
+    .control_breaks = "a drive's report is replaced by one of a failed power-loss backup",
+    .remedy = "follow the checklist's advice for each failed row",
+    .tasks = 1,
+    .descriptors = 16};
+
+Result<GateReport> run_hardware_health(const GateContext& context) {
+    namespace health = hardware_health;
+    context.step("ask the hardware");
+    health::Hardware hardware = health::read_hardware(inspect_storage(target_directory(context)));
+    if (context.sabotaged()) {
+        hardware.drives = {
+            {.name = "injected", .health = nvme::Health{nvme::Health::backup_failed}}};
+        return checklist_report(std::vector{health::check_hardware(hardware).front()});
+    }
+    hardware.links = health::read_links(health::addresses_of(context.options().peers));
+    return health::report_of(health::check_hardware(hardware, context.options().profile));
+}
+
+} // namespace promtact::gates

@@ -1,0 +1,260 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <filesystem>
+
+#include <gmock/gmock.h>
+
+#include <promtact/base/choice.h>
+
+#include "fake_system.hpp"
+#include "framework/host/disk_users_internal.hpp"
+#include "hardware_health/gate.hpp"
+#include "hardware_health/rules_internal.hpp"
+#include "storage_support/checklist_internal.hpp"
+#include "storage_support/flush_evidence_internal.hpp"
+#include "storage_support/storage_gate_test_internal.hpp"
+
+namespace promtact::gates::hardware_health {
+namespace {
+
+using ::testing::HasSubstr;
+
+Check find_row(const Hardware& hardware, std::string_view id, const Profile& profile = {}) {
+    for (const Check& check : check_hardware(hardware, profile))
+        if (check.id == id) return check;
+    return {.value = "no row"};
+}
+
+Check drive_row(std::uint8_t warning, std::uint8_t used = 0, bool gets_writes = true) {
+    const Drive drive{"nvme1n1", gets_writes, nvme::Health{warning, used}};
+    return find_row({.drives = {{.name = "nvme0n1"}, drive}}, "hardware_drive");
+}
+
+TEST(HardwareRules, ADriveFailsOnlyForWhatCanLoseOrRefuseAWrite) {
+    for (unsigned bits = 0; bits < 256; ++bits) {
+        const auto warning = static_cast<std::uint8_t>(bits);
+        const auto fails = [&](unsigned harmful, CheckResult otherwise) {
+            return (bits & harmful) != 0 ? CheckResult::fail : otherwise;
+        };
+        EXPECT_EQ(drive_row(warning, 99).result, fails(0x1d, CheckResult::pass)) << bits;
+        const CheckResult worn = (bits & 4) != 0 ? CheckResult::warning : CheckResult::pass;
+        EXPECT_EQ(drive_row(warning, 100).result, fails(0x19, worn)) << bits;
+    }
+    const Check failing = drive_row(0x10);
+    EXPECT_EQ(failing.value, "nvme1n1 is failing");
+    EXPECT_THAT(failing.detail, HasSubstr("power-loss backup"));
+    EXPECT_THAT(failing.remedy, HasSubstr("replace"));
+    EXPECT_EQ(drive_row(0x10, 0, false).result, CheckResult::warning) << "a spare holds no data";
+}
+
+TEST(HardwareRules, AHiddenDriveIsNoPassAndHidesNoFault) {
+    const Drive denied{"nvme0n1", true, Error{Errc::denied}, true};
+    Hardware hardware{.drives = {denied, {.name = "nvme1n1"}}};
+    EXPECT_EQ(find_row(hardware, "hardware_drive").result, CheckResult::not_run);
+    EXPECT_THAT(find_row(hardware, "hardware_drive").detail, HasSubstr("only root"));
+    EXPECT_EQ(find_row(hardware, "hardware_heat").value, "nvme0n1 has an alarm");
+
+    hardware.drives = {denied, {"nvme1n1", true, nvme::Health{0x0a}}};
+    EXPECT_EQ(find_row(hardware, "hardware_drive").result, CheckResult::fail);
+    EXPECT_EQ(find_row(hardware, "hardware_heat").result, CheckResult::warning);
+    EXPECT_THAT(find_row(hardware, "hardware_heat").value, HasSubstr("; nvme1n1"));
+}
+
+// The lines are those of `dmsetup status`, for a pool of 4 GiB in blocks of 64 KiB.
+Check pool_row_of(const std::string& data, const std::string& mode, const Profile& profile = {}) {
+    auto pool = parse_pool_status(
+        "0 14/4096 " + data + " - " + mode + " discard_passdown queue_if_no_space - 1024", 8 << 20);
+    return find_row({.pools = std::vector{std::move(pool).value_or({})}}, "hardware_pool", profile);
+}
+
+TEST(HardwareRules, APoolHasTheLimitsOfFreeSpace) {
+    EXPECT_EQ(pool_row_of("32768/65536", "rw").result, CheckResult::pass);
+    EXPECT_EQ(pool_row_of("32769/65536", "rw").result, CheckResult::warning);
+    EXPECT_EQ(pool_row_of("58368/65536", "rw").result, CheckResult::warning);
+    EXPECT_EQ(pool_row_of("58369/65536", "rw").result, CheckResult::fail);
+    EXPECT_EQ(
+        pool_row_of("0/65536", "rw", {.snapshot_bytes = 4 * gibibyte}).result, CheckResult::fail);
+    EXPECT_EQ(pool_row_of("0/65536", "ro").result, CheckResult::fail);
+    EXPECT_EQ(pool_row_of("0/65536", "out_of_data_space").result, CheckResult::fail);
+    EXPECT_FALSE(parse_pool_status("Fail", 8 << 20)->writable);
+    EXPECT_EQ(
+        find_row({.pools = Error{Errc::denied}}, "hardware_pool").result, CheckResult::not_run);
+    EXPECT_EQ(find_row({}, "hardware_pool").value, "no row");
+}
+
+TEST(HardwareRules, ADamagedStatusNeverOffersMoreThanThePoolHolds) {
+    constexpr std::string_view alphabet = "0123456789/ -rw";
+    for (std::uint64_t seed = 0; seed < 5000; ++seed) {
+        std::string status = "0 14/4096 300/65536 - rw discard_passdown";
+        for (std::uint64_t edit = 0; edit <= seed % 6; ++edit) {
+            const std::uint64_t draw = promtact_mix64(seed * 8 + edit);
+            status.replace(
+                draw % 20, draw >> 8 & 1, draw >> 9 & 3, alphabet[(draw >> 16) % alphabet.size()]);
+        }
+        EXPECT_LE(parse_pool_status(status, 8 << 20).value_or({}).free_bytes, 4 * gibibyte) << seed;
+    }
+}
+
+// ext4 on md0, a mirror of sda and nvme7n9, in the form in which sysfs shows it.
+class SavedServer : public ::testing::Test {
+  protected:
+    SavedServer() {
+        system_.disk("sda", "8:0", 1 << 20);
+        system_.disk("nvme7n9", "259:99", 1 << 20);
+        system_.disk("md0", "9:0", 1 << 20);
+        for (const std::string disk : {"sda", "nvme7n9"}) {
+            system_.stack(disk, "md0");
+            set(disk + "/mq/0", "");
+            set(disk + "/stat", "0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0");
+            set(disk + "/queue/write_cache", "write through");
+        }
+        set("md0/md/degraded", "0");
+        set("md0/md/sync_action", "idle");
+        system_.write("sys/fs/ext4/md0/errors_count", "0\n");
+        system_.write("proc/meminfo", "MemTotal: 9 kB\nHardwareCorrupted:     0 kB\n");
+    }
+    void set(const std::string& file, const std::string& text) {
+        system_.write("sys/devices/" + file, text + "\n");
+    }
+    BlockDeviceFacts device(const std::string& name) {
+        return *find_block_device(name, system_.roots());
+    }
+    Hardware read(const std::string& top = "md0") {
+        return read_hardware({.device = device(top)}, system_.roots());
+    }
+    std::string hidden_cache(const std::string& top = "md0") {
+        const auto watch = DiskWatch::below(device(top), system_.roots());
+        const auto hidden = find_hidden_cache(*watch, system_.roots());
+        return hidden ? hidden->drive + " behind " + hidden->queue : "none";
+    }
+    void adapter(const std::string& name, const std::string& speed, const std::string& duplex) {
+        system_.write("sys/class/net/" + name + "/device/uevent", "");
+        system_.write("sys/class/net/" + name + "/speed", speed + "\n");
+        system_.write("sys/class/net/" + name + "/duplex", duplex + "\n");
+    }
+    Check link_to(const std::string& address = {}) {
+        const auto peers = address.empty() ? std::vector<peer::Address>{} : *peer::resolve(address);
+        return find_row({.links = read_links(peers, system_.roots())}, "hardware_link");
+    }
+    promtact::testing::FakeSystem system_;
+};
+
+TEST_F(SavedServer, AHealthyServerAndAVirtualMachineGetNoWarning) {
+    for (const char* top : {"md0", "vda"}) {
+        for (const Check& check : check_hardware(read(top)))
+            EXPECT_LE(check.result, CheckResult::not_run) << top << " " << check.id;
+    }
+    EXPECT_EQ(find_row(read(), "hardware_array").result, CheckResult::pass);
+    EXPECT_EQ(find_row(read("vda"), "hardware_drive").result, CheckResult::not_run);
+    EXPECT_EQ(find_row(read("vda"), "hardware_filesystem").result, CheckResult::not_run);
+}
+
+TEST_F(SavedServer, EachFaultIsAWarningThatNamesItsDevice) {
+    set("md0/md/degraded", "1");
+    set("md0/md/dev-nvme7n9/slot", "none");
+    set("nvme7n9/device/hwmon3/temp1_alarm", "1");
+    system_.write("sys/fs/ext4/md0/errors_count", "2\n");
+    system_.write("proc/meminfo", "HardwareCorrupted:     4 kB\n");
+
+    const Hardware hardware = read();
+
+    for (const auto& [id, value] :
+         {std::pair{"hardware_array", "md0 is degraded"},
+          {"hardware_heat", "nvme7n9 has an alarm"},
+          {"hardware_filesystem", "2 on md0"},
+          {"hardware_memory", "4 KiB of memory retired"}}) {
+        EXPECT_EQ(find_row(hardware, id).result, CheckResult::warning) << id;
+        EXPECT_EQ(find_row(hardware, id).value, value);
+        EXPECT_NE(find_row(hardware, id).remedy, "") << id;
+    }
+    ASSERT_EQ(hardware.drives.size(), 2U);
+    EXPECT_FALSE(hardware.drives[0].gets_writes);
+    EXPECT_TRUE(hardware.drives[1].gets_writes);
+}
+
+TEST_F(SavedServer, AResyncIsNamedAndAScrubIsNoWarning) {
+    EXPECT_EQ(disk_users::syncing_array("md0", system_.roots()), "");
+    set("md0/md/sync_action", "resync");
+    EXPECT_EQ(find_row(read(), "hardware_array").value, "md0 is resyncing");
+    EXPECT_EQ(disk_users::syncing_array("md0", system_.roots()), "md0");
+    set("md0/md/sync_action", "check");
+    EXPECT_EQ(find_row(read(), "hardware_array").result, CheckResult::pass);
+}
+
+TEST_F(SavedServer, ACacheBehindWriteThroughIsFound) {
+    set("sda/device/scsi_disk/0:0:0:0/cache_type", "write through");
+    EXPECT_EQ(hidden_cache(), "none");
+    set("nvme7n9/queue/fua", "1");
+    EXPECT_EQ(hidden_cache(), "nvme7n9 behind nvme7n9");
+    set("md0/md/dev-nvme7n9/slot", "none");
+    EXPECT_EQ(hidden_cache(), "none") << "a spare holds no data";
+    set("sda/device/scsi_disk/0:0:0:0/cache_type", "write back");
+    EXPECT_EQ(hidden_cache(), "sda behind sda");
+    set("sda/queue/write_cache", "write back");
+    EXPECT_EQ(hidden_cache(), "none");
+
+    system_.disk("dm-0", "253:0", 1 << 20);
+    system_.stack("sda", "dm-0");
+    set("dm-0/mq/0", "");
+    set("dm-0/stat", "0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0");
+    set("dm-0/queue/write_cache", "write through");
+    EXPECT_EQ(hidden_cache("dm-0"), "sda behind dm-0");
+}
+
+TEST_F(SavedServer, TheLoadOfAMultipathNvmeDriveIsThatOfItsPaths) {
+    const auto path = [&](const std::string& stat) {
+        system_.write("sys/block/nvme7c1n9/stat", stat);
+        system_.write("sys/class/block/nvme7c1n9/stat", stat);
+    };
+    path("0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0");
+    const auto meter = disk_users::load_meter(device("nvme7n9"), system_.roots());
+    EXPECT_FALSE(meter().synced);
+    path("0 0 0 0 2 0 16 0 0 1 0 0 0 0 0 2 0");
+    EXPECT_TRUE(meter().synced);
+}
+
+TEST_F(SavedServer, TheLinkIsThatOfTheRoute) {
+    adapter("eno1", "10000", "full");
+    adapter("eno2", "100", "full");
+    adapter("eno3", "1000", "half");
+    adapter("eth0", "-1", "unknown");
+    system_.write("sys/class/net/bond0/lower_eno1/uevent", "");
+    system_.write("sys/class/net/tun0/speed", "10\n");
+    system_.write(
+        "proc/net/route", "Iface\tDestination\tGateway \tFlags\tRefCnt\tUse\tMetric\tMask\n"
+                          "eno2\t00000000\t0100000A\t0003\t0\t0\t200\t00000000\n"
+                          "bond0\t00000000\t0100000A\t0003\t0\t0\t100\t00000000\n"
+                          "eno2\t000200C0\t00000000\t0001\t0\t0\t0\t00FFFFFF\n"
+                          "eth0\t800200C0\t00000000\t0001\t0\t0\t0\tC0FFFFFF\n"
+                          "tun0\tC00200C0\t00000000\t0001\t0\t0\t0\tC0FFFFFF\n");
+    const std::string any(32, '0');
+    system_.write(
+        "proc/net/ipv6_route",
+        "20010db8" + any.substr(8) + " 20 " + any + " 00 " + any + " 00000100 1 0 00000001 eno3\n");
+
+    EXPECT_EQ(link_to().value, "eno1 at 10,000 Mb/s");
+    EXPECT_EQ(link_to().result, CheckResult::pass);
+    EXPECT_EQ(link_to("192.0.2.7").value, "eno2 at 100 Mb/s");
+    EXPECT_EQ(link_to("192.0.2.7").result, CheckResult::warning);
+    EXPECT_EQ(link_to("2001:db8::7").value, "eno3 at 1,000 Mb/s, half duplex");
+    EXPECT_EQ(link_to("2001:db8::7").result, CheckResult::warning);
+    EXPECT_EQ(link_to("192.0.2.130").result, CheckResult::not_run) << "virtio has no speed";
+    EXPECT_EQ(link_to("192.0.2.200").result, CheckResult::not_run) << "nor has a tunnel";
+}
+
+class HardwareHealthGate : public testing::StorageGate {};
+
+TEST_F(HardwareHealthGate, ReadsThisHostAndWritesNothing) {
+    const auto report = run(&run_hardware_health, false);
+
+    ASSERT_TRUE(report);
+    EXPECT_GE(recorded_checks(report->parameters).size(), 4U);
+    EXPECT_TRUE(nothing_is_left());
+}
+
+TEST_F(HardwareHealthGate, ItsControlFailsForTheInjectedReason) {
+    expect_control_fails(&run_hardware_health, HasSubstr("injected is failing"));
+}
+
+} // namespace
+} // namespace promtact::gates::hardware_health

@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// Source: proc_net(5), and the kernel's ABI/testing/sysfs-class-net.
+#include <algorithm>
+#include <bit>
+#include <charconv>
+#include <cstring>
+#include <fstream>
+#include <iterator>
+#include <sstream>
+
+#include <net/route.h>
+#include <netinet/in.h>
+
+#include <promtact/base/list_directory.hpp>
+
+#include "framework/host/host_text_internal.hpp"
+#include "hardware_health/readings_internal.hpp"
+
+namespace promtact::gates::hardware_health {
+namespace {
+
+// A router's table can have a million routes, and the gate must stay quick.
+constexpr std::size_t routes_max = 20'000;
+
+using Octets = std::vector<std::uint8_t>;
+
+struct Route {
+    std::string interface {};
+    Octets destination{};
+    std::size_t prefix_bits = 0;
+    std::uint32_t metric = 0;
+};
+
+// 0 for anything but a number, such as the table's heading.
+std::uint32_t number_in(std::string_view text, int base) {
+    std::uint32_t value = 0;
+    const char* end = text.data() + text.size();
+    return std::from_chars(text.data(), end, value, base).ptr == end ? value : 0;
+}
+
+Octets octets_of(const void* address, std::size_t size) {
+    Octets octets(size);
+    std::memcpy(octets.data(), address, size);
+    return octets;
+}
+
+// Iface Destination Gateway Flags RefCnt Use Metric Mask, with addresses in the host's byte order.
+std::optional<Route> route_v4(std::span<const std::string> words) {
+    if (words.size() < 8 || (number_in(words[3], 16) & (RTF_UP | RTF_REJECT)) != RTF_UP) return {};
+    const std::uint32_t destination = number_in(words[1], 16);
+    return Route{
+        words[0], octets_of(&destination, sizeof destination),
+        static_cast<std::size_t>(std::popcount(number_in(words[7], 16))), number_in(words[6], 10)};
+}
+
+// Destination Prefix Source Prefix NextHop Metric RefCnt Use Flags Iface
+std::optional<Route> route_v6(std::span<const std::string> words) {
+    if (words.size() < 10 || words[0].size() != 32) return {};
+    if ((number_in(words[8], 16) & (RTF_UP | RTF_REJECT)) != RTF_UP) return {};
+    Route route{words[9], {}, number_in(words[1], 16), number_in(words[5], 16)};
+    for (std::size_t at = 0; at < words[0].size(); at += 2)
+        route.destination.push_back(
+            static_cast<std::uint8_t>(number_in(words[0].substr(at, 2), 16)));
+    return route;
+}
+
+std::vector<Route> read_routes(const SystemRoots& roots) {
+    std::vector<Route> routes;
+    for (const auto& [name, parse] : {std::pair{"route", &route_v4}, {"ipv6_route", &route_v6}}) {
+        std::ifstream file(roots.proc + "/net/" + name);
+        std::string line;
+        for (std::size_t count = 0; count < routes_max && std::getline(file, line); ++count) {
+            std::istringstream text(line);
+            const std::vector<std::string> words(std::istream_iterator<std::string>(text), {});
+            if (auto route = parse(words)) routes.push_back(std::move(*route));
+        }
+    }
+    return routes;
+}
+
+bool covers(const Route& route, const Octets& address) {
+    if (route.destination.size() != address.size() || route.prefix_bits > 8 * address.size())
+        return false;
+    for (std::size_t bit = 0; bit < route.prefix_bits; ++bit)
+        if (((route.destination[bit / 8] ^ address[bit / 8]) & (0x80 >> bit % 8)) != 0)
+            return false;
+    return true;
+}
+
+// Empty if there is no route.
+std::string interface_to(std::span<const Route> routes, const Octets& address) {
+    const Route* best = nullptr;
+    for (const Route& route : routes) {
+        if (!covers(route, address)) continue;
+        if (best == nullptr || route.prefix_bits > best->prefix_bits ||
+            (route.prefix_bits == best->prefix_bits && route.metric < best->metric))
+            best = &route;
+    }
+    return best == nullptr ? "" : best->interface;
+}
+
+Octets octets_of(const peer::Address& address) {
+    if (address.is_ipv6())
+        return octets_of(&reinterpret_cast<const sockaddr_in6*>(address.raw())->sin6_addr, 16);
+    return octets_of(&reinterpret_cast<const sockaddr_in*>(address.raw())->sin_addr, 4);
+}
+
+} // namespace
+
+std::vector<Link> read_links(std::span<const peer::Address> peers, const SystemRoots& roots) {
+    const std::vector<Route> routes = read_routes(roots);
+    std::vector<std::string> names;
+    const auto add = [&](const std::string& name) {
+        if (!name.empty() && std::ranges::count(names, name) == 0) names.push_back(name);
+    };
+    for (const peer::Address& peer : peers)
+        add(interface_to(routes, octets_of(peer)));
+    for (const std::size_t size : {4U, 16U})
+        if (peers.empty() && names.empty()) add(interface_to(routes, Octets(size)));
+    std::vector<Link> links;
+    // The list grows while it is walked; each name enters once, so the walk ends.
+    for (std::size_t i = 0; i < names.size(); ++i) { // NOLINT(modernize-loop-convert)
+        const std::filesystem::path folder = roots.sys + "/class/net/" + names[i];
+        constexpr std::string_view lower = "lower_";
+        for (const std::string& entry : list_directory(folder).value_or({}))
+            if (entry.starts_with(lower)) add(entry.substr(lower.size()));
+        // A tunnel or a veth has no device, and its speed is made up. An unknown speed is -1.
+        if (file_kind(folder / "device") == FileKind::absent) continue;
+        const std::uint64_t megabits = read_number(folder / "speed").value_or(0);
+        if (megabits > 0)
+            links.push_back({names[i], megabits, read_fact(folder / "duplex") == "half"});
+    }
+    return links;
+}
+
+} // namespace promtact::gates::hardware_health

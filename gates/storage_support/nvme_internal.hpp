@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// Two questions to an NVMe drive. Neither changes it, and only root may ask.
+#pragma once
+
+#include <cstdint>
+
+#include <promtact/base/block_device.hpp>
+
+namespace promtact::gates::nvme {
+
+/// From the SMART / Health Information log.
+struct Health {
+    /// The bits of `critical_warning`.
+    enum Warning : std::uint8_t {
+        no_spare = 0x01,
+        temperature = 0x02,
+        unreliable = 0x04,
+        read_only = 0x08,
+        backup_failed = 0x10,
+    };
+    std::uint8_t critical_warning = 0;
+    std::uint8_t percent_used = 0; // of the rated endurance; may exceed 100
+};
+
+/// True for a whole namespace.
+bool is_drive(const BlockDeviceFacts& device);
+
+/// Errors: denied; not_found if /dev does not show the drive; unsupported if it refuses
+Result<Health> read_health(const BlockDeviceFacts& drive);
+/// Whether its volatile write cache is turned on. Errors: the same
+Result<bool> cache_enabled(const BlockDeviceFacts& drive);
+
+} // namespace promtact::gates::nvme
