@@ -62,6 +62,7 @@ if(PROMTACT_KERNEL)
   # The gates run in the order of these lines.
   promtact_gate(hardware_health HOST GROUP hardware KIND unit DEPENDS promtact::gate_peer
                 SOURCES hardware_health/links.cpp hardware_health/readings.cpp hardware_health/rules.cpp)
+  promtact_fuzz(gate_hardware_health hardware_health/kernel_text_fuzz.cpp DEPENDS promtact::gate_catalog)
   promtact_gate(uring_probe HOST GROUP storage_support DEPENDS promtact::uring)
   promtact_gate(direct_io HOST GROUP storage_support DEPENDS promtact::uring)
   promtact_gate(direct_wal HOST GROUP storage_support DEPENDS promtact::wal_uring promtact::uring)

@@ -39,6 +39,7 @@ spec:
           args:
             - gates
             - run
+            - hardware_health
             - direct_wal
             - durable_write_file
             - host_health

@@ -46,6 +46,18 @@ GateReport report_of(std::span<const Check> checks) {
     return report;
 }
 
+Hardware hardware_of(const GateContext& context) {
+    Hardware hardware = read_hardware(inspect_storage(target_directory(context)));
+    hardware.links = read_links(addresses_of(context.options().peers));
+    return hardware;
+}
+
+Result<void> preflight(const GateOptions& options) {
+    const GateReport report = report_of(check_hardware(hardware_of({options, false, {}})));
+    if (report.verdict == Verdict::unsupported) return Error{Errc::unsupported, 0, report.reason};
+    return {};
+}
+
 } // namespace
 } // namespace hardware_health
 
@@ -62,20 +74,22 @@ const GateInfo hardware_health_info{
     .control = "failing_drive",
     .control_breaks = "a drive's report is replaced by one of a failed power-loss backup",
     .remedy = "follow the checklist's advice for each failed row",
+    .preflight = &hardware_health::preflight,
     .tasks = 1,
     .descriptors = 16};
 
 Result<GateReport> run_hardware_health(const GateContext& context) {
     namespace health = hardware_health;
     context.step("ask the hardware");
-    health::Hardware hardware = health::read_hardware(inspect_storage(target_directory(context)));
+    health::Hardware hardware = health::hardware_of(context);
     if (context.sabotaged()) {
         hardware.drives = {
             {.name = "injected", .health = nvme::Health{nvme::Health::backup_failed}}};
-        return checklist_report(std::vector{health::check_hardware(hardware).front()});
     }
-    hardware.links = health::read_links(health::addresses_of(context.options().peers));
-    return health::report_of(health::check_hardware(hardware, context.options().profile));
+    std::vector<Check> checks = health::check_hardware(hardware, context.options().profile);
+    // The control must fail for its drive, whatever else is wrong with this host.
+    if (context.sabotaged()) checks.resize(1);
+    return health::report_of(checks);
 }
 
 } // namespace promtact::gates

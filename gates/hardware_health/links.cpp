@@ -26,13 +26,6 @@ constexpr std::size_t routes_max = 20'000;
 
 using Octets = std::vector<std::uint8_t>;
 
-struct Route {
-    std::string interface {};
-    Octets destination{};
-    std::size_t prefix_bits = 0;
-    std::uint32_t metric = 0;
-};
-
 // 0 for anything but a number, such as the table's heading.
 std::uint32_t number_in(std::string_view text, int base) {
     std::uint32_t value = 0;
@@ -57,9 +50,9 @@ std::optional<Route> route_v4(std::span<const std::string> words) {
 
 // Destination Prefix Source Prefix NextHop Metric RefCnt Use Flags Iface
 std::optional<Route> route_v6(std::span<const std::string> words) {
-    if (words.size() < 10 || words[0].size() != 32) return {};
     if ((number_in(words[8], 16) & (RTF_UP | RTF_REJECT)) != RTF_UP) return {};
     Route route{words[9], {}, number_in(words[1], 16), number_in(words[5], 16)};
+    if (route.prefix_bits > 128) return {};
     for (std::size_t at = 0; at < words[0].size(); at += 2)
         route.destination.push_back(
             static_cast<std::uint8_t>(number_in(words[0].substr(at, 2), 16)));
@@ -68,21 +61,18 @@ std::optional<Route> route_v6(std::span<const std::string> words) {
 
 std::vector<Route> read_routes(const SystemRoots& roots) {
     std::vector<Route> routes;
-    for (const auto& [name, parse] : {std::pair{"route", &route_v4}, {"ipv6_route", &route_v6}}) {
+    for (const char* name : {"route", "ipv6_route"}) {
         std::ifstream file(roots.proc + "/net/" + name);
         std::string line;
         for (std::size_t count = 0; count < routes_max && std::getline(file, line); ++count) {
-            std::istringstream text(line);
-            const std::vector<std::string> words(std::istream_iterator<std::string>(text), {});
-            if (auto route = parse(words)) routes.push_back(std::move(*route));
+            if (auto route = parse_route(line)) routes.push_back(std::move(*route));
         }
     }
     return routes;
 }
 
 bool covers(const Route& route, const Octets& address) {
-    if (route.destination.size() != address.size() || route.prefix_bits > 8 * address.size())
-        return false;
+    if (route.destination.size() != address.size()) return false;
     for (std::size_t bit = 0; bit < route.prefix_bits; ++bit)
         if (((route.destination[bit / 8] ^ address[bit / 8]) & (0x80 >> bit % 8)) != 0)
             return false;
@@ -108,6 +98,13 @@ Octets octets_of(const peer::Address& address) {
 }
 
 } // namespace
+
+// No interface has a name as long as an IPv6 address.
+std::optional<Route> parse_route(const std::string& line) {
+    std::istringstream text(line);
+    const std::vector<std::string> words(std::istream_iterator<std::string>(text), {});
+    return words.size() >= 10 && words[0].size() == 32 ? route_v6(words) : route_v4(words);
+}
 
 std::vector<Link> read_links(std::span<const peer::Address> peers, const SystemRoots& roots) {
     const std::vector<Route> routes = read_routes(roots);

@@ -51,6 +51,15 @@ struct Hardware {
 /// All but the links.
 Hardware read_hardware(const StorageStack& stack, const SystemRoots& roots = {});
 
+struct Route {
+    std::string interface {};
+    std::vector<std::uint8_t> destination{}; // 4 or 16 bytes
+    std::size_t prefix_bits = 0;
+    std::uint32_t metric = 0;
+};
+/// A line of /proc/net/route or /proc/net/ipv6_route. Nothing if it is no usable route.
+std::optional<Route> parse_route(const std::string& line);
+
 /// The network adapters that report a speed, on the routes to the peers, or else on the default
 /// route. It looks below bonds, bridges and VLANs, and sends nothing.
 std::vector<Link> read_links(std::span<const peer::Address> peers, const SystemRoots& roots = {});

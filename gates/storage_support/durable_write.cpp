@@ -218,7 +218,7 @@ GateReport check_flushes(
     }
     if (judgement.evidence == FlushEvidence::missing) {
         // A cache device may have taken the writes, or the disk may hold only a pool's metadata.
-        if (4 * tally.cached_writes < tally.traffic.writes)
+        if (20 * tally.cached_writes < tally.traffic.writes)
             return unseen("the writes went past " + watch->cached().names() + " to another disk");
         return dropped(
             disks + " has a write-back cache, but only " + grouped(tally.traffic.flushes) +

@@ -200,7 +200,7 @@ case $2 in
   HostOnly)
     disk ext4 rw
     promtact gates --host-only --dir disk --duration 200ms --json >answer 2>progress || [[ $? == 1 ]]
-    expect 0 'direct_wal.*durable_write_file.*host_health.*disk_at_work.*link_delay' grep '"id"' answer
+    expect 0 'hardware_health.*direct_wal.*durable_write_file.*host_health.*disk_at_work.*link_delay' grep '"id"' answer
     expect 1 '^$' grep -E '"id": "(raft|seed|engine|cluster|linear|crash|tla)' answer
     expect 3 'not qualified' "${serve[@]}" -data-dir disk/node
     ;;
@@ -216,7 +216,7 @@ case $2 in
     expect 0 'flushes +reach loop' "${durable[@]}" --directory over
     umount -l disk
     expect 3 'measured an overlay on device loop' "${serve[@]}" -data-dir over/node
-    expect 77 'flushes +not verified.*p99' "${durable[@]}" --directory over
+    expect 77 'plug-pull in this directory.*flushes +not verified.*p99' "${durable[@]}" --directory over
     ;;
   Btrfs)
     disk btrfs rw

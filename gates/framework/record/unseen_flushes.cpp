@@ -32,8 +32,11 @@ void answer_unseen_flushes(GateRecord& writes, const GateRecord& cut) {
         parameter_of(cut, anonymous_mount_parameter))
         return;
     writes.verdict = Verdict::pass;
-    writes.reason = "flushes cannot be counted here, but the plug-pull test of " +
-                    cut.run.started_at.substr(0, 10) + " lost no synced block";
+    writes.reason.clear();
+    for (Parameter& parameter : writes.parameters) {
+        if (parameter.name == "flushes")
+            parameter.value = std::string("not counted, but a plug-pull test lost nothing");
+    }
 }
 
 } // namespace promtact::gates

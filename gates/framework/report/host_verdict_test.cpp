@@ -8,8 +8,10 @@
 
 #include <promtact/base/choice.hpp>
 #include <promtact/gates/host_verdict.hpp>
+#include <promtact/gates/origin.hpp>
 #include <promtact/gates/report.hpp>
 
+#include "framework/record/unseen_flushes_internal.hpp"
 #include "testing/host_results_internal.hpp"
 
 namespace promtact::gates {
@@ -30,6 +32,40 @@ GateRecord measured(const char* gate, Verdict verdict) {
     GateRecord record = ended(gate, verdict);
     record.measurements.push_back({"ratio", "ppm", "median", Scalar{780'000}});
     return record;
+}
+
+TEST(HostVerdict, OnlyAPassedPlugPullOfItsFilesystemAnswersForUnseenFlushes) {
+    const auto on = [](GateRecord record, const char* filesystem,
+                       std::vector<Parameter> more = {}) {
+        set_origin(record, {"machine", filesystem});
+        record.parameters.insert(record.parameters.end(), more.begin(), more.end());
+        return record;
+    };
+    const auto writes = [&](std::vector<Parameter> more, std::uint64_t ns = ms) {
+        GateRecord record = disk_with(ns);
+        record.verdict = Verdict::unsupported;
+        return on(record, "tank", std::move(more));
+    };
+    const auto answer = [](const GateRecord& disk, const GateRecord& cut) {
+        const RunOutcome run{.records = {ended("direct_wal"), disk, cut}, .directory = "/proc"};
+        const Fitness overall = host_verdict(run).overall().answer;
+        EXPECT_EQ(summarize_storage(run).front().suitable == true, overall == Fitness::yes);
+        return overall;
+    };
+    const Parameter unseen{unseen_flushes_parameter, true};
+    const GateRecord passed = on(ended("plug_pull"), "tank");
+    EXPECT_EQ(answer(writes({unseen}), passed), Fitness::yes);
+    EXPECT_EQ(answer(writes({unseen}, 20 * ms), passed), Fitness::no);
+    EXPECT_EQ(answer(writes({}), passed), Fitness::unknown) << "a busy disk can be measured again";
+    EXPECT_EQ(answer(writes({unseen}), on(ended("plug_pull"), "other")), Fitness::unknown);
+    EXPECT_EQ(
+        answer(writes({unseen}), on(ended("plug_pull", Verdict::vacuous), "tank")),
+        Fitness::unknown);
+    EXPECT_EQ(answer(writes({unseen}), on(ended("plug_pull", Verdict::fail), "tank")), Fitness::no);
+
+    const Parameter fuse{"mount_fingerprint", std::string("one")};
+    EXPECT_EQ(answer(writes({unseen, fuse}), passed), Fitness::unknown);
+    EXPECT_EQ(answer(writes({unseen, fuse}), on(ended("plug_pull"), "tank", {fuse})), Fitness::yes);
 }
 
 TEST(HostVerdict, IsTheWorstOfDiskNetworkAndOtherGates) {

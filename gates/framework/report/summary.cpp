@@ -7,6 +7,7 @@
 #include <promtact/gates/storage_stack.hpp>
 
 #include "findings_internal.hpp"
+#include "framework/record/unseen_flushes_internal.hpp"
 
 namespace promtact::gates {
 namespace {
@@ -146,8 +147,11 @@ std::vector<StorageSummary> summarize_storage(const RunOutcome& outcome) {
          .device = stack.device ? device_text(*stack.device) : "none visible",
          .reason = gate_for(GateRole::Kind::latency) + " was not run this time",
          .profile = outcome.profile}};
-    for (const GateRecord& record : outcome.records) {
+    const HostFindings findings = collect_findings(outcome, stack);
+    const Standing& cut = findings.of(GateRole::Kind::power_cut).source;
+    for (GateRecord record : outcome.records) {
         const GateRole::Kind kind = role_of(record.id).kind;
+        if (cut.record) answer_unseen_flushes(record, *cut.record);
         if (kind == GateRole::Kind::latency) take_result(record, all.front());
         if (kind == GateRole::Kind::device_latency &&
             parameter_of(record, "target") == "block device") {
@@ -161,9 +165,8 @@ std::vector<StorageSummary> summarize_storage(const RunOutcome& outcome) {
             take_result(record, all.back());
         }
     }
-    const HostFindings findings = collect_findings(outcome, stack);
     take_findings(findings, all.front());
-    take_power_cut(findings.of(GateRole::Kind::power_cut).source, all.front());
+    take_power_cut(cut, all.front());
     all.front().qualification = disk_qualification(findings, outcome);
     return all;
 }
