@@ -14,6 +14,7 @@ promtact_library(base SOURCES os/atomic_file.cpp disk/block_device.cpp os/clock.
   process/clock_tracer.cpp process/kernel_timeouts.cpp process/unshifted_time.cpp core/base64.cpp json/json_line.cpp
   process/file_inputs.cpp process/input_tracer.cpp process/wall_deadlines.cpp os/saved_failure.cpp
   os/private_files.cpp process/ignored_signals.cpp process/registers.cpp os/control_groups.cpp
+  os/job_limits.cpp
   DEPENDS promtact::base_pure PRIVATE OpenSSL::Crypto nlohmann_json::nlohmann_json)
 if(TARGET promtact_base AND NOT PROMTACT_SANITIZE) # assembly is invisible to the sanitizers
   promtact_use_if_present(base PkgConfig::ISAL PROMTACT_HAVE_ISAL)
@@ -58,7 +59,7 @@ promtact_test(base_markup FILES markup/markup_test.cpp markup/metrics_text_test.
 promtact_test(base_process FILES process/process_test.cpp os/saved_failure_test.cpp DEPENDS promtact::base)
 promtact_test(base_storage FILES disk/block_device_test.cpp disk/destroy_guard_test.cpp disk/disk_watch_test.cpp
   disk/mount_table_test.cpp disk/directory_owner_test.cpp disk/scratch_file_test.cpp disk/storage_directory_test.cpp
-  os/control_groups_test.cpp
+  os/control_groups_test.cpp os/job_limits_test.cpp
   DEPENDS promtact::base)
 promtact_test(base_storage KIND kernel FILES disk/destroy_guard_kernel_test.cpp disk/loop_device_test.cpp
   DEPENDS promtact::base)

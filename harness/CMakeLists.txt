@@ -141,6 +141,8 @@ if(NOT PROMTACT_SANITIZE) # those runs build only the programs of the units that
   if(PROMTACT_KERNEL)
     promtact_script_test(Commands.LoseNoFile LABELS unit script harness
       COMMAND python3 -B harness/tests/outputs_test.py $<TARGET_FILE:promtact>)
+    promtact_script_test(Commands.FitALargeHost KERNEL LABELS kernel harness
+      COMMAND python3 -B harness/tests/large_host_test.py $<TARGET_FILE:promtact>)
     promtact_script_test(Commands.SavedFailuresTravel KERNEL LABELS kernel harness
       SAMPLE SavedFailures.test_a_power_cut_follows_its_checkout
       COMMAND python3 -B harness/tests/saved_failures_test.py $<TARGET_FILE:promtact>)

@@ -18,6 +18,7 @@
 
 #include <linux/close_range.h>
 
+#include <promtact/base/job_limits.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/base/process.hpp>
 #include <promtact/base/read_file.hpp>
@@ -210,6 +211,7 @@ Result<Process> Process::start(const Options& options) {
     if (pid < 0) return Error::from_errno(errno, "fork for " + name);
     if (pid == 0) {
         const char* step = prepare_child(options, streams, parent);
+        restore_descriptor_limit();
         if (step == nullptr) ::execvpe(program.c_str(), argv.data(), envp.data());
         failure = {step == nullptr ? "run" : step, errno};
         static_cast<void>(::write(report.write.get(), &failure, sizeof failure) < 0);

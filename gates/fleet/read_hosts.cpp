@@ -10,6 +10,7 @@
 #include <thread>
 
 #include <promtact/base/clock.hpp>
+#include <promtact/base/job_limits.hpp>
 #include <promtact/base/read_file.hpp>
 #include <promtact/base/sha256.hpp>
 #include <promtact/gates/campaign_files.hpp>
@@ -167,8 +168,8 @@ void read_hosts_for(const Profile& profile, std::span<FleetHost> hosts, ResultAg
         for (std::size_t i = next++; i < hosts.size(); i = next++)
             fleet_read::read_host(hosts[i], age, profile);
     };
-    const std::size_t wanted = std::min<std::size_t>(
-        {hosts.size(), std::thread::hardware_concurrency(), fleet_read::threads_max});
+    const std::size_t wanted =
+        std::min(hosts.size(), jobs_within_limits({.jobs_max = fleet_read::threads_max}));
     std::vector<std::thread> threads;
     try {
         while (threads.size() + 1 < wanted)

@@ -14,6 +14,7 @@
 
 #include <promtact/base/atomic_file.hpp>
 #include <promtact/base/control_groups.hpp>
+#include <promtact/base/job_limits.hpp>
 #include <promtact/base/scratch_file.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/gates/resource_limits.hpp>
@@ -31,28 +32,6 @@ std::string value_of(const std::string& file, std::string_view key) {
 Reading number_of(const std::string& file, std::string_view key, std::uint64_t unit = 1) {
     const Reading number = number_in_column(value_of(file, key), 0);
     return number ? Reading{*number * unit} : std::nullopt;
-}
-
-// The page cache counts as free, because the kernel reclaims it.
-Reading free_memory(const ControlGroups& groups, const SystemRoots& roots) {
-    Reading least = number_of(roots.proc + "/meminfo", "MemAvailable:", 1024);
-    const auto lower = [&](Reading limit, std::uint64_t used) {
-        if (limit) least = std::min(least.value_or(unlimited), *limit - std::min(*limit, used));
-    };
-    const auto stat = [](const std::string& group, std::string_view key) {
-        return number_of(group + "/memory.stat", key).value_or(0);
-    };
-    for (const std::string& group : groups.lineage("")) {
-        const std::uint64_t used = stat(group, "anon") + stat(group, "shmem");
-        lower(read_number(group + "/memory.max"), used);
-        lower(read_number(group + "/memory.high"), used);
-    }
-    for (const std::string& group : groups.lineage("memory")) {
-        const std::uint64_t used = stat(group, "total_rss") + stat(group, "total_shmem");
-        lower(read_number(group + "/memory.limit_in_bytes"), used);
-        lower(number_of(group + "/memory.stat", "hierarchical_memory_limit"), used);
-    }
-    return least;
 }
 
 std::string io_limit(const ControlGroups& groups, const std::vector<DeviceNumber>& disks) {
@@ -104,7 +83,7 @@ Settings read_settings(const std::vector<DeviceNumber>& disks, const SystemRoots
     };
     return {
         .cpu_quota_ppm = groups.cpu_quota_ppm().value_or(unlimited),
-        .memory_bytes = free_memory(groups, roots),
+        .memory_bytes = available_memory(roots),
         .swap_bytes = number_of(roots.proc + "/meminfo", "SwapTotal:", 1024),
         .swappiness = read_number(roots.proc + "/sys/vm/swappiness"),
         .io_limit = io_limit(groups, disks),

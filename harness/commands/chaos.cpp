@@ -6,10 +6,10 @@
 #include <cstdio>
 #include <utility>
 
-#include <sys/resource.h>
 #include <unistd.h>
 
 #include <promtact/base/error_text.hpp>
+#include <promtact/base/job_limits.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/base/process.hpp>
 #include <promtact/base/read_file.hpp>
@@ -271,11 +271,7 @@ int run_job(Job job) {
         const Error& error = writable.error();
         return misuse(error.sys_errno != 0 ? describe(error) : error.context);
     }
-    // Each client program takes five descriptors, so the usual limit of 1024 can be too low.
-    if (rlimit files{}; ::getrlimit(RLIMIT_NOFILE, &files) == 0) {
-        files.rlim_cur = std::clamp<rlim_t>(8192, files.rlim_cur, files.rlim_max);
-        ::setrlimit(RLIMIT_NOFILE, &files);
-    }
+    raise_descriptor_limit(); // each client program takes 5
     if (const auto plan = load_scenario(job); plan && plan->cluster.speaks != chaos::Dialect::none)
         sim::program::offer_packages();
     job.run.server = process::this_program().string();
@@ -355,7 +351,10 @@ Result<void> check_flags(const Job& job, const FlagSet& flags) {
 int call_sudo(
     const Job& job, const ChaosSearchFlags& search, std::span<const std::string> arguments) {
     if (job.program)
-        return misuse("--sudo is for a test; node programs run as root, so use sudo promtact");
+        return misuse(
+            "--sudo is for a test; node programs run as root, so use "
+            "sudo " +
+            shell_word(process::this_program().string()));
     if (search.finds_its_shard())
         return misuse("--sudo hides the environment from the runner, so give --shard as I/N");
     if (!job.run.command.empty()) {

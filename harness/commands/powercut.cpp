@@ -15,6 +15,7 @@
 #include <promtact/base/clock.hpp>
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/held_disks.hpp>
+#include <promtact/base/job_limits.hpp>
 #include <promtact/base/json_reader.hpp>
 #include <promtact/base/json_writer.hpp>
 #include <promtact/base/list_directory.hpp>
@@ -96,7 +97,8 @@ constexpr std::array<Setting, 27> settings{{
      "crash states of the POSIX model to check (default: by the checker's cost, 25 to 2000)"},
     {"duration", "DURATION", "duration",
      "time for checking crash states (default: the budget is counted in states)"},
-    {"jobs", "NUMBER", "jobs", "crash states to check at once (default 0: one for each core)"},
+    {"jobs", "NUMBER", "jobs",
+     "crash states to check at once (default 0: one per core, at most 16)"},
     {"confirm", "LIST", "confirm",
      "where to try what posix finds: ext4, xfs, btrfs (default all three) or none"},
     {"recorder", "fuse|ptrace", "recorder",
@@ -441,6 +443,7 @@ int run(std::span<const std::string> all) {
     }
     const InterruptGuard guard;
     const HangupGuard hangup;
+    raise_descriptor_limit();
     const std::vector<UniqueFd> disks = hold_mounted_disks();
     const auto began = std::chrono::steady_clock::now();
     durability::Plan adapted = *plan;

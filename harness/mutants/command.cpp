@@ -4,12 +4,12 @@
 #include <cstdio>
 #include <filesystem>
 #include <set>
-#include <thread>
 
 #include <fmt/format.h>
 
 #include <promtact/base/durations.hpp>
 #include <promtact/base/error_text.hpp>
+#include <promtact/base/job_limits.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/gates/host_facts.hpp>
 #include <promtact/harness/flags.hpp>
@@ -38,7 +38,7 @@ struct Flags {
     std::string limit = "10m";
     std::string from = "1";
     std::uint64_t faults = 3;
-    std::uint64_t jobs = std::max(1U, std::thread::hardware_concurrency());
+    std::uint64_t jobs = jobs_within_limits({});
     std::uint64_t shrink_runs = 20'000;
     std::uint64_t witnesses = 12;
     std::string out{};

@@ -14,6 +14,7 @@
 #include <promtact/base/build_info.hpp>
 #include <promtact/base/durations.hpp>
 #include <promtact/base/error_text.hpp>
+#include <promtact/base/job_limits.hpp>
 #include <promtact/base/log.hpp>
 #include <promtact/base/log_queue.hpp>
 #include <promtact/base/text.hpp>
@@ -206,10 +207,7 @@ void keep_threads_within_memory_limits() {
 void prepare_server_process() {
     keep_threads_within_memory_limits();
     static_cast<void>(std::signal(SIGPIPE, SIG_IGN)); // the reader of our log may go away
-    if (rlimit files{}; ::getrlimit(RLIMIT_NOFILE, &files) == 0) {
-        files.rlim_cur = files.rlim_max;
-        ::setrlimit(RLIMIT_NOFILE, &files);
-    }
+    raise_descriptor_limit();
     // Log blocks are freed at each compaction and needed again at once. Keeping them in the heap
     // avoids the page faults; the server returns them when it becomes idle.
     ::mallopt(M_TRIM_THRESHOLD, 32 << 20);

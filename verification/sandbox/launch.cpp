@@ -14,6 +14,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <promtact/base/job_limits.hpp>
 #include <promtact/sandbox/launch.hpp>
 #include <promtact/sandbox/pid_namespace.hpp>
 
@@ -75,6 +76,7 @@ int Launch::run_program(void* argument) {
     ::sigemptyset(&none);
     ::sigprocmask(SIG_SETMASK, &none, nullptr);
     if (const int error = setup.inside(); error != 0) return setup.fail("prepare", error);
+    restore_descriptor_limit();
     ::execvpe(setup.program, setup.argv.data(), setup.environment.data());
     return setup.fail("run", errno);
 }

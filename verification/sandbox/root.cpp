@@ -8,6 +8,7 @@
 #include <sys/mount.h>
 #include <sys/stat.h>
 
+#include <promtact/base/job_limits.hpp>
 #include <promtact/base/list_directory.hpp>
 #include <promtact/base/read_file.hpp>
 #include <promtact/sandbox/root.hpp>
@@ -239,6 +240,7 @@ int RootProgram::enter() const noexcept {
 }
 
 int RootProgram::exec() const noexcept {
+    restore_descriptor_limit();
     int error = ENOENT;
     for (const std::string& path : candidates_) {
         ::execvpe(path.c_str(), argv_.data(), envp_.data());

@@ -9,7 +9,6 @@
 
 #include <fmt/format.h>
 
-#include <promtact/base/control_groups.hpp>
 #include <promtact/base/env.hpp>
 #include <promtact/base/numbers.hpp>
 
@@ -231,7 +230,7 @@ std::uint64_t shard_cores() {
     const auto ranks = launcher_number(
         is_set("OMPI_COMM_WORLD_LOCAL_SIZE") ? "OMPI_COMM_WORLD_LOCAL_SIZE" : "MPI_LOCALNRANKS");
     if (ranks && *ranks > 0) cores /= *ranks;
-    return std::max<std::uint64_t>(std::min(cores, default_jobs()), 1);
+    return std::max<std::uint64_t>(cores, 1);
 }
 
 } // namespace promtact::sim

@@ -6,7 +6,7 @@
 
 #include <fmt/format.h>
 
-#include <promtact/base/control_groups.hpp>
+#include <promtact/base/job_limits.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/sim/sweep.hpp>
 
@@ -62,7 +62,7 @@ int run_seeds(const Tool& tool, std::span<const std::string> arguments) {
     std::uint64_t from = 1;
     std::uint64_t to = 1000;
     std::uint64_t steps = 2000;
-    std::uint64_t workers = default_jobs();
+    std::uint64_t workers = jobs_within_limits({});
     harness::FlagSet set(
         tool.program + " seeds",
         "Runs a range of seeds with client commands and restarts on all cores.");

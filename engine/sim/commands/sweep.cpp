@@ -13,8 +13,8 @@
 #include <fmt/format.h>
 
 #include <promtact/base/clock.hpp>
-#include <promtact/base/control_groups.hpp>
 #include <promtact/base/durations.hpp>
+#include <promtact/base/job_limits.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/base/progress.hpp>
 #include <promtact/base/shell_word.hpp>
@@ -372,10 +372,13 @@ int sweep_seeds(
     std::span<const std::string> command, SweepEnding& ending) {
     if (const std::string wrong = together(set, flags); !wrong.empty()) return refuse(tool, wrong);
     const bool launched = flags.shard.starts_with("auto");
-    if (flags.jobs == 0) flags.jobs = launched ? shard_cores() : default_jobs();
+    const bool programs = flags.protocol.starts_with(program::name_prefix);
+    JobCost worker;
+    if (programs) worker.memory_mib = 512; // it keeps a process for each node, and spare ones
+    if (launched) worker.jobs_max = shard_cores();
+    if (flags.jobs == 0) flags.jobs = jobs_within_limits(worker);
     // The audits of a node program check its determinism.
-    if (flags.protocol.starts_with(program::name_prefix) && !set.given("twin-every"))
-        flags.twin_every = 0;
+    if (programs && !set.given("twin-every")) flags.twin_every = 0;
     Result<SweepOptions> options = options_of(flags);
     if (!options) return refuse(tool, options.error());
     if (const auto time = parse_duration(flags.shrink_time); !time)

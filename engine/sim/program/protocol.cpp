@@ -5,11 +5,10 @@
 #include <algorithm>
 #include <utility>
 
-#include <sys/resource.h>
-
 #include <fmt/format.h>
 
 #include <promtact/base/env.hpp>
+#include <promtact/base/job_limits.hpp>
 #include <promtact/base/registers.hpp>
 #include <promtact/sim/packages.hpp>
 
@@ -132,15 +131,6 @@ class ProgramSession final : private RunOwner, public ForwardingSession {
     std::optional<engine::RunPlace> conflict_at_{};
 };
 
-/// Each process takes 7 descriptors, and two runs of 64 nodes may be alive.
-void allow_many_descriptors() {
-    constexpr rlim_t wanted = 4096;
-    rlimit limit{};
-    if (::getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur >= wanted) return;
-    limit.rlim_cur = std::min(limit.rlim_max, wanted);
-    static_cast<void>(::setrlimit(RLIMIT_NOFILE, &limit));
-}
-
 /// Greets the program, and finds out whether audits can shift its clocks.
 Result<void> try_program(Program& program) {
     program.clock_check_waived = environment_value("PROMTACT_SKIP_CLOCK_CHECK") == "1";
@@ -162,7 +152,7 @@ Result<void> try_program(Program& program) {
 } // namespace
 
 Result<Protocol> protocol_of(const Options& options) {
-    allow_many_descriptors();
+    raise_descriptor_limit(); // each process takes 7, and two runs of 64 nodes may be alive
     offer_packages();
     const auto program = std::make_shared<Program>(); // shared by the protocol and its sessions
     program->options = options;

@@ -10,7 +10,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include <promtact/base/control_groups.hpp>
+#include <promtact/base/job_limits.hpp>
 #include <promtact/gates/resource_limits.hpp>
 
 namespace promtact::gates {
@@ -58,25 +58,16 @@ Result<void> require_tasks(std::uint32_t count) {
 }
 
 Result<void> require_descriptors(std::uint32_t count) {
-    constexpr rlim_t usual_limit = 1024;
-    rlimit limit{};
-    if (::getrlimit(RLIMIT_NOFILE, &limit) != 0) return Error::from_errno(errno, "getrlimit");
-    if (limit.rlim_max < count) {
-        return Error{
-            Errc::denied, 0,
-            "needs " + std::to_string(count) + " open files, but RLIMIT_NOFILE is " +
-                std::to_string(limit.rlim_max)};
-    }
-    const rlim_t wanted = std::clamp<rlim_t>(usual_limit, count, limit.rlim_max);
-    if (limit.rlim_cur >= wanted) return {};
-    limit.rlim_cur = wanted;
-    if (::setrlimit(RLIMIT_NOFILE, &limit) != 0)
-        return Error::from_errno(errno, "raise RLIMIT_NOFILE");
-    return {};
+    const std::uint64_t limit = raise_descriptor_limit();
+    if (limit >= count) return {};
+    return Error{
+        Errc::denied, 0,
+        "needs " + std::to_string(count) + " open files, but RLIMIT_NOFILE is " +
+            std::to_string(limit)};
 }
 
 std::uint32_t worker_processes() {
-    return std::max(1U, available_tasks(static_cast<std::uint32_t>(default_jobs())));
+    return std::max(1U, available_tasks(static_cast<std::uint32_t>(jobs_within_limits({}))));
 }
 
 } // namespace promtact::gates

@@ -5,12 +5,12 @@
 #include <csignal>
 #include <thread>
 
-#include <sys/resource.h>
 #include <unistd.h>
 
 #include <fmt/core.h>
 
 #include <promtact/base/held_disks.hpp>
+#include <promtact/base/job_limits.hpp>
 #include <promtact/base/shell_word.hpp>
 #include <promtact/chaos/sandbox.hpp>
 #include <promtact/ebpf/port_program.hpp>
@@ -62,14 +62,6 @@ Result<Sandbox> start_command(const LinkOptions& options, const netns::Namespace
     return *std::move(started);
 }
 
-// A forwarded connection takes two descriptors. The command keeps the limit that it was given.
-void allow_many_connections() {
-    rlimit files{};
-    if (::getrlimit(RLIMIT_NOFILE, &files) != 0) return;
-    files.rlim_cur = files.rlim_max;
-    ::setrlimit(RLIMIT_NOFILE, &files);
-}
-
 Result<int> hold(const LinkOptions& options, const netns::Fabric& fabric, LinkFaults& faults) {
     Channel channel;
     PROMTACT_TRY(channel.listen_inside(fabric.host(near_end)));
@@ -88,7 +80,6 @@ Result<int> hold(const LinkOptions& options, const netns::Fabric& fabric, LinkFa
         PROMTACT_TRY_ASSIGN(Sandbox started, start_command(options, fabric.host(near_end)));
         command.emplace(std::move(started));
     }
-    allow_many_connections();
     while (options.signal() == 0) {
         channel.serve(std::chrono::milliseconds(20), handler);
         if (!command) continue;
@@ -106,6 +97,7 @@ Result<int> hold(const LinkOptions& options, const netns::Fabric& fabric, LinkFa
 
 Result<int> run_link(const LinkOptions& options) {
     PROMTACT_TRY_ASSIGN(const live::LinkPlan plan, live::read_link_plan(options));
+    raise_descriptor_limit(); // a forwarded connection takes 2
     const std::vector<UniqueFd> disks = hold_mounted_disks();
     PROMTACT_TRY_ASSIGN(Network network, Network::create({.nodes = 2, .seed = options.seed}));
     const netns::Fabric& fabric = network.fabric();

@@ -9,8 +9,8 @@
 #include <fmt/core.h>
 
 #include <promtact/base/atomic_file.hpp>
-#include <promtact/base/control_groups.hpp>
 #include <promtact/base/counted.hpp>
+#include <promtact/base/job_limits.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/base/private_files.hpp>
 #include <promtact/base/read_file.hpp>
@@ -37,9 +37,9 @@ constexpr std::uint64_t random_runs_min = 2;
 // Servers that keep their data elsewhere may share a device, which no overlay covers.
 std::uint32_t jobs_for(const SearchOptions& options, const ScenarioFile& file) {
     if (options.jobs > 0) return options.jobs;
-    return file.has_own_data()
-               ? static_cast<std::uint32_t>(std::min<std::uint64_t>(default_jobs(), 8))
-               : 1;
+    constexpr JobCost cluster{
+        .memory_mib = 512, .descriptors = 192, .descriptors_per_mount = 4, .jobs_max = 8};
+    return file.has_own_data() ? static_cast<std::uint32_t>(jobs_within_limits(cluster)) : 1;
 }
 
 bool has_wrong_history(const Report& report) {

@@ -4,8 +4,8 @@
 #include <tuple>
 #include <utility>
 
-#include <promtact/base/control_groups.hpp>
 #include <promtact/base/error_text.hpp>
+#include <promtact/base/job_limits.hpp>
 #include <promtact/base/list_directory.hpp>
 
 #include "confirm/real_failures_internal.hpp"
@@ -17,6 +17,10 @@
 
 namespace promtact::durability {
 namespace {
+
+// Each executor builds its own sandbox, and a default search has only a few hundred states.
+constexpr JobCost executor_cost{
+    .memory_mib = 256, .descriptors = 64, .descriptors_per_mount = 4, .jobs_max = 16};
 
 // A cut that left every name as it was has not done its harm by losing one.
 bool changed_only_content(const Failure& cut) {
@@ -58,8 +62,7 @@ class Search {
         PROMTACT_TRY_ASSIGN(accepted_, AcceptedCauses::load(is_new ? "" : plan_.accept));
         if (plan_.write_accept) accepted_.adopt_new_causes();
         options_.progress(0, "recording");
-        const std::uint64_t jobs =
-            plan_.jobs > 0 ? plan_.jobs : std::min<std::uint64_t>(default_jobs(), 256);
+        const std::uint64_t jobs = plan_.jobs > 0 ? plan_.jobs : jobs_within_limits(executor_cost);
         while (executors_.empty() ||
                (executors_.size() < jobs && executors_[0].backend().abilities().parallel)) {
             PROMTACT_TRY_ASSIGN(
