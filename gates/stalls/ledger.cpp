@@ -58,6 +58,7 @@ std::optional<Hang> Stall::hang(std::uint64_t limit_ns) const {
     PROMTACT_ASSERT(limit_ns > 0);
     if (call == Call::estimate) return std::nullopt;
     for (const Wait wait : hang_waits) {
+        if (wait == stopped && owner && owner->visitor) continue;
         const std::uint64_t ns = wait == device ? stuck_ns : split[wait];
         if (ns >= limit_ns) return Hang{wait, ns};
     }

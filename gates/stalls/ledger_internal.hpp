@@ -82,6 +82,12 @@ struct DiskUser {
     std::uint64_t bytes = 0;    // of all other processes meanwhile
 };
 
+/// The process of a thread that was stopped.
+struct ThreadOwner {
+    DiskUser process{};
+    bool visitor = false; // a command that only shares the server's cgroup, as after `docker exec`
+};
+
 /// A long wait without progress. A backup makes a disk busy, but a busy disk completes requests.
 /// With `unexplained`, as on NFS, nothing shows whether there was progress.
 struct Hang {
@@ -105,6 +111,7 @@ struct Stall {
     bool unfinished = false;
     std::uint64_t slow_ns = 0;  // the limit that made it a stall
     std::uint64_t stuck_ns = 0; // its longest part in which the disk completed none of its requests
+    std::optional<ThreadOwner> owner{};
 
     /// The largest part. But a device that kept the limit yields to a part of a quarter or more.
     [[nodiscard]] Wait main_wait() const;

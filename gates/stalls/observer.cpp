@@ -160,6 +160,17 @@ std::uint64_t Observer::paused_ns(const promtact_timed_call& call) const {
     return ns;
 }
 
+// A process may end as soon as it continues, so its owner is remembered from while it was stopped.
+std::optional<ThreadOwner> Observer::owner_of(std::uint32_t thread) {
+    constexpr std::size_t owners_max = 4096;
+    // In another PID namespace, the tracer's ids are not those of our /proc.
+    if (!options_.owner_of || main_ != options_.pid) return std::nullopt;
+    if (owners_.size() == owners_max) owners_.clear();
+    if (auto owner = options_.owner_of(thread)) owners_[thread] = *std::move(owner);
+    const auto known = owners_.find(thread);
+    return known == owners_.end() ? std::nullopt : std::optional(known->second);
+}
+
 Stall Observer::stall_of(const promtact_timed_call& call) {
     Stall stall{
         .call = static_cast<Call>(call.call),
@@ -172,6 +183,7 @@ Stall Observer::stall_of(const promtact_timed_call& call) {
         .slow_ns = known_.slow_ns};
     std::ranges::copy(call.wait_ns, stall.split.begin());
     stall.split[unexplained] += stall.took_ns - std::min(stall.took_ns, total(stall.split));
+    if (stall.main_wait() == stopped) stall.owner = owner_of(call.thread);
     stuck_.explain(stall);
     Stall on_member = named(stall);
     stuck_.explain(on_member);

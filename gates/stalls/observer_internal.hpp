@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -33,6 +34,7 @@ class Observer {
         std::string not_traced{};                // a reason not to try the tracer
         std::function<void(const Stall&)> on_stall{};
         std::function<void(const Exit&)> on_crash{};
+        std::function<std::optional<ThreadOwner>(std::uint32_t)> owner_of{}; // a thread, by its id
     };
     explicit Observer(Options options);
 
@@ -80,6 +82,7 @@ class Observer {
     void add_disks_below(const BlockDeviceFacts& top);
     std::string disk_name(std::uint32_t kernel_number);
     [[nodiscard]] std::uint64_t paused_ns(const promtact_timed_call& call) const;
+    std::optional<ThreadOwner> owner_of(std::uint32_t thread);
     Stall stall_of(const promtact_timed_call& call);
     Stall named(Stall stall);
     void add(const Stall& stall);
@@ -108,6 +111,7 @@ class Observer {
     int main_status_ = 0;
     std::uint32_t last_crashed_ = 0;
     std::set<std::uint32_t> missing_{};
+    std::map<std::uint32_t, ThreadOwner> owners_{}; // of the threads that were seen stopped
     std::optional<std::uint64_t> absent_since_ns_{};
     std::optional<std::uint64_t> stopped_since_ns_{}; // only without the tracer
     std::optional<Stall> sampled_hang_{};             // the same; it is in progress

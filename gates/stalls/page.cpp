@@ -89,6 +89,7 @@ std::string summary_page(const Watched& watched) {
     std::string html = std::string("<div class=\"verdict ") + styles[assessment.outcome] + "\">" +
                        element("strong", outcome_names[assessment.outcome]) +
                        element("p", headline(watched));
+    if (!assessment.warning.empty()) html += element("p", "Warning: " + assessment.warning);
     for (const std::string& path : watched.known.untimed)
         html += element("p", "Not timed: " + path);
     if (const std::string unseen = blind_spots_text(watched); !unseen.empty())

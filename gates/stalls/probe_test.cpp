@@ -82,9 +82,29 @@ TEST_F(WatchProbe, ItsSuccessExcusesABusyHostButNoHang) {
         const bool hung = wait == stopped || wait == frozen || wait == absent;
         const auto otherwise = wait == unexplained ? Assessment::unsupported : Assessment::pass;
         EXPECT_EQ(verdict().outcome, hung ? Assessment::fail : otherwise);
-        EXPECT_EQ(verdict().diagnoses.size(), hung ? 1U : 0U);
+        ASSERT_EQ(verdict().diagnoses.size(), 1U);
+        EXPECT_EQ(verdict().diagnoses[0].cause, info(wait).cause);
+        EXPECT_EQ(verdict().warning.empty(), hung);
         EXPECT_NE(verdict().reason.find("1.00 s"), std::string::npos);
     }
+}
+
+TEST_F(WatchProbe, ItHidesNoDiagnosisOfFrequentStalls) {
+    for (int round = 0; round < 20; ++round) {
+        EXPECT_EQ(verdict().warning.empty(), round < 3) << round;
+        ledger.add_sync(Call::fdatasync, 100 * ms);
+        probe(ProbeEvent::succeeded, 5, 0, 0, {stall(device, 100)});
+    }
+    EXPECT_EQ(verdict().outcome, Assessment::pass);
+    EXPECT_EQ(
+        verdict().warning,
+        "20 stalls of 10.0 ms or more in 20 syncs; the limit is 1 in 100. The disk itself is slow");
+    EXPECT_EQ(verdict().diagnoses, assess(ledger, known).diagnoses);
+    // The cause of an outage comes first.
+    probe(ProbeEvent::succeeded, 11, 0, 0, {stall(cpu_quota, 900)});
+    EXPECT_EQ(verdict().outcome, Assessment::fail);
+    ASSERT_EQ(verdict().diagnoses.size(), 2U);
+    EXPECT_EQ(verdict().diagnoses[0].cause, Cause::cpu);
 }
 
 TEST_F(WatchProbe, ADiskThatCompletesNothingIsHungWhoeverFilledItsQueue) {

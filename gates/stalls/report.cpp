@@ -160,6 +160,7 @@ std::vector<std::string> stall_cells(const Stall& stall, std::int64_t started) {
     if (stall.call == Call::estimate)
         cause = info(stall.main_wait()).label + (": " + stall.statistics);
     if (!stall.user.command.empty()) cause += "; behind " + user_text(stall.user);
+    if (stall.owner) cause += "; in " + owner_text(*stall.owner);
     return {
         format_utc(started + static_cast<std::int64_t>(stall.at_ns / second_ns)),
         duration_text(stall.took_ns) + (stall.unfinished ? " so far" : ""),
@@ -209,9 +210,9 @@ std::string summary_text(const Watched& watched) {
             text += "  " + line + "\n";
         if (!diagnosis.remedy.empty()) text += "  to do: " + diagnosis.remedy + "\n";
     }
-    return text + plain_table(sync_cells(watched.ledger)) +
-           plain_table(wait_cells(watched.ledger)) +
-           "\nresult: " + outcome_names[watched.assessment.outcome] + "\n";
+    text += plain_table(sync_cells(watched.ledger)) + plain_table(wait_cells(watched.ledger));
+    if (!watched.assessment.warning.empty()) text += "\nwarning: " + watched.assessment.warning;
+    return text + "\nresult: " + outcome_names[watched.assessment.outcome] + "\n";
 }
 
 std::string summary_json(const Watched& watched) {
@@ -219,6 +220,7 @@ std::string summary_json(const Watched& watched) {
     json.field("schema", "promtact.watch/1");
     json.field("verdict", outcome_names[watched.assessment.outcome]);
     json.field("reason", watched.assessment.reason);
+    if (!watched.assessment.warning.empty()) json.field("warning", watched.assessment.warning);
     json.field("pid", watched.server.pid);
     json.field("command", watched.server.command);
     if (!watched.cgroup.empty()) json.field("cgroup", watched.cgroup);

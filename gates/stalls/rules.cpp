@@ -105,6 +105,7 @@ std::vector<std::string> evidence_of(Wait wait, const Ledger& ledger, const Circ
             duration_text(group.longest.took_ns) + (disk.empty() ? "" : " on " + disk),
         "their time: " + split_text(group.split)};
     if (group.split[unexplained] < total(group.split) / 100) lines[1] += ", unexplained under 1 %";
+    if (const auto& owner = group.longest.owner) lines.push_back("stopped: " + owner_text(*owner));
     if (wait != neighbour && group.split[neighbour] < total(group.split) / 5) return lines;
     for (const DiskUser& user : ledger.users) {
         if (user.delay_ns < ledger.users.front().delay_ns / 4 || lines.size() == 5) break;
@@ -274,6 +275,23 @@ void add_hangs(
     made.reason = strings::joined(reasons, "; ");
 }
 
+// A probe that only reads gets its answer from a server whose every commit waits.
+void add_stalls(const Ledger& ledger, const Circumstances& known, Assessment& made) {
+    Assessment alone = assess_stalls(ledger, known);
+    if (alone.diagnoses.empty()) return;
+    if (made.outcome != Assessment::fail) {
+        const std::string what =
+            known.not_traced.empty()
+                ? alone.reason
+                : "statistics suggest " + strings::counted(ledger.stall_count(), "stall");
+        made.warning = what + ". " + alone.diagnoses.front().summary;
+    }
+    for (Diagnosis& one : alone.diagnoses) {
+        if (std::ranges::count(made.diagnoses, one.cause, &Diagnosis::cause) == 0)
+            made.diagnoses.push_back(std::move(one));
+    }
+}
+
 Diagnosis diagnosis_of_errors(const Circumstances& known) {
     const int error = known.first_errno;
     if (error == EMFILE || error == ENFILE) {
@@ -341,6 +359,10 @@ std::string user_text(const DiskUser& user) {
            (user.cgroup.empty() ? "" : ", cgroup " + user.cgroup) + ")";
 }
 
+std::string owner_text(const ThreadOwner& owner) {
+    return user_text(owner.process) + (owner.visitor ? ", which is not part of the server" : "");
+}
+
 std::string estimate_caveat(const Circumstances& known) {
     PROMTACT_ASSERT(!known.not_traced.empty());
     return known.not_traced +
@@ -377,7 +399,10 @@ std::string errors_text(const Circumstances& known) {
 Assessment assess(const Ledger& ledger, const Circumstances& known, const ProbeTotals* probe) {
     Assessment made =
         probe != nullptr ? assess_probe(ledger, known, *probe) : assess_stalls(ledger, known);
-    if (probe != nullptr) add_hangs(ledger, known, *probe, made);
+    if (probe != nullptr) {
+        add_hangs(ledger, known, *probe, made);
+        add_stalls(ledger, known, made);
+    }
     std::vector<std::string> reasons;
     if (known.failed_calls > 0) {
         reasons.push_back(errors_text(known));

@@ -63,6 +63,8 @@ struct Circumstances {
 std::string split_text(const Split& split);
 /// "dd (pid 812, cgroup backup.service)"
 std::string user_text(const DiskUser& user);
+/// "less (pid 812), which is not part of the server"
+std::string owner_text(const ThreadOwner& owner);
 /// "2 calls failed: Input/output error"
 std::string errors_text(const Circumstances& known);
 /// What an estimate cannot know. Requires: not traced
@@ -90,9 +92,10 @@ struct Assessment {
     Outcome outcome = pass;
     std::string reason{};
     std::vector<Diagnosis> diagnoses{}; // at most one for each cause, the largest first
+    std::string warning{};              // the limit that stalls broke, although no probe noticed
 };
 struct ProbeTotals;
-/// With a probe, its outages take the place of the limits on stalls. Hangs still count.
+/// With a probe, its outages and hangs decide. Stalls beyond their limits are still diagnosed.
 Assessment
 assess(const Ledger& ledger, const Circumstances& known, const ProbeTotals* probe = nullptr);
 

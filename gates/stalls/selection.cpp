@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
+#include <algorithm>
 #include <filesystem>
 #include <map>
 #include <sstream>
@@ -20,6 +21,7 @@ namespace {
 
 // Columns of /proc/PID/stat after the command. Source: proc_pid_stat(5)
 constexpr std::size_t parent_column = 1;
+constexpr std::size_t terminal_column = 4;
 constexpr std::size_t user_time_column = 11;
 constexpr std::size_t system_time_column = 12;
 constexpr std::size_t start_column = 19;
@@ -42,6 +44,25 @@ Processes descendants_of(std::uint32_t root) {
         if (found.insert(pid).second) next.merge(children[pid]);
     }
     return found;
+}
+
+bool descends_from(std::uint32_t pid, std::uint32_t ancestor) {
+    constexpr int depth_max = 256;
+    for (int depth = 0; depth < depth_max && pid != 0 && pid != ancestor; ++depth)
+        pid = static_cast<std::uint32_t>(stat_column(pid, parent_column).value_or(0));
+    return pid == ancestor;
+}
+
+// A pod's server does not descend from its oldest process, but it has a socket and no terminal.
+bool may_serve(std::uint32_t pid) {
+    if (stat_column(pid, terminal_column).value_or(0) != 0) return false;
+    const std::filesystem::path folder = "/proc/" + std::to_string(pid) + "/fd";
+    const auto names = list_directory(folder);
+    return !names || std::ranges::any_of(*names, [&](const std::string& name) {
+        std::error_code gone;
+        return parse_number(name) > STDERR_FILENO &&
+               std::filesystem::is_socket(folder / name, gone);
+    });
 }
 
 // The cgroup and those below it that `enters` accepts. Any of them may vanish meanwhile.
@@ -217,6 +238,17 @@ Threads read_threads(const Processes& processes) {
         }
     }
     return threads;
+}
+
+std::optional<ThreadOwner> Selection::owner_of(std::uint32_t thread) const {
+    const std::string status =
+        read_fact("/proc/" + std::to_string(thread) + "/status").value_or("");
+    const auto pid = static_cast<std::uint32_t>(
+        parse_number(line_value(status, "Tgid", ':').value_or("")).value_or(0));
+    const bool visitor = !cgroup.empty() && !descends_from(pid, main.pid) && !may_serve(pid);
+    // Last, because a process that has ended meanwhile looks like a visitor.
+    const Result<DiskUser> process = find_process(pid);
+    return process ? std::optional(ThreadOwner{*process, visitor}) : std::nullopt;
 }
 
 Processes Selection::processes() const {

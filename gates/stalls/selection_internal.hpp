@@ -23,6 +23,8 @@ struct Selection {
 
     /// Those that exist now, without the caller.
     [[nodiscard]] Processes processes() const;
+    /// Nothing if the thread has ended.
+    [[nodiscard]] std::optional<ThreadOwner> owner_of(std::uint32_t thread) const;
 };
 
 /// Errors, naming the flag: no such process, unit or cgroup, or one without a process

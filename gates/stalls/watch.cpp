@@ -114,7 +114,8 @@ class Watch {
                     print(stall);
                     if (prober_.started()) ended_stalls_.push_back(stall);
                 },
-            .on_crash = [this](const Exit& crash) { options_.on_notice(crash.text()); }};
+            .on_crash = [this](const Exit& crash) { options_.on_notice(crash.text()); },
+            .owner_of = [this](std::uint32_t thread) { return server_.owner_of(thread); }};
     }
 
     [[nodiscard]] std::string cgroup() const { return harness::printable(server_.cgroup); }

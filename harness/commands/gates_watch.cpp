@@ -25,16 +25,16 @@ namespace gates_watch {
 namespace {
 
 constexpr std::string_view footer =
-    R"(It prints each stall with its cause. It ends after --duration, on SIGINT or SIGTERM, or with the
-process of --pid. Tracing needs root and Linux 6.1; without it, the causes are only estimated.
-With --probe, only a hang fails a server that answers: a disk that completes nothing, a frozen file
-system or a stopped process. Let a probe read its password from a file, because sudo logs both the
-flags and the variables that you give it.
+    R"help(It prints each stall with its cause. It ends after --duration, on SIGINT or SIGTERM, or
+with the process of --pid. Tracing needs root and Linux 6.1; without it, causes are only estimated.
+With --probe, stalls are a warning, and only a hang fails a server that answers: a disk that
+completes nothing, a frozen file system or a stopped process. Let a probe read its password from a
+file, because sudo logs both the flags and the variables that you give it.
 
 examples:
-  sudo promtact gates watch --pid 812 --duration 10m
-  sudo promtact gates watch --unit redis --probe 'redis-cli -e get probe'
-  sudo promtact gates watch --unit consul --for consul --metrics 127.0.0.1:9420
+  sudo "$(command -v promtact)" gates watch --pid 812 --duration 10m
+  sudo "$(command -v promtact)" gates watch --unit redis --probe 'redis-cli -e get probe'
+  sudo "$(command -v promtact)" gates watch --unit consul --for consul --metrics 127.0.0.1:9420
 
 exit codes:
   0   the server answered each probe in time and did not hang; without one, it kept the limits
@@ -42,7 +42,7 @@ exit codes:
   2   bad flag, server, probe, address or output file
   7   the summary or the page could not be written
   77  not everything could be timed
-)";
+)help";
 
 bool print(const std::string& text, std::FILE* stream) {
     return std::fputs(text.c_str(), stream) >= 0 && std::fflush(stream) == 0;

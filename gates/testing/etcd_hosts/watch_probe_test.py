@@ -13,7 +13,7 @@ import unittest
 from pathlib import Path
 from unittest import mock
 
-from machine import Disk, eventually, run
+from machine import Disk, cgroup_parent, eventually, run
 from watch_test import NO_BPF, PATIENT, PROGRAMS, Watched
 from watching import scrape
 
@@ -73,7 +73,39 @@ class Probes(Watched):
         end()
         self.await_metric(watch, 'stalls_total{wait="device"}', 1)
         self.assertNotRegex(scrape(watch.address), r"outages_total\S* [1-9]")
-        self.assertEqual(watch.stop()["verdict"], "pass")
+        seen = watch.stop()
+        self.assertEqual(seen["verdict"], "pass")
+        self.assertIn("device", [one["cause"] for one in seen["diagnoses"]])
+        self.assertIn("a stall took", seen["warning"])
+        self.assertIn("Warning: a stall took", watch.page.read_text())
+
+    def suspend_beside_the_server(self, code):
+        """Stops a process that shares only its cgroup with the server, and kills it later."""
+        self.build(disk=None)
+        group = cgroup_parent("pids")[0] / f"promtact-watched-{os.getpid()}"
+        group.mkdir()
+        self.machine.callback(group.rmdir)
+        self.machine.groups = [group]
+        self.start()
+        server = self.server
+        self.start()
+        self.tell(code)
+        watch = self.watch("--cgroup", group, *BLIND, pid=0)
+        self.await_metric(watch, "probe_up", 1)
+        self.stop_server()
+        self.await_metric(watch, "unfinished_seconds", 2.5)
+        self.server.kill()
+        self.await_metric(watch, 'stalls_total{wait="stopped"}', 1)
+        seen = watch.stop()
+        self.assertEqual(seen["pid"], server.pid)
+        self.assertRegex(str(seen["diagnoses"]), rf"stopped: \S+ \(pid {self.server.pid}\)")
+        return seen["hangs"]["stopped"]
+
+    def test_a_suspended_command_in_the_cgroup_is_named_and_is_no_hang(self):
+        self.assertEqual(self.suspend_beside_the_server("pass"), 0)
+
+    def test_a_second_server_in_the_cgroup_can_hang(self):
+        self.assertEqual(self.suspend_beside_the_server("held = socket.socket()"), 1)
 
     def hang(self, wait, begin, ends=True, **options):
         self.serve()
