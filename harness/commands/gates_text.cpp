@@ -8,13 +8,19 @@
 #include <system_error>
 #include <utility>
 
+#include <unistd.h>
+
+#include <promtact/base/counted.hpp>
 #include <promtact/base/durations.hpp>
 #include <promtact/base/env.hpp>
 #include <promtact/base/json_writer.hpp>
+#include <promtact/base/process.hpp>
+#include <promtact/base/shell_word.hpp>
 #include <promtact/base/terminal.hpp>
 #include <promtact/gates/format.hpp>
 #include <promtact/gates/network_summary.hpp>
 #include <promtact/gates/report.hpp>
+#include <promtact/gates/report_words.hpp>
 #include <promtact/gates/standing.hpp>
 #include <promtact/gates/text_table.hpp>
 #include <promtact/harness/word.hpp>
@@ -46,9 +52,23 @@ Colour colour_of(gates::Verdict verdict) {
     return gates::is_grey(verdict) ? Colour::grey : Colour::red;
 }
 
+// `make gates HOST_ONLY=1` builds promtact-host and no promtact.
+std::string with_built_program(std::string advice) {
+    constexpr std::string_view usual = "promtact";
+    const std::filesystem::path self = process::this_program();
+    std::error_code absent;
+    if (self.filename() != "promtact-host" || exists(self.parent_path() / usual, absent))
+        return advice;
+    for (auto at = advice.find("promtact gates"); at != std::string::npos;
+         at = advice.find("promtact gates", at))
+        advice.insert(at + usual.size(), "-host");
+    return advice;
+}
+
 // make takes variables in place of our flags.
 std::string as_the_user_types(std::string advice) {
-    if (environment_value("PROMTACT_MAKE_COMMAND").value_or("").empty()) return advice;
+    if (environment_value("PROMTACT_MAKE_COMMAND").value_or("").empty())
+        return with_built_program(advice);
     constexpr std::pair<std::string_view, std::string_view> spellings[] = {
         {"--bulk-io ", "BULK_IO="},
         {"--snapshot-size ", "SNAPSHOT_SIZE="},
@@ -61,7 +81,7 @@ std::string as_the_user_types(std::string advice) {
         for (auto at = advice.find(flag); at != std::string::npos; at = advice.find(flag, at))
             advice.replace(at, flag.size(), variable);
     }
-    return advice + command;
+    return advice + with_built_program(command);
 }
 
 // A text of several lines, each under the first.
@@ -72,13 +92,6 @@ std::string indented(std::string_view label, std::string_view text) {
         if (c == '\n') out += indent;
     }
     return out + "\n";
-}
-
-// The stored verdict of an inconclusive measurement is `unsupported`.
-std::string verdict_word(const GateRecord& record) {
-    if (gates::is_grey(record.verdict) && record.reason.starts_with("inconclusive"))
-        return "inconclusive";
-    return std::string(to_string(record.verdict));
 }
 
 struct Counts {
@@ -311,15 +324,65 @@ std::string measurements_text(const gates::RunOutcome& outcome, bool verbose) {
     return text;
 }
 
+// One line for each check that needs attention. The first part of a campaign may have scrolled
+// away, so the rows that only it has shown get their remedy again.
+std::string open_checks_text(const gates::HostVerdict& verdict, const SummaryOptions& options) {
+    std::string text;
+    for (const gates::Check& row : verdict.checks) {
+        if (row.result < gates::CheckResult::warning) continue;
+        text +=
+            paint(colour_of(row.result), printable(check_text(row)), wants_colour(stdout)) + "\n";
+        const bool earlier = options.shown && std::ranges::count(options.shown->checks, row) > 0;
+        if (earlier && !row.remedy.empty())
+            text += "  to do: " + as_the_user_types(printable(row.remedy)) + "\n";
+    }
+    return text;
+}
+
+// sudo has its own PATH and HOME, so the command names the program and the results in full.
+std::string command_for_root(const gates::RunOutcome& outcome, std::span<const std::string> ids) {
+    const std::string make = environment_value("PROMTACT_MAKE_COMMAND").value_or("");
+    if (!make.empty()) return make;
+    std::string command = shell_word(process::this_program().string()) + " gates run";
+    for (const std::string& id : ids)
+        command += " " + id;
+    if (outcome.records.back().sample == "full") command += " --class full";
+    return command + " --directory " + shell_word(outcome.directory.string()) + " --out " +
+           shell_word(outcome.campaign.parent_path().parent_path().string()) + " --host " +
+           outcome.host + outcome.profile.flags();
+}
+
+std::string gates_not_run_text(const gates::RunOutcome& outcome) {
+    const bool root_helps =
+        ::geteuid() != 0 &&
+        std::ranges::count(outcome.records, gates::Verdict::denied, &GateRecord::verdict) > 0;
+    std::vector<std::string> for_root;
+    std::vector<std::string> others;
+    for (const GateRecord& record : outcome.records) {
+        if (!gates::is_grey(record.verdict)) continue;
+        if (root_helps && record.verdict != gates::Verdict::unsupported) {
+            for_root.push_back(record.id);
+        } else {
+            others.push_back(record.id + " (" + gates::verdict_word(record) + ")");
+        }
+    }
+    const std::string text = others.empty() ? "" : "not run: " + joined(others) + "\n";
+    if (for_root.empty()) return text;
+    return text + "not run without root: " + joined(for_root) + "\n  to run them" +
+           (process::find_program("sudo") ? ": sudo " : " as root: ") +
+           printable(command_for_root(outcome, for_root)) + "\n";
+}
+
 // The checklist has given the reasons, so this names only the rows that decide.
 std::string last_line(const gates::HostVerdict& verdict) {
     const gates::Fitness answer = verdict.overall().answer;
     if (!verdict.partial_text().empty()) return verdict.headline();
     if (answer == gates::Fitness::yes) {
-        const bool warned = verdict.checks.front().result == gates::CheckResult::warning;
+        const auto warnings = static_cast<std::size_t>(
+            std::ranges::count(verdict.checks, gates::CheckResult::warning, &gates::Check::result));
         const std::string skipped = verdict.not_run_text();
         return std::string("This host is qualified: no check failed") +
-               (warned ? ", but see the warnings above" : "") +
+               (warnings > 0 ? ", with " + strings::counted(warnings, "warning") : "") +
                (skipped.empty() ? "" : "; " + skipped);
     }
     std::vector<std::string> titles;
@@ -358,7 +421,7 @@ std::size_t longest_id(const std::vector<const gates::GateEntry*>& plan) {
 }
 
 std::string gate_line(const GateRecord& record, std::size_t id_width, bool coloured) {
-    const std::string word = padded(upper(verdict_word(record)), verdict_width);
+    const std::string word = padded(upper(gates::verdict_word(record)), verdict_width);
     std::string line =
         paint(colour_of(record.verdict), word, coloured) + "  " + padded(record.id, id_width);
     // A summary that is the reason comes on the next line anyway; what never ran took no time.
@@ -382,8 +445,10 @@ std::string outcome_summary(
     const gates::RunOutcome& outcome, const gates::HostVerdict& verdict,
     const SummaryOptions& options) {
     const bool verbose = options.verbose;
-    const std::string headline =
-        "\n" + printable(verbose ? verdict.headline() : last_line(verdict)) + "\n";
+    std::string headline = "\n";
+    if (!options.unfinished)
+        headline += open_checks_text(verdict, options) + gates_not_run_text(outcome);
+    headline += printable(verbose ? verdict.headline() : last_line(verdict)) + "\n";
     std::string text = checklist_text(news_of(verdict, outcome, options), verbose);
     if (!options.shown || verbose) text += measurements_text(outcome, verbose);
     if (!options.unfinished) {

@@ -30,8 +30,8 @@ struct SummaryOptions {
     bool must_qualify = false;
     std::optional<gates::HostVerdict> shown{}; // by the run that this one continues
 };
-/// The checks, the storage and network summaries, the count of gates, where the results are, and
-/// the verdict as the last line.
+/// The checks, the storage and network summaries, the count of gates, where the results are,
+/// what needs attention or was not run, and the verdict as the last line.
 std::string outcome_summary(
     const gates::RunOutcome& outcome, const gates::HostVerdict& verdict,
     const SummaryOptions& options);

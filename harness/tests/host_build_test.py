@@ -113,6 +113,46 @@ class Probe(unittest.TestCase):
         self.assertFalse(self.finds_it(probe, "--results", "elsewhere"))
 
 
+@unittest.skipUnless(os.geteuid() == 0, "needs root")
+class OrdinaryUser(unittest.TestCase):
+    def setUp(self):
+        self.work = Path(self.enterContext(tempfile.TemporaryDirectory(dir="/var/tmp"))).resolve()
+        self.work.chmod(0o755)
+        shutil.copy(BUILD / "bin/promtact-host", self.work)
+        self.sudo = {"SUDO_UID": "65534", "SUDO_GID": "65534", "HOME": "/nonexistent"}
+
+    def shell(self, command, env, **options):
+        return subprocess.run(command, shell=True, cwd=self.work, env=env, text=True,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, **options).stdout
+
+    def owners(self, folder):
+        return {path.stat().st_uid for path in (self.work / folder).rglob("*")}
+
+    def test_a_new_folder_of_results_belongs_to_the_user_who_ran_sudo(self):
+        self.shell("./promtact-host gates run uring_probe --out out", self.sudo)
+        self.assertEqual(self.owners("out"), {65534})
+        self.assertEqual((self.work / "out").stat().st_uid, 65534)
+
+    def test_the_last_lines_have_each_warning_and_a_command_for_the_gates_that_need_root(self):
+        os.chown(self.work, 65534, 65534)
+        printed = self.shell(
+            "ulimit -n 2000; ./promtact-host gates run host_health netns_lifecycle --duration 1s",
+            {"HOME": str(self.work), "PATH": "/usr/bin"}, user=65534, group=65534, extra_groups=[])
+        *last, left, command, verdict = printed.split("\n\n")[-1].splitlines()
+        self.assertRegex("\n".join(last), r"warning: Open file limit: 2,000 \(")
+        self.assertEqual(left, "not run without root: netns_lifecycle")
+        self.assertIn("This host is", verdict)
+        self.assertRegex(printed, "to do: .*promtact-host gates")  # there is no promtact here
+        [page] = self.work.glob(".local/**/report.html")
+        word = re.search(r"^(\w+) +host_health", printed, re.MULTILINE)[1].lower()
+        self.assertRegex(page.read_text(), f">{word}</b><code>host_health.*warning: Open file")
+
+        again = self.shell(re.sub("^.*?: (sudo )?", "", command), self.sudo)
+        self.assertRegex(again, r"(?m)^(PASS|UNSUPPORTED) +netns_lifecycle")
+        self.assertEqual(len(list(self.work.glob(".local/**/report.html"))), 2)
+        self.assertEqual(self.owners(".local"), {65534})
+
+
 class Stages(unittest.TestCase):
     def setUp(self):
         self.work = Path(self.enterContext(tempfile.TemporaryDirectory(dir="/var/tmp")))

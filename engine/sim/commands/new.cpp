@@ -58,7 +58,7 @@ constexpr std::array project_templates{
     ProjectTemplate{"cluster", "", "a low-level C++ adapter", cmake_steps},
     ProjectTemplate{
         "chaos", "chaos", "a scenario and a Python client for a real cluster",
-        "  sudo promtact chaos -c scenario.json --yes-really --out out\n"},
+        "  promtact chaos -c scenario.json --yes-really --sudo --out out\n"},
 };
 
 void add_template_flag(harness::FlagSet& set, std::string& kind) {

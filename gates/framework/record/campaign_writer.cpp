@@ -12,6 +12,8 @@
 #include <promtact/base/clock.hpp>
 #include <promtact/base/directory_owner.hpp>
 #include <promtact/base/kill_point.hpp>
+#include <promtact/base/list_directory.hpp>
+#include <promtact/base/private_files.hpp>
 #include <promtact/gates/campaign.hpp>
 #include <promtact/gates/host_verdict.hpp>
 
@@ -23,21 +25,45 @@ namespace fs = std::filesystem;
 constexpr int names_max = 60;
 constexpr const char* work_name = "work";
 
-// Otherwise the user could add no results after a run with sudo.
+// A new folder goes to the owner of its parent, or if that is root, to the user who ran sudo.
+// Otherwise that user could neither add to the results nor remove them.
 void share_new_folder(const fs::path& path) {
     const UniqueFd made(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
     const UniqueFd parent(::openat(made.get(), "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+    const fs::path pinned = "/proc/self/fd/" + std::to_string(made.get());
     // A folder with content was swapped in for ours.
     std::error_code error;
-    if (parent && ::geteuid() == 0 &&
-        fs::is_empty("/proc/self/fd/" + std::to_string(made.get()), error))
-        static_cast<void>(give_to_directory_owner({made.get(), parent.get()}).has_value());
+    if (!parent || ::geteuid() != 0 || !fs::is_empty(pinned, error)) return;
+    static_cast<void>(give_to_directory_owner({made.get(), parent.get()}).has_value());
+    give_to_invoker(pinned / ".");
+}
+
+// Gives what root has written below `name` to the owner of the folder `host`. It follows no link,
+// because that owner can rename entries meanwhile.
+void share_files(int host, int parent, const std::string& name, int depth) {
+    const UniqueFd file(
+        ::openat(parent, name.c_str(), O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC));
+    struct stat status {};
+    if (!file || ::fstat(file.get(), &status) != 0) return;
+    if (S_ISDIR(status.st_mode) && depth > 0) {
+        const std::string pinned = "/proc/self/fd/" + std::to_string(file.get());
+        for (const std::string& entry : list_directory(pinned).value_or({}))
+            share_files(host, file.get(), entry, depth - 1);
+    }
+    if (status.st_uid == 0 && (S_ISDIR(status.st_mode) || status.st_nlink == 1))
+        static_cast<void>(give_to_directory_owner({file.get(), host}).has_value());
+}
+
+void share_campaign(const fs::path& campaign) {
+    constexpr int depth_max = 4;
+    if (::geteuid() != 0) return;
+    const UniqueFd host(::open(campaign.parent_path().c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
+    if (host) share_files(host.get(), host.get(), campaign.filename(), depth_max);
 }
 
 // Makes one folder, not its parents: a mistyped path must not grow a tree.
 Result<bool> make_folder(const fs::path& path) {
     if (::mkdir(path.c_str(), 0777) == 0) {
-        share_new_folder(path);
         kill_point();
         return true;
     }
@@ -61,9 +87,11 @@ Result<CampaignWriter> CampaignWriter::open(const fs::path& hosts, std::string_v
     PROMTACT_TRY(check_host_name(host));
     Made made;
     PROMTACT_TRY_ASSIGN(made.hosts, make_folder(hosts));
+    if (made.hosts) share_new_folder(hosts);
     const fs::path folder = hosts / host;
     const auto prepare = [&]() -> Result<TempDirectory> {
         PROMTACT_TRY_ASSIGN(made.host, make_folder(folder));
+        if (made.host) share_new_folder(folder);
         static_cast<void>(reap_stale(folder).has_value()); // another user's leftovers may stay
         return TempDirectory::create(folder);
     };
@@ -138,6 +166,7 @@ Result<void> CampaignWriter::replace(const fs::path& campaign) {
             fs::copy_options::copy_symlinks,
         error);
     if (error) return Error::from_errno(error.value(), "copy " + campaign.string());
+    share_campaign(directory_.path());
     // The earlier campaign gets the temporary name, and is removed with it.
     const char* const temporary = directory_.path().c_str();
     if (::renameat2(AT_FDCWD, temporary, AT_FDCWD, campaign.c_str(), RENAME_EXCHANGE) != 0)
@@ -148,6 +177,7 @@ Result<void> CampaignWriter::replace(const fs::path& campaign) {
 
 Result<fs::path> CampaignWriter::finish(std::int64_t started, std::string_view commit) {
     PROMTACT_TRY(seal());
+    share_campaign(directory_.path());
     const fs::path folder = hosts_ / host_;
     // Two campaigns of one commit in one second: the later one takes the next second.
     for (int i = 0; i < names_max; ++i) {

@@ -145,7 +145,7 @@ TEST(HostVerdict, AHostShortOfCpuIsRefusedButNotItsDisk) {
         EXPECT_EQ(verdict.overall().answer, Fitness::no);
         EXPECT_EQ(verdict.disk.answer, fast ? Fitness::unknown : Fitness::no);
         const std::string page = html_report(run);
-        EXPECT_EQ(page.find("short of CPU") < page.find("Synced overwrite"), fast);
+        EXPECT_EQ(page.find("short of CPU") < page.find(">Synced overwrite"), fast);
         for (const char* blame : {"NOT suitable", "faster disk"})
             EXPECT_EQ(page.find(blame) == std::string::npos, fast) << blame;
     }
@@ -255,8 +255,9 @@ TEST(HostVerdict, TheReportOpensWithARowForEachGateByArea) {
     const std::string page = html_report(run);
     EXPECT_THAT(
         page,
-        ::testing::ContainsRegex("io_uring</h3>.*pass</b><code>uring_probe.*Storage</h3>.*fail</"
+        ::testing::ContainsRegex("io_uring</h3>.*pass</b><code>uring_probe.*Storage</h3>.*pass</"
                                  "b><code>durable_write_file.*"
+                                 "check bad\">failed check: Synced overwrite p99[^<]*: 20.0 ms.*"
                                  "namespaces</h3>.*pass</b><code>bpf_load.*Checks of the host"));
     EXPECT_EQ(page.find("Other gates"), std::string::npos);
 }

@@ -8,6 +8,7 @@
 #include <promtact/gates/host_verdict.hpp>
 #include <promtact/gates/network_summary.hpp>
 #include <promtact/gates/report.hpp>
+#include <promtact/gates/report_words.hpp>
 #include <promtact/gates/standing.hpp>
 #include <promtact/gates/svg_chart.hpp>
 
@@ -24,7 +25,7 @@ th { width: 25%; font-weight: 500; color: #566070 }
 th, td, summary { overflow-wrap: anywhere }
 details { border-top: 1px solid #e2e5ea }
 summary { display: grid; grid-template-columns: 125px 215px 1fr; padding: 4px 0; cursor: pointer }
-summary .note { display: block }
+summary .note, summary .check { display: block }
 summary code::before { content: "▸ " }
 details[open] summary code::before { content: "▾ " }
 h3 { margin: 14px 0 4px }
@@ -109,20 +110,28 @@ std::string storage_section(const StorageSummary& summary) {
     return html + markup::figure(cdf_svg(curves, "Cumulative distribution", "ns"));
 }
 
+std::string gate_result(const GateRecord& record) {
+    const char* style = is_grey(record.verdict) ? "grey" : "bad";
+    return element("b", verdict_word(record), record.verdict == Verdict::pass ? "good" : style);
+}
+
 // A slow disk works correctly, so its gate passes. The row must not hide the check that failed.
-std::string gate_result(const GateRecord& record, const HostFindings& findings) {
-    if (record.verdict != Verdict::pass)
-        return element("b", to_string(record.verdict), is_grey(record.verdict) ? "grey" : "bad");
+std::string open_checks(const GateRecord& record, const HostFindings& findings) {
+    std::string html;
     for (const Finding& finding : findings.all) {
-        if (finding.source.gate != record.id || finding.worst() < CheckResult::warning) continue;
-        return element("b", to_string(finding.worst()), check_style(finding.worst()));
+        if (finding.source.gate != record.id) continue;
+        for (const Check& row : finding.rows) {
+            const bool repeats_gate = record.verdict != Verdict::pass && row.id == record.id;
+            if (row.result < CheckResult::warning || repeats_gate) continue;
+            html +=
+                element("span", check_text(row), "check " + std::string(check_style(row.result)));
+        }
     }
-    return element("b", "pass", "good");
+    return html;
 }
 
 std::string gate_section(const GateRecord& record, const HostFindings& findings) {
     std::vector<NamedFact> rows{
-        {"the gate's own verdict", std::string(to_string(record.verdict))},
         {"remedy", remedy_is_in_checklist(record) ? "" : record.remedy},
         {"a pass shows", record.establishes},
         {"it does not show", record.does_not_establish},
@@ -137,9 +146,9 @@ std::string gate_section(const GateRecord& record, const HostFindings& findings)
     for (const std::string& note : record.notes)
         rows.push_back({"note", note});
     const std::string& found = record.verdict == Verdict::pass ? record.summary : record.reason;
-    return "<details><summary>" + gate_result(record, findings) + element("code", record.id) +
-           "<span>" + markup::escaped(record.title) + element("span", found, "note") +
-           "</span></summary>\n" + table_of(rows) + "</details>\n";
+    return "<details><summary>" + gate_result(record) + element("code", record.id) + "<span>" +
+           markup::escaped(record.title) + element("span", found, "note") +
+           open_checks(record, findings) + "</span></summary>\n" + table_of(rows) + "</details>\n";
 }
 
 std::string gates_by_area(const RunOutcome& outcome) {

@@ -4,6 +4,7 @@
 
 #include <promtact/gates/format.hpp>
 #include <promtact/gates/report.hpp>
+#include <promtact/gates/report_words.hpp>
 #include <promtact/gates/storage_stack.hpp>
 
 #include "findings_internal.hpp"
@@ -169,6 +170,20 @@ std::vector<StorageSummary> summarize_storage(const RunOutcome& outcome) {
     take_power_cut(cut, all.front());
     all.front().qualification = disk_qualification(findings, outcome);
     return all;
+}
+
+// The stored verdict of an inconclusive measurement is `unsupported`.
+std::string verdict_word(const GateRecord& record) {
+    if (is_grey(record.verdict) && record.reason.starts_with("inconclusive")) return "inconclusive";
+    return std::string(to_string(record.verdict));
+}
+
+std::string check_text(const Check& check) {
+    const char* kind = check.result == CheckResult::fail      ? "failed check: "
+                       : check.result == CheckResult::warning ? "warning: "
+                                                              : "undecided check: ";
+    return kind + check.title + (check.value.empty() ? "" : ": " + check.value) +
+           (check.limit.empty() ? "" : " (limit: " + check.limit + ")");
 }
 
 std::string remedy_beyond(const Diagnosis* diagnosis, std::string remedy) {
