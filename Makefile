@@ -5,9 +5,12 @@
 # A line `verb: … ## text` is what `make` alone lists.
 
 PRESET ?= dev
-# One job per CPU, but no more than fit in memory at 1.5 GiB per compiler.
-JOBS ?= $(shell awk -v cpus="$$(nproc)" \
-  '/^MemTotal/ { fit = int($$2 / 1572864); print (fit < 1 ? 1 : fit < cpus ? fit : cpus) }' /proc/meminfo)
+ifndef JOBS
+JOBS := $(shell tools/jobs.sh)
+endif
+ifeq ($(shell tools/as_user.sh --applies && echo yes),yes)
+SHELL := tools/sudo_shell.sh
+endif
 HOST ?=
 OUT ?= results/hosts
 CLASS ?= quick
@@ -26,6 +29,8 @@ LEVEL = quick
 LABEL ?=
 FILTER ?=
 SEEDS ?=
+# CI and the release tests record each skipped test by name.
+SKIPS ?= reasons
 FUZZ_SECONDS ?= 30
 PREFIX ?= /usr/local
 # The slow and campaign programs are built only when a label may select them.
@@ -79,8 +84,12 @@ help-all: help
 	@echo
 	@$(call list_verbs,tools/maintainers.mk,22)
 
-# Lets the gates word their advice for make.
-gates evidence-update: export PROMTACT_MAKE_COMMAND = make $@
+# Lets the gates word their advice for make, and print the command that repeats this run as root.
+# It has no PEER, because that needs no root, and sudo would log the TOKEN.
+REPEATED = $(foreach name,GATE HOST_ONLY DIRECTORY SNAPSHOT_DIRECTORY SNAPSHOT_SIZE FOR DURATION MAX_P99 BULK_IO \
+  HOST $(if $(filter quick,$(CLASS)),,CLASS) $(if $(filter results/hosts,$(OUT)),,OUT),$(if $($(name)),$(name)))
+setting = $(1)='$(subst ','\'',$(subst $$,$$$$,$($(1))))'
+gates evidence-update: export PROMTACT_MAKE_COMMAND = make gates$(if $(strip $(REPEATED)), $(foreach name,$(REPEATED),$(call setting,$(name))))
 gates: $(if $(GATE),binary,host-binary) ## qualify this host and record the result
 	@$(if $(TOKEN),PROMTACT_TOKEN="$$TOKEN") \
 	  $(RUN_GATES) gates run $(GATE) --class $(CLASS) $(if $(HOST),--host '$(HOST)') --out '$(OUT)' \
@@ -91,7 +100,7 @@ gates: $(if $(GATE),binary,host-binary) ## qualify this host and record the resu
 	  $(if $(DURATION),--duration "$$DURATION") $(if $(filter-out 0,$(HOST_ONLY)),--host-only)
 
 test: build ## build and run the quick tests (LEVEL=ci, LABEL=kind, FILTER=regex, SEEDS=n)
-	@JOBS=$(JOBS) tools/run_tests.sh $(TESTS) --test-dir build/$(PRESET)
+	@JOBS=$(JOBS) SKIPS=$(SKIPS) tools/run_tests.sh $(TESTS) --test-dir build/$(PRESET)
 	@$(foreach level,$(LEFT),echo '$(left_$(level))';)
 
 chaos: SCENARIO ?= examples/chaos/smoke.json
@@ -117,8 +126,7 @@ dist: ## build the source archive, the packages and the portable file, into dist
 
 build: ## build everything with the tests, into build/dev (PRESET=name, TARGET=name)
 	@.ci/setup --for $(PACKAGES)
-	@cmake --preset $(PRESET) --log-level=WARNING >/dev/null
-	@cmake --build --preset $(PRESET) $(if $(TARGET),--target $(TARGET))
+	@tools/run_build.sh $(PRESET) $(if $(TARGET),--target $(TARGET))
 
 clean: ## remove build trees and archives; results/ is never touched
 	@rm -rf build dist

@@ -100,8 +100,8 @@ discover_tests(PROGRAM "{self.build}/unit" UNIT a KIND unit TIMEOUT 10 WAITS TRU
                      body="case $1 in *Appends) echo lost; exit 1 ;; *Shared) exit 77 ;; esac")
         done = self.run_tests("-j1")
         self.assertNotEqual(done.returncode, 0)
-        self.assertRegex(done.stdout, r"(?s)\n100 of 104 tests done\n.*Appends .*Failed.*\nlost\n"
-                                      r".*Shared .*Skipped.*1 tests failed out of 104")
+        self.assertRegex(done.stdout, r"(?s)\n94 of 104 tests done\n.*Appends .*Failed.*\nlost\n"
+                                      r".*1 tests failed out of 104.*Shared \(Skipped\)")
         self.assertNotIn("Passes", done.stdout)
         self.assertEqual(self.run_tests("-R", "Passes0").returncode, 0)
         self.assertNotEqual(self.run_tests("-R", "NoSuchTest").returncode, 0)

@@ -41,7 +41,9 @@ class Levels(unittest.TestCase):
     def project(self, body):
         """Our Makefile and CI around a small project, which needs no package."""
         self.copy("Makefile", "tools/maintainers.mk", "CMakePresets.json", ".ci/run", ".ci/setup",
-                  "tools/run_tests.sh")
+                  *(f"tools/{name}" for name in (
+                      "as_user.sh", "jobs.sh", "run_build.sh", "run_tests.sh", "sudo_shell.sh",
+                      "test_output.py")))
         self.write(".ci/packages.txt", "")
         self.write("CMakeLists.txt", "cmake_minimum_required(VERSION 3.25)\n" + body)
 

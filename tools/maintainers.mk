@@ -27,7 +27,7 @@ bench: benchmarks ## micro-benchmarks and the storage ladder; JSON in build/benc
 	@tools/run_bench.sh
 
 evidence: binary ## regenerate every document that shows figures, from results/
-	@$(PROMTACT) evidence render
+	@tools/as_user.sh $(PROMTACT) evidence render
 
 evidence-update: CLASS = full
 evidence-update: ## rerun the gates in full, accept and prune results/, regenerate the pages (HOST_ONLY=1, GATE=id, HOST=name, REPLACE=host, BULK_IO=force)
@@ -38,7 +38,7 @@ evidence-update: ## rerun the gates in full, accept and prune results/, regenera
 	@$(MAKE) --no-print-directory binary
 	@$(PROMTACT) gates run $(GATE) --class $(CLASS) $(if $(HOST),--host '$(HOST)') --out results/hosts \
 	  $(if $(BULK_IO),--bulk-io '$(BULK_IO)') $(if $(filter-out 0,$(HOST_ONLY)),--host-only); code=$$?; \
-	  case $$code in 0|1|77) $(PROMTACT) evidence accept $(if $(REPLACE),--replace "$$REPLACE") || exit ;; esac; exit $$code
+	  case $$code in 0|1|77) tools/as_user.sh $(PROMTACT) evidence accept $(if $(REPLACE),--replace "$$REPLACE") || exit ;; esac; exit $$code
 
 evidence-check: binary ## fail when a document and the results it shows disagree
 	@$(PROMTACT) evidence check

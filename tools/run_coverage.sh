@@ -11,8 +11,7 @@ if ! command -v gcovr >/dev/null; then
   exit 77
 fi
 if [[ ${1-} == service ]]; then
-  cmake --preset dev --log-level=WARNING >/dev/null
-  cmake --build --preset dev --target service_coverage
+  tools/run_build.sh dev --target service_coverage
   objects=build/dev/raft/service/CMakeFiles/service_coverage.dir
   find "$objects" -name '*.gcda' -delete
   build/dev/raft/service/service_coverage sweep -c examples/scenarios/service-swarm.json \
@@ -25,8 +24,7 @@ elif (($#)); then
   echo "usage: run_coverage.sh [service [SEEDS]]" >&2
   exit 2
 fi
-cmake --preset coverage --log-level=WARNING >/dev/null
-cmake --build --preset coverage --target all promtact_long_tests
+tools/run_build.sh coverage --target all promtact_long_tests
 tools/run_tests.sh --test-dir build/coverage -LE 'consumer|lint'
 mkdir -p build/coverage/report
 gcovr --root . --object-directory build/coverage --exclude '.*_(test|bench|fuzz|campaign)\.cpp' \

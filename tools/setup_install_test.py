@@ -135,7 +135,8 @@ class Setup(unittest.TestCase):
     def test_names_an_upgrade_first_and_suspends_needrestart(self):
         hook = self.offer_an_upgrade_under_needrestart()
         output = self.finish(self.start(["promtact-new 2"]), 0, ["promtact-new", "promtact-old"])
-        self.assertRegex(output, "(?s)upgrade these installed packages: promtact-old\n.*Unpacking")
+        self.assertRegex(output, "missing packages: promtact-new\n.*upgrade these installed "
+                                 "packages: promtact-old\n.*all required packages are installed\n$")
         self.assertEqual(hook.read_text(), "1\n")
 
     def test_the_printed_command_suspends_needrestart_too(self):
@@ -149,7 +150,7 @@ class Setup(unittest.TestCase):
 
     def test_shows_root_the_error_of_apt(self):
         output = self.finish(self.start(["promtact-absent 1"]), 1, [])
-        self.assertRegex(output, "(?s)Unable to locate package.*apt could not install")
+        self.assertRegex(output, "(?s)Get:1 .*Unable to locate package.*apt could not install")
 
 
 if os.geteuid() != 0 or not shutil.which("apt-get"):

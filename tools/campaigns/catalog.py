@@ -8,7 +8,7 @@ from pathlib import Path
 
 HOSTS = "results/hosts"
 PROMTACT = "build/release/bin/promtact"
-MAKE = ("make", "--no-print-directory")
+MAKE = ("make", "--no-print-directory", "SKIPS=each")
 PYTHON = ("python3", "-B")
 Words = tuple[str, ...]
 
@@ -17,7 +17,7 @@ CI = (r"^\.ci/",)
 VERBS = (r"^tools/maintainers\.mk",)
 SCRIPTS = (r"^verification/campaigns/",)
 # Any test and its data, for the campaigns that choose their tests by label.
-TESTS = (r"^(?!docs/|results/|tools/|\.)(?!.*\.md$)", r"^tools/run_tests\.sh")
+TESTS = (r"^(?!docs/|results/|tools/|\.)(?!.*\.md$)", r"^tools/(run_tests|test_output)")
 
 # The harness may include every unit, so a campaign names only the files of its own commands.
 PROGRAM = (r"^harness/[^/]*$",)

@@ -32,7 +32,8 @@ def need(program):
 
 
 def parallel(function, items):
-    with concurrent.futures.ThreadPoolExecutor(max_workers=os.cpu_count() or 2) as pool:
+    jobs = int(subprocess.check_output([Path(__file__).resolve().parents[1] / "jobs.sh"]))
+    with concurrent.futures.ThreadPoolExecutor(max_workers=jobs) as pool:
         for findings in pool.map(function, items):
             yield from findings
 
