@@ -10,7 +10,7 @@
 # The file is its `promtact`. /dev/vdd and an NVMe disk with 2 paths are empty. DIRECTORY appears
 # as /share, and nothing else that the guest writes is kept. Neither root nor KVM is needed.
 # Settings: GUESTS (where images are kept), MIRROR, TIMEOUT (seconds), APPEND (kernel arguments),
-# REAL_TIME=1 (the guest has this host's clock, and so feels the emulation).
+# DEVICES (more arguments for QEMU), REAL_TIME=1 (the guest has this host's clock, and so feels the emulation).
 # Exits with 77 if a tool is missing, and with 125 if the guest could not run the script to its end.
 set -Eeuo pipefail
 trap 'exit 125' ERR
@@ -51,6 +51,7 @@ if (($# == 4)); then ln -s "$(realpath -e "$4")" "$run/share"; else mkdir "$run/
 cd "$run"
 mke2fs -q -t ext4 -d local local.img 1G >/dev/null
 truncate -s 2G spare.img nvme.img
+read -ra devices <<<"${DEVICES-}"
 mkfifo input # It never ends: at the end of its input, QEMU would drop the output too.
 TMPDIR=$run timeout --foreground -k 5 "${TIMEOUT:-1800}" "${qemu[@]}" -accel tcg -m 3072 \
   -nodefaults -nic none -display none -no-reboot -serial file:console \
@@ -62,6 +63,6 @@ TMPDIR=$run timeout --foreground -k 5 "${TIMEOUT:-1800}" "${qemu[@]}" -accel tcg
   -device nvme,serial=1,subsys=paths -device nvme,serial=1,subsys=paths -device nvme-ns,drive=disk,nsid=1,shared=on \
   -virtfs local,path=share/.,mount_tag=share,security_model=none -device virtio-rng-pci -device virtio-serial-pci \
   -chardev stdio,id=output -device virtserialport,chardev=output,name=output \
-  -chardev file,id=code,path=code -device virtserialport,chardev=code,name=code <>input || true
+  -chardev file,id=code,path=code -device virtserialport,chardev=code,name=code "${devices[@]}" <>input || true
 [[ -s code ]] || { echo "the guest did not finish; the end of its console:"; tail -n 80 console; exit 125; } >&2
 exit "$(<code)"

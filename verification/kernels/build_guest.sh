@@ -15,7 +15,7 @@ declare -A suites=([5.10]=bullseye [6.1]=bookworm [6.12]=trixie)
 architecture=$1 guest=$1-$2 kernel_suite=${suites[$2]}
 packages=('?essential' mawk mount systemd-sysv udev dbus libpam-systemd sudo kmod procps iproute2 netbase
   python3 redis-server e2fsprogs xfsprogs btrfs-progs dmsetup fuse3 strace busybox-static
-  apparmor podman crun netavark iptables)
+  apparmor podman crun netavark iptables mdadm lvm2 cryptsetup-bin)
 work=$(mktemp -d "$PWD/unfinished.XXXXXX")
 trap 'rm -rf "$work"' EXIT
 
@@ -94,6 +94,8 @@ build_root() {
   mkdir "$work/$architecture"
   cp "$work/root/bin/busybox" "$work/$architecture"
   mke2fs -q -t ext4 -d "$work/root" "$work/$architecture/root.img" 8G >/dev/null
+  echo "${packages[*]}" >"$work/$architecture/packages"
+  rm -rf "$architecture"
   mv "$work/$architecture" .
 }
 
@@ -148,5 +150,5 @@ build_kernel() {
   mv "$work/$guest" .
 }
 
-[[ -d $architecture ]] || build_root
+grep -qsxF "${packages[*]}" "$architecture/packages" || build_root
 [[ -d $guest ]] || build_kernel

@@ -13,6 +13,7 @@ from contextlib import redirect_stdout, suppress
 from glob import glob
 from pathlib import Path
 
+import hardware_cells as hardware
 import host_cells as host
 import restricted_cells as restricted
 import tool_cells as tool
@@ -29,9 +30,11 @@ SETUPS: dict[str, list[Cell]] = {
     "amd64-5.10": [host.no_jit, restricted.no_hooks, restricted.no_classifier,
                    restricted.no_bridge],
     "amd64-6.1": [restricted.podman_gates, restricted.podman_powercut, restricted.podman_chaos],
-    "amd64-6.12": [host.dm_crypt, host.multipath, host.no_ipv6],
+    "amd64-6.12": [host.no_ipv6],
     "arm64-6.12": []}
-CELLS = {cell.__name__: cell for cell in sum(SETUPS.values(), EVERYWHERE)}
+HARDWARE_GUESTS = ("amd64-6.1", "amd64-6.12")
+CELLS = {cell.__name__: cell
+         for cell in sum(SETUPS.values(), [*EVERYWHERE, *hardware.TABLE, hardware.before_reboot])}
 
 
 def inventory() -> set[str]:

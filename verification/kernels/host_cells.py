@@ -9,7 +9,6 @@ from pathlib import Path
 from shell import changed, expect, kernel_has, report, run, shell
 
 NETWORK = ("netns_lifecycle", "bpf_load", "packet_fault", "link_delay")
-STORAGE = "direct_wal storage_faults durable_write_file durable_write_block"
 # The emulator's disk and pauses are no host's, so no limit on speed may decide a verdict.
 HOST = "--host-only --duration 1s --election-timeout 60s --snapshot-size 16MiB --bulk-io force"
 # For each gate that cannot run: its verdict, and what its reason names.
@@ -51,27 +50,6 @@ def gates_sudo() -> str:
     with changed("sudo sh -ec 'mount --bind root root; for d in proc sys dev;"
                  " do mount --bind /$d root/$d; done'", "sudo umount -R root"):
         return gates("sudo chroot root /promtact", HOST, {}, "/data")
-
-
-def storage_gates(device: str) -> str:
-    shell(f"sudo mkfs.ext4 -qF -b 4096 {device}")
-    with changed(f"sudo mount -o noinit_itable {device} /mnt", "sudo umount /mnt"):
-        return gates("sudo promtact", STORAGE + " --duration 1s", {}, "/mnt")
-
-
-def dm_crypt() -> str:
-    """The storage gates on dm-crypt"""
-    key = bytes(range(32)).hex()
-    table = f"0 $(cat /sys/block/vdd/size) crypt aes-xts-plain64 {key} 0 /dev/vdd 0"
-    with changed(f'sudo dmsetup create crypt --table "{table}"',
-                 "sudo udevadm settle && sudo dmsetup remove crypt"):
-        return storage_gates("/dev/mapper/crypt")
-
-
-def multipath() -> str:
-    """The storage gates on multipath NVMe"""
-    shell("ls -d /sys/block/nvme*c*n1")
-    return storage_gates("/dev/nvme?n1")
 
 
 def no_jit() -> str:

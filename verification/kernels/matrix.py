@@ -16,7 +16,9 @@ import sys
 import tempfile
 from pathlib import Path
 
-from guest import CELLS, EVERYWHERE, SETUPS
+import hardware_cells
+import server
+from guest import CELLS, EVERYWHERE, HARDWARE_GUESTS, SETUPS
 from page import page
 
 HERE = Path(__file__).resolve().parent
@@ -61,8 +63,9 @@ def keep_result(name: str, share: Path, native: Path, kept: Path) -> bool:
     return bool(result["right"])
 
 
-def boot(guest: str, cells: list[str], append: str, options: argparse.Namespace) -> bool:
-    print(f"booting {guest} {append}", flush=True)
+def boot(guest: str, cells: list[str], settings: dict[str, str],
+         options: argparse.Namespace) -> bool:
+    print(f"booting {guest} {settings.get('APPEND', '')}", flush=True)
     kept = options.results / guest
     kept.mkdir(parents=True, exist_ok=True)
     native = options.amd64.resolve()
@@ -71,9 +74,36 @@ def boot(guest: str, cells: list[str], append: str, options: argparse.Namespace)
         prepare_share(share, native, cells)
         program = options.arm64 if guest.startswith("arm64") else native
         if subprocess.run([HERE / "boot.sh", guest, program, share / "job", share],
-                          env=os.environ | {"APPEND": append}).returncode == 77:
+                          env=os.environ | settings).returncode == 77:
             sys.exit(77)
         return all([keep_result(name, share, native, kept) for name in cells])
+
+
+def boot_server(guest: str, cells: list[str], options: argparse.Namespace) -> bool:
+    """The disks outlast the first boot, and the second finds them in the opposite order."""
+    renamed = hardware_cells.renamed.__name__
+    first = [hardware_cells.before_reboot.__name__ if name == renamed else name for name in cells]
+    # QEMU's arguments cannot hold the commas or spaces that a checkout's path may have.
+    with tempfile.TemporaryDirectory(dir="/var/tmp") as disks:
+        right = boot(guest, first, server.settings(Path(disks), reverse=False), options)
+        if renamed in cells:
+            right &= boot(guest, [renamed], server.settings(Path(disks), reverse=True), options)
+    return right
+
+
+def run_guest(guest: str, options: argparse.Namespace) -> bool:
+    own = EVERYWHERE + SETUPS[guest] + hardware_cells.TABLE * (guest in HARDWARE_GUESTS)
+    hardware = [cell.__name__ for cell in hardware_cells.TABLE]
+    asked = options.cells or [cell.__name__ for cell in own]
+    names = [name for one in asked for name in (hardware if one == "hardware" else [one])]
+    boots: dict[str, list[str]] = {}
+    for name in names:
+        if name not in hardware:
+            boots.setdefault("ipv6.disable=1" if name == "no_ipv6" else "", []).append(name)
+    right = all([boot(guest, cells, {"APPEND": append}, options)
+                 for append, cells in boots.items()])
+    on_server = [name for name in hardware if name in names and guest in HARDWARE_GUESTS]
+    return (not on_server or boot_server(guest, on_server, options)) and right
 
 
 def main() -> int:
@@ -81,7 +111,8 @@ def main() -> int:
     parser.add_argument("--amd64", type=Path, help="the portable file of this host")
     parser.add_argument("--arm64", type=Path, help="the portable file for arm64")
     parser.add_argument("--guests", nargs="*", choices=SETUPS, default=list(SETUPS))
-    parser.add_argument("--cells", nargs="+", choices=CELLS, help="default: those of each guest")
+    parser.add_argument("--cells", nargs="+", choices=[*CELLS, "hardware"],
+                        help="default: those of each guest")
     parser.add_argument("--results", type=Path, default=ROOT / "build/kernels/results")
     parser.add_argument("--page", type=Path, help="where to write the page")
     options = parser.parse_args()
@@ -89,13 +120,7 @@ def main() -> int:
         for architecture in ("amd64", guest.split("-")[0]):
             if not (getattr(options, architecture) or Path()).is_file():
                 parser.error(f"{guest} needs a portable file in --{architecture}")
-    right = True
-    for guest in options.guests:
-        boots: dict[str, list[str]] = {}
-        for name in options.cells or [cell.__name__ for cell in EVERYWHERE + SETUPS[guest]]:
-            boots.setdefault("ipv6.disable=1" if name == "no_ipv6" else "", []).append(name)
-        for append, cells in boots.items():
-            right &= boot(guest, cells, append, options)
+    right = all([run_guest(guest, options) for guest in options.guests])
     if options.page:
         options.page.write_text(page(options.results))
     return 0 if right else 1

@@ -5,7 +5,8 @@
 import json
 from pathlib import Path
 
-from guest import EVERYWHERE, SETUPS, Cell
+from guest import EVERYWHERE, HARDWARE_GUESTS, SETUPS, Cell
+from hardware_cells import TABLE
 
 PAGE = """\
 # Platforms
@@ -28,6 +29,14 @@ The results are of {dates}, with the kernels {kernels}.
 ## Other setups
 
 {setups}
+
+## Emulated hardware
+
+**QEMU emulates all of this hardware, and its faults.** No row was measured on a physical server.
+`pass` means that `hardware_health` has no warning, and that `direct_wal` and `durable_write_file`
+pass without a limit on speed.
+
+{hardware}
 """
 
 
@@ -53,6 +62,10 @@ def page(directory: Path) -> str:
                 for cell in EVERYWHERE]
     setups = [[str(cell.__doc__), names[guest], shown(guest, cell)]
               for guest, cells in SETUPS.items() for cell in cells]
+    hardware = [[str(cell.__doc__), *(shown(guest, cell) for guest in HARDWARE_GUESTS)]
+                for cell in TABLE]
+    kernels = [f"Linux {guest.split('-')[1]}" for guest in HARDWARE_GUESTS]
     return PAGE.format(dates=listed("date"), kernels=listed("kernel"),
                        commands=table(["Command", *names.values()], commands),
-                       setups=table(["Setup", "Guest", "Result"], setups))
+                       setups=table(["Setup", "Guest", "Result"], setups),
+                       hardware=table(["Hardware", *kernels], hardware))
