@@ -26,16 +26,18 @@ bool take_number(std::string_view& text, std::uint64_t& number) {
     return true;
 }
 
-// Leaves `text` at the array's closing bracket.
+// Leaves `text` at the array's closing bracket. Up to 0.8.0, each bucket had a line of its own.
 bool take_buckets(std::string_view& text, std::vector<Histogram::Bucket>& buckets) {
     do {
         Histogram::Bucket& bucket = buckets.emplace_back();
-        if (!skip(text, "\n        [") || !take_number(text, bucket.low) || !skip(text, ", ") ||
+        if (!skip(text, "\n        ") && buckets.size() > 1) skip(text, " ");
+        if (!skip(text, "[") || !take_number(text, bucket.low) || !skip(text, ", ") ||
             !take_number(text, bucket.high) || !skip(text, ", ") ||
             !take_number(text, bucket.count) || !skip(text, "]"))
             return false;
     } while (skip(text, ","));
-    return skip(text, "\n      ") && text.starts_with("]\n");
+    skip(text, "\n      ");
+    return text.starts_with("]\n");
 }
 
 } // namespace

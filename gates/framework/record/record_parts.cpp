@@ -24,12 +24,13 @@ void write_histogram(JsonWriter& json, const Histogram& histogram) {
     json.field("p99", histogram.p99());
     json.field("p999", histogram.p999());
     json.field("max", histogram.max());
-    json.array("histogram");
+    std::vector<std::string> buckets;
     for (const Histogram::Bucket& bucket : histogram.buckets()) {
-        const std::array<std::uint64_t, 3> item{bucket.low, bucket.high, bucket.count};
-        json.numbers_item(item);
+        buckets.push_back(
+            "[" + std::to_string(bucket.low) + ", " + std::to_string(bucket.high) + ", " +
+            std::to_string(bucket.count) + "]");
     }
-    json.end();
+    json.literals("histogram", buckets); // on one line, so that a diff of results can be read
 }
 
 std::vector<Histogram::Bucket>

@@ -111,6 +111,24 @@ INSTANTIATE_TEST_SUITE_P(
             "denominator"}),
     [](const testing::TestParamInfo<Breakage>& row) { return row.param.name; });
 
+TEST(GateRecordReader, ReadsAHistogramOnOneLineOrWithALineForEachBucket) {
+    const std::string text = *to_json(sample_record());
+    const std::size_t from = text.find("\"histogram\": [[");
+    ASSERT_NE(from, std::string::npos);
+    const std::size_t to = text.find('\n', from);
+    ASSERT_EQ(text.substr(to - 2, 2), "]]");
+    std::string lines = "\"histogram\": [";
+    for (std::size_t at = from + lines.size(); at < to; at = text.find('[', at + 1))
+        lines += "\n        " + text.substr(at, text.find(']', at) + 1 - at) + ",";
+    lines.back() = '\n';
+
+    const auto old =
+        gate_record_from_json(text.substr(0, from) + lines + "      ]" + text.substr(to), "");
+
+    ASSERT_TRUE(old) << old.error().context;
+    EXPECT_EQ(*to_json(*old), text);
+}
+
 TEST(GateRecordReader, RefusesAPercentileThatTheHistogramDoesNotGive) {
     std::string text = *to_json(sample_record());
     const auto at = text.find("\"p99\": ");
