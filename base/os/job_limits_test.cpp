@@ -8,7 +8,7 @@
 #include <promtact/base/job_limits.hpp>
 #include <promtact/base/process.hpp>
 
-#include "disk/fake_system_internal.hpp"
+#include "fake_system.hpp"
 
 namespace promtact::job_limits_test {
 
