@@ -83,7 +83,8 @@ if(PROMTACT_KERNEL)
   promtact_gate(durable_write_block GROUP storage SLOW WhenKilled DEPENDS promtact::uring)
   promtact_gate(disk_at_work HOST GROUP host KIND unit
                 SOURCES disk_at_work/safe_size.cpp disk_at_work/ramp.cpp disk_at_work/rules.cpp
-                disk_at_work/workload.cpp)
+                disk_at_work/report.cpp disk_at_work/workload.cpp)
+  promtact_test(gate_reruns FILES disk_at_work/reruns_test.cpp DEPENDS promtact::gate_catalog)
   if(PROJECT_IS_TOP_LEVEL)
     promtact_executable(promtact_model_disk SOURCES testing/etcd_hosts/model_disk.cpp DEPENDS PkgConfig::FUSE)
     promtact_script_test(WatchedHosts.Sample KERNEL LABELS kernel COMMAND python3 -B

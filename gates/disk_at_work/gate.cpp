@@ -3,7 +3,6 @@
 #include "disk_at_work/gate.hpp"
 
 #include <algorithm>
-#include <numeric>
 #include <optional>
 #include <string>
 #include <utility>
@@ -16,8 +15,8 @@
 #include <promtact/gates/storage_stack.hpp>
 
 #include "disk_at_work/ramp_internal.hpp"
+#include "disk_at_work/report_internal.hpp"
 #include "disk_at_work/rules_internal.hpp"
-#include "disk_at_work/safe_size_internal.hpp"
 #include "framework/host/disk_users_internal.hpp"
 #include "framework/record/snapshot_check_internal.hpp"
 #include "stalls/gate_trace_internal.hpp"
@@ -32,8 +31,6 @@ namespace {
 
 constexpr std::string_view qualified[] = {"wal"};
 constexpr std::uint64_t room_min = 128 * mebibyte;
-constexpr std::chrono::seconds repeat_time{6};  // a snapshot is not repeated after this
-constexpr std::chrono::seconds growth_time{20}; // no larger file is begun after this
 
 std::uint64_t room_bytes(const std::filesystem::path& directory) {
     return volume_room(directory).bytes.value_or(UINT64_MAX);
@@ -63,25 +60,6 @@ Result<void> preflight(const GateOptions& options) {
         return Error{Errc::unsupported, 0, "needs " + size_text(room_min) + " of disk quota"};
     PROMTACT_TRY(ScratchFile::create(target_directory(context)));
     return {};
-}
-
-Measurement bytes_written(std::uint64_t bytes) {
-    return {"bytes_written", "bytes", "sum of the snapshots' sizes", Scalar{bytes}};
-}
-
-GateReport skipped(
-    const Profile& profile, const std::string& why, const std::string& remedy, CheckResult result) {
-    GateReport report{
-        .verdict = Verdict::unsupported,
-        .reason = "skipped: " + why,
-        .remedy = remedy,
-        .measurements = {bytes_written(0)}};
-    Check stall = check_rounds({}, profile).front();
-    stall.detail = report.reason;
-    stall.remedy = remedy;
-    stall.result = result;
-    add_check(report, stall);
-    return report;
 }
 
 // Nobody chose to do without the check, so the host is undecided.
@@ -115,44 +93,24 @@ class Space {
   public:
     explicit Space(const GateContext& context)
         : directory_(snapshot_directory(context)), pool_(directory_),
-          stream_bytes_(affordable(snapshot_sizes(context.options()).back(), {})) {}
+          stream_bytes_(round_bytes(snapshot_sizes(context.options()).back(), free_bytes(), {})) {}
 
-    [[nodiscard]] std::uint64_t
-    affordable(std::uint64_t wanted, std::span<const Round> earlier) const {
-        std::uint64_t room = room_bytes(directory_);
-        if (const auto share = pool_.left()) room = std::min(room, 2 * *share);
-        return room < room_min ? 0 : round_bytes(wanted, room, earlier);
-    }
-    // For all files of a stream together; 0 once another program has taken the room.
-    [[nodiscard]] std::uint64_t stream_bytes() const {
-        return room_bytes(directory_) < room_min / 4 ? 0 : stream_bytes_;
+    // A stream gets no room once another program has taken it.
+    [[nodiscard]] Room room() const {
+        return {free_bytes(), room_bytes(directory_) < room_min / 4 ? 0 : stream_bytes_};
     }
 
   private:
+    [[nodiscard]] std::uint64_t free_bytes() const {
+        std::uint64_t room = room_bytes(directory_);
+        if (const auto share = pool_.left()) room = std::min(room, 2 * *share);
+        return room < room_min ? 0 : room;
+    }
+
     std::filesystem::path directory_;
     PoolShare pool_;
     std::uint64_t stream_bytes_;
 };
-
-std::optional<Load> load_after(
-    std::span<const Round> rounds, std::chrono::nanoseconds elapsed, const GateContext& context,
-    const Space& space) {
-    const GateOptions& options = context.options();
-    const std::vector<std::uint64_t> sizes = snapshot_sizes(options);
-    if (!options.disk_user.empty() && !is_trial(options)) {
-        if (elapsed > growth_time) return std::nullopt;
-        const Allowance allowed{
-            .file_bytes = space.stream_bytes(),
-            .total_bytes = std::reduce(sizes.begin(), sizes.end())};
-        return next_load(rounds, allowed, options.profile);
-    }
-    const std::size_t next = rounds.size();
-    if (next == sizes.size()) return std::nullopt;
-    const bool repeats = next > 0 && sizes[next] == sizes[next - 1];
-    if (elapsed > (repeats ? repeat_time : growth_time)) return std::nullopt;
-    const std::uint64_t bytes = space.affordable(sizes[next], rounds);
-    return bytes == 0 ? std::nullopt : std::optional(Load{bytes});
-}
 
 Result<std::vector<Round>> run_rounds(const GateContext& context, const Profile& profile) {
     std::vector<Round> rounds;
@@ -166,7 +124,8 @@ Result<std::vector<Round>> run_rounds(const GateContext& context, const Profile&
     const MonotonicClock clock;
     const auto began = clock.now();
     const Space space(context);
-    while (const auto load = load_after(rounds, clock.now() - began, context, space)) {
+    while (const auto load =
+               load_after(rounds, clock.now() - began, context.options(), space.room())) {
         PROMTACT_TRY_ASSIGN(rounds.emplace_back(), run_round(context, *load, kept));
         if (rounds.back().slowest.took_ns >= stall_ns_max(profile)) break;
     }
@@ -184,84 +143,6 @@ Layout layout_of(const GateContext& context) {
     return {
         .discards = snapshots.mount.options.find(",discard") != std::string::npos,
         .log_apart = !placed.snapshot_filesystem.empty() && !one_disk};
-}
-
-void add_stream(
-    std::span<const Round> rounds, const Profile& profile, const Layout& layout,
-    GateReport& report) {
-    const std::uint64_t rate = bottleneck_of(rounds, layout).bytes_per_second;
-    report.parameters.push_back({estimate_parameter, true});
-    report.measurements.push_back(
-        {"estimated_stall", "ns", "upper bound: the time for a snapshot at the stream's rate",
-         Scalar{profile.snapshot_bytes * 1'000'000 / rate * 1000}});
-    report.measurements.push_back(
-        {"estimated_snapshot_max", "bytes", "85 % of the limit, at the stream's rate",
-         Scalar{safe_bytes_at(rate, profile)}});
-    SampleSeries sizes{"piece_size", "bytes"};
-    SampleSeries times{"piece_time", "ns"};
-    SampleSeries stalls{"log_sync_beside_piece", "ns"};
-    for (const Round& round : rounds) {
-        for (const Piece& piece : round.pieces) {
-            sizes.values.push_back(piece.bytes);
-            times.values.push_back(piece.took_ns);
-            stalls.values.push_back(piece.log_ns);
-        }
-    }
-    report.samples.insert(report.samples.end(), {sizes, times, stalls});
-}
-
-GateReport
-checks_report(std::span<const Round> rounds, const Profile& profile, const Layout& layout) {
-    const std::vector<Check> checks = check_rounds(rounds, profile, layout);
-    GateReport report = checklist_report(checks);
-    const Bandwidth speed = bandwidth(rounds);
-    const std::string writes =
-        rounds.back().load.streamed()
-            ? "one write at a time, direct where possible, and an fsync every " +
-                  size_text(rounds.back().window.piece_bytes)
-            : "buffered writes of 1 MiB and one fsync";
-    report.measurements = {
-        {"write_bandwidth", "bytes_per_second", writes, Scalar{speed.write}},
-        {"read_bandwidth", "bytes_per_second", "buffered reads of 1 MiB from an emptied cache",
-         Scalar{speed.read}}};
-    if (const auto bytes = safe_size(rounds, profile, layout)) {
-        report.measurements.push_back(
-            {safe_size_measurement, "bytes", "computed from the disk's rate; at most the profile's",
-             Scalar{*bytes}});
-    }
-    report.summary = " at " + checks[1].value +
-                     (speed.read > 0 ? ", read at " + checks[2].value : "") +
-                     ", slowest log sync " + duration_text(worst_round(rounds).slowest.took_ns);
-    if (rounds.back().load.streamed()) report.summary.insert(0, " as a harmless stream");
-    return report;
-}
-
-GateReport
-report_of(std::span<const Round> rounds, const GateContext& context, const Profile& profile) {
-    const Layout layout = layout_of(context);
-    GateReport report = checks_report(rounds, profile, layout);
-    if (const std::string& user = context.options().disk_user; !user.empty())
-        report.parameters.push_back({gradual_parameter, user});
-    for (const Phase phase : phases) {
-        Histogram latency;
-        for (const Round& round : rounds)
-            latency.merge(round.log_ns[phase]);
-        if (latency.count() == 0) continue;
-        report.measurements.push_back(
-            {std::string("log_sync_during_") + phase_names[phase], "ns",
-             "steady clock around a buffered 2,300-byte append and its fdatasync", latency});
-    }
-    report.samples = {{"snapshot_size", "bytes"}, {"slowest_log_sync", "ns"}};
-    std::uint64_t total = 0;
-    for (const Round& round : rounds) {
-        total += round.bytes;
-        report.samples[0].values.push_back(round.bytes);
-        report.samples[1].values.push_back(round.slowest.took_ns);
-    }
-    report.measurements.push_back(bytes_written(total));
-    if (is_computed(rounds, profile)) add_stream(rounds, profile, layout, report);
-    report.summary.insert(0, "wrote " + size_text(total));
-    return report;
 }
 
 stalls::Rows traced_rows(const std::vector<Round>& rounds) {
@@ -325,7 +206,8 @@ Result<GateReport> run_disk_at_work(const GateContext& context) {
         context, target_directory(context), stalls::GateTrace::Timed::other_threads);
     const auto series = disk_at_work::run_rounds(context, profile);
     if (series) {
-        GateReport report = disk_at_work::report_of(*series, context, profile);
+        GateReport report = disk_at_work::report_of(
+            *series, options.disk_user, profile, disk_at_work::layout_of(context));
         trace.record(report, disk_at_work::traced_rows(*series));
         return report;
     }

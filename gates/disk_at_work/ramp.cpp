@@ -2,7 +2,10 @@
 // Copyright the Promtact authors
 #include <algorithm>
 
+#include <promtact/gates/bulk_io.hpp>
+
 #include "disk_at_work/ramp_internal.hpp"
+#include "disk_at_work/rules_internal.hpp"
 #include "framework/record/snapshot_check_internal.hpp"
 #include "storage_support/checklist_internal.hpp"
 
@@ -15,11 +18,17 @@ constexpr std::uint64_t write_bytes_min = mebibyte / 4;
 constexpr std::uint64_t limits_per_step = 3;
 // A round that begins late must still end within the gate's budget.
 constexpr std::uint64_t step_ns_max = 8'000'000'000;
+constexpr std::chrono::seconds repeat_time{6};  // a snapshot is not repeated after this
+constexpr std::chrono::seconds growth_time{20}; // no larger file is begun after this
+constexpr std::chrono::seconds total_time{30};  // no round is added for the total after this
+// A rerun gets longer, so that it reaches a failure that came in the last round.
+constexpr std::chrono::seconds rerun_time{35};
 
-// A fifth of the election timeout leaves a margin below a quarter. The other program need not be
-// the profile's system, so a longer timeout than the default does not count.
-std::uint64_t harmless_ns(const Profile& profile) {
-    return std::min(profile.election_timeout_ns, Profile{}.election_timeout_ns) / 5;
+std::uint64_t bytes_of(std::span<const Round> rounds) {
+    std::uint64_t written = 0;
+    for (const Round& round : rounds)
+        written += round.bytes;
+    return written;
 }
 
 // Queued work cannot be recalled, so a size doubles only if twice its time is within the limit. It
@@ -43,6 +52,28 @@ void choose_file(std::span<const Round> earlier, const Allowance& allowed, Load&
         deletable / mebibyte * mebibyte, mebibyte, std::min(load.bytes, std::max(left, mebibyte)));
     // With less than this left, the next file would be smaller than this one.
     load.keeps_file = left < 2 * load.file_bytes;
+}
+
+// The rounds that only make up the total overwrite the file before them, and take no more space.
+std::optional<Load> next_full_load(
+    std::span<const Round> earlier, std::chrono::nanoseconds elapsed, const GateOptions& options,
+    std::uint64_t bytes_min, const Room& room) {
+    const std::vector<std::uint64_t> sizes = snapshot_sizes(options);
+    const std::size_t next = earlier.size();
+    const std::uint64_t written = bytes_of(earlier);
+    const std::uint64_t owed = bytes_min - std::min(bytes_min, written);
+    Load load;
+    if (next >= sizes.size()) {
+        if (!earlier.back().load.keeps_file) return std::nullopt;
+        load = {
+            .bytes = std::min(owed, earlier.back().bytes), .keeps_file = true, .overwrites = true};
+    } else {
+        const bool repeats = next > 0 && sizes[next] == sizes[next - 1];
+        if (owed == 0 && elapsed > (repeats ? repeat_time : growth_time)) return std::nullopt;
+        load.bytes = round_bytes(sizes[next], room.free_bytes, earlier);
+        load.keeps_file = next + 1 == sizes.size() && load.bytes < owed;
+    }
+    return load.bytes == 0 ? std::nullopt : std::optional(load);
 }
 
 } // namespace
@@ -72,7 +103,7 @@ bool ended_by_stalls(std::span<const Round> rounds) {
 std::span<const Round> last_step(std::span<const Round> rounds) {
     PROMTACT_ASSERT(!rounds.empty());
     const auto other = std::find_if(rounds.rbegin(), rounds.rend(), [&](const Round& round) {
-        return round.load.bytes != rounds.back().load.bytes;
+        return 2 * round.load.bytes <= rounds.back().load.bytes;
     });
     return {other.base(), rounds.end()};
 }
@@ -95,17 +126,38 @@ next_load(std::span<const Round> earlier, const Allowance& allowed, const Profil
     std::uint64_t step_ns = 0;
     for (const Round& round : last_step(earlier))
         step_ns += round.took_ns[writing];
-    if (step_ns >= load.phase_ns_max) return std::nullopt;
+    const std::uint64_t written = bytes_of(earlier);
+    if (step_ns >= load.phase_ns_max && written >= allowed.bytes_min) return std::nullopt;
     // A round that outlasts the limit is already larger than any safe size.
     if (last.took_ns[writing] < stall_ns_max(profile))
         load.bytes = std::min(2 * load.bytes, profile.snapshot_bytes);
     choose_file(earlier, allowed, load);
     load.window = last.window;
-    std::uint64_t written = 0;
-    for (const Round& round : earlier)
-        written += round.bytes;
     PROMTACT_ASSERT(written <= allowed.total_bytes);
-    return load.bytes <= allowed.total_bytes - written ? std::optional(load) : std::nullopt;
+    const std::uint64_t left = (allowed.total_bytes - written) / mebibyte * mebibyte;
+    if (left < load.bytes) return std::nullopt;
+    // The last round also takes the remainder, because a small round would understate the rate.
+    if (left < 2 * load.bytes && written + load.bytes < allowed.bytes_min) {
+        load.bytes = left;
+        load.phase_ns_max = std::min(2 * load.phase_ns_max, step_ns_max);
+    }
+    return load;
+}
+
+std::optional<Load> load_after(
+    std::span<const Round> earlier, std::chrono::nanoseconds elapsed, const GateOptions& options,
+    const Room& room) {
+    std::uint64_t bytes_min = 0;
+    if (elapsed <= std::min<std::chrono::nanoseconds>(2 * options.duration, total_time)) {
+        bytes_min = bulk_bytes_min(options);
+    } else if (elapsed <= rerun_time && !is_trial(options)) {
+        bytes_min = options.bytes_to_clear;
+    }
+    if (options.disk_user.empty() || is_trial(options))
+        return next_full_load(earlier, elapsed, options, bytes_min, room);
+    if (elapsed > growth_time && bytes_of(earlier) >= bytes_min) return std::nullopt;
+    return next_load(
+        earlier, {room.stream_bytes, bulk_bytes_max(options), bytes_min}, options.profile);
 }
 
 } // namespace promtact::gates::disk_at_work

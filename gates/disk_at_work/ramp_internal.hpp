@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// How the stream rises on a disk that another program may use. Reads no clock and no file.
+// The rounds of a run, and how the stream rises on a disk that another program may use. Reads no
+// clock and no file.
 #pragma once
 
 #include <cstdint>
@@ -25,15 +26,27 @@ next_piece_bytes(std::uint64_t bytes, std::uint64_t sync_ns, const Load& load, b
 struct Allowance {
     std::uint64_t file_bytes = 0;  // of all files together, including the deleted ones
     std::uint64_t total_bytes = 0; // of all rounds, including the earlier ones
+    std::uint64_t bytes_min = 0;   // it goes on until it has written this much
 };
 
 /// True if the stream had to stop, because it may have been what stalled the disk.
 bool ended_by_stalls(std::span<const Round> rounds);
-/// The rounds at the end that were to write as much as the last. Requires: there is a round
+/// The rounds at the end that were to write over half as much as the last. Requires: there is a
+/// round
 std::span<const Round> last_step(std::span<const Round> rounds);
 
 /// The next round; nothing if the rate is known, or if more could stall another program.
 std::optional<Load>
 next_load(std::span<const Round> earlier, const Allowance& allowed, const Profile& profile);
+
+/// The space for snapshots.
+struct Room {
+    std::uint64_t free_bytes = 0;
+    std::uint64_t stream_bytes = 0; // Allowance::file_bytes
+};
+/// The next round of the stream or the full load, `elapsed` after the first began.
+std::optional<Load> load_after(
+    std::span<const Round> earlier, std::chrono::nanoseconds elapsed, const GateOptions& options,
+    const Room& room);
 
 } // namespace promtact::gates::disk_at_work

@@ -110,7 +110,14 @@ class Snapshot {
         return {};
     }
 
+    Result<void> rewind() {
+        if (::lseek(file_->fd(), 0, SEEK_SET) != 0)
+            return Error::from_errno(errno, "rewind the snapshot");
+        return {};
+    }
+
     Result<void> write_at_once() {
+        PROMTACT_TRY(rewind());
         while (round_.bytes < load_.bytes)
             PROMTACT_TRY(write(round_.bytes, mebibyte));
         return {};
@@ -122,8 +129,7 @@ class Snapshot {
         const std::uint64_t end = std::min(load_.bytes, round_.bytes + window.piece_bytes);
         do {
             const std::uint64_t at = round_.bytes % load_.file_bytes;
-            if (at == 0 && ::lseek(file_->fd(), 0, SEEK_SET) != 0)
-                return Error::from_errno(errno, "rewind the snapshot");
+            if (at == 0) PROMTACT_TRY(rewind());
             const std::uint64_t bytes =
                 std::min({window.write_bytes, end - round_.bytes, load_.file_bytes - at});
             const std::uint64_t before = clock_.now_ns();

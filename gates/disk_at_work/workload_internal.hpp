@@ -40,7 +40,7 @@ struct Window {
 struct Load {
     std::uint64_t bytes = 0;
     /// A stream writes a file of this size over and over. 0: the snapshot is queued at once, and
-    /// only `injected` applies.
+    /// the window and the limits do not apply.
     std::uint64_t file_bytes = 0;
     Window window{};                     // at the start
     std::uint64_t slow_ns = UINT64_MAX;  // the second stall of this length abandons the stream...

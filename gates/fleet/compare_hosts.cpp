@@ -196,6 +196,8 @@ void take_paths(const std::vector<FleetPath>& paths, const Partners& partners, F
         joint.reason +=
             "; its bad paths with " + strings::joined(blamed_instead) + " count against that end";
     }
+    if (joint.answer > std::max(network.answer, Fitness::untested))
+        host.verdict->qualified_for_safe_size = false;
     if (explained || joint.answer > network.answer) network = std::move(joint);
 }
 

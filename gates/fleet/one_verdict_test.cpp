@@ -331,7 +331,7 @@ TEST_F(OneVerdict, AnEstimateOfAnOlderReleaseNeitherBindsNorClears) {
     run({stall(CheckResult::fail, true)});
     run({stall(CheckResult::pass, true, "full")});
     expect_everywhere(Fitness::no, "no later run measured enough");
-    EXPECT_THAT(reported_.checks.front().detail, HasSubstr("--bulk-io force"));
+    EXPECT_THAT(reported_.checks.front().remedy, HasSubstr("--bulk-io force"));
     run({stall(CheckResult::pass, false)});
     expect_everywhere(Fitness::yes);
 }
@@ -377,14 +377,87 @@ TEST_F(OneVerdict, ASafeSizeQualifiesOnlyForThatSize) {
         run({weaker});
         expect_everywhere(Fitness::unknown, partly);
     }
+    run({with_row("host_health", CheckResult::unknown)});
+    EXPECT_THAT(reported_.headline(), HasSubstr("This host is undecided"));
     GateRecord healthy = with_row("host_health", CheckResult::pass);
     add_profile(healthy.parameters, stated);
     run({healthy});
-    EXPECT_THAT(served().reason, HasSubstr("to ask about that, give --snapshot-size 90MiB"));
-    run({with_row("host_health", CheckResult::unknown)});
-    EXPECT_THAT(reported_.headline(), HasSubstr("This host is undecided"));
+    expect_everywhere(Fitness::unknown, partly);
+    EXPECT_THAT(served().reason, HasSubstr("give --snapshot-size 90MiB"));
     run({with_row("host_health", CheckResult::fail)});
     EXPECT_THAT(reported_.headline(), HasSubstr("This host is NOT qualified"));
+}
+
+TEST_F(OneVerdict, AHostThatRanOnlyWithAStatedSizeIsQualifiedUpToIt) {
+    const Profile stated{.snapshot_bytes = 64 * mib};
+    std::vector others{with_row("host_health", CheckResult::pass), network_with({{"x"}})};
+    for (GateRecord& record : others)
+        add_profile(record.parameters, stated);
+    run(
+        {ended("direct_wal"), disk_with(ms), snapshot_check(true, CheckResult::pass, 64, stated),
+         others[0], others[1]});
+    expect_everywhere(Fitness::unknown, "qualified for snapshots of up to 64 MiB");
+    EXPECT_TRUE(qualify_storage_for(stated, root_.path(), hosts_).qualified);
+    run({network_with({{"y", Verdict::error}})});
+    expect_everywhere(Fitness::unknown, "it is broken");
+}
+
+TEST_F(OneVerdict, ARunWithoutAnAnswerTakesNoPassAway) {
+    run(
+        {ended("direct_wal"), disk_with(ms), snapshot_check(false, CheckResult::pass, 256),
+         with_row("host_health", CheckResult::pass), network_with({{"x"}}), ended("direct_io")});
+    GateRecord flushes_uncounted = disk_with(ms);
+    flushes_uncounted.verdict = Verdict::unsupported;
+    flushes_uncounted.reason = "other programs flush too often";
+    for (const GateRecord& record :
+         {lasting(1, ms), flushes_uncounted, ended("direct_wal", Verdict::denied),
+          ended("direct_io", Verdict::error), with_row("disk_at_work", CheckResult::unknown),
+          with_row("host_health", CheckResult::unknown), network_with({{"x", Verdict::error}}),
+          ended("peer_network", Verdict::error)}) {
+        SCOPED_TRACE(record.id);
+        run({record});
+        expect_everywhere(Fitness::yes);
+    }
+}
+
+GateRecord hardware(CheckResult drive, CheckResult array = CheckResult::pass) {
+    GateReport report;
+    add_check(report, {"drive", "Drive", "read-only", "healthy", drive, "replace it"});
+    add_check(report, {"array", "Array", "broken", "whole", array, "repair it"});
+    const bool failed = std::max(drive, array) == CheckResult::fail;
+    GateRecord record = ended("hardware_health", failed ? Verdict::fail : Verdict::pass);
+    record.parameters = report.parameters;
+    return record;
+}
+
+TEST_F(OneVerdict, TheNewestReadingOfTheHardwareDecides) {
+    using enum CheckResult;
+    run_disk();
+    expect_everywhere(Fitness::yes);
+    EXPECT_EQ(std::ranges::count(reported_.checks, "hardware_health", &Check::id), 0);
+    GateRecord failure = hardware(fail);
+    failure.sample = "full";
+    run({failure});
+    expect_everywhere(Fitness::no, "hardware_health failed");
+    for (const GateRecord& no_answer :
+         {hardware(not_run), ended("hardware_health", Verdict::denied),
+          ended("hardware_health", Verdict::error), hardware(not_run, fail), hardware(not_run)}) {
+        run({no_answer});
+        expect_everywhere(Fitness::no, "hardware_health failed");
+    }
+    run({hardware(pass, fail)});
+    expect_everywhere(Fitness::no, "hardware_health failed");
+    GateRecord relaxed = hardware(not_run, warning);
+    add_profile(relaxed.parameters, {.name = "consul", .snapshot_bytes = 16 * mib});
+    run({relaxed});
+    expect_everywhere(Fitness::yes, "warning: Array");
+    run({hardware(pass)});
+    EXPECT_THAT(served().reason, ::testing::Not(HasSubstr("warning: Array")));
+
+    origin_.filesystem = "on another disk";
+    facts_.storage.device = "sdzz";
+    run({hardware(fail)});
+    EXPECT_TRUE(served().qualified);
 }
 
 TEST_F(OneVerdict, AFullLoadOutweighsASafeSize) {
@@ -532,7 +605,6 @@ TEST_F(OneVerdict, ARelaxedResultAnswersNoStricterQuestion) {
     run({ended("direct_wal"), under(patient, disk_with(20 * ms))});
     expect_everywhere(Fitness::no, "p99 20.0 ms");
     EXPECT_TRUE(fit_for(patient));
-    run_disk();
     const auto passed = [](const char* gate) { return with_row(gate, CheckResult::pass); };
     const auto failed = [](const char* gate) { return with_row(gate, CheckResult::fail); };
     const std::vector<std::pair<GateRecord, GateRecord>> gates{
@@ -542,13 +614,18 @@ TEST_F(OneVerdict, ARelaxedResultAnswersNoStricterQuestion) {
     for (const Profile& relaxed : {patient, Profile{.snapshot_bytes = 64 << 20}}) {
         for (const auto& [pass, failure] : gates) {
             SCOPED_TRACE(pass.id + relaxed.flags());
-            run({under(relaxed, pass)});
-            expect_everywhere(Fitness::unknown, "measured only for " + relaxed.text());
+            fs::remove_all(hosts_[0]);
+            run({ended("direct_wal"), disk_with(ms), under(relaxed, pass)});
+            expect_everywhere(
+                Fitness::unknown, relaxed == patient ? "measured only for " + relaxed.text()
+                                                     : "qualified for snapshots of up to 64 MiB");
             run({failure});
             run({under(relaxed, pass)});
             expect_everywhere(Fitness::no);
-            EXPECT_TRUE(fit_for(relaxed));
+            // Smaller snapshots could not have met the failure, which named no size.
+            EXPECT_EQ(fit_for(relaxed), relaxed == patient || pass.id != "disk_at_work");
             run({pass});
+            run({under(relaxed, pass)});
             expect_everywhere(Fitness::yes);
         }
     }

@@ -90,8 +90,12 @@ class HostReader {
         }
         if (age.now_s != 0 && age.max_s == 0) verdict.add_age(age.now_s);
         const std::int64_t disk_s = parse_utc(verdict.disk_measured_at).value_or(0);
+        const std::int64_t network_s = network_answered_s_ == 0 ? disk_s : network_answered_s_;
         expire(verdict.disk, "the disk", disk_s, age);
-        expire(verdict.network, "it", network_started_s_ == 0 ? disk_s : network_started_s_, age);
+        expire(verdict.network, "it", network_s, age);
+        Assessment for_safe_size{Fitness::yes};
+        expire(for_safe_size, "", std::min(disk_s, network_s), age);
+        if (for_safe_size.answer != Fitness::yes) verdict.qualified_for_safe_size = false;
         return verdict;
     }
 
@@ -99,8 +103,11 @@ class HostReader {
     Result<void> take(const fs::path& place) {
         PROMTACT_TRY_ASSIGN(auto files, read_campaign_files(place));
         PROMTACT_TRY_ASSIGN(std::string stored, stored_verdict(place, files));
-        // Parsing takes most of the time, and a pass in the oldest campaign clears nothing.
-        if (&place == &host_.campaigns.back()) std::erase_if(files, is_plain_pass);
+        // Parsing takes most of the time, and a gate's only result changes nothing if it passed.
+        const auto idle = [&](const CheckedFile& file) {
+            return !seen_.contains(fs::path(file.name).stem()) && is_plain_pass(file);
+        };
+        if (&place == &host_.campaigns.back()) std::erase_if(files, idle);
         PROMTACT_TRY_ASSIGN(Campaign campaign, parse_campaign(place, files));
         campaign.stored_verdict = std::move(stored);
         if (host_.report.empty() &&
@@ -108,8 +115,11 @@ class HostReader {
             host_.report = place / "report.html";
         for (const GateRecord& record : campaign.records) {
             const bool first = seen_.insert(key_of(record.id, campaign.facts)).second;
-            if (first && role_of(record.id).kind == GateRole::Kind::paths)
-                network_started_s_ = campaign_start_s(place);
+            if (role_of(record.id).kind != GateRole::Kind::paths) continue;
+            if (first) network_started_s_ = campaign_start_s(place);
+            // A run without an answer leaves an older pass standing, and does not renew it.
+            if (record.verdict == Verdict::pass && network_answered_s_ == 0)
+                network_answered_s_ = campaign_start_s(place);
         }
         runs_.push_back({&campaigns_.emplace_back(std::move(campaign)), place});
         return {};
@@ -139,6 +149,7 @@ class HostReader {
     std::vector<PastRun> runs_{};
     std::set<std::string> seen_{}; // by key_of()
     std::int64_t network_started_s_ = 0;
+    std::int64_t network_answered_s_ = 0;
 };
 
 void read_host(FleetHost& host, ResultAge age, const Profile& profile) {

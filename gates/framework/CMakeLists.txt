@@ -18,7 +18,7 @@ promtact_library(gates SOURCES record/gate.cpp evidence/text_table.cpp evidence/
   report/network_summary.cpp report/raft_timing.cpp host/disk_fingerprint.cpp
   report/host_verdict.cpp record/stored_verdict.cpp record/bucket_lines.cpp record/check.cpp report/path_checks.cpp
   host/origin.cpp record/same_disk.cpp record/standing.cpp report/checklist.cpp report/verdict_of_runs.cpp
-  record/unseen_flushes.cpp
+  record/run_of_record.cpp record/three_rules.cpp record/unseen_flushes.cpp
   record/roles.cpp report/findings.cpp report/diagnoses.cpp runner/volume_defect.cpp
   DEPENDS promtact::base PRIVATE nlohmann_json::nlohmann_json ZLIB::ZLIB)
 if(NOT TARGET promtact_gates) # left out, inside a project that lacks a dependency

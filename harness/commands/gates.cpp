@@ -6,7 +6,6 @@
 #include <array>
 #include <cstdio>
 #include <cstdlib>
-#include <numeric>
 #include <optional>
 #include <string>
 #include <system_error>
@@ -30,6 +29,7 @@
 #include <promtact/gates/qualification.hpp>
 #include <promtact/gates/result_links.hpp>
 #include <promtact/gates/runner.hpp>
+#include <promtact/gates/standing.hpp>
 #include <promtact/harness/command.hpp>
 #include <promtact/harness/flags.hpp>
 #include <promtact/harness/word.hpp>
@@ -399,14 +399,19 @@ void link_checkout_results(const fs::path& hosts) {
         fail("run", "other directories need --results: " + describe(linked.error()), 0);
 }
 
-void announce_bulk_io(
-    std::span<const gates::GateEntry* const> plan, const gates::GateOptions& options) {
+// A rerun writes as much as the failure that it is to clear.
+void plan_bulk_io(std::span<const gates::GateEntry* const> plan, gates::RunnerConfig& config) {
+    gates::GateOptions& options = config.options;
     const auto writes = [](const auto* entry) { return entry->info->id == "disk_at_work"; };
     if (options.bulk_io == gates::BulkIo::skip || std::ranges::none_of(plan, writes)) return;
+    std::vector<fs::path> folders = config.results;
+    gates::add_result_folder(folders, config.hosts);
+    options.bytes_to_clear = gates::bytes_to_clear(gates::recorded_outcome(
+        options.profile, options.directory.empty() ? config.hosts : options.directory, folders));
     const std::vector<std::uint64_t> sizes = gates::snapshot_sizes(options);
     const std::string text = "disk_at_work will write up to " +
-                             std::to_string(std::reduce(sizes.begin(), sizes.end()) >> 20) +
-                             " MiB, " + std::to_string(sizes.back() >> 20) + " MiB at a time" +
+                             std::to_string(gates::bulk_bytes_max(options) >> 20) + " MiB, " +
+                             std::to_string(sizes.back() >> 20) + " MiB at a time" +
                              (options.bulk_io == gates::BulkIo::force || gates::is_trial(options)
                                   ? ".\n"
                                   : ", or less if that could stall another program.\n");
@@ -450,7 +455,7 @@ int run_command(std::span<const std::string> arguments) {
     if (!continued) return fail("run", "--checkpoint: " + describe(continued.error()), 2);
     config->continued = *continued;
 
-    if (continued->empty()) announce_bulk_io(*plan, config->options);
+    if (continued->empty()) plan_bulk_io(*plan, *config);
     const SummaryOptions summary{
         .dirty = config->run.dirty || config->run.commit == "unknown",
         .verbose = options.verbose,

@@ -8,6 +8,7 @@
 
 #include <promtact/base/durations.hpp>
 #include <promtact/base/list_directory.hpp>
+#include <promtact/gates/bulk_io.hpp>
 
 namespace promtact::harness {
 namespace gates_profile {
@@ -68,11 +69,7 @@ Result<gates::Profile> ProfileFlags::profile() const {
         chosen.set_election_timeout(static_cast<std::uint64_t>(timeout->count()));
     }
     if (!snapshot_size.empty()) {
-        const auto size = parse_size(snapshot_size);
-        if (!size) return bad_flag("--snapshot-size: " + size.error().context);
-        if (size->value < std::uint64_t{16} << 20 || size->value > std::uint64_t{64} << 30)
-            return bad_flag("--snapshot-size must be between 16MiB and 64GiB");
-        chosen.snapshot_bytes = (((size->value - 1) >> 20) + 1) << 20;
+        PROMTACT_TRY_ASSIGN(chosen.snapshot_bytes, gates::parse_snapshot_size(snapshot_size));
     }
     if (!snapshot_directory.empty() && file_kind(snapshot_directory) != FileKind::directory)
         return bad_flag("--snapshot-directory: " + snapshot_directory + " is not a directory");

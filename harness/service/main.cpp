@@ -18,6 +18,7 @@
 #include <promtact/base/log.hpp>
 #include <promtact/base/log_queue.hpp>
 #include <promtact/base/text.hpp>
+#include <promtact/gates/bulk_io.hpp>
 #include <promtact/gates/qualification.hpp>
 #include <promtact/harness/flags.hpp>
 #include <promtact/service/main.hpp>
@@ -53,6 +54,7 @@ struct ServeFlags {
     std::string log_level = "info";
     bool require_qualified = false;
     std::string results{};
+    std::string snapshot_size{};
 
     void declare(FlagSet& flags, const std::string& program, const std::string& example_file) {
         flags.text("c,config=FILE", config, "cluster file shared by all nodes");
@@ -64,6 +66,9 @@ struct ServeFlags {
         flags.flag(
             "require-qualified", require_qualified, "start only if the gates qualified the disk");
         flags.text("results=DIRS", results, "folders with gate results, separated by colons");
+        flags.text(
+            "snapshot-size=SIZE", snapshot_size,
+            "that --require-qualified asks about; default: 256MiB");
         flags.text(
             "peer-address=ADDRESS", node.peer, "without --config: host:port for other members");
         flags.text(
@@ -165,11 +170,21 @@ struct ServeFlags {
         return cluster;
     }
 
+    [[nodiscard]] Result<gates::Profile> profile() const {
+        gates::Profile asked;
+        if (snapshot_size.empty()) return asked;
+        if (!require_qualified)
+            return wrong("--snapshot-size needs --require-qualified; it limits no snapshot");
+        PROMTACT_TRY_ASSIGN(asked.snapshot_bytes, gates::parse_snapshot_size(snapshot_size));
+        return asked;
+    }
+
     [[nodiscard]] Result<wire::ClusterFile> cluster(const FlagSet& flags) const {
         if (node.id == 0) return wrong("--id is required");
         if (config.empty()) return cluster_from_flags();
         const auto other = flags.given_besides(
-            {"c", "config", "id", "io", "log-level", "require-qualified", "results"});
+            {"c", "config", "id", "io", "log-level", "require-qualified", "results",
+             "snapshot-size"});
         if (other) return wrong(*other + " cannot be combined with --config");
         PROMTACT_TRY_ASSIGN(wire::ClusterFile file, wire::load_cluster_file(config));
         if (file.find(node.id) == nullptr)
@@ -178,9 +193,10 @@ struct ServeFlags {
     }
 };
 
-Result<void> require_qualified_disk(const std::string& data_dir, const std::string& results) {
+Result<void> require_qualified_disk(
+    const gates::Profile& profile, const std::string& data_dir, const std::string& results) {
     const gates::Qualification answer =
-        gates::qualify_storage(data_dir, gates::result_folders(results));
+        gates::qualify_storage_for(profile, data_dir, gates::result_folders(results));
     if (!answer.qualified)
         return Error{Errc::refused, 0, "host is not qualified: " + answer.reason};
     log_event(LogLevel::info, "host is qualified", {{"reason", answer.reason}});
@@ -232,6 +248,8 @@ int run_server(
     FlagSet set(command, "run one member of the replicated " + machine.name + " service");
     given.declare(set, program, built_in ? "examples/cluster.json" : "cluster.json");
     if (const auto exit = set.parse(flags)) return *exit;
+    const auto profile = given.profile();
+    if (!profile) return fail_serve(program, profile.error(), 2);
     const auto cluster = given.cluster(set);
     if (!cluster) return fail_serve(program, cluster.error(), 1);
     static_cast<void>(std::signal(SIGHUP, SIG_IGN)); // until the server handles it
@@ -241,7 +259,7 @@ int run_server(
     if (given.log_level == "warn") set_log_level(LogLevel::warn);
     if (given.require_qualified) {
         const auto qualified =
-            require_qualified_disk(cluster->find(given.node.id)->data_dir, given.results);
+            require_qualified_disk(*profile, cluster->find(given.node.id)->data_dir, given.results);
         if (!qualified) return fail_serve(program, qualified.error(), 3, &*log);
     }
     ServerOptions options{

@@ -86,10 +86,16 @@ class Commands(InTemporaryDirectory):
 
     def test_an_unqualified_host_is_refused(self):
         (self.work / "results").mkdir()
-        self.assertIn("bank: host is not qualified", self.call(
-            BANK, "--id", "1", "--peer-address", "127.0.0.1:9101", "--client-address",
-            "127.0.0.1:9201", "--data-dir", "data", "--require-qualified", "--results", "results",
-            code=3))
+        member = (BANK, "--id", "1", "--peer-address", "127.0.0.1:9101", "--client-address",
+                  "127.0.0.1:9201", "--data-dir", "data", "--results", "results")
+        self.assertIn("bank: host is not qualified",
+                      self.call(*member, "--require-qualified", code=3))
+        self.assertIn("snapshots of 64MiB", self.call(
+            *member, "--require-qualified", "--snapshot-size", "64MiB", code=3))
+        self.assertIn("between 16MiB and 64GiB", self.call(
+            *member, "--require-qualified", "--snapshot-size", "1MiB", code=2))
+        self.assertIn("needs --require-qualified",
+                      self.call(*member, "--snapshot-size", "64MiB", code=2))
         self.assertFalse((self.work / "data").exists())
 
 

@@ -5,6 +5,7 @@
 
 #include <promtact/base/durations.hpp>
 #include <promtact/base/shell_word.hpp>
+#include <promtact/gates/bulk_io.hpp>
 #include <promtact/gates/profile.hpp>
 
 namespace promtact::gates {
@@ -121,6 +122,14 @@ Profile profile_for(const SystemRequirements& system) {
     for (const std::uint16_t port : system.member_ports)
         if (port != 0) profile.ports.push_back(port);
     return profile;
+}
+
+Result<std::uint64_t> parse_snapshot_size(std::string_view text) {
+    const auto size = parse_size(text);
+    if (!size) return Error{Errc::invalid_argument, 0, "--snapshot-size: " + size.error().context};
+    if (size->value < std::uint64_t{16} << 20 || size->value > std::uint64_t{64} << 30)
+        return Error{Errc::invalid_argument, 0, "--snapshot-size must be between 16MiB and 64GiB"};
+    return (((size->value - 1) >> 20) + 1) << 20;
 }
 
 void add_profile(std::vector<Parameter>& parameters, const Profile& profile) {

@@ -8,6 +8,7 @@
 
 #include <sys/utsname.h>
 
+#include <promtact/base/durations.hpp>
 #include <promtact/base/env.hpp>
 #include <promtact/base/list_directory.hpp>
 #include <promtact/base/read_file.hpp>
@@ -26,6 +27,7 @@
 #include "framework/record/roles_internal.hpp"
 #include "framework/record/same_disk_internal.hpp"
 #include "framework/record/snapshot_check_internal.hpp"
+#include "framework/record/three_rules_internal.hpp"
 
 namespace promtact::gates {
 namespace {
@@ -74,7 +76,7 @@ Campaign damaged_campaign(const fs::path& place, const Error& error, const Subje
             continue;
         campaign.records.push_back(
             {.id = gate,
-             .revision = UINT32_MAX,
+             .revision = three_rules::damaged_revision,
              .reason = "its result is damaged: " + first_problem});
     }
     return campaign;
@@ -250,7 +252,7 @@ Qualification qualify_storage(const fs::path& directory, std::span<const fs::pat
     return qualify_storage_for({}, directory, folders);
 }
 
-Qualification qualify_storage_for(
+RunOutcome recorded_outcome(
     const Profile& profile, const fs::path& directory, std::span<const fs::path> folders) {
     RunOutcome recorded{
         .directory = nearest_existing(directory), .profile = with_layout(profile, directory)};
@@ -263,7 +265,18 @@ Qualification qualify_storage_for(
         disk_fingerprint(storage),
         recorded.profile};
     recorded.earlier = local_results(subject, {}, folders);
-    const Assessment overall = host_verdict(recorded).overall();
+    return recorded;
+}
+
+Qualification qualify_storage_for(
+    const Profile& profile, const fs::path& directory, std::span<const fs::path> folders) {
+    const RunOutcome recorded = recorded_outcome(profile, directory, folders);
+    const HostVerdict verdict = host_verdict(recorded);
+    Assessment overall = verdict.overall();
+    if (!verdict.partial_text().empty()) {
+        overall.reason += "; if the snapshots are no larger, give --snapshot-size " +
+                          format_size(Bytes{verdict.safe_snapshot_bytes});
+    }
     return {
         overall.answer == Fitness::yes, overall.reason,
         summarize_storage(recorded).front().qualification->campaign,

@@ -28,6 +28,8 @@ constexpr GateRole table[] = {
      "Write-ahead log", "replays every record", plain.how_to_run, 2},
     {"host_health", Kind::health, Part::host, Presence::expected, Bound::system,
      "Pauses and limits of the host"},
+    {"hardware_health", Kind::hardware, Part::host, Presence::optional, Bound::nothing,
+     "Health of the hardware"},
     {"durable_write_block", Kind::device_latency},
     {"wal_throughput", Kind::own_speed},
     {"peer_network", Kind::paths, Part::network, Presence::expected, Bound::ports,

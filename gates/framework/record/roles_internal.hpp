@@ -20,6 +20,7 @@ struct GateRole {
         snapshot,
         log,
         health,
+        hardware,       // a present state, so its newest reading decides
         device_latency, // the same as `latency`, for a device that the user named
         own_speed,      // a missed target says nothing about the host
         paths,

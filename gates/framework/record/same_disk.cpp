@@ -101,9 +101,10 @@ bool names_filesystem(const std::filesystem::path& campaign, const std::string& 
 } // namespace same_disk
 
 bool concerns_one_disk(const GateRecord& record) {
-    // host_health checks the volume's space and limits too.
-    return is_disk_gate(record.id) || record.tier == "storage" ||
-           role_of(record.id).kind == GateRole::Kind::health;
+    // host_health checks the volume's space and limits too, and hardware_health its drives.
+    const GateRole::Kind kind = role_of(record.id).kind;
+    return is_disk_gate(record.id) || record.tier == "storage" || kind == GateRole::Kind::health ||
+           kind == GateRole::Kind::hardware;
 }
 
 std::string other_machine(const Origin& origin, const PastRun& run, const GateRecord& record) {

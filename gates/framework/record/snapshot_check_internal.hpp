@@ -39,6 +39,13 @@ inline std::uint64_t stall_ns_max(const Profile& profile) {
     return profile.election_timeout_ns - profile.heartbeat_ns();
 }
 
+/// The longest stall that the stream may cause. A fifth of the election timeout leaves a margin
+/// below a quarter. The other program need not be the profile's system, so a longer timeout than
+/// the default does not count.
+inline std::uint64_t harmless_ns(const Profile& profile) {
+    return std::min(profile.election_timeout_ns, Profile{}.election_timeout_ns) / 5;
+}
+
 /// What a disk gets through in 85 % of that limit. The rest is for the journal and the sync itself.
 inline std::uint64_t safe_bytes_at(std::uint64_t bytes_per_second, const Profile& profile) {
     constexpr std::uint64_t bytes_max = std::uint64_t{64} << 30; // of any profile

@@ -2,191 +2,78 @@
 // Copyright the Promtact authors
 #include <algorithm>
 #include <map>
-#include <tuple>
 #include <utility>
 
 #include <promtact/base/clock.hpp>
+#include <promtact/base/durations.hpp>
 #include <promtact/base/text.hpp>
-#include <promtact/gates/check.hpp>
 #include <promtact/gates/disk_verdict.hpp>
 #include <promtact/gates/standing.hpp>
 
-#include "framework/record/roles_internal.hpp"
 #include "framework/record/same_disk_internal.hpp"
 #include "framework/record/snapshot_check_internal.hpp"
+#include "framework/record/three_rules_internal.hpp"
 
 namespace promtact::gates {
 namespace standing_rules {
 namespace {
 
 using Kind = GateRole::Kind;
+using three_rules::Answer;
 
 // Marks an earlier result that is listed among those of a run. It still counts as earlier.
 constexpr const char* shown_parameter = "shown_from_an_earlier_run";
 
-std::uint64_t number_of(const GateRecord& record, std::string_view name) {
-    const auto found = std::ranges::find(record.parameters, name, &Parameter::name);
-    if (found == record.parameters.end()) return 0;
-    const auto* number = std::get_if<std::uint64_t>(&found->value);
-    return number == nullptr ? 0 : *number;
-}
-
-// One result, with what decides whether it replaces another.
 struct Entry {
-    Entry(const GateRecord& result, const std::filesystem::path* campaign, const Profile& asked)
-        : record(&result), place(campaign), checks(recorded_checks(result.parameters)),
-          duration_ns(number_of(result, duration_parameter)),
-          max_p99_ns(number_of(result, "max_p99_ns")), answers(result_covers(result, asked)),
-          other_layout(of_another_layout(result, asked)),
-          fits(safe_size_for(result, asked) >= asked.snapshot_bytes) {
-        if (role_of(result.id).kind != Kind::latency) return;
-        const DiskMeasurement disk = read_disk_measurement(result.measurements, result.samples);
-        duration_ns = disk.duration_ns;
-        fast = judge_disk(disk, latency_limit(asked)).both.suitable;
-    }
-
-    [[nodiscard]] bool has(CheckResult result) const {
-        return std::ranges::count(checks, result, &Check::result) > 0;
-    }
-    [[nodiscard]] bool failed() const {
-        if (missed_own_speed_target(*record)) return false;
-        return record->verdict == Verdict::fail || fast == false || has(CheckResult::fail);
-    }
-    // Whether it stands until a later result clears it.
-    [[nodiscard]] bool binds() const {
-        if (other_layout) return false;
-        if (!is_estimate(*record)) return failed();
-        return std::ranges::any_of(checks, [](const Check& row) {
-            return row.result == CheckResult::fail && row.id != snapshot_row;
-        });
-    }
-    [[nodiscard]] bool skips_a_failure_of(const Entry& older) const {
-        return std::ranges::any_of(older.checks, [&](const Check& before) {
-            const auto now = std::ranges::find(checks, before.id, &Check::id);
-            return before.result == CheckResult::fail && now != checks.end() &&
-                   now->result == CheckResult::not_run;
-        });
-    }
-    [[nodiscard]] bool covers(const Entry& older) const {
-        return answers || result_covers(*record, recorded_profile(older.record->parameters));
-    }
-    // A harmless load that ran to its end, whatever size it found.
-    [[nodiscard]] bool has_safe_size() const {
-        return is_estimate(*record) &&
-               find_measurement(record->measurements, safe_size_measurement) != nullptr;
-    }
-    // A harmless load that could not vouch for the size that is asked about.
-    [[nodiscard]] bool falls_short() const {
-        return is_estimate(*record) && !fits && (failed() || has(CheckResult::unknown));
-    }
-    // The failure of a full load says nothing against the size that it found to fit.
-    [[nodiscard]] bool as_heavy_as(const Entry& older) const {
-        return !is_estimate(*record) || is_light_load(*older.record) || older.fits;
-    }
-    // A pass of the full load outweighs a safe size, unless the disk has lost a quarter of its
-    // speed.
-    [[nodiscard]] bool outweighs(const Entry& newer) const {
-        const bool passed = record->verdict == Verdict::pass && !has(CheckResult::unknown);
-        if (!passed || !answers || other_layout || is_light_load(*record)) return false;
-        if (!newer.falls_short() || !newer.has_safe_size() || newer.failed()) return false;
-        const std::uint64_t then = safe_bytes_at(
-            recorded_scalar(*record, "write_bandwidth"),
-            recorded_profile(newer.record->parameters));
-        return then > 0 && recorded_scalar(*newer.record, "estimated_snapshot_max") >= then / 4 * 3;
-    }
-    [[nodiscard]] bool clears(const Entry& older) const {
-        PROMTACT_ASSERT(older.failed());
-        if (failed() || other_layout || !as_heavy_as(older) || !covers(older)) return false;
-        if (role_of(record->id).kind == Kind::latency) {
-            const bool relaxed = max_p99_ns == 0 || max_p99_ns > older.max_p99_ns;
-            if (older.fast != false && older.max_p99_ns > 0 && relaxed) return true;
-            const bool trials = std::chrono::nanoseconds(duration_ns) < disk_duration_min;
-            return duration_ns >= older.duration_ns && (fast == true || trials);
-        }
-        const bool smaller = older.record->sample == "full" && record->sample != "full";
-        return record->verdict == Verdict::pass && duration_ns >= older.duration_ns && !smaller &&
-               (!has(CheckResult::unknown) || has_safe_size()) && !skips_a_failure_of(older);
-    }
-    [[nodiscard]] bool replaces(const Entry& older) const {
-        if (older.binds()) return clears(older);
-        if (older.other_layout || !older.falls_short()) return true;
-        if (falls_short() && (has_safe_size() || !older.failed())) return true;
-        // A run that skips the check must not qualify a disk that was found to be slow.
-        const bool passed =
-            record->verdict == Verdict::pass && (fits || !has(CheckResult::unknown));
-        return failed() || (passed && covers(older));
-    }
-
     const GateRecord* record;
     const std::filesystem::path* place; // null for the present run
-    std::vector<Check> checks;
-    std::uint64_t duration_ns;
-    std::uint64_t max_p99_ns;
-    bool answers; // its profile is at least as strict as the one that is asked about
-    bool other_layout;
-    bool fits; // it found the snapshots that are asked about to be safe
-    std::optional<bool> fast{};
-    bool borrowed = false; // of the same disk, but from another setup or machine
 };
 
-// The results of one gate.
+// The results of one gate, oldest first.
 struct History {
-    void drop_if(const auto& superseded) {
-        for (const Entry& old : kept)
-            if (old.binds() && superseded(old)) cleared = old;
-        std::erase_if(kept, superseded);
+    void add(const Entry& entry, const Profile& asked, bool foreign = false) {
+        const GateRecord& record = *entry.record;
+        const Kind kind = role_of(record.id).kind;
+        three_rules::Run run = three_rules::run_of(record, asked);
+        if (kind == Kind::power_cut && run.answer < Answer::pass) return; // it saw no power cut
+        if (kind == Kind::paths && run.answer == Answer::none &&
+            (is_grey(record.verdict) ? entry.place != nullptr || !runs.empty()
+                                     : recorded_peers(record).empty() && !runs.empty()))
+            return; // it measured no path
+        // The rules apply to each path by itself, so every run is kept and the newest is shown.
+        if (kind == Kind::paths) run = {};
+        run.foreign = foreign;
+        entries.push_back(entry);
+        runs.push_back(std::move(run));
     }
 
-    std::vector<Entry> kept{};      // those that still count, oldest first
-    std::optional<Entry> cleared{}; // the last failure that no longer does
+    std::vector<Entry> entries{};
+    std::vector<three_rules::Run> runs{};
 };
-
-// Of peer_network every run is kept, because standing_paths() decides path by path.
-void add_newest(History& history, Entry newest) {
-    std::vector<Entry>& kept = history.kept;
-    const GateRecord& record = *newest.record;
-    const bool decided = record.verdict == Verdict::pass || record.verdict == Verdict::fail;
-    const Kind kind = role_of(record.id).kind;
-    if (kind == Kind::power_cut && !decided) return; // it saw no power cut
-    if (newest.other_layout && !std::ranges::all_of(kept, &Entry::other_layout)) return;
-    if (kept.size() == 1 && kept.back().outweighs(newest)) return;
-    if (kind != Kind::paths) {
-        history.drop_if([&](const Entry& old) { return newest.replaces(old); });
-    } else if (is_grey(record.verdict) && newest.place != nullptr) {
-        return; // it had no peer
-    }
-    kept.push_back(std::move(newest));
-}
-
-// A disk keeps its failures under a new kernel, filesystem or machine, but no pass, which also
-// depends on those. A failure that was blamed on the host stays with that host.
-void add_borrowed(History& history, Entry newest, bool same_machine) {
-    history.drop_if([&](const Entry& old) { return old.borrowed && newest.clears(old); });
-    const std::vector<Diagnosis> causes = recorded_diagnoses(newest.record->parameters);
-    const auto main = std::ranges::max_element(causes, {}, &Diagnosis::share_ppm);
-    const bool by_the_host = main != causes.end() && clears_the_disk(main->cause);
-    if (!newest.binds() || (by_the_host && !same_machine)) return;
-    newest.borrowed = true;
-    add_newest(history, std::move(newest));
-}
 
 History history_of(const RunOutcome& outcome, std::string_view gate) {
     History history;
     for (const DiskResult& result : outcome.earlier) {
-        if (result.gate != gate || !result.record) continue;
-        Entry entry(*result.record, &result.campaign, outcome.profile);
-        if (result.cleared) {
-            history.cleared = std::move(entry);
-        } else {
-            add_newest(history, std::move(entry));
-        }
+        if (result.gate == gate && result.record && !result.cleared)
+            history.add({&*result.record, &result.campaign}, outcome.profile);
     }
     if (role_of(gate).kind == Kind::volume && !outcome.records.empty()) history = {};
     for (const GateRecord& record : outcome.records) {
         if (record.id == gate && parameter_of(record, shown_parameter).empty())
-            add_newest(history, {record, nullptr, outcome.profile});
+            history.add({&record, nullptr}, outcome.profile);
     }
     return history;
+}
+
+// A disk keeps its failures under a new kernel, filesystem or machine, but no pass, which also
+// depends on those. A failure that was blamed on the host stays with that host.
+bool follows_its_disk(const GateRecord& record, const Profile& asked, bool same_machine) {
+    const Answer answer = three_rules::run_of(record, asked).answer;
+    if (answer != Answer::fail) return answer == Answer::pass; // it may clear such a failure
+    const std::vector<Diagnosis> causes = recorded_diagnoses(record.parameters);
+    const auto main = std::ranges::max_element(causes, {}, &Diagnosis::share_ppm);
+    const bool by_the_host = main != causes.end() && clears_the_disk(main->cause);
+    return !three_rules::is_guessed_failure(record) && (same_machine || !by_the_host);
 }
 
 std::int64_t start_s(const Entry& entry) {
@@ -201,16 +88,44 @@ std::string_view listener_of(const PeerSummary& peer) {
     return address;
 }
 
-// Whether a run after runs[index] passed that path with a sample at least as large.
-bool path_cleared(std::span<const Entry> runs, std::size_t index, const PeerSummary& failed) {
-    return std::ranges::any_of(runs.subspan(index + 1), [&](const Entry& later) {
-        if (runs[index].record->sample == "full" && later.record->sample != "full") return false;
-        if (!later.answers && !result_covers(*later.record, failed.profile)) return false;
-        if (later.record->revision < runs[index].record->revision) return false;
-        return std::ranges::any_of(recorded_peers(*later.record), [&](const PeerSummary& peer) {
-            return listener_of(peer) == listener_of(failed) && peer.verdict == Verdict::pass;
-        });
-    });
+// The runs of the path to one listener.
+struct Path {
+    std::vector<PeerSummary> peers{};
+    std::vector<const Entry*> entries{};
+    three_rules::Count counted{};
+};
+
+Path path_to(const PeerSummary& listener, const History& history, const Profile& asked) {
+    Path path;
+    std::vector<three_rules::Run> runs;
+    for (const Entry& entry : history.entries) {
+        for (PeerSummary& peer : recorded_peers(*entry.record)) {
+            if (listener_of(peer) != listener_of(listener)) continue;
+            runs.push_back(three_rules::run_of(peer, *entry.record));
+            path.peers.push_back(std::move(peer));
+            path.entries.push_back(&entry);
+        }
+    }
+    path.counted = three_rules::count(runs, asked);
+    PROMTACT_ASSERT(path.counted.deciding.has_value());
+    return path;
+}
+
+std::optional<GateRecord> cleared_paths(const History& history, const Profile& asked) {
+    for (auto entry = history.entries.rbegin(); entry != history.entries.rend(); ++entry) {
+        std::vector<std::string> reasons;
+        for (const PeerSummary& peer : recorded_peers(*entry->record)) {
+            if (peer.verdict != Verdict::fail) continue;
+            const Path path = path_to(peer, history, asked);
+            if (path.counted.cleared && path.entries[*path.counted.cleared] == &*entry)
+                reasons.push_back(peer.address + ": " + peer.reason);
+        }
+        if (reasons.empty()) continue;
+        GateRecord record = *entry->record;
+        record.reason = strings::joined(reasons, "; ");
+        return record;
+    }
+    return std::nullopt;
 }
 
 } // namespace
@@ -257,7 +172,7 @@ std::vector<DiskResult> results_for(const Subject& subject, std::span<const Past
             if (record.kind != RecordKind::gate) continue;
             const std::string why = same_disk::misfit(subject, run, record);
             if (why.empty()) {
-                standing_rules::add_newest(kept[record.id], {record, &run.place, subject.profile});
+                kept[record.id].add({&record, &run.place}, subject.profile);
                 continue;
             }
             misfits[record.id] = record.id + " " + why;
@@ -265,101 +180,130 @@ std::vector<DiskResult> results_for(const Subject& subject, std::span<const Past
                                             role_of(record.id).kind != GateRole::Kind::volume &&
                                             same_disk::measured_this_disk(subject, run, record)
                                       : run.same_volume && is_disk_gate(record.id);
-            if (follows) {
-                standing_rules::add_borrowed(
-                    kept[record.id], {record, &run.place, subject.profile}, here);
-            }
+            if (follows && standing_rules::follows_its_disk(record, subject.profile, here))
+                kept[record.id].add({&record, &run.place}, subject.profile, true);
         }
     }
     std::vector<DiskResult> results;
-    for (const auto& [gate, why] : misfits)
-        if (kept[gate].kept.empty()) results.push_back({.gate = gate, .why_none = why});
     for (const auto& [gate, history] : kept) {
-        if (const auto& old = history.cleared) {
-            results.push_back(
-                {.gate = gate, .record = *old->record, .campaign = *old->place, .cleared = true});
-        }
-        for (const standing_rules::Entry& entry : history.kept)
-            results.push_back({gate, *entry.record, *entry.place});
+        const three_rules::Count counted = three_rules::count(history.runs, subject.profile);
+        const auto take = [&results, &entries = history.entries](std::size_t at, bool cleared) {
+            const GateRecord& record = *entries[at].record;
+            results.push_back({record.id, record, *entries[at].place, {}, cleared});
+        };
+        if (counted.cleared) take(*counted.cleared, true);
+        for (const std::size_t index : counted.standing)
+            take(index, false);
+        if (counted.deciding) misfits.erase(gate);
     }
+    for (const auto& [gate, why] : misfits)
+        results.insert(results.begin(), {.gate = gate, .why_none = why});
     return results;
 }
 
 Standing standing_result(const RunOutcome& outcome, const std::string& gate) {
-    using standing_rules::Entry;
-    const std::vector<Entry> kept = standing_rules::history_of(outcome, gate).kept;
-    if (kept.empty()) {
+    const standing_rules::History history = standing_rules::history_of(outcome, gate);
+    const three_rules::Count counted = three_rules::count(history.runs, outcome.profile);
+    if (!counted.deciding) {
         const auto found = std::ranges::find(outcome.earlier, gate, &DiskResult::gate);
         const bool known = found != outcome.earlier.end() && !found->cleared;
         return {{.gate = gate, .why_none = known ? found->why_none : gate + " was not run"}};
     }
-    const bool overruled =
-        kept.size() > 1 && !kept.back().binds() && role_of(gate).kind != GateRole::Kind::paths;
-    const auto weight = [](const Entry& one) {
-        return std::tuple(one.binds(), one.failed(), one.duration_ns);
-    };
-    const Entry& chosen =
-        overruled ? *std::ranges::max_element(kept.rbegin() + 1, kept.rend(), {}, weight)
-                  : kept.back();
-    PROMTACT_ASSERT(!overruled || chosen.failed() || chosen.falls_short());
+    const standing_rules::Entry& chosen = history.entries[*counted.deciding];
     const bool earlier = chosen.place != nullptr;
     Standing standing{{gate, *chosen.record, earlier ? *chosen.place : outcome.campaign}, earlier};
-    if (overruled) standing.weaker = *kept.back().record;
+    if (history.runs[*counted.deciding].answer == three_rules::Answer::fail &&
+        counted.deciding != counted.standing.back())
+        standing.weaker = *history.entries[counted.standing.back()].record;
     return standing;
 }
 
 std::optional<GateRecord> cleared_failure(const RunOutcome& outcome, const std::string& gate) {
     const standing_rules::History history = standing_rules::history_of(outcome, gate);
-    if (history.cleared) return *history.cleared->record;
-    if (role_of(gate).kind != GateRole::Kind::paths) return std::nullopt;
-    for (std::size_t i = history.kept.size(); i-- > 0;) {
-        std::vector<std::string> reasons;
-        for (const PeerSummary& peer : recorded_peers(*history.kept[i].record)) {
-            if (peer.verdict == Verdict::fail &&
-                standing_rules::path_cleared(history.kept, i, peer))
-                reasons.push_back(peer.address + ": " + peer.reason);
-        }
-        if (reasons.empty()) continue;
-        GateRecord record = *history.kept[i].record;
-        record.reason = strings::joined(reasons, "; ");
-        return record;
-    }
-    return std::nullopt;
+    if (role_of(gate).kind == GateRole::Kind::paths)
+        return standing_rules::cleared_paths(history, outcome.profile);
+    std::optional<GateRecord> failure;
+    for (const DiskResult& result : outcome.earlier)
+        if (result.gate == gate && result.cleared) failure = result.record;
+    if (const auto index = three_rules::count(history.runs, outcome.profile).cleared)
+        failure = *history.entries[*index].record;
+    return failure && three_rules::is_guessed_failure(*failure) ? std::nullopt : failure;
 }
 
 std::vector<PeerSummary> standing_paths(const RunOutcome& outcome) {
     namespace rules = standing_rules;
-    const std::vector<rules::Entry> runs =
-        rules::history_of(outcome, gate_for(rules::Kind::paths)).kept;
-    if (runs.empty()) return {};
-    std::vector<PeerSummary> paths = recorded_peers(*runs.back().record);
-    for (std::size_t i = runs.size() - 1; i-- > 0;) {
-        const GateRecord& record = *runs[i].record;
-        const bool recent =
-            rules::start_s(runs.back()) - rules::start_s(runs[i]) < network_runs_span_s;
-        for (PeerSummary& peer : recorded_peers(record)) {
-            const auto newer =
-                std::ranges::find(paths, rules::listener_of(peer), rules::listener_of);
-            if (newer == paths.end()) {
-                // The address of a peer that did not answer may have been mistyped.
-                if (recent && peer.verdict != Verdict::error) paths.push_back(std::move(peer));
-            } else if (
-                peer.verdict == Verdict::fail && newer->verdict != Verdict::fail &&
-                !rules::path_cleared(runs, i, peer)) {
+    const rules::History history = rules::history_of(outcome, gate_for(rules::Kind::paths));
+    std::vector<PeerSummary> paths;
+    for (auto entry = history.entries.rbegin(); entry != history.entries.rend(); ++entry) {
+        const bool newest = entry == history.entries.rbegin();
+        if (rules::start_s(history.entries.back()) - rules::start_s(*entry) >= network_runs_span_s)
+            continue;
+        for (const PeerSummary& named : recorded_peers(*entry->record)) {
+            // The address of a peer that did not answer may have been mistyped.
+            if ((!newest && named.verdict == Verdict::error) ||
+                std::ranges::count(paths, rules::listener_of(named), rules::listener_of) > 0)
+                continue;
+            const rules::Path path = rules::path_to(named, history, outcome.profile);
+            PeerSummary& peer = paths.emplace_back(path.peers[*path.counted.deciding]);
+            const GateRecord& record = *path.entries[*path.counted.deciding]->record;
+            if (peer.verdict == Verdict::fail && *path.counted.deciding + 1 < path.peers.size()) {
                 peer.reason += " (on " + record.run.started_at.substr(0, 10) +
                                "; a pass with --class " + record.sample + " clears it)";
-                *newer = std::move(peer);
+            } else if (
+                peer.verdict == Verdict::pass &&
+                !profile_covers(peer.profile, outcome.profile, GateRole::Bound::ports)) {
+                peer.verdict = Verdict::error;
+                peer.reason = "it was measured only for " + peer.profile.text();
             }
         }
     }
-    for (PeerSummary& peer : paths) {
-        if (peer.verdict != Verdict::pass ||
-            profile_covers(peer.profile, outcome.profile, GateRole::Bound::ports))
-            continue;
-        peer.verdict = Verdict::error;
-        peer.reason = "it was measured only for " + peer.profile.text();
-    }
     return paths;
+}
+
+std::uint64_t smallest_standing_size(const RunOutcome& outcome) {
+    std::uint64_t bytes = outcome.profile.snapshot_bytes;
+    for (const auto kind : {GateRole::Kind::snapshot, GateRole::Kind::health}) {
+        const auto record = standing_result(outcome, gate_for(kind)).record;
+        if (!record) continue;
+        const three_rules::Run run = three_rules::run_of(*record, outcome.profile);
+        if (run.answer == three_rules::Answer::pass) bytes = std::min(bytes, run.safe_bytes);
+    }
+    for (const PeerSummary& peer : standing_paths(outcome))
+        bytes = std::min(bytes, peer.profile.snapshot_bytes);
+    return bytes;
+}
+
+std::uint64_t bytes_to_clear(const RunOutcome& outcome) {
+    const Profile& asked = outcome.profile;
+    const auto history = standing_rules::history_of(outcome, gate_for(GateRole::Kind::snapshot));
+    std::uint64_t bytes = 0;
+    for (const std::size_t index : three_rules::count(history.runs, asked).standing) {
+        const three_rules::Run& run = history.runs[index];
+        if (run.answer == three_rules::Answer::fail &&
+            (run.load.snapshot_bytes <= asked.snapshot_bytes ||
+             three_rules::safe_bytes_for(run, asked) >= asked.snapshot_bytes))
+            bytes = std::max(bytes, run.load.bytes);
+    }
+    constexpr std::uint64_t mebibyte = 1 << 20;
+    constexpr std::uint64_t bytes_max = std::uint64_t{1} << 40; // far beyond the gate's time
+    return (std::min(bytes, bytes_max) + mebibyte - 1) / mebibyte * mebibyte;
+}
+
+std::string how_to_repeat(const GateRecord& record, const Profile& asked, bool force) {
+    const three_rules::Run run = three_rules::run_of(record, asked);
+    Profile profile = asked;
+    const bool as_heavy = run.answer == three_rules::Answer::fail &&
+                          three_rules::safe_bytes_for(run, asked) < asked.snapshot_bytes;
+    if (as_heavy && run.load.snapshot_bytes > asked.snapshot_bytes)
+        profile.snapshot_bytes = (((run.load.snapshot_bytes - 1) >> 20) + 1) << 20;
+    std::string text = "promtact gates run " + record.id + profile.flags();
+    if (run.load.full_class) text += " --class full";
+    const std::chrono::nanoseconds duration(run.load.duration_ns & INT64_MAX);
+    if (duration > disk_duration_min) text += " --duration " + format_duration(duration);
+    force = force && as_heavy && run.load.at_once;
+    if (force) text += " --bulk-io force";
+    if (concerns_one_disk(record)) text += " on this directory";
+    return force ? text + " at a quiet time, because a lighter load cannot clear it" : text;
 }
 
 RunOutcome with_standing_measurements(RunOutcome outcome) {

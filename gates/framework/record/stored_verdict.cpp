@@ -222,6 +222,7 @@ std::string to_json(const StoredVerdict& stored) {
     }
     json.end();
     write_checks(json, verdict);
+    if (verdict.qualified_for_safe_size) json.field_bool("qualified_for_safe_size", true);
     json.field("results_sha256", stored.results_sha256);
     return json.finish();
 }
@@ -247,6 +248,8 @@ Result<StoredVerdict> stored_verdict_from_json(std::string_view text, std::strin
     }
     verdict.profile = stored_verdict::read_profile(reader.optional_object("profile"), problems);
     verdict.safe_snapshot_bytes = reader.optional_u64("safe_snapshot_bytes").value_or(0);
+    verdict.qualified_for_safe_size =
+        reader.optional_bool("qualified_for_safe_size").value_or(false);
     verdict.diagnoses =
         stored_verdict::read_diagnoses(reader.optional_array("diagnoses"), problems);
     stored_verdict::read_checks(reader, verdict, problems);

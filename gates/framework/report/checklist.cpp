@@ -75,6 +75,7 @@ cleared_failure_rows(const RunOutcome& outcome, const HostFindings& findings, st
 void HostVerdict::add(Check check) {
     if (check.result == CheckResult::warning) warnings.push_back(check.title + ": " + check.value);
     if (check.result == CheckResult::pass) check.remedy.clear();
+    if (check.result >= CheckResult::unknown) qualified_for_safe_size = false;
     const auto place =
         std::ranges::upper_bound(checks, check.result, std::greater{}, &Check::result);
     checks.insert(place, std::move(check));
@@ -123,12 +124,7 @@ std::string HostVerdict::not_run_text() const {
 }
 
 std::string HostVerdict::partial_text() const {
-    const auto open = [](const Check& row) {
-        return row.result >= (row.id == snapshot_row ? CheckResult::fail : CheckResult::unknown);
-    };
-    if (safe_snapshot_bytes == 0 || disk.answer != Fitness::unknown ||
-        network.answer >= Fitness::unknown || std::ranges::any_of(checks, open))
-        return {};
+    if (!qualified_for_safe_size) return {};
     return "qualified for snapshots of up to " + grouped(safe_snapshot_bytes >> 20) + " MiB; " +
            grouped(profile.snapshot_bytes >> 20) + " MiB was not measured";
 }

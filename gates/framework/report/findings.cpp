@@ -6,7 +6,6 @@
 #include <functional>
 #include <set>
 
-#include <promtact/base/durations.hpp>
 #include <promtact/gates/checklist.hpp>
 
 #include "findings_internal.hpp"
@@ -49,19 +48,6 @@ Check gate_row(const GateRecord& record) {
         record.reason};
 }
 
-std::string how_to_clear(const GateRecord& record, const Profile& profile) {
-    std::uint64_t ns = read_disk_measurement(record.measurements, record.samples).duration_ns;
-    for (const Parameter& parameter : record.parameters) {
-        const auto* number = std::get_if<std::uint64_t>(&parameter.value);
-        if (parameter.name == duration_parameter && number != nullptr) ns = *number;
-    }
-    std::string text = "promtact gates run " + record.id + profile.flags();
-    if (record.sample == "full") text += " --class full";
-    const std::chrono::nanoseconds duration(ns & INT64_MAX);
-    if (duration > disk_duration_min) text += " --duration " + format_duration(duration);
-    return concerns_one_disk(record) ? text + " on this directory" : text;
-}
-
 std::string date_of(const GateRecord& record) {
     return record.run.started_at.substr(0, 10);
 }
@@ -100,11 +86,14 @@ void add_recorded_rows(Finding& finding, const Profile& profile) {
     if (record.verdict != Verdict::pass || result_covers(record, profile)) return;
     const Profile measured = recorded_profile(record.parameters);
     const std::string flags(strings::trimmed(measured.flags()));
+    std::string remedy = "run " + how_to_repeat(record, profile);
+    if (finding.role.kind == Kind::snapshot)
+        remedy += "; if that does not decide it, add --bulk-io force at a quiet time";
     rows.push_back(
         {record.id + "_profile", std::string(finding.role.title), "another profile", "this profile",
-         CheckResult::unknown, "run " + how_to_clear(record, profile),
+         CheckResult::unknown, std::move(remedy),
          "measured only for " + measured.text() +
-             (flags.empty() ? "" : "; to ask about that, give " + flags)});
+             (flags.empty() ? "" : "; to ask about that, give the probe " + flags)});
 }
 
 Finding finding_of(Standing standing, const Profile& profile) {
@@ -123,7 +112,7 @@ Finding finding_of(Standing standing, const Profile& profile) {
         finding.rows = {
             {record.id + "_profile", std::string(role.title), "another layout", "this layout",
              CheckResult::unknown,
-             "give the same --snapshot-directory, or run " + how_to_clear(record, profile),
+             "give the same --snapshot-directory, or run " + how_to_repeat(record, profile),
              finding.reason}};
         return finding;
     }
@@ -196,7 +185,12 @@ network_finding(const GateRole& role, const RunOutcome& outcome, std::vector<Pat
         of_gate = {fitness_of(record->verdict), record->reason};
     if (paths.empty() && of_gate.answer == Fitness::yes)
         of_gate = {Fitness::unknown, finding.source.gate + " measured no path"};
-    if (result_of(of_gate.answer) <= finding.worst()) return finding;
+    // A peer that did not answer has a row of its own, unless an earlier pass stands.
+    const bool by_a_peer =
+        of_gate.answer == Fitness::unknown &&
+        std::ranges::count(
+            recorded_peers(*finding.source.record), Verdict::error, &PeerSummary::verdict) > 0;
+    if (by_a_peer || result_of(of_gate.answer) <= finding.worst()) return finding;
     finding.reason = of_gate.reason;
     finding.rows.push_back(
         answer_row("network", std::string(role.title), of_gate, std::string(role.how_to_run)));
@@ -283,12 +277,9 @@ void date_earlier_failures(Finding& finding, const Profile& profile) {
                       ((is_estimate(record) ? "estimated on " : "measured on ") + date_of(record));
         if (then != profile && finding.role.bound != GateRole::Bound::nothing)
             row.detail += " for " + then.text();
-        if (kind != Kind::volume) row.remedy += "; then repeat " + how_to_clear(record, profile);
-        if (!is_light_load(record) && finding.source.weaker &&
-            is_estimate(*finding.source.weaker)) {
-            row.detail +=
-                "; a lighter load cannot clear that, so add --bulk-io force at a quiet time";
-        }
+        const bool force = finding.source.weaker && is_light_load(*finding.source.weaker);
+        if (kind != Kind::volume)
+            row.remedy += "; then repeat " + how_to_repeat(record, profile, force);
     }
 }
 

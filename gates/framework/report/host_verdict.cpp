@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
+#include <utility>
 
 #include <promtact/base/clock.hpp>
 #include <promtact/base/text.hpp>
@@ -118,6 +119,16 @@ HostVerdict decide(const RunOutcome& outcome, const HostFindings& findings, std:
     }
     PROMTACT_ASSERT(verdict.overall().answer == assess({.rows = verdict.checks}).answer);
     return verdict;
+}
+
+// An undecided host may be qualified for smaller snapshots.
+void try_smaller_snapshots(RunOutcome outcome, const StorageStack& stack, HostVerdict& verdict) {
+    const std::uint64_t bytes = smallest_standing_size(outcome);
+    if (bytes == 0 || bytes == std::exchange(outcome.profile.snapshot_bytes, bytes)) return;
+    if (decide(outcome, collect_findings(outcome, stack), 0).overall().answer != Fitness::yes)
+        return;
+    verdict.safe_snapshot_bytes = bytes;
+    verdict.qualified_for_safe_size = true;
 }
 
 } // namespace
@@ -241,15 +252,21 @@ std::string HostVerdict::headline() const {
 }
 
 HostVerdict host_verdict(const RunOutcome& outcome) {
-    const HostFindings findings = collect_findings(outcome, inspect_storage(outcome.directory));
+    const StorageStack stack = inspect_storage(outcome.directory);
+    const HostFindings findings = collect_findings(outcome, stack);
     HostVerdict verdict = verdict_rules::decide(outcome, findings, unix_seconds_now());
+    if (verdict.overall().answer == Fitness::unknown)
+        verdict_rules::try_smaller_snapshots(outcome, stack, verdict);
     verdict.disk.reason = disk_qualification(findings, outcome).reason;
     if (findings.of(GateRole::Kind::latency).source.earlier) verdict.add_age(unix_seconds_now());
     return verdict;
 }
 
 HostVerdict recorded_host_verdict(const RunOutcome& outcome, std::int64_t now_s) {
-    return verdict_rules::decide(outcome, collect_findings(outcome, {}), now_s);
+    HostVerdict verdict = verdict_rules::decide(outcome, collect_findings(outcome, {}), now_s);
+    if (verdict.overall().answer == Fitness::unknown)
+        verdict_rules::try_smaller_snapshots(outcome, {}, verdict);
+    return verdict;
 }
 
 } // namespace promtact::gates

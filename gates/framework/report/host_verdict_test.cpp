@@ -235,7 +235,7 @@ TEST(HostVerdict, AMissedSpeedTargetHidesNoOtherResultOfItsGate) {
     };
     const GateRecord missed = measured("wal_throughput", Verdict::fail);
     EXPECT_EQ(answer(ended("wal_throughput", Verdict::fail), missed), Fitness::no);
-    EXPECT_EQ(answer(missed, ended("wal_throughput", Verdict::error)), Fitness::unknown);
+    EXPECT_EQ(answer(missed, ended("wal_throughput", Verdict::fail)), Fitness::no);
 }
 
 TEST(HostVerdict, TheReportIsNotGreenWithAFailedNetwork) {

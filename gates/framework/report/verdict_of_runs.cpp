@@ -47,7 +47,9 @@ bool has_result(std::span<const PastRun> runs, std::string_view gate) {
 }
 
 // A run also saw its mount, and results in other folders. `later` are the runs after it.
-void take_stored(const HostVerdict& stored, std::span<const PastRun> later, HostVerdict& verdict) {
+void take_stored(
+    const HostVerdict& stored, std::span<const PastRun> runs, std::span<const PastRun> later,
+    HostVerdict& verdict) {
     const char* const remedy = "see the report of the newest run";
     if (stored.profile != verdict.profile) {
         const auto mount = std::ranges::find(stored.checks, "durable_mount", &Check::id);
@@ -67,7 +69,8 @@ void take_stored(const HostVerdict& stored, std::span<const PastRun> later, Host
         verdict.add(answer_row("network", "Network", stored.network, remedy));
     }
     for (const FailedGate& gate : stored.failed_gates) {
-        if (has_result(later, gate.id) ||
+        // An earlier release let a run without an answer take a pass away.
+        if (has_result(gate.fitness.answer == Fitness::no ? later : runs, gate.id) ||
             std::ranges::count(verdict.failed_gates, gate.id, &FailedGate::id) > 0)
             continue;
         verdict.failed_gates.push_back(gate);
@@ -128,7 +131,7 @@ HostVerdict verdict_on_disk_of(
         verdict.disk = {};
     } else if (stored) {
         const auto index = static_cast<std::size_t>(&newest - runs.data());
-        take_stored(stored->verdict, runs.subspan(index + 1), verdict);
+        take_stored(stored->verdict, runs, runs.subspan(index + 1), verdict);
     }
     return verdict;
 }

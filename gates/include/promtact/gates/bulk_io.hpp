@@ -4,8 +4,11 @@
 // How much disk_at_work writes, so that a command can say so before it starts.
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
+#include <numeric>
+#include <string_view>
 #include <vector>
 
 #include <promtact/gates/gate.hpp>
@@ -14,6 +17,9 @@ namespace promtact::gates {
 
 /// The size of snapshot that the verdict is about by default.
 inline constexpr std::uint64_t snapshot_bytes = std::uint64_t{256} << 20;
+
+/// The value of --snapshot-size, rounded up to whole MiB. Errors: invalid_argument, naming the flag
+Result<std::uint64_t> parse_snapshot_size(std::string_view text);
 
 /// A run that only shows that the gates work. It cannot qualify a host.
 inline bool is_trial(const GateOptions& options) {
@@ -25,6 +31,20 @@ inline std::vector<std::uint64_t> snapshot_sizes(const GateOptions& options) {
     if (is_trial(options)) return {snapshot_bytes / 256};
     const std::uint64_t bytes = options.profile.snapshot_bytes;
     return {snapshot_bytes / 16, bytes, bytes, bytes};
+}
+
+/// What a run writes if it has the time. Smaller snapshots make up the total of the default ones,
+/// so that they meet the same stalls.
+inline std::uint64_t bulk_bytes_min(const GateOptions& options) {
+    if (is_trial(options)) return 0;
+    const bool smaller = options.profile.snapshot_bytes < snapshot_bytes;
+    return std::max(options.bytes_to_clear, smaller ? snapshot_bytes / 16 + 3 * snapshot_bytes : 0);
+}
+
+/// No run writes more.
+inline std::uint64_t bulk_bytes_max(const GateOptions& options) {
+    const std::vector<std::uint64_t> sizes = snapshot_sizes(options);
+    return std::max(std::reduce(sizes.begin(), sizes.end()), bulk_bytes_min(options));
 }
 
 } // namespace promtact::gates

@@ -107,6 +107,7 @@ struct HostVerdict {
     Profile profile{};
     /// A size of snapshot that the disk can take, if the profile's is not known to be one; else 0.
     std::uint64_t safe_snapshot_bytes = 0;
+    bool qualified_for_safe_size = false; // only larger snapshots leave the host undecided
 
     /// Inserts a row in its place, and notes it if it is a warning.
     void add(Check check);

@@ -2,7 +2,8 @@
 // Copyright the Promtact authors
 //
 // Which of a host's recorded results count. The report, the probe, the server, the fleet summary
-// and the evidence pages all decide with these. docs/hosts/reference.md has the rules.
+// and the evidence pages all decide with these. record/three_rules.cpp has the rules, and
+// record/same_disk.cpp says which disk a result belongs to.
 #pragma once
 
 #include <cstdint>
@@ -55,11 +56,15 @@ bool concerns_one_disk(const GateRecord& record);
 std::string other_machine(const Origin& origin, const PastRun& run, const GateRecord& record);
 
 /// For RunOutcome::earlier: of each gate, the last failure that was cleared, and then, oldest
-/// first, the results that no later run has replaced. Requires: `runs` are oldest first
+/// first, the results that still stand. Requires: `runs` are oldest first
 std::vector<DiskResult> results_for(const Subject& subject, std::span<const PastRun> runs);
 /// The same from the folders of this machine. `host`: its name in results, if known.
 std::vector<DiskResult> local_results(
     const Subject& subject, const std::string& host,
+    std::span<const std::filesystem::path> folders);
+/// Those results for a directory of this machine, as a run without any of its own.
+RunOutcome recorded_outcome(
+    const Profile& profile, const std::filesystem::path& directory,
     std::span<const std::filesystem::path> folders);
 
 /// The result of a gate that counts, from this run or an earlier one.
@@ -67,13 +72,20 @@ struct Standing : DiskResult {
     bool earlier = false;
     std::optional<GateRecord> weaker{}; // a newer run, which did not clear this failure
 };
-/// A failure stands until a run that measures as much passes; otherwise the newest result does.
+/// A failure that stands, or else the newest pass that answers the profile, or else the nearest.
 Standing standing_result(const RunOutcome& outcome, const std::string& gate);
 /// The newest failure of a gate that a later run has cleared. For peer_network its reason names
 /// only the paths that were cleared.
 std::optional<GateRecord> cleared_failure(const RunOutcome& outcome, const std::string& gate);
 /// The paths of the standing run of peer_network, and those that earlier runs add.
 std::vector<PeerSummary> standing_paths(const RunOutcome& outcome);
+/// The largest size of snapshot, up to the profile's, that every standing pass covers.
+std::uint64_t smallest_standing_size(const RunOutcome& outcome);
+/// What disk_at_work must write to clear the failures that a run of this profile can clear.
+std::uint64_t bytes_to_clear(const RunOutcome& outcome);
+/// The command that answers `asked`, and that clears the result if it is a failure. `force`: the
+/// gates did not choose the full load by themselves.
+std::string how_to_repeat(const GateRecord& record, const Profile& asked, bool force = false);
 /// For display: adds the standing measurements of disk and network that the run itself lacks.
 RunOutcome with_standing_measurements(RunOutcome outcome);
 
