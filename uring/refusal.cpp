@@ -1,19 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <cerrno>
-#include <fstream>
 #include <sstream>
 #include <string_view>
 
 #include <sys/resource.h>
 
+#include <promtact/base/read_file.hpp>
 #include <promtact/uring/refusal.hpp>
 
 namespace promtact::uring {
 namespace {
 
 std::optional<int> read_number(const char* path) {
-    std::ifstream file(path);
+    std::istringstream file(read_text_file(path, Bytes{4096}).value_or(""));
     int value = 0;
     if (file >> value) return value;
     return std::nullopt;
@@ -22,7 +22,8 @@ std::optional<int> read_number(const char* path) {
 // The thread's own status: a filter may be installed on one thread only.
 int read_seccomp_mode() {
     constexpr std::string_view key = "Seccomp:";
-    std::ifstream file("/proc/thread-self/status");
+    std::istringstream file(
+        read_text_file("/proc/thread-self/status", Bytes{1U << 20}).value_or(""));
     std::string line;
     while (std::getline(file, line)) {
         if (line.starts_with(key)) {

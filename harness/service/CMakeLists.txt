@@ -23,6 +23,17 @@ if(PROMTACT_TESTS AND PROMTACT_TOOLS AND NOT PROMTACT_SANITIZE)
   foreach(suite IN ITEMS Commands Simulation)
     promtact_script_test(ServiceTemplate.${suite} LABELS unit script harness COMMAND ${test} ${suite})
   endforeach()
+  promtact_executable(bank_versions SOURCES bank_versions.cpp DEPENDS promtact::service_main)
+  target_include_directories(bank_versions SYSTEM PRIVATE "${project}")
+  set_target_properties(bank_versions PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${CMAKE_CURRENT_BINARY_DIR}")
+  promtact_cold(bank_versions)
+  foreach(case IN ITEMS Upgrades.test_stopped Upgrades.test_killed Released)
+    promtact_script_test(ServiceTemplate.${case} LABELS unit script harness
+      COMMAND python3 -B harness/service/upgrade_test.py $<TARGET_FILE:promtact> $<TARGET_FILE:template_bank>
+              $<TARGET_FILE:bank_versions> ${case})
+  endforeach()
+  promtact_script_test(ServiceTemplate.CopyAdvice LABELS unit script harness
+    COMMAND env "CXX=${CMAKE_CXX_COMPILER}" ${test} CopyAdvice)
   if(PROMTACT_KERNEL)
     promtact_script_test(ServiceTemplate.Chaos KERNEL LABELS kernel harness COMMAND ${test} Chaos)
   endif()

@@ -36,7 +36,7 @@ exit codes:
   0  stopped by SIGTERM or SIGINT
   1  bad configuration, or an address or the data directory is in use
   2  bad flag
-  3  refused: a wiped or foreign data directory, or an unqualified host
+  3  refused: a wiped or foreign data directory, changed replies, or an unqualified host
   7  storage is damaged or failed, or the state machine cannot apply an entry
 )";
 

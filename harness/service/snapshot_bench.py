@@ -5,11 +5,13 @@
 
 One client sends small transfers and records the longest gap between two replies. Another sends
 transfers padded to 1 MiB, so that the log grows until the servers start snapshots by themselves.
+It also prints each member's peak resident memory, as a multiple of the state.
 Exits 1 if the term changed or the accounts in use lost their total.
 """
 
 import argparse
 import json
+import re
 import subprocess
 import sys
 import tempfile
@@ -38,6 +40,14 @@ def send_small_transfers(client: Path, address: str, stop: threading.Event,
             if json.loads(process.stdout.readline())["type"] in ("ok", "mismatch"):
                 waits.append(time.monotonic() - last)
                 last += waits[-1]
+
+
+def peak_memory(cluster: Path) -> list[float]:
+    peaks = []
+    for file in sorted(cluster.glob("*.pid")):
+        status = Path("/proc", file.read_text().split()[0], "status").read_text()
+        peaks.append(int(re.findall(r"VmHWM:\s*(\d+)", status)[0]) * 1024 / (8 * ACCOUNTS))
+    return peaks
 
 
 def measure(promtact: Path, project: Path, cluster: Path) -> int:
@@ -70,6 +80,7 @@ def measure(promtact: Path, project: Path, cluster: Path) -> int:
     print(f"{SNAPSHOTS} snapshots on each member in {time.monotonic() - began:.0f} s; "
           f"{term - leader['term']} elections; {len(waits)} small transfers, "
           f"longest gap {max(waits) * 1000:.0f} ms")
+    print("peak memory:", ", ".join(f"{peak:.1f}" for peak in peak_memory(cluster)), "states")
     return int(term != leader["term"] or total != 100 * 1000)
 
 

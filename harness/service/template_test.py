@@ -105,6 +105,28 @@ class Simulation(InTemporaryDirectory):
                   "--runs", "20")
 
 
+class CopyAdvice(InTemporaryDirectory):
+    def test_a_class_that_only_claims_to_be_copyable_gets_advice_that_works(self):
+        source = """#include <map>
+            #include <promtact/service/state_machine.hpp>
+            struct M {
+                %s
+                std::map<std::string, std::unique_ptr<int>> jobs;
+                std::string apply(std::string_view);
+                std::string query(std::string_view) const;
+                std::string snapshot() const;
+                void restore(std::string_view);
+            };
+            auto type = promtact::service::machine_type<M>("jobs");"""
+        include = pathlib.Path(__file__).resolve().parents[2] / "raft/service/include"
+        check = (os.environ["CXX"], "-std=c++20", "-fsyntax-only", "-I", include, "m.cpp")
+        advice = "M() = default; M(const M&) = delete;"
+        (self.work / "m.cpp").write_text(source % "")
+        self.assertIn(f"copy constructor, as in {advice}", self.call(*check, code=1))
+        (self.work / "m.cpp").write_text(source % advice)
+        self.call(*check)
+
+
 class Chaos(InTemporaryDirectory):
     def test_the_scenario_passes(self):
         done = subprocess.run(

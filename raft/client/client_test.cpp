@@ -75,5 +75,29 @@ TEST(ClientRetrier, NamesWhyTheLeaderCannotBeUsedWhicheverAttemptIsTheLast) {
     }
 }
 
+TEST(ClientRetrier, SendsAQueryOnlyToAMemberThatAnswersAndThenWaitsForIt) {
+    Retrier retrier({.addresses = {"frozen:1", "b:1", "c:1"}});
+    const Error silence{Errc::timeout, 0, "no response"};
+    const Deadline start{};
+    retrier.begin({.op = wire::Op::query}, start);
+    EXPECT_EQ(retrier.next(start)->respond_by, start + 1s);
+    EXPECT_EQ(retrier.request().op, wire::Op::status);
+    retrier.finish(true, silence, start + 1s);
+    ASSERT_TRUE(retrier.next(start + 1s));
+    retrier.finish(true, wire::Response{}, start + 1s);
+    EXPECT_EQ(retrier.next(start + 2s)->respond_by, start + 5s);
+    EXPECT_EQ(retrier.request().op, wire::Op::query);
+    EXPECT_EQ(retrier.address(), "b:1");
+    retrier.finish(true, wire::Response{}, start + 2s);
+    EXPECT_TRUE(retrier.take_reply().ok());
+
+    retrier.begin({.op = wire::Op::query}, start + 2s); // a busy client needs no second request
+    ASSERT_TRUE(retrier.next(start + 2s));
+    EXPECT_EQ(retrier.request().op, wire::Op::query);
+    retrier.finish(true, silence, start + 7s);
+    EXPECT_FALSE(retrier.next(start + 7s));
+    EXPECT_EQ(retrier.take_reply().outcome, Outcome::failure);
+}
+
 } // namespace client_test
 } // namespace promtact::client

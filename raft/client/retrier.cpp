@@ -83,6 +83,7 @@ void Retrier::begin_exchange(Phase phase) {
     failures_.clear();
     refusals_ = 0;
     transfers_ = 0;
+    probe_ = Probe::none;
 }
 
 void Retrier::begin_write() {
@@ -113,11 +114,18 @@ std::optional<Retrier::Attempt> Retrier::next(Deadline now) {
         end_exchange();
     if (done()) return std::nullopt;
     ++reply_.attempts;
-    wire::Request& sent = phase_ == Phase::opening ? open_ : request_;
-    sent.id = ++last_id_;
-    sent.cluster = options_.cluster;
     if (address_.empty())
         address_ = options_.addresses[next_address_++ % options_.addresses.size()];
+    // A slow query would stall each member in turn, so silence does not move it on. It therefore
+    // goes only to a member that has just answered, if need be a request for its status.
+    const bool alive = address_ == alive_ && (probe_ == Probe::answered || now < alive_until_);
+    probe_ = request_.op == Op::query && !alive ? Probe::in_flight : Probe::none;
+    wire::Request& own = phase_ == Phase::opening ? open_ : request_;
+    wire::Request& sent = probe_ == Probe::in_flight ? status_ : own;
+    sent.id = ++last_id_;
+    sent.cluster = options_.cluster;
+    if (sent.op == Op::query)
+        return Attempt{.connect_by = std::min(deadline_, now + patience_), .respond_by = deadline_};
     // Repeating a large write that is still being replicated would slow it down further.
     const std::size_t bytes = sent.value.size() + (sent.expected ? sent.expected->size() : 0);
     const auto transmission = options_.attempt_timeout * static_cast<int>(bytes / (256 << 10));
@@ -133,7 +141,14 @@ Deadline Retrier::finish(bool connected, Result<wire::Response> response, Deadli
     const bool in_doubt =
         response ? wire::is_outcome_unknown(response->status) : connected && !unread;
     if (in_doubt && has_effect(op)) reply_.outcome = Outcome::unknown;
+    alive_ = response ? address_ : "";
+    alive_until_ = now + options_.attempt_timeout / 10;
     if (!response) return on_silence(response.error(), now);
+    if (probe_ == Probe::in_flight && response->status == Status::ok) {
+        probe_ = Probe::answered;
+        --reply_.attempts;
+        return now;
+    }
     static_cast<wire::Response&>(reply_) = std::move(*response);
     reply_.answered = true;
     reply_.address = address_;

@@ -145,7 +145,7 @@ TEST(WireCodec, AReportOnlyAppendsToThatOfEarlierReleases) {
     EXPECT_EQ(*decode_report(payload(framed(report))), report);
     report.terms[0].sequel = 10;
     report.standing = {11, 12, true, false};
-    report.disk_full = true;
+    report.disk_full = report.wants_brief = true;
     const std::size_t common = framed(earlier).size() - frame_header_bytes;
     Bytes bytes = framed(report);
     bytes.push_back(std::byte{1}); // from a later release

@@ -16,6 +16,7 @@ constexpr std::uint8_t process_flag = 2;
 constexpr std::uint8_t sightings_flag = 4;
 constexpr std::uint8_t standing_flag = 8;
 constexpr std::uint8_t disk_full_flag = 16;
+constexpr std::uint8_t wants_brief_flag = 32;
 
 void hello_fields(auto& io, auto& h) {
     io(h.cluster, h.from, h.origin, h.settings, h.client_address);
@@ -108,7 +109,7 @@ void encode(const Report& report, Bytes& out) {
     const auto flags = static_cast<std::uint8_t>(
         (report.unfit_to_lead ? unfit_to_lead_flag : 0) | (report.process != 0 ? process_flag : 0) |
         (sightings ? sightings_flag : 0) | (sightings && report.standing ? standing_flag : 0) |
-        (report.disk_full ? disk_full_flag : 0));
+        (report.disk_full ? disk_full_flag : 0) | (report.wants_brief ? wants_brief_flag : 0));
     if (flags != 0) io(flags);
     if (report.process != 0) process_fields(io, report);
     if (sightings) sighting_fields(io, report);
@@ -132,6 +133,7 @@ Result<Report> decode_report(std::span<const std::byte> payload) {
     const auto flags = std::to_integer<std::uint8_t>(payload[known]);
     report.unfit_to_lead = (flags & unfit_to_lead_flag) != 0;
     report.disk_full = (flags & disk_full_flag) != 0;
+    report.wants_brief = (flags & wants_brief_flag) != 0;
     if ((flags & process_flag) != 0)
         PROMTACT_TRY(decode_process(payload.subspan(known + 1), flags, report));
     return report;

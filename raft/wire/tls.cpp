@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include <openssl/pem.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 
@@ -63,6 +64,58 @@ Result<void> collect_trust(SSL_CTX* context, const TlsFiles& files, TlsTrust& tr
     return {};
 }
 
+/// OpenSSL's own functions for paths leave the file to a program that another thread starts.
+Owned<BIO> open_pem(const std::string& path) {
+    return {BIO_new_file(path.c_str(), "re"), BIO_free_all};
+}
+
+/// An encrypted key is an error; a daemon must not prompt for its password.
+int refuse_password(char* /*buffer*/, int /*size*/, int /*writing*/, void* asked) {
+    if (asked != nullptr) *static_cast<bool*>(asked) = true;
+    return -1;
+}
+
+bool load_authorities(SSL_CTX* context, const std::string& path) {
+    const Owned<BIO> file = open_pem(path);
+    if (!file) return false;
+    const Owned<STACK_OF(X509_INFO)> items(
+        PEM_X509_INFO_read_bio(file.get(), nullptr, refuse_password, nullptr),
+        [](STACK_OF(X509_INFO) * all) { sk_X509_INFO_pop_free(all, X509_INFO_free); });
+    X509_STORE* store = SSL_CTX_get_cert_store(context);
+    bool found = false;
+    for (int i = 0; i < sk_X509_INFO_num(items.get()); ++i) {
+        const X509_INFO* item = sk_X509_INFO_value(items.get(), i);
+        if (item->x509 != nullptr && X509_STORE_add_cert(store, item->x509) != 1) return false;
+        if (item->crl != nullptr && X509_STORE_add_crl(store, item->crl) != 1) return false;
+        found = found || item->x509 != nullptr || item->crl != nullptr;
+    }
+    if (!found) ERR_raise(ERR_LIB_X509, X509_R_NO_CERTIFICATE_OR_CRL_FOUND);
+    return found;
+}
+
+bool load_chain(SSL_CTX* context, const std::string& path) {
+    const Owned<BIO> file = open_pem(path);
+    if (!file) return false;
+    const Owned<X509> own(
+        PEM_read_bio_X509_AUX(file.get(), nullptr, refuse_password, nullptr), X509_free);
+    if (!own || SSL_CTX_use_certificate(context, own.get()) != 1) return false;
+    while (const Owned<X509> issuer{
+        PEM_read_bio_X509(file.get(), nullptr, refuse_password, nullptr), X509_free}) {
+        if (SSL_CTX_add1_chain_cert(context, issuer.get()) != 1) return false;
+    }
+    if (ERR_GET_REASON(ERR_peek_last_error()) != PEM_R_NO_START_LINE) return false;
+    ERR_clear_error(); // that is the end of the file
+    return true;
+}
+
+bool load_key(SSL_CTX* context, const std::string& path, bool& encrypted) {
+    const Owned<BIO> file = open_pem(path);
+    if (!file) return false;
+    const Owned<EVP_PKEY> key(
+        PEM_read_bio_PrivateKey(file.get(), nullptr, refuse_password, &encrypted), EVP_PKEY_free);
+    return key && SSL_CTX_use_PrivateKey(context, key.get()) == 1;
+}
+
 /// These alerts are sent only during a handshake.
 bool is_certificate_alert(int reason) {
     constexpr std::array alerts{
@@ -88,20 +141,12 @@ Result<TlsContext> TlsContext::load(const TlsFiles& files) {
     X509_STORE_set_flags(SSL_CTX_get_cert_store(context), X509_V_FLAG_PARTIAL_CHAIN);
     SSL_CTX_set_num_tickets(context, 0); // no resumption: every connection shows its certificate
     SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS);
-    // An encrypted key is an error; a daemon must not prompt for its password.
-    SSL_CTX_set_default_passwd_cb(context, [](char*, int, int, void* asked) {
-        if (asked != nullptr) *static_cast<bool*>(asked) = true;
-        return -1;
-    });
-    if (SSL_CTX_load_verify_file(context, files.ca.c_str()) != 1)
+    if (!load_authorities(context, files.ca))
         return openssl_error(Errc::invalid_argument, "CA certificate " + files.ca);
-    if (SSL_CTX_use_certificate_chain_file(context, files.cert.c_str()) != 1)
+    if (!load_chain(context, files.cert))
         return openssl_error(Errc::invalid_argument, "certificate " + files.cert);
     bool encrypted = false;
-    SSL_CTX_set_default_passwd_cb_userdata(context, &encrypted);
-    const int read = SSL_CTX_use_PrivateKey_file(context, files.key.c_str(), SSL_FILETYPE_PEM);
-    SSL_CTX_set_default_passwd_cb_userdata(context, nullptr);
-    if (read != 1 || SSL_CTX_check_private_key(context) != 1) {
+    if (!load_key(context, files.key, encrypted) || SSL_CTX_check_private_key(context) != 1) {
         Error error = openssl_error(Errc::invalid_argument, "private key " + files.key);
         if (encrypted) {
             error.context =

@@ -80,9 +80,10 @@ struct Survey {
         const auto name = [](const Row& row) { return "member " + std::to_string(row.node.id); };
         for (const Row& row : rows) {
             if (row.node.role == "diverged") {
-                return Error{
-                    Errc::corrupt, 0,
-                    name(row) + " has diverged; take an offline backup of it, then replace it"};
+                const std::string advice = row.node.machine.empty()
+                                               ? "take an offline backup of it, then replace it"
+                                               : row.node.problem;
+                return Error{Errc::corrupt, 0, name(row) + " has diverged; " + advice};
             }
         }
         for (const Row& row : rows) {

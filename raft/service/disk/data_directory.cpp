@@ -10,6 +10,7 @@
 #include <promtact/base/text.hpp>
 
 #include "disk/backup_file.hpp"
+#include "disk/reply_file.hpp"
 #include "disk/session_ids.hpp"
 #include "disk/witness_file.hpp"
 
@@ -100,7 +101,8 @@ Result<void> DataDirectory::require_empty(bool allow_restore) const {
     PROMTACT_TRY_ASSIGN(const auto names, host_->list(path_));
     for (const std::string& name : names) {
         if (name == "lost+found" || (allow_restore && name == restore_name)) continue;
-        if (name == witness_name) continue; // it counts only beside its own member.json
+        // These count only beside their own member.json.
+        if (name == witness_name || name == replies_name) continue;
         if ((name == "wal" || name == "snapshots") && is_unused_volume(*host_, path_ + "/" + name))
             continue;
         const char* problem =

@@ -231,6 +231,10 @@ class SystemHost final : public Host {
     overwrite(const std::string& path, std::uint64_t offset, std::string bytes) override {
         return overwrite_on_thread(path, offset, std::move(bytes));
     }
+    Result<void>
+    write_unsynced(const std::string& path, std::uint64_t offset, std::string_view bytes) override {
+        return write_in_place(path, offset, bytes, false);
+    }
     [[nodiscard]] bool is_linked(const std::string& path) const override {
         struct stat facts {};
         if (::lstat(path.c_str(), &facts) != 0) return false;

@@ -7,6 +7,7 @@
 #include <cstdio>
 #include <filesystem>
 #include <future>
+#include <mutex>
 #include <system_error>
 #include <utility>
 #include <vector>
@@ -21,21 +22,6 @@
 
 namespace promtact::service {
 namespace {
-
-Result<void>
-overwrite_and_sync(const std::string& path, std::uint64_t offset, const std::string& bytes) {
-    // Writing through a link would change a backup.
-    if (system_host().is_linked(path)) PROMTACT_TRY(copy_file_atomic(path, path));
-    const UniqueFd file(
-        ::open(path.c_str(), O_WRONLY | O_CREAT | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0640));
-    if (!file) return Error::from_errno(errno, "open " + path);
-    const bool created = ::lseek(file.get(), 0, SEEK_END) == 0;
-    if (::lseek(file.get(), static_cast<off_t>(offset), SEEK_SET) < 0)
-        return Error::from_errno(errno, "seek in " + path);
-    PROMTACT_TRY(write_all(file.get(), bytes_of(bytes), path));
-    if (::fdatasync(file.get()) != 0) return Error::from_errno(errno, "fdatasync " + path);
-    return created ? sync_directory(std::filesystem::path(path).parent_path()) : Result<void>();
-}
 
 Result<void> copy_to_new_file(const std::string& from, const std::string& to) {
     const UniqueFd source(::open(from.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC));
@@ -62,10 +48,27 @@ Result<void> copy_to_new_file(const std::string& from, const std::string& to) {
 
 } // namespace
 
+Result<void>
+write_in_place(const std::string& path, std::uint64_t offset, std::string_view bytes, bool sync) {
+    // Writing through a link would change a backup.
+    if (system_host().is_linked(path)) PROMTACT_TRY(copy_file_atomic(path, path));
+    const UniqueFd file(
+        ::open(path.c_str(), O_WRONLY | O_CREAT | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0640));
+    if (!file) return Error::from_errno(errno, "open " + path);
+    const bool created = ::lseek(file.get(), 0, SEEK_END) == 0;
+    if (::lseek(file.get(), static_cast<off_t>(offset), SEEK_SET) < 0)
+        return Error::from_errno(errno, "seek in " + path);
+    PROMTACT_TRY(write_all(file.get(), bytes_of(bytes), path));
+    if (!sync) return {};
+    if (::fdatasync(file.get()) != 0) return Error::from_errno(errno, "fdatasync " + path);
+    return created ? sync_directory(std::filesystem::path(path).parent_path()) : Result<void>();
+}
+
 PendingWrite overwrite_on_thread(const std::string& path, std::uint64_t offset, std::string bytes) {
     std::shared_future<Result<void>> write;
     try {
-        write = std::async(std::launch::async, overwrite_and_sync, path, offset, std::move(bytes));
+        write =
+            std::async(std::launch::async, write_in_place, path, offset, std::move(bytes), true);
     } catch (const std::system_error& error) {
         const Result<void> failed = Error::from_errno(error.code().value(), "start a thread");
         return [failed](bool /*wait*/) { return std::optional(failed); };
@@ -78,6 +81,8 @@ PendingWrite overwrite_on_thread(const std::string& path, std::uint64_t offset, 
 }
 
 Result<void> copy_file_atomic(const std::string& from, const std::string& to) {
+    static std::mutex mutex; // guards the partial file's name
+    const std::scoped_lock lock(mutex);
     const std::filesystem::path directory = std::filesystem::path(to).parent_path();
     const std::string partial = directory / ".promtact-copy";
     ::unlink(partial.c_str()); // left by an interrupted call

@@ -144,9 +144,10 @@ void Server::connect(std::uint64_t member, const Tcp::endpoint& endpoint) {
     c->dialled = true;
     links_[member].dialled = c;
     // Our ephemeral port may be one that a stopped member on this host will want to listen on.
-    std::error_code ignored; // connecting reports it
-    c->socket.open(endpoint.protocol(), ignored);
-    c->socket.set_option(Socket::reuse_address(true), ignored);
+    std::error_code failure;
+    open_socket(c->socket, endpoint.protocol(), failure);
+    if (!failure) c->socket.set_option(Socket::reuse_address(true), failure);
+    if (failure) return close(c, failure.message());
     c->socket.async_connect(endpoint, [this, c](std::error_code error) {
         if (error || c->closed) return close(c, error.message());
         c->progress = now_;

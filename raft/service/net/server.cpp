@@ -180,13 +180,13 @@ Result<void> Server::listen(Port port, const std::string& text) {
                 "listening on " + text + " beyond loopback needs TLS or \"insecure\"");
         }
         asio::basic_socket_acceptor<Tcp, Executor> acceptor(io_);
-        acceptor.open(endpoint.protocol(), error);
+        open_socket(acceptor, endpoint.protocol(), error);
         if (!error) acceptor.set_option(Socket::reuse_address(true), error);
         if (!error) acceptor.bind(endpoint, error);
         if (!error) acceptor.listen(Socket::max_listen_connections, error);
         if (error == asio::error::address_in_use) break;
         if (error) continue;
-        listeners_.push_back({port, std::move(acceptor)});
+        listeners_.push_back({port, std::move(acceptor), endpoint.protocol()});
         if (port != Port::http && bind.empty() && !address.is_loopback() &&
             endpoint.address().is_loopback()) {
             const std::string warning = address.host + " resolves to the loopback address " +
@@ -205,9 +205,16 @@ Result<void> Server::listen(Port port, const std::string& text) {
 
 void Server::accept(Listener& listener) {
     listener.accepting = true;
-    listener.acceptor.async_accept([this, &listener](std::error_code error, Socket socket) {
+    listener.acceptor.async_wait(Socket::wait_read, [this, &listener](std::error_code error) {
         listener.accepting = false;
-        if (error) return; // out of descriptors, for example; the next tick tries again
+        if (error) return;
+        UniqueFd fd(::accept4(listener.acceptor.native_handle(), nullptr, nullptr, SOCK_CLOEXEC));
+        if (!fd && (errno == EAGAIN || errno == ECONNABORTED)) return accept(listener);
+        if (!fd) return; // out of descriptors, for example; the next tick tries again
+        Socket socket(io_);
+        socket.assign(listener.protocol, fd.get(), error);
+        if (error) return;
+        static_cast<void>(fd.release());
         admit(std::move(socket), listener.port);
         accept(listener);
     });

@@ -4,6 +4,7 @@
 // The event loop and its sockets.
 #pragma once
 
+#include <cerrno>
 #include <chrono>
 #include <deque>
 #include <future>
@@ -16,6 +17,8 @@
 #include <unordered_map>
 #include <utility>
 #include <vector>
+
+#include <sys/socket.h>
 
 #include <promtact/base/unique_fd.hpp>
 #include <promtact/wire/lookup.hpp>
@@ -38,6 +41,15 @@ namespace promtact::service {
 using Executor = asio::io_context::executor_type;
 using Tcp = asio::ip::tcp;
 using Socket = asio::basic_stream_socket<Tcp, Executor>;
+
+/// Opens a non-blocking socket or acceptor. Asio's own open() and accept() leave theirs to every
+/// program that the application starts, which then keeps the member's ports busy.
+void open_socket(auto& socket, Tcp protocol, std::error_code& error) {
+    UniqueFd fd(::socket(protocol.family(), SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+    if (!fd) return error.assign(errno, asio::system_category());
+    socket.assign(protocol, fd.get(), error);
+    if (!error) static_cast<void>(fd.release());
+}
 
 enum class Port : std::uint8_t { client, peer, http };
 
@@ -112,6 +124,7 @@ class Server final : public Network {
     struct Listener {
         Port port;
         asio::basic_socket_acceptor<Tcp, Executor> acceptor;
+        Tcp protocol;
         bool accepting = false;
     };
     struct Event {

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <utility>
 
 #include <promtact/base/log.hpp>
 #include <promtact/raft/quorum.hpp>
@@ -26,13 +27,27 @@ void DigestWatch::record(raft::Index index, std::uint64_t digest) {
 
 void DigestWatch::hear(raft::NodeId member, const wire::Report& report) {
     Peer& peer = peers_[member];
-    if (!peer.waiting) peer.waiting = report;
+    if (!peer.oldest) peer.oldest = std::exchange(peer.newest, std::nullopt);
+    (peer.oldest ? peer.newest : peer.oldest) = Heard{report.applied, report.digest};
 }
 
-void DigestWatch::settle(raft::NodeId member, Peer& peer) {
-    if (!peer.waiting || peer.waiting->applied > last_) return;
-    const wire::Report report = *peer.waiting;
-    peer.waiting.reset();
+void DigestWatch::note_process(raft::NodeId member, std::uint64_t process) {
+    if (peers_[member].process != process) peers_[member] = {.process = process};
+}
+
+raft::Index
+DigestWatch::confirmed(const raft::Configuration& members, raft::NodeId self, raft::Index own) {
+    if (members.voters.empty()) return 0;
+    const auto agreed = [&](raft::NodeId voter) -> raft::Index {
+        if (voter == self) return own;
+        return peers_.contains(voter) ? peers_.at(voter).agrees_at : 0;
+    };
+    return raft::committed_index(members, agreed, scratch_);
+}
+
+void DigestWatch::settle(raft::NodeId member, Peer& peer, std::optional<Heard>& heard) {
+    if (!heard || heard->applied > last_) return;
+    const Heard report = *std::exchange(heard, std::nullopt);
     const std::uint64_t age = last_ - report.applied;
     // A peer that replays its log after a restart says nothing new.
     if (age >= digests_.size() || report.applied < std::max(peer.agrees_at, peer.differs_at))
@@ -51,7 +66,8 @@ void DigestWatch::settle(raft::NodeId member, Peer& peer) {
 void DigestWatch::compare(const raft::Configuration& members, raft::NodeId self) {
     differs_at_ = 0;
     for (auto& [member, peer] : peers_) {
-        settle(member, peer);
+        settle(member, peer, peer.oldest);
+        settle(member, peer, peer.newest);
         if (members.is_voter(member)) differs_at_ = std::max(differs_at_, peer.differs_at);
     }
     const auto may_agree = [this](raft::NodeId voter) {

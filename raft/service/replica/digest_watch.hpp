@@ -10,6 +10,7 @@
 #include <deque>
 #include <map>
 #include <optional>
+#include <vector>
 
 #include <promtact/raft/configuration.hpp>
 #include <promtact/wire/peer.hpp>
@@ -28,22 +29,34 @@ class DigestWatch {
     void record(raft::Index index, std::uint64_t digest);
     /// A report from ahead of us is kept until we reach its index.
     void hear(raft::NodeId member, const wire::Report& report);
+    /// Forgets what an earlier process of the member reported, since its program may have changed.
+    void note_process(raft::NodeId member, std::uint64_t process);
     /// Compares the reports that we have reached and updates verdict().
     void compare(const raft::Configuration& members, raft::NodeId self);
 
     [[nodiscard]] Verdict verdict() const noexcept { return verdict_; }
     /// The index at which a voter was seen to differ. Requires: verdict() is not `agreed`
     [[nodiscard]] raft::Index differs_at() const noexcept { return differs_at_; }
+    /// The highest index at which a quorum has our digest, if we count up to `own`.
+    [[nodiscard]] raft::Index
+    confirmed(const raft::Configuration& members, raft::NodeId self, raft::Index own);
     [[nodiscard]] std::uint64_t comparisons() const noexcept { return comparisons_; }
 
   private:
+    struct Heard {
+        raft::Index applied = 0;
+        std::uint64_t digest = 0;
+    };
     struct Peer {
-        std::optional<wire::Report> waiting{};
+        std::uint64_t process = 0;
+        // Without the oldest, a member that always lags would never compare.
+        std::optional<Heard> oldest{};
+        std::optional<Heard> newest{};
         raft::Index agrees_at = 0;  // the latest match
         raft::Index differs_at = 0; // the first mismatch after it, or 0
     };
 
-    void settle(raft::NodeId member, Peer& peer);
+    void settle(raft::NodeId member, Peer& peer, std::optional<Heard>& heard);
 
     std::deque<std::uint64_t> digests_{}; // of consecutive indexes
     raft::Index last_ = 0;
@@ -51,6 +64,7 @@ class DigestWatch {
     Verdict verdict_ = Verdict::agreed;
     raft::Index differs_at_ = 0;
     std::uint64_t comparisons_ = 0;
+    std::vector<raft::Index> scratch_{};
 };
 
 } // namespace promtact::service

@@ -29,6 +29,7 @@ struct Caller {
     wire::Op op = wire::Op::status;
     bool version1 = false;
     std::chrono::nanoseconds arrived{};
+    bool stale = false;
 };
 /// Taken out of a queue; each must be answered.
 using Callers = std::vector<Caller>;

@@ -23,6 +23,12 @@ Node::open(const ServerOptions& options, Network& network, Host& host) {
     PROMTACT_TRY(directory.adopt(options));
     PROMTACT_TRY_ASSIGN(OpenedDisk opened, open_or_rebuild(directory, options));
     auto& [disk, recovered] = opened;
+    ReplyRecord replies;
+    if (options.machine.make) {
+        PROMTACT_TRY_ASSIGN(replies, load_replies(directory, recovered));
+    }
+    if (!replies.marks.empty()) // the log stores its commit index only with the next batch
+        recovered.hard.commit = std::max(recovered.hard.commit, replies.marks.back().index);
     raft::Options tuning{.id = options.id, .incarnation = disk->store().incarnation()};
     tuning.seed = host.random();
     tuning.election_ticks = election;
@@ -41,7 +47,7 @@ Node::open(const ServerOptions& options, Network& network, Host& host) {
     PROMTACT_TRY_ASSIGN(raft::Core core, raft::Core::open(tuning, recovered));
     auto replica = std::make_unique<Replica>(
         options, network, std::move(directory), std::move(disk), std::move(core));
-    PROMTACT_TRY(replica->start(recovered));
+    PROMTACT_TRY(replica->start(recovered, std::move(replies)));
     return std::unique_ptr<Node>(std::move(replica));
 }
 
@@ -52,7 +58,7 @@ Replica::Replica(
       directory_(std::move(directory)), disk_(std::move(disk)), core_(std::move(core)),
       snapshots_(options, host_, network_, *disk_, core_, state_) {}
 
-Result<void> Replica::start(const raft::Recovered& recovered) {
+Result<void> Replica::start(const raft::Recovered& recovered, ReplyRecord replies) {
     for (const auto& damaged : store().snapshots().skipped()) {
         log_event(
             LogLevel::warn, "skipped a damaged snapshot; check the disk",
@@ -69,6 +75,9 @@ Result<void> Replica::start(const raft::Recovered& recovered) {
     known_loss_ = std::max(synced_, recovered.hard.floor);
     addresses_ = state_.addresses;
     PROMTACT_TRY(note_addresses(recovered.entries));
+    PROMTACT_TRY(Health::check_start(core_, recovered.hard, cluster_.strict_recovery));
+    restore_witness(recovered);
+    if (options_.machine.make) PROMTACT_TRY(check_replay(std::move(replies)));
     const wire::Member self = address_of(options_.id);
     log_event(
         LogLevel::info, "serving",
@@ -81,8 +90,6 @@ Result<void> Replica::start(const raft::Recovered& recovered) {
          {"storage", disk_->backend()},
          {"term", core_.term()},
          {"last_index", core_.log().last()}});
-    PROMTACT_TRY(Health::check_start(core_, recovered.hard, cluster_.strict_recovery));
-    restore_witness(recovered);
     if (!founding_.waiting() && core_.configuration().voters == std::vector{self.id})
         core_.campaign();
     return {};
@@ -134,6 +141,7 @@ void Replica::on_tick() {
         core_.tick();
     }
     compare_digests();
+    if (replies_ && !log_watch_.lost()) replies_->on_tick(election_timeout());
     watch_quota();
     if (ticks_ % (cluster_.election_ticks / 2) == 0) send_reports();
     const bool writing = !batches_begun_.empty() && !store().log().disk_full();
@@ -171,8 +179,8 @@ bool Replica::turn() {
     const Result<bool> again = step_snapshots();
     if (!again) stop_on(again.error());
     if (!again || *again) return !failure_;
-    return (core_.has_output() && store().has_room()) || may_propose() ||
-           (reads_.has_confirmed() && !state_is_lent()) || reads_.round_due();
+    return (core_.has_output() && store().has_room()) || may_propose() || may_answer_reads() ||
+           reads_.round_due();
 }
 
 Result<bool> Replica::step_snapshots() {
@@ -180,6 +188,7 @@ Result<bool> Replica::step_snapshots() {
     if (step.installed) {
         addresses_ = state_.addresses;
         forks_.on_snapshot_installed();
+        if (replies_) replies_->on_installed(present_mark());
     }
     if (step.chunk) send(*step.chunk);
     return step.again;
@@ -202,7 +211,8 @@ Result<void> Replica::drive() {
     if (core_.fault() != raft::Fault::none)
         return Error{Errc::corrupt, 0, "Raft stopped: " + std::string(to_string(core_.fault()))};
     health_.on_progress(core_, now());
-    if (!state_is_lent()) answer_reads();
+    answer_reads();
+    if (replies_) confirm_replies();
     observe_leader();
     return {};
 }
@@ -254,11 +264,13 @@ Result<void> Replica::take_output() {
 }
 
 Result<void> Replica::apply_committed() {
-    answered_bytes_ = 0;
+    answered_bytes_ = withheld_bytes_;
     for (const raft::Entries& run : output_.apply) {
         for (const raft::Entry& entry : run) {
             PROMTACT_TRY_ASSIGN(kv::Answer answer, state_.apply(entry));
-            digests_.record(entry.index, state_.machine->digest().low);
+            const std::uint64_t digest = state_.machine->digest().low;
+            digests_.record(entry.index, digest);
+            if (replies_) replies_->on_applied(entry, digest);
             if (entry.kind == raft::EntryKind::command) ++counters_.committed;
             if (entry.kind == raft::EntryKind::configuration)
                 PROMTACT_TRY(forks_.on_configuration(entry));
@@ -277,10 +289,11 @@ Result<void> Replica::apply_committed() {
 void Replica::send(const raft::Message& message) {
     if (diverged() || overtaken() || abstains_from(message)) return;
     // A heartbeat that only announces the commit index would wake each follower a second time per
-    // write. It can wait for the next message, unless a read on that follower needs it.
+    // write. It can wait for the next message, unless a read on that follower needs it, or a reply
+    // waits for its confirmation.
     raft::Index& awaited = commit_awaited_[message.to];
     const bool notice = message.type == raft::MessageType::heartbeat && message.context == 0;
-    const bool urgent = !notice || awaited != 0;
+    const bool urgent = !notice || awaited != 0 || replies_;
     if (message.type == raft::MessageType::read_reply) awaited = std::max(awaited, message.index);
     if (notice && message.commit >= awaited) awaited = 0;
 
@@ -335,7 +348,8 @@ bool Replica::finished() const {
     if (now() >= *shutdown_deadline_) return true;
     // The successor may need our vote, so stay until it has won.
     const bool replaced = !leads() && core_.leader() != raft::no_node;
-    return writes_.proposed() == 0 && (replaced || !network_.connected(successor_));
+    return writes_.proposed() == 0 && withheld_.empty() &&
+           (replaced || !network_.connected(successor_));
 }
 
 Result<void> Replica::close() {
@@ -346,6 +360,10 @@ Result<void> Replica::close() {
     record_loss();
     if (failure_) return *failure_;
     if (log_watch_.holds_writes()) return {}; // as after a crash
+    if (replies_ && !log_watch_.lost()) {
+        replies_->rewrite();
+        replies_->save(!outvoted_.empty());
+    }
     update_witness(true);
     send_reports();
     network_.flush();

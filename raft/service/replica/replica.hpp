@@ -29,6 +29,7 @@
 #include "replica/node.hpp"
 #include "replica/queues.hpp"
 #include "replica/quota.hpp"
+#include "replica/reply_watch.hpp"
 #include "replica/snapshots.hpp"
 #include "replica/witness.hpp"
 
@@ -50,7 +51,7 @@ class Replica final : public Node {
     Replica(
         const ServerOptions& options, Network& network, DataDirectory directory,
         std::unique_ptr<Disk> disk, raft::Core core);
-    Result<void> start(const raft::Recovered& recovered);
+    Result<void> start(const raft::Recovered& recovered, ReplyRecord replies);
 
     void on_request(ConnectionId client, const wire::Frame& frame) override;
     Result<std::uint64_t> on_hello(const wire::Frame& frame, std::uint64_t expected) override;
@@ -83,6 +84,10 @@ class Replica final : public Node {
     struct Transfer {
         Caller caller{};
         raft::NodeId to = 0;
+    };
+    struct Withheld {
+        Caller caller{};
+        wire::Response response{};
     };
 
     [[nodiscard]] Time now() const { return host_.now(); }
@@ -125,6 +130,17 @@ class Replica final : public Node {
     /// Such a leader neither serves nor replicates, and so loses its quorum.
     [[nodiscard]] bool overtaken() const { return leads() && member_ahead() != raft::no_node; }
 
+    // replies.cpp
+    [[nodiscard]] ReplyMark present_mark() const;
+    Result<void> check_replay(ReplyRecord record);
+    /// Requires: replies_
+    void confirm_replies();
+    /// Whether a stale read may show a state that no quorum has confirmed, because there is none.
+    [[nodiscard]] bool answers_alone() const;
+    void respond_once_confirmed(const Caller& caller, wire::Response response);
+    void release_responses();
+    void drop_withheld(Time arrived_before);
+
     // requests.cpp
     void on_version1(Caller caller, const wire::Frame& frame);
     void dispatch(const Caller& caller, wire::Request& request);
@@ -142,6 +158,9 @@ class Replica final : public Node {
     void answer_write(const raft::Entry& entry, kv::Answer answer);
     void request_read_index();
     void settle_reads(std::uint64_t batch, Status status);
+    [[nodiscard]] bool may_answer_reads() const {
+        return reads_.has_confirmed() && !state_is_lent() && withheld_bytes_ < write_bytes_max;
+    }
     void answer_reads();
     void answer_failures();
     void expire(Time arrived_before);
@@ -176,7 +195,9 @@ class Replica final : public Node {
     void watch_quota();
     Result<void> learn_identity(const Identity& identity);
     void compare_digests();
-    [[nodiscard]] bool diverged() const { return directory_.identity().diverged_at != 0; }
+    [[nodiscard]] bool diverged() const {
+        return directory_.identity().diverged_at != 0 || !outvoted_.empty();
+    }
     /// Empty while clients may be served.
     [[nodiscard]] std::string_view why_state_is_suspect() const;
 
@@ -216,6 +237,10 @@ class Replica final : public Node {
     Founding founding_{};
     std::set<raft::NodeId> disowned_by_{}; // nodes of the file that knew us with other data
     DigestWatch digests_{};
+    std::optional<ReplyWatch> replies_{};    // only for an application
+    std::string outvoted_{};                 // why, while no quorum can confirm its replies
+    std::set<raft::NodeId> brief_readers_{}; // see wire::Report::wants_brief
+    raft::Index reported_ = 0;               // to them
     Quota quota_{};
     std::set<raft::NodeId> unfit_{}; // members that report why_unfit_to_lead()
     AddressBook addresses_{};        // also from entries that are not committed yet
@@ -231,6 +256,8 @@ class Replica final : public Node {
     WriteQueue writes_{};
     ReadQueue reads_{};
     std::size_t answered_bytes_ = 0; // large values returned by the writes of this turn
+    std::deque<Withheld> withheld_{};
+    std::size_t withheld_bytes_ = 0;
     std::optional<Transfer> transfer_{};
 
     std::deque<std::pair<std::uint64_t, Time>> batches_begun_{};

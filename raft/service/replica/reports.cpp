@@ -14,6 +14,13 @@ namespace promtact::service {
 Result<void> Replica::on_report(std::uint64_t member, const wire::Frame& frame) {
     if (frame.payload.empty()) return {}; // a plain ping
     PROMTACT_TRY_ASSIGN(const wire::Report report, wire::decode_report(frame.payload));
+    if (replies_ && report.process == 0) { // a brief one
+        digests_.hear(member, report);
+        return {};
+    }
+    if (replies_) digests_.note_process(member, report.process);
+    brief_readers_.erase(member);
+    if (report.wants_brief) brief_readers_.insert(member);
     if (report.challenge != 0) {
         wire::Report answer = own_report();
         answer.echo = report.challenge;
@@ -48,14 +55,16 @@ Result<void> Replica::learn_identity(const Identity& identity) {
 }
 
 wire::Report Replica::own_report() const {
+    const ReplyMark mark = replies_ ? replies_->vouched() : present_mark();
     wire::Report report{
-        .applied = state_.machine->applied(),
-        .digest = state_.machine->digest().low,
+        .applied = mark.index,
+        .digest = mark.digest,
         .quota_bytes =
             cluster_.quota_bytes ? *cluster_.quota_bytes : host_.default_quota(directory_.path()),
         .unfit_to_lead = !why_unfit_to_lead().empty(),
         .process = process_,
-        .disk_full = store().log().disk_full()};
+        .disk_full = store().log().disk_full(),
+        .wants_brief = replies_.has_value()};
     for (const auto& [member, number] : directory_.identity().instances)
         report.instances.push_back({member, number});
     witness_.add_to(report);
@@ -95,13 +104,14 @@ void Replica::watch_quota() {
 
 /// A diverged member stays up, so that status can show it, but exchanges no Raft messages: its log
 /// and snapshots must not spread. A restart would rebuild the same state, so the verdict is stored.
+/// An application's digest can change with its program, so confirm_replies() judges that instead.
 void Replica::compare_digests() {
-    if (diverged()) return;
+    if (directory_.identity().diverged_at != 0) return;
     digests_.record(state_.machine->applied(), state_.machine->digest().low);
     digests_.compare(core_.configuration(), options_.id);
     const bool lost = forks_.verdict() == ForkWatch::Verdict::outvoted ||
                       forks_.verdict() == ForkWatch::Verdict::superseded;
-    if (digests_.verdict() != DigestWatch::Verdict::diverged && !lost) return;
+    if ((replies_ || digests_.verdict() != DigestWatch::Verdict::diverged) && !lost) return;
     const raft::Index index = lost ? witness_.committed().index : digests_.differs_at();
     log_event(LogLevel::error, why_state_is_suspect(), {{"node", options_.id}, {"index", index}});
     Identity identity = directory_.identity();
@@ -116,11 +126,13 @@ std::string_view Replica::why_state_is_suspect() const {
                "rolled back; it may have the only copy of acknowledged writes, so stop it and run "
                "`backup create -data-dir` before you replace it";
     }
+    if (!outvoted_.empty() && directory_.identity().diverged_at == 0) return outvoted_;
     if (diverged() || digests_.verdict() == DigestWatch::Verdict::diverged) {
         return "this member's state has diverged from the others; if the cluster has lost "
                "committed entries, it may have the only copy of acknowledged writes, so stop it "
                "and run `backup create -data-dir` before you replace it";
     }
+    if (replies_) return replies_->why_doubted();
     if (digests_.verdict() == DigestWatch::Verdict::disputed) {
         return "state digests differ, and no quorum has confirmed this member's; if that lasts, "
                "stop it and run `backup create -data-dir`";

@@ -107,6 +107,7 @@ void Replica::on_request(ConnectionId client, const wire::Frame& frame) {
             caller, newer ? Status::unsupported : Status::invalid, request.error().context);
     }
     caller.op = request->op;
+    caller.stale = request->stale;
     const wire::ClusterId& ours = directory_.identity().cluster;
     if (request->cluster != ours && request->cluster != wire::ClusterId{})
         return reject(caller, Status::wrong_cluster, "this is cluster " + strings::hex(ours));
@@ -331,18 +332,19 @@ void Replica::answer_write(const raft::Entry& entry, kv::Answer answer) {
         answered_bytes_ += answer.value.size();
     }
     if (caller.op == wire::Op::command && answer.status == kv::Status::mismatch) {
-        return reject(
-            caller, Status::reply_too_large,
-            "the command was applied, but its reply exceeds 1 MiB");
+        return respond_once_confirmed(
+            caller, {.status = Status::reply_too_large,
+                     .message = "the command was applied, but its reply exceeds 1 MiB"});
     }
     counters_.write_latency.add(now() - caller.arrived);
-    respond(
-        caller,
-        {.status = status_of(answer.status),
-         .found = answer.found,
-         .duplicate = answer.duplicate,
-         .session = session_id(answer.session, directory_.identity().instances, options_.id),
-         .value = std::move(answer.value)});
+    wire::Response response{
+        .status = status_of(answer.status),
+        .found = answer.found,
+        .duplicate = answer.duplicate,
+        .session = session_id(answer.session, directory_.identity().instances, options_.id),
+        .value = std::move(answer.value)};
+    if (caller.op == wire::Op::command) return respond_once_confirmed(caller, std::move(response));
+    respond(caller, std::move(response));
 }
 
 void Replica::request_read_index() {
@@ -362,7 +364,7 @@ void Replica::settle_reads(std::uint64_t batch, Status status) {
 
 void Replica::answer_reads() {
     // A bounded amount per turn, so that large or slow reads cannot delay heartbeats.
-    if (!reads_.has_confirmed()) return;
+    if (!may_answer_reads()) return;
     const Time deadline = now() + std::chrono::milliseconds(5);
     for (std::size_t bytes = 0; reads_.has_confirmed() && bytes < wire::range_bytes_max;) {
         const ReadQueue::Read read = reads_.take_confirmed();
@@ -379,7 +381,11 @@ void Replica::answer_reads() {
             bytes += state_.machine->read(read.caller.op, read.query, response);
         const Time answered = now();
         counters_.read_latency.add(answered - read.caller.arrived);
-        respond(read.caller, std::move(response));
+        if (read.caller.op == wire::Op::query) {
+            respond_once_confirmed(read.caller, std::move(response));
+        } else {
+            respond(read.caller, std::move(response));
+        }
         if (answered >= deadline) return;
     }
 }
@@ -405,6 +411,7 @@ void Replica::expire(Time arrived_before) {
         reject(
             reads_.expire_confirmed(arrived_before), Status::unavailable,
             "the state machine is busy with a snapshot or other queries");
+        drop_withheld(arrived_before);
     }
     if (transfer_ && transfer_->caller.arrived < arrived_before) {
         reject(transfer_->caller, Status::timeout, "no leader was elected in time");
@@ -421,7 +428,7 @@ void Replica::respond(const Caller& caller, wire::Response response) {
     response.id = caller.id;
     response.leader = core_.leader();
     response.term = core_.term();
-    response.index = state_.machine->applied();
+    if (response.index == 0) response.index = state_.machine->applied();
     if (caller.version1) return wire::v1::encode(as_version1(response, caller.op), *out);
     wire::encode(response, *out);
 }

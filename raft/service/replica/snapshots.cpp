@@ -142,12 +142,13 @@ bool Snapshotter::compaction_due() const {
 
 void Snapshotter::write_piece() {
     if (state_.machine->capture() != HostedMachine::Capture::done) return;
-    if (!writing_ && !snapshot_due()) return;
+    if (writing_ ? writing_index_ > confirmed_ : !snapshot_due()) return;
     if (!std::exchange(writing_, true)) {
         began_ = host_.now();
         growth_ = {.wal_mark = store_.log().stats().bytes_written};
         state_.begin_snapshot(*worker_);
         meta_ = *next_snapshot();
+        writing_index_ = meta_.index;
         return run([this] { return files().begin(meta_); }, &Snapshotter::after_piece);
     }
     const auto piece = state_.read_snapshot(host_.scale_piece(state_piece_bytes));

@@ -54,6 +54,11 @@ class Snapshotter {
     void on_durable(std::uint64_t batch) { durable_batch_ = batch; }
     /// Keeps the log in proportion to what this member can store. 0: no limit.
     void set_quota(std::uint64_t bytes) { quota_ = bytes; }
+    /// A snapshot of a later state than `index` waits, since no earlier program could undo it. If
+    /// the member is `alone`, one that a backup needs does not.
+    void set_confirmed(raft::Index index, bool alone) {
+        confirmed_ = alone && backup_needs_snapshot() ? raft::committed_everything : index;
+    }
     /// Starts no more snapshots.
     void begin_shutdown() { stopping_ = true; }
 
@@ -137,6 +142,7 @@ class Snapshotter {
     std::optional<raft::SnapshotMeta> uncompacted_{}; // durable, but the core still keeps its log
     std::optional<BackupStream> backup_{};
     bool writing_ = false;
+    raft::Index writing_index_ = 0;
     bool rewrite_due_ = false; // a snapshot file is damaged, missing or unreadable
     bool needed_ = false;      // and not only by a backup
     std::string fault_{};
@@ -146,6 +152,7 @@ class Snapshotter {
     Time receive_at_{};           // until then chunks are dropped
     bool stopping_ = false;
     std::uint64_t quota_ = 0;
+    raft::Index confirmed_ = raft::committed_everything;
     Growth growth_{};
     Time began_{};
     Time retry_at_{};

@@ -129,6 +129,7 @@ std::string_view Replica::role() const {
 std::string_view Replica::why_unfit_to_lead() const {
     if (!network_.fault().empty()) return network_.fault();
     if (log_watch_.lost()) return log_watch_.reason();
+    if (replies_ && !replies_->fault().empty()) return replies_->fault();
     return health_.lost_file().empty() ? snapshots_.fault() : health_.lost_file();
 }
 

@@ -27,7 +27,7 @@ void MachineClients::request(std::uint64_t number, const std::function<bool(Node
     ++counts_.asked;
     if (!test_.query || !draws.one_in(4)) {
         return client.second->call(
-            {.op = wire::Op::command, .value = with_number(number, test_.command(random))},
+            {.op = wire::Op::command, .value = with_number(number, oracle_.draw_command(random))},
             [this, number, began = world_.now()](const client::Reply& reply) {
                 on_command(number, began, reply);
             });
@@ -54,7 +54,7 @@ void MachineClients::on_command(
     if (reply.outcome == client::Outcome::failure) failed_.push_back(number);
     if (!reply.ok()) return;
     const auto place = oracle_.place_of(number);
-    if (!place || oracle_.history()[*place].reply != reply.value) {
+    if (!place || !oracle_.is_reply(*place, reply.value)) {
         return world_.violate(
             "a client gets the reply of its command", "command " + std::to_string(number));
     }

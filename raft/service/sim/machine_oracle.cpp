@@ -18,6 +18,7 @@ namespace {
 constexpr std::string_view replicas_agree = "replicas that apply the same commands agree";
 constexpr std::string_view snapshot_restores = "a snapshot restores the same state";
 constexpr std::string_view copy_is_independent = "a copy does not change with its original";
+constexpr std::string_view query_only_reads = "a query does not change the state";
 constexpr std::string_view nothing_throws = "the state machine does not throw";
 constexpr std::string_view applied_once = "each command is applied once, in one order";
 
@@ -25,6 +26,17 @@ constexpr std::string_view snapshot_hint =
     "; look for a field that is not restored, or an apply() that follows a hash table's order";
 constexpr std::string_view determinism_hint =
     "; apply() must not use a clock, random numbers, addresses or state outside the machine";
+
+constexpr std::string_view query_hint =
+    "; only one member runs a query, so look for a mutable field or a write through a pointer";
+
+/// The simulated disks and links are scaled down, so long bytes travel as their hash. Those beyond
+/// the service's `limit` stay as they are, to be refused.
+std::string stand_in(std::string_view bytes, std::size_t limit) {
+    constexpr std::size_t carried_max = 4096;
+    if (bytes.size() <= carried_max || bytes.size() > limit) return std::string(bytes);
+    return to_hex(digest128(bytes_of(bytes)));
+}
 
 /// Text in quotes, and anything else in hexadecimal.
 std::string shown_bytes(std::string_view bytes) {
@@ -45,6 +57,13 @@ bool same_but_for_order(std::string_view one, std::string_view other) {
     for (const char c : other)
         --surplus[static_cast<unsigned char>(c)];
     return std::ranges::all_of(surplus, [](std::int64_t count) { return count == 0; });
+}
+
+/// With operator==, a snapshot may hold the time, and then says nothing about a change.
+bool stable(const service::StateMachine& machine) {
+    std::string shifted;
+    sim::with_shifted_clocks(1, [&] { shifted = machine.snapshot(); });
+    return shifted == machine.snapshot();
 }
 
 /// An exception counts as an answer, since it fails only its query.
@@ -74,12 +93,13 @@ class MachineOracle::Watched final : public service::StateMachine {
         : oracle_(oracle), inner_(std::move(inner)), applied_(applied) {}
 
     std::string apply(std::string_view bytes) override {
-        const Numbered command = split_number(bytes);
+        Numbered command = split_number(bytes);
+        command.bytes = oracle_.withdraw(command.bytes);
         const std::size_t place = applied_++;
         if (place == oracle_.history_.size()) oracle_.extend(command.number, command.bytes);
         if (oracle_.failed_) return {};
-        const Applied& first = oracle_.history_[place];
-        if (first.number != command.number) {
+        const Exchange& first = oracle_.history_[place];
+        if (oracle_.place_of(command.number) != place) {
             oracle_.fail(
                 applied_once, "a replica applies " + shown_bytes(command.bytes) + " in place of " +
                                   shown_bytes(first.command));
@@ -93,22 +113,22 @@ class MachineOracle::Watched final : public service::StateMachine {
                     " answers " + shown_bytes(command.bytes) + " with " + shown_bytes(reply) +
                     ", and another with " + shown_bytes(first.reply));
         }
-        return oracle_.failed_ ? std::string() : reply;
+        return oracle_.failed_ ? std::string() : stand_in(reply, wire::value_bytes_max);
     }
     [[nodiscard]] std::string query(std::string_view query) const override {
-        static_cast<void>(answer_of(*inner_, query)); // it may name the time, so it is not sent
+        oracle_.ask(*inner_, query); // it may name the time, so it is not sent
         return with_number(applied_, "");
     }
     [[nodiscard]] std::string snapshot() const override {
         std::string image;
         if (!oracle_.failed_) oracle_.guarded("snapshot()", [&] { image = inner_->snapshot(); });
-        return with_number(applied_, image);
+        return with_number(applied_, oracle_.deposit(std::move(image), std::string::npos));
     }
     void restore(std::string_view bytes) override {
         const Numbered image = split_number(bytes);
         applied_ = image.number;
         restored_ = true;
-        oracle_.guarded("restore()", [&] { inner_->restore(image.bytes); });
+        oracle_.guarded("restore()", [&] { inner_->restore(oracle_.withdraw(image.bytes)); });
     }
     [[nodiscard]] std::unique_ptr<StateMachine> copy() const override {
         Instance copied = inner_->copy();
@@ -133,6 +153,32 @@ service::MachineType MachineOracle::watched_type() {
         return inner ? std::make_unique<Watched>(*this, std::move(inner), 0) : nullptr;
     };
     return {type_.name, make};
+}
+
+std::string MachineOracle::deposit(std::string bytes, std::size_t limit) {
+    std::string sent = stand_in(bytes, limit);
+    if (sent.size() != bytes.size()) deposits_.emplace(sent, std::move(bytes));
+    return sent;
+}
+
+std::string_view MachineOracle::withdraw(std::string_view sent) const {
+    const auto found = deposits_.find(sent);
+    return found == deposits_.end() ? sent : found->second;
+}
+
+std::string MachineOracle::draw_command(Random& random) {
+    if (!reference_) begin();
+    std::string command;
+    if (failed_) return command;
+    guarded("the generator", [&] {
+        command =
+            test_.command_for ? test_.command_for(random, *reference_) : test_.command(random);
+    });
+    return deposit(std::move(command), wire::value_bytes_max);
+}
+
+bool MachineOracle::is_reply(std::size_t place, std::string_view sent) const {
+    return stand_in(history_[place].reply, wire::value_bytes_max) == sent;
 }
 
 bool MachineOracle::guarded(std::string_view call, const std::function<void()>& function) {
@@ -160,6 +206,7 @@ void MachineOracle::begin() {
     guarded("the constructor", [this] {
         reference_ = type_.make();
         restored_ = type_.make();
+        if (test_.query) unqueried_ = type_.make();
         sim::with_shifted_clocks(0, [this] { twin_ = type_.make(); });
     });
     if (!reference_ || !restored_ || !twin_) return fail(nothing_throws, "no instance was made");
@@ -168,32 +215,40 @@ void MachineOracle::begin() {
 
 void MachineOracle::extend(std::uint64_t number, std::string_view command) {
     if (failed_) return;
-    Applied& last = history_.emplace_back(Applied{number, std::string(command)});
+    Exchange& last = history_.emplace_back(Exchange{std::string(command)});
     if (!places_.emplace(number, history_.size() - 1).second)
         return fail(applied_once, "the last command was applied before");
     Instance copy;
     std::string copied;
     const std::string before = image_;
     if (!guarded("the copy constructor", [&] { copy = reference_->copy(); })) return;
+    if (copy && !guarded("snapshot()", [&] { copied = copy->snapshot(); })) return;
     if (!guarded("apply()", [&] { last.reply = reference_->apply(command); })) return;
+    bool independent = true;
     guarded("snapshot()", [&] {
         image_ = reference_->snapshot();
-        copied = copy ? copy->snapshot() : before;
+        if (!copy) return;
+        const std::string later = copy->snapshot();
+        // With an exact comparison at hand, the copy's snapshot may have any form, but the same one
+        // each time unless it holds the time. The twin has yet to get the command.
+        independent = test_.equal
+                          ? test_.equal(*copy, *twin_) && (later == copied || !stable(*copy))
+                          : same_but_for_order(later, before);
     });
     if (image_ != before) world_.reach(goal::state_changed);
     check_twin(last);
-    // With an exact comparison at hand, the copy's snapshot may have any form.
-    if (!failed_ && !same_but_for_order(copied, before) && (!test_.equal || copied == image_)) {
+    check_unqueried(last);
+    if (!independent) {
         fail(
             copy_is_independent,
-            "a copy from before the last command has another snapshot than the original had then; "
+            "a copy from before the last command has another state than the original had then; "
             "copy every field and what it points to, or delete the copy constructor");
     }
     check_snapshot(last);
     check_invariants();
 }
 
-void MachineOracle::check_twin(const Applied& last) {
+void MachineOracle::check_twin(const Exchange& last) {
     if (failed_) return;
     std::string reply;
     bool same = false;
@@ -211,7 +266,41 @@ void MachineOracle::check_twin(const Applied& last) {
         fail(replicas_agree, "two replicas have different states" + std::string(determinism_hint));
 }
 
-void MachineOracle::check_snapshot(const Applied& last) {
+/// The twin agrees with the reference, so only the queries that both got can explain a difference.
+void MachineOracle::check_unqueried(const Exchange& last) {
+    if (failed_ || !unqueried_) return;
+    std::string reply;
+    bool same = false;
+    guarded("apply()", [&] {
+        reply = unqueried_->apply(last.command);
+        same =
+            test_.equal ? test_.equal(*reference_, *unqueried_) : unqueried_->snapshot() == image_;
+    });
+    if (same && reply == last.reply) return;
+    fail(
+        query_only_reads, std::string("a replica that got no queries ") +
+                              (same ? "replies differently" : "has another state") +
+                              std::string(query_hint));
+}
+
+std::string MachineOracle::ask(const service::StateMachine& machine, std::string_view query) {
+    std::string answer;
+    bool changed = false;
+    if (failed_) return answer;
+    guarded("snapshot()", [&] {
+        const std::string before = machine.snapshot();
+        answer = answer_of(machine, query);
+        changed = !same_but_for_order(machine.snapshot(), before) && stable(machine);
+    });
+    if (changed) {
+        fail(
+            query_only_reads,
+            "the query " + shown_bytes(query) + " changes the snapshot" + std::string(query_hint));
+    }
+    return answer;
+}
+
+void MachineOracle::check_snapshot(const Exchange& last) {
     if (failed_) return;
     std::string reply;
     guarded("apply() after restore()", [&] { reply = restored_->apply(last.command); });
@@ -259,12 +348,29 @@ void MachineOracle::check_invariants() {
         guarded("the invariant", [&] { holds = invariant.holds(*reference_); });
         if (!holds) fail(invariant.name, "the invariant is false");
     }
+    for (const auto& invariant : test_.reply_invariants) {
+        if (failed_ || history_.empty()) return;
+        bool holds = false;
+        guarded("the invariant", [&] { holds = invariant.holds(*reference_, history_); });
+        if (holds) continue;
+        fail(
+            invariant.name,
+            "the invariant is false, and the last reply is " + shown_bytes(history_.back().reply));
+    }
 }
 
 /// An answer that also differs for the twin, such as the time, says nothing about the snapshot.
 void MachineOracle::compare_answers(const std::string& query) {
     if (failed_ || !reference_) return;
-    const std::string answer = answer_of(*reference_, query);
+    const std::string answer = ask(*reference_, query);
+    bool same = true;
+    if (test_.equal)
+        guarded("the comparison of two states", [&] { same = test_.equal(*reference_, *twin_); });
+    if (!same) {
+        fail(
+            query_only_reads,
+            "the query " + shown_bytes(query) + " changes the state" + std::string(query_hint));
+    }
     std::string twin;
     sim::with_shifted_clocks(history_.size(), [&] { twin = answer_of(*twin_, query); });
     if (twin != answer) return;
@@ -289,6 +395,10 @@ std::optional<std::size_t> MachineOracle::place_of(std::uint64_t number) const {
 void MachineOracle::count_properties(std::vector<sim::PropertyCount>& counts) const {
     for (const auto& invariant : test_.invariants)
         counts.push_back(sim::safety_count(invariant.name, history_.size()));
+    for (const auto& invariant : test_.reply_invariants)
+        counts.push_back(sim::safety_count(invariant.name, history_.size()));
+    if (test_.query)
+        counts.push_back(sim::safety_count(std::string(query_only_reads), history_.size()));
     for (const std::string_view name :
          {replicas_agree, snapshot_restores, nothing_throws, applied_once})
         counts.push_back(sim::safety_count(std::string(name), history_.size()));

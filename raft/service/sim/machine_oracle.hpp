@@ -2,9 +2,10 @@
 // Copyright the Promtact authors
 //
 // Checks an application's state machine. The first replica to apply a command extends one history,
-// which all others must follow. The oracle gives each new command to three instances of its own: a
-// reference, a twin under other clocks, and one that is restored from a snapshot now and then. A
-// bug therefore shows at the command that causes it, without waiting for a fault to expose it.
+// which all others must follow. The oracle gives each new command to instances of its own: a
+// reference, a twin under other clocks, one that gets no queries, and one that is restored from a
+// snapshot now and then. A bug therefore shows at the command that causes it, without waiting for a
+// fault to expose it.
 #pragma once
 
 #include <cstdint>
@@ -36,21 +37,18 @@ Numbered split_number(std::string_view bytes);
 
 class MachineOracle {
   public:
-    struct Applied {
-        std::uint64_t number = 0;
-        std::string command{};
-        std::string reply{};
-    };
-
     /// Lifetime: the arguments outlive it.
     MachineOracle(const World& world, const service::MachineType& type, const ErasedTest& test);
 
     /// The type for the simulated servers, whose instances report here.
     service::MachineType watched_type();
+    /// A new command, as it travels.
+    std::string draw_command(Random& random);
     /// Asks the oracle's own instances, which must agree.
     void compare_answers(const std::string& query);
 
-    [[nodiscard]] const std::vector<Applied>& history() const { return history_; }
+    /// Whether `sent` is what a server makes of the reply at this place in the history.
+    [[nodiscard]] bool is_reply(std::size_t place, std::string_view sent) const;
     /// Its place in the history.
     [[nodiscard]] std::optional<std::size_t> place_of(std::uint64_t number) const;
     void count_properties(std::vector<sim::PropertyCount>& counts) const;
@@ -64,8 +62,14 @@ class MachineOracle {
     void fail(std::string_view property, const std::string& text);
     void begin();
     void extend(std::uint64_t number, std::string_view command);
-    void check_twin(const Applied& last);
-    void check_snapshot(const Applied& last);
+    /// Keeps the bytes, and returns a stand-in for them if they are long.
+    std::string deposit(std::string bytes, std::size_t limit);
+    [[nodiscard]] std::string_view withdraw(std::string_view sent) const;
+    void check_twin(const Exchange& last);
+    void check_unqueried(const Exchange& last);
+    /// Asks a query, and reports it if that changes the machine's snapshot.
+    std::string ask(const service::StateMachine& machine, std::string_view query);
+    void check_snapshot(const Exchange& last);
     void look_for_a_telling_query();
     void check_invariants();
 
@@ -75,11 +79,13 @@ class MachineOracle {
     Draws draws_;
     Instance reference_{};
     Instance twin_{};
+    Instance unqueried_{}; // only if there are queries
     Instance restored_{};
     Instance just_restored_{}; // from the present state, unless restored_ is
     std::size_t restored_at_ = 0;
     std::string image_{}; // of reference_
-    std::vector<Applied> history_{};
+    std::vector<Exchange> history_{};
+    std::map<std::string, std::string, std::less<>> deposits_{}; // by stand-in
     std::map<std::uint64_t, std::size_t> places_{};
     bool failed_ = false;
 };

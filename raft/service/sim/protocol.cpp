@@ -363,7 +363,7 @@ sim::Protocol machine_protocol(service::MachineType type, ErasedTest test) {
     parts.refuse = [subject](const Scenario& scenario) -> std::optional<sim::Objection> {
         if (const Result<void> valid = service::validate(subject->type); !valid)
             return sim::Objection{"protocol", valid.error().context};
-        if (!subject->type.make || !subject->test.command)
+        if (!subject->type.make || (!subject->test.command && !subject->test.command_for))
             return sim::Objection{"protocol", "it needs a state machine and MachineTest::command"};
         return objection_to(scenario);
     };

@@ -193,7 +193,7 @@ Result<void> SimHost::write_file(const std::string& path, std::string_view text)
 service::PendingWrite
 SimHost::overwrite(const std::string& path, std::uint64_t offset, std::string bytes) {
     const Result<void> admitted = admit(path);
-    if (!admitted) bytes.resize(wire::frame_header_bytes);
+    if (!admitted) bytes.resize(std::min(bytes.size(), wire::frame_header_bytes));
     std::string& file = files_[path];
     file.resize(std::max(file.size(), offset + bytes.size()));
     std::ranges::copy(bytes, file.data() + offset);

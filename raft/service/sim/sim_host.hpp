@@ -75,6 +75,10 @@ class SimHost final : public service::Host {
     Result<void> write_file(const std::string& path, std::string_view text) override;
     service::PendingWrite
     overwrite(const std::string& path, std::uint64_t offset, std::string bytes) override;
+    Result<void>
+    write_unsynced(const std::string& path, std::uint64_t offset, std::string_view bytes) override {
+        return *overwrite(path, offset, std::string(bytes))(true);
+    }
     [[nodiscard]] bool is_linked(const std::string& path) const override {
         return drive_.is_linked(path);
     }

@@ -39,7 +39,9 @@ constexpr Release releases[] = {
     {"e1ec4944", "e1ec4944000000000000000000000001", "822ff82daeeb2fb9f4086c13c6086c84",
      "a6dd6708e0b69e5230f8e0426ca6d86a", false, true},
     {"5272fad3", "5272fad3000000000000000000000001", "007c0d18d9c9b7b1bb7c464c46bdf470",
-     "1f85d770840f4e0a0170fa584e3c9f9f", false, true}};
+     "1f85d770840f4e0a0170fa584e3c9f9f", false, true},
+    {"43cff496", "43cff496000000000000000000000001", "c8813c29a9d701d6d6fe27fbadaa6f00",
+     "1348c48c598d5a1ab3e6300c9f5f46bc", false, true}};
 
 struct ServiceReleased : Service, ::testing::WithParamInterface<std::size_t> {
     const Release& release = releases[GetParam()];

@@ -125,5 +125,27 @@ TEST_F(Service, WithoutAQuorumOnlyStaleReadsAndLivenessSucceed) {
     EXPECT_EQ(user().get("k").value, "v");
 }
 
+TEST_F(Service, ABarrierNeedsAQuorumAndCoversAcknowledgedWrites) {
+    file.request_timeout = 2s;
+    launch(3);
+    stop(3);
+    lead(1);
+    const client::Reply written = user().put("k", "v");
+    ASSERT_TRUE(written.ok());
+    stop(2);
+    EXPECT_EQ(ask({.op = Op::barrier}, 1).status, Status::no_leader);
+    stop(1);
+    start(3);
+    ASSERT_TRUE(eventually([&] { return status(3).id == 3; }));
+    ASSERT_LT(status(3).applied, written.index);
+    EXPECT_EQ(ask({.op = Op::barrier}, 3).status, Status::no_leader);
+    start(1);
+    wire::Response barrier;
+    ASSERT_TRUE(
+        eventually([&] { return (barrier = ask({.op = Op::barrier}, 3)).status == Status::ok; }));
+    EXPECT_GE(barrier.index, written.index);
+    EXPECT_EQ(barrier.leader, 1U);
+}
+
 } // namespace requests_test
 } // namespace promtact::service

@@ -3,7 +3,11 @@
 //
 // Real servers with an application's state machine.
 #include <atomic>
+#include <filesystem>
+#include <set>
 #include <stdexcept>
+
+#include <fcntl.h>
 
 #include <promtact/service/backup.hpp>
 
@@ -31,6 +35,7 @@ struct Controls {
     Gate copy{};
     Gate snapshot{};
     Gate restore{};
+    Gate query{};
     std::atomic<bool> corrected = false;
     std::atomic<bool> snapshot_throws = false;
     std::atomic<bool> restore_throws = false;
@@ -52,6 +57,7 @@ class Tape {
     }
     [[nodiscard]] std::string query(std::string_view query) const {
         if (query == "!") throw std::runtime_error("no such query");
+        if (query == "slow") controls_->query.pass();
         return query == "size" ? std::to_string(text_.size()) : text_;
     }
     [[nodiscard]] std::string snapshot() const {
@@ -87,7 +93,7 @@ struct ServiceMachine : Service {
 
     ServiceMachine() { machine = machine_type<Tape>("tape", &controls); }
     void TearDown() override {
-        for (Gate* gate : {&controls.copy, &controls.snapshot, &controls.restore})
+        for (Gate* gate : {&controls.copy, &controls.snapshot, &controls.restore, &controls.query})
             gate->open();
         Service::TearDown();
     }
@@ -253,6 +259,39 @@ TEST_F(ServiceMachine, ABadRequestFailsOnlyItself) {
     ASSERT_TRUE(back_up("backup").get());
     EXPECT_TRUE(verify_backup(path("backup")));
     EXPECT_EQ(user().query("size").value, std::to_string(most.size() + 1));
+}
+
+TEST_F(ServiceMachine, ASlowQueryStallsOnlyItsOwnMember) {
+    launch(3);
+    lead(1);
+    controls.query.closed = true;
+    client::Options hasty = *client::options_for(file);
+    hasty.attempt_timeout = 100ms;
+    hasty.timeout = 60s;
+    auto slow = std::async(std::launch::async, [&] { return client::Client(hasty).query("slow"); });
+    EXPECT_TRUE(eventually([&] { return controls.query.waiting > 0; }));
+    EXPECT_EQ(user().command("a").value, "a");
+    EXPECT_EQ(user().query("").value, "a");
+    EXPECT_EQ(controls.query.waiting, 1);
+    controls.query.open();
+    EXPECT_TRUE(slow.get().ok());
+}
+
+TEST_F(ServiceMachine, AChildProcessInheritsNoDescriptor) {
+    const auto inheritable = [] {
+        std::set<std::string> found;
+        for (const auto& entry : std::filesystem::directory_iterator("/proc/self/fd")) {
+            if (::fcntl(std::stoi(entry.path().filename()), F_GETFD) == 0)
+                found.insert(std::filesystem::read_symlink(entry));
+        }
+        return found;
+    };
+    const std::set<std::string> before = inheritable();
+    launch(3);
+    client::Client client = user();
+    ASSERT_TRUE(client.command("a").ok());
+    ASSERT_TRUE(client.backup(path("backup")));
+    EXPECT_EQ(inheritable(), before);
 }
 
 TEST_F(ServiceMachine, TheKeyValueStoreRefusesCommandsAndQueries) {

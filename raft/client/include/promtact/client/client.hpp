@@ -27,7 +27,8 @@ struct Options {
     std::optional<wire::TlsContext> tls{};
     /// For one call, with all its retries.
     std::chrono::nanoseconds timeout = std::chrono::seconds(5);
-    /// Silence after which the next member is tried. Doubles if a member is silent again.
+    /// Silence after which the next member is tried. Doubles if a member is silent again. A query
+    /// that was sent waits for all of `timeout`, since it may be what keeps its member busy.
     std::chrono::nanoseconds attempt_timeout = std::chrono::seconds(1);
     /// False: ignore redirects and only ever talk to `addresses`.
     bool follow_leader = true;
@@ -86,6 +87,7 @@ class Retrier {
 
     /// What the current attempt sends, and where.
     [[nodiscard]] const wire::Request& request() const noexcept {
+        if (probe_ == Probe::in_flight) return status_;
         return phase_ == Phase::opening ? open_ : request_;
     }
     [[nodiscard]] const std::string& address() const noexcept { return address_; }
@@ -103,6 +105,7 @@ class Retrier {
 
   private:
     enum class Phase : std::uint8_t { done, opening, writing, other };
+    enum class Probe : std::uint8_t { none, in_flight, answered };
 
     void refuse(wire::Status status, std::string message);
     void begin_exchange(Phase phase);
@@ -122,6 +125,10 @@ class Retrier {
     Phase phase_ = Phase::done;
     wire::Request request_{};
     wire::Request open_{.op = wire::Op::open_session};
+    wire::Request status_{.op = wire::Op::status};
+    Probe probe_ = Probe::none;
+    std::string alive_{}; // the address of the last response
+    Deadline alive_until_{};
     Deadline deadline_{};
     // Of the attempts to send one request.
     Reply reply_{};

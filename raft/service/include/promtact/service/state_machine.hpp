@@ -71,13 +71,7 @@ class Adapter final : public StateMachine {
     }
     [[nodiscard]] std::string snapshot() const override { return machine_.snapshot(); }
     void restore(std::string_view snapshot) override { machine_.restore(snapshot); }
-    [[nodiscard]] std::unique_ptr<StateMachine> copy() const override {
-        if constexpr (std::copy_constructible<M>) {
-            return std::make_unique<Adapter>(std::in_place, machine_);
-        } else {
-            return nullptr;
-        }
-    }
+    [[nodiscard]] std::unique_ptr<StateMachine> copy() const override;
     [[nodiscard]] const M& machine() const noexcept { return machine_; }
 
   private:
@@ -92,6 +86,19 @@ MachineType machine_type(std::string name, Arguments... arguments) {
     return {std::move(name), [arguments...] {
                 return std::make_unique<detail::Adapter<M>>(std::in_place, arguments...);
             }};
+}
+
+// A class with a container of unique_ptr claims to be copyable, and then fails to compile inside
+// the standard library. No trait can tell, but compilers name the file that asked for the copy.
+// The angle brackets tell ccache that it is no real file.
+template <class M>
+std::unique_ptr<StateMachine> detail::Adapter<M>::copy() const {
+    if constexpr (std::copy_constructible<M>) {
+#line 1 "<delete your class's copy constructor, as in M() = default; M(const M&) = delete;>"
+        return std::make_unique<Adapter>(std::in_place, machine_);
+    } else {
+        return nullptr;
+    }
 }
 
 } // namespace promtact::service

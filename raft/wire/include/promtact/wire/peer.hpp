@@ -89,6 +89,9 @@ struct Report {
     /// Sent only with `sightings`. If it is missing, as up to release 0.5.0, so is each `sequel`.
     std::optional<Standing> standing{};
     bool disk_full = false; // the sender's log cannot grow; never set up to release 0.6.0
+    /// The sender asks for a brief report, which has only `applied` and `digest`, whenever those
+    /// change. Never set up to release 0.8.0.
+    bool wants_brief = false;
     friend bool operator==(const Report&, const Report&) = default;
 };
 

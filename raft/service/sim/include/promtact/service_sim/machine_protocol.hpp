@@ -8,6 +8,7 @@
 #include <concepts>
 #include <cstdint>
 #include <functional>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -42,7 +43,22 @@ struct Invariant {
     std::function<bool(const M&)> holds{};
 };
 
-/// What the simulated clients send, and what is checked. Only `command` is required.
+/// A command that was applied, and its reply.
+struct Exchange {
+    std::string command{};
+    std::string reply{};
+};
+/// All commands so far, in the order in which they were applied. A retry is not listed again.
+using Exchanges = std::span<const Exchange>;
+
+/// An Invariant that also sees the replies, of which there is at least one.
+template <class M>
+struct ReplyInvariant {
+    std::string name{};
+    std::function<bool(const M&, Exchanges)> holds{};
+};
+
+/// What the simulated clients send, and what is checked. It needs `command` or `command_for`.
 template <class M>
 struct MachineTest {
     std::function<std::string(Random&)> command{};
@@ -51,6 +67,10 @@ struct MachineTest {
     /// Whether two states are the same. The default is M's operator==. Without that, snapshots and
     /// replies are compared, which misses a field that shows in neither.
     std::function<bool(const M&, const M&)> equal{};
+    /// Takes the place of `command`, and sees the latest state. Other commands may be applied
+    /// first.
+    std::function<std::string(Random&, const M&)> command_for{};
+    std::vector<ReplyInvariant<M>> reply_invariants{};
 };
 
 /// The protocol of any MachineType. It has the type's name, by which scenarios refer to it.
@@ -69,6 +89,18 @@ sim::Protocol machine_protocol(std::string name, MachineTest<M> test, Arguments.
             {invariant.name, [unwrap, holds = invariant.holds](const Erased& state) {
                  return holds(unwrap(state));
              }});
+    }
+    for (const ReplyInvariant<M>& invariant : test.reply_invariants) {
+        erased.reply_invariants.push_back(
+            {invariant.name, [unwrap, holds = invariant.holds](const Erased& state, Exchanges all) {
+                 return holds(unwrap(state), all);
+             }});
+    }
+    if (test.command_for) {
+        erased.command_for = [unwrap,
+                              draw = test.command_for](Random& random, const Erased& state) {
+            return draw(random, unwrap(state));
+        };
     }
     if constexpr (std::equality_comparable<M>) {
         if (!test.equal) test.equal = std::equal_to<M>();

@@ -1,0 +1,217 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright the Promtact authors
+"""Takes real members of the template's bank through upgrades, under load.
+
+usage: upgrade_test.py PROMTACT BANK BANK_VERSIONS [TEST]
+BANK may be built with an earlier release for the test Upgrades.test_compatible_in_both_directions.
+"""
+
+import contextlib
+import json
+import os
+import pathlib
+import random
+import signal
+import socket
+import subprocess
+import sys
+import tarfile
+import tempfile
+import threading
+import time
+import unittest
+
+PROMTACT, BANK, VERSIONS = sys.argv[1:4]
+RELEASED = pathlib.Path(__file__).parents[2] / "raft/service/testdata/43cff496-bank.tar.gz"
+IDS = (1, 2, 3)
+
+
+class Cluster(unittest.TestCase):
+    def setUp(self):
+        directory = tempfile.TemporaryDirectory(prefix="promtact-upgrade-")
+        self.addCleanup(directory.cleanup)
+        self.top, self.servers = pathlib.Path(directory.name), {}
+        self.file = self.top / "cluster.json"
+        self.file.write_text(json.dumps(dict(
+            name="released", clusterId="43cff496000000000000000000000002", segmentBytes=1 << 20,
+            tickInterval="20ms", electionTicks=15,
+            nodes=[dict(id=i, peer=self.address(), client=self.address(), dataDir=str(i))
+                   for i in IDS])))
+        self.addCleanup(lambda: self.stop(list(self.servers), signal.SIGKILL))
+
+    def address(self):
+        """The port stays bound, without listening, so that no other test is given it."""
+        held = self.enterContext(socket.socket())
+        held.bind(("127.0.0.1", 0))
+        held.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        return "%s:%d" % held.getsockname()
+
+    def start(self, members, version=None):
+        for member in members:
+            with open(self.top / f"{member}.log", "a") as log:
+                self.servers[member] = subprocess.Popen(
+                    [VERSIONS if version else BANK, "-c", self.file, "--id", str(member)],
+                    stderr=log, env={**os.environ, "BANK_VERSION": version or ""})
+
+    def stop(self, members, how):
+        for member in members:
+            self.servers[member].send_signal(how)
+        for member in members:
+            self.assertIn(self.servers.pop(member).wait(60), (0, -signal.SIGKILL), self.logs())
+
+    def logs(self):
+        return "".join(log.read_text() for log in sorted(self.top.glob("*.log")))
+
+    def run_tool(self, tool, *words):
+        return subprocess.run(
+            [PROMTACT, *tool.split(), "-c", self.file, "--timeout", "60s", *words],
+            text=True, capture_output=True, check=False)
+
+    def ctl(self, *words):
+        done = self.run_tool("ctl", *words)
+        self.assertEqual(done.returncode, 0, done.stderr + self.logs())
+        return done.stdout.strip()
+
+    def wait_for(self, condition):
+        deadline = time.monotonic() + 60
+        while not condition():
+            self.assertLess(time.monotonic(), deadline, self.logs())
+            time.sleep(0.05)
+
+    def nodes(self):
+        return json.loads(self.run_tool("ctl", "status", "--json").stdout)["nodes"]
+
+    def wait_until_ready(self):
+        self.wait_for(lambda: all(node["ready"] for node in self.nodes()))
+
+    def expect_refusal(self, members, version):
+        self.start(members, version)
+        for member in members:
+            self.assertEqual(self.servers[member].wait(60), 3, self.logs())
+            del self.servers[member]
+            self.assertRegex((self.top / f"{member}.log").read_text().splitlines()[-1],
+                             r'replies differently .* entry \d+, the command "transfer')
+
+
+class Upgrades(Cluster):
+    def setUp(self):
+        super().setUp()
+        self.start(IDS)
+        self.assertEqual(self.ctl("command", "open 3 1000000"), "ok")
+        self.acknowledged, self.done = [], threading.Event()
+        self.turns = [threading.Lock(), threading.Lock()]
+        for seed, turn in enumerate(self.turns):
+            client = threading.Thread(target=self.send_transfers, args=(random.Random(seed), turn))
+            client.start()
+            self.addCleanup(client.join)
+        self.addCleanup(self.done.set)
+        self.check()
+
+    def send_transfers(self, draws, turn):
+        while not self.done.wait(0.005):
+            with turn:
+                self.transfer(draws.randrange(3), draws.randrange(3), draws.randint(1, 20))
+
+    def transfer(self, *numbers):
+        done = self.run_tool("ctl", "command", "transfer %d %d %d" % numbers)
+        self.acknowledged.append((done.stdout.strip() or done.stderr, *numbers))
+        return done.stdout.strip()
+
+    def check(self):
+        """Every member holds exactly the transfers that got a receipt."""
+        self.wait_until_ready()
+        wanted = len(self.acknowledged) + 6
+        self.wait_for(lambda: len(self.acknowledged) >= wanted)
+        with contextlib.ExitStack() as paused:
+            for turn in self.turns:
+                paused.enter_context(turn)
+            paid = [one for one in self.acknowledged if one[0] != "over the limit"]
+            self.assertCountEqual(
+                [one[0] for one in paid], [f"receipt {n + 1}" for n in range(len(paid))])
+            balances = [1000000] * 3
+            for _, payer, payee, amount in paid:
+                balances[payer] -= amount
+                balances[payee] += amount
+            for member in IDS:
+                self.assertEqual(self.ctl("query", "balances", "--id", str(member)),
+                                 ",".join(map(str, balances)))
+
+    def roll(self, version, how):
+        for member in IDS:
+            self.stop([member], how)
+            self.start([member], version)
+            self.check()
+
+    def upgrade_in_every_way(self, how):
+        self.roll("counting", how)
+        self.assertGreater(int(self.ctl("query", "transfers")), 0)
+
+        self.assertRegex(self.transfer(0, 1, 50), "receipt")
+        self.check()
+        for members in ([3], IDS):
+            self.stop(members, how)
+            self.expect_refusal(members, "strict")
+            self.start(members, "counting")
+            self.check()
+
+        self.stop([3], how)
+        self.start([3], "reworded")
+        self.check()
+        self.wait_for(lambda: self.run_tool("ctl", "transfer", "3").returncode == 0)
+        self.assertEqual(self.ctl("command", "typo"), "bad command")
+        self.wait_for(lambda: self.nodes()[2]["role"] == "diverged")
+        self.assertIn("gives the same replies", self.run_tool("ctl", "status").stderr)
+        self.stop([3], how)
+        self.start([3], "counting")
+        self.check()
+
+        self.roll("limited", how)
+        self.assertRegex(self.transfer(0, 1, 50), "receipt")
+        self.assertEqual(self.ctl("command", "limit 10"), "ok")
+        # One member then starts from a snapshot, and the others from their logs.
+        self.assertEqual(self.run_tool("backup create", "--file", self.top / "b").returncode, 0)
+        self.stop(IDS, how)
+        self.start(IDS, "limited")
+        self.assertEqual(self.transfer(0, 1, 50), "over the limit")
+        self.check()
+
+    def test_stopped(self):
+        self.upgrade_in_every_way(signal.SIGTERM)
+
+    def test_killed(self):
+        self.upgrade_in_every_way(signal.SIGKILL)
+
+    def test_compatible_in_both_directions(self):
+        self.roll("counting", signal.SIGTERM)
+        self.roll(None, signal.SIGKILL)
+
+
+class Released(Cluster):
+    """Data of 0.8.0; see wal/testdata/README.md."""
+
+    def setUp(self):
+        super().setUp()
+        with tarfile.open(RELEASED) as archive:
+            archive.extractall(self.top)
+
+    def test_the_directories_open_and_are_protected_from_then_on(self):
+        self.start(IDS)
+        self.wait_until_ready()
+        self.assertEqual({node["digest"] for node in self.nodes()},
+                         {"c190ecce93d4a78e5ef09baf2a4faaac"})
+        self.assertEqual(self.ctl("query", "balances"), "70,110,120")
+        self.stop(IDS, signal.SIGTERM)
+        self.expect_refusal(IDS, "strict")
+
+    def test_both_kinds_of_backup_restore(self):
+        for file, balances in (("backup", "70,130,100"), ("offline", "70,110,120")):
+            cluster = ["--directory", self.top / f"from-{file}"]
+            self.addCleanup(subprocess.run, [PROMTACT, "cluster", "down", *cluster], check=True)
+            subprocess.run([PROMTACT, "cluster", "up", *cluster, "--nodes", "1", "--program", BANK,
+                            "--restore", self.top / file], check=True)
+            self.file = cluster[1] / "cluster.json"
+            self.assertEqual(self.ctl("query", "balances"), balances)
+
+
+if __name__ == "__main__":
+    unittest.main(argv=[sys.argv[0], *sys.argv[4:]])
