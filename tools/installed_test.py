@@ -137,6 +137,10 @@ class Installed(unittest.TestCase):
             "prefix/libexec/promtact/paxos_mutants sweep -c examples/scenarios/paxos-chaos.json "
             "--protocol x1 --jobs 1 --shrink-runs 0", 1))
 
+    def test_a_new_project_is_told_where_this_installation_is(self):
+        self.assertIn(f"  cmake -B build -DCMAKE_PREFIX_PATH={shlex.quote(str(self.prefix))}\n",
+                      self.shell("promtact new register --template register"))
+
     def test_mutants_is_not_listed_and_says_what_it_needs(self):
         self.assertNotIn("  mutants ", self.shell("promtact help"))
         self.assertIn("source tree", self.shell("promtact mutants R1", 77))

@@ -352,21 +352,25 @@ std::string command_for_root(const gates::RunOutcome& outcome, std::span<const s
            outcome.host + outcome.profile.flags();
 }
 
-std::string gates_not_run_text(const gates::RunOutcome& outcome) {
+std::string gates_not_run_text(const gates::RunOutcome& outcome, bool with_reasons) {
     const bool root_helps =
         ::geteuid() != 0 &&
         std::ranges::count(outcome.records, gates::Verdict::denied, &GateRecord::verdict) > 0;
     std::vector<std::string> for_root;
     std::vector<std::string> others;
+    std::string text;
     for (const GateRecord& record : outcome.records) {
         if (!gates::is_grey(record.verdict)) continue;
         if (root_helps && record.verdict != gates::Verdict::unsupported) {
             for_root.push_back(record.id);
+        } else if (with_reasons) {
+            text += "not run: " + record.id + ": " +
+                    as_the_user_types(record.reason.substr(0, record.reason.find('\n'))) + "\n";
         } else {
-            others.push_back(record.id + " (" + gates::verdict_word(record) + ")");
+            others.push_back(record.id);
         }
     }
-    const std::string text = others.empty() ? "" : "not run: " + joined(others) + "\n";
+    if (!others.empty()) text += "not run: " + joined(others) + "\n";
     if (for_root.empty()) return text;
     return text + "not run without root: " + joined(for_root) + "\n  to run them" +
            (process::find_program("sudo") ? ": sudo " : " as root: ") +
@@ -446,8 +450,10 @@ std::string outcome_summary(
     const SummaryOptions& options) {
     const bool verbose = options.verbose;
     std::string headline = "\n";
-    if (!options.unfinished)
-        headline += open_checks_text(verdict, options) + gates_not_run_text(outcome);
+    if (!options.unfinished) {
+        headline += open_checks_text(verdict, options) +
+                    gates_not_run_text(outcome, options.shown.has_value());
+    }
     headline += printable(verbose ? verdict.headline() : last_line(verdict)) + "\n";
     std::string text = checklist_text(news_of(verdict, outcome, options), verbose);
     if (!options.shown || verbose) text += measurements_text(outcome, verbose);

@@ -52,6 +52,10 @@ def simulator():
 
 
 def node_program():
+    shell("promtact new db --template chaos", "^  promtact chaos .* --sudo")
+    if Path(sys.argv[1]).resolve().parents[3:4] == (SOURCE,):
+        shell("promtact new cpp --template register",
+              f"-DPROMTACT_SOURCE='?{re.escape(str(SOURCE))}")
     shell("promtact new abd --template python && cp abd/node.py abd/correct.py")
     shell("sed -i 's|self.files.sync_directory|# &|' abd/node.py")
     shell("promtact sweep -c abd/scenario.json --jobs 1 --shrink-runs 0 --corpus found "

@@ -133,6 +133,16 @@ class OrdinaryUser(unittest.TestCase):
         self.assertEqual(self.owners("out"), {65534})
         self.assertEqual((self.work / "out").stat().st_uid, 65534)
 
+    def test_a_continued_campaign_repeats_its_warnings_and_stays_the_users(self):
+        run = ("ulimit -n 2000; ./promtact-host gates run host_health uring_probe --duration 1s "
+               "--out out --checkpoint next")
+        self.assertNotIn("warning: Open file limit", self.shell(run, self.sudo))
+        # As if the first program had lacked this gate.
+        self.shell("cd out/*/*/ && rm uring_probe.json && sed -i /uring_probe/d SHA256SUMS", {})
+        self.assertRegex(self.shell(run, self.sudo).split("\n\n")[-1],
+                         r"(?s)warning: Open file limit[^\n]*\n  to do: .*\nThis host is")
+        self.assertEqual(self.owners("out"), {65534})
+
     def test_the_last_lines_have_each_warning_and_a_command_for_the_gates_that_need_root(self):
         os.chown(self.work, 65534, 65534)
         printed = self.shell(

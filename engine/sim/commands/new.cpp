@@ -8,6 +8,8 @@
 
 #include <fmt/format.h>
 
+#include <promtact/base/list_directory.hpp>
+#include <promtact/base/process.hpp>
 #include <promtact/base/shell_word.hpp>
 #include <promtact/sim/skeleton.hpp>
 
@@ -23,10 +25,20 @@ struct ProjectTemplate {
     std::string_view next{}; // commands to run in the new directory
 };
 
-constexpr std::string_view cmake_steps =
-    "  cmake -B build -DCMAKE_PREFIX_PATH=<where Promtact is installed>, or\n"
-    "  cmake -B build -DPROMTACT_SOURCE=<its source tree>\n"
-    "  cmake --build build && ctest --test-dir build\n";
+constexpr std::string_view cmake_steps = "  cmake --build build && ctest --test-dir build\n";
+
+// Uses the checkout or the installation that this program belongs to.
+std::string configure_step() {
+    const std::filesystem::path prefix = process::this_program().parent_path().parent_path();
+    const std::filesystem::path checkout = prefix.parent_path().parent_path();
+    std::string rest = "   # first install promtact-dev, or add -DPROMTACT_SOURCE=<source tree>";
+    if (file_kind(prefix / "include/promtact") == FileKind::directory) {
+        rest = " -DCMAKE_PREFIX_PATH=" + shell_word(prefix.string());
+    } else if (file_kind(checkout / "engine/sim/skeleton") == FileKind::directory) {
+        rest = " -DPROMTACT_SOURCE=" + shell_word(checkout.string());
+    }
+    return "  cmake -B build" + rest + "\n";
+}
 
 /// The default template is part of the released interface, and is not the one to start with.
 constexpr std::string_view newcomer_note =
@@ -103,7 +115,9 @@ int run_new(const Tool& tool, std::span<const std::string> arguments) {
     std::string text;
     for (const std::filesystem::path& path : *written)
         text += "wrote " + path.string() + "\n";
-    text += fmt::format("\nnext:\n  cd {}\n{}", shell_word(directory.string()), chosen->next);
+    text += fmt::format(
+        "\nnext:\n  cd {}\n{}{}", shell_word(directory.string()),
+        chosen->next == cmake_steps ? configure_step() : "", chosen->next);
     if (kind == "cluster") text += newcomer_note;
     std::fputs(text.c_str(), stdout);
     return 0;
