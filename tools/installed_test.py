@@ -138,6 +138,8 @@ class Installed(unittest.TestCase):
             "--protocol x1 --jobs 1 --shrink-runs 0", 1))
 
     def test_a_new_project_is_told_where_this_installation_is(self):
+        self.assertIn("install promtact-dev", self.shell("promtact new early --template register"))
+        (self.prefix / "include/promtact").mkdir(parents=True)  # as that package does
         self.assertIn(f"  cmake -B build -DCMAKE_PREFIX_PATH={shlex.quote(str(self.prefix))}\n",
                       self.shell("promtact new register --template register"))
 

@@ -341,7 +341,7 @@ std::string open_checks_text(const gates::HostVerdict& verdict, const SummaryOpt
 
 // sudo has its own PATH and HOME, so the command names the program and the results in full.
 std::string command_for_root(const gates::RunOutcome& outcome, std::span<const std::string> ids) {
-    const std::string make = environment_value("PROMTACT_MAKE_COMMAND").value_or("");
+    std::string make = environment_value("PROMTACT_MAKE_COMMAND").value_or("");
     if (!make.empty()) return make;
     std::string command = shell_word(process::this_program().string()) + " gates run";
     for (const std::string& id : ids)

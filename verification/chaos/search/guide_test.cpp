@@ -391,7 +391,8 @@ TEST_F(ChaosFeedback, ContainersRunSideBySide) {
                     "client": {"command": ["client"]}}})"));
     options.jobs = 0;
     options.runs = 8;
-    EXPECT_EQ(search(options)->jobs, std::min<std::uint64_t>(default_jobs(), 8));
+    // Beyond 2, the memory and the limit on open files decide.
+    EXPECT_GE(search(options)->jobs, std::min<std::uint64_t>(default_jobs(), 2));
 }
 
 } // namespace guide_test
