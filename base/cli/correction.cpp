@@ -22,11 +22,15 @@ bool is_config_file(const std::string& word, const Syntax& syntax) {
     return json && json->find("nodes") != nullptr && json->find("schema") == nullptr;
 }
 
-// An operand such as the directory `test` may have the name of a program.
+// An operand such as the directory `test` may have the name of a program. Where there are no
+// operands, `./app` is meant as one even if it has not been built yet.
 bool is_program(const std::string& word, const Syntax& syntax) {
     const bool operand = syntax.positionals_max > 0 && word.find('/') == std::string::npos &&
                          file_kind(word) != FileKind::absent;
-    return !operand && process::find_program(word).has_value();
+    const bool unbuilt = syntax.positionals_max == 0 && word.find('/') != std::string::npos &&
+                         word.find('.', word.rfind('/')) == std::string::npos &&
+                         file_kind(word) != FileKind::directory;
+    return unbuilt || (!operand && process::find_program(word).has_value());
 }
 
 bool is_forgotten_directory(const std::string& word, const Syntax& syntax) {

@@ -266,7 +266,13 @@ Result<durability::Report> execute(
         .time_left = [&](std::chrono::nanoseconds left) { status.expect(left); }};
     Result<durability::Report> report =
         saved.empty() ? durability::run(plan, options) : durability::recheck(plan, saved, options);
-    if (report && saved.empty() && !warning.empty()) report->warnings.push_back(warning);
+    if (report && saved.empty() && !warning.empty()) {
+        report->warnings.push_back(warning);
+        report->routine_warnings.emplace_back(
+            warning, plan.recorder == durability::Recorder::ptrace
+                         ? "model only (real disks need root and FUSE)"
+                         : "model only (real disks need root)");
+    }
     return report;
 }
 

@@ -88,6 +88,7 @@ class Vocabulary(unittest.TestCase):
                      "regress case.json [-- ]./node", "chaos [-c ]s.json --yes-really",
                      "chaos [-c ]s.json -- sh", "chaos -c s.json --yes-really [-- ]sh node.sh",
                      "powercut [-c ]missing.json", "powercut [-- ]sh -c 'echo > f' a.json",
+                     "powercut --quick [-- ]./app", "powercut --quick [-- ]build/app -v f",
                      "powercut --setup 'echo old > f' [-- ]sed -i s/old/new/ f",
                      "probe [--directory ]/var/tmp", "probe --json [--directory ]. --for etcd",
                      "serve [-c ]examples/cluster.json --id 1",

@@ -11,6 +11,7 @@ promtact_library(posix UNIT verification/powercut
           fuse/direct_io.cpp fuse/file_calls.cpp fuse/mount.cpp fuse/signal_guard.cpp fuse/store_barrier.cpp
           fuse/store_stepper.cpp fuse/sync_calls.cpp
           ptrace/boot.cpp ptrace/call_table.cpp ptrace/confinement.cpp ptrace/data_calls.cpp ptrace/name_calls.cpp
+          ptrace/copies.cpp ptrace/lookup_calls.cpp ptrace/origins.cpp
           ptrace/overlay.cpp ptrace/overlay_calls.cpp ptrace/places.cpp ptrace/process_guard.cpp ptrace/real_tree.cpp
           ptrace/socket_guard.cpp ptrace/traced_directory.cpp ptrace/tracer.cpp
           stacks/address_space.cpp stacks/python_lines.cpp stacks/python_stack.cpp stacks/stack.cpp

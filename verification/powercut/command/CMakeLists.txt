@@ -11,7 +11,7 @@ promtact_library(durability UNIT verification/powercut/command
           explore/access_faults.cpp explore/mapped_stores.cpp explore/schedule.cpp explore/states.cpp
           machine/check_changes.cpp machine/check_delivery.cpp machine/check_merge.cpp machine/commands.cpp
           machine/file_uses.cpp machine/file_watch.cpp machine/image.cpp machine/outside.cpp machine/outside_ledger.cpp
-          explore/check_digest.cpp explore/stepped_stores.cpp trial/long_run.cpp
+          explore/check_digest.cpp explore/stepped_stores.cpp machine/untested_files.cpp trial/long_run.cpp
           report/causes_text.cpp report/findings_report.cpp report/report.cpp report/saved_case.cpp report/summary.cpp
           trial/first_run.cpp trial/old_or_new.cpp trial/rig.cpp trial/executor.cpp trial/subject.cpp trial/trial.cpp
   DEPENDS promtact::base promtact::powercut promtact::sandbox

@@ -105,11 +105,39 @@ class Search {
                    depth < Depth::repeat && lane.phase == Phase::run && lane.checks_states() &&
                    is_wanted(plan_, lane.hazard());
         };
-        PROMTACT_TRY_ASSIGN(const auto failing, explorer_->run(executors_, allows));
+        PROMTACT_TRY_ASSIGN(const auto failing, run_explorer(allows));
         return failing ? follow(*failing) : Step{};
     }
 
+    // A late check among several jobs must be repeated alone anyway, so it is ended early. A single
+    // job just waits, and so do checks that could leave shared files half changed.
+    Result<std::optional<FailingState>> run_explorer(const Schedule::Allows& allows) {
+        const std::chrono::nanoseconds usual = executors_[0].usual_limit();
+        explorer_->state_limit = explorer_->fault_limit =
+            explainer_->is_impatient() ? std::optional(usual) : std::nullopt;
+        if (!explainer_->is_impatient() && executors_.size() > 1 && plan_.share.empty())
+            explorer_->state_limit = usual + std::chrono::seconds(2);
+        return explorer_->run(executors_, allows);
+    }
+
+    // Only the whole timeout tells a hang from a slow recovery.
+    Step follow_late_check(FailingState failing) {
+        const auto rest = explainer_->repairs().apply(*failing.scenario, failing.crash);
+        if (!rest) return {};
+        failing.crash = *rest;
+        Executor& executor = executors_[0];
+        options_.progress(explorer_->spent.states, "crash states; waiting for a late check");
+        if (explainer_->is_impatient()) executor.first_limit = executor.usual_limit();
+        Result<Outcome> again = subject_.test(executor, failing);
+        executor.first_limit.reset();
+        PROMTACT_TRY_ASSIGN(failing.outcome, std::move(again));
+        if (failing.outcome.failed()) return explainer_->explain(failing);
+        if (failing.restarted == nullptr) return {};
+        return follow_late_check({failing.restarted, {failing.restarted->model.size()}});
+    }
+
     Step follow(const FailingState& failing) {
+        if (failing.outcome.hasty) return follow_late_check(failing);
         options_.progress(explorer_->spent.states, "crash states; shrinking");
         PROMTACT_TRY_ASSIGN(const bool repeated, fails_alone(failing));
         if (repeated) return explainer_->explain(failing);
@@ -202,7 +230,7 @@ class Search {
             note_causes(spent);
             if (stage == Stage::errors)
                 PROMTACT_TRY(explorer_->add_later_access_faults(executors_[0]));
-            PROMTACT_TRY_ASSIGN(const auto failing, explorer_->run(executors_, allows));
+            PROMTACT_TRY_ASSIGN(const auto failing, run_explorer(allows));
             if (!failing && (!long_run_waits_ || options_.interrupted())) break;
             PROMTACT_TRY(failing ? follow(*failing) : add_long_run(budget));
             if (executors_.size() < jobs) return {};
@@ -227,11 +255,15 @@ class Search {
 
     // Commands that share a file outside {data} disturb each other.
     Result<bool> fails_alone(const FailingState& failing) {
-        for (int tries = 0; tries < 3; ++tries) {
-            PROMTACT_TRY_ASSIGN(const Outcome again, subject_.test(executors_[0], failing));
-            if (again.failed()) return true;
-        }
-        return false;
+        Executor& executor = executors_[0];
+        if (failing.outcome.stuck() && executors_.size() == 1) // it has hung alone already
+            executor.first_limit = executor.usual_limit();
+        Result<Outcome> again = Outcome{};
+        for (int tries = 0; tries < 3 && again && !again->failed(); ++tries)
+            again = subject_.test(executor, failing);
+        executor.first_limit.reset();
+        if (!again) return again.error();
+        return again->failed();
     }
 
     Step use_one_job(const Outcome& outcome) {
@@ -293,6 +325,8 @@ class Search {
         if (cases_left && complete && !plan_.quick) {
             report_.warnings.emplace_back(
                 "not every case was reached; raise --duration or --states");
+            report_.routine_warnings.emplace_back(
+                report_.warnings.back(), "not every case (raise --states)");
         }
         warn_of_risks();
         if (ending && !accepted_.adopted().empty()) return list_new_entries();
@@ -330,7 +364,7 @@ class Search {
             report_.causes[0].acknowledged == 0) {
             report_.warnings.emplace_back(
                 "only the files' bytes were compared. If the program repairs them when it opens "
-                "them, as a database does, this is no bug: give a --checker");
+                "them, as a database does, give a --checker");
         }
     }
 

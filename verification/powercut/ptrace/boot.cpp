@@ -18,7 +18,6 @@
 namespace promtact::posix::traced {
 namespace {
 
-constexpr std::string_view deleted_mark = " (deleted)";
 constexpr std::string_view shared_memory_directory = "/dev/shm";
 constexpr const char* use_a_copy =
     "copy the program's files into {data} with --setup, and point it at the copy";
@@ -96,9 +95,12 @@ Inode Boot::inode_of(const Place& place) const {
 }
 
 void Boot::refuse(Stop& stop, int error, const std::string& object, const std::string& remedy) {
-    constexpr std::size_t refused_max = 1000;
     stop.answer(error);
-    const std::string what = fmt::format("{}({})", stop.rule->name, object);
+    note_refusal(fmt::format("{}({})", stop.rule->name, object), remedy);
+}
+
+void Boot::note_refusal(const std::string& what, const std::string& remedy) {
+    constexpr std::size_t refused_max = 1000;
     if (run.refused.size() < refused_max &&
         std::ranges::count(run.refused, what, &RefusedCall::what) == 0) {
         run.refused.push_back({what, remedy});
@@ -125,7 +127,32 @@ std::optional<std::int64_t> Boot::change_other(Stop& stop, const Place& place) {
     if (fresh && result.value_or(0) >= 0) shared_memory_.insert(place.path);
     overlay.settle(result >= 0);
     if (area == Area::work) note_private_change();
+    if (is_within(place.path, overlay.upper()) && result >= 0) note_unseen_change(stop, place);
     return result;
+}
+
+// A watch or a mapping that is older than the copy stays with the host's file.
+void Boot::note_unseen_change(Stop& stop, const Place& copy) {
+    if (watched.empty() && mapped_on_host.empty()) return;
+    const std::string path = overlay.seen_path(copy.path);
+    for (const std::string& one : {path, overlay.seen_path(std::string(copy.parent()))}) {
+        if (watched.erase(one) == 0) continue;
+        note_refusal(
+            "inotify_add_watch(\"" + one + "\")",
+            std::string("it did not show the program's own change; ") + use_a_copy);
+    }
+    const Origin* origin = overlay.origins.of_copy(path);
+    if (origin == nullptr || !mapped_on_host.contains(origin->host) ||
+        !overlay.has_changed(*origin))
+        return;
+    mapped_on_host.erase(origin->host);
+    for (const int thread : stop.tracer.threads()) {
+        for (const Mapping& mapping : shared_mappings(thread)) {
+            if (mapping.place.path == origin->host)
+                return refuse_change(
+                    stop, mapping.place, "an earlier mapping does not show this change");
+        }
+    }
 }
 
 bool Boot::admit(Stop& stop, const Op& op) {
@@ -192,6 +219,9 @@ void Boot::end_command() {
     record_stores();
     mapped_.clear();
     listings.clear();
+    watched.clear();
+    mapped_on_host.clear();
+    locked.clear();
     for (const auto& [inode, seen] : std::exchange(stores_seen_, {}))
         run.idle_mapping = run.idle_mapping || !seen;
 }

@@ -103,8 +103,10 @@ class Boot {
     const Tree& tree;
     Extras extras{};
     std::map<std::pair<std::uint64_t, int>, Listing> listings{}; // by process and descriptor
-    std::set<std::string> copied_to_write{};                     // files of the host
-    std::vector<std::string> copied_directories{};               // to change their attributes
+    std::set<std::string> watched{};                             // files of the host, by inotify
+    std::set<std::string> mapped_on_host{};                      // as shared
+    std::set<std::pair<std::string, bool>> locked{}; // a file of the host, and whether by its copy
+    bool maps_unchanged_copy = false;
     TracedRun run{};
     PrivateChanges private_changes = PrivateChanges::none;
     bool read_boot_id = false;
@@ -120,6 +122,9 @@ class Boot {
         UniqueFd file{};
         bool writable = false;
     };
+
+    void note_refusal(const std::string& what, const std::string& remedy);
+    void note_unseen_change(Stop& stop, const Place& copy);
 
     Delay& delay_;
     std::set<std::string> shared_memory_{};

@@ -7,6 +7,7 @@
 #include <sched.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
+#include <sys/resource.h>
 #include <sys/syscall.h>
 
 #include <promtact/base/seccomp_filter.hpp>
@@ -72,11 +73,15 @@ constexpr auto rules = std::to_array<Rule>({
         {SYS_llistxattr, "llistxattr", Kind::lookup, {-1, 0}},
         {SYS_inotify_add_watch, "inotify_add_watch", Kind::lookup, {-1, 1, true}},
         {SYS_name_to_handle_at, "name_to_handle_at", Kind::lookup, {0, 1}, 4},
-        {SYS_socket, "socket", Kind::socket}, {SYS_bind, "bind", Kind::bind},
-        {SYS_listen, "listen", Kind::listen}, {SYS_connect, "connect", Kind::send},
-        {SYS_sendto, "sendto", Kind::send}, {SYS_sendmsg, "sendmsg", Kind::send},
-        {SYS_sendmmsg, "sendmmsg", Kind::send}, {SYS_kill, "kill", Kind::signal},
-        {SYS_tkill, "tkill", Kind::signal}, {SYS_tgkill, "tgkill", Kind::signal},
+        {SYS_fstat, "fstat", Kind::lookup, {0}}, {SYS_flock, "flock", Kind::lookup, {0}},
+        {SYS_fgetxattr, "fgetxattr", Kind::lookup, {0}},
+        {SYS_flistxattr, "flistxattr", Kind::lookup, {0}},
+        {SYS_setrlimit, "setrlimit", Kind::process}, {SYS_socket, "socket", Kind::socket},
+        {SYS_bind, "bind", Kind::bind}, {SYS_listen, "listen", Kind::listen},
+        {SYS_connect, "connect", Kind::send}, {SYS_sendto, "sendto", Kind::send},
+        {SYS_sendmsg, "sendmsg", Kind::send}, {SYS_sendmmsg, "sendmmsg", Kind::send},
+        {SYS_kill, "kill", Kind::signal}, {SYS_tkill, "tkill", Kind::signal},
+        {SYS_tgkill, "tgkill", Kind::signal},
         {SYS_rt_sigqueueinfo, "rt_sigqueueinfo", Kind::signal},
         {SYS_rt_tgsigqueueinfo, "rt_tgsigqueueinfo", Kind::signal},
         {SYS_fcntl, "fcntl", Kind::process}, {SYS_prlimit64, "prlimit64", Kind::process},
@@ -126,6 +131,9 @@ constexpr auto rules = std::to_array<Rule>({
 #endif
 });
 
+constexpr std::array lock_commands{F_GETLK,     F_SETLK,     F_SETLKW,
+                                   F_OFD_GETLK, F_OFD_SETLK, F_OFD_SETLKW};
+
 constexpr sock_filter to_tracer{BPF_RET | BPF_K, 0, 0, SECCOMP_RET_TRACE};
 constexpr sock_filter allow{BPF_RET | BPF_K, 0, 0, SECCOMP_RET_ALLOW};
 constexpr sock_filter absent{BPF_RET | BPF_K, 0, 0, SECCOMP_RET_ERRNO | ENOSYS};
@@ -154,6 +162,8 @@ std::vector<sock_filter> condition_of(const Rule& rule, const Extras& extras) {
     constexpr std::uint32_t escapes =
         CLONE_UNTRACED | CLONE_NEWNS | CLONE_NEWUSER | CLONE_NEWPID | CLONE_NEWNET | CLONE_NEWIPC;
     if (rule.kind == Kind::mprotect) return any_bit(2, PROT_WRITE);
+    if (rule.kind == Kind::open && rule.flags >= 0 && !extras.opens && !extras.lookups)
+        return any_bit(rule.flags, O_ACCMODE | O_CREAT | O_TRUNC);
     switch (rule.number) {
     case SYS_mmap:
         return {
@@ -170,10 +180,17 @@ std::vector<sock_filter> condition_of(const Rule& rule, const Extras& extras) {
             when(BPF_JEQ, 'T' << 8),
             allow,
             to_tracer};
-    case SYS_fcntl:
-        return {load_argument(1), when(BPF_JEQ, F_SETOWN),
-                to_tracer,        when(BPF_JEQ, F_SETOWN_EX),
-                to_tracer,        allow};
+    case SYS_fcntl: {
+        std::vector commands{F_SETOWN, F_SETOWN_EX};
+        if (extras.lookups)
+            commands.insert(commands.end(), lock_commands.begin(), lock_commands.end());
+        Code code{load_argument(1)};
+        for (const int command : commands)
+            code.insert(
+                code.end(), {when(BPF_JEQ, static_cast<std::uint32_t>(command)), to_tracer});
+        code.push_back(allow);
+        return code;
+    }
     case SYS_prctl:
         return {load_argument(0), when(BPF_JEQ, PR_SET_DUMPABLE), to_tracer, allow};
     case SYS_io_uring_setup: // a container's errno would take precedence over a stop
@@ -181,7 +198,16 @@ std::vector<sock_filter> condition_of(const Rule& rule, const Extras& extras) {
     case SYS_sendto:
         return any_bit(5, UINT32_MAX);
     case SYS_prlimit64:
-        return any_bit(0, UINT32_MAX);
+        return {
+            load_argument(0),
+            when(BPF_JSET, UINT32_MAX),
+            to_tracer,
+            load_argument(1),
+            when(BPF_JEQ, RLIMIT_CORE),
+            to_tracer,
+            allow};
+    case SYS_setrlimit:
+        return {load_argument(0), when(BPF_JEQ, RLIMIT_CORE), to_tracer, allow};
     case SYS_clone:
     case SYS_unshare:
         return any_bit(0, escapes);
@@ -195,6 +221,10 @@ std::vector<sock_filter> condition_of(const Rule& rule, const Extras& extras) {
 const Rule* rule_for(std::uint64_t number) {
     const auto* rule = std::ranges::find(rules, static_cast<long>(number), &Rule::number);
     return rule == rules.end() ? nullptr : rule;
+}
+
+bool is_lock_command(int command) {
+    return std::ranges::count(lock_commands, command) > 0;
 }
 
 // The kernel compiles this for each crash state, so most calls get a single instruction.
@@ -211,6 +241,7 @@ std::vector<sock_filter> filter_for(const Extras& extras) {
     std::vector<std::uint32_t> always;
     for (const Rule& rule : rules) {
         if ((rule.kind == Kind::read && !extras.reads) ||
+            (rule.kind == Kind::lookup && !extras.lookups) ||
             (rule.kind == Kind::close && !extras.closes)) {
             continue;
         }

@@ -83,10 +83,13 @@ struct Extras {
     bool opens = false;
     bool closes = false;
     bool listings = false;
+    bool lookups = true; // and locks, and opens that only read; the overlay needs them all
 };
 
 /// Null for a call of the native architecture that never stops.
 const Rule* rule_for(std::uint64_t number);
+/// Whether this command of fcntl() takes, releases or tests a lock.
+bool is_lock_command(int command);
 /// Also stops every call of another architecture. Calls that are newer than the table get ENOSYS.
 std::vector<sock_filter> filter_for(const Extras& extras);
 

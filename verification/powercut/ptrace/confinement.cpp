@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
+#include <algorithm>
+
 #include <fcntl.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
@@ -50,9 +52,11 @@ int confine(const UniqueFd& landlock, std::vector<sock_filter>& filter) noexcept
     std::array<__user_cap_data_struct, 2> sets{};
     if (::syscall(SYS_capget, &header, sets.data()) != 0) return errno;
     sets = {{{sets[0].effective & kept, sets[0].permitted & kept, 0}, {}}};
-    rlimit core{}; // the kernel writes a core file without a call
+    // The kernel writes a core file without a call. A limit of 1 byte, unlike 0, also keeps it from
+    // a handler that core_pattern names.
+    rlimit core{};
     ::getrlimit(RLIMIT_CORE, &core);
-    core.rlim_cur = 0;
+    core.rlim_cur = core.rlim_max = std::min<rlim_t>(core.rlim_max, 1);
     const sock_fprog program{static_cast<std::uint16_t>(filter.size()), filter.data()};
     const bool done =
         ::syscall(SYS_capset, &header, sets.data()) == 0 && ::setrlimit(RLIMIT_CORE, &core) == 0 &&

@@ -76,7 +76,9 @@ class DataCall {
         if (kind_ == Kind::list) return list_host_directory(boot_, stop_, place_);
         if (kind_ == Kind::read && place_.path == "/proc/sys/kernel/random/boot_id")
             return read_boot_id();
-        if (kind_ == Kind::read || kind_ == Kind::mmap) refuse_stale_read(boot_, stop_, place_);
+        if ((kind_ == Kind::read || kind_ == Kind::mmap) && refuse_stale_read(boot_, stop_, place_))
+            return;
+        if (kind_ == Kind::mmap && (stop_.word(3) & MAP_SHARED) != 0) note_other_mapping();
         const bool writes = kind_ <= Kind::fallocate;
         if (writes && boot_.has_mappings() && place_.path == boot_.layout.output) {
             boot_.record_stores();
@@ -95,6 +97,15 @@ class DataCall {
         if (kind_ == Kind::mmap && (stop_.word(3) & MAP_SHARED) != 0)
             boot_.private_changes = PrivateChanges::by_stores;
         if (writes && (!stop_.is(SYS_splice) || bytes_in_pipe())) boot_.change_other(stop_, place_);
+    }
+
+    void note_other_mapping() {
+        Overlay& overlay = boot_.overlay;
+        const std::string path = overlay.seen_path(place_.path);
+        if (overlay.covers(place_.path)) boot_.mapped_on_host.insert(path);
+        if (!overlay.spares.is_unchanged(path, place_.path)) return;
+        if ((stop_.word(2) & PROT_WRITE) != 0) overlay.spares.note_mapped(path);
+        boot_.maps_unchanged_copy = true;
     }
 
     // A store may trust its unsynced files while the boot id stays the same.
@@ -151,6 +162,7 @@ class DataCall {
 
     bool read_source() {
         source_ = place_of(stop_, source_fd());
+        if (refuse_stale_read(boot_, stop_, source_)) return false;
         const int error = source_.error != 0 ? source_.error : note_read(boot_.inode_of(source_));
         if (error != 0) stop_.answer(error);
         return error == 0;
@@ -389,9 +401,10 @@ class DataCall {
     }
 
     void mprotect() {
-        if (!boot_.has_mappings()) return;
+        if (!boot_.has_mappings() && !boot_.maps_unchanged_copy) return;
         for (const Mapping& mapping :
              shared_mappings(stop_.thread, stop_.word(0), stop_.word(0) + stop_.word(1))) {
+            boot_.overlay.spares.note_mapped(boot_.overlay.seen_path(mapping.place.path));
             const Inode inode = boot_.inode_of(mapping);
             if (boot_.is_mapped(inode)) boot_.note_mapping(stop_, mapping.place, inode, true);
         }

@@ -33,10 +33,17 @@ bool follow(Stop& stop, const FileArgument& file, const Place& place);
 /// Returns the private copy of a place that the overlay covers, and any other as it is. Empty if
 /// the call has been dealt with. Otherwise Boot::change_other() must follow.
 std::optional<Place> make_private(Boot& boot, Stop& stop, const Place& place, Change change);
+/// For a directory that is still the host's.
+void set_directory_times(Boot& boot, Stop& stop, const Place& directory);
 /// Refuses to read a file of the host through a descriptor that is older than its changed copy.
-void refuse_stale_read(Boot& boot, Stop& stop, const Place& place);
-/// For the kind `lookup`.
+/// True if it has.
+bool refuse_stale_read(Boot& boot, Stop& stop, const Place& place);
+/// Refuses a file of the host if the program writes to it under another name. True if it has.
+bool refuse_split_link(Boot& boot, Stop& stop, const Place& place, bool writes);
+/// For the kind `lookup`, except for flock().
 void handle_lookup(Boot& boot, Stop& stop);
+/// For flock(), and for the locks of fcntl().
+void handle_lock(Boot& boot, Stop& stop);
 /// For the kind `list`.
 void list_host_directory(Boot& boot, Stop& stop, const Place& directory);
 

@@ -70,10 +70,11 @@ class NameCall {
         }
         if (!place.path.starts_with('/') && rule_.kind != Kind::link) return; // a pipe or a socket
         const struct stat file = place.status();
-        if (file.st_mode == 0) return stop_.answer(ENOENT);
+        if (file.st_mode == 0 && rule_.kind != Kind::rename) return stop_.answer(ENOENT);
         if (rule_.kind == Kind::link || rule_.kind == Kind::rename) return move(place, file);
         if (rule_.kind == Kind::ioctl) return ioctl(place, file);
         if (boot_.area_of(place) == Area::covered) return change_covered(place, file);
+        if (is_copy(place)) return change_copy(place);
         const Inode inode = recorded(place);
         if (inode == 0) return;
         if (rule_.kind == Kind::unlink || rule_.kind == Kind::rmdir)
@@ -131,8 +132,19 @@ class NameCall {
     // True if the call has succeeded.
     bool change_other(const Place& place, Change change) {
         const std::optional<Place> own = make_private(boot_, stop_, place, change);
-        if (own && own->path != place.path) follow(stop_, rule_.file, *own);
-        return own && boot_.change_other(stop_, *own) >= 0;
+        if (!own) return false;
+        if (own->path != place.path) follow(stop_, rule_.file, *own);
+        const bool was_directory = change == Change::removal && S_ISDIR(own->status().st_mode);
+        if (boot_.change_other(stop_, *own).value_or(-1) < 0) return false;
+        if ((change == Change::name || change == Change::removal) && is_copy(*own)) {
+            overlay_.note_entry(overlay_.seen_path(own->path), was_directory);
+            overlay_.origins.note_removal(overlay_.seen_path(own->path));
+        }
+        return true;
+    }
+
+    [[nodiscard]] bool is_copy(const Place& place) const {
+        return is_within(place.path, overlay_.upper());
     }
 
     [[nodiscard]] bool keeps_rights(const struct stat& file) const {
@@ -144,16 +156,26 @@ class NameCall {
         return rule_.kind == Kind::chown && keeps(0, file.st_uid) && keeps(1, file.st_gid);
     }
 
-    // A directory is copied with all below it, which its times are not worth.
+    void change_copy(const Place& place) {
+        const bool removes = rule_.kind == Kind::unlink || rule_.kind == Kind::rmdir;
+        change_other(
+            place, removes                        ? Change::removal
+                   : rule_.kind == Kind::truncate ? Change::content
+                                                  : Change::attributes);
+    }
+
     void change_covered(const Place& place, const struct stat& file) {
+        const bool copied = overlay_.origins.of_host(place.path) != nullptr; // since it was opened
         const bool directory = S_ISDIR(file.st_mode);
         if (rule_.kind == Kind::unlink || rule_.kind == Kind::rmdir) {
             if (directory != removes_directory()) return stop_.answer(directory ? EISDIR : ENOTDIR);
             change_other(place, Change::removal);
         } else if (rule_.kind == Kind::truncate && (directory || rule_.file.path < 0)) {
             stop_.answer(rule_.file.path < 0 ? EINVAL : EISDIR); // no descriptor can write there
-        } else if (keeps_rights(file) || (directory && rule_.kind == Kind::set_time)) {
-            stop_.answer(0); // a crash state does not keep the times of directories
+        } else if (keeps_rights(overlay_.seen_status(place).value_or(file))) {
+            stop_.answer(0);
+        } else if (directory && rule_.kind == Kind::set_time && !copied) {
+            set_directory_times(boot_, stop_, place);
         } else if (directory && rule_.kind == Kind::chmod && rule_.file.path < 0) {
             // `install -d` does this. The descriptor would reach the host's directory.
             if (const auto own = make_private(boot_, stop_, place, Change::rights))
@@ -220,6 +242,14 @@ class NameCall {
         boot_.refuse(stop_, EOPNOTSUPP, feature, "set TMPDIR to a file system that supports it");
     }
 
+    // The kernel does not look at the last name.
+    void create_with_slash() {
+        const int fd = rule_.file.fd < 0 ? AT_FDCWD : stop_.integer(rule_.file.fd);
+        const std::string path = stop_.text_at(stop_.word(rule_.file.path)).value_or("/");
+        const int error = place_of(stop_, overlay_, fd, path, false).error;
+        stop_.answer(error != 0 ? error : EISDIR);
+    }
+
     void open() {
         constexpr std::uint64_t resolve_in_root = 0x10;
         int flags = rule_.flags < 0 ? O_WRONLY | O_CREAT | O_TRUNC : stop_.flags();
@@ -233,11 +263,14 @@ class NameCall {
         const auto has = [flags](int bits) { return (flags & bits) == bits; };
         const bool writes = (flags & (O_ACCMODE | O_TRUNC)) != 0;
         const bool only_looks = has(O_PATH) || (!writes && !has(O_CREAT) && !boot_.extras.opens);
-        if (only_looks && boot_.overlay.private_paths().empty()) return;
+        if (only_looks && overlay_.private_paths().empty()) return;
+        if (has(O_CREAT) && !only_looks && ends_in_slash(rule_.file)) return create_with_slash();
         const bool follows = !has(O_NOFOLLOW) && !has(O_CREAT | O_EXCL);
         const Place place =
             place_of(stop_, boot_.overlay, {rule_.file.fd, rule_.file.path, follows}, in_root);
-        if (!follow(stop_, rule_.file, place) || only_looks) return;
+        if (!follow(stop_, rule_.file, place) || refuse_split_link(boot_, stop_, place, writes) ||
+            only_looks)
+            return;
         const struct stat file = place.status();
         if (place.error == 0 && has(O_CREAT) && (file.st_mode == 0 || has(O_EXCL))) {
             create(place, S_IFREG);
@@ -313,11 +346,27 @@ class NameCall {
             place, file.st_ino);
     }
 
+    [[nodiscard]] bool ends_in_slash(const FileArgument& file) const {
+        return stop_.text_at(stop_.word(file.path)).value_or("").ends_with('/');
+    }
+
+    // What the kernel finds before it sees that the target is not empty.
+    [[nodiscard]] int rename_error(const Place& from, const Place& to) const {
+        if ((stop_.flags() & RENAME_EXCHANGE) != 0) return 0;
+        const bool directory = S_ISDIR(from.status().st_mode);
+        const std::string source = overlay_.seen_path(from.path);
+        const std::string target = overlay_.seen_path(to.path);
+        if (source != target && is_within(target, source)) return EINVAL;
+        if (source != target && is_within(source, target)) return ENOTEMPTY;
+        if (!directory && (ends_in_slash(rule_.file) || ends_in_slash(rule_.target)))
+            return ENOTDIR;
+        return !directory && S_ISDIR(to.status().st_mode) ? EISDIR : 0;
+    }
+
     // The overlay is a file system of its own too.
     void move_other(const Place& from, const Place& to) {
         const auto in_overlay = [&](const Place& place) {
-            return boot_.area_of(place) == Area::covered ||
-                   is_within(place.path, boot_.overlay.upper());
+            return boot_.area_of(place) == Area::covered || is_copy(place);
         };
         const bool from_host = boot_.area_of(from) == Area::host;
         if (from_host || boot_.area_of(to) == Area::host) {
@@ -326,6 +375,8 @@ class NameCall {
         }
         if (in_overlay(from) != in_overlay(to)) return stop_.answer(EXDEV);
         const bool links = rule_.kind == Kind::link;
+        if (const int error = links ? 0 : rename_error(from, to); error != 0)
+            return stop_.answer(error);
         const auto source = make_private(boot_, stop_, from, links ? Change::link : Change::name);
         if (!source) return;
         const bool keeps = links || (stop_.flags() & RENAME_EXCHANGE) != 0 || from.path == to.path;
@@ -333,18 +384,33 @@ class NameCall {
         if (!target) return;
         if (source->path != from.path) follow(stop_, rule_.file, *source);
         if (target->path != to.path) follow(stop_, rule_.target, *target);
-        boot_.change_other(stop_, *target);
+        const struct stat moved = source->status();
+        const struct stat replaced = target->status();
+        if (boot_.change_other(stop_, *target).value_or(-1) < 0 || !is_copy(*target) ||
+            moved.st_ino == replaced.st_ino) {
+            return;
+        }
+        const std::string old_path = overlay_.seen_path(source->path);
+        const std::string new_path = overlay_.seen_path(target->path);
+        overlay_.note_entry(new_path, S_ISDIR(replaced.st_mode));
+        if (links) return overlay_.origins.note_link(old_path, new_path);
+        overlay_.note_entry(old_path, S_ISDIR(moved.st_mode));
+        overlay_.origins.note_rename(old_path, new_path, (stop_.flags() & RENAME_EXCHANGE) != 0);
     }
 
     // The recorded tree is a file system of its own, as under FUSE.
     void move(const Place& from, const struct stat& file) {
         const bool links = rule_.kind == Kind::link;
+        if (links && !S_ISDIR(file.st_mode) && ends_in_slash(rule_.file))
+            return stop_.answer(ENOTDIR);
         const Place to = place_of(stop_, boot_.overlay, rule_.target);
-        if (to.error != 0) return stop_.answer(to.error);
+        if (to.error != 0 || file.st_mode == 0)
+            return stop_.answer(to.error != 0 ? to.error : ENOENT);
         if (!follow(stop_, rule_.target, to)) return;
         const struct stat replaced = to.status();
         if (replaced.st_mode != 0 && (links || (stop_.flags() & RENAME_NOREPLACE) != 0))
             return stop_.answer(EEXIST);
+        if (links && ends_in_slash(rule_.target)) return stop_.answer(ENOENT);
         const Area source = boot_.area_of(from);
         const Area target = boot_.area_of(to);
         if ((source == Area::recorded) != (target == Area::recorded)) return stop_.answer(EXDEV);
@@ -465,6 +531,7 @@ class NameCall {
     Boot& boot_;
     Stop& stop_;
     const Rule& rule_ = *stop_.rule;
+    Overlay& overlay_ = boot_.overlay;
     const Tree& tree_ = boot_.tree;
 };
 

@@ -1,13 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
-#include <array>
 #include <memory>
 #include <utility>
 
 #include <dirent.h>
 #include <fcntl.h>
-#include <sys/sendfile.h>
 #include <unistd.h>
 
 #include <promtact/base/assert.hpp>
@@ -39,44 +37,10 @@ Result<void> add_entries(const std::string& directory, std::vector<Overlay::Entr
     return {};
 }
 
-// Only root can give a file away. For another user, the tracer checks the host's permissions.
-Result<void> copy_attributes(const struct stat& original, const std::string& copy) {
-    static_cast<void>(::lchown(copy.c_str(), original.st_uid, original.st_gid) != 0);
-    const std::array times{original.st_atim, original.st_mtim};
-    if ((S_ISLNK(original.st_mode) || ::chmod(copy.c_str(), original.st_mode & 07777U) == 0) &&
-        ::utimensat(AT_FDCWD, copy.c_str(), times.data(), AT_SYMLINK_NOFOLLOW) == 0)
-        return {};
-    return Error::from_errno(errno, "set the attributes of " + copy);
-}
-
-Result<void> copy_content(const std::string& path, const std::string& copy, off_t size) {
-    const UniqueFd from(::open(path.c_str(), O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC));
-    if (!from) return Error::from_errno(errno, "read " + path);
-    const UniqueFd to(::open(copy.c_str(), O_WRONLY | O_NOFOLLOW | O_CLOEXEC));
-    for (off_t done = 0; done < size;) {
-        const ssize_t sent =
-            ::sendfile(to.get(), from.get(), &done, static_cast<std::size_t>(size - done));
-        if (sent < 0) return Error::from_errno(errno, "copy " + path);
-        if (sent == 0) break; // it has shrunk
-    }
-    return {};
-}
-
-Result<void> copy_node(const std::string& path, const struct stat& file, const std::string& copy) {
-    const mode_t type = file.st_mode & S_IFMT;
-    if (type == S_IFCHR || type == S_IFBLK) return Error::from_errno(EPERM, "copy " + path);
-    const int made = type == S_IFLNK
-                         ? ::symlink(link_target(AT_FDCWD, path.c_str()).c_str(), copy.c_str())
-                         : ::mknod(copy.c_str(), type | S_IRUSR | S_IWUSR, 0);
-    if (made != 0) return Error::from_errno(errno, "create " + copy);
-    if (type == S_IFREG && file.st_size > 0) PROMTACT_TRY(copy_content(path, copy, file.st_size));
-    return copy_attributes(file, copy);
-}
-
 } // namespace
 
 Overlay::Overlay(const std::string& work, std::vector<std::string> shared)
-    : work_(work), upper_(work + "/own"), shared_(std::move(shared)) {}
+    : spares(work + "/spare"), work_(work), upper_(work + "/own"), shared_(std::move(shared)) {}
 
 bool Overlay::covers(std::string_view path) const {
     constexpr std::string_view memory = "/dev/shm/"; // TMPDIR may be a directory there
@@ -107,6 +71,55 @@ std::string Overlay::seen_path(const std::string& real) const {
     return real == upper_ ? "/" : real.substr(upper_.size());
 }
 
+std::string Overlay::seen_through(const std::string& real) const {
+    const Origin* origin = origins.of_host(real);
+    if (origin == nullptr) return seen_path(real);
+    return origin->removed ? std::string(origin->now).append(deleted_mark) : origin->now;
+}
+
+// A copy has the identity of its original, because programs compare it before and after an open.
+std::optional<struct stat> Overlay::seen_status(const Place& place) const {
+    const std::string& real = place.path;
+    const bool is_copy = is_within(real, upper_);
+    const Origin* origin = is_copy ? origins.of_copy(seen_path(real)) : origins.of_host(real);
+    if (origin == nullptr && is_copy && real.ends_with(deleted_mark))
+        origin = origins.of_unnamed(place.status().st_ino);
+    if (origin != nullptr) {
+        const struct stat& host = origin->status;
+        struct stat seen = is_copy           ? place.status()
+                           : origin->removed ? origin->last.value_or(host)
+                                             : Place{.path = upper_ + origin->now}.status();
+        if (origin->held) ::fstat(origin->held.get(), &seen);
+        if (origin->removed) seen.st_nlink = 0;
+        if (!S_ISDIR(host.st_mode)) seen.st_nlink += host.st_nlink - 1;
+        seen.st_dev = host.st_dev;
+        seen.st_ino = host.st_ino;
+        if (::geteuid() != 0 && host.st_uid != ::geteuid()) {
+            seen.st_uid = host.st_uid;
+            seen.st_gid = host.st_gid;
+        }
+        return seen;
+    }
+    const auto dated = dated_.find(real);
+    if (dated == dated_.end()) return std::nullopt;
+    struct stat seen = Place{.path = real}.status();
+    seen.st_mtim = dated->second.modified;
+    seen.st_ctim = dated->second.changed;
+    seen.st_atim = dated->second.accessed.value_or(seen.st_atim);
+    if (seen.st_nlink > 1) // btrfs does not count subdirectories
+        seen.st_nlink =
+            static_cast<nlink_t>(static_cast<std::int64_t>(seen.st_nlink) + dated->second.links);
+    return seen;
+}
+
+bool Overlay::has_changed(const Origin& origin) const {
+    if (!origin.written || origin.removed) return origin.written;
+    const struct stat copy = Place{.path = upper_ + origin.now}.status();
+    return copy.st_size != origin.status.st_size ||
+           copy.st_mtim.tv_sec != origin.status.st_mtim.tv_sec ||
+           copy.st_mtim.tv_nsec != origin.status.st_mtim.tv_nsec;
+}
+
 // The work directory is left out, so that a program may empty $TMPDIR.
 bool Overlay::alters(const std::string& directory) const {
     const std::string prefix = with_slash(directory);
@@ -117,14 +130,17 @@ bool Overlay::alters(const std::string& directory) const {
 Result<std::vector<Overlay::Entry>> Overlay::entries(const std::string& directory) const {
     const std::string prefix = with_slash(directory);
     std::vector<Entry> seen;
-    PROMTACT_TRY(add_entries(directory, seen));
+    if (!is_private(directory)) PROMTACT_TRY(add_entries(directory, seen));
     std::erase_if(seen, [&](const Entry& entry) {
         return prefix + entry.name == work_ || private_.contains(prefix + entry.name);
     });
     std::vector<Entry> copies;
     static_cast<void>(add_entries(upper_ + directory, copies)); // it may have none
-    for (Entry& copy : copies)
-        if (private_.contains(prefix + copy.name)) seen.push_back(std::move(copy));
+    for (Entry& copy : copies) {
+        if (const Origin* origin = origins.of_copy(prefix + copy.name))
+            copy.inode = origin->status.st_ino;
+        if (is_private(prefix + copy.name)) seen.push_back(std::move(copy));
+    }
     return seen;
 }
 
@@ -136,6 +152,7 @@ Result<void> Overlay::mirror(const std::string& directory) const {
     struct stat original = Place{.path = directory}.status();
     original.st_mode |= S_IRWXU;
     if (::mkdir(copy.c_str(), S_IRWXU) != 0) return Error::from_errno(errno, "create " + copy);
+    set_extended(copy, extended_of(directory)); // new files inherit its default ACL
     return copy_attributes(original, copy);
 }
 
@@ -148,13 +165,56 @@ Result<void> Overlay::take(const std::string& path) {
     return {};
 }
 
+// A layer does not say whether its file was written in place or replaced.
+void Overlay::note_restored(const std::string& path) {
+    const struct stat host = Place{.path = path}.status();
+    const struct stat copy = Place{.path = upper_ + path}.status();
+    if ((host.st_mode & S_IFMT) != (copy.st_mode & S_IFMT)) {
+        note_entry(path, S_ISDIR(host.st_mode));
+    } else if (host.st_mode != 0 && (S_ISDIR(host.st_mode) || host.st_nlink > 1)) {
+        origins.add(path, host);
+        origins.note_write(path);
+    }
+}
+
+// The kernel has just given the mirror the time that it would have given the host's directory.
+void Overlay::note_entry(const std::string& path, bool was_directory) {
+    const std::string parent = parent_of(path);
+    if (is_private(parent)) return;
+    Dated& dated = dated_[parent];
+    dated.modified = dated.changed = Place{.path = upper_ + parent}.status().st_ctim;
+    const bool is_directory = S_ISDIR(Place{.path = upper_ + path}.status().st_mode);
+    dated.links += (is_directory ? 1 : 0) - (was_directory ? 1 : 0);
+}
+
+void Overlay::note_times(const std::string& directory) {
+    const struct stat copy = Place{.path = upper_ + directory}.status();
+    Dated& dated = dated_[directory];
+    dated = {copy.st_mtim, copy.st_ctim, copy.st_atim, dated.links};
+}
+
+void Overlay::doubt_extended(const std::string& real) {
+    doubted_.insert(Place{.path = real}.status().st_ino);
+}
+
+Result<void> Overlay::copy_file(const std::string& path, const struct stat& file, bool hollow) {
+    const std::string copy = upper_ + path;
+    if (!S_ISDIR(file.st_mode) && (hollow || !S_ISREG(file.st_mode) || !spares.reuse(path, copy)))
+        PROMTACT_TRY(copy_node(path, file, copy));
+    if (!set_extended(copy, extended_of(path))) doubt_extended(copy);
+    PROMTACT_TRY(copy_attributes(file, copy));
+    spares.note_copied(path, file, copy);
+    return {};
+}
+
 // Each step leaves the view as it was, so an error needs no undoing.
 Result<void> Overlay::copy_up(const std::string& path, bool hollow, std::uint64_t bytes_max) {
     PROMTACT_ASSERT(hollow_.empty());
     if (is_private(path)) return {};
     if (!may_take(path)) return Error::from_errno(EBUSY, "copy " + path);
-    struct stat file = Place{.path = path}.status();
-    if (file.st_mode == 0) return take(path);
+    const struct stat original = seen_status({.path = path}).value_or(Place{.path = path}.status());
+    if (original.st_mode == 0) return take(path);
+    struct stat file = original;
     hollow = hollow && S_ISREG(file.st_mode);
     if (hollow) file.st_size = 0;
     const std::uint64_t bytes = page_bytes + static_cast<std::uint64_t>(file.st_size);
@@ -167,12 +227,13 @@ Result<void> Overlay::copy_up(const std::string& path, bool hollow, std::uint64_
         PROMTACT_TRY_ASSIGN(const std::vector<Entry> children, entries(path));
         for (const Entry& child : children)
             PROMTACT_TRY(copy_up(path + "/" + child.name, false, bytes_max));
-        PROMTACT_TRY(copy_attributes(file, copy));
-    } else if (const Result<void> copied = copy_node(path, file, copy); !copied) {
+    }
+    if (const Result<void> copied = copy_file(path, file, hollow); !copied) {
         ::unlink(copy.c_str());
         return copied.error();
     }
     PROMTACT_TRY(take(path));
+    origins.add(path, original);
     if (!hollow) return {};
     hollow_ = path;
     hollow_inode_ = Place{.path = copy}.status().st_ino;
@@ -183,11 +244,17 @@ void Overlay::settle(bool succeeded) {
     const std::string path = std::exchange(hollow_, {});
     if (path.empty() || succeeded) return;
     const Place copy{.path = upper_ + path};
-    if (copy.status().st_ino == hollow_inode_ && ::unlink(copy.reach()) == 0) private_.erase(path);
+    if (copy.status().st_ino != hollow_inode_ || ::unlink(copy.reach()) != 0) return;
+    private_.erase(path);
+    origins.drop(path);
 }
 
 Result<void> Overlay::clear() {
+    spares.collect(upper_);
     private_.clear();
+    dated_.clear();
+    doubted_.clear();
+    origins = {};
     copied_bytes_ = 0;
     return remove_tree(AT_FDCWD, upper_);
 }

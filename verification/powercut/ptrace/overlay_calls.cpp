@@ -38,21 +38,6 @@ int permission_error(const Place& place, const struct stat& file, Change change)
     return file.st_mode != 0 && sticky && !owns(file) && !owns(directory) ? EPERM : 0;
 }
 
-bool in_copied_directory(const Boot& boot, const Place& place) {
-    return std::ranges::any_of(boot.copied_directories, [&](const std::string& directory) {
-        return is_within(place.path, directory);
-    });
-}
-
-void give_working_directory(const Overlay& overlay, Stop& stop) {
-    const Place real = place_of(stop, AT_FDCWD);
-    if (real.error != 0 || !is_within(real.path, overlay.upper())) return;
-    if (real.status().st_nlink == 0) return stop.answer(ENOENT);
-    const std::string seen = overlay.seen_path(real.path) + '\0';
-    if (seen.size() > stop.word(1)) return stop.answer(ERANGE);
-    stop.give(stop.write(stop.word(0), seen) ? std::ssize(seen) : -EFAULT);
-}
-
 // As many entries as fit, in the format of getdents64().
 std::string take_records(Listing& listing, std::size_t bytes_max) {
     constexpr std::size_t header_bytes = offsetof(dirent64, d_name);
@@ -94,7 +79,26 @@ bool follow(Stop& stop, const FileArgument& file, const Place& place) {
 }
 
 std::optional<Place> make_private(Boot& boot, Stop& stop, const Place& place, Change change) {
-    if (boot.area_of(place) != Area::covered) return place;
+    Overlay& overlay = boot.overlay;
+    const auto use = [&](const Place& own) {
+        if (change == Change::content || change == Change::emptying)
+            overlay.origins.note_write(overlay.seen_path(own.path));
+        return own;
+    };
+    if (change == Change::removal && is_within(place.path, overlay.upper()))
+        overlay.origins.expect_removal(overlay.seen_path(place.path), place.path);
+    if (boot.area_of(place) != Area::covered) return use(place);
+    boot.run.used_overlay = true;
+    if (!boot.extras.lookups) {
+        stop.answer(EROFS);
+        return std::nullopt;
+    }
+    if (const Origin* origin = overlay.origins.of_host(place.path)) { // through a descriptor
+        if (origin->removed)
+            boot.refuse_change(stop, place, "this descriptor is of a removed file");
+        if (origin->removed || !stop.reserve_memory()) return std::nullopt;
+        return use({.path = overlay.upper() + origin->now, .detour = true});
+    }
     const struct stat file = place.status();
     int error = permission_error(place, file, change);
     if (error == 0 && change == Change::removal && S_ISDIR(file.st_mode)) {
@@ -104,41 +108,52 @@ std::optional<Place> make_private(Boot& boot, Stop& stop, const Place& place, Ch
     if (error != 0) stop.answer(error);
     if (error != 0 || !stop.reserve_memory()) return std::nullopt;
     boot.note_private_change();
-    const Result<void> copied = boot.overlay.copy_up(
+    const Result<void> copied = overlay.copy_up(
         place.path, change == Change::removal || change == Change::emptying,
         boot.recorder.options().bytes_max);
-    if (copied && (change == Change::content || change == Change::emptying))
-        boot.copied_to_write.insert(place.path);
-    if (copied && S_ISDIR(file.st_mode) && change != Change::name && change != Change::removal)
-        boot.copied_directories.push_back(place.path);
-    if (copied) return Place{.path = boot.overlay.real_path(place.path), .detour = true};
+    if (copied) return use({.path = overlay.real_path(place.path), .detour = true});
     boot.refuse_change(stop, place, describe(copied.error()));
     return std::nullopt;
 }
 
-void refuse_stale_read(Boot& boot, Stop& stop, const Place& place) {
-    if (!boot.copied_to_write.contains(place.path) && !in_copied_directory(boot, place)) return;
-    const struct stat original = place.status();
-    const struct stat copy = Place{.path = boot.overlay.real_path(place.path)}.status();
-    if (copy.st_size != original.st_size || copy.st_mtim.tv_sec != original.st_mtim.tv_sec ||
-        copy.st_mtim.tv_nsec != original.st_mtim.tv_nsec)
-        boot.refuse_change(stop, place, "this descriptor does not show the program's later change");
+// The mirror takes the call, so that the directory need not be copied with all below it.
+void set_directory_times(Boot& boot, Stop& stop, const Place& directory) {
+    Overlay& overlay = boot.overlay;
+    boot.run.used_overlay = true;
+    struct stat seen = overlay.seen_status(directory).value_or(directory.status());
+    const int error = permission_error(directory, seen, Change::attributes);
+    if (error != 0 || !boot.extras.lookups) return stop.answer(error);
+    const Place mirror{.path = overlay.upper() + directory.path, .detour = true};
+    seen.st_mode |= S_IRWXU;
+    Result<void> made = overlay.mirror(directory.path);
+    if (made) made = copy_attributes(seen, mirror.path);
+    if (!made) return boot.refuse_change(stop, directory, describe(made.error()));
+    if (follow(stop, stop.rule->file, mirror) && boot.change_other(stop, mirror) >= 0)
+        overlay.note_times(directory.path);
 }
 
-void handle_lookup(Boot& boot, Stop& stop) {
-    if (boot.overlay.private_paths().empty()) return;
-    if (stop.is(SYS_getcwd)) return give_working_directory(boot.overlay, stop);
-    follow(stop, stop.rule->file, place_of(stop, boot.overlay, stop.rule->file));
+bool refuse_stale_read(Boot& boot, Stop& stop, const Place& place) {
+    const Origin* origin = boot.overlay.origins.of_host(place.path);
+    if (origin == nullptr || S_ISDIR(origin->status.st_mode) || !boot.overlay.has_changed(*origin))
+        return false;
+    boot.refuse_change(stop, place, "this descriptor does not show the program's later change");
+    return true;
+}
+
+bool refuse_split_link(Boot& boot, Stop& stop, const Place& place, bool writes) {
+    if (!boot.overlay.origins.has_twins() || place.error != 0 || !place.link.empty()) return false;
+    const Origin* twin = boot.overlay.origins.of_twin(place.status());
+    if (twin == nullptr || (!writes && !boot.overlay.has_changed(*twin))) return false;
+    boot.refuse_change(stop, place, "it does not share the changes of its hard link " + twin->host);
+    return true;
 }
 
 // The descriptor is that of the host's directory. Its position only tells a new listing from the
 // rest of one, so the kernel makes the first call.
 void list_host_directory(Boot& boot, Stop& stop, const Place& directory) {
-    if (in_copied_directory(boot, directory)) {
-        return boot.refuse_change(
-            stop, directory, "this descriptor does not show the program's later change");
-    }
-    const bool altered = boot.overlay.alters(directory.path);
+    const Origin* origin = boot.overlay.origins.of_host(directory.path);
+    if (origin != nullptr && origin->removed) return stop.answer(ENOENT);
+    const bool altered = origin != nullptr || boot.overlay.alters(directory.path);
     if (!altered && boot.listings.empty()) return;
     const int fd = stop.integer(0);
     const std::pair key(thread_status(stop.thread, "Tgid").value_or(0), fd);
@@ -148,7 +163,7 @@ void list_host_directory(Boot& boot, Stop& stop, const Place& directory) {
         if (!altered) return;
         if (!stop.is(SYS_getdents64)) return stop.answer(ENOSYS);
         if (stop.perform().value_or(0) <= 0) return;
-        auto entries = boot.overlay.entries(directory.path);
+        auto entries = boot.overlay.entries(boot.overlay.seen_through(directory.path));
         if (!entries) return stop.answer(entries.error().sys_errno);
         entries->insert(
             entries->begin(),

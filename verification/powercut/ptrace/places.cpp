@@ -50,14 +50,24 @@ Place place_of(
     Place start = path.starts_with('/') && !in_root ? Place{.path = "/"} : place_of(stop, fd);
     if (start.error != 0 || path.empty()) return start;
     if (!start.path.starts_with('/')) return {ENOTDIR};
-    std::string at = overlay.seen_path(start.path);
+    std::string at = overlay.seen_through(start.path);
+    if (at != start.path && at.ends_with(deleted_mark)) {
+        if (!S_ISDIR(start.status().st_mode)) return {.error = ENOTDIR, .detour = true};
+        if (path == ".") return start;
+    }
     bool detour = at != start.path || overlay.real_path(at) != at;
     if (at == "/") at.clear();
     const std::string root = in_root ? at : "";
+    bool first = true; // `at` is the start, which may have been removed
     for (int links = 0; !path.erase(0, path.find_first_not_of('/')).empty();) {
         std::string name = path.substr(0, path.find('/'));
         const bool last = path.erase(0, name.size()).find_first_not_of('/') == std::string::npos;
         if (name.size() > NAME_MAX) return {ENAMETOOLONG};
+        if ((name == "." || name == "..") && !first && !at.empty() &&
+            !S_ISDIR(Place{.path = overlay.real_path(at)}.status().st_mode)) {
+            return {.error = ENOTDIR, .detour = detour};
+        }
+        first = first && name == ".";
         if (name == ".." && at != root) at.erase(at.rfind('/'));
         if (name == "." || name == "..") continue;
         if (at == "/proc" && (name == "self" || name == "thread-self"))
@@ -66,7 +76,7 @@ Place place_of(
         const std::string real = overlay.real_path(next);
         detour = detour || real != next || next == overlay.upper();
         if (real.size() >= PATH_MAX) stop.hidden = true;
-        const std::string target = link_target(AT_FDCWD, real.c_str());
+        std::string target = link_target(AT_FDCWD, real.c_str());
         if (target.empty() && errno != EINVAL && (!last || errno != ENOENT))
             return {.error = errno, .detour = detour};
         if (target.empty() || (last && !follows)) {
@@ -76,6 +86,10 @@ Place place_of(
         if (last && is_within(at, "/proc") && at.ends_with("/fd"))
             return {0, is_of_own_process(stop, next) ? target : next, next, detour};
         if (++links > links_max) return {.error = ELOOP, .detour = detour};
+        if (is_within(at, "/proc") && overlay.origins.of_host(target) != nullptr) {
+            target = overlay.seen_through(target);
+            detour = true;
+        }
         if (target.starts_with('/')) at = root;
         path.insert(0, target);
     }
@@ -92,9 +106,10 @@ Place place_of(Stop& stop, const Overlay& overlay, const FileArgument& file, boo
     const bool of_attributes = kind >= Kind::chmod;
     const int flags = of_attributes || (kind == Kind::link && file.path <= 1) ? stop.flags() : 0;
     if (path->empty() && (flags & AT_EMPTY_PATH) == 0) return {ENOENT};
-    const bool follows = (file.follows && (flags & AT_SYMLINK_NOFOLLOW) == 0) ||
-                         (flags & AT_SYMLINK_FOLLOW) != 0 ||
-                         ((of_attributes || kind == Kind::open) && path->ends_with('/'));
+    const bool follows =
+        (file.follows && (flags & AT_SYMLINK_NOFOLLOW) == 0) || (flags & AT_SYMLINK_FOLLOW) != 0 ||
+        ((of_attributes || kind == Kind::open || (kind == Kind::link && file.path <= 1)) &&
+         path->ends_with('/'));
     return place_of(stop, overlay, fd, *path, follows, in_root);
 }
 

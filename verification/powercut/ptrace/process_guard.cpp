@@ -89,6 +89,9 @@ void ProcessGuard::handle(Stop& stop) {
         const bool of_thread = stop.is(SYS_tgkill) || stop.is(SYS_rt_tgsigqueueinfo);
         check_target(stop, stop.integer(0), stop.integer(of_thread ? 2 : 1) == 0);
     } else if (kind == Kind::process) {
+        // Asking for core files succeeds, as it would on the host, but the limit stays.
+        if (stop.is(SYS_setrlimit)) return stop.answer(0);
+        if (stop.is(SYS_prlimit64) && stop.integer(1) == RLIMIT_CORE) stop.replace(2, 0);
         check_target(stop, target_of(stop), false);
     } else if (kind == Kind::pidfd) {
         if (place_of(stop, stop.integer(0)).error != 0) return stop.answer(EBADF);

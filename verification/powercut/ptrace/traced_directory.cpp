@@ -3,6 +3,7 @@
 #include <cstdio>
 
 #include <fcntl.h>
+#include <sys/syscall.h>
 #include <sys/utsname.h>
 
 #include <fmt/format.h>
@@ -27,6 +28,10 @@ struct TracedDirectory::State {
             recorder.fail(
                 {Errc::unsupported, 0,
                  std::string("the program makes 32-bit system calls; ") + traced::use_fuse});
+        } else if (
+            stop.is(SYS_flock) ||
+            (stop.is(SYS_fcntl) && traced::is_lock_command(stop.integer(1)))) {
+            handle_lock(*boot, stop);
         } else if (stop.rule->kind == Kind::lookup) {
             handle_lookup(*boot, stop);
         } else if (stop.rule->kind < Kind::write) {
@@ -112,20 +117,22 @@ void TracedDirectory::await_test() {
 }
 
 Result<TracedRun> TracedDirectory::run(
-    const process::Options& command, bool notes_reads, const std::function<bool()>& stop) {
+    const process::Options& command, Tracing tracing, const std::function<bool()>& stop) {
     State& state = *state_;
     Recorder& recorder = state.recorder;
     PROMTACT_ASSERT(recorder.active());
+    PROMTACT_ASSERT(tracing.lookups || state.overlay.is_empty());
     if (!state.shown) PROMTACT_TRY(state.files.show(recorder.tree()));
     state.shown = true;
     const auto watches = [&](Call call) {
         return recorder.options().accesses || recorder.options().error.call == call;
     };
     state.boot->extras = {
-        .reads = notes_reads || state.reads_boot_id || watches(Call::read),
+        .reads = tracing.reads || state.reads_boot_id || watches(Call::read),
         .opens = watches(Call::open),
         .closes = watches(Call::close),
-        .listings = state.test};
+        .listings = state.test,
+        .lookups = tracing.lookups};
     std::vector<sock_filter> filter = traced::filter_for(state.boot->extras);
     traced::SocketGuard sockets(*state.boot);
     std::uint64_t syncs = 0;
@@ -134,7 +141,8 @@ Result<TracedRun> TracedDirectory::run(
          .on_call =
              [&](traced::Stop& call) {
                  state.dispatch(call, sockets, syncs);
-                 return !recorder.status().ended;
+                 return !recorder.status().ended &&
+                        (tracing.lookups || !state.boot->run.used_overlay);
              },
          .on_tick = [&] { recorder.read_lines(); },
          .on_ignored_signal = [&] { recorder.differs(Difference::ignored_signal); }});

@@ -27,6 +27,13 @@ struct TracedRun {
     std::vector<RefusedCall> refused{};
     bool missed_error = false; // RecordOptions::error was meant for a page of a mapping
     bool idle_mapping = false; // a writable one showed no change, but a store may have been undone
+    bool used_overlay = false; // without Tracing::lookups, that has ended the command
+};
+
+/// The frequent calls at which a command stops.
+struct Tracing {
+    bool reads = false;  // otherwise Recording::read is incomplete
+    bool lookups = true; // may be left out while the overlay is empty, until it is needed
 };
 
 /// What may have happened to files in the work directory that are not recorded.
@@ -45,10 +52,10 @@ class TracedDirectory {
 
     void begin(Image start, const RecordOptions& options);
     void await_test();
-    /// Runs a command until it ends, the recording does, or `stop` says so. Recording::read is
-    /// complete only with `notes_reads`. Errors: those of starting it, and of writing the tree
+    /// Runs a command until it ends, the recording does, or `stop` says so.
+    /// Errors: those of starting it, and of writing the tree
     Result<TracedRun>
-    run(const process::Options& command, bool notes_reads, const std::function<bool()>& stop);
+    run(const process::Options& command, Tracing tracing, const std::function<bool()>& stop);
     /// Errors: also unsupported, if the directory differs from the recording
     Result<Recording> end();
     /// Since the previous call. RecordOptions::before_operation may call it.

@@ -91,10 +91,14 @@ Result<void> TestWindow::end_fixture(std::string_view path, const Tree& live, Tr
         return misuse_by_test("wrote to $PROMTACT_READY twice; select one test, and run it once");
     directory_ = resolve(live, path);
     if (directory_ == 0 || !live[directory_].is_directory()) {
+        const bool elsewhere = path.starts_with('/') && !path.starts_with(mount_.native());
         return misuse_by_test(fmt::format(
             "wrote \"{}\" to $PROMTACT_READY, which needs the absolute path of an existing "
-            "directory in $TMPDIR ({})",
-            path.substr(0, 300), (mount_ / "tmp").native()));
+            "directory in $TMPDIR ({}){}",
+            path.substr(0, 300), (mount_ / "tmp").native(),
+            elsewhere ? ". Java ignores that variable, so give the test's JVM "
+                        "-Djava.io.tmpdir=$TMPDIR, inside the single quotes of --test"
+                      : ""));
     }
     for (Inode inode = root_inode; inode < live.next_inode(); ++inode)
         if (live.contains(inode) && live[inode].links == 0) unnamed_.insert(inode);

@@ -140,16 +140,60 @@ class Short(Case):
         self.assertLessEqual(len(lines), 15, lines)
         self.assertRegex("\n".join(lines), "(?s)\ncause .*\nharm .*\nsource .*\nremedy .*"
                          "\nconfirmed .*1 more cause.*\nnext .*--recheck .*\nresult: fail$")
+        self.assertNotIn("no bug", "".join(lines))
         piped = self.text(1, *self.SED).splitlines()
         self.assertEqual([line[:5] for line in piped[:3]], ["fail:", "", "cause"])
         verbose = self.on_terminal(1, "--verbose", *self.SED)
         self.assertEqual([line[:5] for line in verbose[1:]], [line[:5] for line in piped])
 
-    def test_a_terminal_gets_a_pass_in_8_lines_however_many_warnings_it_has(self):
+    def test_a_terminal_gets_every_warning(self):
         (self.work / "known").write_text("lost ordering write g\n" * 9)
-        lines = self.on_terminal(0, "--accept", "known", "--survives", "kill", *self.SED)
-        self.assertLessEqual(len(lines), 8, lines)
-        self.assertRegex("\n".join(lines), r"(?s)^pass: .*\nwarning: .*\d more warnings")
+        flags = ("--accept", "known", "--survives", "kill", *self.SED)
+        screen = "\n".join(self.on_terminal(0, *flags))
+        self.assertEqual(re.findall(r"\nwarning: .*known:(\d)", screen), list("123456789"))
+        self.assertIn("was not synced", screen)
+
+    def test_a_pass_names_untested_files_and_folds_its_routine_notices(self):
+        outside = "cd " + str(self.work) + "; mkdir -p db __pycache__; :>__pycache__/m; :>db/index"
+        for recorder, notice in (("fuse", ""), ("ptrace", "; model only .*")):
+            text = "\n".join(self.on_terminal(
+                0, "--recorder", recorder, "--fs", "posix", "--states", "3", "--survives",
+                "power-cut", "--cuts-per-disk", "1", "--checker", COUNTER, "--writer",
+                f"set -e; {outside}; cd {{data}}; "
+                "for i in 1 2 3; do echo $i >t; sync t; mv t n; sync .; echo $i; done"))
+            self.assertRegex(text, f"\nchecked .*; not every case [^;\n]*{notice}\n"
+                             f"warning: .*not tested: {self.work}/db/index. To .*\nresult: pass$")
+
+    def test_a_test_runners_tagged_cache_is_not_named(self):
+        (self.work / "target/tmp").mkdir(parents=True)
+        (self.work / "target/CACHEDIR.TAG").touch()
+        test = ("mkdir .cache; touch .cache/CACHEDIR.TAG .cache/last target/lock target/tmp/index;"
+                "d=$(mktemp -d); echo $d >$PROMTACT_READY; :>$d/f; sync $d; echo 1 >$PROMTACT_ACK")
+        for recorder in ("fuse", "ptrace"):
+            report = self.report(0, "--recorder", recorder, "--survives", "power-cut", "--test",
+                                 test, "--checker", "! read line || [ -e {data}/f ]")
+            self.assertIn(f"not tested: {self.work}/target/tmp/index. To", str(report["warnings"]))
+            self.assertIn(f"{self.work}/.cache/last", report["outside_files"])
+
+    def replaced(self, code, sync, damaged, *flags):
+        """The checker runs `damaged` if it finds an empty file."""
+        return self.report(
+            code, *MODEL, "--quick", "--survives", "power-cut", "--cuts-per-disk", "1", *flags,
+            "--setup", "echo 0 >{data}/n", "--checker",
+            f'[ -z "$(find {{data}} -type f -empty)" ] || {{ {damaged}; }}; {COUNTER}', "--writer",
+            f"set -e; cd {{data}}; echo 1 >t; {sync}; mv t n; sync .; echo 1")
+
+    def test_quick_waits_the_whole_timeout_for_only_one_hang(self):
+        hang = "[ -s {data}/n ] || { echo hangs >>log; sleep 12; echo waited >>log; sleep 999; }"
+        report = self.replaced(1, ":", hang, "--timeout", "15s")
+        self.assertEqual((report["verdict"], report["causes"][0]["kind"]), ("stuck", "ordering"))
+        self.assertIn("did not end within 15s", report["reason"])
+        log = "".join(path.read_text() for path in self.work.rglob("log"))  # also if withheld
+        self.assertGreater(log.count("hangs"), 1)
+        self.assertLessEqual(log.count("waited"), 1)
+
+    def test_a_slow_recovery_is_no_failure(self):
+        self.replaced(0, "sync t", "sleep 4", "--jobs", "2", "--failed-syncs", "false")
 
     def test_quick_finds_a_missing_sync_and_a_pass_says_what_it_skipped(self):
         def store(sync):

@@ -158,7 +158,7 @@ class Outside(Case):
         *words, checker = store("/etc/list")
         for where in (POSIX, CUTS):
             self.cut((*words, "[ ! -e /run/up ] || exit 3; :>/run/up; " + checker, *where,
-                      "--root", "root"), 0, "cannot show: /etc/list. ")
+                      "--root", "root"), 0, "not tested: /etc/list. ")
         self.assertFalse((self.home / "root/etc/list").exists())
 
     def test_in_a_user_namespace(self) -> None:

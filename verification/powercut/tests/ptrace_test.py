@@ -2,6 +2,7 @@
 # Copyright the Promtact authors
 """The ptrace recorder. Usage: ptrace_test.py PROMTACT
 
+SEEDS=FIRST-LAST chooses other sequences of calls on the host's files.
 The test runs in namespaces of its own, so a guard that fails reaches only what it has created."""
 
 import ctypes
@@ -188,16 +189,18 @@ class HostFiles(Traced):
 
     def test_seeded_calls_get_the_kernels_results_and_change_nothing(self):
         script = shutil.copy(HERE / "testdata/host_calls.py", self.home)
-        self.as_user("for s in $(seq 20); do mkdir -p $s/d/e; ln -s d $s/l; ln -s $PWD/$s/n $s/m; "
-                     "echo old | tee $s/a $s/b $s/d/a $s/d/e/a; done; mkdir log")
-        calls = f"for s in $(seq 20); do {' '.join(PYTHON)} {script} {self.host}/$s $s; done"
+        first, last = os.environ.get("SEEDS", "1-100").split("-")
+        program = f"{' '.join(PYTHON)} {script} %s {self.host} {first} {last}"
+        self.as_user(program % "create" + "; mkdir log")
+        calls = program % "run"
         listing = "find . -path ./log -prune -o -printf '%p %C@\\n'"
         before = self.as_user(listing)
-        self.expect(0, *ONCE, "--share", "host/log", "--setup", f"{calls} >~/log/seen", "--",
-                    "sh", "-c", SAVE)
+        self.expect(0, *ONCE, "--share", "host/log", "--timeout", "5m", "--setup",
+                    f"{calls} >~/log/seen", "--", "sh", "-c", SAVE)
         self.assertEqual(self.as_user(listing), before)
-        self.assertEqual((self.host / "log/seen").read_text().splitlines(),
-                         self.as_user(calls).splitlines())
+        seen, real = (self.host / "log/seen").read_text(), self.as_user(calls)
+        for line, wanted in zip(seen.splitlines(), real.splitlines(), strict=True):
+            self.assertEqual(line, wanted)
 
     def test_a_dotfile_that_turns_syncs_off_is_read(self):
         save = ("--", "sh", "-c", "SYNC=sync; . ~/.rc; " + SAVE.replace("sync", "$SYNC"))
@@ -244,10 +247,11 @@ class HostFiles(Traced):
         for chmod in ("chmod 700 ~/cache", "install -dm 700 ~/cache", by_descriptor + " 3<~/cache"):
             self.expect(0, *ONCE, "--", "sh", "-ec", f"""mkdir -p ~/cache; {chmod}; cd ~/cache
                 [ $(stat -c %a .) = 700 ]; grep old f; echo new >f; cd -; {SAVE}""")
-        for path, read in (("cache/f", "read x <&3"),
-                           ("cache", f"{' '.join(PYTHON)} -c 'import os; os.listdir(3)'")):
-            self.expect(77, *ONCE, "--", "sh", "-c", f"""exec 3<~/{path}; chmod 700 ~/cache
-                echo >>~/cache/f; echo >~/cache/g; {read}; {SAVE}""", says="later change")
+        listing = f"{' '.join(PYTHON)} -c 'import os; assert len(os.listdir(3)) == 2'"
+        for path, read, code, says in (("cache/f", "read x <&3", 77, "later change"),
+                                       ("cache", listing, 0, "pass:")):
+            self.expect(code, *ONCE, "--", "sh", "-ec", f"""exec 3<~/{path}; chmod 700 ~/cache
+                echo >>~/cache/f; echo >~/cache/g; {read}; {SAVE}""", says=says)
         self.assertEqual(self.as_user("stat -c %a cache; cat cache/*"), "755\nold\n")
 
     def test_a_descriptor_that_would_miss_a_change_gives_no_pass(self):
@@ -255,6 +259,58 @@ class HostFiles(Traced):
         for code, says, write in ((0, "pass:", ":"), (77, "refused read.*host/log", "echo")):
             self.expect(code, *ONCE, "--", "sh", "-c",
                         f"exec 3<~/log; {write} >>~/log; read x <&3; {SAVE}", says=says)
+
+    def python(self, code, lines, says="pass:"):
+        start = ("import ctypes, fcntl, mmap, os; os.chdir(os.environ['HOME']); "
+                 "old, new = (lambda: os.open('f', 0)), (lambda: os.open('f', 2)); ")
+        self.expect(code, *ONCE, "--", "sh", "-ec", f'{" ".join(PYTHON)} -c "$0"; {SAVE}',
+                    start + lines, says=says)
+
+    def test_a_lock_on_a_file_and_one_on_its_copy_give_no_pass(self):
+        self.as_user("echo old >f")
+        for lock in ("fcntl.flock", "fcntl.lockf"):
+            for lines in ("L(old(), 1); L(new(), 2)", "a = old(); L(new(), 2); L(a, 1)"):
+                self.python(77, lines.replace("L", lock), f'{self.host}/f".*also locked')
+            self.python(0, "a = old(); L(a, 1); os.close(a); L(new(), 2)".replace("L", lock))
+
+    def test_a_link_a_mapping_or_a_watch_that_misses_a_change_is_named(self):
+        self.as_user("echo old >f; ln f twin")
+        write = "os.write(new(), b'new'); "
+        self.python(77, write + "open('twin')", f"twin.* hard link {self.host}/f")
+        self.python(77, "m = mmap.mmap(old(), 0, prot=1); " + write, '/f".* an earlier mapping')
+        self.python(0, "mmap.mmap(old(), 0, prot=1).close(); open('twin'); " + write)
+        self.python(0, "c = ctypes.CDLL(None); c.inotify_add_watch(c.inotify_init(), b'.', 2); "
+                    + write, f'inotify_add_watch."{self.host}"')
+
+    def test_a_crash_state_has_extended_attributes_and_the_time_of_a_new_entry(self):
+        self.as_user("echo old >f; touch -d 2001-01-01 .")
+        os.setxattr(self.host / "f", "user.tag", b"kept")
+        check = ("import os; os.chdir(os.environ['HOME']); "
+                 "assert os.stat('.').st_mtime > 1.5e9 and os.getxattr('f', 'user.tag') == b'kept'")
+        self.expect(0, *ONCE, "--setup", "echo >>~/f; :>~/g", "--checker",
+                    f'{" ".join(PYTHON)} -c "{check}" && {{ ! read k || grep new f; }}', "--",
+                    "sh", "-c", SAVE)
+
+    def test_a_check_that_needs_the_overlay_only_after_a_crash_gets_it(self):
+        recover = "[ ! -e t ] || { echo seen >~/note && grep seen ~/note; } || exit; "
+        self.expect(0, *ONCE, "--checker", recover + "! read k || grep new f", "--", "sh", "-ec",
+                    f"({SAVE}) || {{ :>~/failed; rm ~/failed; exit 1; }}", says="pass:")
+        self.assertEqual(os.listdir(self.host), [])
+
+    def test_a_large_file_is_copied_once_and_each_check_has_its_own_version(self):
+        self.as_user("seq 400000 >big; cp big same")
+        size = (self.host / "big").stat().st_size
+        change = "printf X | dd conv=notrunc status=none of=$HOME/big seek={}"
+        for setup, check, differences in ((":", ":", 0), (":", change.format(9), 0),
+                                          (change.format(3), change.format(9), 1)):
+            checker = (f"exec 3<>~/big; [ $(cmp -l ~/big ~/same | wc -l) = {differences} ] || exit;"
+                       f"{check}; ! read k || grep new f")
+            output = self.expect(
+                0, *ONCE, "--setup", f"exec 3<>~/big; {setup}", "--checker", checker, "--", "sh",
+                "-c", SAVE, before=["sh", "-ec", '"$@"; grep wchar /proc/$$/io', "sh"])
+            self.assertEqual("wrote outside" in output, differences > 0, output)
+            self.assertIn(int(output.split()[-1]) // size, (1, 2), output)  # of 5 or more runs
+        self.as_user("cmp big same")
 
     def test_threads_under_signals_keep_their_private_files(self):
         self.expect(0, *ONCE, "--", *PYTHON, "-c", f"""import os, signal, threading
@@ -332,6 +388,15 @@ class Guards(Traced):
             self.expect(77, *ONCE, "--", *PYTHON, "-c", ATTEMPTS, attempt, user=0, before=bare,
                         says=f'refused .*"{self.host}')
         self.assertEqual([path.stat().st_ctime_ns for path in paths], before)
+
+    def test_no_core_is_dumped_even_on_request(self):
+        crash = ("import os, resource; os.chdir(os.environ['HOME']); "
+                 "resource.setrlimit(resource.RLIMIT_CORE, (-1, -1)); os.abort()")
+        wait = ("import os, sys; pid = os.fork(); pid or exec(sys.argv[1]); status = os.wait()[1]; "
+                f"assert status == 6, status; os.system('{SAVE}')")
+        self.expect(0, *ONCE, "--", *PYTHON, "-c", wait, crash, user=0,
+                    before=self.without("landlock_create_ruleset"))
+        self.assertEqual(os.listdir(self.host), [])
 
     def test_servers_of_the_host(self):
         tcp = socket.create_server(("127.0.0.1", 7001), reuse_port=True)

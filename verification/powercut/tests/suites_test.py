@@ -150,6 +150,7 @@ class Protocol(Case):
     def test_misuse_is_named(self):
         for rest, phrase in ((PUT, "acknowledged before"), (READY + PUT + READY, "twice"),
                              ("d=/tmp; " + READY, 'wrote "/tmp"'), ("d=db; " + READY, "absolute"),
+                             ("d=/var; " + READY, "-Djava.io.tmpdir=$TMPDIR"),
                              ("d=$d/db/log; " + READY, "existing directory"),
                              (READY + "seq 2 >$PROMTACT_ACK", "flush each line"),
                              (READY + "printf 1 >$PROMTACT_ACK", "newline"),

@@ -25,6 +25,7 @@ struct Execution {
     const std::vector<std::string>& environment;
     bool notes_reads; // otherwise posix::Recording::read may be incomplete
     std::function<bool()> stop;
+    bool repeatable; // see Backend::wants_repeat()
 };
 
 /// Used by one thread at a time.
@@ -46,6 +47,9 @@ class Backend {
     /// Returns the exit code, or nothing if the command was stopped.
     virtual Result<std::optional<int>> execute(const Execution& execution) = 0;
     virtual Result<posix::Recording> shut_down(OutsideHistory& outside) = 0;
+    /// Whether execute() has failed only because it took a shortcut that does not suit the command.
+    /// The caller then starts again from boot(), without shut_down().
+    [[nodiscard]] virtual bool wants_repeat() const { return false; }
     /// Adds what the commands have met in all recordings, and what could not be observed.
     /// Errors: unsupported, if the verdict may be the backend's doing
     virtual Result<void> conclude(Report& report, Evidence& evidence) const = 0;

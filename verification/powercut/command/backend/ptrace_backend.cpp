@@ -37,6 +37,7 @@ class PtraceBackend final : public Backend {
         posix::Image start, const sandbox::Layer& outside, posix::RecordOptions options,
         bool /*quiet_outside*/) override {
         PROMTACT_ASSERT(options.stepped_stores == 0);
+        if (std::exchange(wants_repeat_, false)) static_cast<void>(disk_.end());
         options.before_operation = [this](std::uint64_t index) {
             next_point_ = std::min(next_point_, index); // the recorder may have joined two writes
             scan();
@@ -64,8 +65,15 @@ class PtraceBackend final : public Backend {
             if (std::ranges::none_of(variables, sets)) variables.push_back(variable);
         }
         const std::uint64_t lines_before = status().lines;
+        // A repeated command would write twice to a shared file.
+        const bool direct = execution.repeatable && !execution.notes_reads && plan_.share.empty() &&
+                            !use_overlay_.contains(role_) && disk_.overlay().is_empty();
         PROMTACT_TRY_ASSIGN(
-            const posix::TracedRun run, disk_.run(options, execution.notes_reads, execution.stop));
+            const posix::TracedRun run,
+            disk_.run(options, {execution.notes_reads, !direct}, execution.stop));
+        if (run.used_overlay) use_overlay_.insert(role_);
+        wants_repeat_ = direct && run.used_overlay;
+        if (wants_repeat_) return Error{Errc::cancelled, 0, "the command needs the overlay"};
         scan();
         if (run.missed_error && !status().fault_fired) unobserved_.insert(error_hazard_);
         const bool checks = role_ == Role::checker;
@@ -90,6 +98,7 @@ class PtraceBackend final : public Backend {
     }
 
     Result<posix::Recording> shut_down(OutsideHistory& outside) override {
+        PROMTACT_ASSERT(!wants_repeat_);
         Result<posix::Recording> recording = disk_.end();
         if (!recording && recording.error().code == Errc::unsupported) error_ = recording.error();
         if (error_) return *error_;
@@ -97,6 +106,8 @@ class PtraceBackend final : public Backend {
         outside = std::move(history_);
         return recording;
     }
+
+    bool wants_repeat() const override { return wants_repeat_; }
 
     Result<void> conclude(Report& report, Evidence& evidence) const override {
         report.recorder = Recorder::ptrace;
@@ -106,13 +117,8 @@ class PtraceBackend final : public Backend {
         PROMTACT_TRY_ASSIGN(const std::string warning, refusals_.conclude());
         if (!warning.empty()) report.warnings.push_back(warning);
         warn_of_checkers_files(report);
-        if (written_.empty()) return {};
-        report.outside_files.assign(written_.begin(), written_.end());
-        report.warnings.push_back(
-            "the program wrote outside {data}, where a cut loses nothing and a missing sync cannot "
-            "show: " +
-            summary_of(report.outside_files) +
-            ". The host's files were not changed. To test them, put them in the test directory");
+        // The ledger warns of them.
+        if (!written_.empty()) report.outside_files.assign(written_.begin(), written_.end());
         return {};
     }
 
@@ -177,7 +183,9 @@ class PtraceBackend final : public Backend {
     std::set<std::string> written_{};
     std::set<std::string> checked_{}; // written by the checker
     std::atomic<std::chrono::nanoseconds> scan_delay_{};
+    std::set<Role> use_overlay_{}; // have changed a file of the host
     // Of the current recording:
+    bool wants_repeat_ = false;
     Role role_ = Role::setup;
     Hazard error_hazard_ = Hazard::disk_errors;
     OutsideHistory history_{};

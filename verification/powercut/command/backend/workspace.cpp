@@ -38,6 +38,13 @@ std::string content_of(const std::string& path, const struct stat& status) {
     return bytes;
 }
 
+bool set_status(const std::string& path, const sandbox::LayerFile& file) {
+    const timespec time{file.modified_ns / 1'000'000'000, file.modified_ns % 1'000'000'000};
+    return ::chown(path.c_str(), file.user, file.group) == 0 &&
+           ::chmod(path.c_str(), file.mode & 07777U) == 0 &&
+           ::utimensat(AT_FDCWD, path.c_str(), std::array{time, time}.data(), 0) == 0;
+}
+
 } // namespace
 
 Workspace::Workspace(std::string path, UniqueFd lock)
@@ -86,6 +93,7 @@ Result<void> Workspace::show(const sandbox::Layer& layer, posix::traced::Overlay
         return overlay.real_path(path) == path && S_ISDIR(sandbox::link_status(path).st_mode);
     };
     const auto put = [&](const std::string& path, sandbox::LayerFile file) -> Result<void> {
+        const std::string real = overlay.upper() + path;
         if (!overlay.take(path)) {
             return Error{
                 Errc::unsupported, 0,
@@ -94,7 +102,17 @@ Result<void> Workspace::show(const sandbox::Layer& layer, posix::traced::Overlay
         if (file.user == 0) file.user = ::geteuid();
         if (file.group == 0) file.group = ::getegid();
         if (S_ISDIR(file.mode)) file.mode |= S_IRWXU;
-        return sandbox::put_file(lock_.get(), overlay.real_path(path).substr(path_.size()), file);
+        if (!S_ISREG(file.mode) || !overlay.spares.reuse(path, real, file.bytes()) ||
+            !set_status(real, file)) {
+            PROMTACT_TRY(sandbox::put_file(lock_.get(), real.substr(path_.size()), file));
+        }
+        overlay.note_restored(path);
+        const auto known = extended_.find({path, file.modified_ns});
+        if (known != extended_.end() &&
+            (known->second.size() > 1 ||
+             !posix::traced::set_extended(real, *known->second.begin())))
+            overlay.doubt_extended(real);
+        return {};
     };
     for (const auto& [key, file] : layer) {
         if (S_ISDIR(file.mode) && !file.replaces && is_hosts_directory(key)) continue;
@@ -112,16 +130,32 @@ Result<void> Workspace::show(const sandbox::Layer& layer, posix::traced::Overlay
     return {};
 }
 
+// Layers have no room for these, so they are known by their file's path and modification time.
+void Workspace::note_extended(const std::string& real, const Version& version) {
+    posix::traced::Extended now = posix::traced::extended_of(real);
+    if (!extended_.contains(version)) {
+        if (now.empty()) return;
+        const auto old = layer_.find(version.first);
+        if (old != layer_.end() && old->second.modified_ns == version.second)
+            extended_[version].emplace();
+    }
+    extended_[version].insert(std::move(now));
+}
+
 Result<void> Workspace::read(
     const std::string& real, const std::string& key, sandbox::Layer& found,
-    std::uint64_t& bytes_left) const {
+    std::uint64_t& bytes_left, const posix::traced::Overlay& overlay) {
     const struct stat status = sandbox::link_status(real);
     const posix::Attributes own = posix::traced::attributes_of(status);
     if (own.mode == 0) return {};
     sandbox::LayerFile& file = found[key] = {own.mode, own.uid, own.gid};
+    if (S_ISREG(own.mode)) file.modified_ns = sandbox::nanoseconds_of(status.st_mtim);
+    if (!overlay.doubts_extended(status) &&
+        (sandbox::nanoseconds_of(status.st_ctim) >= settled_ns_ || !layer_.contains(key)))
+        note_extended(real, {key, file.modified_ns});
     if (S_ISDIR(own.mode)) {
         for (const std::string& name : list_directory(real).value_or({}))
-            PROMTACT_TRY(read(real + ("/" + name), key + ("/" + name), found, bytes_left));
+            PROMTACT_TRY(read(real + ("/" + name), key + ("/" + name), found, bytes_left, overlay));
     }
     if (!S_ISREG(own.mode) && !S_ISLNK(own.mode)) return {};
     const auto size = static_cast<std::uint64_t>(status.st_size);
@@ -131,7 +165,6 @@ Result<void> Workspace::read(
             key + " and the other files outside {data} reached the memory limit"};
     }
     bytes_left -= size;
-    if (S_ISREG(own.mode)) file.modified_ns = sandbox::nanoseconds_of(status.st_mtim);
     const auto old = layer_.find(key);
     const bool same =
         old != layer_.end() && S_ISREG(own.mode) && old->second.modified_ns == file.modified_ns &&
@@ -150,7 +183,8 @@ Workspace::scan(posix::traced::Overlay& overlay, bool thorough, std::uint64_t by
     if (thorough) settled_ns_ = 0;
     sandbox::Layer found;
     for (const std::string& path : std::set(overlay.private_paths())) {
-        PROMTACT_TRY(read(overlay.real_path(path), path, found, bytes_max));
+        if (overlay.spares.is_unchanged(path, overlay.real_path(path))) continue;
+        PROMTACT_TRY(read(overlay.real_path(path), path, found, bytes_max, overlay));
         const mode_t on_host = sandbox::link_status(path).st_mode;
         if (on_host == 0 && !found.contains(path)) overlay.forget(path);
         if (on_host == 0) continue;

@@ -32,14 +32,18 @@ class Workspace {
     [[nodiscard]] const sandbox::Layer& layer() const noexcept { return layer_; }
 
   private:
+    using Version = std::pair<std::string, std::int64_t>; // a path and its modification time
+
     Workspace(std::string path, UniqueFd lock);
+    void note_extended(const std::string& real, const Version& version);
     Result<void> read(
         const std::string& real, const std::string& key, sandbox::Layer& found,
-        std::uint64_t& bytes_left) const;
+        std::uint64_t& bytes_left, const posix::traced::Overlay& overlay);
 
     std::string path_;
     UniqueFd lock_;
     sandbox::Layer layer_{};
+    std::map<Version, std::set<posix::traced::Extended>> extended_{}; // all that each has had
     bool fresh_ = false;          // nothing has changed since show()
     std::int64_t settled_ns_ = 0; // layer_ has every file that last changed before this time
 };

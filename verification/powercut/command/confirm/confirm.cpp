@@ -221,9 +221,12 @@ Result<Outcome> Confirmer::test(Rig& rig, const FailingState& failing) {
     return subject_.check_files(*failing.scenario, disk.tree, rig.acknowledged);
 }
 
-Result<std::optional<RealFailure>>
-Confirmer::try_attempt(const FailingState& failing, const Attempt& attempt) {
+Result<std::optional<RealFailure>> Confirmer::try_attempt(
+    const FailingState& failing, const Attempt& attempt, const posix::Cause* cause) {
     PROMTACT_TRY_ASSIGN(RealFailure real, cut(*failing.scenario, failing.crash, attempt));
+    if (hang_limit && cause != nullptr &&
+        posix::shows(failing.scenario->model, real.observed, *cause))
+        real.rig.timeout = std::min(real.rig.timeout, *hang_limit);
     PROMTACT_TRY_ASSIGN(real.outcome, test(real.rig, failing));
     if (real.rig.nearly_full()) return Error{Errc::no_space, 0, "the disk is full; raise --size"};
     if (!real.outcome.failed()) return std::optional<RealFailure>();
@@ -285,8 +288,8 @@ Result<std::optional<RealFailure>> Confirmer::confirm(
             if (!control) return control.error();
         }
         ++tries_;
-        auto failure =
-            try_attempt({&scenario, {attempt.point, failing.crash.losses}, failing.check}, attempt);
+        auto failure = try_attempt(
+            {&scenario, {attempt.point, failing.crash.losses}, failing.check}, attempt, &cause);
         if (!failure && failure.error().code == answered_otherwise) continue;
         if (!failure || (*failure && posix::shows(scenario.model, (*failure)->observed, cause)))
             return failure;

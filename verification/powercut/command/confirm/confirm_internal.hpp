@@ -44,11 +44,14 @@ class Confirmer {
     /// One cut, of the kind that `number` selects. Errors: as above.
     Result<std::optional<RealFailure>> cut_once(const FailingState& failing, std::uint64_t number);
 
+    /// For a disk that shows the loss on which the model's check has hung for the whole timeout.
+    std::optional<std::chrono::nanoseconds> hang_limit{};
+
   private:
     Result<RealFailure>
     cut(const Scenario& scenario, const posix::Crash& crash, const Attempt& attempt);
-    Result<std::optional<RealFailure>>
-    try_attempt(const FailingState& failing, const Attempt& attempt);
+    Result<std::optional<RealFailure>> try_attempt(
+        const FailingState& failing, const Attempt& attempt, const posix::Cause* cause = nullptr);
     Result<void> run_control(const FailingState& failing, posix::Index point);
     Result<bool> reaches(const Scenario& scenario, const posix::Crash& crash);
     Result<Outcome> test(Rig& rig, const FailingState& failing);

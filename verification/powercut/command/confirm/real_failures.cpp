@@ -57,7 +57,7 @@ std::size_t confirmed_causes(const Report& report, Harm harm) {
 
 Result<std::vector<FailingState>> confirm_cause(
     Session& session, const Subject& subject, const FailingState& failing,
-    const posix::Cause& cause, Finding& finding) {
+    const posix::Cause& cause, Finding& finding, std::chrono::nanoseconds usual_limit) {
     const Plan& plan = session.plan;
     Report& report = session.report;
     // What a real file system shows is no matter of portability.
@@ -72,6 +72,7 @@ Result<std::vector<FailingState>> confirm_cause(
     };
     for (const powercut::FileSystem kind : plan.posix ? plan.confirm : plan.file_systems) {
         Confirmer confirmer(subject, session.options, kind);
+        if (finding.stuck) confirmer.hang_limit = usual_limit + std::chrono::seconds(2);
         if (!confirmer.can_try(failing)) continue;
         const std::string name(to_string(kind));
         session.options.progress(report.causes.size(), "causes; confirming on " + name);

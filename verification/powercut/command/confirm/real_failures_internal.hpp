@@ -15,10 +15,10 @@
 namespace promtact::durability {
 
 /// Tries the cause on each real file system, and notes the results in `finding`. Returns what those
-/// lost when the program failed on them in another way.
+/// lost when the program failed on them in another way. A hang that they repeat gets `usual_limit`.
 Result<std::vector<FailingState>> confirm_cause(
     Session& session, const Subject& subject, const FailingState& failing,
-    const posix::Cause& cause, Finding& finding);
+    const posix::Cause& cause, Finding& finding, std::chrono::nanoseconds usual_limit);
 /// The model is only sampled, and is not the file system. These cuts do not depend on it.
 Step cut_after_rare_operations(
     Session& session, const Subject& subject, const Scenario& scenario,

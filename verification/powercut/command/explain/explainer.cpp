@@ -18,6 +18,10 @@ namespace {
 
 using posix::CauseKind;
 
+Observation another_hang() {
+    return {Seen::hung, "another check may hang; --keep-going waits for it"};
+}
+
 bool drops_data(const posix::Cause& cause) {
     return cause.kind == CauseKind::failed_sync || cause.kind == CauseKind::trusted_cache;
 }
@@ -96,19 +100,41 @@ Impact Explainer::impact_of(const Finding& cause) const {
     return found == impacts_.end() ? Impact{} : found->second;
 }
 
-Step Explainer::explain(FailingState failing) {
-    constexpr int causes_max = 100;
+// Shrinking may meet many hangs, so they get little more than the usual time of a check. Before one
+// is known, that is a guess, which find_cause() takes back unless it leads to a real hang.
+void Explainer::limit_checks(bool guesses) {
+    using namespace std::chrono_literals;
+    const bool suspected = executor_.has_hung || executor_.hasty_outcomes > 0;
+    executor_.first_limit.reset();
+    if (executor_.has_hung ? !slow_despite_hang_ : guesses && !slow_ && plan_.share.empty())
+        executor_.first_limit = executor_.usual_limit() + (suspected ? 0s : 2s);
+}
+
+Step Explainer::explain(const FailingState& failing) {
     PROMTACT_ASSERT(first_ != nullptr);
+    hang_.reset();
+    if (failing.outcome.stuck() && !failing.outcome.hasty)
+        hang_ = failing.scenario->hazard_of(failing.crash);
+    Step ending = find_causes(failing);
+    executor_.first_limit.reset();
+    return ending;
+}
+
+Step Explainer::find_causes(FailingState failing) {
+    constexpr int causes_max = 100;
     const std::string& file = subject_.watched_file;
     if (subject_.files && file.empty()) return explain_each_file(failing);
     for (int round = 0; round < causes_max; ++round) {
         const std::optional<posix::Crash> rest =
             repairs_.apply(*failing.scenario, failing.crash, file);
         if (!rest) return {};
+        limit_checks(true);
         if (std::exchange(failing.crash, *rest) != *rest || !failing.outcome.failed()) {
+            hang_.reset();
             PROMTACT_TRY_ASSIGN(failing.outcome, subject_.test(executor_, failing));
         }
         if (!failing.outcome.failed()) return {};
+        if (failing.outcome.hasty && is_impatient()) return another_hang();
         const bool has_lines = !subject_.promised(*failing.scenario, *rest, rest->point).empty();
         if (failing.check == Check::restart && (has_lines || subject_.accepts_unused_disk)) {
             PROMTACT_TRY_ASSIGN(
@@ -139,7 +165,7 @@ Step Explainer::explain_each_file(const FailingState& failing) {
     for (const std::string& file : outcome.damaged) {
         if (samples && !add_to_sample(failing, outcome, file, histories[file])) continue;
         subject_.watched_file = file;
-        Step explained = explain({failing.scenario, failing.crash, failing.check});
+        Step explained = find_causes({failing.scenario, failing.crash, failing.check});
         subject_.watched_file.clear();
         if (!explained) return explained;
         if (session_.options.interrupted()) break;
@@ -187,7 +213,6 @@ posix::Index Explainer::shrink_floor(const FailingState& failing) const {
 
 // The failing state gets the shrunk crash.
 Result<posix::Cause> Explainer::shrink(FailingState& failing, bool on_linux, bool avoids_windows) {
-    using namespace std::chrono_literals;
     constexpr std::uint64_t checks_max = 300;
     const Scenario& scenario = *failing.scenario;
     const auto state_of = [&](const posix::Crash& crash) {
@@ -195,13 +220,12 @@ Result<posix::Cause> Explainer::shrink(FailingState& failing, bool on_linux, boo
     };
     std::optional<Error> error;
     std::uint64_t checks = 0;
-    if (failing.outcome.stuck())
-        executor_.timeout = std::min<std::chrono::nanoseconds>(plan_.timeout, 5s);
     const posix::Cause cause = posix::shrink(
         scenario.model, failing.crash, shrink_floor(failing),
         [&](const posix::Crash& tried, posix::Index lines) {
             if (avoids_windows && is_excused(scenario, tried)) return false;
             if (error || ++checks > checks_max) return false;
+            limit_checks(true);
             const posix::Crash crash = state_of(tried);
             const Result<Checked> checked = subject_.test(
                 executor_, scenario, failing.check, crash,
@@ -209,7 +233,6 @@ Result<posix::Cause> Explainer::shrink(FailingState& failing, bool on_linux, boo
             if (!checked) error = checked.error();
             return checked && checked->outcome.failed();
         });
-    executor_.timeout = plan_.timeout;
     if (error) return *error;
     if (checks > checks_max)
         report_.warnings.emplace_back("shrinking stopped early, so a cause may be imprecise");
@@ -245,17 +268,34 @@ Result<Hazard> Explainer::mildest_hazard(FailingState& failing, posix::Cause& ca
     return scenario.hazard_of(failing.crash);
 }
 
+// Checks the shrunk state once more, for its own logs. A hang needs the whole timeout, unless the
+// state that it was shrunk from has had that and gives the same verdict.
+Result<Outcome> Explainer::check_again(const FailingState& failing, Hazard hazard) {
+    const bool vouched = std::exchange(hang_, {}) == hazard && plan_.accept.empty();
+    limit_checks(false);
+    if (!vouched && !is_impatient()) executor_.first_limit.reset();
+    std::error_code ignored;
+    for (const Role role : {Role::writer, Role::checker})
+        std::filesystem::remove(executor_.log(role), ignored);
+    PROMTACT_TRY_ASSIGN(Outcome last, subject_.test(executor_, failing));
+    limit_checks(false);
+    if (vouched && std::exchange(last.hasty, false))
+        last.symptom = symptom_of(last.role, std::nullopt, plan_.timeout);
+    return last;
+}
+
 Step Explainer::find_cause(const FailingState& found, bool avoids_windows) {
     const Scenario& scenario = *found.scenario;
     for (const bool on_linux : {false, true}) {
         FailingState failing = found;
+        const std::uint64_t hasty_before = executor_.hasty_outcomes;
         PROMTACT_TRY_ASSIGN(posix::Cause cause, shrink(failing, on_linux, avoids_windows));
         PROMTACT_TRY(refuse_stray_line(executor_, subject_, scenario, cause));
         // Only the earlier recording can tell which hazard leaves the files that this one found.
         if (scenario.parent != nullptr && cause.crash.point == 0) {
             FailingState origin{scenario.parent, scenario.origin, failing.check};
             PROMTACT_TRY_ASSIGN(origin.outcome, subject_.test(executor_, origin));
-            if (origin.outcome.failed()) return explain(origin);
+            if (origin.outcome.failed()) return find_causes(origin);
         }
         const bool stranded =
             cause.kind == CauseKind::not_atomic && scenario.is_stranded(found.crash.point);
@@ -269,7 +309,7 @@ Step Explainer::find_cause(const FailingState& found, bool avoids_windows) {
                 failing.check};
             if (control.crash.point > 0 && control.crash.point >= shrink_floor(control)) {
                 PROMTACT_TRY_ASSIGN(control.outcome, subject_.test(executor_, control));
-                if (control.outcome.failed()) return explain(control);
+                if (control.outcome.failed()) return find_causes(control);
             }
         }
         if (!stranded || subject_.runs_once() || !repairs_.in_window(scenario, cause.crash.point))
@@ -282,11 +322,13 @@ Step Explainer::find_cause(const FailingState& found, bool avoids_windows) {
         if (const Hazard mildest = scenario.hazard_of(found.crash);
             mildest < std::min(hazard, Hazard::power_cut))
             session_.evidence.need_store_order.insert(mildest);
-        // Once more, for its own logs and with the whole timeout.
-        std::error_code ignored;
-        for (const Role role : {Role::writer, Role::checker})
-            std::filesystem::remove(executor_.log(role), ignored);
-        PROMTACT_TRY_ASSIGN(const Outcome last, subject_.test(executor_, failing));
+        const bool guessed = executor_.hasty_outcomes > hasty_before || found.outcome.hasty;
+        PROMTACT_TRY_ASSIGN(const Outcome last, check_again(failing, hazard));
+        if (last.hasty) return another_hang();
+        if (guessed && (!last.failed() || !executor_.has_hung)) {
+            (executor_.has_hung ? slow_despite_hang_ : slow_) = true;
+            return find_causes({&scenario, found.crash, found.check});
+        }
         if (last.failed()) failing.outcome = last;
         std::set<Hazard> hazards = including(hazard);
         if (stranded) hazards.insert(scenario.hazard_of({found.crash.point}));
@@ -429,7 +471,9 @@ Step Explainer::list_cause(
     constexpr std::size_t confirmations_max = 3; // each takes seconds
     std::vector<FailingState> others;
     if (plan_.keep_going || confirmed_causes(report_, finding.harm) < confirmations_max) {
-        PROMTACT_TRY_ASSIGN(others, confirm_cause(session_, subject_, failing, cause, finding));
+        PROMTACT_TRY_ASSIGN(
+            others,
+            confirm_cause(session_, subject_, failing, cause, finding, executor_.usual_limit()));
     }
     save(); // it may now belong to a milder hazard
     if (!finding.confirmed_on.empty()) {
@@ -440,7 +484,7 @@ Step Explainer::list_cause(
     }
     repairs_.assume(scenario, cause, reach);
     for (const FailingState& other : others)
-        if (confirmed_causes(report_, Harm::destroyed) == 0) PROMTACT_TRY(explain(other));
+        if (confirmed_causes(report_, Harm::destroyed) == 0) PROMTACT_TRY(find_causes(other));
     return {};
 }
 
@@ -463,7 +507,8 @@ Step Explainer::try_other_tears(
         PROMTACT_TRY_ASSIGN(
             const Outcome outcome,
             subject_.test(executor_, {failing.scenario, crash, failing.check}));
-        if (outcome.failed() && outputs.insert(posix::path_pattern(outcome.output)).second)
+        if (outcome.failed() && !outcome.hasty &&
+            outputs.insert(posix::path_pattern(outcome.output)).second)
             finding.other_tears.push_back({posix::loss_text(model, tear), outcome.output});
     }
     return {};

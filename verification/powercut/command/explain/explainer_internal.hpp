@@ -31,12 +31,19 @@ class Explainer {
     void compare_with(const Scenario& first) { first_ = &first; }
     /// Adds the failing state's causes to the report, if the program still fails without the known
     /// ones.
-    Step explain(FailingState failing);
+    Step explain(const FailingState& failing);
+    /// A quick search that has failed waits the whole timeout for only one hang.
+    [[nodiscard]] bool is_impatient() const {
+        return plan_.quick && !plan_.keep_going && session_.failed() && executor_.has_hung;
+    }
     [[nodiscard]] const Repairs& repairs() const { return repairs_; }
     /// Only the built-in check knows the damaged file, so with a checker all impacts are equal.
     [[nodiscard]] Impact impact_of(const Finding& cause) const;
 
   private:
+    Step find_causes(FailingState failing);
+    void limit_checks(bool guesses);
+    Result<Outcome> check_again(const FailingState& failing, Hazard hazard);
     Step explain_each_file(const FailingState& failing);
     bool add_to_sample(
         const FailingState& failing, const Outcome& outcome, const std::string& file,
@@ -67,6 +74,10 @@ class Explainer {
     std::map<std::pair<std::string, std::uint64_t>, std::set<std::string>> sampled_{};
     std::map<std::string, Impact> impacts_{}; // by signature
     bool knows_first_start_ = false;          // a cause is limited to it
+    std::optional<Hazard> hang_{}; // of a state that had the whole timeout, until a cause uses it
+    // A check that seemed to hang may only have been slow, before or after a real hang:
+    bool slow_ = false;
+    bool slow_despite_hang_ = false;
 };
 
 } // namespace promtact::durability

@@ -53,7 +53,7 @@ Result<void> refuse_stray_line(
         PROMTACT_TRY_ASSIGN(const Checked written, check(model.size()));
         if (written.outcome.failed()) continue;
         PROMTACT_TRY_ASSIGN(const Checked unwritten, check(0));
-        if (!unwritten.outcome.failed()) continue;
+        if (!unwritten.outcome.failed() || unwritten.outcome.hasty) continue;
         return Error{
             Errc::invalid_argument, 0,
             fmt::format(

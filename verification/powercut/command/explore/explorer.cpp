@@ -198,8 +198,12 @@ void Explorer::work(Executor& executor, const Schedule::Allows& allows) {
         if (turn->group->lane.injects_errors() && turn->repeat) ++spent.repeated_errors;
         in_flight_.insert(turn->number);
         lock.unlock();
+        const bool of_state = std::holds_alternative<State>(turn->task) ||
+                              std::holds_alternative<Restart>(turn->task);
+        executor.first_limit = of_state ? state_limit : fault_limit;
         const Result<void> performed = std::visit(
             [&](const auto& task) { return perform(executor, *turn, task); }, turn->task);
+        executor.first_limit.reset();
         lock.lock();
         in_flight_.erase(turn->number);
         if (!performed && !error_) error_ = performed.error();
@@ -263,9 +267,16 @@ Result<bool> Explorer::survives(Executor& executor, const Turn& turn, FailingSta
         scenario.phase == Phase::run && scenario.outside.is_sure(failing.crash.point);
     if (checked.outcome.failed()) {
         if (!is_wanted(subject_.plan, turn.group->lane.hazard())) return false;
-        ++turn.group->failures;
-        ++spent.failures[{turn.group->lane.phase, turn.group->lane.hazard()}];
-        failing.outcome = checked.outcome;
+        // A fault that has led to a hang is repeated only for its stacks.
+        const auto earlier = failing_states_.find(turn.number);
+        const bool repeats = earlier != failing_states_.end() && earlier->second.outcome.stuck();
+        failing.outcome =
+            repeats && checked.outcome.hasty ? earlier->second.outcome : checked.outcome;
+        if (failing.outcome.stuck()) executor.first_limit = executor.usual_limit();
+        if (!failing.outcome.hasty) {
+            ++turn.group->failures;
+            ++spent.failures[{turn.group->lane.phase, turn.group->lane.hazard()}];
+        }
         if (can_keep && failing.check == Check::restart && failing.outcome.role == Role::checker) {
             failing.restarted =
                 &scenarios_.emplace_back(subject_.recovery(failing, std::move(checked)));

@@ -39,6 +39,9 @@ class Explorer {
     Tallies summarise(Report& report) const;
 
     Spent spent{}; // the caller keeps its stage, and what it says about causes
+    /// Executor::first_limit for the checks of single states, and for those after a fault.
+    std::optional<std::chrono::nanoseconds> state_limit{};
+    std::optional<std::chrono::nanoseconds> fault_limit{};
 
   private:
     using Turn = Schedule::Turn;

@@ -226,25 +226,29 @@ record_fault(Executor& executor, const Subject& subject, const FirstRun& first, 
     allow_long_run(base, options, enough);
     Backend& backend = executor.backend();
     const bool reopens = base.parent != nullptr;
-    PROMTACT_TRY(executor.boot(
-        reopens ? base.model.image({}) : subject.start,
-        reopens ? base.parent->outside.layers.at(base.origin.point) : subject.after_setup, options,
-        !survey && base.outside.layers.empty()));
-    Result<Outcome> outcome = subject.runs_once()
-                                  ? executor.run(Role::command, base.run)
-                                  : executor.write(
-                                        base.run, base.earlier_lines, enough,
-                                        kill ? fault.sync.kind : SyncFault::Kind::fail);
-    if (outcome && subject.runs_once() && !outcome->failed() && !plan.test)
-        backend.add(posix::Call::acknowledge, success_line);
     // After a failed sync of a directory, the file system needs a new backend.
     const bool restarts =
         subject.restarts && (kill || plan.io_errors.value_or(true)) && call != posix::Call::sync;
-    if (outcome && restarts && backend.status().fault_fired) {
+    bool booted = false;
+    const Result<Outcome> outcome = executor.repeatably([&]() -> Result<Outcome> {
+        booted = false;
+        PROMTACT_TRY(executor.boot(
+            reopens ? base.model.image({}) : subject.start,
+            reopens ? base.parent->outside.layers.at(base.origin.point) : subject.after_setup,
+            options, !survey && base.outside.layers.empty()));
+        booted = true;
+        Result<Outcome> ended = subject.runs_once()
+                                    ? executor.run(Role::command, base.run)
+                                    : executor.write(
+                                          base.run, base.earlier_lines, enough,
+                                          kill ? fault.sync.kind : SyncFault::Kind::fail);
+        if (ended && subject.runs_once() && !ended->failed() && !plan.test)
+            backend.add(posix::Call::acknowledge, success_line);
+        if (!ended || !restarts || !backend.status().fault_fired) return ended;
         backend.add(posix::Call::kill, {});
-        outcome =
-            executor.write(base.run + 1, base.earlier_lines + backend.lines(), few_lines(plan));
-    }
+        return executor.write(base.run + 1, base.earlier_lines + backend.lines(), few_lines(plan));
+    });
+    if (!booted) return outcome.error();
     PROMTACT_TRY_ASSIGN(posix::Recording recording, executor.shut_down());
     if (!outcome) return outcome.error();
     // A test that the error has ended may have cleaned up without reaching its mark.

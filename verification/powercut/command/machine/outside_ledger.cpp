@@ -13,6 +13,7 @@
 
 #include "machine/check_merge_internal.hpp"
 #include "machine/outside_internal.hpp"
+#include "machine/untested_files_internal.hpp"
 
 namespace promtact::durability {
 namespace {
@@ -267,16 +268,7 @@ bool OutsideLedger::close(Report& report) {
         report.outside_files.push_back(
             path.substr(sandbox::is_within(path, root_graft) ? root_graft.size() : 0));
     }
-    if (!written_.empty()) {
-        report.warnings.push_back(
-            "the program wrote outside {data}, where a cut loses nothing and a missing sync cannot "
-            "show: " +
-            summary_of(report.outside_files) +
-            ". The host's files were not changed. To test them, " +
-            (plan_.test ? "put them in the test's directory"
-                        : "list their directories in --volumes") +
-            "; to keep a log, list it in --share");
-    }
+    warn_of_untested_files(plan_, report);
     closed_ = true;
     if (!unprotected_.empty()) {
         report.warnings.push_back(

@@ -18,8 +18,6 @@ namespace promtact::durability {
 namespace summary {
 namespace {
 
-constexpr std::uint64_t pass_lines_max = 5;
-
 std::string hazards_line(const Report& report) {
     using Status = HazardRow::Status;
     constexpr std::array names{"failed: ", "warning: ", "survived: ", "not tested: "};
@@ -41,7 +39,10 @@ std::string hazards_line(const Report& report) {
 }
 
 std::string checked_line(const Report& report) {
-    if (report.quick && report.states) return labelled("quick", {skipped_text(report)});
+    std::string notes;
+    for (const auto& [warning, brief] : report.routine_warnings)
+        notes += "; " + brief;
+    if (report.quick && report.states) return labelled("quick", {skipped_text(report) + notes});
     std::vector<std::string> parts;
     if (const auto& states = report.states) {
         parts.push_back(fmt::format("{} of {} crash states", states->checked, states->total));
@@ -49,36 +50,23 @@ std::string checked_line(const Report& report) {
             parts.push_back(strings::counted(errors, "I/O error"));
     }
     if (report.cuts > 0) parts.push_back(strings::counted(report.cuts, "real cut"));
-    return labelled("checked", {strings::joined(parts)});
+    return labelled("checked", {strings::joined(parts) + notes});
 }
 
-std::string more_line(const std::vector<std::pair<std::uint64_t, const char*>>& counts) {
-    std::vector<std::string> parts;
-    for (const auto& [count, what] : counts)
-        if (count > 0) parts.push_back(strings::counted(count, what));
-    const std::string counted = strings::joined(parts) + (parts.empty() ? "" : " and ");
+std::string more_line(std::uint64_t causes) {
+    const std::string counted = causes == 0 ? "" : strings::counted(causes, "more cause") + " and ";
     return labelled("more", {"--verbose shows " + counted + "the details"});
-}
-
-// The second line of a warning has the first item of a list.
-std::string warning_line(std::string warning) {
-    if (const std::size_t end = warning.find('\n'); end != std::string::npos) {
-        const std::size_t next = warning.find('\n', end + 1);
-        if (next != std::string::npos) warning.replace(next, warning.size(), " ...");
-        warning.replace(end, warning.find_first_not_of(' ', end + 1) - end, " ");
-    }
-    return "warning: " + warning + "\n";
 }
 
 std::string pass_text(const Report& report) {
     std::string text =
         "pass: " + report.reason + "\n" + hazards_line(report) + checked_line(report);
-    const std::size_t room = pass_lines_max - count_lines(text);
-    const std::size_t shown = report.warnings.size() <= room ? report.warnings.size() : room - 1;
-    for (const std::string& warning : std::span(report.warnings).first(shown))
-        text += warning_line(warning);
-    if (shown == report.warnings.size()) return text;
-    return text + more_line({{report.warnings.size() - shown, "more warning"}});
+    for (const std::string& warning : report.warnings) {
+        const auto is_it = [&](const auto& routine) { return routine.first == warning; };
+        if (std::ranges::none_of(report.routine_warnings, is_it))
+            text += "warning: " + warning + "\n";
+    }
+    return text;
 }
 
 // A name from the program may have line breaks.
@@ -99,11 +87,9 @@ std::string failure_text(const Report& report) {
     const std::span<const RenamedEntry> renamed = report.renamed_entries;
     text += renamed_text(renamed.first(std::min<std::size_t>(renamed.size(), 1)));
     text += hazards_line(report);
-    const std::size_t shown = report.warnings.empty() ? 0 : 1;
-    if (shown > 0) text += warning_line(report.warnings[0]);
-    return text + more_line(
-                      {{count_distinct_causes(report) - 1, "more cause"},
-                       {report.warnings.size() - shown, "more warning"}});
+    for (const std::string& warning : report.warnings)
+        text += "warning: " + warning + "\n";
+    return text + more_line(count_distinct_causes(report) - 1);
 }
 
 } // namespace

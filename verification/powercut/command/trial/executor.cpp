@@ -5,11 +5,10 @@
 
 #include <fmt/format.h>
 
-#include <promtact/base/durations.hpp>
 #include <promtact/chaos/sandbox.hpp>
 
 #include "machine/commands_internal.hpp"
-#include "trial/executor_internal.hpp"
+#include "trial/trial_internal.hpp"
 
 namespace promtact::durability {
 namespace {
@@ -63,7 +62,8 @@ Result<Outcome> Executor::execute(
     Outcome outcome{.role = role};
     const auto over = [&] { return backend_->status().ended || stop() || options_.interrupted(); };
     PROMTACT_TRY_ASSIGN(
-        outcome.code, backend_->execute({{role, run, lines}, environment, notes_reads, over}));
+        outcome.code,
+        backend_->execute({{role, run, lines}, environment, notes_reads, over, repeatable_}));
     if (options_.interrupted()) {
         if (Outside* overlay = backend_->overlay())
             static_cast<void>(overlay->files()); // for the ledger
@@ -76,14 +76,32 @@ Result<Outcome> Executor::execute(
     return outcome;
 }
 
+// A recovery may do a few times the work of a clean start, and a busy host adds pauses of its own.
+std::chrono::nanoseconds Executor::usual_limit() const {
+    return std::chrono::ceil<std::chrono::duration<std::int64_t, std::deci>>(3 * slowest_) +
+           std::chrono::seconds(1);
+}
+
+std::chrono::nanoseconds Executor::limit_of(Role role) const {
+    const bool recovers = role == Role::checker || role == Role::writer;
+    return recovers ? std::min(timeout, first_limit.value_or(timeout)) : timeout;
+}
+
+void Executor::note_hang(Outcome& outcome) {
+    const std::chrono::nanoseconds limit = limit_of(outcome.role);
+    outcome.symptom = symptom_of(outcome.role, std::nullopt, limit);
+    outcome.hasty = limit < timeout;
+    if (outcome.hasty) ++hasty_outcomes;
+    has_hung = has_hung || (limit == plan_.timeout && outcome.role != Role::command);
+}
+
 Result<Outcome> Executor::run(Role role, std::uint64_t run, std::string_view lines) {
-    const auto deadline = backend_->now() + timeout;
-    const auto late = [&] { return backend_->now() > deadline; };
+    const auto began = backend_->now();
+    const auto late = [&] { return backend_->now() > began + limit_of(role); };
     PROMTACT_TRY_ASSIGN(Outcome outcome, execute(role, run, lines, late));
-    if (!outcome.code) {
-        outcome.symptom =
-            fmt::format("the {} did not end within {}", name_of(role), format_duration(timeout));
-    }
+    if (!outcome.code) note_hang(outcome);
+    if (outcome.code == 0 && role == Role::checker)
+        slowest_ = std::max<std::chrono::nanoseconds>(slowest_, backend_->now() - began);
     if (outcome.failed()) outcome.output = last_lines(log(role));
     return outcome;
 }
@@ -93,7 +111,7 @@ Result<Outcome> Executor::write(
     using Kind = posix::SyncFault::Kind;
     using std::chrono::steady_clock;
     const posix::Status start = backend_->status();
-    const steady_clock::time_point deadline = backend_->now() + timeout;
+    const steady_clock::time_point began = backend_->now();
     Enough goal = enough;
     std::uint64_t lines_before = start.lines;
     std::optional<steady_clock::time_point> since;
@@ -117,8 +135,11 @@ Result<Outcome> Executor::write(
         }
         if (status.operations != last_change.first) last_change = {status.operations, now};
         if (!since) delay_before = backend_->stack_delay();
-        if (!since && status.lines > lines_before) since = now;
-        if (!since) return backend_->now() > deadline;
+        if (!since && status.lines > lines_before) {
+            since = now;
+            slowest_ = std::max<std::chrono::nanoseconds>(slowest_, backend_->now() - began);
+        }
+        if (!since) return backend_->now() > began + limit_of(Role::writer);
         if (status.lines > lines_before && std::exchange(awaits_reaction, false)) since = now;
         // The status can show a fault or a line just before it counts the operation.
         const std::chrono::nanoseconds pause = now - std::max(last_change.second, *since);
@@ -136,7 +157,7 @@ Result<Outcome> Executor::write(
     const posix::Status status = backend_->status();
     if (awaits_reaction && !outcome.code && !status.ended) ++silent_runs_;
     if (!outcome.code && status.lines == start.lines && status.fault_fired == start.fault_fired)
-        outcome.symptom = "the writer acknowledged nothing within " + format_duration(timeout);
+        note_hang(outcome);
     outcome.output = last_lines(log(Role::writer));
     return outcome;
 }

@@ -28,6 +28,7 @@ struct Outcome {
     std::optional<int> code{}; // empty if we ended the command
     Role role = Role::checker;
     std::set<std::string> damaged{}; // the files that the built-in check rejects
+    bool hasty = false; // it is stuck only by Executor::first_limit, and may have been slow
 
     [[nodiscard]] bool failed() const noexcept { return !symptom.empty(); }
     [[nodiscard]] bool stuck() const noexcept { return failed() && !code; }
@@ -64,6 +65,15 @@ class Executor {
     Result<void> conclude(Report& report, Evidence& evidence) const;
     [[nodiscard]] Backend& backend() const noexcept { return *backend_; }
 
+    /// Calls `runs`, which begins with boot(), and again if the backend asks for that.
+    template <class Runs>
+    auto repeatably(const Runs& runs) {
+        repeatable_ = true;
+        auto result = runs();
+        repeatable_ = false;
+        if (backend_->wants_repeat()) return runs();
+        return result;
+    }
     /// Runs the setup, the checker or the command until it ends, or the timeout. Like write(), it
     /// returns `cancelled` after an interrupt.
     Result<Outcome> run(Role role, std::uint64_t run, std::string_view lines = {});
@@ -74,7 +84,14 @@ class Executor {
     /// The latest output of a command.
     [[nodiscard]] std::filesystem::path log(Role role) const;
 
+    /// Far more than a healthy check has needed so far, or a healthy writer for its first line.
+    [[nodiscard]] std::chrono::nanoseconds usual_limit() const;
+
     std::chrono::nanoseconds timeout;
+    /// Ends a checker, or a writer without a line, before the timeout. See Outcome::hasty.
+    std::optional<std::chrono::nanoseconds> first_limit{};
+    bool has_hung = false; // one of those has reached the plan's whole timeout
+    std::uint64_t hasty_outcomes = 0;
     std::vector<std::string> environment{}; // further variables for the commands
     bool notes_reads = false;               // see Execution
 
@@ -82,11 +99,15 @@ class Executor {
     Executor(const Plan& plan, const RunOptions& options, std::unique_ptr<Backend> backend);
     Result<Outcome> execute(
         Role role, std::uint64_t run, std::string_view lines, const std::function<bool()>& stop);
+    [[nodiscard]] std::chrono::nanoseconds limit_of(Role role) const;
+    void note_hang(Outcome& outcome);
 
     const Plan& plan_;
     const RunOptions& options_;
     std::unique_ptr<Backend> backend_;
     OutsideHistory outside_{};
+    std::chrono::nanoseconds slowest_{};
+    bool repeatable_ = false;
     std::uint64_t silent_runs_ = 0; // whose writer neither printed nor exited after an error
 };
 

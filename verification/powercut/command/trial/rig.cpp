@@ -148,7 +148,7 @@ Result<Writer> Rig::start_writer(std::uint64_t run) {
 Result<std::optional<int>>
 Rig::run_to_end(Role role, std::uint64_t run, const std::function<bool()>& stop) {
     PROMTACT_TRY_ASSIGN(auto sandbox, start(role, run, -1));
-    const auto deadline = steady_clock::now() + plan_.timeout;
+    const auto deadline = steady_clock::now() + timeout;
     std::optional<int> code;
     while (!code && !stop() && steady_clock::now() < deadline)
         code = sandbox.exit_code(std::chrono::milliseconds(2));

@@ -77,7 +77,7 @@ class Rig {
     void disarm() { volume_.arm({.count = UINT32_MAX}); }
     Result<Writer> start_writer(std::uint64_t run);
     /// Runs a command with the acknowledged lines as its input. Empty if it was stopped, by the
-    /// plan's timeout or by `stop`.
+    /// timeout or by `stop`.
     Result<std::optional<int>>
     run_to_end(Role role, std::uint64_t run, const std::function<bool()>& stop);
     /// Sets the cut's changes to the differences between `view` and the files now.
@@ -85,6 +85,7 @@ class Rig {
     /// Whether the file system has too little space left to blame a program for failing.
     [[nodiscard]] bool nearly_full() const;
 
+    std::chrono::nanoseconds timeout;
     std::string acknowledged{}; // whole lines, from every run on this disk
     /// Runs in each command just before exec, like the `inside` function of a sandbox.
     std::function<int()> before_exec{};
@@ -92,8 +93,8 @@ class Rig {
   private:
     Rig(const Plan& plan, netns::Fabric fabric, powercut::FileSystem kind, powercut::Volume volume,
         BootImage base)
-        : plan_(plan), fabric_(std::move(fabric)), kind_(kind), volume_(std::move(volume)),
-          base_(std::move(base)) {}
+        : timeout(plan.timeout), plan_(plan), fabric_(std::move(fabric)), kind_(kind),
+          volume_(std::move(volume)), base_(std::move(base)) {}
     Result<chaos::Sandbox> start(Role role, std::uint64_t run, int out);
 
     const Plan& plan_;

@@ -37,8 +37,11 @@ Trial::test(Check check, std::uint64_t run, std::string lines, const Enough& eno
 }
 
 Result<Outcome> ModelTrial::run_checker(std::uint64_t run, const std::string& lines) {
-    PROMTACT_TRY(executor_.boot(disk_, outside_));
-    PROMTACT_TRY_ASSIGN(Outcome outcome, executor_.run(Role::checker, run, lines));
+    const auto check = [&]() -> Result<Outcome> {
+        PROMTACT_TRY(executor_.boot(disk_, outside_));
+        return executor_.run(Role::checker, run, lines);
+    };
+    PROMTACT_TRY_ASSIGN(Outcome outcome, executor_.repeatably(check));
     PROMTACT_TRY_ASSIGN(posix::Recording recording, executor_.shut_down());
     if (Outside* overlay = executor_.backend().overlay(); overlay != nullptr && outcome.code)
         overlay->offer_sample([this] { return files(); }, lines, run);
@@ -49,9 +52,12 @@ Result<Outcome> ModelTrial::run_checker(std::uint64_t run, const std::string& li
 Result<Outcome>
 ModelTrial::run_writer(std::uint64_t run, std::string& lines, const Enough& enough) {
     PROMTACT_ASSERT(!first);
-    PROMTACT_TRY(executor_.boot(
-        disk_, outside_, {.enough_lines = recorded_lines_max, .races = true, .stacks = true}));
-    PROMTACT_TRY_ASSIGN(Outcome outcome, executor_.write(run, lines, enough));
+    const auto restart = [&]() -> Result<Outcome> {
+        PROMTACT_TRY(executor_.boot(
+            disk_, outside_, {.enough_lines = recorded_lines_max, .races = true, .stacks = true}));
+        return executor_.write(run, lines, enough);
+    };
+    PROMTACT_TRY_ASSIGN(Outcome outcome, executor_.repeatably(restart));
     PROMTACT_TRY_ASSIGN(posix::Recording recording, executor_.shut_down());
     lines += lines_of(recording.ops);
     disk_ = recording.end();
@@ -73,7 +79,7 @@ Result<Outcome> RealTrial::outcome_of(Role role, std::optional<int> code) {
     if (options_.interrupted()) return Error{Errc::cancelled, 0, "interrupted"};
     PROMTACT_TRY(rig_.volume().healthy());
     if (code == 0) return Outcome{.code = 0};
-    const std::string symptom = symptom_of(role, code, plan_.timeout);
+    const std::string symptom = symptom_of(role, code, rig_.timeout);
     if (rig_.nearly_full()) return Error{Errc::io, 0, symptom + " on a full disk; raise --size"};
     return Outcome{symptom, last_lines(log(role)), code, role};
 }
@@ -98,7 +104,7 @@ Result<Outcome> RealTrial::run_writer(std::uint64_t run, std::string& lines, con
     const auto has = [&](std::uint64_t count) {
         return count_lines(writer.lines()) >= count || options_.interrupted();
     };
-    writer.collect(plan_.timeout, [&] { return has(1); });
+    writer.collect(rig_.timeout, [&] { return has(1); });
     if (has(1)) writer.collect(enough.most, [&] { return has(enough.lines); });
     writer.kill(rig_.volume());
     PROMTACT_TRY(rig_.outside()); // for the ledger

@@ -108,6 +108,8 @@ struct Report {
     std::optional<Recorder> recorder{}; // if one was used
     bool quick = false;                 // Plan::quick
     std::vector<RenamedEntry> renamed_entries{};
+    /// Those of `warnings` that most runs have, each with a few words that say it in a summary.
+    std::vector<std::pair<std::string, std::string>> routine_warnings{};
 };
 
 /// The caller's side of a run.
@@ -137,7 +139,7 @@ recheck(const Plan& plan, const std::filesystem::path& directory, const RunOptio
 /// For people. It contains the commands' output as they printed it. Causes after the first are
 /// shortened to fit a screen.
 std::string to_text(const Report& report);
-/// For a terminal: the first cause in at most 12 lines, or a pass in at most 5. Any other report
+/// For a terminal: the first cause, or what a pass has checked, and every warning. Any other report
 /// is as in to_text().
 std::string to_summary(const Report& report);
 /// Schema promtact.powercut/1.
