@@ -60,6 +60,13 @@ TEST(HardwareRules, AHiddenDriveIsNoPassAndHidesNoFault) {
     EXPECT_THAT(find_row(hardware, "hardware_heat").value, HasSubstr("; nvme1n1"));
 }
 
+TEST(HardwareRules, ADriveThatNeverReportsLeavesTheOthersTheirAnswer) {
+    const Hardware mixed{.drives = {{"sda", true, Error{Errc::unsupported}}, {.name = "nvme0n1"}}};
+    EXPECT_EQ(find_row(mixed, "hardware_drive").result, CheckResult::pass);
+    EXPECT_EQ(find_row(mixed, "hardware_other_drives").id, "hardware_other_drives");
+    EXPECT_EQ(find_row(mixed, "hardware_other_drives").result, CheckResult::not_run);
+}
+
 // The lines are those of `dmsetup status`, for a pool of 4 GiB in blocks of 64 KiB.
 Check pool_row_of(const std::string& data, const std::string& mode, const Profile& profile = {}) {
     auto pool = parse_pool_status(

@@ -174,14 +174,28 @@ std::vector<State> or_hidden(std::vector<State> states, std::string why) {
     return states;
 }
 
+// Drives that never report get a row of their own beside those that do. Otherwise that row would
+// stay "not run" after a failing drive was replaced, and could not clear the failure.
+std::vector<Check> drive_rows(const Hardware& hardware) {
+    std::vector<State> reporting;
+    std::vector<State> silent;
+    for (const Drive& drive : hardware.drives) {
+        const bool never = !drive.health && drive.health.error().code == Errc::unsupported;
+        (never ? silent : reporting).push_back(drive_state(drive));
+    }
+    if (reporting.empty()) std::swap(reporting, silent);
+    std::vector<Check> checks{
+        row({"hardware_drive", "Drive health", "", "no critical warning"},
+            or_hidden(reporting, "no drive is visible below " + hardware.filesystem))};
+    if (!silent.empty())
+        checks.push_back(row({"hardware_other_drives", "Health of the other drives"}, silent));
+    return checks;
+}
+
 } // namespace
 
 std::vector<Check> check_hardware(const Hardware& hardware, const Profile& profile) {
-    std::vector<Check> checks{
-        row({"hardware_drive", "Drive health", "", "no critical warning"},
-            or_hidden(
-                states_of(hardware.drives, drive_state),
-                "no drive is visible below " + hardware.filesystem))};
+    std::vector<Check> checks = drive_rows(hardware);
     std::vector<State> sensors;
     for (const Drive& drive : hardware.drives)
         if (const auto state = temperature_state(drive)) sensors.push_back(*state);

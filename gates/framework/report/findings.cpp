@@ -256,7 +256,8 @@ void add_missing(const RunOutcome& outcome, std::vector<Finding>& all) {
     if (lacking == all.end() || std::ranges::any_of(all, failed)) return;
     if (lacking->role.kind == Kind::latency || !lacking->source.record) {
         lacking->reason += "; run promtact gates run";
-        for (const Kind kind : {Kind::log, Kind::latency, Kind::snapshot, Kind::health})
+        for (const Kind kind :
+             {Kind::log, Kind::latency, Kind::snapshot, Kind::health, Kind::hardware})
             lacking->reason += " " + gate_for(kind);
         lacking->reason += " --directory " + outcome.directory.string() + outcome.profile.flags();
     }
