@@ -22,8 +22,8 @@ class LargeHost(Case):
     def setUp(self):
         super().setUp()
         before = resource.getrlimit(resource.RLIMIT_NOFILE)
-        if before[1] < 4096:
-            self.skipTest("needs a hard limit of 4,096 open files")
+        if before[1] <= 8192:
+            self.skipTest("needs a hard limit of over 8,192 open files")
         resource.setrlimit(resource.RLIMIT_NOFILE, (1000, before[1]))
         self.addCleanup(resource.setrlimit, resource.RLIMIT_NOFILE, before)
 
@@ -55,6 +55,14 @@ class LargeHost(Case):
                     "ready": {"command": ["test", "-e", "{data}/up"], "timeout": "100s"}}
             self.finish(self.chaos({**node, **root}, "ulimit -Sn >&2; " + HAS_LIMIT + "true"), 0)
             self.assertIn("1000", self.log("node-1"))
+
+    def test_a_container_has_a_limit_of_its_own(self):
+        make_root(self.home / "root", "1")
+        node = {"root": "root", "container": {"cmd": ["sh", "-c", "ulimit -Sn; exec sleep 600"]},
+                "ready": {"command": ["grep", "-qx", "[0-9]*", str(self.out / "logs/node-1.log")],
+                          "timeout": "100s"}}
+        self.finish(self.chaos(node, "true"), 0)
+        self.assertIn("8192", self.log("node-1"))
 
     def test_a_simulated_node_keeps_the_limit(self):
         self.finish(self.start("new", "abd", "--template", "python"), 0)

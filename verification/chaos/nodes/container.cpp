@@ -8,12 +8,14 @@
 #include <fcntl.h>
 #include <sys/mount.h>
 #include <sys/prctl.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <linux/capability.h>
 
 #include <promtact/base/atomic_file.hpp>
+#include <promtact/base/job_limits.hpp>
 #include <promtact/base/list_directory.hpp>
 #include <promtact/sandbox/file_tree.hpp>
 
@@ -114,6 +116,12 @@ int confine_container() noexcept {
     for (int capability = 0; capability < 64; ++capability) {
         if (std::ranges::count(kept, capability) > 0) continue;
         if (::prctl(PR_CAPBSET_DROP, capability, 0, 0, 0) != 0 && errno != EINVAL) return errno;
+    }
+    // A container gets its limit from the engine, and images count on more than a shell's.
+    restore_descriptor_limit();
+    if (rlimit files{}; ::getrlimit(RLIMIT_NOFILE, &files) == 0) {
+        files.rlim_cur = std::clamp<rlim_t>(8192, files.rlim_cur, files.rlim_max);
+        ::setrlimit(RLIMIT_NOFILE, &files);
     }
     return 0;
 }
