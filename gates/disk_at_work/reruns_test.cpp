@@ -224,7 +224,7 @@ class Sequences {
         const bool slow = wrote && last.disk->ns_per_mib > healthy.ns_per_mib;
         if (answer_of(before) == Fitness::yes && answer != Fitness::yes) {
             const bool waived = runs_[*before.deciding].answer == three_rules::Answer::waived;
-            ASSERT_TRUE(stalled || (slow && (waived || !as_fast_before || faster_before())))
+            ASSERT_TRUE(stalled || (slow && (waived || !as_fast_before)))
                 << "a pass was lost without new evidence: " << trace();
         }
         if (wrote && alone_[sequence_.back()] == Fitness::yes) {
@@ -235,14 +235,6 @@ class Sequences {
         if (stalled || (too_slow && !as_fast_before)) {
             ASSERT_NE(answer, Fitness::yes) << "a pass outlived a change: " << trace();
         }
-    }
-
-    // Whether a run since the oldest found the disk a third faster than the last did.
-    [[nodiscard]] bool faster_before() const {
-        return std::ranges::any_of(sequence_, [&](std::size_t index) {
-            return events_[index].disk->ns_per_mib * 4 <
-                   events_[sequence_.back()].disk->ns_per_mib * 3;
-        });
     }
 
     // A failed disk is repaired first. Advice depends only on the failures, and on what is shown.

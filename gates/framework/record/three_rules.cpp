@@ -33,15 +33,15 @@ bool clears(const Run& run, const Run& failure, const Profile& asked) {
             profile_covers(run.profile, failure.profile, run.bound));
 }
 
-// Rule 3: what ends a pass. `fastest` is the best speed of that pass and those since.
-bool shows_a_change(const Run& run, const Run& pass, std::uint64_t fastest) {
+// Rule 3: a failure or a change of the host ends a pass.
+bool shows_a_change(const Run& run, const Run& pass) {
     if (run.answer == Answer::fail || run.answer == Answer::damaged) return true;
-    if (pass.answer == Answer::damaged) return !run.foreign && run.answer != Answer::other_layout;
     // A stream for a shorter timeout holds back more, and gives up sooner.
-    if (run.foreign || harmless_ns(run.profile) < harmless_ns(pass.profile)) return false;
+    if (harmless_ns(run.profile) < harmless_ns(pass.profile)) return false;
     const std::uint64_t speed = run.bytes_per_second;
-    return run.answer == Answer::stalled || (speed > 0 && speed < fastest / 4 * 3 &&
-                                             safe_bytes_at(speed, pass.profile) < pass.safe_bytes);
+    return run.answer == Answer::stalled ||
+           (pass.answer == Answer::pass && speed > 0 && speed < pass.bytes_per_second / 4 * 3 &&
+            safe_bytes_at(speed, pass.profile) < pass.safe_bytes);
 }
 
 // Skipping the check must not qualify a disk that was found to be slow.
@@ -52,25 +52,23 @@ bool found_slow(const Run& run, const Profile& asked) {
 }
 
 // Rule 1: nothing else takes anything away.
+bool ends(const Run& run, const Run& earlier, const Profile& asked) {
+    if (earlier.answer == Answer::fail) return clears(run, earlier, asked);
+    if (run.foreign && run.answer != Answer::fail) return false;
+    if (earlier.answer == Answer::damaged) return run.answer != Answer::other_layout;
+    return shows_a_change(run, earlier) ||
+           (earlier.answer == Answer::waived && found_slow(run, asked));
+}
+
 void add(std::span<const Run> runs, std::size_t index, const Profile& asked, Count& counted) {
     const Run& run = runs[index];
-    std::vector<std::size_t>& standing = counted.standing;
-    std::optional<std::size_t> cleared;
-    std::uint64_t fastest = 0;
-    for (std::size_t at = standing.size(); at-- > 0;) {
-        const Run& earlier = runs[standing[at]];
-        const bool failure = earlier.answer == Answer::fail;
-        fastest = std::max(fastest, earlier.bytes_per_second);
-        if (run.answer == Answer::waived && found_slow(earlier, asked)) return;
-        const bool ends = failure
-                              ? clears(run, earlier, asked)
-                              : shows_a_change(run, earlier, fastest) ||
-                                    (earlier.answer == Answer::waived && found_slow(run, asked));
-        if (!ends) continue;
-        if (failure && !cleared) counted.cleared = cleared = standing[at];
-        standing.erase(standing.begin() + static_cast<std::ptrdiff_t>(at));
-    }
-    if (!run.foreign || run.answer == Answer::fail) standing.push_back(index);
+    const auto slow = [&](std::size_t at) { return found_slow(runs[at], asked); };
+    if (run.answer == Answer::waived && std::ranges::any_of(counted.standing, slow)) return;
+    const auto ended = [&](std::size_t at) { return ends(run, runs[at], asked); };
+    for (const std::size_t at : counted.standing)
+        if (runs[at].answer == Answer::fail && ended(at)) counted.cleared = at;
+    std::erase_if(counted.standing, ended);
+    if (!run.foreign || run.answer == Answer::fail) counted.standing.push_back(index);
 }
 
 } // namespace
