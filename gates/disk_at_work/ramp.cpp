@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
+#include <numeric>
+#include <vector>
 
 #include <promtact/gates/bulk_io.hpp>
 
@@ -155,9 +157,12 @@ std::optional<Load> load_after(
     }
     if (options.disk_user.empty() || is_trial(options))
         return next_full_load(earlier, elapsed, options, bytes_min, room);
-    if (elapsed > growth_time && bytes_of(earlier) >= bytes_min) return std::nullopt;
-    return next_load(
-        earlier, {room.stream_bytes, bulk_bytes_max(options), bytes_min}, options.profile);
+    const std::uint64_t written = bytes_of(earlier);
+    if (elapsed > growth_time && written >= bytes_min) return std::nullopt;
+    const std::vector<std::uint64_t> sizes = snapshot_sizes(options);
+    const std::uint64_t total =
+        std::max({std::reduce(sizes.begin(), sizes.end()), bytes_min, written});
+    return next_load(earlier, {room.stream_bytes, total, bytes_min}, options.profile);
 }
 
 } // namespace promtact::gates::disk_at_work

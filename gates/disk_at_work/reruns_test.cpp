@@ -3,7 +3,8 @@
 //
 // Every sequence of up to 4 runs on modelled disks. The gate's own code chooses the rounds and
 // records them, the real rules count them, and the printed advice gives the next run.
-#include <map>
+#include <array>
+#include <numeric>
 #include <set>
 #include <sstream>
 
