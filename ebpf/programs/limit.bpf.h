@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-only */
 /* Copyright the Promtact authors */
 /*
- * Ends what a server sends on a TCP connection after a number of bytes. The segment that crosses
- * the limit is shortened and gets a FIN, also when it is retransmitted. The server is reset only
+ * Ends what a server sends on a TCP connection after a number of bytes. The segment that reaches
+ * the limit ends there and gets a FIN, also when it is retransmitted. The server is reset only
  * once the client has acknowledged that FIN, so that neither loss nor delay changes what arrives.
  */
 #ifndef PROMTACT_EBPF_LIMIT_BPF_H
@@ -112,7 +112,7 @@ __noinline int apply_limit(struct __sk_buff* skb, __u64 rule_seed, __u32 port, _
         return limit->reached && has_fin ? LIMIT_RESET : LIMIT_PASS;
     }
     const __s32 room = limit->end - bpf_ntohl(tcp.seq);
-    if (length <= room || (length == 0 && !tcp.fin)) return LIMIT_PASS;
+    if (length < room || (length == 0 && !tcp.fin)) return LIMIT_PASS;
     if (room < 0) return LIMIT_DROP;
     limit->reached = 1;
     return shorten(skb, &packet, &tcp, payload + room) ? LIMIT_FAILED : LIMIT_SHORTENED;

@@ -6,6 +6,7 @@
 #include <cstdio>
 #include <utility>
 
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <promtact/base/error_text.hpp>
@@ -265,12 +266,23 @@ int report_with_advice(const Error& error, const ContainerNeeds& needs) {
     return exit;
 }
 
+int conclude_error(const Job& job, const Error& error, int exit) {
+    static_cast<void>(conclude(
+        {.suite = job.test.suite,
+         .name = job.test.name,
+         .verdict = verdict_of(error),
+         .reasons = {describe(error)}},
+        exit, job.reports, nullptr));
+    return exit;
+}
+
+int misuse(const Error& error) {
+    return misuse(error.sys_errno != 0 ? describe(error) : error.context);
+}
+
 int run_job(Job job) {
     job.test = test_case(job);
-    if (const Result<void> writable = claim_files(job); !writable) {
-        const Error& error = writable.error();
-        return misuse(error.sys_errno != 0 ? describe(error) : error.context);
-    }
+    if (const Result<void> writable = claim_files(job); !writable) return misuse(writable.error());
     raise_descriptor_limit(); // each client program takes 5
     if (const auto plan = load_scenario(job); plan && plan->cluster.speaks != chaos::Dialect::none)
         sim::program::offer_packages();
@@ -279,13 +291,7 @@ int run_job(Job job) {
     const Result<int> code = job.search ? run_search(job) : run_scenario(job);
     if (code) return *code;
     const int exit = report_with_advice(code.error(), needs_of(job));
-    static_cast<void>(conclude(
-        {.suite = job.test.suite,
-         .name = job.test.name,
-         .verdict = verdict_of(code.error()),
-         .reasons = {describe(code.error())}},
-        exit, job.reports, nullptr));
-    return exit;
+    return conclude_error(job, code.error(), exit);
 }
 
 int ask_to_confirm(const Job& job) {
@@ -348,8 +354,32 @@ Result<void> check_flags(const Job& job, const FlagSet& flags) {
     return {};
 }
 
+Result<void> allows(const std::filesystem::path& path, int mode) {
+    if (::access(path.c_str(), mode) == 0 || errno == ENOENT) return {};
+    return Error::from_errno(errno, (mode == R_OK ? "read " : "write to ") + path.string());
+}
+
+Result<void> check_writable(const Job& job) {
+    const std::string save = job.search ? job.search->save.string() : "";
+    for (const std::string& file : {job.reports.junit, job.reports.html, save})
+        if (!is_stream(file)) PROMTACT_TRY(allows(file, W_OK));
+    PROMTACT_TRY(claim_files(job));
+    PROMTACT_TRY(check_output_directory(job.run.out));
+    // A killed run leaves a marker of root's, even in the user's own directory.
+    struct stat out {};
+    if (::stat(job.run.out.c_str(), &out) != 0 || out.st_uid == ::getuid()) return {};
+    PROMTACT_TRY(allows(job.run.out / ".promtact-chaos", W_OK));
+    return allows(job.run.out / ".promtact-chaos-search", W_OK);
+}
+
+Result<void> check_inputs(const Job& job) {
+    if (job.search) PROMTACT_TRY(allows(job.search->accept, R_OK));
+    PROMTACT_TRY_ASSIGN(const chaos::Plan plan, load_scenario(job));
+    return chaos::check_readable(plan);
+}
+
 int call_sudo(
-    const Job& job, const ChaosSearchFlags& search, std::span<const std::string> arguments) {
+    Job job, const ChaosSearchFlags& search, std::span<const std::string> arguments) {
     if (job.program)
         return misuse(
             "--sudo is for a test; node programs run as root, so use "
@@ -360,6 +390,13 @@ int call_sudo(
     if (!job.run.command.empty()) {
         const auto found = process::find_program(job.run.command[0]);
         if (!found) return report_error(found.error());
+    }
+    // The runner could read or replace any file, so the user's own process tries them first.
+    if (!job.config.empty()) {
+        job.test = test_case(job);
+        if (const auto outputs = check_writable(job); !outputs) return misuse(outputs.error());
+        if (const auto inputs = check_inputs(job); !inputs)
+            return conclude_error(job, inputs.error(), misuse(inputs.error()));
     }
     const Result<int> code = chaos::run_under_sudo(arguments, ChaosSignals::received);
     return code ? *code : report_error(code.error());
@@ -429,6 +466,7 @@ int run(std::span<const std::string> arguments, const chaos::Invoker* invoker) {
     if (!confirmed) return ask_to_confirm(job);
 
     const ChaosSignals signals(invoker != nullptr);
+    if (!job.search && !job.run.command.empty()) ChaosSignals::ignore_suspension();
     if (sudo && ::geteuid() != 0) return call_sudo(job, search, arguments);
     watch_signals(job.run);
     if (!job.config.empty()) return run_job(std::move(job));

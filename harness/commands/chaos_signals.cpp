@@ -11,7 +11,7 @@ namespace promtact::harness {
 namespace chaos_signals {
 namespace {
 
-constexpr std::array handled{SIGINT, SIGTERM, SIGHUP, SIGPIPE};
+constexpr std::array handled{SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGPIPE};
 
 std::atomic<int> first = 0;
 std::atomic<bool> stays = false;
@@ -46,6 +46,10 @@ ChaosSignals::ChaosSignals(bool stay) {
 ChaosSignals::~ChaosSignals() {
     for (std::size_t at = 0; const int number : chaos_signals::handled)
         static_cast<void>(std::signal(number, before_.at(at++)));
+}
+
+void ChaosSignals::ignore_suspension() noexcept {
+    static_cast<void>(std::signal(SIGTSTP, SIG_IGN));
 }
 
 int ChaosSignals::received() noexcept {

@@ -71,8 +71,8 @@ bool has_stopped(const Member& member) {
            std::string_view::npos;
 }
 
-bool catches(const Member& member, int signal) {
-    constexpr std::string_view field = "\nSigCgt:";
+// `field` names a set of signals in the status file.
+bool lists(const Member& member, std::string_view field, int signal) {
     const std::string text =
         read_text_file(member.directory / "status", Bytes{1U << 20}).value_or("");
     const std::size_t at = text.find(field);
@@ -116,9 +116,22 @@ void interrupt_program(int keeper, int signal) {
         for (const Member& member : generation) {
             // The program is init's first child.
             if (member.group == all[0][0].group)
-                send_signal(member, catches(member, signal) ? signal : SIGINT);
+                send_signal(member, lists(member, "\nSigCgt:", signal) ? signal : SIGINT);
         }
     }
+}
+
+// The kernel signals the whole group, but a wrapper such as `timeout` does not stop with it.
+bool awaits_terminal(int keeper, int program) {
+    const Member leader = read_member("/proc/" + std::to_string(program));
+    if (leader.state == 'T') return true;
+    if (!lists(leader, "\nSigIgn:", SIGTTIN) && !lists(leader, "\nSigCgt:", SIGTTIN)) return false;
+    const std::vector<std::vector<Member>> all = generations(keeper);
+    return std::ranges::any_of(all, [&all](const std::vector<Member>& generation) {
+        return std::ranges::any_of(generation, [&all](const Member& member) {
+            return member.group == all[0][0].group && member.state == 'T';
+        });
+    });
 }
 
 } // namespace promtact::sandbox

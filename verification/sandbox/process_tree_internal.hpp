@@ -13,5 +13,8 @@ bool stop_process_tree(int keeper);
 void continue_process_tree(int keeper);
 /// See chaos::Sandbox::interrupt().
 void interrupt_program(int keeper, int signal);
+/// Whether the program's process group has stopped to use the terminal. `program` is its pid in
+/// our namespace.
+bool awaits_terminal(int keeper, int program);
 
 } // namespace promtact::sandbox

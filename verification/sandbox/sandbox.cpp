@@ -15,7 +15,6 @@
 #include <unistd.h>
 
 #include <promtact/base/kill_point.hpp>
-#include <promtact/base/read_file.hpp>
 #include <promtact/chaos/sandbox.hpp>
 #include <promtact/sandbox/pid_namespace.hpp>
 
@@ -24,18 +23,20 @@
 namespace promtact::chaos {
 namespace {
 
-void take_terminal() {
+// Works from the background too.
+bool give_terminal(pid_t group) {
     sigset_t background_write;
     ::sigemptyset(&background_write);
     ::sigaddset(&background_write, SIGTTOU);
     sigset_t before;
     ::pthread_sigmask(SIG_BLOCK, &background_write, &before);
-    ::tcsetpgrp(STDIN_FILENO, ::getpgrp());
+    const bool given = ::tcsetpgrp(STDIN_FILENO, group) == 0;
     ::pthread_sigmask(SIG_SETMASK, &before, nullptr);
+    return given;
 }
 
 // Returns 0 only in the process that goes on to exec the program.
-int enter_sandbox(int control, int input, bool terminal, const std::string& pids) {
+int enter_sandbox(int control, int input, const std::string& pids) {
     if (input >= 0 && ::dup2(input, STDIN_FILENO) < 0) return errno;
     if (::unshare(CLONE_NEWPID | CLONE_NEWNS) != 0) return errno;
     const pid_t init = ::fork();
@@ -58,7 +59,6 @@ int enter_sandbox(int control, int input, bool terminal, const std::string& pids
     if (program < 0) return errno;
     if (program > 0) ::_exit(sandbox::supervise(program, control));
     ::setpgid(0, 0);
-    if (terminal) take_terminal();
     return 0;
 }
 
@@ -77,46 +77,43 @@ Result<Sandbox> Sandbox::start(
     UniqueFd ours(ends[0]);
     const UniqueFd theirs(ends[1]);
     const pid_t foreground = options.input.empty() ? ::tcgetpgrp(STDIN_FILENO) : -1;
-    const bool terminal = foreground == ::getpgrp();
-    const bool background = foreground > 0 && !terminal;
     options.namespaces = {where.fd()};
     const std::string pids = sandbox::pid_base();
     options.before_exec = [&, first = std::move(options.before_exec)] {
         int error = first ? first() : 0;
-        if (error == 0) error = enter_sandbox(theirs.get(), input, terminal, pids);
+        if (error == 0) error = enter_sandbox(theirs.get(), input, pids);
         // The owner of the socket is how we learn the program's pid outside its namespace.
-        if (error == 0 && background) ::fcntl(ours.get(), F_SETOWN, ::getpid());
+        if (error == 0 && foreground > 0) ::fcntl(ours.get(), F_SETOWN, ::getpid());
         return error == 0 && inside ? inside() : error;
     };
     // The host's HTTP proxy is unreachable from the fabric.
     options.environment.insert(options.environment.end(), {"no_proxy=*", "NO_PROXY=*"});
-    auto keeper = process::Process::start(options);
-    if (!keeper) {
-        if (terminal) take_terminal();
-        return std::move(keeper).error();
-    }
+    PROMTACT_TRY_ASSIGN(process::Process keeper, process::Process::start(options));
     kill_point();
-    Sandbox started(*std::move(keeper), std::move(ours), terminal);
-    started.in_background_ = background;
+    Sandbox started(std::move(keeper), std::move(ours), foreground == ::getpgrp());
+    started.offers_terminal_ = foreground > 0;
     return started;
 }
 
-// A shell or sudo moves a job to the foreground only once that has stopped, and cannot see the
+// The kernel stops a program that reads a terminal or changes its modes from the background. A
+// shell or sudo moves a job to the foreground only once that has stopped, and cannot see the
 // program. sudo starts a command in the background of its terminal whenever it writes to a pipe.
 void Sandbox::offer_terminal() {
     const pid_t program = ::fcntl(control_.get(), F_GETOWN);
-    const std::string status =
-        read_text_file("/proc/" + std::to_string(program) + "/stat", Bytes{4096}).value_or("");
-    if (program <= 0 || !status.substr(status.rfind(')') + 1).starts_with(" T")) return;
-    in_background_ = false;
-    // The first call stops us with SIGTTOU until we are in the foreground.
-    terminal_ =
-        ::tcsetpgrp(STDIN_FILENO, ::getpgrp()) == 0 && ::tcsetpgrp(STDIN_FILENO, program) == 0;
-    if (terminal_) ::kill(-program, SIGCONT);
+    if (program <= 0 || !sandbox::awaits_terminal(keeper_.pid(), program)) return;
+    offers_terminal_ = false;
+    // This call stops us with SIGTTOU until we are in the foreground.
+    terminal_ = terminal_ || ::tcsetpgrp(STDIN_FILENO, ::getpgrp()) == 0;
+    has_terminal_ = terminal_ && give_terminal(program);
+    if (has_terminal_) ::kill(-program, SIGCONT);
 }
 
 std::optional<int> Sandbox::exit_code(std::chrono::milliseconds wait) {
-    if (in_background_) offer_terminal();
+    constexpr std::chrono::milliseconds turn(20);
+    for (; offers_terminal_; wait -= turn) {
+        offer_terminal();
+        if (wait <= turn || keeper_.wait(turn)) break;
+    }
     const auto ended = keeper_.wait(wait);
     return ended ? std::optional(ended->code) : std::nullopt;
 }
@@ -126,7 +123,7 @@ void Sandbox::kill() {
     ::shutdown(control_.get(), SHUT_RDWR);
     control_.reset();
     if (!keeper_.wait(std::chrono::seconds(30))) keeper_.kill();
-    if (terminal_) take_terminal();
+    if (terminal_) give_terminal(::getpgrp());
 }
 
 void Sandbox::send_kill() {

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
+#include <algorithm>
 #include <array>
 
 #include <netinet/in.h>
@@ -12,6 +13,8 @@
 #include <fmt/core.h>
 #include <linux/sockios.h>
 
+#include <promtact/base/counted.hpp>
+
 #include "forwarder_internal.hpp"
 
 namespace promtact::chaos::live {
@@ -23,6 +26,7 @@ struct ForwardedConnection {
         std::string unsent{};
         bool ended = false;     // there is no more to read
         bool passed_on = false; // and the other end has been told
+        std::chrono::steady_clock::time_point moved{}; // when bytes of it were last passed on
     };
 
     End client{};
@@ -62,9 +66,13 @@ int at_port(const UniqueFd& socket, int family, std::uint16_t port, bool loopbac
     return call(socket.get(), reinterpret_cast<const sockaddr*>(&v6), sizeof v6);
 }
 
+void reset_on_close(const UniqueFd& socket, bool on) {
+    const linger at_once{on ? 1 : 0, 0};
+    ::setsockopt(socket.get(), SOL_SOCKET, SO_LINGER, &at_once, sizeof at_once);
+}
+
 void reset(End& end) {
-    const linger at_once{1, 0};
-    ::setsockopt(end.socket.get(), SOL_SOCKET, SO_LINGER, &at_once, sizeof at_once);
+    reset_on_close(end.socket, true);
     end.socket.reset();
 }
 
@@ -88,6 +96,7 @@ void pump(ForwardedConnection& connection, End& from, End& to) {
         const ssize_t sent =
             ::send(to.socket.get(), from.unsent.data(), from.unsent.size(), MSG_NOSIGNAL);
         if (sent > 0) from.unsent.erase(0, static_cast<std::size_t>(sent));
+        if (sent > 0) from.moved = std::chrono::steady_clock::now();
         if (sent < 0 && errno != EAGAIN) {
             // What `to` sent before its reset can still be read, and its end then closes both.
             from.unsent.clear();
@@ -100,6 +109,7 @@ void pump(ForwardedConnection& connection, End& from, End& to) {
     if (connection.was_reset) {
         to.passed_on = true;
     } else {
+        reset_on_close(to.socket, false);
         ::shutdown(to.socket.get(), SHUT_WR);
     }
 }
@@ -129,7 +139,7 @@ pollfd events_of(const End& end, const End& other) {
 Forwarder::Forwarder() = default;
 
 Forwarder::~Forwarder() {
-    finish({});
+    finish({}, [] { return true; });
 }
 
 Result<void> Forwarder::start(
@@ -161,15 +171,26 @@ Result<void> Forwarder::start(
     return {};
 }
 
-std::string Forwarder::finish(std::chrono::milliseconds wait) {
+std::string
+Forwarder::finish(std::chrono::nanoseconds patience, const std::function<bool()>& give_up) {
+    using Clock = std::chrono::steady_clock;
     if (!thread_.joinable()) return {};
-    const auto deadline = std::chrono::steady_clock::now() + wait;
-    for (idle_ = false; !idle_ && std::chrono::steady_clock::now() < deadline;)
+    const Clock::time_point began = Clock::now();
+    for (idle_ = false;
+         !idle_ && !give_up() && Clock::now() < std::max(began, moved_.load()) + patience;)
         std::this_thread::sleep_for(std::chrono::milliseconds(2));
     stopping_ = true;
     thread_.join();
+    std::map<std::uint16_t, std::uint64_t> unfinished;
+    for (const ForwardedConnection& one : connections_)
+        if (!one.client.passed_on) ++unfinished[one.port];
     connections_.clear();
     std::string warnings;
+    for (const auto& [port, count] : unfinished) {
+        warnings += fmt::format(
+            "\nwarning: reset {} to port {}, whose last bytes may not have reached the server",
+            strings::counted(count, "connection"), port);
+    }
     for (const auto& [port, reached] : reached_) {
         if (reached) continue;
         warnings += fmt::format(
@@ -198,6 +219,8 @@ bool Forwarder::connect(ForwardedConnection& connection) {
         const int family = connection.families.back();
         UniqueFd& socket = connection.server.socket;
         if (!socket) socket = forwarder::tcp_socket(family);
+        // However we end, the server must not take a part of the stream for the whole.
+        forwarder::reset_on_close(socket, true);
         if (forwarder::at_port(socket, family, connection.port, true, ::connect) == 0)
             return connection.connected = reached_[connection.port] = true;
         if (errno == EINPROGRESS || errno == EALREADY) return true;
@@ -233,7 +256,10 @@ void Forwarder::run() {
     while (!stopping_) {
         await_events();
         connections_.remove_if([this](ForwardedConnection& one) {
-            return one.ready && !(one.connected ? forwarder::relay(one) : connect(one));
+            if (!one.ready) return false;
+            const bool goes_on = one.connected ? forwarder::relay(one) : connect(one);
+            moved_ = std::max(moved_.load(), one.client.moved);
+            return !goes_on;
         });
     }
 }

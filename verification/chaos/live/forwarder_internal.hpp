@@ -29,9 +29,10 @@ class Forwarder {
     Result<void> start(
         const netns::Namespace& where, const std::set<std::uint16_t>& ports,
         const Invoker* invoker);
-    /// Lets what is in flight arrive for up to `wait`, and ends the relay. Returns a line with a
-    /// warning for each port that the host always refused, each after a line break.
-    std::string finish(std::chrono::milliseconds wait);
+    /// Lets what the clients have sent arrive, until nothing has for `patience`, and resets the
+    /// connections that they have not ended by then. Returns warnings about those, and about each
+    /// port that the host always refused, each after a line break.
+    std::string finish(std::chrono::nanoseconds patience, const std::function<bool()>& give_up);
 
   private:
     struct Listener {
@@ -50,6 +51,7 @@ class Forwarder {
     bool starved_ = false;                    // of descriptors
     std::atomic<bool> stopping_ = false;
     std::atomic<bool> idle_ = true;
+    std::atomic<std::chrono::steady_clock::time_point> moved_{}; // bytes last went to a server
     std::thread thread_{};
 };
 

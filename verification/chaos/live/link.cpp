@@ -121,8 +121,12 @@ Result<int> run_link(const LinkOptions& options) {
         std::this_thread::sleep_for(
             std::min<std::chrono::nanoseconds>(faults.longest_delay(), std::chrono::seconds(5)));
     }
+    // The kernel goes on sending for a command that has exited. 2 s allow for 3 retransmissions.
+    const auto give_up = [&options, before = options.signal()] {
+        return options.command.empty() || before == SIGKILL || options.signal() != before;
+    };
     const std::string refusals =
-        forwarder.finish(std::chrono::seconds(options.signal() == 0 ? 1 : 0));
+        forwarder.finish(std::chrono::seconds(2) + 2 * faults.longest_delay(), give_up);
     PROMTACT_TRY_ASSIGN(const std::string summary, faults.summary());
     options.progress(summary + refusals);
     return code;

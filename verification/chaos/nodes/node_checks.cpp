@@ -5,7 +5,10 @@
 #include <algorithm>
 #include <set>
 
+#include <unistd.h>
+
 #include <promtact/base/list_directory.hpp>
+#include <promtact/chaos/invoker.hpp>
 
 #include "nodes_internal.hpp"
 #include "plan/settings_internal.hpp"
@@ -29,7 +32,14 @@ struct Needs {
     std::set<Use> commands{};
     std::set<std::pair<fs::path, std::string>> users{}; // with their roots
     std::set<fs::path> roots{};
+    std::set<fs::path> mounts{};
     std::vector<NodeSettings> commandless{};
+
+    void add_mounts(const NodeSettings& node) {
+        if (!node.container) return;
+        for (const ContainerMount& mount : node.container->mounts)
+            if (!mount.from.empty()) mounts.insert(mount.from);
+    }
 
     void
     add(const std::string& field, Command words, const Command& more = {},
@@ -47,6 +57,7 @@ struct Needs {
             add(owner + "ready.command", ready.command, {}, ready.in_root ? root : "");
         };
         if (!root.empty()) roots.insert(root);
+        add_mounts(node);
         if (node.command.empty()) commandless.push_back(node);
         if (node.user) users.emplace(root, *node.user);
         add(prefix + "command", node.command, node.arguments, root, node.environment);
@@ -78,11 +89,13 @@ Needs of(const Plan& plan) {
         // Even before a late start with other settings, the node has these.
         const NodeSettings first = settings_of(cluster, id);
         if (!first.root.value_or("").empty()) all.roots.insert(*first.root);
+        all.add_mounts(first);
         if (first.user) all.users.emplace(first.root.value_or(""), *first.user);
     }
     for (const StartupJob& job : cluster.jobs) {
         all.roots.insert(*job.settings.root);
         all.commandless.push_back(job.settings);
+        all.add_mounts(job.settings);
     }
     for (const Command& words : cluster.setup)
         all.add("setup", words);
@@ -136,6 +149,25 @@ Result<void> add_entry_point(const NodeSettings& node, Needs& all) {
     return {};
 }
 
+// What is missing has its own message later.
+Result<void> readable(const fs::path& path) {
+    if (::access(path.c_str(), R_OK) == 0 || errno == ENOENT) return {};
+    return Error::from_errno(errno, "read " + path.string());
+}
+
+// A mount is copied, without the images and the outputs of runs in it.
+Result<void> readable_tree(const fs::path& path, const std::set<fs::path>& images) {
+    PROMTACT_TRY(readable(path));
+    for (const char* marker : {".promtact-chaos", ".promtact-chaos-search"})
+        if (file_kind(path / marker) == FileKind::regular) return {};
+    std::error_code ignored;
+    for (const std::string& name : list_directory(path / ".").value_or({})) {
+        if (fs::is_symlink(path / name, ignored) || images.contains(path / name)) continue;
+        PROMTACT_TRY(readable_tree(path / name, images));
+    }
+    return {};
+}
+
 } // namespace
 } // namespace needs
 
@@ -181,6 +213,20 @@ Result<void> check_programs(const Plan& plan, const RunOptions& options) {
     if (!options.command.empty() && options.invoker == nullptr)
         PROMTACT_TRY(process::find_program(options.command[0]));
     return {};
+}
+
+Result<void> check_readable(const Plan& plan) {
+    const needs::Needs all = needs::of(plan);
+    for (const std::filesystem::path& root : all.roots) {
+        // As in Root::open(), a tag may follow the path.
+        std::string path = root;
+        while (::access(path.c_str(), F_OK) != 0 && errno == ENOENT && path.find(':') != path.npos)
+            path.resize(path.rfind(':'));
+        PROMTACT_TRY(needs::readable(path));
+    }
+    for (const std::filesystem::path& mount : all.mounts)
+        PROMTACT_TRY(needs::readable_tree(mount, all.roots));
+    return needs::readable(plan.directory);
 }
 
 Result<void> check_root_support(const Plan& plan, const netns::Fabric& fabric) {

@@ -106,7 +106,9 @@ void conclude_run(
     const bool hung = !report.command_exit && report.verdict == Verdict::stuck;
     if (options.unattended && (hung || report.command_exit.value_or(0) != 0))
         report.command_output = last_lines(options.out / "logs/command.log");
-    if (report.command_exit.value_or(0) != 0) {
+    const bool interrupted =
+        report.command_exit == 128 + SIGINT && report.verdict == Verdict::invalid;
+    if (report.command_exit.value_or(0) != 0 && !interrupted) {
         report.add(
             Verdict::fail,
             options.command[0] + " " + describe_exit(*report.command_exit) +

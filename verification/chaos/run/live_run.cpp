@@ -173,6 +173,10 @@ class LiveRun {
 
     bool poll_command(Sandbox& command, std::uint64_t now) {
         report_.command_exit = command.exit_code();
+        if (report_.command_exit == 128 + SIGINT && command.has_terminal()) {
+            report_.add(Verdict::invalid, "the run was interrupted");
+            return false;
+        }
         if (report_.command_exit || !plan_.cluster.command_grace) return true;
         const auto grace_ns = static_cast<std::uint64_t>(plan_.cluster.command_grace->count());
         if (now < 2 * plan_.scenario.steps * plan_.scenario.tick_ns + grace_ns) return true;

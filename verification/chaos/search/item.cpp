@@ -99,7 +99,7 @@ JsonValue item_json(const Item& item, bool named) {
         out.duration("every", item.timing.every_ns);
         if (item.timing.times > 1) out.number("times", item.timing.times);
     }
-    out.number("start", item.fault.start.value());
+    set_member(out.json, "start", json_number(item.fault.start.value()));
     if (item.fault.end != end_of_run) out.number("end", item.fault.end.value());
     if (named) out.text("name", item.timing.name);
     return out.json;

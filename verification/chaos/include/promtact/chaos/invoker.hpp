@@ -16,6 +16,8 @@
 
 namespace promtact::chaos {
 
+struct Plan;
+
 /// The words after `promtact chaos` that start the runner and the test. The first is followed by
 /// the socket's name and the user's arguments, and the second by a descriptor and the test.
 inline constexpr std::string_view runner_word = "--for-user";
@@ -25,6 +27,10 @@ inline constexpr std::string_view test_word = "--as-user";
 /// code. Errors: unsupported without sudo; denied if sudo did not start the runner
 Result<int>
 run_under_sudo(std::span<const std::string> arguments, const std::function<int()>& signal);
+
+/// The runner could read anything, so the first part checks that the user may read the images and
+/// mounts of the plan. Errors: by errno, naming the file
+Result<void> check_readable(const Plan& plan);
 
 /// The runner's view of the user. Thread-safe.
 class Invoker {

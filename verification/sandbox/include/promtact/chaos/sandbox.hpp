@@ -15,9 +15,9 @@ namespace promtact::chaos {
 class Sandbox {
   public:
     /// `input`, if given, becomes the program's standard input. A program that inherits ours
-    /// (options.input is empty) also gets our terminal until it ends. If we are in the background,
-    /// it gets it in a call of exit_code() after it has stopped for it. options.before_exec runs
-    /// first, outside the PID namespace. Errors: those of Process::start()
+    /// (options.input is empty) gets our terminal once it reads from it or changes its modes, in a
+    /// call of exit_code(). Until then, Ctrl-C reaches us instead. options.before_exec runs first,
+    /// outside the PID namespace. Errors: those of Process::start()
     static Result<Sandbox>
     start(const netns::Namespace& where, process::Options options, int input = -1);
     /// `inside` runs last, in the process that becomes the program, and returns 0 or an errno. It
@@ -30,6 +30,8 @@ class Sandbox {
 
     /// The program's exit code, or 128 + n after signal n. Empty while it runs.
     std::optional<int> exit_code(std::chrono::milliseconds wait = {});
+    /// Whether exit_code() has given the program our terminal.
+    [[nodiscard]] bool has_terminal() const { return has_terminal_; }
     /// SIGKILL. Returns once every process is gone, so that files and ports are free again.
     void kill();
     /// Returns once SIGKILL is pending for every process, without waiting for any to end.
@@ -52,8 +54,9 @@ class Sandbox {
 
     process::Process keeper_;
     UniqueFd control_;
-    bool terminal_;
-    bool in_background_ = false; // of the terminal that the program has inherited
+    bool terminal_; // we have been in its foreground, and return there
+    bool offers_terminal_ = false;
+    bool has_terminal_ = false;
 };
 
 /// Options for a user's command: our standard streams and terminal.
