@@ -34,12 +34,14 @@ class FaultReader {
         fault_.column = value_.at.column;
         const std::string type = object_.require_string("type");
         if (type == "quiet") return read_quiet();
-        if (type == "dns" || type == "port" || type == "cpu") return read_for_chaos(type);
+        if (type == "dns" || type == "port" || type == "cpu" || type == "connection")
+            return read_for_chaos(type);
         // A simulated crash is a power cut already. Only the kernel runner tells them apart.
         const std::optional<FaultKind> kind = fault_kind_from(type == "power" ? "crash" : type);
         if (!kind) {
             // Its fields cannot be judged without a type.
-            const std::string known = kinds() + (context_.kernel ? ", quiet, dns, port, cpu" : "");
+            const std::string known =
+                kinds() + (context_.kernel ? ", quiet, dns, port, cpu, connection" : "");
             if (!type.empty()) object_.complain("type", "is an unknown type; one of " + known);
             return fault_;
         }
@@ -70,6 +72,7 @@ class FaultReader {
             object_.complain("type", "is \"" + type + "\", which only promtact chaos supports");
             return fault_;
         }
+        if (type == "connection") return read_connection();
         fault_.kind = FaultKind::pause;
         read_window();
         read_nodes();
@@ -77,6 +80,16 @@ class FaultReader {
         object_.any(type == "cpu" ? "share" : "mode");
         if (type == "dns") object_.any("names");
         if (type == "port") read_port_links();
+        object_.finish();
+        return fault_;
+    }
+    // A request starts it, and not a step.
+    Fault read_connection() {
+        fault_.kind = FaultKind::link;
+        fault_.a = {clients_host};
+        object_.optional_u64("start", 0, 0);
+        for (const std::string_view name : {"mode", "request", "bytes"})
+            object_.any(name);
         object_.finish();
         return fault_;
     }

@@ -46,6 +46,7 @@ constexpr std::string_view footer = R"(examples:
   promtact chaos --maelstrom lin-kv --yes-really -- ruby raft.rb
   promtact-chaos --yes-really --delay 25ms --loss 10 -- ping -c 20 192.0.2.2
   promtact chaos --yes-really --sudo --loopback --forward 5432 --delay 25ms -- pytest
+  promtact chaos --yes-really --sudo --loopback --forward 6379 --search -- pytest
 
 A command after -- is a node program if the scenario has the protocol "program.NAME" or no "tick".
 Otherwise it runs in the client namespace instead of the workload. If it fails, its exit code
@@ -112,7 +113,8 @@ struct Job {
     chaos::RunOptions run{};
     std::optional<chaos::SearchOptions> search{};
     std::optional<chaos::GivenProgram> program{};
-    bool has_file = true; // otherwise `config` only names the default scenario
+    bool has_file = true;   // otherwise `config` only names the default scenario
+    std::string loopback{}; // that scenario, for a search with --loopback
 };
 
 // Standard output belongs to the JSON, or to a command after --.
@@ -125,6 +127,7 @@ using Note = std::function<void(const std::string&)>;
 
 // A program on the command line replaces that of a saved failure, which need not exist any more.
 Result<std::string> scenario_text(const Job& job, const Note& note) {
+    if (!job.loopback.empty()) return job.loopback;
     if (!job.program) return chaos::read_scenario_text(job.config, note);
     std::string text = chaos::default_maelstrom_scenario(!job.search || job.search->faults == 0);
     if (job.has_file) {
@@ -197,7 +200,8 @@ Result<int> run_scenario(const Job& job) {
         const std::string page = (options.out / "report.html").string();
         print_lines(summary_stream(job), chaos::to_text(report) + "report: " + page);
     }
-    if (!options.command.empty() && plan.cluster.built_in() && plan.scenario.protocol.empty()) {
+    if (!options.command.empty() && plan.cluster.built_in() && !plan.cluster.loopback &&
+        plan.scenario.protocol.empty()) {
         print_lines(
             stderr, "note: the nodes were promtactd; to test a node program, add --node-program");
     }
@@ -230,7 +234,8 @@ Result<void> claim_files(const Job& job) {
     const std::string save = job.search ? job.search->save.string() : "";
     const std::string accept = job.search ? job.search->accept.string() : "";
     PROMTACT_TRY(claim_reports(
-        job.reports, job.test, {.read = {job.config, accept}, .created = job.run.out},
+        job.reports, job.test,
+        {.read = {job.has_file ? job.config : "", accept}, .created = job.run.out},
         {{.path = save, .is_ours = chaos::is_saved_scenario, .read_back = true}}));
     const auto kind = job.search ? chaos::OutputKind::search : chaos::OutputKind::run;
     for (const auto& [path, usual] :
@@ -252,7 +257,8 @@ ContainerNeeds needs_of(const Job& job) {
     const auto relayed = [](const auto& entry) { return chaos::needs_relay(entry.second.kind); };
     const bool disks = plan->cluster.disk.has_value();
     return {
-        .relay = job.search || std::ranges::any_of(plan->faults, relayed),
+        .relay = job.search || !plan->connection_faults.empty() ||
+                 std::ranges::any_of(plan->faults, relayed),
         .fuse = disks,
         .loop = disks && plan->cluster.disk->file_system != "posix",
         .packets = plan->cluster.await_contact};
@@ -321,9 +327,21 @@ add_program(Job& job, bool node_program, const std::string& maelstrom, const std
     return {};
 }
 
+Result<void> add_loopback(Job& job, const ChaosLink& link, const FlagSet& flags) {
+    if (!job.search || !job.config.empty()) return {};
+    PROMTACT_TRY_ASSIGN(job.loopback, link.scenario());
+    if (flags.given("faults"))
+        return Error{Errc::invalid_argument, 0, "--faults needs a cluster; use --search"};
+    job.config = "loopback";
+    job.has_file = false;
+    job.search->faults = 1;
+    // The fault hits the same request each time, and a test that hangs takes 10 s for each rerun.
+    if (!flags.given("reruns")) job.search->reruns = 3;
+    return {};
+}
+
 Result<void> add_search(Job& job, const ChaosSearchFlags& search, bool out_given) {
     if (!job.search) return {};
-    if (job.config.empty()) return Error{Errc::invalid_argument, 0, "a search needs -c FILE"};
     std::string out = out_given ? job.run.out.string() : "chaos-search";
     while (out.size() > 1 && out.ends_with('/'))
         out.pop_back();
@@ -344,7 +362,7 @@ Result<void> check_flags(const Job& job, const FlagSet& flags) {
          "weights",    "shard",       "shrink-time",  "reruns",       "save",        "search",
          "jobs",       "no-feedback", "maelstrom",    "node-program", "consistency", "accept",
          "keep-going", "longest-run", "no-checklist", "sudo"});
-    if (!job.config.empty() && link_flag)
+    if (!job.config.empty() && job.loopback.empty() && link_flag)
         return bad(*link_flag + " cannot be combined with a scenario; add a fault to the file");
     if (job.config.empty() && (job.json || flags.given("out")))
         return bad("--out and --json need a scenario (-c FILE)");
@@ -359,11 +377,14 @@ Result<void> allows(const std::filesystem::path& path, int mode) {
     return Error::from_errno(errno, (mode == R_OK ? "read " : "write to ") + path.string());
 }
 
-Result<void> check_writable(const Job& job) {
+Result<void> check_reports(const Job& job) {
     const std::string save = job.search ? job.search->save.string() : "";
     for (const std::string& file : {job.reports.junit, job.reports.html, save})
         if (!is_stream(file)) PROMTACT_TRY(allows(file, W_OK));
-    PROMTACT_TRY(claim_files(job));
+    return claim_files(job);
+}
+
+Result<void> check_out(const Job& job) {
     PROMTACT_TRY(check_output_directory(job.run.out));
     // A killed run leaves a marker of root's, even in the user's own directory.
     struct stat out {};
@@ -372,14 +393,14 @@ Result<void> check_writable(const Job& job) {
     return allows(job.run.out / ".promtact-chaos-search", W_OK);
 }
 
-Result<void> check_inputs(const Job& job) {
+Result<void> check_other_files(const Job& job) {
+    PROMTACT_TRY(check_out(job));
     if (job.search) PROMTACT_TRY(allows(job.search->accept, R_OK));
     PROMTACT_TRY_ASSIGN(const chaos::Plan plan, load_scenario(job));
     return chaos::check_readable(plan);
 }
 
-int call_sudo(
-    Job job, const ChaosSearchFlags& search, std::span<const std::string> arguments) {
+int call_sudo(Job job, const ChaosSearchFlags& search, std::span<const std::string> arguments) {
     if (job.program)
         return misuse(
             "--sudo is for a test; node programs run as root, so use "
@@ -394,9 +415,9 @@ int call_sudo(
     // The runner could read or replace any file, so the user's own process tries them first.
     if (!job.config.empty()) {
         job.test = test_case(job);
-        if (const auto outputs = check_writable(job); !outputs) return misuse(outputs.error());
-        if (const auto inputs = check_inputs(job); !inputs)
-            return conclude_error(job, inputs.error(), misuse(inputs.error()));
+        if (const auto reports = check_reports(job); !reports) return misuse(reports.error());
+        if (const auto others = check_other_files(job); !others)
+            return conclude_error(job, others.error(), misuse(others.error()));
     }
     const Result<int> code = chaos::run_under_sudo(arguments, ChaosSignals::received);
     return code ? *code : report_error(code.error());
@@ -459,6 +480,7 @@ int run(std::span<const std::string> arguments, const chaos::Invoker* invoker) {
     const Result<void> added = [&]() -> Result<void> {
         PROMTACT_TRY_ASSIGN(job.search, search.options());
         PROMTACT_TRY(add_program(job, node_program, maelstrom, level));
+        PROMTACT_TRY(add_loopback(job, link, flags));
         PROMTACT_TRY(add_search(job, search, flags.given("out")));
         return check_flags(job, flags);
     }();

@@ -52,6 +52,8 @@ class ChaosLink {
     explicit ChaosLink(FlagSet& flags);
     /// See chaos::run_link(). It takes the command, its user and its signal from `run`.
     Result<int> run(std::uint64_t seed, const chaos::RunOptions& run) const;
+    /// The scenario that a search runs. Errors: invalid_argument
+    [[nodiscard]] Result<std::string> scenario() const;
 
   private:
     ChaosFaultFlags faults_{};

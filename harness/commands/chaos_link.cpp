@@ -57,6 +57,11 @@ ChaosLink::ChaosLink(FlagSet& flags) {
         "bpf-object=FILE", bpf_object_, "one link: ignored, since the programs are built in");
 }
 
+Result<std::string> ChaosLink::scenario() const {
+    if (loopback_) return chaos::loopback_scenario(faults_.given());
+    return Error{Errc::invalid_argument, 0, "a search needs -c FILE, or --loopback and a test"};
+}
+
 Result<int> ChaosLink::run(std::uint64_t seed, const chaos::RunOptions& run) const {
     if (!bpf_object_.empty())
         print_lines(stderr, "--bpf-object is ignored: the programs are built in");

@@ -83,6 +83,8 @@ Result<std::optional<chaos::SearchOptions>> ChaosSearchFlags::options() const {
         .keep_going = keep_going_,
         .longest_run = *longest_run,
         .checklist = search_ && !no_checklist_};
+    // A loop of like requests shows little that is new after these, so only a limit asks for more.
+    if (!flags_.given("runs") && time_.empty()) options.points_max = 200;
     options.save = path_for(save_, options);
     return std::optional(std::move(options));
 }

@@ -7,7 +7,8 @@
 namespace promtact::harness {
 
 /// While it lives, SIGINT, SIGTERM, SIGHUP or SIGQUIT asks for an orderly end, and a later one
-/// ends the process. `timeout` and sudo deliver one signal twice, so a repeat within 200 ms does not count.
+/// ends the process. `timeout` and sudo deliver one signal twice, so a repeat within 200 ms does
+/// not count.
 class ChaosSignals {
   public:
     /// With `stay`, the second signal only makes received() return SIGKILL, so that the process

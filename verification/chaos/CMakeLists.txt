@@ -24,7 +24,7 @@ promtact_library(chaos UNIT verification/chaos
           nodes/nodes.cpp nodes/posix_disk.cpp nodes/program_client.cpp nodes/readiness.cpp nodes/wall_clock.cpp
           faults/actions.cpp faults/connections.cpp faults/cue.cpp faults/event_shapes.cpp faults/events.cpp
           nodes/call_holder.cpp nodes/file_call.cpp nodes/tracers.cpp faults/call_traps.cpp
-          faults/file_watch.cpp faults/nemesis.cpp faults/probe_files.cpp
+          faults/file_watch.cpp faults/nemesis.cpp faults/probe_files.cpp faults/requests.cpp faults/segment.cpp
           verdict/actions_report.cpp verdict/causes.cpp verdict/coverage.cpp verdict/findings.cpp
           verdict/lost_writes.cpp verdict/read_back.cpp verdict/report.cpp verdict/workload_check.cpp
           verdict/outside.cpp verdict/symptoms.cpp verdict/workload_coverage.cpp
@@ -35,7 +35,7 @@ promtact_library(chaos UNIT verification/chaos
           verdict/checks.cpp verdict/log_watch.cpp verdict/outage.cpp verdict/violations.cpp
           hosted/client.cpp hosted/convergence.cpp hosted/declaration.cpp hosted/hub.cpp hosted/ledger.cpp
           live/channel.cpp live/cluster_control.cpp live/link.cpp live/link_faults.cpp live/request.cpp
-          live/forwarder.cpp live/own_name.cpp live/prod.cpp user/invoker.cpp user/test_process.cpp
+          live/forwarder.cpp live/loopback.cpp live/own_name.cpp live/prod.cpp user/invoker.cpp user/test_process.cpp
           hosted/kafka.cpp hosted/own_workload.cpp hosted/traffic.cpp
           hosted/line_stream.cpp hosted/maelstrom.cpp hosted/operator.cpp hosted/session.cpp plan/hosted_plan.cpp
   DEPENDS promtact::base promtact::history promtact::netns promtact::sandbox promtact::workload

@@ -15,6 +15,7 @@
 #include <promtact/scenario/kernel.hpp>
 
 #include "faults/relay_internal.hpp"
+#include "live/loopback_internal.hpp"
 #include "nodes/nodes_internal.hpp"
 #include "output_internal.hpp"
 #include "run/live_run_internal.hpp"
@@ -33,6 +34,14 @@ bool acts_on_packets(const Plan& plan) {
             return disk->second == DiskAction::power;
         return is_network_fault(entry.second.kind) && !scenario::is_quiet(entry.second);
     });
+}
+
+Result<void> publish(
+    const Plan& plan, const RunOptions& options, const Report& report, OutputDirectory& directory) {
+    const auto write = [&] { return write_reports(plan, options, report); };
+    if (report.verdict != Verdict::pass) return create_privately(write);
+    directory.keep_modes();
+    return write();
 }
 
 Result<Report> run_once(
@@ -80,13 +89,27 @@ Result<Report> run_once(
     std::filesystem::remove(absolute.out / "disks", ignored); // unless it holds images
     if (!ran) return ran.error();
     if (must_start_again(plan, report)) return report;
-    if (report.verdict == Verdict::pass) {
+    if (report.verdict == Verdict::pass)
         std::filesystem::remove_all(absolute.out / "data", ignored);
-        directory.keep_modes();
-    }
     report.phases = clock.read();
-    const auto write = [&] { return write_reports(plan, absolute, report); };
-    PROMTACT_TRY(report.verdict == Verdict::pass ? write() : create_privately(write));
+    PROMTACT_TRY(publish(plan, absolute, report, directory));
+    return report;
+}
+
+Result<Report> run_without_nodes(const Plan& plan, RunOptions options, PhaseClock& clock) {
+    clock.enter(&PhaseTimes::network_ns);
+    std::error_code ignored;
+    options.out = std::filesystem::absolute(options.out, ignored);
+    PROMTACT_TRY_ASSIGN(Network network, Network::create({.nodes = 2, .relay = true}));
+    const std::vector<UniqueFd> disks = hold_mounted_disks();
+    PROMTACT_TRY_ASSIGN(
+        OutputDirectory directory,
+        OutputDirectory::claim(options.out, OutputKind::run, options.progress));
+    Report report;
+    clock.enter(&PhaseTimes::workload_ns);
+    PROMTACT_TRY(live::run_on_loopback(plan, options, network, report));
+    report.phases = clock.read();
+    PROMTACT_TRY(publish(plan, options, report, directory));
     return report;
 }
 
@@ -116,11 +139,15 @@ Result<Report> run(const Plan& plan, const RunOptions& options) {
         return Error{
             Errc::invalid_argument, 0, "the cluster needs a \"client\", or a command after --"};
     }
+    if ((plan.cluster.loopback || !plan.connection_faults.empty()) && options.command.empty())
+        return Error{
+            Errc::invalid_argument, 0, "faults on a test's connections need a test after --"};
     if (const Result<void> found = check_programs(plan, options); !found) {
         if (plan.cluster.install.empty()) return found.error();
         const std::string hint = "; to install it, run: " + plan.cluster.install;
         return Error{Errc::invalid_argument, 0, describe(found.error()) + hint};
     }
+    if (plan.cluster.loopback) return run_without_nodes(plan, options, clock);
     PROMTACT_TRY(check_disk_support(plan));
     PROMTACT_TRY_ASSIGN(Report report, run_until_started(plan, options, clock));
     report.phases = clock.read(); // now with the writing of the reports

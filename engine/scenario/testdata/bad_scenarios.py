@@ -109,7 +109,7 @@ def cases():
     for one in schema["properties"]["faults"]["items"]["oneOf"]:
         definition = resolve(one)
         kind = definition["properties"]["type"]["const"]
-        if kind in ("quiet", "dns", "port", "cpu"):  # the simulator refuses even a good one
+        if kind in ("quiet", "dns", "port", "cpu", "connection"):  # refused even if good
             continue
         good = list(definition["examples"][0].items())
         own = {name: field for name, field in definition["properties"].items()

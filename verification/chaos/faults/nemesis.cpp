@@ -214,6 +214,7 @@ void Nemesis::begin_scheduled(
     const Step step = step_at(now_ns);
     for (Entry& entry : entries_) {
         if (entry.report.started || cued_.contains(entry.planned)) continue;
+        if (plan_.connection_faults.contains(entry.id)) continue; // RequestWatch injects it
         // On a busy host, a short window can pass between two calls. A single event still happens.
         const Fault& planned = entry.report.fault;
         const bool kills = is_process_fault(planned.kind) && planned.kind != FaultKind::pause;

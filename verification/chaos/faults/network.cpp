@@ -241,6 +241,22 @@ void Network::start_within(std::uint32_t id, const Fault& fault, const PortScope
     state_->program->prepare(slot, rule);
 }
 
+// The rule stays, since frames that bypass the relay would overtake those in it.
+Result<void> Network::inspect(const Fault& links, Inspector inspector) {
+    PROMTACT_TRY(allow(links));
+    if (!state_->relay) PROMTACT_TRY(state_->start_relay());
+    auto [slot, rule] = state_->add_rule(*this, background_id - 1, links);
+    rule.kind = PROMTACT_RULE_RELAY;
+    state_->relay->inspect(slot, std::move(inspector));
+    state_->program->prepare(slot, rule);
+    commit();
+    return {};
+}
+
+void Network::stop_inspecting() {
+    if (state_->relay) state_->relay->inspect(0, {});
+}
+
 void Network::watch_tcp() {
     PROMTACT_ASSERT(state_->options.faults);
     state_->program->watch_tcp();

@@ -73,6 +73,13 @@ void Relay::prepare(std::uint32_t slot, std::uint32_t id, const Fault& fault, st
     order_.insert(std::ranges::upper_bound(order_, rank(slot), {}, rank), slot);
 }
 
+void Relay::inspect(std::uint32_t slot, Inspector inspector) {
+    const std::lock_guard lock(mutex_);
+    PROMTACT_ASSERT(!inspector || !faults_[slot]);
+    inspected_slot_ = slot;
+    inspector_ = std::move(inspector);
+}
+
 std::uint64_t Relay::fired(std::uint32_t slot) {
     const std::lock_guard lock(mutex_);
     return faults_[slot]->fired();
@@ -135,9 +142,12 @@ bool Relay::receive() {
         ++statistics_.unaccounted;
         return true;
     }
-    held_.emplace(
-        (sending.now.value() + fate.delay) * relay_step_ns,
-        Held{trailer.from, trailer.to, {buffer.data(), buffer.data() + size}});
+    const std::uint64_t due = (sending.now.value() + fate.delay) * relay_step_ns;
+    Frame frame(buffer.data(), buffer.data() + size);
+    Frame answer;
+    if (inspector_ && (trailer.rules >> inspected_slot_ & 1) != 0) answer = inspector_(frame);
+    if (!frame.empty()) held_.emplace(due, Held{trailer.from, trailer.to, std::move(frame)});
+    if (!answer.empty()) held_.emplace(due, Held{trailer.to, trailer.from, std::move(answer)});
     return true;
 }
 

@@ -34,6 +34,8 @@ class Relay {
 
     /// Requires: the fault's durations are in nanoseconds
     void prepare(std::uint32_t slot, std::uint32_t id, const Fault& fault, std::uint64_t seed);
+    /// Shows the frames of that slot's rule to `inspector`, unless that is empty.
+    void inspect(std::uint32_t slot, Inspector inspector);
     [[nodiscard]] std::uint64_t fired(std::uint32_t slot);
     /// `diverted` is the kernel's count of the frames that it has sent here.
     void add_statistics(std::uint64_t diverted, NetworkStatistics& out);
@@ -42,7 +44,7 @@ class Relay {
     struct Held {
         std::uint32_t from = 0;
         std::uint32_t to = 0;
-        std::vector<std::byte> frame{};
+        Frame frame{};
     };
     /// The nodes, and after them the clients' host if there is room for it.
     [[nodiscard]] std::uint32_t hosts() const { return std::min(fabric_.nodes() + 1, nodes_max); }
@@ -59,6 +61,8 @@ class Relay {
     std::array<std::optional<engine::LinkFault>, PROMTACT_PORT_RULES> faults_{};
     std::vector<std::uint32_t> order_{};        // the prepared slots, in the order they apply
     std::multimap<std::uint64_t, Held> held_{}; // by due time, then in order of arrival
+    Inspector inspector_{};
+    std::uint32_t inspected_slot_ = 0;
     std::uint64_t received_ = 0;
     NetworkStatistics statistics_{};
     std::thread thread_{};

@@ -24,8 +24,8 @@ struct ForwardedConnection {
     struct End {
         UniqueFd socket{};
         std::string unsent{};
-        bool ended = false;     // there is no more to read
-        bool passed_on = false; // and the other end has been told
+        bool ended = false;                            // there is no more to read
+        bool passed_on = false;                        // and the other end has been told
         std::chrono::steady_clock::time_point moved{}; // when bytes of it were last passed on
     };
 
@@ -171,7 +171,7 @@ Result<void> Forwarder::start(
     return {};
 }
 
-std::string
+std::vector<std::string>
 Forwarder::finish(std::chrono::nanoseconds patience, const std::function<bool()>& give_up) {
     using Clock = std::chrono::steady_clock;
     if (!thread_.joinable()) return {};
@@ -185,18 +185,25 @@ Forwarder::finish(std::chrono::nanoseconds patience, const std::function<bool()>
     for (const ForwardedConnection& one : connections_)
         if (!one.client.passed_on) ++unfinished[one.port];
     connections_.clear();
-    std::string warnings;
+    std::vector<std::string> warnings;
     for (const auto& [port, count] : unfinished) {
-        warnings += fmt::format(
-            "\nwarning: reset {} to port {}, whose last bytes may not have reached the server",
-            strings::counted(count, "connection"), port);
+        warnings.push_back(fmt::format(
+            "reset {} to port {}, whose last bytes may not have reached the server",
+            strings::counted(count, "connection"), port));
     }
     for (const auto& [port, reached] : reached_) {
         if (reached) continue;
-        warnings += fmt::format(
-            "\nwarning: every connection to port {} was refused by the host's localhost", port);
+        warnings.push_back(
+            fmt::format("every connection to port {} was refused by the host's localhost", port));
     }
     return warnings;
+}
+
+std::optional<std::uint16_t> Forwarder::refused_port() const {
+    PROMTACT_ASSERT(!thread_.joinable());
+    for (const auto& [port, reached] : reached_)
+        if (!reached) return port;
+    return std::nullopt;
 }
 
 void Forwarder::admit(const Listener& listener) {

@@ -21,6 +21,9 @@ struct ForwardedConnection;
 /// Relays on a thread of its own. One other thread uses it, in the host's network namespace.
 class Forwarder {
   public:
+    /// The kernel goes on sending for a test that has exited. This allows for 3 retransmissions.
+    static constexpr std::chrono::seconds usual_patience{2};
+
     Forwarder();
     Forwarder(const Forwarder&) = delete;
     ~Forwarder();
@@ -31,8 +34,11 @@ class Forwarder {
         const Invoker* invoker);
     /// Lets what the clients have sent arrive, until nothing has for `patience`, and resets the
     /// connections that they have not ended by then. Returns warnings about those, and about each
-    /// port that the host always refused, each after a line break.
-    std::string finish(std::chrono::nanoseconds patience, const std::function<bool()>& give_up);
+    /// port that the host always refused.
+    std::vector<std::string>
+    finish(std::chrono::nanoseconds patience, const std::function<bool()>& give_up);
+    /// A port to which the host has refused every connection. Requires: finish()
+    [[nodiscard]] std::optional<std::uint16_t> refused_port() const;
 
   private:
     struct Listener {

@@ -4,21 +4,22 @@
 // The life of one link: its namespaces, the user's command, and the requests that arrive meanwhile.
 #include <csignal>
 #include <thread>
+#include <utility>
 
 #include <unistd.h>
 
-#include <fmt/core.h>
+#include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <promtact/base/held_disks.hpp>
 #include <promtact/base/job_limits.hpp>
 #include <promtact/base/shell_word.hpp>
 #include <promtact/chaos/sandbox.hpp>
-#include <promtact/ebpf/port_program.hpp>
-#include <promtact/netns/loopback.hpp>
 
 #include "channel_internal.hpp"
 #include "forwarder_internal.hpp"
 #include "link_faults_internal.hpp"
+#include "loopback_internal.hpp"
 #include "own_name_internal.hpp"
 #include "user/test_process_internal.hpp"
 
@@ -58,7 +59,8 @@ Result<Sandbox> start_command(const LinkOptions& options, const netns::Namespace
     const auto start = [&] {
         started.emplace(start_test(where, foreground(options.command), options.invoker));
     };
-    options.loopback ? with_own_name(start, options.progress) : start();
+    const auto warn = [&options](const std::string& text) { options.progress("warning: " + text); };
+    options.loopback ? with_own_name(start, warn) : start();
     return *std::move(started);
 }
 
@@ -95,21 +97,27 @@ Result<int> hold(const LinkOptions& options, const netns::Fabric& fabric, LinkFa
 } // namespace
 } // namespace live
 
+Result<std::string> loopback_scenario(FaultFlags flags) {
+    PROMTACT_TRY_ASSIGN(const auto forward, live::take_ports(flags, "forward"));
+    PROMTACT_TRY_ASSIGN(const auto ports, live::take_ports(flags, "port"));
+    if (!flags.empty())
+        return live::misuse("a search chooses its own faults, so remove --" + flags.begin()->first);
+    return fmt::format(
+        R"({{"name": "loopback", "seed": "1", "nodes": 1, "tick": "10ms", "steps": 1, )"
+        R"("cluster": {{"loopback": {{"forward": [{}], "ports": [{}]}}}}}})",
+        fmt::join(forward, ", "), fmt::join(ports, ", "));
+}
+
 Result<int> run_link(const LinkOptions& options) {
     PROMTACT_TRY_ASSIGN(const live::LinkPlan plan, live::read_link_plan(options));
     raise_descriptor_limit(); // a forwarded connection takes 2
     const std::vector<UniqueFd> disks = hold_mounted_disks();
     PROMTACT_TRY_ASSIGN(Network network, Network::create({.nodes = 2, .seed = options.seed}));
     const netns::Fabric& fabric = network.fabric();
-    const auto target = [&fabric](std::uint32_t end) {
-        return ebpf::AttachTarget::verify(fabric.host(end).fd(), fabric.interface(end));
-    };
-    PROMTACT_TRY_ASSIGN(const ebpf::AttachTarget peer, target(live::far_end));
+    PROMTACT_TRY_ASSIGN(const ebpf::AttachTarget peer, live::target_at(fabric, live::far_end));
     std::vector<ebpf::Attachment> detour;
     if (options.loopback) {
-        PROMTACT_TRY(netns::prepare_loopback_detour(fabric.host(live::near_end)));
-        PROMTACT_TRY_ASSIGN(const ebpf::AttachTarget host, target(live::near_end));
-        PROMTACT_TRY_ASSIGN(detour, ebpf::detour_loopback(host, peer));
+        PROMTACT_TRY_ASSIGN(detour, live::detour_localhost(fabric));
     }
     live::LinkFaults faults(plan, network);
     PROMTACT_TRY(faults.begin(peer));
@@ -121,14 +129,19 @@ Result<int> run_link(const LinkOptions& options) {
         std::this_thread::sleep_for(
             std::min<std::chrono::nanoseconds>(faults.longest_delay(), std::chrono::seconds(5)));
     }
-    // The kernel goes on sending for a command that has exited. 2 s allow for 3 retransmissions.
-    const auto give_up = [&options, before = options.signal()] {
+    const auto notice = std::chrono::steady_clock::now() + 2 * live::Forwarder::usual_patience;
+    bool noticed = false;
+    const auto give_up = [&, before = options.signal()] {
+        if (std::chrono::steady_clock::now() > notice && !std::exchange(noticed, true))
+            options.progress("the command has exited; delivering what it sent, until a signal");
         return options.command.empty() || before == SIGKILL || options.signal() != before;
     };
-    const std::string refusals =
-        forwarder.finish(std::chrono::seconds(2) + 2 * faults.longest_delay(), give_up);
+    const std::vector<std::string> warnings =
+        forwarder.finish(live::Forwarder::usual_patience + 2 * faults.longest_delay(), give_up);
     PROMTACT_TRY_ASSIGN(const std::string summary, faults.summary());
-    options.progress(summary + refusals);
+    options.progress(summary);
+    for (const std::string& warning : warnings)
+        options.progress("warning: " + warning);
     return code;
 }
 

@@ -1,9 +1,29 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
+#include "faults/segment_internal.hpp"
 #include "request_internal.hpp"
+
+namespace promtact::chaos {
+namespace {
+
+// A test can send any frame.
+void rewrite_as_segment(std::span<const std::byte> bytes) {
+    Frame frame(bytes.begin(), bytes.end());
+    std::optional<Segment> segment = Segment::in(frame);
+    if (!segment) return;
+    const std::size_t half = segment->payload().size() / 2;
+    segment->finish_after(half);
+    PROMTACT_ASSERT(Segment::in(frame)->payload().size() == half);
+    Frame answer = segment->reset_both_ends();
+    PROMTACT_ASSERT(Segment::in(answer)->source() == segment->destination());
+}
+
+} // namespace
+} // namespace promtact::chaos
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
     using namespace promtact;
+    chaos::rewrite_as_segment(std::as_bytes(std::span(data, size)));
     const auto request = chaos::live::decode({reinterpret_cast<const char*>(data), size});
     if (!request) return 0;
     PROMTACT_ASSERT(!request->ports.contains(0));

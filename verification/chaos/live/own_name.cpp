@@ -59,7 +59,7 @@ void with_own_name(
         if (covered) start();
     }).join();
     if (covered) return;
-    warn("warning: the host's name may not lead to localhost: " + describe(covered.error()));
+    warn("the host's name may not lead to localhost: " + describe(covered.error()));
     start();
 }
 

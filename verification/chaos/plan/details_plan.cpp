@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// Reads the parameters of the faults "dns", "port" and "cpu".
+// Reads the parameters of the faults "dns", "port", "cpu" and "connection", and "loopback".
 #include <algorithm>
+#include <array>
+
+#include <promtact/base/text.hpp>
 
 #include "deployment/roles_internal.hpp"
 #include "deployment/zone_internal.hpp"
@@ -10,6 +13,9 @@
 
 namespace promtact::chaos {
 namespace {
+
+constexpr std::array<std::string_view, 4> connection_modes{
+    "refusal", "reset-request", "lost-reply", "truncated-reply"};
 
 DnsFault read_dns_fault(ObjectReader& fields, JsonProblems& problems, const Plan& plan) {
     DnsFault fault;
@@ -50,7 +56,56 @@ CpuFault read_cpu_fault(ObjectReader& fields) {
     return {};
 }
 
+ConnectionFault read_connection_fault(ObjectReader& fields, const Plan& plan) {
+    ConnectionFault fault{.request = fields.require_u64("request", 1)};
+    const auto* mode = std::ranges::find(connection_modes, fields.require_string("mode"));
+    if (mode == connection_modes.end()) {
+        fields.complain("mode", "must be one of " + strings::joined(connection_modes));
+    } else {
+        fault.mode = static_cast<ConnectionMode>(mode - connection_modes.begin());
+    }
+    const auto bytes = fields.optional_u64("bytes", 0, 1'000'000'000);
+    if (bytes && fault.mode != ConnectionMode::truncated_reply)
+        fields.complain("bytes", R"(needs the mode "truncated-reply")");
+    fault.bytes = static_cast<std::uint32_t>(bytes.value_or(0));
+    if (!plan.connection_faults.empty())
+        fields.complain("type", R"(is "connection" again, and a run takes only one)");
+    return fault;
+}
+
+std::vector<std::uint16_t>
+read_port_list(ObjectReader& fields, std::string_view name, JsonProblems& problems) {
+    std::vector<std::uint16_t> ports;
+    const JsonValue* list = fields.optional_array(name);
+    if (list == nullptr) return ports;
+    for (const std::uint64_t port : unsigned_items(*list, problems)) {
+        if (port == 0 || port > UINT16_MAX) fields.complain(name, "takes ports from 1 to 65535");
+        ports.push_back(static_cast<std::uint16_t>(port));
+    }
+    return ports;
+}
+
 } // namespace
+
+std::string_view to_string(ConnectionMode mode) noexcept {
+    return connection_modes[static_cast<std::size_t>(mode)];
+}
+
+void read_loopback(
+    ObjectReader& cluster, const JsonValue& all, JsonProblems& problems, Plan& plan) {
+    const JsonValue* value = cluster.optional_object("loopback");
+    if (value == nullptr) return;
+    ObjectReader fields(*value, problems);
+    plan.cluster.loopback = {
+        read_port_list(fields, "forward", problems), read_port_list(fields, "ports", problems)};
+    fields.finish();
+    constexpr std::array<std::string_view, 4> fitting{
+        "loopback", "directory", "awaitContact", "commandGrace"};
+    for (const JsonValue& member : all.children) {
+        if (std::ranges::count(fitting, member.name) == 0)
+            cluster.complain(member.name, R"(needs nodes, and "loopback" has none)");
+    }
+}
 
 void read_fault_details(const JsonValue& root, JsonProblems& problems, Plan& plan) {
     for (std::uint32_t id = 0; id < plan.scenario.faults.size(); ++id) {
@@ -60,6 +115,11 @@ void read_fault_details(const JsonValue& root, JsonProblems& problems, Plan& pla
         if (type == "dns") plan.details[id] = read_dns_fault(fields, problems, plan);
         if (type == "port") plan.details[id] = read_port_fault(fields, plan);
         if (type == "cpu") plan.details[id] = read_cpu_fault(fields);
+        if (type == "connection") {
+            plan.connection_faults.emplace(id, read_connection_fault(fields, plan));
+        } else if (plan.cluster.loopback) {
+            fields.complain("type", R"(must be "connection" with "loopback")");
+        }
     }
 }
 

@@ -60,6 +60,8 @@ class PlanReader {
         if (cluster_.named_client && problems_.empty())
             finish_named_client(*root_.find("cluster")->find("client"), problems_, plan_);
         add_implied_faults();
+        if (cluster_.loopback && !plan_.faults.empty())
+            fields_.complain("cluster", R"(has "loopback", which takes only a "connection" fault)");
         check_overlap();
     }
 
@@ -111,6 +113,8 @@ class PlanReader {
         cluster_.await_requests = fields.optional_u64("awaitRequests", 1, UINT64_MAX).value_or(1);
         if (cluster_.await_requests > 1 && !cluster_.await_contact)
             fields.complain("awaitRequests", R"(needs "awaitContact": true)");
+        cluster_.connection_faults = fields.optional_bool("connectionFaults").value_or(false);
+        read_loopback(fields, value, problems_, plan_);
         if (const auto text = fields.optional_string("commandGrace")) {
             const auto grace = parse_duration(*text);
             if (!grace) fields.complain("commandGrace", "says " + grace.error().context);

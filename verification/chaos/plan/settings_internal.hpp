@@ -45,6 +45,8 @@ action_duration(ObjectReader& fields, std::string_view name, std::chrono::millis
 
 /// Fills in Plan::details. Requires: the cluster has been read
 void read_fault_details(const JsonValue& root, JsonProblems& problems, Plan& plan);
+/// Reads "loopback", if `cluster` has it. `all` is the object that `cluster` reads.
+void read_loopback(ObjectReader& cluster, const JsonValue& all, JsonProblems& problems, Plan& plan);
 
 /// The node that a member of an object is named for. Unset, with a problem, if there is none.
 std::optional<std::uint32_t>

@@ -89,20 +89,7 @@ check_history(const RunContext& run, const RunWorkload& load, Monitor& monitor, 
 
 } // namespace
 
-void conclude_run(
-    const RunContext& run, RunWorkload& load, Monitor& monitor,
-    std::span<const std::uint64_t> stops_ns) {
-    const Plan& plan = run.plan;
-    Report& report = run.report;
-    const RunOptions& options = run.options;
-    const bool complete = report.verdict == Verdict::pass;
-    Availability availability;
-    if (load.has_history()) {
-        audit_history(run, stops_ns);
-        availability = check_history(run, load, monitor, complete);
-    }
-    load.conclude(complete);
-    conclude_actions(report, complete);
+void conclude_command(const RunOptions& options, Report& report) {
     const bool hung = !report.command_exit && report.verdict == Verdict::stuck;
     if (options.unattended && (hung || report.command_exit.value_or(0) != 0))
         report.command_output = last_lines(options.out / "logs/command.log");
@@ -118,6 +105,51 @@ void conclude_run(
         report.add(
             Verdict::invalid, fmt::format("the injector could not keep up with {} packets", lost));
     }
+}
+
+void require_faults(
+    const RunOptions& options, const std::function<bool(const FaultReport&)>& excuses,
+    Report& report) {
+    const std::vector<bool> fired = fired_faults(report);
+    for (std::size_t index = 0; index < fired.size(); ++index) {
+        const FaultReport& fault = report.faults[index];
+        if (!fired[index] && !options.optional_faults.contains(index) && !excuses(fault))
+            report.add(Verdict::vacuous, "fault \"" + fault.name() + "\" never fired");
+    }
+}
+
+bool poll_command(
+    const Plan& plan, const RunOptions& options, Sandbox& command, std::uint64_t now_ns,
+    Report& report) {
+    report.command_exit = command.exit_code();
+    if (report.command_exit == 128 + SIGINT && command.has_terminal()) {
+        report.add(Verdict::invalid, "the run was interrupted");
+        return false;
+    }
+    if (report.command_exit || !plan.cluster.command_grace) return true;
+    const auto grace_ns = static_cast<std::uint64_t>(plan.cluster.command_grace->count());
+    if (now_ns < 2 * plan.scenario.steps * plan.scenario.tick_ns + grace_ns) return true;
+    report.add(
+        Verdict::stuck,
+        fmt::format("{} had not exited after {} s", options.command[0], now_ns / 1'000'000'000));
+    return false;
+}
+
+void conclude_run(
+    const RunContext& run, RunWorkload& load, Monitor& monitor,
+    std::span<const std::uint64_t> stops_ns) {
+    const Plan& plan = run.plan;
+    Report& report = run.report;
+    const RunOptions& options = run.options;
+    const bool complete = report.verdict == Verdict::pass;
+    Availability availability;
+    if (load.has_history()) {
+        audit_history(run, stops_ns);
+        availability = check_history(run, load, monitor, complete);
+    }
+    load.conclude(complete);
+    conclude_actions(report, complete);
+    conclude_command(options, report);
     conclude_key_trial(report);
     if (load.has_history()) {
         limit_outage(plan, complete, report, availability);
@@ -129,14 +161,9 @@ void conclude_run(
         if (complete && plan.cluster.outage_max)
             report.add(Verdict::vacuous, "maxOutage could not be applied");
     }
-    const std::vector<bool> fired = fired_faults(report);
-    for (std::size_t index = 0; complete && index < fired.size(); ++index) {
-        if (!fired[index] && !options.optional_faults.contains(index) &&
-            !load.excuses(report.faults[index])) {
-            report.add(
-                Verdict::vacuous, "fault \"" + report.faults[index].name() + "\" never fired");
-        }
-    }
+    if (complete)
+        require_faults(
+            options, [&load](const FaultReport& one) { return load.excuses(one); }, report);
 }
 
 } // namespace promtact::chaos

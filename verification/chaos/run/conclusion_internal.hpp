@@ -14,4 +14,16 @@ void conclude_run(
     const RunContext& run, RunWorkload& load, Monitor& monitor,
     std::span<const std::uint64_t> stops_ns);
 
+/// Notes the command's exit code, if it has one. Returns false after it has added the reason why
+/// the run ends: the command is stuck, or was interrupted at the terminal.
+bool poll_command(
+    const Plan& plan, const RunOptions& options, Sandbox& command, std::uint64_t now_ns,
+    Report& report);
+/// The part of conclude_run() that checks the command's exit code and the injector.
+void conclude_command(const RunOptions& options, Report& report);
+/// The part that makes the run vacuous for each fault that had to fire, and did not.
+void require_faults(
+    const RunOptions& options, const std::function<bool(const FaultReport&)>& excuses,
+    Report& report);
+
 } // namespace promtact::chaos

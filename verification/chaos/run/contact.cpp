@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <thread>
 #include <utility>
 
 #include <arpa/inet.h>
@@ -47,15 +48,17 @@ class ContactWatch::Probe final : public workload::Client {
         : watch_(watch), client_(std::move(client)), node_(node) {}
 
     Result<void> prepare() override {
-        watch_.set_probed(node_, true);
-        return client_->prepare();
+        asks_ = watch_.set_probed(node_, true);
+        return asks_ ? client_->prepare() : Result<void>{};
     }
     Result<void> invoke(history::Operation& operation) override {
         return client_->invoke(operation);
     }
     Result<std::optional<std::uint64_t>> leader_term() override {
+        if (!asks_) return last_;
         auto term = client_->leader_term();
         watch_.set_probed(node_, false);
+        if (term) last_ = *term;
         return term;
     }
 
@@ -63,6 +66,8 @@ class ContactWatch::Probe final : public workload::Client {
     ContactWatch& watch_;
     std::unique_ptr<workload::Client> client_;
     std::uint32_t node_;
+    bool asks_ = true;
+    std::optional<std::uint64_t> last_{};
 };
 
 Result<void> ContactWatch::open(const netns::Fabric& fabric) {
@@ -103,11 +108,23 @@ std::uint64_t ContactWatch::requests() {
     return requests_;
 }
 
-void ContactWatch::set_probed(std::uint32_t node, bool probed) {
+// A probe of a node that does not answer has long opened its connection.
+void ContactWatch::pause_probes(bool paused) {
+    std::unique_lock lock(mutex_);
+    paused_ = paused;
+    for (int waited_ms = 0; paused && !probed_.empty() && waited_ms < 2000; ++waited_ms) {
+        lock.unlock();
+        std::this_thread::sleep_for(std::chrono::milliseconds(1));
+        lock.lock();
+    }
+}
+
+bool ContactWatch::set_probed(std::uint32_t node, bool probed) {
     const std::lock_guard lock(mutex_);
     drain();
     probed_.erase(node);
-    if (probed) probed_.insert(node);
+    if (probed && !paused_) probed_.insert(node);
+    return !paused_;
 }
 
 // The socket's buffer holds a few hundred packets, which is enough for a sample of each turn.
@@ -173,7 +190,8 @@ void require_contact(const Plan& plan, const RunOptions& options, Report& report
         const FaultReport& fault = report.faults[index];
         const bool listed = fault.repeats.value_or(index) < plan.scenario.faults.size();
         if (!listed || !fault.started) continue;
-        if (contact::surrounds(report.contacts_ns, fault.begin_ns, fault.end_ns)) return;
+        if (fault.request || contact::surrounds(report.contacts_ns, fault.begin_ns, fault.end_ns))
+            return;
         if (missed == nullptr) missed = &fault;
     }
     std::string name = missed != nullptr ? missed->name() : "";

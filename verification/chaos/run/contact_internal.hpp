@@ -26,6 +26,8 @@ class ContactWatch {
     without(std::unique_ptr<workload::Client> client, std::uint32_t node);
     /// Call it just before the command starts.
     void begin();
+    /// While paused, the status clients repeat their last answers, and so open no connection.
+    void pause_probes(bool paused);
     /// The nodes that the command has contacted since the last call.
     std::set<std::uint32_t> take();
     /// How many requests take() has seen in all. A retransmission is none.
@@ -39,7 +41,8 @@ class ContactWatch {
         std::optional<std::uint32_t> opening{}; // the sequence number of its SYN
         std::optional<std::uint32_t> newest{};  // and of its newest segment
     };
-    void set_probed(std::uint32_t node, bool probed);
+    /// Returns false if a probe must not start.
+    bool set_probed(std::uint32_t node, bool probed);
     void drain();
     void see(std::span<const std::uint8_t> packet);
 
@@ -48,6 +51,7 @@ class ContactWatch {
 
     std::mutex mutex_; // guards the rest, and reads of socket_
     bool begun_ = false;
+    bool paused_ = false;
     std::map<std::pair<std::uint32_t, std::uint32_t>, Flow> flows_{}; // by node and both ports
     std::uint64_t requests_ = 0;
     std::set<std::uint32_t> probed_{};

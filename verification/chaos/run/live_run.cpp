@@ -5,10 +5,12 @@
 #include <utility>
 
 #include <promtact/base/private_files.hpp>
+#include <promtact/scenario/kernel.hpp>
 
 #include "conclusion_internal.hpp"
 #include "faults/actions_internal.hpp"
 #include "faults/connections_internal.hpp"
+#include "faults/requests_internal.hpp"
 #include "live/cluster_control_internal.hpp"
 #include "live_run_internal.hpp"
 #include "user/test_process_internal.hpp"
@@ -38,6 +40,8 @@ class LiveRun {
         if (start()) {
             std::optional<Sandbox> command;
             const bool survived = inject(command);
+            requests_.stop();
+            contact_.pause_probes(false);
             clock_.enter(&PhaseTimes::recovery_ns);
             const bool tears_down = command && options_.interrupted();
             if (!tears_down) command.reset();
@@ -130,7 +134,16 @@ class LiveRun {
         end_test(command, options_.command_signal, serve, options_.progress);
     }
 
+    // The leader probes share the test's host, so they rest unless something needs the leader.
+    Result<void> watch_requests() {
+        if (!options_.list_requests && plan_.connection_faults.empty()) return {};
+        contact_.pause_probes(
+            plan_.faults.size() == plan_.connection_faults.size() && plan_.cluster.actions.empty());
+        return requests_.start(network_, {.kind = FaultKind::split, .a = {scenario::clients_host}});
+    }
+
     bool start_command(std::optional<Sandbox>& command) {
+        if (!monitor_.succeeded(watch_requests())) return false;
         auto sandbox = nodes_.start_command();
         if (!monitor_.succeeded(sandbox)) return false;
         command.emplace(*std::move(sandbox));
@@ -172,18 +185,7 @@ class LiveRun {
     }
 
     bool poll_command(Sandbox& command, std::uint64_t now) {
-        report_.command_exit = command.exit_code();
-        if (report_.command_exit == 128 + SIGINT && command.has_terminal()) {
-            report_.add(Verdict::invalid, "the run was interrupted");
-            return false;
-        }
-        if (report_.command_exit || !plan_.cluster.command_grace) return true;
-        const auto grace_ns = static_cast<std::uint64_t>(plan_.cluster.command_grace->count());
-        if (now < 2 * plan_.scenario.steps * plan_.scenario.tick_ns + grace_ns) return true;
-        report_.add(
-            Verdict::stuck, options_.command[0] + " had not exited after " +
-                                std::to_string(now / 1'000'000'000) + " s");
-        return false;
+        return chaos::poll_command(plan_, options_, command, now, report_);
     }
 
     // Each action has its own time limit.
@@ -239,6 +241,7 @@ class LiveRun {
         for (const Node& node : nodes_)
             if (report_.verdict == Verdict::stuck) node.add_complaints(report_.causes);
         report_.faults = nemesis_.reports();
+        requests_.add_to(report_, driver_.now_ns());
         live::warn_of_idle_faults(report_);
         report_.events = nemesis_.seen_events();
         report_.allowed_exits = nodes_.allowed_exits();
@@ -286,6 +289,7 @@ class LiveRun {
     Nodes nodes_{plan_, options_, fabric_};
     const bool awaits_contact_ = plan_.cluster.await_contact && !options_.command.empty();
     ContactWatch contact_{};
+    RequestWatch requests_{plan_};
     workload::Driver driver_{plan_.scenario.seed};
     Nemesis nemesis_{plan_, options_, network_, nodes_, driver_};
     Actions actions_{

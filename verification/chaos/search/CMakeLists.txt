@@ -4,7 +4,7 @@ promtact_library(chaos_search UNIT verification/chaos/search
   SOURCES draw.cpp episodes.cpp guide.cpp junit.cpp reduce.cpp schedule.cpp search.cpp shrink.cpp
           kinds.cpp outcomes.cpp saved_scenario.cpp summary.cpp trials.cpp
           headroom.cpp item.cpp moments.cpp pace.cpp program_scenario.cpp seats.cpp
-          baseline.cpp checklist.cpp
+          baseline.cpp checklist.cpp points.cpp
   DEPENDS promtact::base promtact::chaos
   PRIVATE promtact::cli promtact::engine promtact::lin promtact::scenario promtact::sim_main fmt::fmt)
 promtact_test(chaos_search FILES draw_test.cpp guide_test.cpp search_test.cpp shrink_test.cpp
@@ -15,3 +15,5 @@ promtact_script_test(ChaosSearch.Command KERNEL LABELS kernel chaos
   COMMAND python3 verification/chaos/search/command_test.py "$<TARGET_FILE:promtact>")
 promtact_script_test(ChaosSearch.Checklist KERNEL LABELS kernel chaos
   COMMAND python3 -B verification/chaos/search/checklist_test.py "$<TARGET_FILE:promtact>")
+promtact_script_test(ChaosSearch.Connections KERNEL LABELS kernel chaos
+  COMMAND python3 -B verification/chaos/search/connections_test.py "$<TARGET_FILE:promtact>")

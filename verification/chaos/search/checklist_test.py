@@ -47,6 +47,7 @@ class Checklist(Case):
         failure = result["failure"]
         self.assertEqual((failure["accept"], failure["reproduced"]), ("test 3", 1))
         self.assertEqual([fault.get("times") for fault in failure["faults"]], [None])
+        self.assertEqual([run["schedule"][0]["start"] for run in result["runs"]], [0])
         self.assertEqual(failure["test_output"], ["it's gone"])
         self.assertRegex(self.output, r"(?s)output ends:\n  \| it's gone\n.*\nverdict: fail\n"
                                       r".*\nchecklist:\n(  [^\n]*\n){3}result: fail\n$")

@@ -86,6 +86,11 @@ JsonValue item_json(const Item& item, bool named) {
     ItemObject out{item};
     if (item.written) {
         out.json = *item.written;
+    } else if (item.connection) {
+        out.text("type", "connection");
+        out.text("mode", to_string(item.connection->mode));
+        out.number("request", item.connection->request);
+        out.number("bytes", item.connection->bytes);
     } else if (item.is_action()) {
         out.text("type", item.form == ItemForm::stop ? "stop" : "procedure");
         out.text("of", item.procedure);

@@ -45,6 +45,7 @@ struct Item {
     std::uint64_t slot_begin = 0;
     std::uint64_t slot_end = 0;
     std::uint64_t request = 0; // of a test, from which the run's steps count; 0: as in the file
+    std::optional<ConnectionFault> connection{};
 
     [[nodiscard]] bool is_action() const { return form != ItemForm::fault; }
     /// Whether the nodes that it is about are its receivers.

@@ -66,7 +66,8 @@ std::vector<Kind> usual_kinds(const Plan& plan) {
     std::vector<Kind> kinds;
     const auto add = [&](const char* name, std::uint64_t weight, Effect effect, const Item& sample,
                          bool promised = true) {
-        if (sample.detail && cluster.procedures.contains(name)) return; // its name came first
+        if ((sample.detail || sample.connection) && cluster.procedures.contains(name))
+            return; // its name came first
         Kind& kind = kinds.emplace_back(Kind{name, weight, effect, sample});
         if (!(promised || is_declared(cluster, name)) || breaks_assumption(plan, kind))
             kind.weight = 0;
@@ -94,6 +95,13 @@ std::vector<Kind> usual_kinds(const Plan& plan) {
     add("quiet", 1, Effect::quiet, {.fault = {.kind = F::pause, .a = {scenario::clients_host}}});
     for (const F kind : {F::loss, F::reorder, F::flap, F::duplicate, F::burst, F::corrupt})
         add(to_string(kind).data(), 1, Effect::packets, sample_on_links(kind), kind != F::corrupt);
+    using M = ConnectionMode;
+    for (const M mode : {M::refusal, M::reset_request, M::lost_reply, M::truncated_reply}) {
+        add(to_string(mode).data(), 1, Effect::other, {.connection = ConnectionFault{mode}},
+            cluster.connection_faults || cluster.loopback);
+    }
+    if (cluster.loopback)
+        std::erase_if(kinds, [](const Kind& one) { return !one.sample.connection; });
     for (const auto& [name, procedure] : cluster.procedures) {
         const Item call{.form = ItemForm::call, .procedure = name, .once = !procedure.repeats};
         kinds.push_back({name, 6, Effect::other, call});
@@ -182,6 +190,17 @@ Result<std::vector<Kind>> choose_kinds(const ScenarioFile& file, std::string_vie
     }
     if (kinds.empty()) return bad_kinds("every weight is 0");
     return kinds;
+}
+
+Result<void> keep_kinds_for(bool test, std::vector<Kind>& kinds) {
+    std::erase_if(kinds, [test](const Kind& one) {
+        return test ? one.effect == Effect::quiet : one.sample.connection.has_value();
+    });
+    if (!kinds.empty()) return {};
+    return bad_kinds(
+        test ? "quiet does not act on a test after --"
+             : "faults on a test's connections need a test after --",
+        "");
 }
 
 std::vector<std::uint32_t> members_of(const Plan& plan) {

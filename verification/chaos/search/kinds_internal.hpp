@@ -47,6 +47,9 @@ bool is_uniform(const ScenarioFile& file, std::string_view list);
 /// it declares. Every weight in the result is positive. Errors: invalid_argument for a listed or
 /// declared kind that is unknown or refused
 Result<std::vector<Kind>> choose_kinds(const ScenarioFile& file, std::string_view list);
+/// Removes those that act only with a test after --, or only without one.
+/// Errors: invalid_argument if none is left
+Result<void> keep_kinds_for(bool test, std::vector<Kind>& kinds);
 /// The nodes that are there at startup.
 std::vector<std::uint32_t> members_of(const Plan& plan);
 /// Whether a correct cluster must survive these together with the file's own faults and actions.

@@ -54,7 +54,7 @@ bool wants_program(std::string_view text, bool search) {
     if (!root) return false;
     const JsonValue& cluster = hosted::field(*root, "cluster");
     if (cluster.find("speaks") != nullptr) return true;
-    for (const char* server : {"command", "root", "overrides", "roles"})
+    for (const char* server : {"command", "root", "overrides", "roles", "loopback"})
         if (cluster.find(server) != nullptr) return false;
     const std::string_view protocol = text_at(*root, "protocol");
     return protocol.empty() ? search || root->find("tick") == nullptr

@@ -20,7 +20,6 @@
 #include <promtact/sim/sweep.hpp>
 
 #include "baseline_internal.hpp"
-#include "chaos/hosted/control_internal.hpp"
 #include "chaos/verdict/coverage_internal.hpp"
 #include "chaos/verdict/node_names_internal.hpp"
 #include "guide_internal.hpp"
@@ -62,12 +61,14 @@ class Searcher {
   public:
     Searcher(
         const SearchOptions& options, const ScenarioFile& file, std::vector<Kind> kinds,
-        std::vector<AcceptEntry> entries, SearchReport begun)
-        : options_(options), file_(file), kinds_(std::move(kinds)), guide_(file, kinds_, options),
+        TrafficPoints& points, std::vector<AcceptEntry> entries, SearchReport begun)
+        : options_(options), file_(file), kinds_(std::move(kinds)), points_(points),
+          guide_(file, kinds_, options),
           trials_(options, jobs_for(options, file), std::move(entries)), report_(std::move(begun)) {
         report_.name = file.plan().scenario.name;
         report_.node_names = node_names_of(file.plan());
         report_.jobs = trials_.jobs();
+        report_.loopback = file.plan().cluster.loopback.has_value();
         report_.sudo = options.run.invoker != nullptr;
         if (const auto& disk = file.plan().cluster.disk; disk && disk->file_system == "posix")
             on_ext4_ = file.on_file_system("ext4");
@@ -80,8 +81,9 @@ class Searcher {
     Result<SearchReport> run() {
         if (report_.verdict != Verdict::pass) return report_;
         options_.run.progress(fmt::format(
-            "{}: searching with up to {} random faults in each run, {} at once", report_.name,
-            options_.faults, strings::counted(trials_.jobs(), "run")));
+            "{}: searching with {} in each run, {} at once", report_.name,
+            only_points() ? "one fault" : fmt::format("up to {} random faults", options_.faults),
+            strings::counted(trials_.jobs(), "run")));
         if (!report_.node_names.empty())
             options_.run.progress("nodes: " + names_legend(report_.node_names));
         while (found_.size() < (options_.keep_going ? failures_max : 1) && !gave_up()) {
@@ -93,6 +95,7 @@ class Searcher {
             PROMTACT_TRY(finish(trial));
         }
         trials_.cancel();
+        points_.add_to(report_);
         note_stale_entries();
         use_headroom();
         for (const Found& one : found_)
@@ -222,6 +225,7 @@ class Searcher {
     [[nodiscard]] std::uint64_t share() const {
         return sim::Shard{options_.shard, options_.shards}.share_of(options_.runs);
     }
+    [[nodiscard]] bool only_points() const { return points_.wanted() && kinds_.empty(); }
     [[nodiscard]] bool timed() const { return options_.time.count() > 0; }
     [[nodiscard]] bool has_time() const {
         return !timed() || started_ == 0 || watch_.elapsed() < options_.time;
@@ -237,8 +241,16 @@ class Searcher {
     [[nodiscard]] bool may_start() const {
         if (options_.run.interrupted()) return false;
         if (!unconfirmed_.empty()) return true;
+        if (only_points() && points_.left() == 0) return false;
         if (!timed()) return random_started_ < share();
         return has_time() || (!checklist_.empty() && random_started_ < random_runs_min);
+    }
+
+    // Beside other kinds, the first few points follow the checklist, and then get every other run.
+    [[nodiscard]] bool takes_point() const {
+        constexpr std::uint64_t first_points = 8;
+        return only_points() || (points_.left() > 0 && has_time() &&
+                                 points_.taken() < first_points + random_started_);
     }
 
     void start_run() {
@@ -253,6 +265,10 @@ class Searcher {
             if (!entry.items.empty()) run.schedule = {run.schedule.seed, {}, entry.steps_max};
             run.proposal = {entry.items, SearchStrategy::checklist};
             if (file_.test_steps()) run.proposal.test_percent = checklist_test_percent;
+        } else if (takes_point()) {
+            ++(only_points() ? random_started_ : extra_runs_);
+            run.schedule.items.clear();
+            run.proposal.items = {points_.take()};
         } else {
             ++random_started_;
             run.proposal = guide_.propose(run.schedule.seed);
@@ -355,7 +371,7 @@ class Searcher {
         options_.run.progress(fmt::format(
             "run {} missed the test ({}); repeating it from request {}", trial.number,
             result.reasons.front(), request));
-        ++repeated_;
+        ++extra_runs_;
         Trials::discard(trial.directory);
         const std::uint64_t number = trials_.start(file_, run.schedule, true);
         running_.emplace(number, std::move(run));
@@ -377,7 +393,9 @@ class Searcher {
         disturbed_ |= counts && (was_disturbed(result) ||
                                  std::ranges::any_of(trial.accepted, &Symptom::is_exit));
         broken_in_a_row_ = !counts && result.verdict >= Verdict::stuck ? broken_in_a_row_ + 1 : 0;
-        const bool instructive = counts || result.verdict == Verdict::vacuous;
+        const bool point = !drawn.empty() && run.proposal.items[0].connection;
+        if (point) points_.note(run.proposal.items[0], trial);
+        const bool instructive = !point && (counts || result.verdict == Verdict::vacuous);
         const std::uint64_t found = instructive ? guide_.learn(run.proposal, drawn, result) : 0;
         const bool kept =
             note_symptoms(on_ext4_ ? in_model_ : found_, run.schedule, trial, trial.number);
@@ -463,7 +481,7 @@ class Searcher {
         }
         options_.run.progress(fmt::format(
             "run {}{}, seed {}: {}{}{}{}{}", run.number,
-            timed() ? "" : fmt::format("/{}", checklist_.size() + share() + repeated_),
+            timed() ? "" : fmt::format("/{}", checklist_.size() + share() + extra_runs_),
             format_seed(run.seed), to_string(run.verdict), run.faults.empty() ? "" : "; ",
             strings::joined(run.faults, "; "), run.origin.empty() ? "" : "; from " + run.origin,
             found == 0 ? "" : "; " + strings::counted(found, "new behaviour")));
@@ -565,17 +583,18 @@ class Searcher {
     const SearchOptions& options_;
     const ScenarioFile& file_;
     std::vector<Kind> kinds_;
+    TrafficPoints& points_;
     std::vector<ChecklistEntry> checklist_ = checklist_for(file_, kinds_, options_);
     Guide guide_;
     Trials trials_;
     std::uint64_t started_ = 0;
     std::uint64_t random_started_ = 0;
-    std::uint64_t repeated_ = 0;                            // by repeat_earlier()
-    std::map<std::uint64_t, Started> running_{};            // by number
-    std::optional<ScenarioFile> on_ext4_{};                 // set for a search on `posix`
-    std::deque<Started> unconfirmed_{};                     // runs on it that have yet to start
-    std::vector<Found> found_{};                            // the first run with each symptom
-    std::vector<Found> in_model_{};                         // the same on `posix`
+    std::uint64_t extra_runs_ = 0;               // repeats, and points beside other kinds
+    std::map<std::uint64_t, Started> running_{}; // by number
+    std::optional<ScenarioFile> on_ext4_{};      // set for a search on `posix`
+    std::deque<Started> unconfirmed_{};          // runs on it that have yet to start
+    std::vector<Found> found_{};                 // the first run with each symptom
+    std::vector<Found> in_model_{};              // the same on `posix`
     std::map<std::string, std::uint64_t> model_failures_{}; // by violation
     std::map<std::string, std::string> failed_calls_{};     // the last failure of each procedure
     std::map<std::string, std::uint64_t> goals_{};          // of a node program
@@ -590,31 +609,6 @@ class Searcher {
     std::size_t broken_in_a_row_ = 0;
 };
 
-// Only a run shows whether a node program reports a leader at which faults can be aimed.
-Result<bool> has_leader(const ScenarioFile& file, const SearchOptions& options) {
-    constexpr std::uint64_t steps_max = 100;
-    const JsonValue& client = hosted::field(*file.root().find("cluster"), "client");
-    if (!file.plan().cluster.status || client.find("status") != nullptr)
-        return file.plan().cluster.status;
-    ScenarioFile leaderless = file;
-    leaderless.pin_hosting(false);
-    if (!leaderless.accepts(file.schedule().items)) return true;
-    PROMTACT_TRY_ASSIGN(Plan plan, read_plan(file.text({}, options.file), options.file));
-    if (plan.scenario.workload) plan.scenario.steps = std::min(plan.scenario.steps, steps_max);
-    RunOptions run = options.run;
-    run.out /= "runs/0";
-    run.progress = [](const std::string&) {};
-    run.repeated = true;
-    const Result<Report> report = options.runner(plan, run);
-    Trials::discard(run.out);
-    if (!report) return report.error();
-    if (report->leaders.empty()) {
-        options.run.progress(
-            "the program reported no leader in a trial run, so node 1 stands for it");
-    }
-    return !report->leaders.empty();
-}
-
 } // namespace
 
 Result<SearchReport> search(const SearchOptions& options) {
@@ -624,6 +618,8 @@ Result<SearchReport> search(const SearchOptions& options) {
     }
     PROMTACT_TRY_ASSIGN(ScenarioFile file, ScenarioFile::read(text, options.file));
     const bool tests = !options.run.command.empty();
+    if (file.plan().cluster.loopback && !tests)
+        return Error{Errc::invalid_argument, 0, "a search on loopback needs a test after --"};
     if (!file.plan().cluster.has_client() && !tests) {
         return Error{
             Errc::invalid_argument, 0,
@@ -642,11 +638,9 @@ Result<SearchReport> search(const SearchOptions& options) {
     std::vector<Kind> kinds;
     if (options.faults > 0) {
         PROMTACT_TRY_ASSIGN(kinds, choose_kinds(file, options.kinds));
-        std::erase_if(
-            kinds, [tests](const Kind& one) { return tests && one.effect == Effect::quiet; });
-        if (kinds.empty())
-            return Error{Errc::invalid_argument, 0, "quiet does not act on a test after --"};
+        PROMTACT_TRY(keep_kinds_for(tests, kinds));
     }
+    TrafficPoints points(kinds);
     std::string known;
     if (!options.accept.empty()) {
         PROMTACT_TRY_ASSIGN(known, read_text_file(options.accept, Bytes{1U << 20}));
@@ -661,10 +655,11 @@ Result<SearchReport> search(const SearchOptions& options) {
     used.feedback = options.feedback && !is_uniform(file, options.kinds);
     SearchReport report;
     if (tests) {
-        PROMTACT_TRY_ASSIGN(report, run_baseline(file, used));
+        PROMTACT_TRY_ASSIGN(report, run_baseline(file, used, points));
     }
     file.allow_length(options.longest_run);
-    PROMTACT_TRY_ASSIGN(report, Searcher(used, file, std::move(kinds), entries, report).run());
+    PROMTACT_TRY_ASSIGN(
+        report, Searcher(used, file, std::move(kinds), points, entries, report).run());
     if (report.verdict == Verdict::pass) directory.keep_modes();
     if (report.failure && options.save.empty())
         PROMTACT_TRY(file.save_origin_of(report.failure->scenario));

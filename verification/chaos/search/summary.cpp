@@ -92,7 +92,8 @@ std::string covered_text(const SearchReport& report) {
     for (const ChecklistRow& row : report.checklist)
         if (row.verdict.value_or(Verdict::vacuous) == Verdict::vacuous) missing.push_back(row.name);
     for (const KindCoverage& kind : report.kinds) {
-        if (kind.fired == 0) missing.push_back(kind.kind);
+        if (kind.fired == 0 && std::ranges::count(missing, kind.kind) == 0)
+            missing.push_back(kind.kind);
         if (kind.fired > 0)
             fired.push_back(fmt::format("{} {}/{}", kind.kind, kind.fired, kind.drawn));
     }
@@ -101,11 +102,12 @@ std::string covered_text(const SearchReport& report) {
         counts.empty() ? "none finished" : strings::joined(counts),
         report.test.empty() ? counted(report.operations, "completed operation")
                             : "by the test's exit code; no history was checked");
-    if (report.kinds.empty()) text += "  no random faults were added; see --faults\n";
+    if (report.kinds.empty() && !report.loopback)
+        text += "  no random faults were added; see --faults\n";
     if (!fired.empty()) text += "  fired/drawn: " + strings::joined(fired) + "\n";
     if (!missing.empty()) text += "  not covered: " + strings::joined(missing) + "\n";
     const auto is_power = [](const KindCoverage& one) { return one.kind == "power"; };
-    if (!report.kinds.empty() && std::ranges::none_of(report.kinds, is_power))
+    if (!report.kinds.empty() && !report.loopback && std::ranges::none_of(report.kinds, is_power))
         text += "  no power cuts were drawn; they need cluster.disk, or --weights with power\n";
     if (report.cuts > 0) {
         text += fmt::format(
@@ -137,7 +139,9 @@ const SearchRun* run_with_longest(const SearchReport& report, RunPeriod period) 
 
 std::string outage_text(const SearchReport& report) {
     if (!report.test.empty()) {
-        return "the test's output and files: logs/command.log and command-tmp in " +
+        return (report.loopback
+                    ? "the test's output: logs/command.log in "
+                    : "the test's output and files: logs/command.log and command-tmp in ") +
                (report.test_outputs / "N").string() + "\n";
     }
     std::string text;

@@ -5,10 +5,13 @@
 usage: live_faults_test.py PROMTACT
 """
 
+import contextlib
 import os
 import pathlib
+import pty
 import random
 import re
+import select
 import shutil
 import signal
 import subprocess
@@ -188,6 +191,9 @@ class Link(Live):
                 chaos("set --cut-after 5")
                 server.send(b"whole"), server.close()
                 assert client.makefile("rb").read() == b"whole"
+                client, server = pair(HOSTS[0])
+                server.send(b"exact")
+                assert client.makefile("rb").read() == b"exact"
                 """)
 
     def test_the_new_faults_also_act_on_a_server_at_the_far_end(self):
@@ -306,6 +312,57 @@ class Link(Live):
         shutil.copy(EXAMPLE / "test_reconnect.py", self.home)
         self.ask("--yes-really --loopback -- /usr/bin/python3 -m pytest --basetemp tmp", 0,
                  "1 passed", "--cut --port 6379")
+
+
+class Terminal(Live):
+    def converse(self, words, dialogue, code):
+        """Types each answer once its cue has appeared. Returns all that was shown."""
+        pid, terminal = pty.fork()
+        if pid == 0:
+            os.chdir(self.home)
+            os.execve(PROMTACT, ["promtact", "chaos", "--yes-really", *words],
+                      {**os.environ, "PS1": "ready> ", "TERM": "dumb"})
+        shown, read = b"", 0
+        with open(terminal, "r+b", buffering=0) as keys, contextlib.suppress(OSError):
+            for cue, typed in [*dialogue, (b"no such cue", b"")]:
+                while cue not in shown[read:]:
+                    self.assertTrue(select.select([keys], [], [], 60)[0], shown)
+                    shown += keys.read(4096)
+                read = shown.index(cue, read) + len(cue)
+                keys.write(typed)
+        self.assertEqual(os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]), code, shown)
+        return shown.decode()
+
+    def test_ctrl_c_heals_before_the_test_tears_down_and_ctrl_z_does_nothing(self):
+        test = python("""
+            try:
+                print("testing", flush=True)
+                time.sleep(600)
+            finally:
+                check(7000, True), print("torn", "down")
+            """)
+        self.assertIn("torn down", self.converse(["--loopback", "--cut", *test],
+                                                 [(b"testing", b"\x1a\3")], 130))
+
+    def test_ctrl_c_is_no_failure_of_a_cluster(self):
+        (self.home / "s.json").write_text('{"seed": "1", "nodes": 1, "tick": "10ms", "steps": 9, '
+                                          '"cluster": {"command": ["sleep", "600"]}}')
+        for ask in "", "input()":  # the second has the terminal, and alone gets the signal
+            test = python(f"print('ask'); {ask or 0}; print('testing'); time.sleep(600)")
+            dialogue = [(b"ask", b"\n" * bool(ask)), (b"testing", b"\3")]
+            self.assertIn("verdict: invalid", self.converse(["-c", "s.json", *test], dialogue, 130))
+
+    def test_a_shell_and_a_debugger_keep_their_ctrl_c(self):
+        (self.home / "wait.py").write_text(
+            "import time\nprint('testing')\nwhile True: time.sleep(.01)\n")
+        in_force = b"promtact chaos set --loss 0; exit 7\n"
+        shell = [(b"ready> ", b"\3"), (b"ready> ", in_force)]
+        debugger = [(b"(Pdb)", b"continue\n"), (b"testing", b"\3"),
+                    (b"(Pdb)", b"import os; os._exit(os.system(%r) >> 8)\n" % in_force)]
+        for command, dialogue in ((["sh"], shell), (["timeout", "600", "sh"], shell),
+                                  ([sys.executable, "-m", "pdb", "wait.py"], debugger)):
+            self.assertIn("in force: --cut",
+                          self.converse(["--loopback", "--cut", "--", *command], dialogue, 7))
 
 
 class Cluster(Live):

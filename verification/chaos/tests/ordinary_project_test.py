@@ -42,6 +42,7 @@ SECRET = "s3cret of the user"
 SERVER = {"command": ["sh", "-c", "env; : >{data}/up; exec sleep 600"],
           "ready": {"command": ["test", "-e", "{data}/up"], "timeout": "100s"}}
 SEND = "echo >/dev/udp/192.0.2.1/9; "
+COUNTER = (pathlib.Path(__file__).parent / "testdata/redis_counter.py").read_text()
 
 
 def processes():
@@ -119,6 +120,18 @@ class Forward(Host):
             sink.setblocking(False)
             with sink.accept()[0] as connection:
                 self.assertEqual(connection.recv(9), b"bye")
+
+    def test_the_server_gets_the_whole_tail_or_else_a_reset(self):
+        with socket.create_server(("127.0.0.1", 7000)) as sink:
+            script = "client = to(7000); client.sendall(bytes(60_000)); "
+            run = self.link("--forward 7000 --rate 200kbit", script)
+            with sink.accept()[0] as connection, connection.makefile("rb") as stream:
+                self.assertEqual(len(stream.read()), 60_000)
+            self.assertNotIn("warning", self.finish(run, 0))
+            run = self.link("--forward 7000 --port 7000 --cut --direction requests", script)
+            with sink.accept()[0] as connection:
+                self.assertRaises(ConnectionResetError, connection.recv, 1)
+            self.finish(run, 0, "warning: reset 1 connection to port 7000")
 
     def test_other_clients_meet_no_fault(self):
         self.serve("127.0.0.1", 7000, self.echo)
@@ -239,6 +252,60 @@ class Sudo(Host):
         run = self.sudo("--loopback", "true")
         self.assertIn("sudo did not run", run.communicate()[0])
         self.assertEqual(run.returncode, 77)
+
+    def test_named_files_need_the_users_own_permission(self):
+        closed, shared = self.home / "closed", self.home / "shared"
+        for folder, mode in (closed, 0o755), (shared, 0o1777), (self.home / "mount", 0o755):
+            folder.mkdir()
+            folder.chmod(mode)
+        report = '<testsuites><testsuite name="other"/></testsuites>'
+        for file in closed / "j.xml", shared / "j.xml":
+            file.write_text(report)
+        secret = self.home / "mount/secret"
+        secret.write_text((self.project / "s.json").read_text())
+        secret.chmod(0o600)
+        for flags in (f"--junit {closed}/j.xml", f"--junit {shared}/j.xml", f"--out {closed}/new",
+                      f"--html {closed}/r.html", f"--search --save {closed}/f.json",
+                      f"--search --accept {secret}"):
+            self.finish(self.sudo("-c s.json " + flags, "true"), 2, "permission denied")
+        self.finish(self.sudo(f"-c {secret}", "true"), 2, "permission denied")
+        mounts = [{"target": "/m", "from": str(secret.parent)}]
+        for fields in ({"files": {"f": {"from": str(secret)}}}, {"root": f"{secret}:tag"},
+                       {"root": str(closed), "container": {"mounts": mounts}, "command": None}):
+            cluster = {key: value for key, value in {**SERVER, **fields}.items() if value}
+            (self.project / "s.json").write_text(json.dumps(
+                {"seed": "1", "nodes": 1, "tick": "10ms", "steps": 20, "cluster": cluster}))
+            self.finish(self.sudo("-c s.json", "true"), 2, "secret: permission denied")
+        self.assertEqual([file.read_text() for file in (*closed.iterdir(), *shared.iterdir())],
+                         [report] * 2)
+
+    def start_redis(self):
+        if not shutil.which("redis-server"):
+            self.skipTest("needs redis-server")
+        server = self.enterContext(self.as_user("redis-server", "--bind", "127.0.0.1", "--save", ""))
+        self.addCleanup(server.terminate)
+        self.assertTrue(any("Ready to accept" in line for line in server.stdout))
+
+    def test_a_default_search_finds_the_bugs_of_a_redis_client_and_passes_its_fix(self):
+        self.start_redis()
+        before = processes()
+        for bug, code, row in (("increments-twice", 1, r"lost-reply +fail .* \(INCR on"),
+                               ("keeps-half", 1, "truncated-reply +fail"),
+                               ("none", 0, "truncated-reply +pass .* survived 7 of 7")):
+            run = self.sudo("--loopback --forward 6379 --search", PYTHON, "-Sc", COUNTER, bug)
+            output = self.finish(run, code, "many times against the host's port 6379")
+            self.assertRegex(output, row)
+            self.assertEqual("reproduced: in 3 of 3" in output, code == 1, output)
+        self.assert_nothing_is_left(before)
+
+    def test_the_test_of_the_guide_fails_as_it_says(self):
+        if subprocess.call([PYTHON, "-c", "import pytest, redis"]) != 0:
+            self.skipTest("needs python3-pytest and python3-redis")
+        self.start_redis()
+        guide = (EXAMPLE.parents[2] / "docs/chaos/link.md").read_text()
+        (self.project / "test_count.py").write_text(guide.split("```python")[1].split("```")[0])
+        flags = "--loopback --forward 6379 --search --weights lost-reply --shrink-time 0 --reruns 0"
+        self.finish(self.sudo(flags, PYTHON, "-m", "pytest"), 1, "(INCRBY on", "b'6' == b'5'")
 
     def test_the_postgresql_example_in_a_virtualenv(self):
         servers = glob.glob("/usr/lib/postgresql/*/bin")

@@ -79,6 +79,7 @@ std::string_view effect(FaultKind kind) {
 
 std::string_view type_of(const FaultReport& fault) {
     if (scenario::is_quiet(fault.fault)) return "quiet";
+    if (fault.connection) return "connection";
     if (fault.detail) return detail_type(*fault.detail);
     return fault.disk == DiskAction::power ? "power" : to_string(fault.fault.kind);
 }
@@ -129,7 +130,7 @@ std::string_view mechanism(const FaultReport& fault) {
     if (fault.only_thread) return "ptrace";
     if (is_process_fault(kind)) return kind == FaultKind::pause ? "SIGSTOP" : "SIGKILL";
     if (kind == FaultKind::clock) return "seccomp";
-    return needs_relay(kind) ? "tap_relay" : "tc";
+    return needs_relay(kind) || fault.connection ? "tap_relay" : "tc";
 }
 
 std::string kernel_release() {
@@ -160,6 +161,7 @@ void write_faults(JsonWriter& json, const Report& report) {
         json.field("begin_ns", fault.begin_ns);
         json.field("end_ns", fault.end_ns);
         json.field("fired", fault.fired);
+        if (fault.request) json.field("request", fault.request->number);
         if (fault.live) json.field_bool("live", true);
         if (fault.repeats) json.field("repeats", *fault.repeats);
         if (!fault.trigger.empty()) json.field("trigger", fault.trigger);
@@ -367,14 +369,15 @@ std::string evidence_with_names(const FaultReport& fault, const Report& report) 
 }
 
 std::string report_html(const Plan& plan, const RunOptions& options, const Report& report) {
+    const std::uint32_t nodes = plan.cluster.loopback ? 0 : plan.scenario.nodes;
     history::Run page{
         .title = plan.scenario.name,
         .verdict = std::string(to_string(report.verdict)),
         .facts =
             {{"Command", options.command_line},
              {"Seed", format_seed(plan.scenario.seed)},
-             {"Nodes", report.node_names.empty() ? std::to_string(plan.scenario.nodes)
-                                                 : names_legend(report.node_names)},
+             {"Nodes",
+              report.node_names.empty() ? std::to_string(nodes) : names_legend(report.node_names)},
              {"Covered", coverage_text(report)},
              {"Kernel", kernel_release()},
              {"Packets between nodes",
@@ -401,7 +404,7 @@ std::string report_html(const Plan& plan, const RunOptions& options, const Repor
         page.faults.push_back(
             {fault.name(), fault.begin_ns, fault.end_ns, evidence_with_names(fault, report)});
     }
-    for (std::uint32_t id = 1; id <= plan.scenario.nodes; ++id) {
+    for (std::uint32_t id = 1; id <= nodes; ++id) {
         page.logs.push_back({fmt::format("Node {}", id), log_tail(node_log(options.out, id))});
         for (const auto& sidecar : settings_of(plan.cluster, id).sidecars) {
             const std::string file = fmt::format("node-{}-{}.log", id, sidecar.first);
@@ -434,6 +437,13 @@ void Report::add(Verdict found, std::string reason) {
 }
 
 std::string FaultReport::name() const {
+    if (connection) {
+        const bool cuts = connection->mode == ConnectionMode::truncated_reply;
+        return fmt::format(
+            "{}{} at request {}", to_string(connection->mode),
+            cuts ? " after " + strings::counted(connection->bytes, "byte") : "",
+            connection->request);
+    }
     std::string text = std::string(type_of(*this)) + strength(fault);
     if (detail) text.append(" ").append(detail_parameters(*detail));
     if (const auto* params = std::get_if<DiskParams>(&fault.params)) {
@@ -449,6 +459,7 @@ std::string FaultReport::name() const {
 }
 
 std::string FaultReport::evidence() const {
+    if (connection) return request ? "hit " + request->name() : "no such request came";
     if (!started) return trigger.empty() ? "never started" : "never started; it needs " + trigger;
     if (!trigger.empty()) {
         FaultReport plain = *this;

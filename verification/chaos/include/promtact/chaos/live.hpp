@@ -38,6 +38,10 @@ struct LinkOptions {
 /// code. Errors: invalid_argument naming the flag; denied; unsupported
 Result<int> run_link(const LinkOptions& options);
 
+/// The scenario of a search on a private localhost, from the flags "forward" and "port".
+/// Errors: invalid_argument naming a bad flag, or any other
+Result<std::string> loopback_scenario(FaultFlags flags);
+
 /// Returns, once the change is in force, the network faults that the run then has. `run` is the
 /// runner's process id, or 0 for the run that the caller is inside.
 /// Errors: not_found (the run); refused (another user's); invalid_argument, unsupported or busy,

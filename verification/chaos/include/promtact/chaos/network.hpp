@@ -6,10 +6,12 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <set>
 #include <utility>
+#include <vector>
 
 #include <promtact/base/fault.hpp>
 #include <promtact/base/histogram.hpp>
@@ -70,6 +72,11 @@ struct PortScope {
     std::optional<std::uint32_t> reply_bytes{};
 };
 
+/// An Ethernet frame.
+using Frame = std::vector<std::byte>;
+/// May change a frame, or empty it to drop it. Unless the result is empty, it goes to the sender.
+using Inspector = std::function<Frame(Frame&)>;
+
 /// A fabric with its fault injectors. Not thread-safe.
 class Network {
   public:
@@ -93,6 +100,11 @@ class Network {
     /// Like start(), within the scope. A `reset` hits every packet, and so refuses connections too.
     /// In one direction, it and a partition spare the handshake and bare acknowledgements.
     void start_within(std::uint32_t id, const Fault& fault, const PortScope& scope);
+    /// From now on, the frames of a `link` or a `split` pass the relay, which calls `inspector` on
+    /// its thread. Errors: as allow(). Requires: it is the first call
+    Result<void> inspect(const Fault& links, Inspector inspector);
+    /// Returns once the inspector has had its last call.
+    void stop_inspecting();
     /// Enables only_refused(). Requires: NetworkOptions::faults
     void watch_tcp();
     /// Whether the TCP port has refused a connection by itself, and accepted none.

@@ -215,6 +215,12 @@ struct NamedClient {
     std::vector<std::uint32_t> sentinels{};
 };
 
+/// A private localhost in place of the nodes: docs/chaos/link.md.
+struct Loopback {
+    std::vector<std::uint16_t> forward{}; // lead to the host's
+    std::vector<std::uint16_t> ports{};   // of the servers whose connections count; empty: all
+};
+
 /// The processes under test. Commands contain placeholders; see expand().
 struct Cluster {
     std::vector<std::string> command{}; // empty: the image's, or promtactd
@@ -266,6 +272,8 @@ struct Cluster {
     /// With `await_contact`: the time starts at this request. That is a packet to a node which
     /// opens a connection or has new data.
     std::uint64_t await_requests = 1;
+    bool connection_faults = false; // a search with a test draws them
+    std::optional<Loopback> loopback{};
 
     /// Whether the nodes run promtactd.
     [[nodiscard]] bool built_in() const { return command.empty() && !has_roots && roles.empty(); }
@@ -348,6 +356,18 @@ struct CpuFault {
 /// A fault that FaultKind lacks. Its Fault is a `link` for a port, and otherwise a `pause`.
 using FaultDetail = std::variant<DnsFault, PortFault, CpuFault>;
 
+/// What a ConnectionFault does. The first three reset both ends of the connection.
+enum class ConnectionMode : std::uint8_t { refusal, reset_request, lost_reply, truncated_reply };
+/// As a scenario spells it.
+std::string_view to_string(ConnectionMode mode) noexcept;
+
+/// Breaks one TCP connection of RunOptions::command. Its Fault is a `link` from the clients.
+struct ConnectionFault {
+    ConnectionMode mode = ConnectionMode::refusal;
+    std::uint64_t request = 1; // it hits the first TestRequest that it can from this one on
+    std::uint32_t bytes = 0;   // of a truncated reply, that arrive
+};
+
 struct Plan {
     Scenario scenario{};
     Cluster cluster{};
@@ -360,7 +380,8 @@ struct Plan {
     std::map<std::uint32_t, std::string> processes{};
     std::map<std::uint32_t, Timing> timings{}; // by id, of the scenario's faults
     Hosting hosting{};
-    std::map<std::uint32_t, FaultDetail> details{}; // by id
+    std::map<std::uint32_t, FaultDetail> details{};               // by id
+    std::map<std::uint32_t, ConnectionFault> connection_faults{}; // by id; at most one
 };
 
 /// Everything that applies to one node, merged. Its `ready` is set.

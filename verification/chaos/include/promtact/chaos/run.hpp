@@ -23,6 +23,19 @@ struct CutChange {
     std::string text{}; // "`log` went from 616 to 0 bytes"
 };
 
+/// The opening of a TCP connection, or what its client then sends until the server answers.
+struct TestRequest {
+    std::uint64_t number = 0;     // over all connections, from 1
+    std::uint64_t connection = 0; // from 1
+    std::uint16_t port = 0;       // of the server
+    std::string verb{};           // a word in capitals near its start, such as "INCR"
+    std::uint64_t bytes = 0;      // 0 for an opening
+    std::uint64_t reply_bytes = 0;
+
+    /// "request 7 (INCR, on connection 1 to port 6379)"
+    [[nodiscard]] std::string name() const;
+};
+
 /// What became of one fault.
 struct FaultReport {
     Fault fault{}; // with its roles resolved, if it started
@@ -51,6 +64,8 @@ struct FaultReport {
     std::map<NodeId, std::string> selectors{}; // how the file spells those such as "db:leader"
     HostLinks cut_links{}; // on which a `port` or `dns` fault stopped a packet or a lookup
     bool live = false;     // set by the command in `trigger`, and not by the plan
+    std::optional<ConnectionFault> connection{};
+    std::optional<TestRequest> request{}; // that `connection` hit
 
     [[nodiscard]] std::string name() const;     // "split 1,2 | 3,4,5"
     [[nodiscard]] std::string evidence() const; // "412 packets dropped"
@@ -276,6 +291,8 @@ struct Report {
     std::uint64_t command_requests = 0; // likewise: how many it sent; see Cluster::await_requests
     /// With RunOptions::unattended: the last lines of a command that failed or did not exit.
     std::vector<std::string> command_output{};
+    /// The first 100,000, with a ConnectionFault, on loopback or with RunOptions::list_requests.
+    std::vector<TestRequest> requests{};
 
     /// Records a reason not to pass.
     void add(Verdict found, std::string reason);
@@ -305,6 +322,7 @@ struct RunOptions {
     /// heal and it has 10 s to tear down.
     std::function<int()> command_signal = [] { return SIGKILL; };
     const Invoker* invoker = nullptr; // the user of `promtact chaos --sudo`, who runs `command`
+    bool list_requests = false;       // fill Report::requests
 };
 
 /// Writes report.json, report.html and history.edn, whatever the verdict.

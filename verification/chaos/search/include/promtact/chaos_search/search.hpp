@@ -51,6 +51,8 @@ struct SearchOptions {
     /// It is called on the run's thread.
     std::function<void(std::uint64_t, const std::string&)> status = [](std::uint64_t,
                                                                        const std::string&) {};
+    /// How many runs have a ConnectionFault, over all shards, at most.
+    std::uint64_t points_max = UINT64_MAX;
 };
 
 /// How the schedule of a run was chosen.
@@ -142,7 +144,7 @@ struct SymptomGroup {
 struct ChecklistRow {
     std::string name{};               // "kill the leader"
     std::optional<Verdict> verdict{}; // unset if the search ended first
-    std::string reason{};             // of a verdict other than `pass`
+    std::string reason{};             // of a verdict other than `pass`, or what was survived
     bool accepted = false;            // its run showed an accepted symptom
     std::uint64_t run = 0;
     std::optional<Outage> outage{};
@@ -178,6 +180,7 @@ struct SearchReport {
     std::uint64_t test_requests = 0;                   // the fewest that it is known to send
     std::vector<std::string> test_output{}; // Report::command_output of the run without faults
     bool sudo = false;                      // RunOptions::invoker ran the test
+    bool loopback = false;                  // the scenario has Cluster::loopback
 };
 
 /// Writes search.json to the output directory, whatever the verdict.

@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// Numbers the requests of a test, and injects a ConnectionFault at one. On localhost a request
+// takes microseconds, so a rule that is switched from outside would miss it, or also hit the retry.
+// The relay shows each frame here before it goes on, and so exactly one connection breaks.
+#pragma once
+
+#include <mutex>
+
+#include <promtact/chaos/run.hpp>
+
+#include "segment_internal.hpp"
+
+namespace promtact::chaos {
+
+/// Knows only the connections that open after its creation. Thread-safe.
+class RequestWatch {
+  public:
+    explicit RequestWatch(const Plan& plan);
+    RequestWatch(const RequestWatch&) = delete;
+    ~RequestWatch() { stop(); }
+
+    /// Becomes the inspector of these links. Lifetime: the network outlives it
+    /// Errors: those of Network::inspect()
+    Result<void> start(Network& network, const Fault& links);
+    void stop();
+    /// An Inspector.
+    Frame see(Frame& frame);
+    /// Fills in Report::requests, and the fault's entry. `now_ns` is on the report's clock.
+    /// Requires: Report::faults has the plan's faults
+    void add_to(Report& report, std::uint64_t now_ns);
+
+  private:
+    struct Flow {
+        std::uint32_t opening = 0;          // the sequence number of the server's SYN
+        TestRequest request{};              // the latest
+        std::uint32_t request_end = 0;      // the client's next sequence number
+        std::uint32_t reply_end = 0;        // the server's
+        std::optional<std::uint32_t> cut{}; // the first that must not reach the client
+        bool broken = false;
+    };
+
+    void open(Flow& flow, const Segment& accepting);
+    void see_request(Flow& flow, const Segment& segment);
+    void see_reply(Flow& flow, const Segment& segment);
+    void list(const TestRequest& request);
+    bool fires(ConnectionMode mode, const Flow& flow);
+
+    const Plan& plan_;
+    Network* network_ = nullptr;
+    std::mutex mutex_;                                              // guards the rest
+    std::map<std::pair<Segment::End, Segment::End>, Flow> flows_{}; // by client and server
+    std::uint64_t connections_ = 0;
+    std::uint64_t count_ = 0;
+    std::vector<TestRequest> requests_{};
+    std::optional<TestRequest> hit_{};
+    std::uint64_t hit_ns_ = 0;
+};
+
+} // namespace promtact::chaos

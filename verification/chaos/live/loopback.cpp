@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <fmt/core.h>
+
+#include <promtact/ebpf/port_program.hpp>
+#include <promtact/netns/loopback.hpp>
+
+#include "faults/relay_internal.hpp"
+#include "faults/requests_internal.hpp"
+#include "forwarder_internal.hpp"
+#include "link_faults_internal.hpp"
+#include "loopback_internal.hpp"
+#include "own_name_internal.hpp"
+#include "run/conclusion_internal.hpp"
+#include "user/test_process_internal.hpp"
+#include "verdict/causes_internal.hpp"
+
+namespace promtact::chaos::live {
+namespace loopback {
+namespace {
+
+Result<Sandbox> start(const RunOptions& options, const netns::Namespace& where, Report& report) {
+    process::Options test = foreground(options.command);
+    if (options.unattended)
+        test = {.argv = options.command, .log = options.out / "logs/command.log"};
+    std::optional<Result<Sandbox>> started;
+    with_own_name(
+        [&] {
+            started.emplace(start_test(
+                where, test, options.invoker, hide_nodes_files(options.out, options.unattended)));
+        },
+        [&report](const std::string& warning) { report.warnings.push_back(warning); });
+    return *std::move(started);
+}
+
+// A test that expects errors may pass without ever having reached its server.
+void require_requests(const Plan& plan, const Network& network, Report& report) {
+    constexpr std::size_t warnings_max = 3;
+    for (std::uint16_t port = 1; port != 0 && report.warnings.size() < warnings_max; ++port) {
+        if (!network.only_refused(port)) continue;
+        report.warnings.push_back(fmt::format(
+            "every connection to port {0} was refused; for a server on the host, add --forward {0}",
+            port));
+    }
+    if (report.verdict != Verdict::pass || !report.requests.empty()) return;
+    report.add(
+        Verdict::vacuous, plan.cluster.loopback->ports.empty()
+                              ? "the test made no TCP connection on localhost"
+                              : "the test made no TCP connection to a port of --port");
+}
+
+} // namespace
+} // namespace loopback
+
+Result<ebpf::AttachTarget> target_at(const netns::Fabric& fabric, std::uint32_t end) {
+    return ebpf::AttachTarget::verify(fabric.host(end).fd(), fabric.interface(end));
+}
+
+Result<std::vector<ebpf::Attachment>> detour_localhost(const netns::Fabric& fabric) {
+    PROMTACT_TRY(netns::prepare_loopback_detour(fabric.host(near_end)));
+    PROMTACT_TRY_ASSIGN(const ebpf::AttachTarget host, target_at(fabric, near_end));
+    PROMTACT_TRY_ASSIGN(const ebpf::AttachTarget peer, target_at(fabric, far_end));
+    return ebpf::detour_loopback(host, peer);
+}
+
+Result<void>
+run_on_loopback(const Plan& plan, const RunOptions& options, Network& network, Report& report) {
+    const netns::Namespace& where = network.fabric().host(near_end);
+    PROMTACT_TRY_ASSIGN(const auto detour, detour_localhost(network.fabric()));
+    network.watch_tcp();
+    RequestWatch requests(plan);
+    PROMTACT_TRY(requests.start(
+        network, {.kind = FaultKind::link, .a = {NodeId(far_end)}, .b = {NodeId(near_end)}}));
+    Forwarder forwarder;
+    const std::vector<std::uint16_t>& ports = plan.cluster.loopback->forward;
+    PROMTACT_TRY(forwarder.start(where, {ports.begin(), ports.end()}, options.invoker));
+    PROMTACT_TRY_ASSIGN(Sandbox test, loopback::start(options, where, report));
+    const auto now_ns = [began = monotonic_ns()] { return monotonic_ns() - began; };
+    while (poll_command(plan, options, test, now_ns(), report) && !report.command_exit) {
+        if (options.interrupted()) {
+            report.add(Verdict::invalid, "the run was interrupted");
+            requests.stop();
+            end_test(
+                test, options.command_signal, [] {}, options.progress);
+            break;
+        }
+        test.exit_code(std::chrono::milliseconds(20));
+    }
+    report.command_end_ns = report.duration_ns = now_ns();
+    test.kill();
+    for (const auto& [id, fault] : plan.faults)
+        report.faults.push_back({.fault = fault});
+    requests.add_to(report, now_ns());
+    for (std::string& warning : forwarder.finish(Forwarder::usual_patience, options.interrupted))
+        report.warnings.push_back(std::move(warning));
+    if (const auto port = forwarder.refused_port(); port && report.command_exit == 0)
+        report.add(
+            Verdict::vacuous, fmt::format("the test never reached the host's port {}", *port));
+    report.network = network.statistics();
+    conclude_command(options, report);
+    loopback::require_requests(plan, network, report);
+    if (report.verdict == Verdict::pass)
+        require_faults(
+            options, [](const FaultReport&) { return false; }, report);
+    report.causes = find_causes(plan, report);
+    return {};
+}
+
+} // namespace promtact::chaos::live

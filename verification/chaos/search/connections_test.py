@@ -1,0 +1,180 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright the Promtact authors
+"""Faults at a test's requests, on loopback and in a cluster. Usage: connections_test.py PROMTACT"""
+import json
+import os
+import pathlib
+import random
+import shlex
+import shutil
+import sys
+
+sys.path.insert(0, str(pathlib.Path(__file__).parents[1] / "tests"))
+from script_fixture import Case, main  # noqa: E402
+
+# The server answers "SEND n" with n bytes. call() returns what arrives, and how that ends.
+ECHO = """
+import socket, sys, threading
+def serve(host):
+    listener = socket.create_server((host, 7000), family=socket.getaddrinfo(host, 0)[0][0])
+    def talk(peer):
+        try:
+            for line in peer.makefile("rb"):
+                served.append(line)
+                peer.sendall(reply(int(line.split()[1])))
+        except ConnectionError:
+            was_reset.set()
+    def accept():
+        while True:
+            threading.Thread(target=talk, args=listener.accept()[:1], daemon=True).start()
+    threading.Thread(target=accept, daemon=True).start()
+served, was_reset = [], threading.Event()
+def reply(size): return (bytes(range(251)) * (size // 251 + 1))[:size]
+def connect(host): return socket.create_connection((host, 7000), 60)
+def call(client, size):
+    try:
+        client.sendall(b"SEND %d\\n" % size)
+        return client.makefile("rb").read(size)
+    except ConnectionResetError:
+        return "reset"
+"""
+HOSTS = ["127.0.0.1"] + ["::1"] * os.path.exists("/proc/net/if_inet6")
+LOOPBACK = {"seed": "1", "nodes": 1, "tick": "10ms", "steps": 1, "cluster": {"loopback": {}}}
+
+
+class Connections(Case):
+    def ask(self, flags, script, code, *phrases):
+        words = ["chaos", "--yes-really", "--out", "out", *flags.split()]
+        test = ["--", sys.executable, "-Sc", ECHO + script] if script else []
+        return self.finish(self.start(*words, *test), code, *phrases)
+
+    def inject(self, fault, script, code=0, *phrases, **fields):
+        faults = [{"type": "connection", **fault}]
+        (self.home / "s.json").write_text(json.dumps({**LOOPBACK, "faults": faults, **fields}))
+        return self.ask("-c s.json", script, code, *phrases)
+
+    def result(self):
+        return json.loads((self.out / "search.json").read_text())
+
+    def test_a_fault_breaks_one_connection_at_its_request(self):
+        for host in HOSTS:
+            for mode, runs in ("reset-request", 0), ("lost-reply", 1):
+                self.inject({"mode": mode, "request": 5}, f"""if 1:
+                    serve("{host}")
+                    other, client = connect("{host}"), connect("{host}")
+                    assert call(client, 5000) == reply(5000) and call(other, 2) == reply(2)
+                    assert call(client, 7) == "reset" and was_reset.wait(60)
+                    assert served.count(b"SEND 7\\n") == {runs}
+                    assert call(other, 7) == call(connect("{host}"), 7) == reply(7)
+                    """, 0, "hit request 5 (SEND on connection 2 to port 7000)")
+
+    def test_attempts_before_the_server_listens_are_no_requests(self):
+        self.inject({"mode": "refusal", "request": 2}, """if 1:
+            def refused():
+                return socket.socket().connect_ex(("127.0.0.1", 7000)) == 111
+            assert refused() and refused()
+            serve("127.0.0.1")
+            assert [refused() for _ in range(3)] == [False, True, False]
+            """, 0, "opens connection 2")
+
+    def test_exactly_the_first_bytes_of_a_reply_arrive(self):
+        seed = int(os.environ.get("SEED", "1"))
+        print("SEED", seed)
+        dice = random.Random(seed)
+        for kept in 0, 1, 1428, 1448, *dice.sample(range(90_000), 2):
+            host, size = dice.choice(HOSTS), kept + dice.choice([1, 5000])
+            self.inject({"mode": "truncated-reply", "request": 3, "bytes": kept}, f"""if 1:
+                serve("{host}")
+                client = connect("{host}")
+                assert call(client, 3000) == reply(3000)
+                assert call(client, {size}) == reply({kept}) and was_reset.wait(60)
+                assert call(connect("{host}"), {size}) == reply({size})
+                """)
+
+    def test_a_run_that_its_fault_did_not_meet_is_no_pass(self):
+        script = 'serve("127.0.0.1"); call(connect("127.0.0.1"), 1)'
+        self.ask("--loopback --search", "pass", 1, "made no TCP connection", "verdict: vacuous")
+        self.ask("--loopback --search --port 7001", script, 1, "to a port of --port")
+        self.ask("--loopback --search", 'connect("127.0.0.1")', 1, "also fails without faults",
+                 "add --forward 7000")
+        self.assertEqual(self.result()["runs"], [])
+        shutil.rmtree(self.out)
+        self.inject({"mode": "lost-reply", "request": 3}, script, 1, "never fired")
+
+    def test_a_failure_names_its_request_and_shows_again(self):
+        script = """if 1:
+            serve("127.0.0.1")
+            client = connect("127.0.0.1")
+            assert call(client, 9) != reply(4)
+            """
+        output = self.ask("--loopback --search --weights lost-reply,truncated-reply --reruns 1",
+                          script, 1, "a failed test at request 2 (SEND on connection 1",
+                          "in 1 of 1 rerun")
+        self.assertRegex(output, r"lost-reply +pass .* survived 1 of 1 tried")
+        self.assertEqual(self.result()["failure"]["faults"], [
+            {"type": "connection", "mode": "truncated-reply", "request": 2, "bytes": 4, "start": 0}])
+        rerun = output.partition("rerun: promtact ")[2].partition("\nas drawn")[0]
+        self.finish(self.start(*shlex.split(rerun)), 1, "AssertionError")
+
+    def test_a_test_that_fails_from_its_second_run_on_blames_no_fault(self):
+        script = 'serve("127.0.0.1"); open("once", "x"); connect("127.0.0.1")'
+        self.ask("--loopback --search --reruns 0", script, 1, "also fails without faults")
+
+    def test_each_shape_of_request_is_tried_before_a_loop_is_exhausted(self):
+        script = """if 1:
+            serve("127.0.0.1")
+            for size in [1] * 50 + [999] + [1] * 50:
+                with connect("127.0.0.1") as client:
+                    call(client, size)
+            """
+        self.ask("--loopback --search --runs 3 --weights lost-reply", script, 0, "of 101 points")
+        self.assertEqual([run["schedule"][0]["request"] for run in self.result()["runs"]],
+                         [2, 102, 202])
+
+    def test_a_cluster_draws_them_only_by_choice_and_spares_its_leader_probes(self):
+        (self.home / "server.py").write_text(
+            ECHO + "serve(sys.argv[1]); threading.Event().wait()")
+        (self.home / "probe.py").write_text(ECHO + """if 1:
+            for line in sys.stdin:
+                assert call(connect(sys.argv[1]), 1) == reply(1)
+                print('{"type": "ok", "leader": true}', flush=True)
+            """)
+        cluster = {"command": [sys.executable, "-S", "server.py", "{address}"],
+                   "ready": {"port": 7000, "timeout": "100s"},
+                   "client": {"command": [sys.executable, "-S", "probe.py", "{address}"],
+                              "status": True, "timeout": "100s"}}
+        script = """if 1:
+            threading.Event().wait(.3)  # for several probes
+            try:
+                assert call(connect("192.0.2.1"), 8) != reply(4)
+            except ConnectionRefusedError:
+                pass
+            """
+        flags = "-c s.json --search --no-checklist --runs 1 --faults 1 --jobs 1 --shrink-time 0"
+        scenario = {**LOOPBACK, "steps": 20, "cluster": {**cluster, "connectionFaults": True}}
+        (self.home / "s.json").write_text(json.dumps(scenario))
+        self.ask(flags + " --reruns 1", script, 1, "2 requests on 1 connection", "in 1 of 1 rerun")
+        self.assertEqual([(row["name"], row["verdict"]) for row in self.result()["checklist"][1:]],
+                         [("refusal", "pass"), ("reset-request", "pass"), ("lost-reply", "pass"),
+                          ("truncated-reply", "fail")])
+        (self.home / "s.json").write_text(json.dumps({**scenario, "cluster": cluster}))
+        self.ask(flags, "sys.exit(3)", 1)
+        self.assertNotIn("refusal", [one["kind"] for one in self.result()["kinds"]])
+        self.assertIn("crash", [one["kind"] for one in self.result()["kinds"]])
+
+    def test_bad_input_is_named(self):
+        self.ask("--search", "pass", 2, "--loopback")
+        self.ask("--search --loopback", "", 2, "needs a test after --")
+        self.ask("--search --loopback --delay 1ms", "pass", 2, "remove --delay")
+        self.ask("--search --loopback --forward 0", "pass", 2, '--forward "0"')
+        self.ask("--search --loopback --weights crash", "pass", 2, "not one of refusal")
+        good = {"mode": "refusal", "request": 1}
+        self.inject(good, "", 2, "need a test after --")
+        for key, value in ("mode", "x"), ("request", 0), ("bytes", 1), ("start", 1), ("end", 1):
+            self.inject({**good, key: value}, "pass", 2, "s.json:1:", key)
+        self.inject(good, "pass", 2, "has none", cluster={"loopback": {}, "command": ["true"]})
+        self.inject(good, "pass", 2, "takes only one", faults=[{"type": "connection", **good}] * 2)
+        self.inject(good, "pass", 2, "must be", faults=[{"type": "crash", "nodes": 1}])
+
+
+main()
