@@ -100,11 +100,12 @@ Result<Sandbox> Sandbox::start(
 // program. sudo starts a command in the background of its terminal whenever it writes to a pipe.
 void Sandbox::offer_terminal() {
     const pid_t program = ::fcntl(control_.get(), F_GETOWN);
-    if (program <= 0 || !sandbox::awaits_terminal(keeper_.pid(), program)) return;
-    offers_terminal_ = false;
+    // This can recur: gdb does not take the terminal back from its inferior if it began without.
+    if (program <= 0 || ::tcgetpgrp(STDIN_FILENO) == program) return;
+    if (!sandbox::awaits_terminal(keeper_.pid(), program)) return;
     // This call stops us with SIGTTOU until we are in the foreground.
     terminal_ = terminal_ || ::tcsetpgrp(STDIN_FILENO, ::getpgrp()) == 0;
-    has_terminal_ = terminal_ && give_terminal(program);
+    offers_terminal_ = has_terminal_ = terminal_ && give_terminal(program);
     if (has_terminal_) ::kill(-program, SIGCONT);
 }
 

@@ -111,8 +111,8 @@ class Connections(Case):
                           script, 1, "a failed test at request 2 (SEND on connection 1",
                           "in 1 of 1 rerun")
         self.assertRegex(output, r"lost-reply +pass .* survived 1 of 1 tried")
-        self.assertEqual(self.result()["failure"]["faults"], [
-            {"type": "connection", "mode": "truncated-reply", "request": 2, "bytes": 4, "start": 0}])
+        self.assertEqual(self.result()["failure"]["faults"], [dict(
+            type="connection", mode="truncated-reply", request=2, bytes=4, start=0)])
         rerun = output.partition("rerun: promtact ")[2].partition("\nas drawn")[0]
         self.finish(self.start(*shlex.split(rerun)), 1, "AssertionError")
 

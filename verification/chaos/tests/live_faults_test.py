@@ -359,8 +359,13 @@ class Terminal(Live):
         shell = [(b"ready> ", b"\3"), (b"ready> ", in_force)]
         debugger = [(b"(Pdb)", b"continue\n"), (b"testing", b"\3"),
                     (b"(Pdb)", b"import os; os._exit(os.system(%r) >> 8)\n" % in_force)]
-        for command, dialogue in ((["sh"], shell), (["timeout", "600", "sh"], shell),
-                                  ([sys.executable, "-m", "pdb", "wait.py"], debugger)):
+        cases = [(["sh"], shell), (["timeout", "600", "sh"], shell),
+                 ([sys.executable, "-m", "pdb", "wait.py"], debugger)]
+        if shutil.which("gdb"):
+            cases.append((["gdb", "-q", "-nx", "--args", "sh", "-c", "echo $((6 * 7))s; read -r a"],
+                          [(b"(gdb)", b"run\n"), (b"42s", b"\3"),
+                           (b"(gdb)", b"set confirm off\nshell " + in_force + b"quit 7\n")]))
+        for command, dialogue in cases:
             self.assertIn("in force: --cut",
                           self.converse(["--loopback", "--cut", "--", *command], dialogue, 7))
 

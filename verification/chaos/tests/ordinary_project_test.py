@@ -282,7 +282,8 @@ class Sudo(Host):
     def start_redis(self):
         if not shutil.which("redis-server"):
             self.skipTest("needs redis-server")
-        server = self.enterContext(self.as_user("redis-server", "--bind", "127.0.0.1", "--save", ""))
+        server = self.as_user("redis-server", "--bind", "127.0.0.1", "--save", "")
+        self.enterContext(server)
         self.addCleanup(server.terminate)
         self.assertTrue(any("Ready to accept" in line for line in server.stdout))
 
