@@ -401,11 +401,12 @@ Result<void> check_other_files(const Job& job) {
 }
 
 int call_sudo(Job job, const ChaosSearchFlags& search, std::span<const std::string> arguments) {
-    if (job.program)
+    if (job.program) {
         return misuse(
             "--sudo is for a test; node programs run as root, so use "
             "sudo " +
             shell_word(process::this_program().string()));
+    }
     if (search.finds_its_shard())
         return misuse("--sudo hides the environment from the runner, so give --shard as I/N");
     if (!job.run.command.empty()) {

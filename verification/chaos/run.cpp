@@ -139,9 +139,10 @@ Result<Report> run(const Plan& plan, const RunOptions& options) {
         return Error{
             Errc::invalid_argument, 0, "the cluster needs a \"client\", or a command after --"};
     }
-    if ((plan.cluster.loopback || !plan.connection_faults.empty()) && options.command.empty())
+    if ((plan.cluster.loopback || !plan.connection_faults.empty()) && options.command.empty()) {
         return Error{
             Errc::invalid_argument, 0, "faults on a test's connections need a test after --"};
+    }
     if (const Result<void> found = check_programs(plan, options); !found) {
         if (plan.cluster.install.empty()) return found.error();
         const std::string hint = "; to install it, run: " + plan.cluster.install;

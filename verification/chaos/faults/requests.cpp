@@ -35,9 +35,10 @@ std::string verb_of(std::span<const std::byte> payload) {
          at = head.find_first_of(capitals, end)) {
         end = head.find_first_not_of(capitals, at);
         if (end == head.npos) break;
-        if (end - at >= 3)
+        if (end - at >= 3) {
             return std::string(
                 head[end] == ' ' || head[end] == '\r' ? head.substr(at, end - at) : "");
+        }
     }
     return {};
 }

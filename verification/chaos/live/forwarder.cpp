@@ -186,6 +186,7 @@ Forwarder::finish(std::chrono::nanoseconds patience, const std::function<bool()>
         if (!one.client.passed_on) ++unfinished[one.port];
     connections_.clear();
     std::vector<std::string> warnings;
+    warnings.reserve(unfinished.size());
     for (const auto& [port, count] : unfinished) {
         warnings.push_back(fmt::format(
             "reset {} to port {}, whose last bytes may not have reached the server",

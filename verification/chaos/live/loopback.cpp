@@ -93,15 +93,17 @@ run_on_loopback(const Plan& plan, const RunOptions& options, Network& network, R
     requests.add_to(report, now_ns());
     for (std::string& warning : forwarder.finish(Forwarder::usual_patience, options.interrupted))
         report.warnings.push_back(std::move(warning));
-    if (const auto port = forwarder.refused_port(); port && report.command_exit == 0)
+    if (const auto port = forwarder.refused_port(); port && report.command_exit == 0) {
         report.add(
             Verdict::vacuous, fmt::format("the test never reached the host's port {}", *port));
+    }
     report.network = network.statistics();
     conclude_command(options, report);
     loopback::require_requests(plan, network, report);
-    if (report.verdict == Verdict::pass)
+    if (report.verdict == Verdict::pass) {
         require_faults(
             options, [](const FaultReport&) { return false; }, report);
+    }
     report.causes = find_causes(plan, report);
     return {};
 }

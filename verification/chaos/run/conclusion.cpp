@@ -161,9 +161,10 @@ void conclude_run(
         if (complete && plan.cluster.outage_max)
             report.add(Verdict::vacuous, "maxOutage could not be applied");
     }
-    if (complete)
+    if (complete) {
         require_faults(
             options, [&load](const FaultReport& one) { return load.excuses(one); }, report);
+    }
 }
 
 } // namespace promtact::chaos

@@ -54,9 +54,10 @@ void TrafficPoints::choose(const std::vector<TestRequest>& requests, const Searc
     for (std::size_t index = 0; const TestRequest& one : requests) {
         const std::size_t round = rounds[index++];
         const auto add = [&](std::size_t in, ConnectionMode mode, std::uint64_t bytes = 0) {
-            if (tallies_.contains(mode))
+            if (tallies_.contains(mode)) {
                 all.emplace(
                     in, ConnectionFault{mode, one.number, static_cast<std::uint32_t>(bytes)});
+            }
         };
         add(round, one.bytes == 0 ? ConnectionMode::refusal : ConnectionMode::reset_request);
         const std::uint64_t reply = std::min<std::uint64_t>(one.reply_bytes, 1'000'000'000);
