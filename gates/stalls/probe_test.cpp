@@ -105,6 +105,7 @@ TEST_F(WatchProbe, ItHidesNoDiagnosisOfFrequentStalls) {
     EXPECT_EQ(verdict().outcome, Assessment::fail);
     ASSERT_EQ(verdict().diagnoses.size(), 2U);
     EXPECT_EQ(verdict().diagnoses[0].cause, Cause::cpu);
+    EXPECT_TRUE(verdict().diagnoses[1].evidence.back().starts_with("this is only a warning"));
 }
 
 TEST_F(WatchProbe, ADiskThatCompletesNothingIsHungWhoeverFilledItsQueue) {

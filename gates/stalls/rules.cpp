@@ -287,8 +287,10 @@ void add_stalls(const Ledger& ledger, const Circumstances& known, Assessment& ma
         made.warning = what + ". " + alone.diagnoses.front().summary;
     }
     for (Diagnosis& one : alone.diagnoses) {
-        if (std::ranges::count(made.diagnoses, one.cause, &Diagnosis::cause) == 0)
-            made.diagnoses.push_back(std::move(one));
+        if (std::ranges::count(made.diagnoses, one.cause, &Diagnosis::cause) > 0) continue;
+        if (made.outcome == Assessment::fail)
+            one.evidence.emplace_back("this is only a warning: no outage or hang was traced to it");
+        made.diagnoses.push_back(std::move(one));
     }
 }
 

@@ -157,7 +157,7 @@ class Watch {
             mistyped_ = Error{
                 Errc::invalid_argument, 0,
                 "--probe " + event.text() + ": a program is missing, or user " + prober_.user() +
-                    " may not run it"};
+                    " may not run it; a URL must begin with http://"};
         } else if (event.kind != ProbeEvent::succeeded) {
             options_.on_notice(
                 "the first probe " + event.text() +

@@ -352,7 +352,18 @@ std::string command_for_root(const gates::RunOutcome& outcome, std::span<const s
            outcome.host + outcome.profile.flags();
 }
 
-std::string gates_not_run_text(const gates::RunOutcome& outcome, bool with_reasons) {
+// gate_line() leaves the reason of an undecided check to the checklist, in which an earlier result
+// may stand instead.
+bool reason_is_unsaid(const GateRecord& record, const gates::HostVerdict& verdict) {
+    return std::ranges::any_of(gates::recorded_checks(record.parameters), [&](const auto& own) {
+        const auto row = std::ranges::find(verdict.checks, own.id, &gates::Check::id);
+        return own.result == gates::CheckResult::unknown &&
+               (row == verdict.checks.end() || row->result != own.result);
+    });
+}
+
+std::string gates_not_run_text(
+    const gates::RunOutcome& outcome, const gates::HostVerdict& verdict, bool continued) {
     const bool root_helps =
         ::geteuid() != 0 &&
         std::ranges::count(outcome.records, gates::Verdict::denied, &GateRecord::verdict) > 0;
@@ -363,7 +374,7 @@ std::string gates_not_run_text(const gates::RunOutcome& outcome, bool with_reaso
         if (!gates::is_grey(record.verdict)) continue;
         if (root_helps && record.verdict != gates::Verdict::unsupported) {
             for_root.push_back(record.id);
-        } else if (with_reasons) {
+        } else if (continued || reason_is_unsaid(record, verdict)) {
             text += "not run: " + record.id + ": " +
                     as_the_user_types(record.reason.substr(0, record.reason.find('\n'))) + "\n";
         } else {
@@ -431,6 +442,10 @@ std::string gate_line(const GateRecord& record, std::size_t id_width, bool colou
     // A summary that is the reason comes on the next line anyway; what never ran took no time.
     const bool said = record.summary.empty() || record.summary == record.reason;
     if (!said) line += "  " + record.summary;
+    std::vector<std::string> failed;
+    for (const gates::Check& check : gates::recorded_checks(record.parameters))
+        if (check.result == gates::CheckResult::fail) failed.push_back(printable(check.title));
+    if (!said && !failed.empty()) line += "; failed: " + joined(failed);
     if (record.control.has_value())
         line += "  (" + gates::duration_text(record.run.duration_ns) + ")";
     line.erase(line.find_last_not_of(' ') + 1);
@@ -452,7 +467,7 @@ std::string outcome_summary(
     std::string headline = "\n";
     if (!options.unfinished) {
         headline += open_checks_text(verdict, options) +
-                    gates_not_run_text(outcome, options.shown.has_value());
+                    gates_not_run_text(outcome, verdict, options.shown.has_value());
     }
     headline += printable(verbose ? verdict.headline() : last_line(verdict)) + "\n";
     std::string text = checklist_text(news_of(verdict, outcome, options), verbose);

@@ -143,6 +143,10 @@ class OrdinaryUser(unittest.TestCase):
                          r"(?s)warning: Open file limit[^\n]*\n  to do: .*\nThis host is")
         self.assertEqual(self.owners("out"), {65534})
 
+    def test_the_line_of_a_failed_gate_names_its_failed_checks(self):
+        run = "ulimit -n 200; ./promtact-host gates run host_health --duration 1s --out out"
+        self.assertRegex(self.shell(run, self.sudo), "FAIL +host_health .*; failed: .*Open file")
+
     def test_the_last_lines_have_each_warning_and_a_command_for_the_gates_that_need_root(self):
         os.chown(self.work, 65534, 65534)
         printed = self.shell(

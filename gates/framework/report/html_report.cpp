@@ -120,11 +120,15 @@ std::string open_checks(const GateRecord& record, const HostFindings& findings) 
     std::string html;
     for (const Finding& finding : findings.all) {
         if (finding.source.gate != record.id) continue;
+        const Standing& source = finding.source;
+        const std::string origin = source.earlier && source.record
+                                       ? ", in the run of " + source.record->run.started_at
+                                       : "";
         for (const Check& row : finding.rows) {
             const bool repeats_gate = record.verdict != Verdict::pass && row.id == record.id;
             if (row.result < CheckResult::warning || repeats_gate) continue;
-            html +=
-                element("span", check_text(row), "check " + std::string(check_style(row.result)));
+            html += element(
+                "span", check_text(row) + origin, "check " + std::string(check_style(row.result)));
         }
     }
     return html;
