@@ -53,9 +53,10 @@ std::optional<Route> route_v6(std::span<const std::string> words) {
     if ((number_in(words[8], 16) & (RTF_UP | RTF_REJECT)) != RTF_UP) return {};
     Route route{words[9], {}, number_in(words[1], 16), number_in(words[5], 16)};
     if (route.prefix_bits > 128) return {};
-    for (std::size_t at = 0; at < words[0].size(); at += 2)
+    for (std::size_t at = 0; at < words[0].size(); at += 2) {
         route.destination.push_back(
             static_cast<std::uint8_t>(number_in(words[0].substr(at, 2), 16)));
+    }
     return route;
 }
 
@@ -73,9 +74,10 @@ std::vector<Route> read_routes(const SystemRoots& roots) {
 
 bool covers(const Route& route, const Octets& address) {
     if (route.destination.size() != address.size()) return false;
-    for (std::size_t bit = 0; bit < route.prefix_bits; ++bit)
+    for (std::size_t bit = 0; bit < route.prefix_bits; ++bit) {
         if (((route.destination[bit / 8] ^ address[bit / 8]) & (0x80 >> bit % 8)) != 0)
             return false;
+    }
     return true;
 }
 

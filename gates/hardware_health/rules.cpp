@@ -199,9 +199,10 @@ std::vector<Check> check_hardware(const Hardware& hardware, const Profile& profi
     std::vector<State> sensors;
     for (const Drive& drive : hardware.drives)
         if (const auto state = temperature_state(drive)) sensors.push_back(*state);
-    if (!sensors.empty())
+    if (!sensors.empty()) {
         checks.push_back(
             row({"hardware_heat", "Drive temperature", "", "no alarm advised"}, sensors));
+    }
     if (!hardware.arrays.empty()) {
         checks.push_back(
             row({"hardware_array", "RAID array", "", "complete advised"},
