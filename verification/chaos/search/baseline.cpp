@@ -21,7 +21,9 @@ run_baseline(ScenarioFile& file, SearchOptions& options, TrafficPoints& points) 
     options.run.unattended = true;
     RunOptions run = options.run;
     run.out /= "runs/0";
-    run.progress = [](const std::string&) {};
+    run.progress = [&options](const std::string& line) {
+        if (options.run.interrupted()) options.run.progress(line);
+    };
     run.repeated = true;
     run.list_requests = points.wanted();
     const std::optional<Loopback>& loopback = plan.cluster.loopback;

@@ -117,8 +117,34 @@ class Connections(Case):
         self.finish(self.start(*shlex.split(rerun)), 1, "AssertionError")
 
     def test_a_test_that_fails_from_its_second_run_on_blames_no_fault(self):
-        script = 'serve("127.0.0.1"); open("once", "x"); connect("127.0.0.1")'
-        self.ask("--loopback --search --reruns 0", script, 1, "also fails without faults")
+        script = ('serve("127.0.0.1"); socket.socket().connect_ex(("127.0.0.1", 7000)); '
+                  'open("once", "x")')
+        output = self.ask("--loopback --search --reruns 0", script, 1, "also fails without faults",
+                          "may have left data behind")
+        self.assertRegex(output, "refusal +not covered")
+
+    def test_an_accepted_failure_hides_no_other_and_a_short_search_tries_each_kind(self):
+        script = """if 1:
+            serve("127.0.0.1")
+            try:
+                call(connect("127.0.0.1"), 9) in ("reset", reply(9)) or sys.exit(1)
+            except ConnectionRefusedError:
+                sys.exit(1)
+            """
+        (self.home / "known").write_text("test 1 refusal\n")
+        self.ask("--loopback --search --runs 1 --shrink-time 0 --reruns 0 --accept known", script,
+                 1, "accept test 1 truncated-reply SEND ")
+
+    def test_a_test_whose_first_run_does_more_is_counted_again(self):
+        script = """if 1:
+            import contextlib, os
+            serve("127.0.0.1")
+            for size in [1] if os.path.exists("seeded") else [1, 10, 100, 1000]:
+                with contextlib.suppress(ConnectionError):
+                    call(connect("127.0.0.1"), size)
+            open("seeded", "w")
+            """
+        self.ask("--loopback --search --weights lost-reply", script, 0, "makes 2 requests, not 8")
 
     def test_each_shape_of_request_is_tried_before_a_loop_is_exhausted(self):
         script = """if 1:
@@ -127,7 +153,8 @@ class Connections(Case):
                 with connect("127.0.0.1") as client:
                     call(client, size)
             """
-        self.ask("--loopback --search --runs 3 --weights lost-reply", script, 0, "of 101 points")
+        self.ask("--loopback --search --runs 3 --weights lost-reply", script, 0, "of 101 points",
+                 "no connection fault came at 98 points")
         self.assertEqual([run["schedule"][0]["request"] for run in self.result()["runs"]],
                          [2, 102, 202])
 

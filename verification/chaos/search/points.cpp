@@ -48,6 +48,11 @@ TrafficPoints::TrafficPoints(std::vector<Kind>& kinds) {
 }
 
 void TrafficPoints::choose(const std::vector<TestRequest>& requests, const SearchOptions& options) {
+    requests_ = requests.size();
+    ++choices_;
+    queue_.clear();
+    for (auto& [mode, tally] : tallies_)
+        tally.points = tally.coverage.fired;
     Dice dice(options.seed.value_or(0), 0);
     const std::vector<std::size_t> rounds = points::rounds_of(requests, dice);
     std::multimap<std::size_t, ConnectionFault> all; // by round
@@ -75,17 +80,36 @@ void TrafficPoints::choose(const std::vector<TestRequest>& requests, const Searc
     }
 }
 
+bool TrafficPoints::choose_again(const Report& report, const SearchOptions& options) {
+    constexpr std::size_t choices_max = 3;
+    const bool missed = report.verdict == Verdict::vacuous && report.command_exit == 0 &&
+                        !report.faults.empty() && !report.faults[0].request;
+    const std::size_t count = report.requests.size();
+    if (!missed || count == 0 || count >= requests_ || choices_ == choices_max) return false;
+    options.run.progress(fmt::format(
+        "the test now makes {}, not {}; starting again with those",
+        strings::counted(count, "request"), requests_));
+    choose(report.requests, options);
+    return true;
+}
+
+bool TrafficPoints::has_untried_kind() const {
+    return std::ranges::any_of(queue_, [this](const ConnectionFault& one) {
+        return tallies_.at(one.mode).coverage.drawn == 0;
+    });
+}
+
 Item TrafficPoints::take() {
     PROMTACT_ASSERT(left() > 0);
     Item item{.once = true, .connection = queue_.front()};
     queue_.pop_front();
     ++taken_;
+    ++tallies_.at(item.connection->mode).coverage.drawn;
     return item;
 }
 
 void TrafficPoints::note(const Item& item, const TrialRun& trial) {
     Tally& tally = tallies_.at(item.connection->mode);
-    ++tally.coverage.drawn;
     const Report& report = trial.report;
     const bool failed = !trial.symptoms.empty();
     if (report.faults.empty() || !report.faults[0].request) return;
@@ -101,15 +125,27 @@ void TrafficPoints::note(const Item& item, const TrialRun& trial) {
 }
 
 void TrafficPoints::add_to(SearchReport& report) const {
+    std::uint64_t untried = 0;
     for (const auto& [mode, tally] : tallies_) {
+        untried += tally.points - std::min(tally.points, tally.coverage.fired);
         report.kinds.push_back(tally.coverage);
-        ChecklistRow& row = report.checklist.emplace_back(tally.row);
+        const bool blameless = report.failure && report.failure->run == tally.row.run &&
+                               report.failure->faults.empty();
+        if (blameless && report.loopback) {
+            report.warnings.emplace_back(
+                "the test passed at first, so a run may have left data behind");
+        }
+        ChecklistRow& row = report.checklist.emplace_back(blameless ? ChecklistRow{} : tally.row);
         row.name = tally.coverage.kind;
         if (!row.verdict) continue;
         row.reason += fmt::format(
             "{}survived {} of {} tried, out of {}", row.reason.empty() ? "" : "; ", tally.survived,
             tally.coverage.fired, strings::counted(tally.points, "point"));
     }
+    if (untried == 0 || report.failure) return;
+    report.warnings.push_back(
+        "no connection fault came at " + strings::counted(untried, "point") +
+        " of the test's traffic");
 }
 
 } // namespace promtact::chaos

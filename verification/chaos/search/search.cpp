@@ -95,7 +95,6 @@ class Searcher {
             PROMTACT_TRY(finish(trial));
         }
         trials_.cancel();
-        points_.add_to(report_);
         note_stale_entries();
         use_headroom();
         for (const Found& one : found_)
@@ -105,6 +104,7 @@ class Searcher {
                 (options_.keep_going && !new_symptoms(found_, one.trial).empty()))
                 PROMTACT_TRY(reduce(file_, one));
         }
+        points_.add_to(report_);
         report_.workload_ns = trials_.workload_ns();
         if (guide_.meter().measured()) report_.reaction_ns = guide_.meter().pace().reaction_ns;
         if (!report_.failure) conclude();
@@ -242,6 +242,7 @@ class Searcher {
         if (options_.run.interrupted()) return false;
         if (!unconfirmed_.empty()) return true;
         if (only_points() && points_.left() == 0) return false;
+        if (only_points() && points_.has_untried_kind()) return true;
         if (!timed()) return random_started_ < share();
         return has_time() || (!checklist_.empty() && random_started_ < random_runs_min);
     }
@@ -387,13 +388,15 @@ class Searcher {
         const auto drawn = std::span(outcomes).last(run.proposal.items.size());
         require_drawn_fault(result, drawn);
         if (repeat_earlier(run, trial)) return;
+        const bool point = !drawn.empty() && run.proposal.items[0].connection;
+        if (point && points_.choose_again(result, options_))
+            return Trials::discard(trial.directory);
         const bool counts = result.verdict == Verdict::pass || failed;
         count_faults(run.proposal, drawn, result, counts);
         // A node that crashes by itself and starts again has met a `restart`.
         disturbed_ |= counts && (was_disturbed(result) ||
                                  std::ranges::any_of(trial.accepted, &Symptom::is_exit));
         broken_in_a_row_ = !counts && result.verdict >= Verdict::stuck ? broken_in_a_row_ + 1 : 0;
-        const bool point = !drawn.empty() && run.proposal.items[0].connection;
         if (point) points_.note(run.proposal.items[0], trial);
         const bool instructive = !point && (counts || result.verdict == Verdict::vacuous);
         const std::uint64_t found = instructive ? guide_.learn(run.proposal, drawn, result) : 0;

@@ -52,7 +52,11 @@ std::uint64_t Trials::start(const ScenarioFile& file, const Schedule& schedule, 
     const std::uint64_t number = ++count_;
     RunOptions options = options_.run;
     options.out = directory_of(number);
-    options.progress = [this, number](const std::string& line) { options_.status(number, line); };
+    options.progress = [this, number](const std::string& line) {
+        options_.status(number, line);
+        // The test's teardown is hidden, and a second Ctrl-C would end it.
+        if (jobs_ == 1 && options_.run.interrupted()) options_.run.progress(line);
+    };
     options.interrupted = [this] { return cancelled_ || options_.run.interrupted(); };
     options.command_line = "promtact chaos -c " + shell_word(scenario.string()) + " --yes-really" +
                            (options.invoker != nullptr ? " --sudo" : "") +

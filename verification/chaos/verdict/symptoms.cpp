@@ -57,6 +57,15 @@ std::string entry_of(std::string_view word, std::string_view detail) {
     return std::string(strings::trimmed(entry));
 }
 
+// A test runner has one exit code for all failures, so these are told apart by what was hit.
+std::string connection_hit(const Report& report) {
+    for (const FaultReport& fault : report.faults) {
+        if (fault.request)
+            return fmt::format(" {} {}", to_string(fault.connection->mode), fault.request->verb);
+    }
+    return {};
+}
+
 bool has_ground(const Report& report, Verdict verdict) {
     return std::ranges::any_of(
         report.grounds, [&](const auto& one) { return one.first == verdict; });
@@ -84,7 +93,8 @@ std::vector<Symptom> symptoms_of(const Report& report) {
     if (report.history.operations.empty() && report.violations.empty() && !report.program &&
         !report.command_end_ns)
         return {};
-    if (report.verdict == Verdict::stuck) return {{"stuck", "stuck"}};
+    if (report.verdict == Verdict::stuck)
+        return {{"stuck", entry_of("stuck", connection_hit(report))}};
     if (report.verdict != Verdict::fail) return {};
     std::vector<Symptom> all;
     const auto add = [&all](const Symptom& one) {
@@ -107,7 +117,7 @@ std::vector<Symptom> symptoms_of(const Report& report) {
     for (const NodeExit& one : report.exits)
         add(symptom_of(one));
     if (const int code = report.command_exit.value_or(0); code != 0)
-        add({"a failed test", entry_of("test", std::to_string(code))});
+        add({"a failed test", entry_of("test", std::to_string(code) + connection_hit(report))});
     // Any other failure can cause an outage, and a broken client can make a cluster look stuck.
     for (const Violation& one : report.violations)
         add(symptom_of(one));
