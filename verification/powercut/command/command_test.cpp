@@ -274,7 +274,7 @@ TEST_F(PowercutCommand, ARecheckSeesAWriterThatFailsLate) {
     const std::string fails_late =
         "cd {data}; test -e empty && ! test -s empty && broken=1; echo x >empty; sync .; "
         "printf '\\n{run}\\n' >>log; sync log .; echo {run}; sleep 0.01; test -z $broken || exit "
-        "3; "
+        "3; test {run} -gt 1 || sleep 9; " // the control's SIGKILL must not leave it empty
         "sync empty; : >empty; sync empty; echo x >empty; sleep 9";
     const Words phrases{"fail: the writer exited with code 3"};
     expect(

@@ -148,9 +148,10 @@ void Boot::note_unseen_change(Stop& stop, const Place& copy) {
     mapped_on_host.erase(origin->host);
     for (const int thread : stop.tracer.threads()) {
         for (const Mapping& mapping : shared_mappings(thread)) {
-            if (mapping.place.path == origin->host)
+            if (mapping.place.path == origin->host) {
                 return refuse_change(
                     stop, mapping.place, "an earlier mapping does not show this change");
+            }
         }
     }
 }

@@ -185,9 +185,10 @@ std::vector<sock_filter> condition_of(const Rule& rule, const Extras& extras) {
         if (extras.lookups)
             commands.insert(commands.end(), lock_commands.begin(), lock_commands.end());
         Code code{load_argument(1)};
-        for (const int command : commands)
+        for (const int command : commands) {
             code.insert(
                 code.end(), {when(BPF_JEQ, static_cast<std::uint32_t>(command)), to_tracer});
+        }
         code.push_back(allow);
         return code;
     }

@@ -106,9 +106,10 @@ std::optional<struct stat> Overlay::seen_status(const Place& place) const {
     seen.st_mtim = dated->second.modified;
     seen.st_ctim = dated->second.changed;
     seen.st_atim = dated->second.accessed.value_or(seen.st_atim);
-    if (seen.st_nlink > 1) // btrfs does not count subdirectories
+    if (seen.st_nlink > 1) { // btrfs does not count subdirectories
         seen.st_nlink =
             static_cast<nlink_t>(static_cast<std::int64_t>(seen.st_nlink) + dated->second.links);
+    }
     return seen;
 }
 

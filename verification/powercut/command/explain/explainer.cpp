@@ -106,8 +106,8 @@ void Explainer::limit_checks(bool guesses) {
     using namespace std::chrono_literals;
     const bool suspected = executor_.has_hung || executor_.hasty_outcomes > 0;
     executor_.first_limit.reset();
-    if (executor_.has_hung ? !slow_despite_hang_ : guesses && !slow_ && plan_.share.empty())
-        executor_.first_limit = executor_.usual_limit() + (suspected ? 0s : 2s);
+    if (executor_.has_hung || (guesses && !slow_ && plan_.share.empty()))
+        executor_.first_limit = patience_ * executor_.usual_limit() + (suspected ? 0s : 2s);
 }
 
 Step Explainer::explain(const FailingState& failing) {
@@ -326,7 +326,8 @@ Step Explainer::find_cause(const FailingState& found, bool avoids_windows) {
         PROMTACT_TRY_ASSIGN(const Outcome last, check_again(failing, hazard));
         if (last.hasty) return another_hang();
         if (guessed && (!last.failed() || !executor_.has_hung)) {
-            (executor_.has_hung ? slow_despite_hang_ : slow_) = true;
+            slow_ = true;
+            if (executor_.has_hung) patience_ *= 2;
             return find_causes({&scenario, found.crash, found.check});
         }
         if (last.failed()) failing.outcome = last;

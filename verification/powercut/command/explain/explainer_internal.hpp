@@ -75,9 +75,8 @@ class Explainer {
     std::map<std::string, Impact> impacts_{}; // by signature
     bool knows_first_start_ = false;          // a cause is limited to it
     std::optional<Hazard> hang_{}; // of a state that had the whole timeout, until a cause uses it
-    // A check that seemed to hang may only have been slow, before or after a real hang:
-    bool slow_ = false;
-    bool slow_despite_hang_ = false;
+    bool slow_ = false;            // a check that seemed to hang may only have been slow
+    std::int64_t patience_ = 1;    // doubles each time that happens after a real hang
 };
 
 } // namespace promtact::durability
