@@ -12,6 +12,7 @@
 #include <fmt/format.h>
 
 #include <promtact/base/list_directory.hpp>
+#include <promtact/base/text.hpp>
 
 #include "handlers_internal.hpp"
 
@@ -88,6 +89,38 @@ void check_extended(Boot& boot, Stop& stop, const Place& place) {
     }
 }
 
+// The kernel would give the interpreter the path of the copy, which a script then sees as $0.
+void run_script(Boot& boot, Stop& stop, const Place& script) {
+    constexpr std::size_t line_bytes_max = 256; // as in the kernel
+    constexpr std::size_t arguments_max = 2000; // that fit in the reserved memory
+    if (!S_ISREG(script.status().st_mode) || ::access(script.reach(), X_OK) != 0) return;
+    std::string start(line_bytes_max, '\0');
+    const UniqueFd file(::open(script.reach(), O_RDONLY | O_CLOEXEC));
+    if (::read(file.get(), start.data(), start.size() - 1) < 0 || !start.starts_with("#!")) return;
+    start.resize(start.find_first_of(std::string_view("\n\0", 2)));
+    const std::string_view line = strings::trimmed(std::string_view(start).substr(2), " \t");
+    const std::string name(line.substr(0, line.find_first_of(" \t")));
+    const std::string option(strings::trimmed(line.substr(name.size()), " \t"));
+    if (name.empty()) return;
+    const Place interpreter = place_of(stop, boot.overlay, AT_FDCWD, name, true);
+    if (interpreter.error != 0) return stop.answer(interpreter.error);
+    std::vector<std::uint64_t> arguments{stop.put(name + '\0')};
+    stop.replace(0, interpreter.detour ? stop.put(interpreter.path + '\0') : arguments[0]);
+    if (!option.empty()) arguments.push_back(stop.put(option + '\0'));
+    arguments.push_back(stop.word(0));
+    const auto given = [&](std::uint64_t index) {
+        return stop.value_at<std::uint64_t>(stop.word(1) + 8 * index).value_or(0);
+    };
+    const bool named = given(0) != 0;
+    for (std::uint64_t index = 1; arguments.back() != 0; ++index) {
+        if (index > arguments_max)
+            return boot.refuse_change(stop, script, "it has too many arguments");
+        arguments.push_back(named ? given(index) : 0);
+    }
+    stop.replace(
+        1, stop.put({reinterpret_cast<const char*>(arguments.data()), 8 * arguments.size()}));
+}
+
 bool is_open(const Stop& stop, const std::string& real) {
     return std::ranges::any_of(stop.tracer.threads(), [&](int thread) {
         const std::string directory = fmt::format("/proc/{}/fd/", thread);
@@ -109,7 +142,9 @@ void handle_lookup(Boot& boot, Stop& stop) {
         refuse_split_link(boot, stop, place, false)) {
         return;
     }
-    if (watches) {
+    if (stop.is(SYS_execve)) {
+        if (is_within(place.path, boot.overlay.upper())) run_script(boot, stop, place);
+    } else if (watches) {
         if (boot.area_of(place) == Area::covered) boot.watched.insert(place.path);
     } else if (is_named(stop, {"newfstatat", "statx", "fstat", "stat", "lstat"})) {
         give_status(boot, stop, place);

@@ -112,7 +112,10 @@ std::optional<Place> make_private(Boot& boot, Stop& stop, const Place& place, Ch
         place.path, change == Change::removal || change == Change::emptying,
         boot.recorder.options().bytes_max);
     if (copied) return use({.path = overlay.real_path(place.path), .detour = true});
-    boot.refuse_change(stop, place, describe(copied.error()));
+    const Error& why = copied.error();
+    boot.refuse_change(
+        stop, place,
+        why.code == Errc::out_of_range ? why.context + " unless you raise it" : describe(why));
     return std::nullopt;
 }
 

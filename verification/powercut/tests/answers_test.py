@@ -188,6 +188,7 @@ class Short(Case):
         report = self.replaced(1, ":", hang, "--timeout", "15s")
         self.assertEqual((report["verdict"], report["causes"][0]["kind"]), ("stuck", "ordering"))
         self.assertIn("did not end within 15s", report["reason"])
+        self.assertIn("reached --timeout", str(report["warnings"]))
         log = "".join(path.read_text() for path in self.work.rglob("log"))  # also if withheld
         self.assertGreater(log.count("hangs"), 1)
         self.assertLessEqual(log.count("waited"), 1)

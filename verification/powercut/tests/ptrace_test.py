@@ -282,6 +282,12 @@ class HostFiles(Traced):
         self.python(0, "c = ctypes.CDLL(None); c.inotify_add_watch(c.inotify_init(), b'.', 2); "
                     + write, f'inotify_add_watch."{self.host}"')
 
+    def test_a_new_script_has_its_own_name_and_arguments(self):
+        for first in ("#!/bin/sh", "#! /bin/sh -e ", "#!/usr/bin/env sh", "#!$HOME/sh"):
+            self.expect(0, *ONCE, "--", "sh", "-ec", f"""cp /bin/sh ~/sh; echo "{first}" >~/s
+                echo 'echo "$0,$#,$2"' >>~/s; chmod +x ~/s
+                [ "$(~/s a 'b c'; cd; ./s)" = "$HOME/s,2,b c\n./s,0," ]; {SAVE}""")
+
     def test_a_crash_state_has_extended_attributes_and_the_time_of_a_new_entry(self):
         self.as_user("echo old >f; touch -d 2001-01-01 .")
         os.setxattr(self.host / "f", "user.tag", b"kept")

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include <promtact/base/durations.hpp>
 #include <promtact/posix/image.hpp>
 #include <promtact/posix/observe.hpp>
 #include <promtact/powercut/file_changes.hpp>
@@ -228,6 +229,8 @@ Result<std::optional<RealFailure>> Confirmer::try_attempt(
         posix::shows(failing.scenario->model, real.observed, *cause))
         real.rig.timeout = std::min(real.rig.timeout, *hang_limit);
     PROMTACT_TRY_ASSIGN(real.outcome, test(real.rig, failing));
+    if (real.outcome.stuck() && real.rig.timeout < subject_.plan.timeout)
+        real.outcome.symptom += " (" + format_duration(subject_.plan.timeout) + " in the model)";
     if (real.rig.nearly_full()) return Error{Errc::no_space, 0, "the disk is full; raise --size"};
     if (!real.outcome.failed()) return std::optional<RealFailure>();
     return std::optional(std::move(real));

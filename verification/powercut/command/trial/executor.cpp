@@ -50,6 +50,7 @@ Result<void> Executor::conclude(Report& report, Evidence& evidence) const {
     };
     for (const posix::Difference difference : backend_->differences())
         warn(posix::warning_of(difference));
+    if (has_hung) warn("a command reached --timeout; if it is only slow, raise that");
     if (silent_runs_ > 0) {
         warn("after an I/O error, the writer neither went on nor exited in time; what it would "
              "have done later was not tested");
@@ -76,9 +77,9 @@ Result<Outcome> Executor::execute(
     return outcome;
 }
 
-// A recovery may do a few times the work of a clean start, and a busy host adds pauses of its own.
+// A recovery may do twice the work of a clean start, and a busy host adds pauses of its own.
 std::chrono::nanoseconds Executor::usual_limit() const {
-    return std::chrono::ceil<std::chrono::duration<std::int64_t, std::deci>>(3 * slowest_) +
+    return std::chrono::ceil<std::chrono::duration<std::int64_t, std::deci>>(2 * slowest_) +
            std::chrono::seconds(1);
 }
 
