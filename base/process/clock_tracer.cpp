@@ -192,6 +192,7 @@ class ClockTracer {
             unsigned long created = 0;
             ::ptrace(PTRACE_GETEVENTMSG, thread, nullptr, &created);
             threads_.add(static_cast<pid_t>(created));
+            if (event == PTRACE_EVENT_CLONE) state_.waits_or_threads = true;
             state_.may_wait = true;
         } else if (
             program_ != 0 && event == 0 && signal == SIGSEGV &&
@@ -284,7 +285,7 @@ class ClockTracer {
         using Form = TimeoutArgument::Form;
         auto& given = registers.arguments[timeout.index];
         if (program_ != 0) {
-            state_.may_wait = true;
+            state_.may_wait = state_.waits_or_threads = true;
             waiting_.insert(thread);
             if (timeouts_.begin_wait(thread, registers, timeout)) {
                 if (timeout.form != Form::milliseconds)
@@ -307,7 +308,7 @@ class ClockTracer {
         const bool valid =
             has_flags && read_from(thread, registers.arguments[2], setting) && is_valid(deadline);
         if (program_ != 0) {
-            state_.may_wait = true;
+            state_.may_wait = state_.waits_or_threads = true;
             timeouts_.note_timer(thread, registers, state_.offset_ns);
         } else if (!valid || !deadlines_.begin_timer(thread, registers, setting)) {
             return;

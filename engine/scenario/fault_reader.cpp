@@ -36,7 +36,7 @@ class FaultReader {
         if (type == "quiet") return read_quiet();
         if (type == "dns" || type == "port" || type == "cpu" || type == "connection")
             return read_for_chaos(type);
-        // A simulated crash is a power cut already. Only the kernel runner tells them apart.
+        fault_.cuts_power = type == "power" && !context_.kernel; // chaos reads the type itself
         const std::optional<FaultKind> kind = fault_kind_from(type == "power" ? "crash" : type);
         if (!kind) {
             // Its fields cannot be judged without a type.

@@ -36,7 +36,8 @@ class FaultWriter {
     explicit FaultWriter(JsonWriter& json) : json_(json) {}
 
     void write(const Fault& fault) {
-        json_.field("type", to_string(fault.kind));
+        const bool is_power = fault.kind == FaultKind::crash && fault.cuts_power;
+        json_.field("type", is_power ? std::string_view("power") : to_string(fault.kind));
         const NodeFields names = node_fields(fault.kind);
         nodes(names.a, fault.a);
         nodes(names.b, fault.b);

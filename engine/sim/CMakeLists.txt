@@ -78,7 +78,8 @@ promtact_library(sim_main UNIT engine/sim SOURCES
   commands/sweep_ending.cpp commands/program_arguments.cpp program/child.cpp program/node.cpp program/protocol.cpp
   program/audit.cpp program/failure_text.cpp program/plain_json.cpp program/run.cpp program/wire.cpp
   program/audit_cache.cpp commands/build_identity.cpp commands/case_cache.cpp commands/miniatures.cpp
-  failure_groups.cpp stall.cpp program/kills.cpp program/packages.cpp
+  failure_groups.cpp stall.cpp program/kills.cpp program/packages.cpp program/confinement.cpp
+  program/escapes.cpp node/directory_tree.cpp
   DEPENDS promtact::cli promtact::consistency promtact::engine promtact::lin promtact::scenario PRIVATE fmt::fmt)
 if(TARGET promtact_sim_main)
   target_include_directories(promtact_sim_main PRIVATE "${CMAKE_CURRENT_SOURCE_DIR}")
@@ -136,6 +137,8 @@ if(PROMTACT_TOOLS AND NOT PROMTACT_SANITIZE)
   foreach(runtime IN ITEMS Asyncio NodeJs)
     promtact_script_test(NodeRuntime.${runtime} LABELS unit script sim TIMEOUT 900
       COMMAND python3 engine/sim/skeleton/runtimes_test.py "$<TARGET_FILE:promtact>" ${runtime})
+    promtact_script_test(NodeIsolation.${runtime} LABELS unit script sim TIMEOUT 900
+      COMMAND python3 -B engine/sim/skeleton/isolation_test.py "$<TARGET_FILE:promtact>" ${runtime})
   endforeach()
   foreach(suite IN ITEMS Flapping Wedged AddedFaults)
     promtact_script_test(NodeProgram.${suite} LABELS unit script sim TIMEOUT 900

@@ -33,7 +33,8 @@ std::string request_words(const disk::ModelStorage::Request& request, const std:
     case IoKind::rename:
         return fmt::format("rename of \"{}\" to \"{}\"", request.name, request.new_name);
     case IoKind::sync_dir:
-        return "directory sync";
+        return request.name.empty() ? "directory sync"
+                                    : fmt::format("directory sync of \"{}\"", request.name);
     case IoKind::list:
         return "directory listing";
     }

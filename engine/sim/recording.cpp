@@ -12,6 +12,7 @@
 #include <promtact/sim/recording.hpp>
 
 #include "case_edits_internal.hpp"
+#include "program/program_internal.hpp"
 #include "report_internal.hpp"
 
 namespace promtact::sim {
@@ -75,6 +76,11 @@ class RecordingReader {
     Recording run() {
         if (!is_of_schema(object_, problems_, recording_schema, "a recorded run")) return {};
         recording_.protocol = object_.require_string("protocol");
+        if (recording_.protocol.starts_with(program::name_prefix)) {
+            const auto newest = static_cast<std::uint64_t>(Revision::current);
+            recording_.run.revision =
+                static_cast<Revision>(object_.optional_u64("revision", 1, newest).value_or(1));
+        }
         if (const JsonValue* value = object_.require_object("scenario"))
             recording_.run.scenario = scenario::read_scenario(*value, problems_);
         for (const std::uint64_t id : numbers("faultIds"))
@@ -244,6 +250,8 @@ std::string write_recording(const Recording& recording) {
     JsonWriter json;
     json.field("schema", recording_schema);
     json.field("protocol", recording.protocol);
+    if (recording.protocol.starts_with(program::name_prefix))
+        json.field("revision", static_cast<std::uint64_t>(recording.run.revision));
     json.object("scenario");
     scenario::write_scenario(json, recording.run.scenario);
     json.end();

@@ -94,6 +94,7 @@ struct SweepControl {
     SharedCount last{~std::uint64_t{0}}; // nothing from here on is run
     std::atomic<bool> stop{false};       // hand out nothing more
     std::atomic<bool> abandoned{false};  // no pass can follow, so the last audit is not needed
+    SharedCount begun{};                 // how many seeds
 };
 
 /// The mapping. Counts of faults and goals follow the slots.

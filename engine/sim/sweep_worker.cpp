@@ -204,7 +204,8 @@ Case gentler_than(
 }
 
 /// A sweep that has found a failure needs no audit of the runs that passed.
-void audit_passes(const SweepControl& control, SweepSlot& slot, int failures_fd) {
+void audit_passes(
+    const SweepControl& control, SweepSlot& slot, program::SweepEnds ends, int failures_fd) {
     const auto count = [&slot](engine::Verdict verdict) -> SharedCount& {
         return slot.verdicts[static_cast<std::size_t>(verdict)];
     };
@@ -213,7 +214,7 @@ void audit_passes(const SweepControl& control, SweepSlot& slot, int failures_fd)
     if (control.last != ~std::uint64_t{0} || passed == 0 || count(engine::Verdict::error) > 0)
         return;
     if (control.abandoned) program::end_audits();
-    const std::optional<program::FailedAudit> failed = program::run_postponed_audit();
+    const std::optional<program::FailedAudit> failed = program::run_postponed_audit(ends);
     if (!failed) return;
     --passed;
     ++count(failed->outcome.verdict);
@@ -233,6 +234,8 @@ void sweep_worker(
     if (options.strategy.kind == StrategyKind::guided)
         guide.emplace(options.strategy, scenario, protocol.abilities);
     bool told_vacuous = false; // the first is enough
+    bool began_sweep = false;
+    std::uint64_t ordinal = 0; // of its latest seed among those of all workers, from 1
     const SeedRun* current = nullptr;
     const auto last_words = [&] {
         slot.died_at = run_position.step;
@@ -251,6 +254,8 @@ void sweep_worker(
         // What is below the limit was promised, unless it comes after a failure.
         if (index >= control.limit || index > control.last) break;
         slot.index = index;
+        ordinal = ++control.begun;
+        began_sweep = began_sweep || ordinal == 1;
         run_position.step = 0;
         const std::uint64_t seed = seed_at(options, index);
         SeedRun one{
@@ -285,7 +290,8 @@ void sweep_worker(
         slot.index = SweepSlot::idle;
     }
     slot.index = SweepSlot::idle;
-    audit_passes(control, slot, failures_fd);
+    audit_passes(
+        control, slot, {.first = began_sweep, .last = ordinal == control.begun}, failures_fd);
 }
 
 std::vector<SweepFailure> take_failures(std::string& bytes) {

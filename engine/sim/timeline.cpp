@@ -63,7 +63,7 @@ class TimelineSink final : public EventSink {
             moment.sent_after = send->second.position;
             moment.delayed = event.time > send->second.due;
         }
-        if (event.message > 0) moment.words = words;
+        if (event.message > 0 || event.kind == EventKind::crash) moment.words = words;
         if ((event.kind == EventKind::client || event.kind == EventKind::answer) &&
             !words.empty()) {
             moment.words = words;
@@ -214,7 +214,7 @@ std::string line_of(const Moment& moment) {
     case EventKind::end:
         return step + "fault ends: " + moment.words;
     case EventKind::crash:
-        return step + node + " crashed";
+        return step + node + " crashed" + (moment.words.empty() ? "" : " (" + moment.words + ")");
     case EventKind::restart:
         return step + node + " restarted";
     case EventKind::pause:

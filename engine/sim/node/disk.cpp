@@ -7,6 +7,7 @@
 
 #include <promtact/sim/protocol.hpp>
 
+#include "directory_tree_internal.hpp"
 #include "disk_internal.hpp"
 
 namespace promtact::sim::detail {
@@ -33,12 +34,30 @@ NodeDisk::NodeDisk(disk::Pool& pool, const Scenario& scenario, NodeId node)
 void NodeDisk::crash() {
     for (Flight& flight : flights_)
         if (!flight.submitted) submit(flight, 0);
-    disk_.crash();
+    if (std::exchange(keeps_power_, false)) {
+        disk_.hurry();
+        reap();
+        PROMTACT_ASSERT(disk_.in_flight() == 0);
+    } else {
+        disk_.crash_and_repair([this](disk::Image& left) {
+            if (holds_tree_) drop_orphans(model(), left);
+        });
+    }
     flights_.clear();
     open_.clear();
     reaped_.clear();
     result_.reset();
     blocking_change_ = false;
+}
+
+std::string NodeDisk::stamp_of(const std::string& name) const {
+    const auto found = stamps_.find(model().lookup(name));
+    return found == stamps_.end() ? "" : found->second;
+}
+
+void NodeDisk::stamp(const std::string& name, std::string text) {
+    const std::uint32_t inode = model().lookup(name);
+    if (inode != disk::DiskModel::npos) stamps_[inode] = std::move(text);
 }
 
 std::int64_t NodeDisk::call(const IoOp& op) {
@@ -51,6 +70,9 @@ std::int64_t NodeDisk::call(const IoOp& op) {
 void NodeDisk::submit_after(const IoOp& op, std::uint64_t steps) {
     const bool taken = disk_.submit_slow(op, steps);
     PROMTACT_ASSERT(taken);
+    if (op.kind != IoKind::sync_dir || op.name.empty()) return;
+    const std::set<disk::Ticket> covered = changes_of_directory(model(), op.name);
+    disk_.narrow_last_sync([&covered](disk::Ticket one) { return covered.contains(one); });
 }
 
 void NodeDisk::submit(const IoOp& op, std::uint64_t steps) {
@@ -126,7 +148,8 @@ void NodeDisk::submit(Flight& flight, std::uint64_t steps) {
          .kind = flight.request.kind,
          .file = flight.file,
          .offset = flight.request.offset,
-         .data = std::as_writable_bytes(std::span(flight.request.bytes))},
+         .data = std::as_writable_bytes(std::span(flight.request.bytes)),
+         .name = flight.request.name},
         steps);
 }
 

@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <functional>
 #include <list>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -22,7 +23,8 @@ namespace promtact::sim::detail {
 
 inline constexpr std::string_view async_steps_setting = "asyncSteps";
 
-/// A write, sync_all or sync_dir.
+/// A write, sync_all or sync_dir. The name of a sync_dir is that of directory_tree_internal.hpp, or
+/// empty for all directories.
 struct AsyncRequest {
     IoKind kind = IoKind::write;
     std::string name{};
@@ -47,6 +49,14 @@ class NodeDisk {
     void begin(std::uint32_t id, const DiskParams& params) { disk_.begin(id, params); }
     void end(std::uint32_t id) { disk_.end(id); }
     [[nodiscard]] std::uint64_t fired(std::uint32_t id) const { return disk_.fired(id); }
+
+    /// The next crash() ends only the process: what it has issued completes, and stays unsynced.
+    void keep_power() { keeps_power_ = true; }
+    /// From now on the names form a tree, so a directory that a power cut loses takes its files.
+    void hold_tree() { holds_tree_ = true; }
+    /// A text that stays with the file through renames and crashes; empty if it has none.
+    [[nodiscard]] std::string stamp_of(const std::string& name) const;
+    void stamp(const std::string& name, std::string text);
 
     [[nodiscard]] const disk::DiskModel& model() const { return disk_.model(); }
     /// Carries out a request in no virtual time. Requires: nothing is in flight
@@ -93,6 +103,9 @@ class NodeDisk {
     std::uint64_t steps_max_;
     Step now_{};
     std::uint64_t issued_ = 0;
+    bool keeps_power_ = false;
+    bool holds_tree_ = false;
+    std::map<std::uint32_t, std::string> stamps_{}; // by inode
 
     // Lost in a crash.
     std::list<Flight> flights_{};  // in the order of issue; the SimDisk points into them

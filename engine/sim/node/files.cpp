@@ -93,7 +93,13 @@ void NodeHost::remove(const std::string& name) {
 }
 
 void NodeHost::sync_directory() {
-    queue({.kind = IoKind::sync_dir});
+    sync_names({}, {});
+}
+
+void NodeHost::sync_names(const std::string& directory, NodeBase::Completion done) {
+    if (done)
+        return queue_async({.kind = IoKind::sync_dir, .name = directory, .done = std::move(done)});
+    queue({.kind = IoKind::sync_dir, .name = directory});
     wait_for_sync();
 }
 

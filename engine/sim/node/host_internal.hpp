@@ -153,6 +153,7 @@ class NodeHost final : public Files, private VirtualHost {
 
     [[nodiscard]] std::optional<std::string> read(const std::string& name) const override;
     [[nodiscard]] std::vector<std::string> list() const override;
+    [[nodiscard]] bool has_file(const std::string& name) const { return cache_.contains(name); }
     void write(const std::string& name, std::string_view bytes) override;
     void append(const std::string& name, std::string_view bytes) override;
     void sync(const std::string& name) override;
@@ -162,6 +163,8 @@ class NodeHost final : public Files, private VirtualHost {
     void truncate(const std::string& name, std::uint64_t size) override;
     /// Like pwrite(), and creates the file if necessary.
     void write_at(const std::string& name, std::uint64_t offset, std::string_view bytes);
+    /// Syncs one directory of a tree, or all if the name is empty. It blocks unless `done` is set.
+    void sync_names(const std::string& directory, NodeBase::Completion done);
 
   private:
     friend class sim::NodeBase;

@@ -68,6 +68,14 @@ std::string_view why_out_of_reach(const process::TracedClock& clock) {
     return clock.missed ? "it has a timer that the check cannot fire, or a 32-bit process" : "";
 }
 
+/// Whether the program may have a timeout that only the end of a wait can show.
+bool may_wait(const Hello& hello, const process::TracedClock& clock) {
+    if (!hello.runtime) return clock.may_wait;
+    // Under Node.js the program has one thread, which is reading its next event whenever time
+    // passes. A real timer there expires by the clock. The asyncio runtime forks for each start.
+    return *hello.runtime == Runtime::asyncio && clock.waits_or_threads;
+}
+
 struct Repeat {
     std::string_view where{};        // how the two processes differ
     std::chrono::nanoseconds jump{}; // before each event, of clocks that are shifted
@@ -203,7 +211,7 @@ class Audit {
         if (const auto cause = why_out_of_reach(*child->clock()); !cause.empty())
             return out_of_reach(one.node, cause);
         if (inputs_ && !child->inputs().merge_into(*inputs_)) inputs_.reset();
-        if (child->clock()->may_wait) waits_ = true;
+        if (may_wait(program_.hello, *child->clock())) waits_ = true;
         return std::nullopt;
     }
     [[nodiscard]] Digest128 digest() const {
@@ -255,13 +263,17 @@ void postpone_audits() {
     postponed.emplace();
 }
 
-std::optional<FailedAudit> run_postponed_audit() {
+std::optional<FailedAudit> run_postponed_audit(SweepEnds ends) {
     PROMTACT_ASSERT(postponed.has_value());
     if (postponed->failed || postponed->program == nullptr || audits_ended)
         return postponed->failed;
+    // A runtime loads the program again for each start, so each job's audit would cost too much.
+    if (!postponed->program->hello.runtime) ends = {.first = true, .last = true};
+    const bool audits_first = ends.first || (ends.last && postponed->latest.empty());
+    if (!audits_first && !ends.last) return std::nullopt;
     Audit audit(*postponed->program);
-    audit.add(postponed->first);
-    audit.add(postponed->latest);
+    if (audits_first) audit.add(postponed->first);
+    if (ends.last) audit.add(postponed->latest);
     const std::optional<Failure> found = audit.run_unless_cached();
     if (!found) return std::nullopt;
     return failed_audit(audit.failed_seed(), *found);

@@ -55,6 +55,11 @@ void read_some(UniqueFd& from, std::string& text) {
     if (got == 0 || (got < 0 && errno != EINTR)) from.reset();
 }
 
+bool has_input(const UniqueFd& from) {
+    pollfd end{from.get(), POLLIN, 0};
+    return ::poll(&end, 1, 0) > 0;
+}
+
 /// Has the kernel send SIGKILL to the group once the pipe has no writer left. PR_SET_PDEATHSIG
 /// alone would spare what a wrapper such as `go run` has started.
 bool kill_on_hangup(int reader, int group) {
@@ -94,8 +99,8 @@ Child::~Child() {
     std::erase(all_children(), this);
 }
 
-Result<std::unique_ptr<Child>>
-Child::start(const std::vector<std::string>& argv, std::uint64_t seconds, ClockKind clocks) {
+Result<std::unique_ptr<Child>> Child::start(
+    const std::vector<std::string>& argv, std::uint64_t seconds, ClockKind clocks, bool confines) {
     auto child = std::make_unique<Child>(seconds);
     if (clocks != ClockKind::host) {
         void* shared = ::mmap(
@@ -116,15 +121,20 @@ Child::start(const std::vector<std::string>& argv, std::uint64_t seconds, ClockK
     const int lifeline = child->lifeline_reader_.get();
     process::Options options{
         .argv = argv, .out = output.get(), .err = errors.get(), .keep = {lifeline}};
-    options.before_exec = [input, lifeline, clocks, traced = child->traced_] {
+    Confinement& confinement = child->confinement_;
+    if (confines) PROMTACT_TRY(confinement.prepare());
+    options.before_exec = [input, lifeline, clocks, &confinement, traced = child->traced_] {
         if (::dup2(input, STDIN_FILENO) < 0 || !kill_on_hangup(lifeline, ::getpid())) return errno;
-        if (clocks == ClockKind::host) return 0;
-        if (clocks == ClockKind::shifted) return process::fork_under_clock_tracer(traced->clock);
-        return process::fork_under_input_tracer(traced->clock, traced->inputs);
+        int error = 0;
+        if (clocks == ClockKind::shifted) error = process::fork_under_clock_tracer(traced->clock);
+        if (clocks == ClockKind::audited)
+            error = process::fork_under_input_tracer(traced->clock, traced->inputs);
+        return error != 0 ? error : confinement.install();
     };
     // Otherwise each Python process iterates over a set of strings in its own order.
     if (std::getenv("PYTHONHASHSEED") == nullptr) options.environment = {"PYTHONHASHSEED=0"};
     PROMTACT_TRY_ASSIGN(process::Process started, process::Process::start(options));
+    if (confines) confinement.take_over(started.pid());
     child->process_.emplace(std::move(started));
     return child;
 }
@@ -148,13 +158,15 @@ bool Child::exchange(milliseconds time) {
         if (sent > 0) unsent_.erase(0, static_cast<std::size_t>(sent));
     }
     // stderr is polled after stdout, so whatever preceded an answer is seen with it.
-    std::array<pollfd, 3> ends{
+    std::array<pollfd, 4> ends{
         {{output_.get(), POLLIN, 0},
          {error_output_.get(), POLLIN, 0},
-         {unsent_.empty() ? -1 : input_.get(), POLLOUT, 0}}};
+         {unsent_.empty() ? -1 : input_.get(), POLLOUT, 0},
+         {confinement_.descriptor(), POLLIN, 0}}};
     if (::poll(ends.data(), ends.size(), static_cast<int>(time.count())) <= 0) return false;
     if (ends[0].revents != 0) read_some(output_, received_);
     if (ends[1].revents != 0) read_some(error_output_, errors_);
+    if (ends[3].revents != 0) confinement_.serve((ends[3].revents & POLLIN) != 0);
     if (errors_.size() > error_bytes_max) errors_.erase(0, errors_.size() - error_bytes_max);
     return true;
 }
@@ -182,6 +194,8 @@ Child::Reply Child::next_reply() {
             end();
             return {Reply::Kind::ended, "wrote more than 16 MiB without a newline"};
         }
+        // The answers to the events before that call come first.
+        if (confinement_.escape() && !has_input(output_)) return escaped();
         if (!output_) return ended();
         if (limit_.count() > 0 && waited >= limit_) return silent();
         const auto before = steady_clock::now();
@@ -209,6 +223,17 @@ Child::Reply Child::ended() {
     const auto exit = process_->wait(std::max<milliseconds>(limit_, last_words_time));
     end();
     return {Reply::Kind::ended, exit ? exit_text(exit->code) : "closed its standard output"};
+}
+
+Child::Reply Child::escaped() {
+    const Escape escape = *confinement_.escape();
+    confinement_.ask_for_traceback();
+    collect_errors(last_words_time);
+    end();
+    return {
+        Reply::Kind::ended,
+        fmt::format("was stopped before it could leave the simulation: {}", escape.call),
+        escape.target};
 }
 
 std::chrono::nanoseconds Child::cpu_time() const {

@@ -18,6 +18,8 @@
 #include <promtact/base/result.hpp>
 #include <promtact/base/unique_fd.hpp>
 
+#include "confinement_internal.hpp"
+
 namespace promtact::sim::program {
 
 /// A process with `shifted` clocks runs under a tracer, which makes each read of a clock slow.
@@ -31,12 +33,15 @@ class Child {
     struct Reply {
         enum class Kind : std::uint8_t { line, ended, silent };
         Kind kind = Kind::line;
-        std::string text{}; // the line, or what the program did instead: "exited with status 1"
+        std::string text{};   // the line, or what the program did instead: "exited with status 1"
+        std::string target{}; // of a call that was refused; it may differ between two processes
     };
 
     /// seconds: how long it may take over one line; 0: no limit. Errors: of Process::start()
-    static Result<std::unique_ptr<Child>>
-    start(const std::vector<std::string>& argv, std::uint64_t seconds, ClockKind clocks);
+    /// confines: whether the program gets a Confinement if it asks for one
+    static Result<std::unique_ptr<Child>> start(
+        const std::vector<std::string>& argv, std::uint64_t seconds, ClockKind clocks,
+        bool confines);
     explicit Child(std::uint64_t seconds);
     Child(const Child&) = delete;
     Child& operator=(const Child&) = delete;
@@ -56,6 +61,7 @@ class Child {
     [[nodiscard]] bool usable() const;
     /// Whether it fell silent before its first line, and not because it was computing.
     [[nodiscard]] bool may_lack_flush() const { return may_lack_flush_; }
+    [[nodiscard]] const Confinement& confinement() const { return confinement_; }
     /// Null unless its clocks are shifted.
     [[nodiscard]] process::TracedClock* clock() {
         return traced_ == nullptr ? nullptr : &traced_->clock;
@@ -79,6 +85,7 @@ class Child {
     static void sample_descendants();
     Reply ended();
     Reply silent();
+    Reply escaped();
     void end();
 
     int owner_;
@@ -88,6 +95,7 @@ class Child {
     std::chrono::nanoseconds step_ = std::chrono::seconds(1);
     std::chrono::nanoseconds descendants_time_{}; // their CPU time at the last sample
     std::optional<process::Process> process_{};
+    Confinement confinement_{};
     UniqueFd input_{};
     UniqueFd input_reader_{}; // held, so that writing to a dead program raises no SIGPIPE
     UniqueFd output_{};

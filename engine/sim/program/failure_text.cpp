@@ -70,7 +70,8 @@ std::string no_answer_text(const Child::Reply& reply, std::string_view event, co
                            ? "\n  hint:   flush stdout after each answer"
                            : "\n  hint:   look for an endless loop or a blocking call";
     return fmt::format(
-        "{}\n  event:  {}{}{}", reply.text, excerpt(event),
+        "{}{}\n  event:  {}{}{}", reply.text,
+        reply.target.empty() ? "" : " " + excerpt(reply.target), excerpt(event),
         reply.kind == Child::Reply::Kind::silent ? hint : "", stderr_text(child.errors()));
 }
 

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
+#include <algorithm>
+#include <iterator>
+
 #include <promtact/base/choice.hpp>
 #include <promtact/sim/program_wire.hpp>
 #include <promtact/sim/protocol.hpp>
@@ -11,10 +14,21 @@ namespace {
 
 constexpr Purpose kill_purpose = user_purpose(11);
 
+/// Only a power cut can tear a write.
+bool needs_power_cut(const Fault& fault) {
+    const auto* disk = std::get_if<DiskParams>(&fault.params);
+    return fault.cuts_power || (disk != nullptr && disk->fault == DiskFault::torn);
+}
+
 } // namespace
 
-Kills::Kills(const Scenario& scenario)
-    : seed_(scenario.seed), percent_(setting_of(scenario, std::string(kill_setting), 50)) {}
+Kills::Kills(const Case& run)
+    : seed_(run.scenario.seed), percent_(setting_of(run.scenario, std::string(kill_setting), 50)),
+      keeps_files_(run.revision != Revision::first) {
+    if (keeps_files_)
+        std::ranges::copy_if(
+            run.scenario.faults, std::back_inserter(power_faults_), needs_power_cut);
+}
 
 EventSink* Kills::intercept(EventSink* sink) {
     next_ = sink;
@@ -30,20 +44,27 @@ void Kills::tell_nodes() {
     tell("refused", refusals_);
 }
 
-void Kills::note_crash(NodeId node) {
+bool Kills::note_crash(NodeId node, Step now) {
     running_.erase(node);
     const auto is_for_it = [node](const auto& pair) { return pair.first == node; };
     std::erase_if(deaths_, is_for_it);
     std::erase_if(refusals_, is_for_it);
     const ChoiceStream draws(seed_, kill_purpose, node.value());
-    if (draws.between({crashes_[node]++}, 0, 99) >= percent_) return;
+    if (draws.between({crashes_[node]++}, 0, 99) >= percent_) return false;
+    for (const Fault& fault : power_faults_)
+        if (fault.active(now) && std::ranges::count(fault.a, node) > 0) return false;
+    if (keeps_files_ && disks_.contains(node)) disks_[node]->keep_power();
     killed_.insert(node);
     for (const auto& other : running_)
         deaths_.emplace(other.first, node);
+    return true;
 }
 
 void Kills::on_event(const engine::Event& event, std::string_view words) {
-    if (event.kind == engine::EventKind::crash) note_crash(event.from);
+    if (event.kind == engine::EventKind::crash) {
+        const bool is_kill = note_crash(event.from, event.time);
+        if (keeps_files_) words = is_kill ? "kill" : "power cut";
+    }
     if (event.kind == engine::EventKind::restart) {
         killed_.erase(event.from);
         // The news would come too late, and hit connections to the new incarnation.

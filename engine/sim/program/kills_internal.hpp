@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// Crashes in which only the process dies, and its kernel goes on answering packets.
+// Crashes in which only the process dies. Its kernel keeps what it wrote, and answers packets.
 //
 // The engine delivers nothing to a node that is down. So the kernel's answer is an event for the
 // sender, once one of its messages has come through the network's faults to a killed node.
@@ -14,8 +14,11 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include <promtact/sim/session.hpp>
+
+#include "node/disk_internal.hpp"
 
 namespace promtact::sim::program {
 
@@ -25,10 +28,14 @@ class Kills final : public EventSink {
     /// Queues an event of this name about a peer.
     using Notify = std::function<void(std::string_view event, NodeId peer)>;
 
-    explicit Kills(const Scenario& scenario);
+    explicit Kills(const Case& run);
 
-    /// Each incarnation calls it first. Lifetime: `notify` is called until the node crashes.
-    void enrol(NodeId node, Notify notify) { running_[node] = std::move(notify); }
+    /// Each incarnation calls it first. Lifetime: `notify` is called until the node crashes,
+    /// and the disk is used until the run ends.
+    void enrol(NodeId node, detail::NodeDisk& disk, Notify notify) {
+        disks_[node] = &disk;
+        running_[node] = std::move(notify);
+    }
     /// Returns what the engine must get in place of the argument, which may be nullptr.
     EventSink* intercept(EventSink* sink);
     /// Between two steps, where no lookahead expects another event.
@@ -41,10 +48,14 @@ class Kills final : public EventSink {
     void on_step(Step step) override;
     void on_client_request(const engine::ClientOperation& request) override;
     void on_client_answer(const engine::ClientAnswer& answer) override;
-    void note_crash(NodeId node);
+    /// Whether it is a kill.
+    bool note_crash(NodeId node, Step now);
 
     std::uint64_t seed_;
     std::uint64_t percent_;
+    bool keeps_files_;
+    std::vector<Fault> power_faults_{}; // within their windows, each crash is a power cut
+    std::map<NodeId, detail::NodeDisk*> disks_{};
     EventSink* next_ = nullptr;
     std::map<NodeId, Notify> running_{};
     std::map<NodeId, std::uint64_t> crashes_{};

@@ -103,9 +103,10 @@ class ProgramNode final : public Node<JsonMessage> {
     // The program is shared with the protocol.
     explicit ProgramNode(const std::shared_ptr<Program>& program)
         : run_(*program->current), incarnation_(run_.begin(id())) {
+        if (run_.hello().runtime && run_.revision != Revision::first) host().disk().hold_tree();
         if (run_.kills != nullptr) {
-            run_.kills->enrol(id(), [this](std::string_view event, NodeId peer) {
-                detail::NodeHost::of(*this).post([this, event, peer] {
+            run_.kills->enrol(id(), host().disk(), [this](std::string_view event, NodeId peer) {
+                host().post([this, event, peer] {
                     handle(event, fmt::format(R"("peer":{})", peer.value()));
                 });
             });
@@ -129,6 +130,7 @@ class ProgramNode final : public Node<JsonMessage> {
     [[nodiscard]] const std::vector<Claim>& claims() const { return claims_; }
 
   private:
+    [[nodiscard]] detail::NodeHost& host() const { return detail::NodeHost::of(*this); }
     void on_operation(const Offer& offer);
     void handle(std::string_view event, const std::string& fields);
     void handle(const std::string& fields);
@@ -155,22 +157,28 @@ void ProgramNode::on_start() {
         settings += fmt::format("{}{}:{}", settings.empty() ? "" : ",", json_string(name), value);
     }
     std::string contents;
+    std::string stamps;
     for (const std::string& name : files().list()) {
         contents += fmt::format(
             R"({}{}:"{}")", contents.empty() ? "" : ",", json_string(name),
             strings::to_base64(files().read(name).value_or("")));
+        if (const std::string stamp = host().disk().stamp_of(name); !stamp.empty()) {
+            stamps += fmt::format(
+                "{}{}:{}", stamps.empty() ? "" : ",", json_string(name), json_string(stamp));
+        }
     }
-    std::string members;
+    std::string optional = stamps.empty() ? "" : R"(,"stamps":{)" + stamps + "}";
+    if (run_.hello().runtime && run_.revision == Revision::first) optional += R"(,"revision":1)";
     if (!run_.hello().operations.empty()) {
         const std::set<NodeId> initial = initial_members(run_.scenario());
-        members = R"(,"members":)" + json_ids({initial.begin(), initial.end()});
+        optional += R"(,"members":)" + json_ids({initial.begin(), initial.end()});
     }
     handle(
         "start",
         fmt::format(
             R"("node":{},"nodes":{},"seed":{},"workload":"{}","settings":{{{}}},"files":{{{}}}{})",
             id().value(), cluster_size(), random(0, seed_max),
-            workload_name(run_.hello(), run_.scenario()), settings, contents, members));
+            workload_name(run_.hello(), run_.scenario()), settings, contents, optional));
 }
 
 void ProgramNode::on_operation(const Offer& offer) {
@@ -220,6 +228,7 @@ void ProgramNode::handle(const std::string& fields) {
 }
 
 std::string ProgramNode::apply(const Effect& effect) {
+    if (effect.kind == EffectKind::stamp) return apply_to_files(effect);
     if (effect.kind >= EffectKind::invoke) return "only the model of a workload has this effect";
     if (effect.kind >= EffectKind::accept) return apply_to_oversight(effect);
     if (effect.kind >= EffectKind::check) return apply_to_properties(effect);
@@ -266,25 +275,26 @@ std::string ProgramNode::apply_to_files(const Effect& effect) {
     using enum EffectKind;
     const EffectKind kind = effect.kind;
     const std::string& name = effect.name;
-    const bool needs_file =
-        kind == truncate || kind == sync || kind == rename || kind == remove || kind == sync_async;
-    if (needs_file && !std::ranges::binary_search(files().list(), name))
-        return "there is no file " + harness::shown(name);
+    const bool needs_file = kind == truncate || kind == sync || kind == rename || kind == remove ||
+                            kind == sync_async || kind == stamp;
+    if (needs_file && !host().has_file(name)) return "there is no file " + harness::shown(name);
     const auto done = [this, token = effect.subject] {
         handle("disk", fmt::format(R"("token":{})", token));
     };
-    if (effect.in_place) detail::NodeHost::of(*this).write_at(name, effect.amount, effect.text);
+    if (effect.in_place) host().write_at(name, effect.amount, effect.text);
     if (kind == write && !effect.in_place) files().write(name, effect.text);
     if (kind == append) files().append(name, effect.text);
     if (kind == truncate) files().truncate(name, effect.amount);
     if (kind == sync) files().sync(name);
     if (kind == rename) files().rename(name, effect.text);
     if (kind == remove) files().remove(name);
-    if (kind == sync_directory) files().sync_directory();
+    if (kind == sync_directory) host().sync_names(effect.text, {});
     if (kind == EffectKind::write_async) Node::write_async(name, effect.amount, effect.text, done);
     if (kind == EffectKind::append_async) Node::append_async(name, effect.text, done);
     if (kind == EffectKind::sync_async) Node::sync_async(name, done);
-    if (kind == EffectKind::sync_directory_async) Node::sync_directory_async(done);
+    if (kind == EffectKind::sync_directory_async) host().sync_names(effect.text, done);
+    if (kind == stamp)
+        host().after_effects([this, name, text = effect.text] { host().disk().stamp(name, text); });
     return {};
 }
 

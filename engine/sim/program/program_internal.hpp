@@ -45,7 +45,12 @@ struct FailedAudit {
     std::uint64_t seed = 0;
     Outcome outcome{};
 };
-std::optional<FailedAudit> run_postponed_audit();
+/// Which ends of the sweep this process has run.
+struct SweepEnds {
+    bool first = false;
+    bool last = false;
+};
+std::optional<FailedAudit> run_postponed_audit(SweepEnds ends);
 
 /// Whether the program did not answer an event.
 bool is_hang(const Outcome& outcome);

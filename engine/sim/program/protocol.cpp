@@ -29,7 +29,8 @@ struct RunOwner {
         if (!hello.operations.empty() || !hello.eventually.empty() ||
             is_eventual(hello, plan.scenario))
             run.oversight = &oversight.emplace(hello, plan);
-        if (hello.kills) run.kills = &kills.emplace(plan.scenario);
+        if (hello.kills) run.kills = &kills.emplace(plan);
+        run.revision = plan.revision;
         program->current = &run;
     }
     std::shared_ptr<Program> program; // shared with the protocol, which a session may outlive
@@ -91,6 +92,12 @@ class ProgramSession final : private RunOwner, public ForwardingSession {
             if (one.evaluations == 0) one.unchecked = R"(no node had an "agree" effect for it)";
         }
         if (oversight) oversight->count_properties(all);
+        if (run.hello().runtime && !program->confines) {
+            all.push_back(
+                {.name = "native code stays in the simulation",
+                 .unchecked = "the kernel does not confine the program: " + program->why_unconfined,
+                 .required = false});
+        }
         if (!program->clocks_unchecked.empty()) {
             all.push_back(
                 {.name = std::string(failure_property),
@@ -145,18 +152,24 @@ Result<void> try_program(Program& program) {
             "PROMTACT_SKIP_CLOCK_CHECK=1 to pass without it",
             cause.substr(0, cause.find('\n')));
     }
-    if (const auto child = start_process(program); !child) return child.error();
+    auto child = start_process(program);
+    if (!child && !program.asked_for_confinement) { // the filter alone stops a wrapper such as sudo
+        program.confines = false;
+        child = start_process(program);
+    }
+    if (!child) return child.error();
     return {};
 }
 
 } // namespace
 
 Result<Protocol> protocol_of(const Options& options) {
-    raise_descriptor_limit(); // each process takes 7, and two runs of 64 nodes may be alive
+    raise_descriptor_limit(); // each process takes 8, and two runs of 64 nodes may be alive
     offer_packages();
     const auto program = std::make_shared<Program>(); // shared by the protocol and its sessions
     program->options = options;
     PROMTACT_TRY(try_program(*program));
+    program->confines = program->asked_for_confinement;
     const Protocol nodes = node_protocol_of(program);
     Protocol protocol = nodes;
     protocol.start = [program, nodes](const Case& run) -> std::unique_ptr<Session> {

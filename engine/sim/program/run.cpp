@@ -31,7 +31,8 @@ bool ends_lookahead(const Answer& answer, NodeId node) {
     return std::ranges::any_of(answer.effects, [node](const Effect& effect) {
         using enum EffectKind;
         return (effect.kind >= write && effect.kind <= sync_directory_async) ||
-               effect.kind == broadcast || (effect.kind == send && effect.subject == node.value());
+               effect.kind == stamp || effect.kind == broadcast ||
+               (effect.kind == send && effect.subject == node.value());
     });
 }
 
@@ -75,10 +76,14 @@ Result<std::unique_ptr<Child>> start_process(Program& program, ClockKind clocks)
         const std::string command = strings::joined(program.options.argv, " ");
         return Error{Errc::invalid_argument, 0, harness::shown(command) + " " + text};
     };
-    auto child = Child::start(program.options.argv, program.options.event_seconds, clocks);
+    auto child =
+        Child::start(program.options.argv, program.options.event_seconds, clocks, program.confines);
     if (!child) return failed("cannot be run: " + describe(child.error()));
     const Incarnation::Exchange greeting{std::string(hello_event), (*child)->ask(hello_event)};
     StepWatch::note();
+    const Confinement& confinement = (*child)->confinement();
+    if (confinement.was_asked_for()) program.asked_for_confinement = true;
+    if (!confinement.why_absent().empty()) program.why_unconfined = confinement.why_absent();
     if (greeting.reply.kind != ReplyKind::line)
         return failed(no_answer_text(greeting.reply, greeting.event, **child));
     if (program.hello_line.empty()) {

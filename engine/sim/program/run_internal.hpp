@@ -41,6 +41,10 @@ struct Program {
     Run* current = nullptr;                     // whose step is in progress
     std::string clocks_unchecked{};             // why audits cannot shift the clocks, if so
     bool clock_check_waived = false;
+    /// The first processes can be confined. Later ones are only if those have asked for it.
+    bool confines = true;
+    bool asked_for_confinement = false;
+    std::string why_unconfined = "it runs out of the simulator's reach, as in another container";
     bool waits = false; // an audit has seen threads or timed waits
 
     /// Of this process: a fork starts again.
@@ -116,6 +120,7 @@ class Run {
     std::map<std::string, std::uint64_t> claims{}; // how many, by invariant
     Oversight* oversight = nullptr;                // if the run needs one
     Kills* kills = nullptr;                        // if the program has asked for them
+    Revision revision = Revision::current;
 
   private:
     void close(Incarnation& one);

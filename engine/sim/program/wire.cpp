@@ -13,6 +13,7 @@
 #include <promtact/harness/word.hpp>
 #include <promtact/sim/program_wire.hpp>
 
+#include "node/directory_tree_internal.hpp"
 #include "plain_json_internal.hpp"
 
 namespace promtact::sim::program {
@@ -23,7 +24,7 @@ constexpr std::size_t name_bytes_max = 200;
 constexpr std::size_t state_bytes_max = 1000;
 
 // In the order of EffectKind.
-constexpr std::array<std::string_view, 28> effect_names{
+constexpr std::array<std::string_view, 29> effect_names{
     "send",          "broadcast",      "set_timer",
     "cancel_timer",  "reply",          "reject",
     "reply_unknown", "write",          "append",
@@ -33,8 +34,8 @@ constexpr std::array<std::string_view, 28> effect_names{
     "check",         "agree",          "reach",
     "leader",        "accept",         "decline",
     "members",       "observe",        "invoke",
-    "outcome"};
-static_assert(effect_names.size() == static_cast<std::size_t>(EffectKind::outcome) + 1);
+    "outcome",       "stamp"};
+static_assert(effect_names.size() == static_cast<std::size_t>(EffectKind::stamp) + 1);
 
 Error first_problem(const JsonProblems& problems) {
     const JsonProblem& first = problems.list().front();
@@ -89,8 +90,13 @@ JsonValue value_in(ObjectReader& object) {
 void read_file_fields(ObjectReader& object, Effect& effect) {
     using enum EffectKind;
     const EffectKind kind = effect.kind;
-    if (kind != sync_directory && kind != sync_directory_async)
+    if (kind != sync_directory && kind != sync_directory_async) {
         effect.name = file_in(object, "file");
+    } else if (is_given(object, "directory")) {
+        effect.text = object.require_string("directory");
+        if (!detail::names_directory(effect.text) || !harness::unfit(effect.text).empty())
+            object.complain("directory", R"(must be "." or a file name that ends with %2F)");
+    }
     if (kind == write || kind == append || kind == write_async || kind == append_async)
         effect.text = data_in(object);
     if (kind == rename) effect.text = file_in(object, "to");
@@ -172,6 +178,9 @@ void read_fields(ObjectReader& object, Effect& effect) {
     } else if (kind == outcome) {
         effect.text = json_in(object, "state", JsonStyle::sorted);
         effect.value = value_in(object);
+    } else if (kind == stamp) {
+        effect.name = file_in(object, "file");
+        effect.text = label_in(object, "stamp");
     } else if (kind != accept && kind != decline) {
         read_file_fields(object, effect);
     }
@@ -367,6 +376,8 @@ Result<Hello> read_hello(std::string_view line) {
     hello.lookahead = is_given(object, "lookahead") && object.require_bool("lookahead");
     hello.kills = is_given(object, "kills") && object.require_bool("kills");
     hello.end = is_given(object, "end") && object.require_bool("end");
+    if (const auto runtime = choice_in(object, "runtime", {"asyncio", "nodejs"}))
+        hello.runtime = static_cast<Runtime>(*runtime);
     hello.invariants = labels_in(object, "invariants");
     hello.goals = labels_in(object, "goals");
     hello.settings = settings_in(object, problems);

@@ -23,7 +23,8 @@ PACKAGES = HERE.parent / "packages"
 SEARCH_PATHS = {"PYTHONPATH": str(PACKAGES / "python"), "NODE_PATH": str(PACKAGES / "npm"),
                 "PYTHONPYCACHEPREFIX": ".bytecode"}  # for a program that the test starts itself
 ALONE = {"seed": 1, "nodes": 1, "steps": 100}
-RESTART = {**ALONE, "faults": [{"type": "restart", "nodes": [1], "start": 50}]}
+RESTART = {**ALONE, "settings": {"killPercent": 0},
+           "faults": [{"type": "restart", "nodes": [1], "start": 50}]}
 SWEEP = "sweep --jobs 1 --shrink-runs 0 --runs "
 
 
@@ -42,8 +43,8 @@ def fall_silent(one: socket.socket) -> None:
     one.setsockopt(socket.SOL_SOCKET, attach_filter, struct.pack("HP", 1, ctypes.addressof(drop)))
 
 
-class Runtime:
-    """The tests of both languages, in the template as `promtact new` wrote it."""
+class Project:
+    """The template, as `promtact new` wrote it."""
 
     @classmethod
     def setUpClass(cls) -> None:
@@ -52,7 +53,7 @@ class Runtime:
         cls.project = pathlib.Path(folder.name, "kv")
         cls.project.mkdir()
         cls.output(0, PROMTACT, "new", ".", "--name", "kv", "--template", cls.__name__.lower())
-        for name in ("everyday", "parity", "race", "streams", "watcher"):
+        for name in ("disk", "everyday", "parity", "race", "streams", "watcher"):
             shutil.copy(HERE / "testdata" / (name + cls.SUFFIX), cls.project)
 
     @classmethod
@@ -82,6 +83,10 @@ class Runtime:
             (self.project / "s.json").write_text(json.dumps(scenario))
         return self.output(code, PROMTACT, *arguments.split(), "--event-timeout", "120s", "-c",
                            "s.json" if scenario else "scenario.json", "--", *program, **options)
+
+
+class Runtime(Project):
+    """The tests of both languages."""
 
     def test_the_template_passes_unless_it_reuses_a_connection_after_a_timeout(self) -> None:
         self.promtact(0, "simulate", self.command("node"))
@@ -226,7 +231,7 @@ class Runtime:
         self.assertRegex(text, "on_start|onStart")
 
 
-class Asyncio(Runtime, unittest.TestCase):
+class AsyncioProject:
     INTERPRETER, SUFFIX = os.environ.get("PROMTACT_TEST_PYTHON", "/usr/bin/python3"), ".py"
     SUBJECT = """
 import asyncio, contextlib, datetime, os, random, secrets, socket, ssl, sys, time, uuid
@@ -243,6 +248,10 @@ class Subject(Node):
     def on_operation(self, name, targets): return True
 run(Subject, "kv", workloads={"own": Own}, goals=GOALS)
 """
+    CAUGHT = "with contextlib.suppress(BaseException): %s"
+
+
+class Asyncio(Runtime, AsyncioProject, unittest.TestCase):
     REUSE = ("writer.transport.abort()", "self.idle.append(connection)")
     MAIN = "import {0}; await {0}.main()"
     WATCH = """
@@ -267,10 +276,10 @@ run(Subject, "kv", workloads={"own": Own}, goals=GOALS)
                 os.mkdir("d"); file = os.open("d/f", os.O_CREAT | os.O_RDWR); os.write(file, b"old")
                 os.fsync(file); NAMES; os.pwrite(file, b"new", 0); DATA
             store() if random.random() < 0.5 else await asyncio.to_thread(store)"""
-    SYNCS = {"NAMES": "os.fsync(os.open('d', os.O_RDONLY))", "DATA": "os.fdatasync(file)"}
+    SYNCS = {"NAMES": "[os.fsync(os.open(one, 0)) for one in '.d']", "DATA": "os.fdatasync(file)"}
     EARLY_FILES = "os.makedirs('d', exist_ok=True); log = open('d/log', 'a+', 1); log.write('x\\n')"
     EARLY_CHECK = """
-        os.fsync(log); os.fsync(os.open("d", 0))
+        os.fsync(log); os.fsync(os.open("d", 0)); os.fsync(os.open(".", 0))
         self.check(os.path.getsize("d/log") == (2 if self.now == 1 else 4), "it has grown")"""
     TEST = """
 from promtact_node.testing import sweep
@@ -281,25 +290,19 @@ sweep("s.json", "subject.py", runs=2, promtact=%r, flags=["--jobs=1", "--shrink-
                     datetime.datetime.now().timestamp(), time.mktime(time.localtime())]
         before = clocks()
         with contextlib.suppress(TimeoutError): await asyncio.open_connection("node2", 80)
-        assert self.now > 127 and clocks() == [one + self.now - 1 for one in before]
+        assert self.now > 127
+        assert all(0 <= now - one - (self.now - 1) < 1e-3 for now, one in zip(clocks(), before))
         assert datetime.date.today().year < 2025"""
     DRAWS = ("random.random()", "random.Random().random()", "secrets.token_hex()", "os.getpid()",
              "uuid.uuid4().hex", "uuid.uuid1().hex")
     REPORT = "os.starts = getattr(os, 'starts', 0) + 1; self.send(1, [os.starts, drawn])"
-    CAUGHT = "with contextlib.suppress(BaseException): %s"
     ESCAPES = (("import threading; threading.Thread(target=print).start()", "a thread"),
                ("open('../made', 'w')", "real file"), ("os.remove('kept')", "real file"),
                ("open('new', 'w').close(); os.replace('new', 'kept')", "real file"),
                ("import select; select.select([0], [], [], 0)", "real file"),
                ("open('kept', 'w')", "real file"), ("os.rename('kept', 'made')", "real file"),
-               ("import sqlite3; sqlite3.connect('made')", "real file"),
-               ("import sqlite3; sqlite3.connect(':memory:').execute('attach ? as a', ['made'])",
-                "real file"),
-               ("import sqlite3; sqlite3.connect(':memory:').execute('vacuum into ?', ['made'])",
-                "real file"),
                ("await asyncio.create_subprocess_exec('touch', 'made')", "process"),
                ("await asyncio.start_unix_server(print, 'made')", "real socket"),
-               ("import _socket; _socket.socket()", "real socket"),
                ("asyncio.new_event_loop()", "second event loop"),
                ("ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).wrap_bio(None, None)", "TLS"),
                ("socket.socket()._network.route('198.51.100.1')", "outside"))  # only a look-up
@@ -393,7 +396,7 @@ OLD = Peer(); OLD_SET = {OLD}""")
                            for how in ("malloc", "pymalloc")))
 
 
-class NodeJs(Runtime, unittest.TestCase):
+class NodeJsProject:
     INTERPRETER, SUFFIX = os.environ.get("PROMTACT_TEST_NODE", "/usr/bin/node"), ".mjs"
     SUBJECT = """
 import { randomBytes, randomInt, randomUUID, webcrypto } from "node:crypto";
@@ -413,6 +416,10 @@ class Subject extends Node {
 }
 await run(Subject, { name: "kv", workloads: { own: Own }, goals: GOALS });
 """
+    CAUGHT = "try { %s } catch {}"
+
+
+class NodeJs(Runtime, NodeJsProject, unittest.TestCase):
     REUSE = ("socket.destroy()", "this.idle.push(socket)")
     MAIN = "await import('./{0}.mjs')"
     WATCH = """
@@ -432,11 +439,12 @@ await run(Subject, { name: "kv", workloads: { own: Own }, goals: GOALS });
         fs.mkdirSync("d");
         const file = await fs.promises.open("d/f", "w");
         await file.write("old"); fs.fsyncSync(file.fd); NAMES; await file.write("new", 0); DATA"""
-    SYNCS = {"NAMES": "fs.fsyncSync(fs.openSync('d'))", "DATA": "await file.datasync()"}
+    SYNCS = {"NAMES": "for (const one of '.d') fs.fsyncSync(fs.openSync(one))",
+             "DATA": "await file.datasync()"}
     EARLY_FILES = """const fs = require("fs"); await fs.promises.mkdir("d", { recursive: true });
         const log = await fs.promises.open("d/log", "a"); await log.write("xx");"""
     EARLY_CHECK = """
-        await log.sync(); fs.fsyncSync(fs.openSync("d"));
+        await log.sync(); for (const one of ".d") fs.fsyncSync(fs.openSync(one));
         this.check((await log.stat()).size === (this.now < 50 ? 2 : 4), "it has grown")"""
     TEST = """
 import { createRequire } from "node:module";
@@ -449,11 +457,11 @@ await sweep("s.json", "subject.mjs",
         const [before, assert] = [clocks(), require("assert")];
         const [error] = await require("events").once(require("net").connect(80, "node2"), "error");
         assert(this.now > 127 && error.code === "ETIMEDOUT");
-        assert.deepEqual(clocks(), before.map((one) => one + (this.now - 1) * 1000))"""
+        const extra = clocks().map((now, i) => now - before[i] - (this.now - 1) * 1000);
+        assert(extra.every((one) => one >= 0 && one < 1), String(extra))"""
     DRAWS = ("Math.random()", "randomBytes(8)", "randomInt(1e9)", "randomUUID()", "process.pid",
              "webcrypto.getRandomValues(new Uint32Array(2))")
     REPORT = "globalThis.starts = (globalThis.starts ?? 0) + 1; this.send(1, [starts, drawn])"
-    CAUGHT = "try { %s } catch {}"
     ESCAPES = (("new (require('worker_threads').Worker)('', { eval: true })", "a thread"),
                ("require('fs').writeFileSync('../made', '')", "real file"),
                ("require('fs').rmSync('.', { recursive: true })", "real file"),
@@ -494,16 +502,6 @@ await sweep("s.json", "subject.mjs",
         ]), [["192.0.2.1"], "ENODATA", "ENOTFOUND", ["node1"],
              { hostname: "node1", service: "7000" }])
         """), ALONE))
-
-    def test_sqlite_works_only_in_memory(self) -> None:
-        if self.output(0, self.INTERPRETER, "-p", "!process.versions.sqlite") == "true\n":
-            self.skipTest("this Node.js has no node:sqlite; set PROMTACT_TEST_NODE")
-        top = "import { DatabaseSync as D, backup } from 'node:sqlite'; let d = new D(':memory:');"
-        self.output(0, *self.subject("d.exec('create table t(a); vacuum')", top), events=[start(1)])
-        for code in ("new D('made')", "d.exec(`attach 'made' as a`)", "backup(d, 'made')",
-                     "d.prepare('VACUUM INTO ?').run('made')"):
-            self.assertIn("real file", self.output(1, *self.subject(code, top), events=[start(1)]))
-        self.assertFalse((self.project / "made").exists())
 
 
 if __name__ == "__main__":

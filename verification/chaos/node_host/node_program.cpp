@@ -160,7 +160,7 @@ class NodeProgram {
             timers_[effect.subject] = now_ + std::min(effect.amount, UINT64_MAX - now_);
         } else if (effect.kind == cancel_timer) {
             timers_.erase(effect.subject);
-        } else {
+        } else if (effect.kind != stamp) {
             return report(effect);
         }
         return {};

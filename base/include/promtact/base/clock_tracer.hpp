@@ -37,6 +37,8 @@ struct TracedClock {
     std::atomic<bool> timer_missed = false;
     /// Under serve_clock_calls(), the tracer calls this while a thread is stopped for a signal.
     void (*before_signal)(int thread) = nullptr;
+    /// As `may_wait`, but a new process alone does not count.
+    std::atomic<bool> waits_or_threads = false;
 };
 
 /// Which clocks are shifted. With `all`, those of CPU time count the tracer's and not the caller's.

@@ -273,6 +273,7 @@ struct Fault {
     FaultParams params{};
     std::uint32_t line = 0; // where the file says so, for messages; 0 when built by a program
     std::uint32_t column = 0;
+    bool cuts_power = false; // of a simulated crash: it is never a mere kill
 
     [[nodiscard]] bool active(Step at) const noexcept { return start <= at && at < end; }
     /// The alternative in params is the one this kind takes.

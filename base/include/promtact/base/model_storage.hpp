@@ -100,6 +100,12 @@ class ModelStorage final : public Storage {
     /// Answers one request in flight as if it had been carried out, and does nothing: what a disk
     /// does that lies. Requires: index < in_flight()
     void complete_without_effect(std::size_t index, std::int64_t result);
+    /// A sync in flight covers only those of its changes for which covers(ticket) holds.
+    /// Requires: index < in_flight()
+    void narrow_sync(std::size_t index, const std::function<bool(Ticket)>& covers) {
+        PROMTACT_ASSERT(index < flight_.size());
+        std::erase_if(flight_[index].sync.covered, std::not_fn(covers));
+    }
     /// Stored bits change, see DiskModel::decay().
     void decay(std::uint32_t inode, std::uint64_t index, std::uint32_t bit) {
         model_.decay(inode, index, bit);

@@ -10,6 +10,7 @@
 #include <array>
 #include <cerrno>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -66,6 +67,10 @@ class SimDisk final : public Storage, public detail::DiskControl {
         if (observer() != nullptr) observer()->submitted(*inner_);
         return true;
     }
+    /// Requires: the last call submitted a sync. See ModelStorage::narrow_sync().
+    void narrow_last_sync(const std::function<bool(disk::Ticket)>& covers) {
+        inner_->narrow_sync(inner_->in_flight() - 1, covers);
+    }
     [[nodiscard]] std::size_t poll(std::span<IoDone> done) override {
         carry_out();
         const std::size_t count = std::min(done.size(), ready_.size());
@@ -111,7 +116,9 @@ class SimDisk final : public Storage, public detail::DiskControl {
     }
     /// Power is lost: what is in flight is gone, what was not synced is there or not as the seed
     /// says, by whole requests, or by atoms while a torn fault lasts.
-    void crash() {
+    void crash() { crash_and_repair({}); }
+    /// As crash(). If given, `repair` then changes what is left, as a file system's recovery does.
+    void crash_and_repair(const std::function<void(disk::Image&)>& repair) {
         ++detail::thread_disks.resets;
         if (std::exchange(followed_crash_at_, std::nullopt) == requests_) return;
         const disk::DiskModel& model = inner_->model();
@@ -129,6 +136,7 @@ class SimDisk final : public Storage, public detail::DiskControl {
         });
         if (torn != nullptr && kept > 0 && kept < pending.size()) ++torn->fired;
         if (observer() != nullptr) observer()->crashed(*inner_);
+        if (repair) repair(image);
         drop_unreachable_content(image);
         inner_ = make(image);
         inodes_.clear();

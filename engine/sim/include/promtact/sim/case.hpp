@@ -17,6 +17,12 @@
 
 namespace promtact::sim {
 
+/// The rules by which a node program is simulated. A saved case keeps those of its release.
+enum class Revision : std::uint8_t {
+    first = 1, // up to 0.8.0: a kill loses unsynced data, and any directory's sync covers all
+    current = 2,
+};
+
 struct Case {
     Scenario scenario{};
     /// Ids of the scenario's faults, by which their choices are drawn; empty: 0, 1, 2, ...
@@ -32,6 +38,7 @@ struct Case {
     /// By step: so many turns of each free client, or of proposeEvery, pass unused and in no time.
     /// The shrinker cuts idle steps out this way, and later commands keep their numbers.
     std::map<std::uint64_t, std::uint64_t> skipped_turns{};
+    Revision revision = Revision::current;
 };
 
 /// The part that the engine carries out.

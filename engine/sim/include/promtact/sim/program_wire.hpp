@@ -39,6 +39,9 @@ struct OperationType {
     bool to_leader = false; // otherwise to each target
 };
 
+/// The runtimes for ordinary code.
+enum class Runtime : std::uint8_t { asyncio, nodejs };
+
 /// The answer to hello_event.
 struct Hello {
     std::string name{};
@@ -52,8 +55,9 @@ struct Hello {
     bool eventual = false; // its "consistency"
     std::vector<std::string> workloads{};
     bool lookahead = false;
-    bool kills = false; // it takes the events "killed" and "refused"
-    bool end = false;   // and "end"
+    bool kills = false;               // it takes the events "killed" and "refused"
+    bool end = false;                 // and "end"
+    std::optional<Runtime> runtime{}; // which asks to be confined, and whose files form a tree
 };
 
 /// The "do" of an effect. The file effects are consecutive, from `write` to `sync_directory_async`.
@@ -86,6 +90,7 @@ enum class EffectKind : std::uint8_t {
     observe,
     invoke,
     outcome,
+    stamp,
 };
 
 /// Only the members that its kind has mean something.
@@ -95,6 +100,7 @@ struct Effect {
     std::uint64_t amount = 0;  // "ticks", "size", "offset", "term" or "version"
     std::string name{};        // "file", "property", "goal", "label" or "f"
     std::string text{};        // "body", "key" or "state" as JSON, decoded "data", "to" of rename
+                               // "directory" or "stamp"
     JsonValue value{};
     bool holds = true;
     std::vector<NodeId> nodes{};

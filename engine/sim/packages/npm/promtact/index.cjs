@@ -203,8 +203,18 @@ class Files {
         emit({ do: "remove", file: name });
     }
 
-    syncDirectory() {
-        emit({ do: "sync_directory" });
+    /** @param {string} [directory] for a runtime: the only one of its tree to sync */
+    syncDirectory(directory) {
+        emit({ do: "sync_directory", directory });
+    }
+
+    /**
+     * For a runtime: keeps a text with the file, which its next start gets back.
+     * @param {string} name
+     * @param {string} stamp
+     */
+    stamp(name, stamp) {
+        emit({ do: "stamp", file: name, stamp });
     }
 
     /**
@@ -245,8 +255,9 @@ class Files {
         return emitAsync({ do: "sync_async", file: name });
     }
 
-    syncDirectoryAsync() {
-        return emitAsync({ do: "sync_directory_async" });
+    /** @param {string} [directory] as for syncDirectory() */
+    syncDirectoryAsync(directory) {
+        return emitAsync({ do: "sync_directory_async", directory });
     }
 
     /** @param {string} name */

@@ -16,7 +16,7 @@ def main() -> None:
 
     host.attach()
     inputs.install()
-    inputs.replace_everywhere(files.replacements())
+    files.install()
     sockets.install()
     polls.install()
     threads.install()

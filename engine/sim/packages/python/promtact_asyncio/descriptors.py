@@ -4,13 +4,15 @@
 from __future__ import annotations
 
 import errno
+import fcntl
 import io
 import itertools
 import os
-from typing import Any
+from typing import Any, Callable
 
-from . import disk
+from . import disk, guards
 from .disk import failure
+from .host import host
 
 by_number: dict[int, Descriptor] = {}
 _numbers = itertools.count(2**29)  # above the real files, and below the sockets
@@ -22,7 +24,7 @@ MODE_FLAGS = {"r": 0, "w": os.O_CREAT | os.O_TRUNC, "x": os.O_CREAT | os.O_EXCL,
 class Descriptor:
     """Its methods have the names and arguments of the functions of os and fcntl."""
 
-    def __init__(self, name: str, flags: int) -> None:
+    def __init__(self, name: str, flags: int, mode: int = 0o666) -> None:
         self.flags, self.offset = flags, 0
         self.readable = flags & os.O_ACCMODE != os.O_WRONLY
         self.writable = flags & os.O_ACCMODE != os.O_RDONLY
@@ -33,17 +35,20 @@ class Descriptor:
         if flags & os.O_DIRECTORY:
             disk.require_directory(name)
         if not exists and flags & os.O_CREAT:
-            disk.create(name)
+            disk.create(name, mode)
         elif self.writable or not self.directory:
             disk.require_file(name)
         self.inode = disk.inode(name)
         if flags & os.O_TRUNC and self.writable:
             self.inode.truncate(0)
-        self.number = next(_numbers)
-        by_number[self.number] = self
+        self.copies = 0
+        self.number = self.dup()
 
-    def close(self) -> None:
-        del by_number[self.number]
+    def dup(self) -> int:
+        number = next(_numbers)
+        by_number[number] = self
+        self.copies += 1
+        return number
 
     def pread(self, size: int, offset: int) -> bytes:
         if self.directory or not self.readable:
@@ -88,31 +93,81 @@ class Descriptor:
         self.ftruncate(max(len(self.inode.data), offset + size))
 
     def fsync(self) -> None:
-        return disk.sync(None) if self.directory else self.inode.sync()
+        if not self.directory:
+            self.inode.sync()
+        elif self.inode.name:
+            disk.sync_directory(self.inode.name)
 
     def fstat(self) -> os.stat_result:
         return disk.status(self.inode, self.directory)
 
-    def fchmod(self, *arguments: Any) -> None:
-        """The disk has no owners or permissions, and no other process competes for a lock."""
+    def fchmod(self, mode: int) -> None:
+        self.inode.chmod(mode)
 
-    fdatasync = fsync
-    fchown = flock = lockf = set_inheritable = fchmod
+    def fchown(self, uid: int, gid: int) -> None:
+        self.inode.chown(uid, gid)
+
+    def flock(self, operation: int) -> None:
+        """Each open file holds its own lock, so two of one process exclude each other."""
+        def is_free() -> bool:
+            return not locks or fcntl.LOCK_EX not in (kind, *locks.values())
+
+        kind, locks = operation & ~fcntl.LOCK_NB, self.inode.locks
+        if host.machine.first_revision:
+            return
+        if kind not in (fcntl.LOCK_SH, fcntl.LOCK_EX, fcntl.LOCK_UN):
+            raise failure(errno.EINVAL)
+        locks.pop(self, None)
+        if kind != fcntl.LOCK_UN:
+            if not host.wait(is_free, 0 if operation & fcntl.LOCK_NB else None):
+                raise failure(errno.EWOULDBLOCK)
+            locks[self] = kind
+
+    def lockf(self, *arguments: Any) -> None:
+        """Such a lock belongs to the process, and a node has only one."""
+
+    def set_inheritable(self, *arguments: Any) -> None:
+        """It concerns only other processes, or speed."""
+
+    def fcntl(self, command: int, argument: Any = 0) -> Any:
+        answers = {fcntl.F_GETFD: fcntl.FD_CLOEXEC, fcntl.F_SETFD: 0, fcntl.F_SETLK: argument,
+                   fcntl.F_SETLKW: argument,
+                   fcntl.F_GETFL: self.flags & (os.O_ACCMODE | os.O_APPEND | os.O_SYNC)}
+        if command not in answers:
+            guards.refuse_call(f"fcntl() with the command {command}")
+        return answers[command]
+
+    fdatasync, posix_fadvise = fsync, set_inheritable
+
+
+def close(number: int) -> None:
+    one = by_number.pop(number)
+    one.copies -= 1
+    if one.copies == 0:
+        one.inode.locks.pop(one, None)
 
 
 class RawFile(io.RawIOBase):
     """io.FileIO."""
 
-    def __init__(self, descriptor: Descriptor, name: Any, mode: str, closefd: bool) -> None:
-        self._descriptor, self.name, self.mode, self.closefd = descriptor, name, mode, closefd
+    was_called = False  # since the buffer above it has last looked
+
+    def __init__(self, number: int, name: Any, mode: str, closefd: bool) -> None:
+        self._number, self._descriptor = number, by_number[number]
+        self.name, self.mode, self.closefd = name, mode, closefd
 
     def _open(self) -> Descriptor:
         if self.closed:
             raise ValueError("I/O operation on closed file")
         return self._descriptor
 
+    def _call(self) -> Descriptor:
+        self.was_called = True
+        return self._open()
+
     def fileno(self) -> int:
-        return self._open().number
+        self._open()
+        return self._number
 
     def readable(self) -> bool:
         return self._open().readable
@@ -125,25 +180,53 @@ class RawFile(io.RawIOBase):
 
     def readinto(self, buffer: Any) -> int:
         view = memoryview(buffer).cast("B")
-        data = self._open().read(len(view))
+        data = self._call().read(len(view))
         view[:len(data)] = data
         return len(data)
 
     def write(self, data: Any) -> int:
-        return self._open().write(data)
+        return self._call().write(data)
 
     def seek(self, offset: int, whence: int = os.SEEK_SET) -> int:
         return self._open().lseek(offset, whence)
 
     def truncate(self, size: int | None = None) -> int:
         size = self.tell() if size is None else size
-        self._open().ftruncate(size)
+        self._call().ftruncate(size)
         return size
 
     def close(self) -> None:
-        if not self.closed and self.closefd:
-            by_number.pop(self._descriptor.number, None)
+        if not self.closed and self.closefd and self._number in by_number:
+            self.was_called = True
+            close(self._number)
         super().close()
+
+
+def _preempting(kind: Any) -> Any:
+    """A subclass that lets other jobs run. A buffer holds a real lock while it calls its RawFile,
+    so they run once its own method has ended."""
+    def wrap(method: Callable[..., Any]) -> Callable[..., Any]:
+        def call(self: Any, *arguments: Any) -> Any:
+            result, raw = method(self, *arguments), getattr(self, "raw", self)
+            if raw.was_called:
+                raw.was_called = False
+                host.machine.workers.preempt()
+            return result
+        return call
+
+    names = "read read1 readinto readinto1 readline peek write flush seek truncate close".split()
+    return type(kind.__name__, (kind,),
+                {name: wrap(getattr(kind, name)) for name in names if hasattr(kind, name)})
+
+
+BUFFERS = {os.O_RDWR: io.BufferedRandom, os.O_RDONLY: io.BufferedReader,
+           os.O_WRONLY: io.BufferedWriter}
+PREEMPTING = {kind: _preempting(kind) for kind in (RawFile, *BUFFERS.values())}
+
+
+@disk.preempting
+def open_descriptor(name: str, flags: int, mode: int = 0o666) -> int:
+    return Descriptor(name, flags, mode).number
 
 
 def open_file(file: Any, mode: str = "r", buffering: int = -1, encoding: str | None = None,
@@ -157,7 +240,7 @@ def open_file(file: Any, mode: str = "r", buffering: int = -1, encoding: str | N
     if not isinstance(file, int):
         file = os.fspath(file)
         name = None if opener else disk.simulated(file)
-        number = opener(file, flags) if opener else name and Descriptor(name, flags).number
+        number = opener(file, flags) if opener else name and open_descriptor(name, flags)
     if number not in by_number:
         return _real_open(file, mode, buffering, encoding, errors, newline, closefd,
                           opener and (lambda *arguments: number))
@@ -166,12 +249,13 @@ def open_file(file: Any, mode: str = "r", buffering: int = -1, encoding: str | N
         raise IsADirectoryError(errno.EISDIR, os.strerror(errno.EISDIR), file)
     if kinds == ["a"]:
         descriptor.lseek(0, os.SEEK_END)
-    raw = RawFile(descriptor, file, kinds[0] + "b" + "+" * ("+" in mode), closefd)
+    raw_arguments = number, file, kinds[0] + "b" + "+" * ("+" in mode), closefd
+    outer: Any = RawFile if buffering == 0 else BUFFERS[access]
+    if not host.machine.first_revision:
+        outer = PREEMPTING[outer]
     if buffering == 0:
-        return raw
-    buffered: Any = {os.O_RDWR: io.BufferedRandom, os.O_RDONLY: io.BufferedReader,
-                     os.O_WRONLY: io.BufferedWriter}[access]
-    binary = buffered(raw, buffering if buffering > 1 else 4096)
+        return outer(*raw_arguments)
+    binary = outer(RawFile(*raw_arguments), buffering if buffering > 1 else 4096)
     if "b" in mode:
         return binary
     text = io.TextIOWrapper(binary, encoding, errors, newline, buffering == 1)

@@ -9,10 +9,11 @@ from __future__ import annotations
 
 import errno
 import itertools
+import json
 import os
 import stat
 import time
-from typing import Any
+from typing import Any, Callable
 
 from promtact_node import _patched
 
@@ -25,11 +26,22 @@ ROOT = os.path.join(os.getcwd(), "")
 NAME_BYTES = 255 - len(SLASH)
 FILE_BYTES = 2**30
 _real_lstat = os.lstat
+FREE_BLOCKS = 2**24  # of 4,096 bytes, whatever the files hold
 _inode_numbers = itertools.count(1)
 
 
 def failure(code: int, name: str | None = None) -> OSError:
     return OSError(code, os.strerror(code), *([name.replace(SLASH, "/")] if name else []))
+
+
+def preempting(call: Callable[..., Any]) -> Callable[..., Any]:
+    """Lets the other jobs of a pool run after the call."""
+    def preempt(*arguments: Any, **options: Any) -> Any:
+        try:
+            return call(*arguments, **options)
+        finally:
+            host.machine.workers.preempt()
+    return preempt
 
 
 def contents() -> dict[str, bytes]:
@@ -67,7 +79,7 @@ def children(name: str) -> list[str]:
 
 
 def is_directory(name: str) -> bool:
-    """A crash may have kept a file and lost its directory's entry."""
+    """In the first revision, a crash may have kept a file and lost its directory's entry."""
     return name not in contents() and any(one.startswith(name + SLASH) for one in contents())
 
 
@@ -88,9 +100,21 @@ def require_place(name: str) -> None:
         raise failure(errno.ENOTDIR if parent in contents() else errno.ENOENT, name)
 
 
-def sync(name: str | None) -> None:
-    """None stands for the directory. In a pool it blocks only the worker, and not the node."""
-    effect, fields = ("sync", {"file": name}) if name else ("sync_directory", {})
+def sync_directory(name: str) -> None:
+    covers_all = host.machine.first_revision
+    sync("sync_directory", **({} if covers_all else {"directory": name + SLASH if name else "."}))
+
+
+def sync_all() -> None:
+    if not host.machine.first_revision:
+        for name in sorted(contents()):
+            if not name.endswith(SLASH) and name in contents():
+                inode(name).sync()
+        sync("sync_directory")
+
+
+def sync(effect: str, **fields: str) -> None:
+    """In a pool it blocks only the worker, and not the node."""
     machine = host.machine
     if machine.workers.current is None:
         return host.node._emit(do=effect, **fields)
@@ -105,8 +129,41 @@ class Inode:
 
     def __init__(self, name: str) -> None:
         self.name: str | None = name
-        self.number, self.modified_ns = next(_inode_numbers), EPOCH_NS
+        self.number = next(_inode_numbers)
+        self.locks: dict[object, int] = {}  # of flock(), by open file
         self._removed = b""
+        # The simulator keeps them for the next incarnation, as the file's stamp.
+        self.attributes: dict[str, int] = json.loads(host.machine.stamps.pop(
+            name, host.machine.stamps.pop(name + SLASH, "{}")))
+
+    def update(self, **attributes: int) -> None:
+        """Sets any of atime and mtime, in nanoseconds, and of mode, uid and gid."""
+        if host.machine.first_revision:
+            return
+        before, self.attributes = self.attributes, {
+            **self.attributes, **attributes, "ctime": time.time_ns()}
+        if self.name and self.attributes != before:
+            file = self.name if self.name in contents() else self.name + SLASH
+            if file in contents():
+                host.node._emit(do="stamp", file=file, stamp=json.dumps(self.attributes))
+
+    def touch(self) -> None:
+        now = time.time_ns()
+        if host.machine.first_revision:
+            self.attributes = dict.fromkeys(("atime", "mtime", "ctime"), now)
+        self.update(mtime=now)
+
+    def utime(self, times: Any = None, *, ns: Any = None, **options: Any) -> None:
+        if times is not None:
+            ns = [int(one) * 10**9 + int(one % 1 * 10**9) for one in times]
+        accessed, modified = ns or [time.time_ns()] * 2
+        self.update(atime=accessed, mtime=modified)
+
+    def chmod(self, mode: int, **options: Any) -> None:
+        self.update(mode=stat.S_IMODE(mode))
+
+    def chown(self, uid: int, gid: int, **options: Any) -> None:
+        self.update(**{key: one for key, one in (("uid", uid), ("gid", gid)) if one != -1})
 
     @property
     def data(self) -> bytes:
@@ -115,32 +172,34 @@ class Inode:
     def write(self, offset: int, data: bytes) -> None:
         if not data:
             return
-        self._change(offset + len(data))
+        _require_size(offset + len(data))
         if self.name:
             host.node.files.write_at(self.name, offset, data)
         else:
             self._removed = _patched(self._removed, offset, data)
+        self.touch()
 
     def truncate(self, size: int) -> None:
         if size == len(self.data):
-            return
-        self._change(size)
+            return self.update(mtime=time.time_ns())
+        _require_size(size)
         if self.name:
             host.node.files.truncate(self.name, size)
         else:
             self._removed = self._removed[:size].ljust(size, b"\0")
+        self.touch()
 
     def sync(self) -> None:
-        if self.name in contents():
-            sync(self.name)
+        if self.name and self.name in contents():
+            sync("sync", file=self.name)
 
     def unlink(self) -> None:
         self._removed, self.name = self.data, None
 
-    def _change(self, end: int) -> None:
-        if not 0 <= end <= FILE_BYTES:
-            raise failure(errno.EINVAL if end < 0 else errno.EFBIG)
-        self.modified_ns = time.time_ns()
+
+def _require_size(size: int) -> None:
+    if not 0 <= size <= FILE_BYTES:
+        raise failure(errno.EINVAL if size < 0 else errno.EFBIG)
 
 
 _inodes: dict[str, Inode] = {}
@@ -152,10 +211,24 @@ def inode(name: str) -> Inode:
     return _inodes[name]
 
 
-def create(name: str) -> None:
+def _touch_parent(name: str) -> None:
+    parent = name.rpartition(SLASH)[0]
+    if parent + SLASH in contents() and not host.machine.first_revision:
+        inode(parent).touch()
+
+
+def _begin(name: str, mode: int) -> None:
+    os.umask(mask := os.umask(0o077))
+    now = time.time_ns()
+    inode(name).update(atime=now, mtime=now, mode=stat.S_IMODE(mode) & ~mask)
+    _touch_parent(name)
+
+
+def create(name: str, mode: int) -> None:
     require_place(name)
     host.node.files.append(name, b"")
-    inode(name).modified_ns = time.time_ns()
+    _begin(name, mode)
+    inode(name).touch()
 
 
 def remove(name: str) -> None:
@@ -163,6 +236,7 @@ def remove(name: str) -> None:
     inode(name).unlink()
     del _inodes[name]
     host.node.files.remove(name)
+    _touch_parent(name)
 
 
 def rename(name: str, new_name: str) -> None:
@@ -178,13 +252,18 @@ def rename(name: str, new_name: str) -> None:
         moved.name = new_name
         del _inodes[name]
         host.node.files.rename(name, new_name)
+        moved.update()
+        _touch_parent(name)
+        _touch_parent(new_name)
 
 
-def make_directory(name: str) -> None:
+def make_directory(name: str, mode: int) -> None:
     if name in contents() or is_directory(name):
         raise failure(errno.EEXIST, name)
     require_place(name)
     host.node.files.append(name + SLASH, b"")
+    if not host.machine.first_revision:
+        _begin(name, mode)
 
 
 def require_directory(name: str) -> None:
@@ -197,14 +276,25 @@ def remove_directory(name: str) -> None:
     if children(name):
         raise failure(errno.ENOTEMPTY, name)
     host.node.files.remove(name + SLASH)
+    if not host.machine.first_revision:
+        inode(name).unlink()
+        del _inodes[name]
+        _touch_parent(name)
 
 
 def status(one: Inode, directory: bool) -> os.stat_result:
-    mode = stat.S_IFDIR | 0o755 if directory else stat.S_IFREG | 0o644
-    times: dict[str, Any] = {
-        f"st_{kind}time{unit}": value for kind in "amc"
-        for unit, value in (("", one.modified_ns / 10**9), ("_ns", one.modified_ns))}
-    seconds, size = one.modified_ns // 10**9, len(one.data)
+    kind, usual = (stat.S_IFDIR, 0o755) if directory else (stat.S_IFREG, 0o644)
+    get, size = one.attributes.get, len(one.data)
+    times = {name: get(name, EPOCH_NS) for name in ("atime", "mtime", "ctime")}
+    fields: dict[str, Any] = {"st_blksize": 4096, "st_blocks": -(-size // 512)}
+    for name, value in times.items():
+        fields.update({f"st_{name}": value / 10**9, f"st_{name}_ns": value})
     make: Any = os.stat_result
-    return make((mode, one.number, 0, int(bool(one.name)), os.getuid(), os.getgid(), size, seconds,
-                 seconds, seconds), dict(times, st_blksize=4096, st_blocks=-(-size // 512)))
+    return make((kind | get("mode", usual), one.number, 0, int(bool(one.name)),
+                 get("uid", os.getuid()), get("gid", os.getgid()), size,
+                 *(value // 10**9 for value in times.values())), fields)
+
+
+def space() -> os.statvfs_result:
+    make: Any = os.statvfs_result
+    return make((4096, 4096, *[FREE_BLOCKS] * 6, 0, NAME_BYTES))

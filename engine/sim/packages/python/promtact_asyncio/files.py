@@ -11,44 +11,128 @@ import stat
 import sys
 from typing import Any, Callable, Iterator
 
-from . import descriptors, disk, guards
-from .descriptors import Descriptor, by_number
+from . import descriptors, disk, guards, inputs
+from .descriptors import by_number
+from .host import host
 
 DESCRIPTOR_CALLS = {
-    os: "close read pread write pwrite writev lseek ftruncate posix_fallocate fstat fchmod fchown "
+    os: "read pread write pwrite writev lseek ftruncate posix_fallocate fstat fchmod fchown "
         "set_inheritable",
-    fcntl: "flock lockf"}
+    fcntl: "lockf"}
+# In the first revision, these and the next reached the host, which does not know the file.
+NEWER_DESCRIPTOR_CALLS = {os: "dup posix_fadvise", fcntl: "fcntl"}
+REFUSED_CALLS = ("dup2 readv preadv pwritev chdir fchdir pathconf fpathconf getxattr get_blocking "
+                 "set_blocking get_inheritable")
+# A file system may lack these, so their callers fall back.
+OPTIONAL_CALLS = {os: "sendfile copy_file_range splice", fcntl: "ioctl"}
 Call = Callable[..., Any]
+_real_directories: dict[int, str | None] = {}  # the names of what os.open() has opened on the host
 
 
-def _on_descriptor(real: Call, method: str) -> Call:
+def _number(file: Any) -> Any:
+    return file.fileno() if hasattr(file, "fileno") else file
+
+
+def _is_open(file: Any) -> bool:
+    return isinstance(file, int) and file in by_number
+
+
+def _on_descriptor(real: Call, method: str, newer: bool = False) -> Call:
     def call(file: Any, *arguments: Any, **options: Any) -> Any:
-        number = file.fileno() if hasattr(file, "fileno") else file
-        if number in by_number:
-            return getattr(by_number[number], method)(*arguments, *options.values())
+        number = _number(file)
+        if number in by_number and not (newer and host.machine.first_revision):
+            simulate = disk.preempting(getattr(by_number[number], method))
+            return simulate(*arguments, *options.values())
         return real(file, *arguments, **options)
     return call
 
 
-def _on_path(real: Call, simulate: Call) -> Call:
+def _refuse(name: str) -> None:
+    if not host.machine.first_revision:
+        guards.refuse_call(name)
+
+
+def _on_path(real: Call, simulate: Call, otherwise: Call | None = None) -> Call:
     def call(path: Any, *arguments: Any, **options: Any) -> Any:
-        if isinstance(path, int) and path in by_number:
+        if _is_open(options.get("dir_fd")):
+            _refuse(f"{real.__name__}() with dir_fd")
+        if _is_open(path):
             name = by_number[path].inode.name
         else:
             name = disk.simulated(path) if options.get("dir_fd") is None else None
-        return simulate(name, *arguments, **options) if name else real(path, *arguments, **options)
+        if name:
+            return preempting(name, *arguments, **options)
+        return (otherwise or real)(path, *arguments, **options)
+
+    preempting = disk.preempting(simulate)
     return call
 
 
-def _sync_real(number: int) -> None:
-    """A real directory may hold simulated files. A real file has no changes."""
-    if stat.S_ISDIR(os.fstat(number).st_mode):
-        disk.sync(None)
+def _refused(real: Call) -> Call:
+    def call(file: Any, *arguments: Any, **options: Any) -> Any:
+        if _is_open(file) or disk.simulated(file) or any(map(_is_open, arguments)):
+            _refuse(f"{real.__name__}()")
+        return real(file, *arguments, **options)
+    return call
+
+
+def _optional(real: Call) -> Call:
+    def call(*arguments: Any, **options: Any) -> Any:
+        if any(_is_open(_number(one)) for one in arguments[:2]) and not host.machine.first_revision:
+            raise OSError(errno.EOPNOTSUPP, f"{real.__name__}() is not simulated")
+        return real(*arguments, **options)
+    return call
+
+
+def _check_mapping(number: int, *others: Any) -> None:
+    if _is_open(number):
+        _refuse("mmap()")
 
 
 def _fsync(file: Any) -> None:
-    number = file if isinstance(file, int) else file.fileno()
-    return by_number[number].fsync() if number in by_number else _sync_real(number)
+    number = _number(file)
+    if number in by_number:
+        return by_number[number].fsync()
+    # A real directory may hold simulated files. A real file has no changes.
+    if stat.S_ISDIR(os.fstat(number).st_mode):
+        name = (_real_directories[number] if number in _real_directories
+                else disk.name_of(os.readlink(f"/proc/self/fd/{number}")))
+        if name is not None or host.machine.first_revision:
+            disk.sync_directory(name or "")
+
+
+def _mixed_calls() -> dict[Any, Any]:
+    """These also matter for real files."""
+    def open_real(path: Any, *arguments: Any, **options: Any) -> int:
+        number = real_open(path, *arguments, **options)
+        if options.get("dir_fd") is None:
+            _real_directories[number] = disk.name_of(path)
+        return number
+
+    def close(number: int) -> None:
+        _real_directories.pop(number, None)
+        return close_simulated(number) if number in by_number else real_close(number)
+
+    def flock_real(file: Any, operation: int) -> None:
+        if operation & fcntl.LOCK_EX and not host.machine.first_revision:
+            guards.refuse("flock() of a real file would lock out the other nodes; lock a new file")
+        real_flock(file, operation)
+
+    def statvfs(path: Any) -> os.statvfs_result:
+        inside = _is_open(path) or (not isinstance(path, int) and disk.name_of(path) is not None)
+        if not inside or host.machine.first_revision:
+            return real_statvfs(path)
+        os.stat(path)
+        return disk.space()
+
+    real_open, real_close, real_flock, real_statvfs = os.open, os.close, fcntl.flock, os.statvfs
+    close_simulated = disk.preempting(descriptors.close)
+    return {os.open: _on_path(os.open, _open, open_real), os.close: close, os.statvfs: statvfs,
+            os.fstatvfs: statvfs, fcntl.flock: _on_descriptor(flock_real, "flock")}
+
+
+def _open(name: str, flags: int, mode: int = 0o777, **options: Any) -> int:
+    return descriptors.Descriptor(name, flags, mode).number
 
 
 def _stat(name: str, *arguments: Any, **options: Any) -> os.stat_result:
@@ -58,8 +142,18 @@ def _stat(name: str, *arguments: Any, **options: Any) -> os.stat_result:
     return disk.status(disk.inode(name), directory)
 
 
-def _require(name: str, *arguments: Any, **options: Any) -> None:
-    _stat(name)
+def _on_inode(method: Call) -> Call:
+    def call(name: str, *arguments: Any, **options: Any) -> None:
+        _stat(name)
+        method(disk.inode(name), *arguments, **options)
+    return call
+
+
+def _access(name: str, mode: int, **options: Any) -> bool:
+    """As for root, permissions restrict only execution."""
+    if name not in disk.contents():
+        return disk.is_directory(name)
+    return not mode & os.X_OK or host.machine.first_revision or bool(_stat(name).st_mode & 0o111)
 
 
 def _truncate(name: str, length: int) -> None:
@@ -72,6 +166,7 @@ def _readlink(name: str, **options: Any) -> None:
     raise disk.failure(errno.EINVAL, name)
 
 
+@disk.preempting
 def _rename(src: Any, dst: Any, **directories: int | None) -> None:
     names = disk.simulated(src), disk.simulated(dst)
     if not names[0] or not names[1] or any(one is not None for one in directories.values()):
@@ -83,7 +178,7 @@ def _mkdir(path: Any, mode: int = 0o777, *, dir_fd: int | None = None) -> None:
     if dir_fd is None and disk.real_mode(path):
         raise FileExistsError(errno.EEXIST, os.strerror(errno.EEXIST), os.fspath(path))
     name = disk.simulated(path) if dir_fd is None else None
-    disk.make_directory(name or guards.refuse(guards.FILE))
+    disk.preempting(disk.make_directory)(name or guards.refuse(guards.FILE), mode)
 
 
 class Entry:
@@ -139,34 +234,48 @@ def _listing_calls() -> dict[Any, Any]:
                 and not sys._getframe(2).f_globals.get("__name__", "").startswith("importlib"))
 
     def listdir(path: Any = ".") -> list[Any]:
+        if _is_open(path):
+            _refuse("listdir() of a descriptor")
         if path is None or not is_inside(path):
             return real_listdir(path)
         if name := disk.simulated(path):
             disk.require_directory(name)
         names = {*disk.children(disk.name_of(path) or ""),
                  *([] if name else real_listdir(os.fsdecode(path)))}
+        host.machine.workers.preempt()
         return sorted(map(os.fsencode, names) if isinstance(path, bytes) else names)
 
     def scandir(path: Any = ".") -> Any:
+        if _is_open(path):
+            _refuse("scandir() of a descriptor")
         return Scan(os.fspath(path)) if path is not None and is_inside(path) else real_scandir(path)
 
     real_listdir, real_scandir = os.listdir, os.scandir
     return {os.listdir: listdir, os.scandir: scandir}
 
 
-def replacements() -> dict[Any, Any]:
+def _replacements() -> dict[Any, Any]:
     on_paths: dict[Any, Call] = {
-        os.open: lambda name, flags, *mode, **options: Descriptor(name, flags).number,
         os.stat: _stat, os.lstat: _stat, os.truncate: _truncate, os.readlink: _readlink,
-        os.chmod: _require, os.chown: _require, os.utime: _require,
+        os.chmod: _on_inode(disk.Inode.chmod), os.chown: _on_inode(disk.Inode.chown),
+        os.utime: _on_inode(disk.Inode.utime), os.access: _access,
         os.listxattr: lambda name, **options: [],
-        os.access: lambda name, *mode, **_: name in disk.contents() or disk.is_directory(name),
         os.remove: lambda name, **options: disk.remove(name),
         os.unlink: lambda name, **options: disk.remove(name),
         os.rmdir: lambda name, **options: disk.remove_directory(name)}
     table = {real: _on_path(real, simulate) for real, simulate in on_paths.items()}
-    for module, names in DESCRIPTOR_CALLS.items():
-        for name in names.split():
-            table[getattr(module, name)] = _on_descriptor(getattr(module, name), name)
-    return {**table, **_listing_calls(), io.open: descriptors.open_file, os.mkdir: _mkdir,
-            os.rename: _rename, os.replace: _rename, os.fsync: _fsync, os.fdatasync: _fsync}
+    for calls, wrap in (
+            (DESCRIPTOR_CALLS, lambda real: _on_descriptor(real, real.__name__)),
+            (NEWER_DESCRIPTOR_CALLS, lambda real: _on_descriptor(real, real.__name__, True)),
+            ({os: REFUSED_CALLS}, _refused), (OPTIONAL_CALLS, _optional)):
+        for module, names in calls.items():
+            for name in filter(vars(module).__contains__, names.split()):
+                table[vars(module)[name]] = wrap(vars(module)[name])
+    return {**table, **_listing_calls(), **_mixed_calls(), io.open: descriptors.open_file,
+            os.mkdir: _mkdir, os.rename: _rename, os.replace: _rename, os.fsync: _fsync,
+            os.fdatasync: _fsync, os.sync: disk.sync_all}
+
+
+def install() -> None:
+    inputs.replace_everywhere(_replacements())
+    guards.checks["mmap.__new__"] = _check_mapping

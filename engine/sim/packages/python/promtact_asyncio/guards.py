@@ -1,9 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright the Promtact authors
-"""Ends the run before the program does something that the simulator cannot control."""
+"""Ends the run before the program does something that the simulator cannot control.
+
+These guards see Python's own calls, and name their line. The kernel stops those of native code.
+"""
 from __future__ import annotations
 
+import contextlib
+import faulthandler
 import importlib
+import importlib.machinery
 import os
 import signal
 import sys
@@ -21,15 +27,13 @@ TLS = "TLS is not simulated, since OpenSSL draws its own random numbers; turn it
 
 AUDIT_EVENTS = {event: reason for reason, events in {
     PROCESS: "subprocess.Popen os.system os.exec os.posix_spawn os.forkpty os.kill os.killpg",
-    SOCKET: "socket.__new__ socket.getaddrinfo socket.gethostbyname syslog.syslog",
-    FILE: "open sqlite3.connect os.mkdir os.remove os.rename os.rmdir os.truncate os.link "
+    FILE: "open os.mkdir os.remove os.rename os.rmdir os.truncate os.link "
           "os.symlink os.chmod os.chown os.utime os.setxattr os.removexattr",
 }.items() for event in events.split()}
 # These have no audit event, at least in some versions.
 FUNCTIONS = {
     THREAD: "_thread.start_new_thread _thread.start_new _thread.start_joinable_thread",
     PROCESS: "os.fork _posixsubprocess.fork_exec",
-    FILE: "os.mkfifo os.mknod _dbm.open _gdbm.open _posixshmem.shm_open",
     WAIT: "select.epoll signal.alarm signal.setitimer asyncio.SelectorEventLoop.__init__",
     TLS: "ssl.SSLContext.wrap_bio ssl.SSLContext.wrap_socket",
 }
@@ -39,7 +43,8 @@ EXEMPT_CALLERS = ("<frozen importlib._bootstrap_external>", __file__)
 OWN_PACKAGES = ("promtact_asyncio", "promtact_node")
 # These do native I/O. The libraries that can use them fall back to asyncio without them.
 NATIVE_MODULES = ("uvloop", "pycares", "aiodns")
-_real_fork = os.fork
+_real_fork, _real_mkdir = os.fork, os.mkdir
+checks: dict[str, Callable[..., None]] = {}  # of other modules, by audit event
 instead_of_failing: Callable[[], NoReturn] | None = None  # once the run is over
 
 
@@ -68,6 +73,10 @@ def refuse(reason: str) -> NoReturn:
     os._exit(1)
 
 
+def refuse_call(name: str) -> NoReturn:
+    refuse(f"{name} is not simulated; use ordinary reads and writes")
+
+
 def abort(error: BaseException) -> NoReturn:
     if instead_of_failing:
         instead_of_failing()
@@ -78,41 +87,36 @@ def abort(error: BaseException) -> NoReturn:
 
 def _audit(event: str, arguments: tuple[Any, ...]) -> None:
     if event not in AUDIT_EVENTS:
-        return
+        return checks[event](*arguments) if event in checks else None
     if event == "open" and (not arguments[2] & WRITING or isinstance(arguments[0], int)
                             or arguments[0] in (os.devnull, "/dev/stdout", "/dev/stderr")):
-        return
-    if event == "sqlite3.connect" and arguments[0] == ":memory:":
         return
     if sys._getframe(1).f_code.co_filename not in EXEMPT_CALLERS:
         refuse(AUDIT_EVENTS[event])
 
 
-def _guard_sqlite() -> None:
-    """A database in memory can still open a file, with ATTACH or VACUUM INTO."""
-    try:
-        sqlite = importlib.import_module("_sqlite3")
-    except ImportError:
-        return
-    real_connect = sqlite.connect
+def _ask_kernel(request: str) -> None:
+    """The simulator answers this call, if it can confine the process."""
+    with contextlib.suppress(OSError):
+        _real_mkdir("/proc/promtact-" + request)
 
-    def authorize(action: int, path: str | None, *others: Any) -> int:
-        if action == sqlite.SQLITE_ATTACH and path not in ("", ":memory:"):
-            refuse(FILE)
-        return int(sqlite.SQLITE_OK)
 
-    def connect(database: Any, *arguments: Any, **options: Any) -> Any:
-        if database != ":memory:":
-            refuse(FILE)
-        connection = real_connect(database, *arguments, **options)
-        connection.set_authorizer(authorize)
-        return connection
+def _confine() -> None:
+    def cache_bytecode(*arguments: Any, **options: Any) -> None:
+        _ask_kernel("release")
+        try:
+            write(*arguments, **options)
+        finally:
+            _ask_kernel("confine")
 
-    setattr(sqlite, "connect", connect)
+    write = importlib.machinery.SourceFileLoader.set_data
+    setattr(importlib.machinery.SourceFileLoader, "set_data", cache_bytecode)
+    # The simulator sends it to the thread whose call it has refused.
+    faulthandler.register(signal.SIGPWR, 2, all_threads=False, chain=True)
+    _ask_kernel("confine")
 
 
 def install() -> None:
-    _guard_sqlite()
     for name in NATIVE_MODULES:
         cast(Any, sys.modules)[name] = None  # an import then raises ImportError
     for reason, paths in FUNCTIONS.items():
@@ -125,3 +129,4 @@ def install() -> None:
             setattr(getattr(owner, classes[0]) if classes else owner, name,
                     lambda *arguments, _reason=reason, **options: refuse(_reason))
     sys.addaudithook(_audit)
+    _confine()

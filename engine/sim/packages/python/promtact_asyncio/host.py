@@ -32,6 +32,8 @@ class Machine:
     def __init__(self, event: Event, send: Callable[[int, Any, str], None]) -> None:
         seed = event.get("seed", 0)
         self.now: int = event.get("now", 0)
+        self.first_revision = event.get("revision") == 1  # replays a case of 0.8.0 by its rules
+        self.stamps: dict[str, str] = event.get("stamps", {})
         self.tick_ms: int = event.get("settings", {}).get("tickMs", TICK_MS)
         self.entropy = random.Random(f"entropy {seed}")
         self.pid = self.entropy.randrange(2, 2**22)
@@ -39,7 +41,7 @@ class Machine:
                                lambda: self.now, send)
         self.has_slow_turns = bool(event.get("settings", {}).get("slowTurns", 1))
         self.schedule = random.Random(f"schedule {seed}")
-        self.workers = Workers(self.schedule, lambda: self.now)
+        self.workers = Workers(self.schedule, lambda: self.now, not self.first_revision)
         self.tokens = itertools.count(FIRST_TOKEN)
         self.syncs: set[int] = set()  # the tokens of those that workers wait for
 

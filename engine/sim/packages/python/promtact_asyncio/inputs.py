@@ -16,11 +16,15 @@ from .host import host
 
 EPOCH_NS = 1_704_067_200 * 10**9  # 2024-01-01, UTC
 UPTIME_NS = 1000 * 10**9  # programs take a monotonic time of 0 for long ago
+# A real sleep overshoots. Without this, rounding can make the difference of two floats fall short.
+EXTRA_NS_PER_TICK = 1000
 
 
 def _clock_ns(clock: int = time.CLOCK_MONOTONIC) -> int:
     start = EPOCH_NS if clock == time.CLOCK_REALTIME else UPTIME_NS
-    return start + host.machine.now * host.machine.tick_ms * 10**6
+    machine = host.machine
+    extra = 0 if machine.first_revision else EXTRA_NS_PER_TICK
+    return start + machine.now * (machine.tick_ms * 10**6 + extra)
 
 
 def _sleep(seconds: float) -> None:

@@ -229,7 +229,7 @@ def serve(make: Callable[[], Node], hello: dict[str, Any],
     hashes.install()
     if host.event["event"] == "hello":
         host.write(_encode({**hello, "settings": [*hello["settings"], *SETTINGS], "kills": True,
-                            "end": True}))
+                            "end": True, "runtime": "asyncio"}))
         # Imports are slow, so they are repeated only if they did something like draw a node's id.
         if host.was_consulted():
             host.end()

@@ -4,6 +4,8 @@
 from __future__ import annotations
 
 import concurrent.futures
+import functools
+import logging
 import queue
 import threading
 from typing import Any, Callable
@@ -94,6 +96,9 @@ def _track_failed_jobs() -> None:
 
 def install() -> None:
     vars(threading).update(Lock=Lock, _allocate_lock=Lock, _CRLock=None)
+    # A job may lose its turn in a cached_property, or while it opens a log.
+    vars(functools).update(RLock=threading.RLock)
+    vars(logging).update(_lock=threading.RLock())
     setattr(threading.Thread, "start", _start)
     vars(queue).update(SimpleQueue=vars(queue)["_PySimpleQueue"])
     _track_failed_jobs()

@@ -3,7 +3,7 @@
 """The threads of pools, which take turns with the event loop.
 
 Each is a real thread, for its stack and its thread-local data, but only one thread ever runs. A
-worker keeps its turn until it waits, so a job is a callback of the loop that can also block.
+worker keeps its turn until it waits, or loses it after a file call.
 """
 from __future__ import annotations
 
@@ -15,6 +15,8 @@ import traceback
 from typing import Callable
 
 _start_thread, _real_lock = _thread.start_new_thread, _thread.allocate_lock
+# These functions of Python hold a real lock, on which the next thread would block with its turn.
+HOLD_REAL_LOCKS = ("_find_and_load", "_get_default_tempdir")
 
 
 class Worker:
@@ -27,10 +29,10 @@ class Worker:
 
 
 class Workers:
-    def __init__(self, choices: random.Random, now: Callable[[], int]) -> None:
+    def __init__(self, choices: random.Random, now: Callable[[], int], preempts: bool) -> None:
         self.current: Worker | None = None  # None: the loop's thread has the turn
         self.all: list[Worker] = []
-        self._choices, self._now = choices, now
+        self._choices, self._now, self._preempts = choices, now, preempts
         self._loops_turn = _real_lock()
         self._loops_turn.acquire()
 
@@ -55,6 +57,17 @@ class Workers:
         self._loops_turn.release()
         worker.turn.acquire()
         return bool(ready())
+
+    def preempt(self) -> None:
+        """After a file call, in which a real thread lets the others run."""
+        worker = self.current
+        if worker is None or not self._preempts or self._choices.random() < 0.5:
+            return
+        stack = traceback.walk_stack(sys._getframe())
+        if not any(frame.f_code.co_name in HOLD_REAL_LOCKS for frame, _ in stack):
+            before = worker.ready, worker.due  # a finalizer may close a file as a wait begins
+            self.wait(lambda: True, math.inf)
+            worker.ready, worker.due = before
 
     def run_one(self) -> bool:
         """Gives the turn to one that can go on, and returns once it waits. False: none can."""

@@ -8,6 +8,7 @@ const fs = require("node:fs");
 const { join } = require("node:path");
 const disk = require("./disk.cjs");
 const { FILE, refuse } = require("./guards.cjs");
+const { isFirstRevision } = require("./host.cjs");
 
 const { SLASH, fail, nameOf } = disk;
 const { O_APPEND, O_CREAT, O_DIRECTORY, O_DSYNC, O_EXCL, O_RDWR, O_TRUNC, O_WRONLY } = fs.constants;
@@ -16,6 +17,7 @@ const descriptors = new Map(); // by number
 let lastNumber = 2 ** 29; // no real file has such a number
 
 const optionsOf = (given) => (typeof given === "string" ? { encoding: given } : (given ?? {}));
+const modeOf = (mode) => (typeof mode === "string" ? parseInt(mode, 8) : mode) & 0o7777;
 const isPosition = (position) => typeof position !== "string" && (position ?? -1) >= 0;
 
 function flagsOf(text) {
@@ -41,13 +43,13 @@ function descriptor(number, ability) {
     return one;
 }
 
-function open(path, given) {
+function open(path, given, mode) {
     const [name, flags] = [nameOf(path), flagsOf(given ?? "r")];
     const [directory, writable] = [disk.isDirectory(name), Boolean(flags & (O_WRONLY | O_RDWR))];
     const exists = directory || disk.isFile(name);
     if (exists && flags & O_CREAT && flags & O_EXCL) fail("EEXIST", name);
     if (flags & O_DIRECTORY) disk.requireDirectory(name);
-    if (!exists && flags & O_CREAT) disk.create(name);
+    if (!exists && flags & O_CREAT) disk.create(name, modeOf(mode ?? 0o666));
     else if (writable || !directory) disk.requireFile(name);
     const [inode, readable] = [disk.inode(name), !(flags & O_WRONLY)];
     if (writable && flags & O_TRUNC) inode.truncate(0);
@@ -70,7 +72,9 @@ function read(number, buffer, offset, length, position) {
 
 function* fsync(number) {
     const { directory, inode } = descriptor(number);
-    if (directory || inode.name) yield { file: directory ? undefined : inode.name };
+    if (inode.name === undefined) return;
+    if (!directory) yield { file: inode.name };
+    else yield isFirstRevision ? {} : { directory: inode.name ? inode.name + SLASH : "." };
 }
 
 function* put(number, data, position) {
@@ -96,9 +100,9 @@ function write(number, data, offset, length, position) {
 }
 
 /** `file` is a path, or a descriptor that stays open. */
-function* withFile(file, flag, use) {
+function* withFile(file, { flag, mode }, use) {
     if (typeof file === "number") return yield* use(file);
-    const number = open(file, flag);
+    const number = open(file, flag, mode);
     try {
         yield;
         return yield* use(number);
@@ -109,7 +113,7 @@ function* withFile(file, flag, use) {
 
 function readFile(file, given) {
     const { encoding, flag } = optionsOf(given);
-    return withFile(file, flag, function* (number) {
+    return withFile(file, { flag }, function* (number) {
         const one = descriptor(number, "readable");
         const data = one.inode.read(one.offset);
         one.offset += data.length;
@@ -118,9 +122,9 @@ function readFile(file, given) {
 }
 
 function writeFile(file, data, given, usualFlag = "w") {
-    const { encoding, flag, flush } = optionsOf(given);
+    const { encoding, flag, flush, mode } = optionsOf(given);
     const bytes = bytesOf(data, encoding);
-    return withFile(file, flag ?? usualFlag, function* (number) {
+    return withFile(file, { flag: flag ?? usualFlag, mode }, function* (number) {
         yield* put(number, bytes);
         if (flush) yield* fsync(number);
     });
@@ -129,7 +133,7 @@ function writeFile(file, data, given, usualFlag = "w") {
 function stat(path, options) {
     const name = nameOf(path);
     const directory = disk.isDirectory(name);
-    if (directory || disk.isFile(name)) return disk.inode(name).status(directory);
+    if (directory || disk.isFile(name)) return disk.inode(name).status(directory, options);
     if (options?.throwIfNoEntry !== false) fail("ENOENT", name);
 }
 
@@ -140,13 +144,16 @@ function mkdir(path, options) {
     if (real) fail("EEXIST", disk.textOf(path));
     const first =
         options?.recursive && mkdir(disk.ROOT + disk.pathOf(disk.parentOf(name)), options);
-    disk.makeDirectory(name);
+    disk.makeDirectory(
+        name,
+        modeOf((typeof options === "object" ? options?.mode : options) ?? 0o777),
+    );
     if (options?.recursive) return first ?? disk.ROOT + disk.pathOf(name);
 }
 
 function mkdtemp(prefix) {
     const path = prefix + Math.random().toString(36).padEnd(8, "0").slice(2, 8);
-    mkdir(path);
+    mkdir(path, 0o700);
     return path;
 }
 
@@ -183,24 +190,72 @@ function rm(path, { force, recursive } = {}) {
     (recursive ? removeTree : disk.remove)(nameOf(path));
 }
 
-/** The disk has no owners, permissions or times to set. */
-const ignore = (file) => void (typeof file === "number" ? descriptor(file) : stat(file));
-const ignored = "access chmod chown utimes fchmod fchown futimes".split(" ");
+/** `file` is a path or a descriptor. */
+function inodeOf(file) {
+    if (typeof file === "number") return descriptor(file).inode;
+    stat(file);
+    return disk.inode(nameOf(file));
+}
+
+function update(file, attributes) {
+    const inode = inodeOf(file);
+    const isReal =
+        inode.name !== undefined && !disk.isSimulated(disk.ROOT + disk.pathOf(inode.name));
+    if (isReal && !isFirstRevision) refuse(FILE);
+    inode.update(attributes);
+}
+
+const chmod = (file, mode) => update(file, { mode: modeOf(mode) });
+const chown = (file, uid, gid) =>
+    update(file, { ...(uid >= 0 && { uid }), ...(gid >= 0 && { gid }) });
+
+function utimes(file, ...times) {
+    const [atime, mtime] = times.map((time) => (time instanceof Date ? +time : time * 1000));
+    if (!isFirstRevision && !Number.isFinite(atime + mtime))
+        throw new TypeError("a time must be a Date or a number of seconds");
+    update(file, { atime, mtime });
+}
+
+/** As for root, permissions restrict only execution. */
+function access(path, mode) {
+    const status = stat(path);
+    if (mode & fs.constants.X_OK && !(status.mode & 0o111) && status.isFile() && !isFirstRevision)
+        fail("EACCES", nameOf(path));
+}
+
+function statfs(path, options) {
+    stat(path);
+    const free = 2 ** 24; // whatever the files hold
+    const fields = { type: 0, bsize: 4096, blocks: free, bfree: free, bavail: free };
+    return (options?.bigint ? disk.withBigInts : Object)({ ...fields, files: free, ffree: free });
+}
+
+const refused = (name) => () => refuse(`${name}() is not simulated; use ordinary reads and writes`);
+
+/** In the first revision these reached the host, which does not know the file, or its guards. */
+const newerCalls = {
+    ...{ statfs, lutimes: utimes, lchown: chown },
+    ...Object.fromEntries(["readv", "opendir", "openAsBlob"].map((name) => [name, refused(name)])),
+    readlink: (path) => stat(path) && fail("EINVAL", nameOf(path)),
+};
 
 exports.descriptors = descriptors;
 exports.calls = {
-    ...Object.fromEntries(ignored.map((name) => [name, ignore])),
+    ...{ access, chmod, chown, utimes, fchmod: chmod, fchown: chown, futimes: utimes },
+    ...(isFirstRevision ? {} : newerCalls),
     ...{ open, close, read, write, fsync, readFile, stat, mkdir, mkdtemp, readdir, rm },
     lstat: stat,
     fdatasync: fsync,
     exists: (path) => Boolean(stat(path, { throwIfNoEntry: false })),
-    fstat: (number) => descriptor(number).inode.status(descriptor(number).directory),
+    fstat: (number, options) =>
+        descriptor(number).inode.status(descriptor(number).directory, options),
     writev: (number, buffers, position) => put(number, Buffer.concat(buffers), position),
     writeFile: (file, data, options) => writeFile(file, data, options),
     appendFile: (file, data, options) => writeFile(file, data, options, "a"),
     copyFile: (from, to, mode) =>
         writeFile(to, fs.readFileSync(from), {
             flag: mode & fs.constants.COPYFILE_EXCL ? "wx" : "w",
+            mode: fs.statSync(from).mode,
         }),
     ftruncate: (number, size = 0) => descriptor(number, "writable").inode.truncate(size),
     truncate(path, size = 0) {

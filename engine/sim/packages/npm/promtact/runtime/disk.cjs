@@ -18,6 +18,7 @@ const SLASH = "%2F";
 const ROOT = join(process.cwd(), "/");
 const NAME_BYTES = 255 - SLASH.length;
 const FILE_BYTES = 2 ** 30;
+const UMASK = process.umask();
 const { files } = host;
 const inodes = new Map(); // by name
 let lastInode = 0;
@@ -60,7 +61,7 @@ function children(name) {
     return [...new Set(below.map((one) => one.slice(prefix.length).split(SLASH)[0]))];
 }
 
-/** A crash may have kept a file and lost its directory's entry. */
+/** In the first revision, a crash may have kept a file and lost its directory's entry. */
 function isDirectory(name) {
     if (isFile(name)) return false;
     if (files.names().some((one) => one.startsWith(name + SLASH))) return true;
@@ -84,14 +85,42 @@ function requirePlace(name) {
     if (!isDirectory(parentOf(name))) fail(isFile(parentOf(name)) ? "ENOTDIR" : "ENOENT", name);
 }
 
+const TIMES = ["atime", "mtime", "ctime", "birthtime"];
+const allTimes = (time) => Object.fromEntries(TIMES.map((name) => [name, time]));
+
+function withBigInts(fields) {
+    for (const [name, value] of Object.entries(fields)) {
+        if (typeof value === "number") fields[name] = BigInt(Math.floor(value));
+        if (name.endsWith("Ms")) fields[name.replace(/Ms$/, "Ns")] = fields[name] * 1_000_000n;
+    }
+    return fields;
+}
+
 /** A file, which stays usable through its descriptors when it is renamed or removed. */
 class Inode {
     number = ++lastInode;
-    modified = host.EPOCH_MS;
+    attributes; // the simulator keeps them for the next incarnation, as the file's stamp
     #removed; // its content, once it has no name
 
     constructor(name) {
         this.name = name;
+        const key = host.stamps.has(name) ? name : name + SLASH;
+        this.attributes = JSON.parse(host.stamps.get(key) ?? "{}");
+        host.stamps.delete(key);
+    }
+    /** Sets any of the times, in milliseconds, and of mode, uid and gid. */
+    update(attributes) {
+        if (host.isFirstRevision) return;
+        const before = JSON.stringify(this.attributes);
+        const stamp = JSON.stringify(
+            Object.assign(this.attributes, attributes, { ctime: Date.now() }),
+        );
+        const file = isFile(this.name) ? this.name : this.name + SLASH;
+        if (this.name && stamp !== before && isFile(file)) files.stamp(file, stamp);
+    }
+    touch() {
+        if (host.isFirstRevision) this.attributes = allTimes(Date.now());
+        this.update({ mtime: Date.now() });
     }
     get size() {
         return this.#removed?.length ?? files.size(this.name) ?? 0;
@@ -102,54 +131,68 @@ class Inode {
     }
     write(offset, data) {
         if (data.length === 0) return;
-        this.#change(offset + data.length);
-        if (!this.#removed) return files.writeAt(this.name, offset, data);
-        this.truncate(Math.max(this.size, offset + data.length));
-        this.#removed.set(data, offset);
+        if (offset + data.length > FILE_BYTES) fail("EFBIG");
+        if (this.#removed) {
+            this.truncate(Math.max(this.size, offset + data.length));
+            this.#removed.set(data, offset);
+        } else {
+            files.writeAt(this.name, offset, data);
+        }
+        this.touch();
     }
     truncate(size) {
-        if (size === this.size) return;
-        this.#change(size);
+        if (size === this.size) return this.update({ mtime: Date.now() });
+        if (size > FILE_BYTES) fail("EFBIG");
         if (this.#removed) this.#removed = Buffer.concat([this.#removed], size);
         else files.truncate(this.name, size);
+        this.touch();
     }
     unlink() {
         this.#removed = this.read();
         inodes.delete(this.name);
         this.name = undefined;
     }
-    status(directory) {
-        const mode = directory ? constants.S_IFDIR | 0o755 : constants.S_IFREG | 0o644;
-        const { size, number: ino } = this;
-        const fields = { dev: 0, mode, nlink: this.#removed ? 0 : 1, rdev: 0, ino, size };
-        Object.assign(fields, { uid: process.getuid(), gid: process.getgid() });
+    status(directory, options) {
+        const [kind, usual] = directory ? [constants.S_IFDIR, 0o755] : [constants.S_IFREG, 0o644];
+        const { size, number: ino, attributes } = this;
+        const { uid = process.getuid(), gid = process.getgid() } = attributes;
+        const mode = kind | (attributes.mode ?? usual);
+        const fields = { dev: 0, mode, nlink: this.#removed ? 0 : 1, rdev: 0, ino, size, uid, gid };
         Object.assign(fields, { blksize: 4096, blocks: Math.ceil(size / 512) });
-        for (const time of ["atime", "mtime", "ctime", "birthtime"]) {
-            Object.assign(fields, {
-                [time]: new Date(this.modified),
-                [`${time}Ms`]: this.modified,
-            });
+        for (const name of TIMES) {
+            const time = attributes[name] ?? host.EPOCH_MS;
+            Object.assign(fields, { [name]: new Date(Math.round(time)), [`${name}Ms`]: time });
         }
-        return Object.setPrototypeOf(fields, Stats.prototype);
-    }
-    #change(end) {
-        if (end > FILE_BYTES) fail("EFBIG");
-        this.modified = Date.now();
+        if (!options?.bigint || host.isFirstRevision)
+            return Object.setPrototypeOf(fields, Stats.prototype);
+        const prototype = Object.getPrototypeOf(lstatSync(ROOT, options));
+        return Object.setPrototypeOf(withBigInts(fields), prototype);
     }
 }
 
 const inode = (name) => inodes.get(name) ?? inodes.set(name, new Inode(name)).get(name);
 
-function create(name) {
+function touchParent(name) {
+    if (isFile(parentOf(name) + SLASH) && !host.isFirstRevision) inode(parentOf(name)).touch();
+}
+
+function begin(name, mode) {
+    inode(name).update({ ...allTimes(Date.now()), mode: mode & ~UMASK });
+    touchParent(name);
+}
+
+function create(name, mode) {
     requirePlace(name);
     files.append(name, "");
-    inode(name).modified = Date.now();
+    begin(name, mode);
+    inode(name).touch();
 }
 
 function remove(name) {
     requireFile(name);
     inode(name).unlink();
     files.remove(name);
+    touchParent(name);
 }
 
 function rename(name, newName) {
@@ -161,20 +204,26 @@ function rename(name, newName) {
     inode(newName).unlink();
     inodes.set(newName, Object.assign(inode(name), { name: newName })).delete(name);
     files.rename(name, newName);
+    inode(newName).update();
+    [name, newName].forEach(touchParent);
 }
 
-function makeDirectory(name) {
+function makeDirectory(name, mode) {
     if (isFile(name) || isDirectory(name)) fail("EEXIST", name);
     requirePlace(name);
     files.append(name + SLASH, "");
+    if (!host.isFirstRevision) begin(name, mode);
 }
 
 function removeDirectory(name) {
     requireDirectory(name);
     if (children(name).length > 0) fail("ENOTEMPTY", name);
     files.remove(name + SLASH);
+    if (!host.isFirstRevision) inode(name).unlink();
+    touchParent(name);
 }
 
 Object.assign(exports, { SLASH, ROOT, fail, nameOf, pathOf, parentOf, textOf, realStatus });
 Object.assign(exports, { isSimulated, isFile, isDirectory, requireFile, requireDirectory });
+Object.assign(exports, { withBigInts });
 Object.assign(exports, { children, inode, create, remove, rename, makeDirectory, removeDirectory });

@@ -20,7 +20,7 @@ function isOurs(name, [first, second]) {
     if (name === "mkdtemp") return disk.isSimulated(`${first}XXXXXX`);
     if (descriptors.has(first) || disk.isSimulated(first)) return true;
     if (name === "mkdir") return Boolean(disk.realStatus(first));
-    return (name === "open" || name === "readdir") && isDirectory(first);
+    return /^(open|readdir|statfs)$/.test(name) && isDirectory(first);
 }
 
 function* steps(name, values) {
@@ -36,8 +36,9 @@ function* steps(name, values) {
     }
 }
 
-const syncNow = ({ file }) => (file ? files.sync(file) : files.syncDirectory());
-const syncLater = ({ file }) => (file ? files.syncAsync(file) : files.syncDirectoryAsync());
+const syncNow = ({ file, directory }) => (file ? files.sync(file) : files.syncDirectory(directory));
+const syncLater = ({ file, directory }) =>
+    file ? files.syncAsync(file) : files.syncDirectoryAsync(directory);
 
 function runNow(name, values) {
     for (const work = steps(name, values); ;) {
@@ -106,6 +107,9 @@ class FileHandle {
     async writev(buffers, position) {
         return { bytesWritten: await promised("writev", this.fd, buffers, position), buffers };
     }
+    readv() {
+        return promised("readv");
+    }
     createReadStream(options) {
         return this.#stream(fs.createReadStream(null, { ...options, fd: this.fd }));
     }
@@ -155,9 +159,15 @@ function replace(owner, property, name, run) {
 }
 
 exports.install = () => {
+    if (!host.isFirstRevision) {
+        replace(fs.realpathSync, "native", "realpath", runNow);
+        replace(fs.realpath, "native", "realpath", withCallback);
+    }
     for (const name of Object.keys(calls)) {
         replace(fs, `${name}Sync`, name, runNow);
-        if (name !== "exists") replace(fs, name, name, withCallback); // that one calls access()
+        // exists() calls access(), and openAsBlob() takes no callback.
+        if (name !== "exists")
+            replace(fs, name, name, name === "openAsBlob" ? runNow : withCallback);
         replace(fs.promises, name, name, withPromise);
     }
 };

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// Ends the run before the program does something that the simulator cannot control.
+// Ends the run before the program does something that the simulator cannot control. These guards
+// see Node's own functions, and name their line. The kernel stops what they miss.
 "use strict";
 const fs = require("node:fs");
 const { basename, dirname, sep } = require("node:path");
@@ -72,23 +73,9 @@ function opensToWrite(path, options) {
     return writes && isFile(path);
 }
 
-/** Allows only databases in memory. Node.js has had this module since version 22. */
-function guardSqlite() {
-    const sqlite = quietly(() => process.getBuiltinModule?.("node:sqlite"));
-    if (!sqlite) return;
-    const opensFile = /(^|;)\s*(attach\s+(?!\s|(database\s+)?':memory:')|vacuum\b[^;]*\binto\b)/im;
-    forbid(sqlite.DatabaseSync.prototype, /^(exec|prepare)$/, FILE, (sql) => opensFile.test(sql));
-    forbid(sqlite, /^backup$/, FILE);
-    sqlite.DatabaseSync = new Proxy(sqlite.DatabaseSync, {
-        construct: (real, values, target) =>
-            values[0] === ":memory:" ? Reflect.construct(real, values, target) : refuse(FILE),
-    });
-}
-
 /** files.cjs takes the calls for which `isSimulated` holds before they get here. */
 function install(isSimulated) {
     const streamsToFile = (path, options) => !options?.fd && isFile(path) && !isSimulated(path);
-    guardSqlite();
     for (const files of [fs, fs.promises]) {
         forbid(files, /^(writeFile|appendFile)/, FILE, isFile);
         forbid(files, /^createWriteStream/, FILE, streamsToFile);

@@ -6,6 +6,7 @@
 const { readSync, writeSync } = require("node:fs");
 const { parentPort, workerData } = require("node:worker_threads");
 const { openFilesEarly } = require("../index.cjs");
+const { release } = require("./kernel.cjs");
 
 const TICK_MS = 10;
 const realExit = process.exit;
@@ -18,6 +19,7 @@ function writeAll(descriptor, data) {
 /** Ends the incarnation without any cleanup, like a crash. */
 function exit(code) {
     process.removeAllListeners("exit");
+    release(); // Node.js then writes its coverage, profiles and compile cache
     realExit(code);
 }
 
@@ -43,6 +45,8 @@ const host = (module.exports = {
     now,
     EPOCH_MS: Date.UTC(2024, 0, 1),
     files: openFilesEarly(files),
+    stamps: new Map(Object.entries(first.stamps ?? {})),
+    isFirstRevision: first.revision === 1, // it replays a case of 0.8.0 by its rules
     hasSlowTurns: settings.slowTurns !== 0,
     tickMs: settings.tickMs ?? TICK_MS,
     milliseconds: () => host.now * host.tickMs,

@@ -50,7 +50,8 @@ async function handle(node, event, handler) {
 function run(NodeClass, options) {
     const settings = [...(options.settings ?? []), ...SETTINGS];
     const { lines, write } = host;
-    return helper.run(NodeClass, { ...options, settings, kills: true }, { lines, write, handle });
+    const hello = { ...options, settings, kills: true, runtime: "nodejs" };
+    return helper.run(NodeClass, hello, { lines, write, handle });
 }
 
 const { Node } = helper;

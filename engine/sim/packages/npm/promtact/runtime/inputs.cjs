@@ -34,7 +34,9 @@ function installClocks() {
         now: { value: elapsed, writable: true },
         timeOrigin: { value: now() },
     });
-    process.uptime = os.uptime = () => elapsed() / 1000;
+    // A real sleep overshoots. Without that, rounding can make a difference in seconds fall short.
+    const extraPerMs = host.isFirstRevision ? 0 : 0.001 / host.tickMs;
+    process.uptime = os.uptime = () => (elapsed() * (1 + extraPerMs)) / 1000;
     process.hrtime = ([seconds, nanoseconds] = [0, 0]) => {
         const since = host.milliseconds() - seconds * 1000 - nanoseconds / 1e6;
         return [Math.floor(since / 1000), (since % 1000) * 1e6];

@@ -73,7 +73,8 @@ class Scheduled {
 class Timeout extends Scheduled {
     constructor(callback, delay, values, repeats) {
         super(timeouts, callback, values);
-        this.delay = delay >= 1 && delay < 2 ** 31 ? Math.trunc(delay) : 1;
+        const round = host.isFirstRevision ? Math.trunc : Math.ceil;
+        this.delay = delay >= 1 && delay < 2 ** 31 ? round(delay) : 1;
         this.repeats = repeats;
         this.refresh();
     }

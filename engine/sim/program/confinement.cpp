@@ -1,0 +1,143 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+#include <array>
+#include <charconv>
+#include <csignal>
+#include <cstring>
+#include <system_error>
+
+#include <sys/ioctl.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
+
+#include <fmt/format.h>
+
+#include <promtact/base/read_file.hpp>
+
+#include "confinement_internal.hpp"
+
+namespace promtact::sim::program {
+namespace {
+
+/// An errno, and with 0 a descriptor.
+struct ListenerMessage {
+    ListenerMessage() {
+        header.msg_iov = &part;
+        header.msg_iovlen = 1;
+        header.msg_control = control.data();
+        header.msg_controllen = control.size();
+    }
+    int error = EPIPE;
+    iovec part{&error, sizeof error};
+    alignas(cmsghdr) std::array<char, CMSG_SPACE(sizeof(int))> control{};
+    msghdr header{};
+};
+
+/// A process id from the thread's status, such as "Tgid"; 0 if the thread is gone.
+int related_process(int thread, std::string_view field) {
+    const auto status = read_text_file(fmt::format("/proc/{}/status", thread), Bytes{64U << 10U});
+    const std::string label = fmt::format("\n{}:\t", field);
+    const std::size_t at = status ? status->find(label) : std::string::npos;
+    if (at == std::string::npos) return 0;
+    int process = 0;
+    std::from_chars(status->data() + at + label.size(), status->data() + status->size(), process);
+    return process;
+}
+
+} // namespace
+
+Result<void> Confinement::prepare() {
+    std::array<int, 2> ends{};
+    if (::socketpair(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0, ends.data()) != 0)
+        return Error::from_errno(errno, "create a socket pair");
+    sender_ = UniqueFd(ends[0]);
+    receiver_ = UniqueFd(ends[1]);
+    return {};
+}
+
+int Confinement::install() const {
+    if (!sender_) return 0;
+    // Kernels that cannot let a call continue do not know TSYNC_ESRCH either, and refuse the
+    // filter.
+    constexpr unsigned long flags = SECCOMP_FILTER_FLAG_NEW_LISTENER |
+                                    SECCOMP_FILTER_FLAG_SPEC_ALLOW |
+                                    SECCOMP_FILTER_FLAG_TSYNC_ESRCH;
+    process::SeccompFilter filter(SECCOMP_RET_USER_NOTIF);
+    add_escape_rules(filter);
+    errno = ENOSYS;
+    const bool possible =
+        process::native_architecture != 0 && ::prctl(PR_SET_NO_NEW_PRIVS, 1L, 0L, 0L, 0L) == 0;
+    const int listener = possible ? filter.install_with(flags) : -1;
+    ListenerMessage message;
+    message.error = listener < 0 ? errno : 0;
+    cmsghdr* rights = CMSG_FIRSTHDR(&message.header);
+    rights->cmsg_len = CMSG_LEN(sizeof listener);
+    rights->cmsg_level = SOL_SOCKET;
+    rights->cmsg_type = SCM_RIGHTS;
+    std::memcpy(CMSG_DATA(rights), &listener, sizeof listener);
+    if (listener < 0) message.header.msg_controllen = 0;
+    return ::sendmsg(sender_.get(), &message.header, unfiltered_send_flag) < 0 ? errno : 0;
+}
+
+void Confinement::take_over(int root) {
+    root_ = root;
+    sender_.reset();
+    ListenerMessage message;
+    const bool received =
+        ::recvmsg(receiver_.get(), &message.header, MSG_DONTWAIT | MSG_CMSG_CLOEXEC) > 0;
+    receiver_.reset();
+    if (const cmsghdr* rights = received ? CMSG_FIRSTHDR(&message.header) : nullptr) {
+        int listener = -1;
+        std::memcpy(&listener, CMSG_DATA(rights), sizeof listener);
+        listener_ = UniqueFd(listener);
+        return;
+    }
+    why_absent_ = fmt::format(
+        "that needs a seccomp listener, from Linux 5.7 on x86-64 or arm64, and here it gave \"{}\"",
+        std::generic_category().message(message.error));
+}
+
+/// Only the wrappers around the runtime are free. A process that has lost its parent is not.
+bool Confinement::is_confined(int thread) const {
+    constexpr int generations_max = 64;
+    if (runtime_ == 0 || thread == released_) return false;
+    int process = related_process(thread, "Tgid");
+    for (int i = 0; i < generations_max && process > 1 && process != runtime_; ++i) {
+        if (process == root_) return false;
+        process = related_process(process, "PPid");
+    }
+    return true;
+}
+
+void Confinement::serve(bool readable) {
+    if (!readable) return listener_.reset();
+    seccomp_notif call{};
+    // It fails if a signal has interrupted the call, which then comes again.
+    if (::ioctl(listener_.get(), SECCOMP_IOCTL_NOTIF_RECV, &call) != 0) return;
+    const auto thread = static_cast<int>(call.pid);
+    const CallKind kind = classify_call(thread, call.data);
+    seccomp_notif_resp answer{};
+    answer.id = call.id;
+    if (const auto* request = std::get_if<ConfinementRequest>(&kind)) {
+        released_ = *request == ConfinementRequest::release ? thread : 0;
+        // The asyncio runtime forks for each incarnation, and those stay below its first process.
+        if (released_ == 0 && !is_confined(thread)) runtime_ = related_process(thread, "Tgid");
+    } else if (std::holds_alternative<Harmless>(kind) || !is_confined(thread)) {
+        answer.flags = SECCOMP_USER_NOTIF_FLAG_CONTINUE;
+    } else if (const auto* probe = std::get_if<Probe>(&kind)) {
+        answer.error = -probe->error;
+    } else {
+        escape_ = std::get<Escape>(kind);
+        escaping_ = thread;
+        return;
+    }
+    static_cast<void>(::ioctl(listener_.get(), SECCOMP_IOCTL_NOTIF_SEND, &answer));
+}
+
+void Confinement::ask_for_traceback() const {
+    PROMTACT_ASSERT(escape_.has_value());
+    if (const int process = related_process(escaping_, "Tgid"); process > 0)
+        ::syscall(SYS_tgkill, process, escaping_, SIGPWR);
+}
+
+} // namespace promtact::sim::program

@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// The system calls with which a program could reach a real server or change a real file.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <variant>
+
+#include <sys/socket.h>
+
+#include <promtact/base/seccomp_filter.hpp>
+
+namespace promtact::sim::program {
+
+/// Calls of sendmsg() with this flag, which means nothing to a sender, pass the filter.
+inline constexpr int unfiltered_send_flag = MSG_CMSG_CLOEXEC;
+
+/// Adds a rule for each of those calls. Async-signal-safe.
+void add_escape_rules(process::SeccompFilter& filter);
+
+/// The call has no effect outside the simulation, or only on a cache.
+struct Harmless {};
+/// A library asks what the host offers, and must be told that it does not.
+struct Probe {
+    int error = 0;
+};
+struct Escape {
+    std::string call{};   // "connect()"
+    std::string target{}; // "to 127.0.0.1:5432"
+};
+/// A runtime's mkdir() of /proc/promtact-confine and /proc/promtact-release, which cannot exist.
+enum class ConfinementRequest : std::uint8_t { confine, release };
+using CallKind = std::variant<Harmless, Probe, Escape, ConfinementRequest>;
+
+/// Requires: the thread waits in this call, which one of the rules has matched
+CallKind classify_call(int thread, const seccomp_data& call);
+
+} // namespace promtact::sim::program
