@@ -100,7 +100,7 @@ void Confinement::take_over(int root) {
 /// Only the wrappers around the runtime are free. A process that has lost its parent is not.
 bool Confinement::is_confined(int thread) const {
     constexpr int generations_max = 64;
-    if (runtime_ == 0 || thread == released_) return false;
+    if (suspended_ || thread == released_) return false;
     int process = related_process(thread, "Tgid");
     for (int i = 0; i < generations_max && process > 1 && process != runtime_; ++i) {
         if (process == root_) return false;
@@ -120,8 +120,8 @@ void Confinement::serve(bool readable) {
     answer.id = call.id;
     if (const auto* request = std::get_if<ConfinementRequest>(&kind)) {
         released_ = *request == ConfinementRequest::release ? thread : 0;
-        // The asyncio runtime forks for each incarnation, and those stay below its first process.
-        if (released_ == 0 && !is_confined(thread)) runtime_ = related_process(thread, "Tgid");
+        suspended_ = *request == ConfinementRequest::suspend;
+        if (runtime_ == 0) runtime_ = related_process(thread, "Tgid");
     } else if (std::holds_alternative<Harmless>(kind) || !is_confined(thread)) {
         answer.flags = SECCOMP_USER_NOTIF_FLAG_CONTINUE;
     } else if (const auto* probe = std::get_if<Probe>(&kind)) {

@@ -5,8 +5,9 @@
 //
 // A seccomp filter, which needs no privilege, passes each such call to the simulator. All succeed
 // until the runtime asks to be confined, so a wrapper or a debugger can set itself up. The runtime
-// can release one thread while that writes a cache. Unlike ptrace, this leaves the process free for
-// a debugger and for the audit's tracer. It guards against accidents, and not against an attacker.
+// lifts the confinement to write caches and coverage. Unlike ptrace, this leaves the process free
+// for a debugger and for the audit's tracer. It guards against accidents, and not against an
+// attacker.
 #pragma once
 
 #include <optional>
@@ -49,7 +50,8 @@ class Confinement {
     UniqueFd receiver_{};
     UniqueFd listener_{};
     int root_ = 0;
-    int runtime_ = 0;  // the process that has asked to be confined
+    int runtime_ = 0; // the first process that has asked to be confined
+    bool suspended_ = true;
     int released_ = 0; // a thread
     int escaping_ = 0; // a thread
     std::optional<Escape> escape_{};

@@ -64,10 +64,9 @@ constexpr std::array<std::uint32_t, 3> opaque_calls{
 constexpr std::array open_to_all{
     "/dev/null",   "/dev/zero",   "/dev/tty",     "/dev/pts/*",
     "/dev/stdout", "/dev/stderr", "/dev/fd/[12]", "/proc/self/task/*/comm"};
-/// SQLite's overflow of a database in memory, the semaphores of glibc, the registry of OpenMP and
-/// the cache of the TypeScript loader tsx.
+/// SQLite's overflow of a database in memory, the semaphores of glibc and the registry of OpenMP.
 constexpr std::array scratch_paths{
-    "*/etilqs_*", "/dev/shm/sem.*", "/dev/shm/__KMP_REGISTERED_LIB_*", "*/tmp/tsx-[0-9]*"};
+    "*/etilqs_*", "/dev/shm/sem.*", "/dev/shm/__KMP_REGISTERED_LIB_*"};
 /// The C library tries these before it reads /etc/passwd or /etc/hosts.
 constexpr std::array name_services{
     "*/nscd/socket", "/run/systemd/userdb/*", "/run/systemd/resolve/*", "*/sss/pipes/nss",
@@ -77,6 +76,12 @@ constexpr std::uint16_t node_inspector_port = 9229;
 bool matches_any(const std::string& path, std::span<const char* const> patterns) {
     return std::ranges::any_of(
         patterns, [&path](const char* one) { return ::fnmatch(one, path.c_str(), 0) == 0; });
+}
+
+/// The TypeScript loader tsx writes its cache from a thread that the runtime does not see.
+bool is_scratch(const std::string& path) {
+    return matches_any(path, scratch_paths) ||
+           (path + "/").find(fmt::format("/tsx-{}/", ::geteuid())) != std::string::npos;
 }
 
 /// What cannot be read stays as it was.
@@ -107,10 +112,10 @@ CallKind classify_file_call(int thread, const FileCall& call, const seccomp_data
     const std::string path = path_of_call(thread, call, data);
     if (path == "/proc/promtact-confine") return ConfinementRequest::confine;
     if (path == "/proc/promtact-release") return ConfinementRequest::release;
+    if (path == "/proc/promtact-suspend") return ConfinementRequest::suspend;
     const bool opens = call.open_flags != no_argument;
     if (opens && (data.args[call.open_flags] & O_TMPFILE) == O_TMPFILE) return Harmless{};
-    if ((opens && matches_any(path, open_to_all)) || matches_any(path, scratch_paths))
-        return Harmless{};
+    if ((opens && matches_any(path, open_to_all)) || is_scratch(path)) return Harmless{};
     return Escape{
         fmt::format("{}()", call.name), fmt::format("of {}{}", path, opens ? " for writing" : "")};
 }
@@ -129,8 +134,7 @@ CallKind classify_address(int thread, std::string name, std::uint64_t pointer, s
     if (family == AF_UNIX) {
         const char* text = &address.local.sun_path[0]; // `any` is longer, and ends it with a zero
         const std::string path = *text == 0 ? fmt::format("@{}", text + 1) : text;
-        if (matches_any(path, name_services) || matches_any(path, scratch_paths))
-            return Probe{ENOENT};
+        if (matches_any(path, name_services) || is_scratch(path)) return Probe{ENOENT};
         return Escape{std::move(name), "to " + path};
     }
     if (family != AF_INET && family != AF_INET6) return Probe{EAFNOSUPPORT};

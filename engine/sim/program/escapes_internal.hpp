@@ -30,8 +30,12 @@ struct Escape {
     std::string call{};   // "connect()"
     std::string target{}; // "to 127.0.0.1:5432"
 };
-/// A runtime's mkdir() of /proc/promtact-confine and /proc/promtact-release, which cannot exist.
-enum class ConfinementRequest : std::uint8_t { confine, release };
+/// A runtime's mkdir() of /proc/promtact-NAME, which cannot exist.
+enum class ConfinementRequest : std::uint8_t {
+    confine, // the caller's process and its descendants
+    release, // the calling thread, until the next request
+    suspend, // all threads, while no code of the program is loaded
+};
 using CallKind = std::variant<Harmless, Probe, Escape, ConfinementRequest>;
 
 /// Requires: the thread waits in this call, which one of the rules has matched

@@ -227,7 +227,7 @@ promtact_node.run(Bare, "bare")""")
     def test_one_audit_serves_all_jobs_and_finds_the_hosts_clock(self) -> None:
         program = self.subject("""
         began = libc.time(None); await asyncio.sleep(0.1)
-        self.send(1, libc.time(None) - began > 3600)""", self.NATIVE)
+        self.check(libc.time(None) - began < 3600, "in time")""", self.NATIVE)
         self.assertIn("the host's clock jumped", self.promtact(
             1, "sweep --jobs 3 --shrink-runs 0 --runs 4", program, ALONE, clock_check=True))
 
@@ -265,7 +265,7 @@ class NodeJs(Isolation, runtimes_test.NodeJsProject, unittest.TestCase):
     def test_one_audit_serves_all_jobs_and_finds_the_hosts_clock(self) -> None:
         program = self.subject("""
         const real = () => require("vm").runInNewContext("Date.now()"), began = real();
-        setTimeout(() => this.send(1, real() - began > 3.6e6), 100)""")
+        setTimeout(() => this.check(real() - began < 3.6e6, "in time"), 100)""")
         self.assertIn("the host's clock jumped", self.promtact(
             1, "sweep --jobs 3 --shrink-runs 0 --runs 4", program, ALONE, clock_check=True))
 

@@ -6,7 +6,7 @@
 const { readSync, writeSync } = require("node:fs");
 const { parentPort, workerData } = require("node:worker_threads");
 const { openFilesEarly } = require("../index.cjs");
-const { release } = require("./kernel.cjs");
+const { suspend } = require("./kernel.cjs");
 
 const TICK_MS = 10;
 const realExit = process.exit;
@@ -19,7 +19,7 @@ function writeAll(descriptor, data) {
 /** Ends the incarnation without any cleanup, like a crash. */
 function exit(code) {
     process.removeAllListeners("exit");
-    release(); // Node.js then writes its coverage, profiles and compile cache
+    suspend();
     realExit(code);
 }
 

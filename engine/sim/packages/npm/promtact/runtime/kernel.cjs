@@ -13,8 +13,8 @@ function ask(request) {
     }
 }
 
-/** Frees the calling thread. */
-exports.release = () => ask("release");
+/** Between two incarnations, Node.js writes its coverage, profiles and compile cache. */
+exports.suspend = () => ask("suspend");
 
 function allow(owner, name) {
     const original = owner[name];

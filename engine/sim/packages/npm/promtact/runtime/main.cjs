@@ -9,7 +9,6 @@ const { existsSync } = require("node:fs");
 const { resolve } = require("node:path");
 const { pathToFileURL } = require("node:url");
 const { Worker, isMainThread } = require("node:worker_threads");
-const kernel = require("./kernel.cjs");
 
 /** `input` is what the previous worker has read from stdin and left over. */
 function supervise(input) {
@@ -18,11 +17,7 @@ function supervise(input) {
     const worker = new Worker(__filename, { argv, workerData: input, stdout: true, stderr: true });
     let next;
     worker.on("message", (message) => (next = message));
-    worker.on("exit", (code) => {
-        if (next) return supervise(next);
-        kernel.release();
-        process.exit(code);
-    });
+    worker.on("exit", (code) => (next ? supervise(next) : process.exit(code)));
 }
 
 async function load() {
@@ -38,7 +33,7 @@ async function load() {
     const files = require("./files.cjs"); // it keeps some real functions
     guards.install(require("./disk.cjs").isSimulated);
     files.install();
-    kernel.install();
+    require("./kernel.cjs").install();
     require("node:module").syncBuiltinESMExports();
     process.on("beforeExit", () => {
         host.abort("the program did not reach run(); wait for timers and sockets in onStart()");
