@@ -96,7 +96,10 @@ function install(isSimulated) {
     forbid(Object.getPrototypeOf(crypto.webcrypto.subtle), /^generateKey$/, KEY);
     // This one throws, because many libraries then fall back to JavaScript.
     process.dlopen = (module, path) => {
-        throw new Error(`the native addon ${basename(path)} would escape the simulation`);
+        const inPackage = !host.isFirstRevision && /.*\/node_modules\/(.*)/.exec(path)?.[1];
+        throw new Error(
+            `the native addon ${inPackage || basename(path)} would escape the simulation`,
+        );
     };
     process.on("uncaughtExceptionMonitor", (error) => {
         if (process.listenerCount("uncaughtException") > 0) return;
