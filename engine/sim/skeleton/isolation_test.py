@@ -4,6 +4,7 @@
 
 Usage: isolation_test.py PROMTACT Asyncio|NodeJs[.TEST], with the variables of runtimes_test.py
 """
+import contextlib
 import json
 import os
 import re
@@ -13,6 +14,7 @@ import socket
 import subprocess
 import sys
 import tempfile
+import threading
 import unittest
 
 import runtimes_test
@@ -255,10 +257,25 @@ class NodeJs(Isolation, runtimes_test.NodeJsProject, unittest.TestCase):
                 self.assert_stopped(code, f"open() of {made}", top)
         self.assertEqual((kept.stat().st_ctime_ns, made.exists()), (before.st_ctime_ns, False))
 
-    def test_coverage_and_the_inspector_work(self) -> None:
-        node, *rest = self.subject("require('v8').takeCoverage()")
-        command = ["env", "NODE_V8_COVERAGE=covered", node, "--inspect=127.0.0.1:0", *rest]
-        self.promtact(0, "simulate", command, crashes(0))
+    def test_a_debugger_can_connect(self) -> None:
+        def attach() -> None:
+            while not stop.wait(0.05):
+                with contextlib.suppress(OSError), socket.create_connection(address) as debugger:
+                    debugger.sendall(b"GET /json/version HTTP/1.0\r\n\r\n")
+                    if b"200 OK" in debugger.recv(99):
+                        (self.project / "attached").touch()
+
+        with socket.create_server(("127.0.0.1", 0)) as free:
+            address, stop = free.getsockname(), threading.Event()
+        self.addCleanup(stop.set)
+        threading.Thread(target=attach).start()
+        node, *rest = self.subject("", "while (!require('fs').existsSync('attached'));")
+        self.promtact(0, "simulate", [node, "--inspect=%s:%d" % address, *rest], ALONE)
+
+    def test_coverage_and_the_compile_cache_are_written(self) -> None:
+        program = self.subject("require('v8').takeCoverage()")
+        self.promtact(0, "simulate", ["env", "NODE_V8_COVERAGE=covered", "NODE_COMPILE_CACHE=cache",
+                                      *program], crashes(0))
         self.assertTrue(any("subject.mjs" in one.read_text()
                             for one in self.project.glob("covered/*.json")))
 
