@@ -198,6 +198,8 @@ class Runtime(Project):
             with self.subTest(code):
                 text = self.output(1, *self.subject(self.CAUGHT % code), events=[start(1)])
                 self.assertRegex(text, f"subject{self.SUFFIX}:{line}: .*{reason}.*\n$")
+                if "real file" in reason and "../made" in code:
+                    self.assertRegex(text, r"refused: \w+\('../made'\)")
         self.assertEqual((self.project / "kept").read_text(), "mine")
         self.assertEqual(list(self.project.parent.rglob("made")), [])
 

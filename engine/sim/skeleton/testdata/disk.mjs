@@ -56,6 +56,8 @@ export async function attributes() {
     await file.close();
     fs.renameSync("lock/file", "lock/moved");
     seen.push(await code(files.readlink("lock/moved")), fs.realpathSync.native("lock").slice(-5));
+    fs.writeFileSync("lock/a%2F%25", "");
+    seen.push(fs.readdirSync("lock"), fs.existsSync("lock%2Fmoved"));
     return [...seen, kept(), fs.statfsSync("lock").bavail > 0];
 }
 

@@ -92,6 +92,8 @@ async def attributes() -> list[Any]:
     shutil.copy2("lock/file", "lock/copy")
     os.rename("lock/copy", "lock/moved")
     Path("lock/file").write_text("")
+    Path("lock/a%2F%25").write_text("")
+    seen += [sorted(os.listdir("lock")), os.path.exists("lock%2Ffile")]
     return [*seen, is_fresh("lock/file"), kept(), locks(), shutil.disk_usage("lock").free > 0]
 
 
@@ -100,6 +102,9 @@ def kept() -> list[int]:
 
 
 async def sleeps() -> bool:
+    before = time.monotonic()
+    while time.monotonic() == before:
+        time.sleep(0)
     for delay in (0.01, 0.03, 0.0105, 0.1) * 3:
         began = time.monotonic(), time.time()
         await asyncio.sleep(delay)

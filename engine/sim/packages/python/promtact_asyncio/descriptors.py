@@ -123,8 +123,11 @@ class Descriptor:
                 raise failure(errno.EWOULDBLOCK)
             locks[self] = kind
 
-    def lockf(self, *arguments: Any) -> None:
+    def lockf(self, command: int, *region: int) -> None:
         """Such a lock belongs to the process, and a node has only one."""
+        may = self.writable if command & fcntl.LOCK_EX else self.readable
+        if not (may or command & fcntl.LOCK_UN or host.machine.first_revision):
+            raise failure(errno.EBADF)
 
     def set_inheritable(self, *arguments: Any) -> None:
         """It concerns only other processes, or speed."""

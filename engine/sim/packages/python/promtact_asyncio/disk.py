@@ -31,7 +31,7 @@ _inode_numbers = itertools.count(1)
 
 
 def failure(code: int, name: str | None = None) -> OSError:
-    return OSError(code, os.strerror(code), *([name.replace(SLASH, "/")] if name else []))
+    return OSError(code, os.strerror(code), *([path_of(name)] if name else []))
 
 
 def preempting(call: Callable[..., Any]) -> Callable[..., Any]:
@@ -48,10 +48,20 @@ def contents() -> dict[str, bytes]:
     return host.node.files._contents
 
 
+def path_of(name: str) -> str:
+    path = name.replace(SLASH, "/")
+    return path.replace("%25", "%") if "%" in path and not host.machine.first_revision else path
+
+
 def name_of(path: Any) -> str | None:
     """None outside the working directory, whose own name is empty."""
     full = os.path.join(os.path.abspath(os.fsdecode(path)), "")
-    return full[len(ROOT):-1].replace("/", SLASH) if full.startswith(ROOT) else None
+    if not full.startswith(ROOT):
+        return None
+    inner = full[len(ROOT):-1]
+    if "%" in inner and not host.machine.first_revision:
+        inner = inner.replace("%", "%25")
+    return inner.replace("/", SLASH)
 
 
 def real_mode(path: Any) -> int:
@@ -75,7 +85,7 @@ def children(name: str) -> list[str]:
     host.consult()
     prefix = name and name + SLASH
     below = (one[len(prefix):] for one in contents() if one.startswith(prefix))
-    return sorted({one.partition(SLASH)[0] for one in below} - {""})
+    return sorted({path_of(one.partition(SLASH)[0]) for one in below} - {""})
 
 
 def is_directory(name: str) -> bool:
@@ -96,7 +106,7 @@ def require_place(name: str) -> None:
     if not name.isprintable():
         guards.refuse(f"the simulated disk takes only printable names, and not {name!r}")
     if not is_directory(parent) and not stat.S_ISDIR(
-            real_mode(os.path.join(ROOT + parent.replace(SLASH, "/"), ""))):
+            real_mode(os.path.join(ROOT + path_of(parent), ""))):
         raise failure(errno.ENOTDIR if parent in contents() else errno.ENOENT, name)
 
 

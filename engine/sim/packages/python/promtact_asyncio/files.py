@@ -170,7 +170,7 @@ def _readlink(name: str, **options: Any) -> None:
 def _rename(src: Any, dst: Any, **directories: int | None) -> None:
     names = disk.simulated(src), disk.simulated(dst)
     if not names[0] or not names[1] or any(one is not None for one in directories.values()):
-        guards.refuse(guards.FILE)
+        guards.refuse(guards.FILE, f"os.rename({src!r}, {dst!r})")
     disk.rename(names[0], names[1])
 
 
@@ -178,7 +178,9 @@ def _mkdir(path: Any, mode: int = 0o777, *, dir_fd: int | None = None) -> None:
     if dir_fd is None and disk.real_mode(path):
         raise FileExistsError(errno.EEXIST, os.strerror(errno.EEXIST), os.fspath(path))
     name = disk.simulated(path) if dir_fd is None else None
-    disk.preempting(disk.make_directory)(name or guards.refuse(guards.FILE), mode)
+    if not name:
+        guards.refuse(guards.FILE, f"os.mkdir({path!r})")
+    disk.preempting(disk.make_directory)(name, mode)
 
 
 class Entry:

@@ -62,19 +62,20 @@ def _is_the_programs(path: str) -> bool:
     return "-packages/" in path or not path.startswith(os.path.dirname(os.__file__))
 
 
-def refuse(reason: str) -> NoReturn:
+def refuse(reason: str, call: str = "") -> NoReturn:
     """Exits instead of raising, so that no `except` can hide the error."""
     if instead_of_failing:
         instead_of_failing()
     stack = traceback.extract_stack()[:-1]
     frames = [frame for frame in stack if _is_the_programs(frame.filename)] or stack
     place = f"{os.path.basename(frames[-1].filename)}:{frames[-1].lineno}"
-    os.write(2, f"{''.join(traceback.format_list(frames))}{place}: {reason}\n".encode())
+    lines = [*traceback.format_list(frames), call and f"refused: {call}\n", f"{place}: {reason}\n"]
+    os.write(2, "".join(lines).encode())
     os._exit(1)
 
 
 def refuse_call(name: str) -> NoReturn:
-    refuse(f"{name} is not simulated; use ordinary reads and writes")
+    refuse(f"{name} is not simulated")
 
 
 def abort(error: BaseException) -> NoReturn:
@@ -92,7 +93,7 @@ def _audit(event: str, arguments: tuple[Any, ...]) -> None:
                             or arguments[0] in (os.devnull, "/dev/stdout", "/dev/stderr")):
         return
     if sys._getframe(1).f_code.co_filename not in EXEMPT_CALLERS:
-        refuse(AUDIT_EVENTS[event])
+        refuse(AUDIT_EVENTS[event], f"{event}({arguments[0]!r})" if arguments else event)
 
 
 def _ask_kernel(request: str) -> None:

@@ -33,6 +33,7 @@ class Machine:
         seed = event.get("seed", 0)
         self.now: int = event.get("now", 0)
         self.first_revision = event.get("revision") == 1  # replays a case of 0.8.0 by its rules
+        self.empty_sleeps = 0
         self.stamps: dict[str, str] = event.get("stamps", {})
         self.tick_ms: int = event.get("settings", {}).get("tickMs", TICK_MS)
         self.entropy = random.Random(f"entropy {seed}")

@@ -18,6 +18,7 @@ EPOCH_NS = 1_704_067_200 * 10**9  # 2024-01-01, UTC
 UPTIME_NS = 1000 * 10**9  # programs take a monotonic time of 0 for long ago
 # A real sleep overshoots. Without this, rounding can make the difference of two floats fall short.
 EXTRA_NS_PER_TICK = 1000
+EMPTY_SLEEPS_PER_TICK = 1000
 
 
 def _clock_ns(clock: int = time.CLOCK_MONOTONIC) -> int:
@@ -28,8 +29,12 @@ def _clock_ns(clock: int = time.CLOCK_MONOTONIC) -> int:
 
 
 def _sleep(seconds: float) -> None:
-    # A worker that polls with sleep(0) would otherwise never give up its turn.
-    host.wait(lambda: False, seconds or (1e-9 if host.machine.workers.current else 0))
+    # Polling with sleep(0) would otherwise keep a worker's turn, or stop the clock.
+    machine = host.machine
+    if seconds == 0 and host.dispatch and not machine.first_revision:
+        machine.empty_sleeps += 1
+        seconds = 0 if machine.empty_sleeps % EMPTY_SLEEPS_PER_TICK else 1e-9
+    host.wait(lambda: False, seconds or (1e-9 if machine.workers.current else 0))
 
 
 def _urandom(size: int) -> bytes:

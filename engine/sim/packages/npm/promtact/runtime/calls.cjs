@@ -161,7 +161,7 @@ function readdir(path, given) {
     const [name, { withFileTypes, recursive }] = [nameOf(path), optionsOf(given)];
     disk.requireDirectory(name);
     const names = new Set([
-        ...disk.children(name),
+        ...disk.children(name).map(disk.pathOf),
         ...(disk.realStatus(path) ? realReaddir(path) : []),
     ]);
     return [...names].sort().flatMap((entry) => {
@@ -230,16 +230,17 @@ function statfs(path, options) {
     return (options?.bigint ? disk.withBigInts : Object)({ ...fields, files: free, ffree: free });
 }
 
-const refused = (name) => () => refuse(`${name}() is not simulated; use ordinary reads and writes`);
+const REFUSED = ["readv", "opendir", "openAsBlob"];
+const refused = (name) => () => refuse(`${name}() is not simulated`);
 
 /** In the first revision these reached the host, which does not know the file, or its guards. */
 const newerCalls = {
     ...{ statfs, lutimes: utimes, lchown: chown },
-    ...Object.fromEntries(["readv", "opendir", "openAsBlob"].map((name) => [name, refused(name)])),
+    ...Object.fromEntries(REFUSED.map((name) => [name, refused(name)])),
     readlink: (path) => stat(path) && fail("EINVAL", nameOf(path)),
 };
 
-exports.descriptors = descriptors;
+Object.assign(exports, { REFUSED, descriptors });
 exports.calls = {
     ...{ access, chmod, chown, utimes, fchmod: chmod, fchown: chown, futimes: utimes },
     ...(isFirstRevision ? {} : newerCalls),

@@ -23,7 +23,8 @@ const { files } = host;
 const inodes = new Map(); // by name
 let lastInode = 0;
 
-const pathOf = (name) => name.replaceAll(SLASH, "/");
+const PERCENT = host.isFirstRevision ? "%" : "%25";
+const pathOf = (name) => name.replaceAll(SLASH, "/").replaceAll(PERCENT, "%");
 const isFile = (name) => files.size(name) !== undefined;
 const textOf = (path) => (path instanceof URL ? fileURLToPath(path) : String(path));
 
@@ -37,7 +38,8 @@ function fail(code, name) {
 function nameOf(path) {
     if (typeof path !== "string" && !Buffer.isBuffer(path) && !(path instanceof URL)) return;
     const full = join(resolve(textOf(path)), "/");
-    if (full.startsWith(ROOT)) return full.slice(ROOT.length, -1).replaceAll("/", SLASH);
+    if (!full.startsWith(ROOT)) return;
+    return full.slice(ROOT.length, -1).replaceAll("%", PERCENT).replaceAll("/", SLASH);
 }
 
 /** Undefined if the host has no such file. */

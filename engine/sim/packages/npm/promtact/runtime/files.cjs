@@ -5,7 +5,7 @@
 "use strict";
 const fs = require("node:fs");
 const { isGeneratorObject } = require("node:util").types;
-const { calls, descriptors } = require("./calls.cjs");
+const { REFUSED, calls, descriptors } = require("./calls.cjs");
 const disk = require("./disk.cjs");
 const host = require("./host.cjs");
 const loop = require("./loop.cjs");
@@ -108,7 +108,7 @@ class FileHandle {
         return { bytesWritten: await promised("writev", this.fd, buffers, position), buffers };
     }
     readv() {
-        return promised("readv");
+        return runNow("readv", []);
     }
     createReadStream(options) {
         return this.#stream(fs.createReadStream(null, { ...options, fd: this.fd }));
@@ -149,7 +149,8 @@ function replace(owner, property, name, run) {
     if (!original) return;
     function simulated(...values) {
         if (values[0] instanceof FileHandle) values[0] = values[0].fd;
-        return isOurs(name, values) ? run(name, values) : original.apply(this, values);
+        if (!isOurs(name, values)) return original.apply(this, values);
+        return (REFUSED.includes(name) ? runNow : run)(name, values); // while the caller is known
     }
     // These include realpath.native, and what promisify() must know about read() and write().
     owner[property] = Object.defineProperties(
@@ -165,9 +166,7 @@ exports.install = () => {
     }
     for (const name of Object.keys(calls)) {
         replace(fs, `${name}Sync`, name, runNow);
-        // exists() calls access(), and openAsBlob() takes no callback.
-        if (name !== "exists")
-            replace(fs, name, name, name === "openAsBlob" ? runNow : withCallback);
+        if (name !== "exists") replace(fs, name, name, withCallback); // that one calls access()
         replace(fs.promises, name, name, withPromise);
     }
 };

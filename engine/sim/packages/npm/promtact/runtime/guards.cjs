@@ -21,7 +21,7 @@ const KEY = "OpenSSL's random numbers would escape the simulation; use a fixed k
 const { O_WRONLY, O_RDWR, O_CREAT, O_TRUNC } = fs.constants;
 
 /** Exits instead of throwing, so that no `catch` can hide the error. */
-function refuse(reason) {
+function refuse(reason, call) {
     Error.stackTraceLimit = 50;
     Error.prepareStackTrace = (error, sites) => sites;
     const stack = new Error().stack.filter((site) => site.getFileName());
@@ -29,7 +29,8 @@ function refuse(reason) {
     const own = stack.filter((site) => !isOurs(site.getFileName()));
     const sites = own.length > 0 ? own : stack.slice(2);
     const place = `${basename(sites[0].getFileName())}:${sites[0].getLineNumber()}`;
-    host.abort(`${sites.map((site) => `    at ${site}\n`).join("")}${place}: ${reason}`);
+    const trace = sites.map((site) => `    at ${site}\n`).join("");
+    host.abort(`${trace}${call ? `refused: ${call}\n` : ""}${place}: ${reason}`);
 }
 
 /** Loads a module without the warning that it is deprecated or experimental. */
@@ -57,7 +58,8 @@ function forbid(owner, names, reason, escapes = () => true) {
     for (const name of Object.getOwnPropertyNames(owner).filter((one) => names.test(one))) {
         const original = owner[name];
         owner[name] = function (...values) {
-            return escapes(...values) ? refuse(reason) : original.apply(this, values);
+            if (!escapes(...values)) return original.apply(this, values);
+            refuse(reason, `${name}(${typeof values[0] === "string" ? inspect(values[0]) : ""})`);
         };
     }
 }
