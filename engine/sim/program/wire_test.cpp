@@ -59,6 +59,7 @@ const std::vector<std::pair<EffectKind, std::string>> every_effect{
     {EffectKind::observe, R"("do":"observe","property":"p")"},
     {EffectKind::invoke, R"("do":"invoke","f":"put")"},
     {EffectKind::outcome, R"("do":"outcome","state":null)"},
+    {EffectKind::stamp, R"("do":"stamp","file":"f","stamp":"s")"},
 };
 
 /// --gtest_random_seed=N with --gtest_shuffle chooses another seed.
@@ -121,6 +122,7 @@ TEST(ProgramWire, AMalformedAnswerIsRefusedWithItsCause) {
         {answer_with(R"({"do":"send","to":0,"body":1})"), R"("to")"},
         {answer_with(R"({"do":"set_timer","timer":1,"ticks":1.0})"), "an integer"},
         {answer_with(R"({"do":"sync","file":"../f"})"), "without a slash"},
+        {answer_with(R"({"do":"sync_directory","directory":"d"})"), "ends with %2F"},
         {answer_with(R"({"do":"write","file":"f","data":"abc"})"), "base64"},
         {answer_with(R"({"do":"reach","goal":"\u001b"})"), "control characters"},
         {answer_with(R"({"do":"members","nodes":[],"version":1})"), "node ids"},
