@@ -127,7 +127,9 @@ TEST_F(OneVerdict, OnlyARunAsLongClearsAFailure) {
     run({ended("durable_write_file", Verdict::error)});
     run({lasting(15, ms)});
     expect_everywhere(Fitness::no, "no later run measured enough");
-    EXPECT_THAT(reported_.checks.front().remedy, HasSubstr("--duration 10m"));
+    for (const std::string& advice : {reported_.checks.front().remedy, served().reason}) {
+        EXPECT_THAT(advice, HasSubstr("--duration 10m --directory /"));
+    }
     run({lasting(600, ms)});
     run({lasting(10, ms)});
     expect_everywhere(Fitness::yes);
@@ -249,40 +251,6 @@ TEST_F(OneVerdict, AFailureFollowsAGrownDiskButNotAReplacedOne) {
             run_disk();
             EXPECT_EQ(served().qualified, !grown) << gate << ": " << served().reason;
         }
-    }
-}
-
-// The answer for the disk "ours" in this machine, after a campaign on a disk of the same name.
-Fitness after_a_campaign(std::vector<GateRecord> records, const Origin& then, const char* disk) {
-    const Subject subject{.origin = {"this machine", "this filesystem"}, .disk = "ours"};
-    Campaign earlier{.records = std::move(records)};
-    for (GateRecord& record : earlier.records) {
-        set_origin(record, then);
-        record.parameters.push_back({std::string(disk_fingerprint_parameter), std::string(disk)});
-    }
-    const PastRun past{&earlier};
-    const bool failure = earlier.records.front().verdict == Verdict::fail;
-    RunOutcome outcome{.earlier = results_for(subject, {&past, 1})};
-    if (failure) outcome.records = {ended("direct_wal"), disk_with(ms)};
-    return recorded_host_verdict(outcome).overall().answer;
-}
-
-TEST(SameDisk, AFailedPlugPullTestFollowsItsDiskIntoAnotherMachine) {
-    const std::vector failure{ended("plug_pull", Verdict::fail)};
-    const Origin elsewhere{"another machine", "before mkfs"};
-    EXPECT_EQ(after_a_campaign(failure, elsewhere, "ours"), Fitness::no);
-    EXPECT_EQ(after_a_campaign(failure, elsewhere, "its twin"), Fitness::yes);
-}
-
-TEST(SameDisk, AnotherDiskUnderTheOldNameInheritsNothing) {
-    const std::vector passes{ended("direct_wal"), disk_with(ms)};
-    EXPECT_EQ(after_a_campaign(passes, {"this machine", "this filesystem"}, "ours"), Fitness::yes);
-    const Origin replaced{"this machine", "of its twin"};
-    EXPECT_EQ(after_a_campaign(passes, replaced, "its twin"), Fitness::unknown);
-    for (const char* gate : {"plug_pull", "disk_at_work"}) {
-        const std::vector failure{ended(gate, Verdict::fail)};
-        EXPECT_EQ(after_a_campaign(failure, replaced, "its twin"), Fitness::yes) << gate;
-        EXPECT_EQ(after_a_campaign(failure, replaced, "ours"), Fitness::no) << gate;
     }
 }
 
@@ -700,6 +668,16 @@ TEST_F(OneVerdict, StrayFilesAreNoDamageAndNoOlderPassHidesDamage) {
     run_disk();
     EXPECT_TRUE(served().qualified);
     EXPECT_THAT(fleet_text(summary()), HasSubstr("warning: Damaged older result"));
+}
+
+TEST_F(OneVerdict, AResultThatStandsInForANewerOneSaysSo) {
+    run({ended("direct_wal"), disk_with(ms), with_row("host_health", CheckResult::warning)});
+    run({with_row("host_health", CheckResult::unknown)});
+    EXPECT_THAT(reported_.checks.front().detail, HasSubstr("from the run of 2"));
+    run_disk(20 * ms);
+    run_disk();
+    std::ofstream(newest_ / "durable_write_file.json") << "{";
+    EXPECT_THAT(served().reason, ::testing::ContainsRegex("p99 20.0 ms.*damaged"));
 }
 
 TEST_F(OneVerdict, TheSummaryFindsResultsBesideAHostsCampaigns) {

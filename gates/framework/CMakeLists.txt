@@ -42,5 +42,5 @@ promtact_test(gates FILES evidence/format_test.cpp record/record_test.cpp record
   evidence/evidence_check_test.cpp evidence/scoreboard_test.cpp evidence/figure_lint_test.cpp
   evidence/svg_chart_test.cpp evidence/evidence_accept_test.cpp report/summary_test.cpp
   record/storage_qualification_test.cpp report/network_summary_test.cpp evidence/checkout_path_test.cpp
-  report/host_verdict_test.cpp
+  report/host_verdict_test.cpp record/same_disk_test.cpp
   DEPENDS promtact::gates $<TARGET_NAME_IF_EXISTS:promtact_figure_lint>)

@@ -55,9 +55,10 @@ void read_snapshots(const GateRecord& record, std::span<const Check> rows, Run& 
     // A stream that ends below the profile's size has still loaded the disk as a larger one would.
     const auto sizes = std::ranges::find(record.samples, "snapshot_size", &SampleSeries::name);
     if (sizes != record.samples.end() && !sizes->values.empty() &&
-        (!stream || run.answer == Answer::fail))
+        (!stream || run.answer == Answer::fail)) {
         run.load.snapshot_bytes =
             std::min(run.load.snapshot_bytes, std::ranges::max(sizes->values));
+    }
     if (sized || run.answer == Answer::fail)
         run.safe_bytes = recorded_scalar(record, safe_size_measurement);
     if (run.answer == Answer::fail) {

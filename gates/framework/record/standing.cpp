@@ -6,6 +6,7 @@
 
 #include <promtact/base/clock.hpp>
 #include <promtact/base/durations.hpp>
+#include <promtact/base/shell_word.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/gates/disk_verdict.hpp>
 #include <promtact/gates/standing.hpp>
@@ -289,7 +290,8 @@ std::uint64_t bytes_to_clear(const RunOutcome& outcome) {
     return (std::min(bytes, bytes_max) + mebibyte - 1) / mebibyte * mebibyte;
 }
 
-std::string how_to_repeat(const GateRecord& record, const Profile& asked, bool force) {
+std::string how_to_repeat(const GateRecord& record, const RunOutcome& outcome, bool force) {
+    const Profile& asked = outcome.profile;
     const three_rules::Run run = three_rules::run_of(record, asked);
     Profile profile = asked;
     const bool as_heavy = run.answer == three_rules::Answer::fail &&
@@ -302,7 +304,7 @@ std::string how_to_repeat(const GateRecord& record, const Profile& asked, bool f
     if (duration > disk_duration_min) text += " --duration " + format_duration(duration);
     force = force && as_heavy && run.load.at_once;
     if (force) text += " --bulk-io force";
-    if (concerns_one_disk(record)) text += " on this directory";
+    if (concerns_one_disk(record)) text += " --directory " + shell_word(outcome.directory.string());
     return force ? text + " at a quiet time, because a lighter load cannot clear it" : text;
 }
 

@@ -9,6 +9,7 @@
 #include <promtact/gates/checklist.hpp>
 
 #include "findings_internal.hpp"
+#include "framework/record/three_rules_internal.hpp"
 #include "framework/record/unseen_flushes_internal.hpp"
 
 namespace promtact::gates {
@@ -71,7 +72,8 @@ std::string reason_of(const Finding& finding, const Profile& profile) {
            (worst.detail.empty() ? worst.value : worst.detail);
 }
 
-void add_recorded_rows(Finding& finding, const Profile& profile) {
+void add_recorded_rows(Finding& finding, const RunOutcome& outcome) {
+    const Profile& profile = outcome.profile;
     const GateRecord& record = *finding.source.record;
     std::vector<Check>& rows = finding.rows;
     rows = recorded_checks(record.parameters);
@@ -86,7 +88,7 @@ void add_recorded_rows(Finding& finding, const Profile& profile) {
     if (record.verdict != Verdict::pass || result_covers(record, profile)) return;
     const Profile measured = recorded_profile(record.parameters);
     const std::string flags(strings::trimmed(measured.flags()));
-    std::string remedy = "run " + how_to_repeat(record, profile);
+    std::string remedy = "run " + how_to_repeat(record, outcome);
     if (finding.role.kind == Kind::snapshot)
         remedy += "; if that does not decide it, add --bulk-io force at a quiet time";
     rows.push_back(
@@ -96,7 +98,8 @@ void add_recorded_rows(Finding& finding, const Profile& profile) {
              (flags.empty() ? "" : "; to ask about that, give the probe " + flags)});
 }
 
-Finding finding_of(Standing standing, const Profile& profile) {
+Finding finding_of(Standing standing, const RunOutcome& outcome) {
+    const Profile& profile = outcome.profile;
     Finding finding{role_of(standing.gate), std::move(standing)};
     const GateRole& role = finding.role;
     if (!finding.source.record) {
@@ -112,7 +115,7 @@ Finding finding_of(Standing standing, const Profile& profile) {
         finding.rows = {
             {record.id + "_profile", std::string(role.title), "another layout", "this layout",
              CheckResult::unknown,
-             "give the same --snapshot-directory, or run " + how_to_repeat(record, profile),
+             "give the same --snapshot-directory, or run " + how_to_repeat(record, outcome),
              finding.reason}};
         return finding;
     }
@@ -123,7 +126,7 @@ Finding finding_of(Standing standing, const Profile& profile) {
              record.summary}};
         return finding;
     }
-    add_recorded_rows(finding, profile);
+    add_recorded_rows(finding, outcome);
     finding.reason = reason_of(finding, profile);
     if (role.kind == Kind::latency) {
         const DiskMeasurement disk = read_disk_measurement(record.measurements, record.samples);
@@ -267,20 +270,30 @@ void add_missing(const RunOutcome& outcome, std::vector<Finding>& all) {
         std::string(lacking->role.how_to_run)));
 }
 
-void date_earlier_failures(Finding& finding, const Profile& profile) {
+void date_earlier_rows(Finding& finding, const RunOutcome& outcome) {
     const Kind kind = finding.role.kind;
     if (!finding.source.earlier || kind == Kind::power_cut || kind == Kind::paths) return;
     const GateRecord& record = *finding.source.record;
+    const std::optional<GateRecord>& weaker = finding.source.weaker;
+    const std::string repeat = how_to_repeat(record, outcome, weaker && is_light_load(*weaker));
+    if (weaker && weaker->revision == three_rules::damaged_revision)
+        finding.reason += "; of the newest run, " + weaker->reason;
+    if (weaker) finding.reason += "; to clear it, run " + repeat;
+    const bool ran_again = std::ranges::count(outcome.records, record.id, &GateRecord::id) > 0;
     const Profile then = recorded_profile(record.parameters);
     for (Check& row : finding.rows) {
+        const auto add = [&](const std::string& text) {
+            row.detail += (row.detail.empty() ? "" : "; ") + text;
+        };
+        if (row.result == CheckResult::warning && ran_again)
+            add("from the run of " + record.run.started_at);
         if (row.result != CheckResult::fail) continue;
-        row.detail += (row.detail.empty() ? "" : "; ") +
-                      ((is_estimate(record) ? "estimated on " : "measured on ") + date_of(record));
-        if (then != profile && finding.role.bound != GateRole::Bound::nothing)
+        add((is_estimate(record) ? "estimated on " : "measured on ") + date_of(record));
+        if (then != outcome.profile && finding.role.bound != GateRole::Bound::nothing)
             row.detail += " for " + then.text();
-        const bool force = finding.source.weaker && is_light_load(*finding.source.weaker);
-        if (kind != Kind::volume)
-            row.remedy += "; then repeat " + how_to_repeat(record, profile, force);
+        if (!finding.source.campaign.empty())
+            row.detail += " (see " + finding.source.campaign.string() + ")";
+        if (kind != Kind::volume) row.remedy += "; then repeat " + repeat;
     }
 }
 
@@ -342,16 +355,16 @@ HostFindings collect_findings(const RunOutcome& outcome, const StorageStack& sta
             const auto& cut = found.of(rules::Kind::power_cut).source.record;
             if (standing.record && cut) answer_unseen_flushes(*standing.record, *cut);
         }
-        found.all.push_back(rules::finding_of(std::move(standing), outcome.profile));
+        found.all.push_back(rules::finding_of(std::move(standing), outcome));
     }
     for (const std::string& id : rules::plain_gates(outcome))
-        found.all.push_back(rules::finding_of(standing_result(outcome, id), outcome.profile));
+        found.all.push_back(rules::finding_of(standing_result(outcome, id), outcome));
     std::erase_if(found.all, std::not_fn(rules::concerns_the_host));
     rules::add_mount(stack, found.all);
     rules::add_missing(outcome, found.all);
     found.diagnoses = diagnose_rows(found.all, outcome.profile);
     for (Finding& finding : found.all)
-        rules::date_earlier_failures(finding, outcome.profile);
+        rules::date_earlier_rows(finding, outcome);
     return found;
 }
 
