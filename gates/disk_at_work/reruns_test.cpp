@@ -330,6 +330,22 @@ TEST(Reruns, EverySequenceOfTimedRunsKeepsTheRules) {
         EXPECT_EQ(Sequences(gate, events, 256).check_all(), sequences_of(events.size()));
 }
 
+TEST(Reruns, ATrialTakesAPassAwayOnlyWithThreeSlowWrites) {
+    for (const int slow : {1, 2, 3}) {
+        Histogram latency;
+        for (int write = 0; write < 59; ++write)
+            latency.record(write < slow ? 40 * ms : ms);
+        GateRecord trial = host_results::disk_with(ms);
+        trial.measurements[0].value = latency;
+        trial.measurements[1].value = Scalar{1000 * ms};
+        RunOutcome run{.records = {host_results::ended("direct_wal"), trial}};
+        EXPECT_EQ(
+            recorded_host_verdict(run).disk.answer, slow < 3 ? Fitness::unknown : Fitness::no);
+        run.earlier = {{trial.id, host_results::disk_with(ms)}};
+        EXPECT_EQ(recorded_host_verdict(run).disk.answer, slow < 3 ? Fitness::yes : Fitness::no);
+    }
+}
+
 TEST(Reruns, SmallerSnapshotsWriteTheSameTotal) {
     for (std::uint64_t mib = 32; mib < 256; ++mib) {
         for (const bool shared : {true, false}) {

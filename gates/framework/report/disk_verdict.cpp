@@ -80,8 +80,20 @@ struct PatternRules {
         return "p99 " + duration_text(p99) + " of " + name;
     }
 
+    // The p99 of a trial is one of its 2 slowest writes, which must not cost a host its pass.
+    [[nodiscard]] bool slow_by_chance() const {
+        const Histogram& latency = pattern.latency;
+        if (disk.duration_ns == 0 || too_short().empty() || latency.count() >= pattern_writes_min)
+            return false;
+        const std::uint64_t third_slowest =
+            latency.count() - std::min<std::uint64_t>(latency.count(), 2);
+        const auto rank_ppm =
+            static_cast<std::uint32_t>(third_slowest * 1'000'000 / latency.count());
+        return std::max(latency.p50(), latency.percentile_ppm(rank_ppm)) <= limit.p99_ns;
+    }
+
     [[nodiscard]] std::string percentile() const {
-        if (pattern.latency.p99() <= limit.p99_ns) return {};
+        if (pattern.latency.p99() <= limit.p99_ns || slow_by_chance()) return {};
         return p99_text(pattern.latency.p99()) + " " + limit.missed;
     }
 
@@ -244,6 +256,9 @@ std::vector<Check> disk_checks_for(const Profile& profile, const DiskMeasurement
         const std::uint64_t p99 = pattern.latency.p99();
         add({id, title, duration_text(p99), "at most " + p99_max}, p99 > limit.p99_ns,
             "use a faster disk, or one that other programs do not write to");
+        if (p99 <= limit.p99_ns || !PatternRules{disk, pattern, limit, id}.slow_by_chance()) return;
+        checks.back().result = CheckResult::unknown;
+        checks.back().remedy = "measure for longer, on an idle host";
     };
     add_p99(
         "overwrite_p99", usual ? "Synced overwrite p99 (promtactd)" : "Synced overwrite p99",

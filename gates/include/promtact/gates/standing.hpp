@@ -83,8 +83,8 @@ std::vector<PeerSummary> standing_paths(const RunOutcome& outcome);
 std::uint64_t smallest_standing_size(const RunOutcome& outcome);
 /// What disk_at_work must write to clear the failures that a run of this profile can clear.
 std::uint64_t bytes_to_clear(const RunOutcome& outcome);
-/// The command that answers the profile, and that clears the result if it is a failure. `force`: the
-/// gates did not choose the full load by themselves.
+/// The command that answers the profile, and that clears the result if it is a failure. `force`:
+/// the gates did not choose the full load by themselves.
 std::string how_to_repeat(const GateRecord& record, const RunOutcome& outcome, bool force = false);
 /// For display: adds the standing measurements of disk and network that the run itself lacks.
 RunOutcome with_standing_measurements(RunOutcome outcome);
