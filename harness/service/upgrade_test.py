@@ -72,6 +72,10 @@ class Cluster(unittest.TestCase):
         self.assertEqual(done.returncode, 0, done.stderr + self.logs())
         return done.stdout.strip()
 
+    def back_up(self, member, name):
+        done = self.run_tool("backup create", "--id", str(member), "--file", self.top / name)
+        self.assertEqual(done.returncode, 0, done.stderr)
+
     def wait_for(self, condition):
         deadline = time.monotonic() + 60
         while not condition():
@@ -165,11 +169,15 @@ class Upgrades(Cluster):
         self.start([3], "counting")
         self.check()
 
+        # A switch that is sent too early must leave every log before the upgrade can go on.
+        self.assertEqual(self.ctl("command", "limit 10"), "bad command")
+        for member in IDS:
+            self.back_up(member, f"early-{member}")
         self.roll("limited", how)
         self.assertRegex(self.transfer(0, 1, 50), "receipt")
         self.assertEqual(self.ctl("command", "limit 10"), "ok")
         # One member then starts from a snapshot, and the others from their logs.
-        self.assertEqual(self.run_tool("backup create", "--file", self.top / "b").returncode, 0)
+        self.back_up(1, "switched")
         self.stop(IDS, how)
         self.start(IDS, "limited")
         self.assertEqual(self.transfer(0, 1, 50), "over the limit")

@@ -247,9 +247,13 @@ Result<std::uint64_t> LocalCluster::up() {
     };
     if (!eventually(settled, launch_.timeout)) {
         PROMTACT_TRY(check_alive());
-        return Error{
-            Errc::busy, 0,
-            "the cluster did not become ready; see the logs in " + directory_.string()};
+        std::string why =
+            "the cluster did not become ready; see the logs in " + directory_.string();
+        for (const std::uint64_t id : running()) {
+            if (const auto node = status(id); node && !node->ready)
+                why += "\nnode " + std::to_string(id) + ": " + node->problem;
+        }
+        return Error{Errc::busy, 0, why};
     }
     PROMTACT_TRY(check_alive());
     return elected;

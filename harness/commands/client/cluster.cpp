@@ -141,8 +141,12 @@ struct ClusterCommand {
     Result<void> up() {
         if (!program.empty()) {
             const auto found = process::find_program(program);
-            if (!found)
-                return usage_error("--program: " + shown(program) + " is no executable file");
+            if (!found) {
+                const bool searched = program.find('/') == std::string::npos;
+                return usage_error(
+                    "--program: " + shown(program) + " is no executable file" +
+                    (searched ? " on PATH; begin a local one with ./" : ""));
+            }
             std::error_code ignored;
             launch.program = std::filesystem::absolute(*found, ignored).lexically_normal();
         }

@@ -37,14 +37,20 @@ Result<void> Replica::check_replay(ReplyRecord record) {
 }
 
 void Replica::confirm_replies() {
+    const raft::Configuration& members = core_.configuration();
     // Even a digest that is about to be outvoted is reported, or a peer might not learn the same.
     if (!log_watch_.lost()) replies_->save(!outvoted_.empty()); // else the path may be another's
     const ReplyMark vouched = replies_->vouched();
     if (std::exchange(reported_, vouched.index) != vouched.index) {
-        for (const raft::NodeId id : brief_readers_)
-            send_report(id, {.applied = vouched.index, .digest = vouched.digest});
+        // Among 3 voters, a follower and the leader are a quorum, so the third can wait for a tick.
+        const bool needs_all = leads() || members.voters.size() > 3;
+        for (const raft::NodeId id : brief_readers_) {
+            const bool urgent = needs_all || id == core_.leader() || !members.is_voter(id);
+            if (wire::Bytes* out = network_.peer_buffer(id, urgent))
+                wire::encode(
+                    wire::Report{.applied = vouched.index, .digest = vouched.digest}, *out);
+        }
     }
-    const raft::Configuration& members = core_.configuration();
     digests_.record(state_.machine->applied(), state_.machine->digest().low);
     digests_.compare(members, options_.id);
     if (digests_.verdict() != DigestWatch::Verdict::agreed) replies_->doubt(digests_.differs_at());
@@ -54,7 +60,8 @@ void Replica::confirm_replies() {
         outvoted_ = "this member's state has diverged from the others in the entries " +
                     std::to_string(std::min(replies_->confirmed() + 1, digests_.differs_at())) +
                     " to " + std::to_string(digests_.differs_at()) +
-                    "; start it with a program that gives the same replies as theirs";
+                    "; start it with a program that gives the same replies as theirs, and "
+                    "replace it if that does not help";
         log_event(LogLevel::error, outvoted_, {{"node", options_.id}});
         if (!log_watch_.lost()) replies_->save(true);
     }
