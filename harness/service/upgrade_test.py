@@ -32,8 +32,9 @@ class Cluster(unittest.TestCase):
         self.addCleanup(directory.cleanup)
         self.top, self.servers = pathlib.Path(directory.name), {}
         self.file = self.top / "cluster.json"
+        # With smaller segments, a snapshot could replace the entries that a step needs.
         self.file.write_text(json.dumps(dict(
-            name="released", clusterId="43cff496000000000000000000000002", segmentBytes=1 << 20,
+            name="released", clusterId="43cff496000000000000000000000002", segmentBytes=4 << 20,
             tickInterval="20ms", electionTicks=15,
             nodes=[dict(id=i, peer=self.address(), client=self.address(), dataDir=str(i))
                    for i in IDS])))

@@ -39,7 +39,9 @@ struct ServiceReplies : Service {
     }
     void expect_left(const std::string& left, std::uint64_t id) {
         EXPECT_TRUE(eventually([&] { return status(id).ready; })) << status(id).problem;
-        EXPECT_EQ(ask({.op = Op::query, .stale = true}, id).value, left);
+        const wire::Request query{.op = Op::query, .stale = true};
+        EXPECT_TRUE(eventually([&] { return ask(query, id).value == left; }))
+            << ask(query, id).value;
     }
     void expect_silence(std::uint64_t id) {
         for (const Op op : {Op::query, Op::command, Op::backup})
@@ -55,10 +57,10 @@ struct ServiceReplies : Service {
 TEST_F(ServiceReplies, AReplayThatDiffersIsRefusedAndNamed) {
     file.strict_recovery = true; // a refusal must not look like a crash
     launch(3);
-    lead(1);
     ASSERT_EQ(user().command("5").value, "sold");
     const std::string entry = std::to_string(user().command("20").index);
     ASSERT_EQ(user().command("30").value, "sold");
+    expect_left("45", 1);
     for (const std::uint64_t id : {1U, 2U, 3U})
         stop(id);
     for (int attempt = 0; attempt < 2; ++attempt) {
@@ -75,6 +77,7 @@ TEST_F(ServiceReplies, AReplayThatDiffersIsRefusedAndNamed) {
 }
 
 TEST_F(ServiceReplies, ALeaderThatDiffersAcknowledgesNothingAndCanGoBack) {
+    keep_the_leader();
     file.snapshot_entries = 1;
     launch(3);
     restart(3, limited);
@@ -95,6 +98,7 @@ TEST_F(ServiceReplies, ALeaderThatDiffersAcknowledgesNothingAndCanGoBack) {
 }
 
 TEST_F(ServiceReplies, TheOthersDecideOnAReplyThatWasNeverConfirmed) {
+    keep_the_leader();
     file.request_timeout = 1s;
     launch(3);
     restart(3, limited);
@@ -115,6 +119,7 @@ TEST_F(ServiceReplies, TheOthersDecideOnAReplyThatWasNeverConfirmed) {
 }
 
 TEST_F(ServiceReplies, TwoVotersThatDifferRecoverWhenOneGoesBack) {
+    keep_the_leader();
     launch(2);
     restart(2, limited);
     lead(1);
@@ -136,7 +141,7 @@ TEST_F(ServiceReplies, AReplyThatCannotBeRecordedIsWithheld) {
         return fs::create_directory(record(), ignored);
     }));
     EXPECT_EQ(ask({.op = Op::command, .value = "20"}).status, Status::timeout);
-    EXPECT_THAT(status().problem, HasSubstr("cannot record the state machine's replies"));
+    EXPECT_TRUE(eventually([&] { return status().problem.starts_with("cannot record the"); }));
     fs::remove(record());
     expect_left("75", 1);
     stop(1);

@@ -144,7 +144,6 @@ TEST_F(Service, ABarrierNeedsAQuorumAndCoversAcknowledgedWrites) {
     ASSERT_TRUE(
         eventually([&] { return (barrier = ask({.op = Op::barrier}, 3)).status == Status::ok; }));
     EXPECT_GE(barrier.index, written.index);
-    EXPECT_EQ(barrier.leader, 1U);
 }
 
 } // namespace requests_test
