@@ -46,9 +46,10 @@ void Replica::confirm_replies() {
         const bool needs_all = leads() || members.voters.size() > 3;
         for (const raft::NodeId id : brief_readers_) {
             const bool urgent = needs_all || id == core_.leader() || !members.is_voter(id);
-            if (wire::Bytes* out = network_.peer_buffer(id, urgent))
+            if (wire::Bytes* out = network_.peer_buffer(id, urgent)) {
                 wire::encode(
                     wire::Report{.applied = vouched.index, .digest = vouched.digest}, *out);
+            }
         }
     }
     digests_.record(state_.machine->applied(), state_.machine->digest().low);
@@ -86,7 +87,7 @@ void Replica::release_responses() {
     const auto is_due = [this](const Withheld& one) {
         return one.response.index <= replies_->confirmed() || (one.caller.stale && answers_alone());
     };
-    const auto kept = std::ranges::stable_partition(withheld_, is_due).begin();
+    const auto kept = std::stable_partition(withheld_.begin(), withheld_.end(), is_due);
     for (auto one = withheld_.begin(); one != kept; ++one) {
         withheld_bytes_ -= one->response.value.size();
         respond(one->caller, std::move(one->response));

@@ -77,7 +77,6 @@ TEST_F(ServiceReplies, AReplayThatDiffersIsRefusedAndNamed) {
 }
 
 TEST_F(ServiceReplies, ALeaderThatDiffersAcknowledgesNothingAndCanGoBack) {
-    keep_the_leader();
     file.snapshot_entries = 1;
     launch(3);
     restart(3, limited);
