@@ -25,9 +25,8 @@ bool needs_power_cut(const Fault& fault) {
 Kills::Kills(const Case& run)
     : seed_(run.scenario.seed), percent_(setting_of(run.scenario, std::string(kill_setting), 50)),
       keeps_files_(run.revision != Revision::first) {
-    if (keeps_files_)
-        std::ranges::copy_if(
-            run.scenario.faults, std::back_inserter(power_faults_), needs_power_cut);
+    if (!keeps_files_) return;
+    std::ranges::copy_if(run.scenario.faults, std::back_inserter(power_faults_), needs_power_cut);
 }
 
 EventSink* Kills::intercept(EventSink* sink) {
