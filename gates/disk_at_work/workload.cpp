@@ -237,13 +237,13 @@ Result<void> run_phases(
     const GateContext& context, std::span<const Phase> chosen, std::optional<ScratchFile>& file,
     Round& round) {
     const Load& load = round.load;
-    PROMTACT_TRY_ASSIGN(ScratchFile log_file, ScratchFile::create(target_directory(context)));
+    PROMTACT_TRY_ASSIGN(SyncedFile log_file, SyncedFile::create(target_directory(context)));
     const MonotonicClock clock;
     std::uint64_t from_ns = clock.now_ns();
     const PauseWatch watch;
     Logs logs{{std::move(log_file), {.rest = append_rest, .injected = load.injected}}};
     if (load.streamed() && !context.options().profile.snapshot_directory.empty()) {
-        PROMTACT_TRY_ASSIGN(ScratchFile second, ScratchFile::create(snapshot_directory(context)));
+        PROMTACT_TRY_ASSIGN(SyncedFile second, SyncedFile::create(snapshot_directory(context)));
         logs.beside.emplace(std::move(second), BackgroundLog::Pace{.rest = append_rest});
     }
     PROMTACT_TRY_ASSIGN(const auto buffer, uring::AlignedBuffer::allocate(1, write_bytes_max));

@@ -9,6 +9,7 @@
 #include "framework/record/unseen_flushes_internal.hpp"
 #include "storage_support/direct_target_internal.hpp"
 #include "storage_support/durable_write_internal.hpp"
+#include "storage_support/synced_file_internal.hpp"
 
 namespace promtact::gates {
 namespace {
@@ -61,16 +62,17 @@ const GateInfo durable_write_file_info{
 Result<GateReport> run_durable_write_file(const GateContext& context) {
     const std::uint64_t bytes = durable_plan(context).operations() * uring::block_bytes;
     context.step("create a temporary file");
-    PROMTACT_TRY_ASSIGN(ScratchFile file, durable_scratch(context));
+    PROMTACT_TRY_ASSIGN(const ScratchFile scratch, durable_scratch(context));
+    PROMTACT_TRY_ASSIGN(const SyncedFile file, SyncedFile::like(scratch));
     const int direct = ::fcntl(file.fd(), F_GETFL) & O_DIRECT;
     context.step("find the disk below it");
     const StorageStack stack = inspect_storage(target_directory(context));
     context.step("write zeros over all its blocks");
-    PROMTACT_TRY(file.fill_with_zeros(bytes));
+    PROMTACT_TRY(fill_with_zeros(file.fd(), bytes, "a file in " + file.directory().string()));
     DurableTarget target;
     context.step("open a writer and a reader");
-    PROMTACT_TRY_ASSIGN(target.writer, file.reopen(O_RDWR | direct));
-    PROMTACT_TRY_ASSIGN(target.reader, file.reopen(O_RDONLY | direct));
+    PROMTACT_TRY_ASSIGN(target.writer, reopen_descriptor(file.fd(), O_RDWR | direct));
+    PROMTACT_TRY_ASSIGN(target.reader, reopen_descriptor(file.fd(), O_RDONLY | direct));
     target.device = stack.device;
     target.not_durable = stack.not_durable;
     target.max_p99 = context.options().max_p99;

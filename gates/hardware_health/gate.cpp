@@ -31,7 +31,7 @@ GateReport report_of(std::span<const Check> checks) {
     std::vector<std::string> parts;
     std::size_t unread = 0;
     for (const Check& check : checks) {
-        if (check.result == CheckResult::warning) parts.push_back(check.title + ": " + check.value);
+        if (check.result >= CheckResult::warning) parts.push_back(check.title + ": " + check.value);
         if (check.result == CheckResult::not_run) ++unread;
     }
     if (unread == checks.size()) {
@@ -39,7 +39,7 @@ GateReport report_of(std::span<const Check> checks) {
         report.reason = "this host shows nothing of its hardware";
         return report;
     }
-    if (parts.empty() && report.verdict == Verdict::pass)
+    if (parts.empty())
         parts.push_back("no fault in " + strings::counted(checks.size() - unread, "reading"));
     if (unread > 0) parts.push_back(std::to_string(unread) + " not run");
     report.summary = strings::joined(parts, "; ");

@@ -89,6 +89,24 @@ TEST(HardwareRules, APoolHasTheLimitsOfFreeSpace) {
     EXPECT_EQ(find_row({}, "hardware_pool").value, "no row");
 }
 
+TEST(HardwareRules, FullMetadataLeavesAPoolNoRoom) {
+    const auto pool = parse_pool_status("0 1015/1024 17854/81920 - rw discard_passdown", 10 << 20);
+    ASSERT_TRUE(pool);
+    EXPECT_EQ(pool->free_bytes, 0U);
+    const Check row = find_row({.pools = std::vector{*pool}}, "hardware_pool");
+    EXPECT_EQ(row.result, CheckResult::fail);
+    EXPECT_THAT(row.remedy, HasSubstr("metadata"));
+}
+
+TEST(HardwareRules, AnArrayOfLvmIsReadFromItsStatus) {
+    const auto value = [](const char* status) {
+        return find_row({.arrays = {parse_raid_status("r-v", status)}}, "hardware_array").value;
+    };
+    EXPECT_EQ(value("raid1 2 AA 1433600/1433600 idle 0 0 -"), "complete");
+    EXPECT_EQ(value("raid1 2 AD 1433600/1433600 idle 0 0 -"), "r-v is degraded");
+    EXPECT_EQ(value("raid1 2 aa 1024/1433600 resync 0 0 -"), "r-v is resyncing");
+}
+
 TEST(HardwareRules, ADamagedStatusNeverOffersMoreThanThePoolHolds) {
     constexpr std::string_view alphabet = "0123456789/ -rw";
     for (std::uint64_t seed = 0; seed < 5000; ++seed) {
@@ -177,6 +195,20 @@ TEST_F(SavedServer, EachFaultIsAWarningThatNamesItsDevice) {
     ASSERT_EQ(hardware.drives.size(), 2U);
     EXPECT_FALSE(hardware.drives[0].gets_writes);
     EXPECT_TRUE(hardware.drives[1].gets_writes);
+}
+
+TEST_F(SavedServer, FollowsTheOtherDevicesOfAFilesystem) {
+    system_.write("sys/fs/ext4/vda/journal_task", "77\n");
+    system_.write("proc/77/comm", "jbd2/vda-8\n");
+    EXPECT_EQ(read("vda").drives.size(), 1U);
+    system_.write("proc/77/comm", "jbd2/nvme7n9\n");
+    EXPECT_EQ(read("vda").drives.front().name, "nvme7n9");
+
+    system_.write("sys/fs/btrfs/id/devices/sda", "");
+    system_.write("sys/fs/btrfs/id/devinfo/1/missing", "0\n");
+    EXPECT_EQ(find_row(read("sda"), "hardware_array").value, "no row");
+    system_.write("sys/fs/btrfs/id/devinfo/2/missing", "1\n");
+    EXPECT_EQ(find_row(read("sda"), "hardware_array").value, "btrfs on sda is degraded");
 }
 
 TEST_F(SavedServer, AResyncIsNamedAndAScrubIsNoWarning) {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// Any bytes as the status of a thin pool, and as a line of a routing table.
+// Any bytes as the status of a thin pool or an array, and as a line of a routing table.
 #include <promtact/base/assert.hpp>
 
 #include "hardware_health/readings_internal.hpp"
@@ -13,5 +13,6 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
         PROMTACT_ASSERT(pool->free_bytes <= sectors * 512);
     if (const auto route = promtact::gates::hardware_health::parse_route(text))
         PROMTACT_ASSERT(route->prefix_bits <= 8 * route->destination.size());
+    PROMTACT_ASSERT(promtact::gates::hardware_health::parse_raid_status("", text).missing <= size);
     return 0;
 }

@@ -1,13 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// Source: the kernel's admin-guide/md.rst, admin-guide/ext4.rst and hwmon/sysfs-interface.rst.
+// Source: the kernel's md.rst, dm-raid.rst, ext4.rst and hwmon/sysfs-interface.rst.
+#include <algorithm>
+#include <sstream>
+
 #include <promtact/base/disk_watch.hpp>
 #include <promtact/base/list_directory.hpp>
 
 #include "framework/host/disk_users_internal.hpp"
 #include "framework/host/host_text_internal.hpp"
 #include "hardware_health/readings_internal.hpp"
+#include "storage_support/mapped_devices_internal.hpp"
 
 namespace promtact::gates::hardware_health {
 namespace {
@@ -36,7 +40,33 @@ Drive read_drive(const BlockDeviceFacts& device, const std::string& top, const S
     return drive;
 }
 
+// Nothing unless the device belongs to a btrfs of several drives.
+std::optional<Array> btrfs_array(const std::string& device, const SystemRoots& roots) {
+    const std::filesystem::path all = roots.sys + "/fs/btrfs";
+    for (const std::string& id : list_directory(all).value_or({})) {
+        if (file_kind(all / id / "devices" / device) == FileKind::absent) continue;
+        const std::vector<std::string> members = list_directory(all / id / "devinfo").value_or({});
+        Array array{.name = "btrfs on " + device, .inspect = "btrfs filesystem show"};
+        for (const std::string& member : members)
+            array.missing += read_number(all / id / "devinfo" / member / "missing").value_or(0);
+        if (members.size() > 1) return array;
+    }
+    return std::nullopt;
+}
+
 } // namespace
+
+// TYPE DEVICES HEALTH SYNCED/TOTAL ACTION ...: the health has a D for each device that has failed,
+// and a dash for each that is absent.
+Array parse_raid_status(const std::string& name, const std::string& status) {
+    Array array{.name = name, .inspect = "lvs -a -o +devices"};
+    std::string skipped;
+    std::string health;
+    std::istringstream(status) >> skipped >> skipped >> health >> skipped >> array.action;
+    array.missing = static_cast<std::uint64_t>(
+        std::ranges::count_if(health, [](char state) { return state == 'D' || state == '-'; }));
+    return array;
+}
 
 Hardware read_hardware(const StorageStack& stack, const SystemRoots& roots) {
     Hardware hardware{.filesystem = stack.mount.filesystem};
@@ -48,13 +78,17 @@ Hardware read_hardware(const StorageStack& stack, const SystemRoots& roots) {
     hardware.device = top;
     hardware.filesystem_errors = read_number(roots.sys + "/fs/ext4/" + top + "/errors_count");
     hardware.pools = pools_below(*stack.device, roots);
+    for (const MappedTarget& raid : targets_below(*stack.device, "raid", roots).value_or({}))
+        hardware.arrays.push_back(parse_raid_status(raid.name, raid.status));
+    if (const auto array = btrfs_array(top, roots)) hardware.arrays.push_back(*array);
     for (const BlockDeviceFacts& device : disk_users::devices_reached(top, roots)) {
         if (device.is_partition()) continue;
         const std::filesystem::path folder = roots.sys + "/block/" + device.name;
         // An array without redundancy has no such file.
         if (const auto missing = read_number(folder / "md/degraded")) {
             hardware.arrays.push_back(
-                {device.name, *missing, read_fact(folder / "md/sync_action").value_or("")});
+                {device.name, *missing, read_fact(folder / "md/sync_action").value_or(""),
+                 "mdadm --detail /dev/" + device.name});
         }
         if (device.slaves.empty() && file_kind(folder / "loop") == FileKind::absent)
             hardware.drives.push_back(read_drive(device, top, roots));

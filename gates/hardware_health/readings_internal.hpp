@@ -28,8 +28,11 @@ struct Drive {
 struct Array {
     std::string name{};
     std::uint64_t missing = 0; // disks
-    std::string action{};      // md/sync_action
+    std::string action{};      // as md/sync_action names it
+    std::string inspect{};     // the command that shows its members
 };
+/// From the status line of the device mapper's `raid` target, which LVM uses.
+Array parse_raid_status(const std::string& name, const std::string& status);
 
 struct Link {
     std::string name{};

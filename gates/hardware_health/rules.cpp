@@ -94,13 +94,14 @@ std::optional<State> temperature_state(const Drive& drive) {
 }
 
 State array_state(const Array& array) {
-    const std::string wait = "wait for the end, which /proc/mdstat shows, and measure again";
+    const std::string wait =
+        "wait for the end, which " + array.inspect + " shows, and measure again";
     if (array.action == "recover")
         return {CheckResult::warning, array.name + " is rebuilding a disk", wait};
     if (array.missing > 0) {
         return {
             CheckResult::warning, array.name + " is degraded",
-            "replace what is missing; mdadm --detail /dev/" + array.name + " names it",
+            "replace what is missing; " + array.inspect + " names it",
             array.name + " lacks " + strings::counted(array.missing, "disk")};
     }
     // A scrub, which is `check` or `repair`, is routine and leaves the array its redundancy.
@@ -110,7 +111,10 @@ State array_state(const Array& array) {
 }
 
 State pool_state(const ThinPool& pool, const SpaceLimits& limits) {
-    const std::string remedy = "extend the pool, or run fstrim on its volumes";
+    const std::string remedy =
+        pool.short_of_metadata
+            ? "extend the pool's metadata with lvextend --poolmetadatasize, or remove snapshots"
+            : "extend the pool, or run fstrim on its volumes";
     if (!pool.writable) {
         return {
             CheckResult::fail, pool.name + " refuses writes", remedy + "; see the kernel log",
@@ -118,7 +122,8 @@ State pool_state(const ThinPool& pool, const SpaceLimits& limits) {
     }
     return {
         grade(pool.free_bytes < limits.required, pool.free_bytes < limits.advised),
-        size_text(pool.free_bytes) + " in " + pool.name, remedy};
+        size_text(pool.free_bytes) + " in " + pool.name, remedy,
+        pool.short_of_metadata ? "its metadata has no room to map more" : ""};
 }
 
 Check pool_row(const Result<std::vector<ThinPool>>& pools, const Profile& profile) {
@@ -128,7 +133,8 @@ Check pool_row(const Result<std::vector<ThinPool>>& pools, const Profile& profil
         for (const ThinPool& pool : *pools)
             states.push_back(pool_state(pool, limits));
     } else {
-        states.push_back(hidden(pools.error(), "whether a mapped device is thin"));
+        states.push_back(
+            hidden(pools.error(), "the device mapper about thin pools and LVM arrays"));
     }
     Check check = row({"hardware_pool", "Free space of the thin pool"}, states);
     check.limit = check.result == CheckResult::warning

@@ -116,7 +116,7 @@ void start_log(const GateContext& context, std::optional<BackgroundLog>& log) {
     constexpr std::uint64_t room = 4 * append_file_bytes;
     if (!require_space(context, room, append_file_bytes)) return;
     if (volume_room(target_directory(context)).bytes.value_or(room) < room) return;
-    if (Result<ScratchFile> file = ScratchFile::create(target_directory(context)))
+    if (Result<SyncedFile> file = SyncedFile::create(target_directory(context)))
         log.emplace(*std::move(file), BackgroundLog::Pace{.rest = std::chrono::milliseconds{50}});
 }
 

@@ -45,7 +45,7 @@ Result<void> AppendLog::append(std::span<std::byte> data) {
     return {};
 }
 
-BackgroundLog::BackgroundLog(ScratchFile file, Pace pace)
+BackgroundLog::BackgroundLog(SyncedFile file, Pace pace)
     : log_(std::move(file)), rest_(pace.rest), thread_([this, pace](const std::stop_token& stop) {
           status_ = run(stop, pace);
           const std::scoped_lock lock(mutex_);

@@ -15,9 +15,8 @@
 #include <utility>
 #include <vector>
 
-#include <promtact/base/scratch_file.hpp>
-
 #include "storage_support/pause_watch_internal.hpp"
+#include "storage_support/synced_file_internal.hpp"
 #include "storage_support/thin_pool_internal.hpp"
 
 namespace promtact::gates {
@@ -31,7 +30,7 @@ Result<void> write_whole(int fd, std::span<std::byte> data, std::uint64_t offset
 /// Used by one thread.
 class AppendLog {
   public:
-    explicit AppendLog(ScratchFile file) : file_(std::move(file)) {}
+    explicit AppendLog(SyncedFile file) : file_(std::move(file)) {}
 
     /// Call it before each append. Errors: of the filesystem; unsupported if the log has taken its
     /// share of a thin pool, since it gets new blocks each time that it is emptied.
@@ -39,7 +38,7 @@ class AppendLog {
     Result<void> append(std::span<std::byte> data);
 
   private:
-    ScratchFile file_;
+    SyncedFile file_;
     PoolShare pool_{file_.directory()};
     bool filled_ = false;
     std::uint64_t end_ = append_file_bytes;
@@ -52,7 +51,7 @@ class BackgroundLog {
         std::chrono::nanoseconds rest{};     // between appends
         std::chrono::nanoseconds injected{}; // into the first one, by a negative control
     };
-    BackgroundLog(ScratchFile file, Pace pace);
+    BackgroundLog(SyncedFile file, Pace pace);
 
     /// Replaces Pace::rest, from the next append on.
     void set_rest(std::chrono::nanoseconds rest) { rest_ = rest; }

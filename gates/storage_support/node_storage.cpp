@@ -5,11 +5,11 @@
 #include <cerrno>
 
 #include <promtact/base/clock.hpp>
-#include <promtact/base/scratch_file.hpp>
 #include <promtact/base/sys.hpp>
 #include <promtact/gates/format.hpp>
 
 #include "storage_support/node_storage_internal.hpp"
+#include "storage_support/synced_file_internal.hpp"
 #include "storage_support/thin_pool_internal.hpp"
 
 namespace promtact::gates {
@@ -19,7 +19,7 @@ constexpr std::uint64_t shared_disk_sync_ns_max = 4'000'000;
 constexpr std::uintmax_t node_storage_bytes = std::uintmax_t{256} << 20;
 
 Result<std::uint64_t> fastest_sync_ns(const std::filesystem::path& directory) {
-    PROMTACT_TRY_ASSIGN(const ScratchFile file, ScratchFile::create(directory));
+    PROMTACT_TRY_ASSIGN(const SyncedFile file, SyncedFile::create(directory));
     const MonotonicClock clock;
     std::array<std::uint64_t, 5> samples{};
     for (std::uint64_t& sample : samples) {

@@ -17,16 +17,16 @@
 namespace promtact::gates {
 
 struct ThinPool {
-    std::string name{}; // as dmsetup shows it
-    std::uint64_t free_bytes = 0;
-    bool writable = false; // false if it has failed, is read-only or has run out of space
+    std::string name{};             // as dmsetup shows it
+    std::uint64_t free_bytes = 0;   // that its metadata can still map
+    bool short_of_metadata = false; // that, and not its data, is the limit
+    bool writable = false;          // false if it has failed, is read-only or has run out of space
 };
 
 /// From the status line of a `thin-pool` target of that length. Errors: format
 Result<ThinPool> parse_pool_status(std::string_view status, std::uint64_t sectors);
 
-/// The pools that the device's writes reach. Commits no metadata.
-/// Errors: denied or not_found, if there are mapped devices and this process may not ask about them
+/// The pools that the device's writes reach. Errors: as targets_below()
 Result<std::vector<ThinPool>>
 pools_below(const BlockDeviceFacts& device, const SystemRoots& roots = {});
 

@@ -154,7 +154,7 @@ Result<void> run_timed_writes(
          [&] { return write_whole(dsync_file.get(), writer.block(), next_block()); }}};
     std::optional<AppendLog> log;
     if (target.appends) {
-        PROMTACT_TRY_ASSIGN(ScratchFile file, ScratchFile::create(target_directory(context)));
+        PROMTACT_TRY_ASSIGN(SyncedFile file, SyncedFile::create(target_directory(context)));
         PROMTACT_TRY(log.emplace(std::move(file)).make_room());
         patterns.push_back(
             {&appends, std::bind_front(&LatencyTimeline::record, &append_timeline), turn,

@@ -165,6 +165,43 @@ def lvm_on_luks() -> str:
         return healthy("/dev/group/data", r"reach sd.\+sd.$", "array")
 
 
+def btrfs() -> str:
+    """btrfs on two drives, and then without one"""
+    one, other = drive("left"), drive("right")
+    shell(f"sudo mkfs.btrfs -qfK -d raid1 -m raid1 {one} {other} && sudo udevadm settle")
+    with changed(f"sudo mount -o device={other} {one} /mnt", "sudo umount /mnt"):
+        result = gates(STORAGE, 0)
+        expect(not faults(result) and not list(Path("/mnt").iterdir()), "a fault or a leftover")
+    shell(f"sudo wipefs -aq {other} && sudo btrfs device scan -u")
+    with changed(f"sudo mount -o degraded {one} /mnt", f"sudo umount /mnt; sudo wipefs -aq {one}"):
+        return "pass; " + only_fault("array", "warning", "is degraded")
+
+
+def lvm_raid() -> str:
+    """A mirror of LVM that has lost a disk"""
+    one, other = drive("left"), drive("right")
+    state = f"/sys/block/{other[5:]}/device/state"
+    create = (f"sudo wipefs -aq {one} {other} && sudo modprobe -a dm_raid raid1 && "
+              f"sudo vgcreate pair {one} {other} && "
+              "sudo lvcreate -y --type raid1 -m1 --nosync --monitor n -L 700M -n data pair")
+    with changed(create, f"sudo vgremove -f pair; sudo wipefs -aq {one} {other}"), \
+            mounted("/dev/pair/data"), written(state, "offline"):
+        shell("dd if=/dev/zero of=/mnt/file bs=4k count=4 conv=fsync")
+        return only_fault("array", "warning", "pair-data is degraded")
+
+
+def external_journal() -> str:
+    """XFS and ext4 with their journal on a failing drive"""
+    data, log = drive("left"), drive("warning16")
+    xfs = f"sudo mkfs.xfs -qfK -l logdev={log},size=64m {data}"
+    ext4 = (f"sudo mke2fs -qF -b 4096 -O journal_dev {log} 4096 && "
+            f"sudo mkfs.ext4 -qF -b 4096 -N 4096 -E nodiscard -J device={log} {data}")
+    for make, option in ((xfs, f"logdev={log}"), (ext4, "noinit_itable")):
+        with changed(f"{make} && sudo mount -o {option} {data} /mnt", "sudo umount /mnt"):
+            only_fault("drive", "fail", log[5:])
+    return "fail"
+
+
 @contextmanager
 def thin_volume(pool_mib: int) -> Iterator[None]:
     disk, sectors = drive("third"), pool_mib * 2048
@@ -355,5 +392,6 @@ def renamed() -> str:
 # A retired page stays until the reboot, so only the cells that ignore warnings follow it.
 TABLE: list[Callable[[], str]] = [
     nvme_4k, multipath, large_sectors, without_cache, dm_crypt, dm_multipath, arrays, lvm_on_luks,
-    thin, uncounted, hidden_cache, failing_drives, hot_drive, degraded, resyncing, busy_multipath,
-    filesystem_error, small_pools, pool_is_spared, links, memory_error, renamed]
+    thin, btrfs, uncounted, hidden_cache, failing_drives, external_journal, hot_drive, degraded,
+    lvm_raid, resyncing, busy_multipath, filesystem_error, small_pools, pool_is_spared, links,
+    memory_error, renamed]

@@ -38,7 +38,9 @@ std::function<Load()> load_meter(const BlockDeviceFacts& top, const SystemRoots&
 /// Takes slots until the last quiet_slots had no sync and little load, or slots_max have passed.
 Use watch_use(const std::function<Load()>& next);
 
-/// `top` and all devices below it, also below loop devices and the other members of a btrfs.
+/// The other devices of the XFS or ext4 on a device: an external journal, and a realtime device.
+std::vector<std::string> journal_devices(const BlockDeviceFacts& device, const SystemRoots& roots);
+/// `top` and all devices below it, also below loop devices and the other devices of its filesystem.
 std::vector<BlockDeviceFacts>
 devices_reached(const std::string& top, const SystemRoots& roots = {});
 /// Of these, a drive that an md array has only as a spare, or has given up, gets no writes.

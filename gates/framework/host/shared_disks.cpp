@@ -56,6 +56,7 @@ parts_below(const std::string& top, const SystemRoots& roots, Members members = 
         std::ranges::copy(
             members == Members::all ? device->slaves : active_slaves(*device, roots),
             std::back_inserter(names));
+        std::ranges::copy(journal_devices(*device, roots), std::back_inserter(names));
         std::ranges::copy(btrfs_members(device->name, roots), std::back_inserter(names));
         const std::filesystem::path folder = roots.sys + "/class/block/" + device->name;
         std::error_code none;
@@ -90,6 +91,29 @@ bool overlay_writes_to(
 }
 
 } // namespace
+
+std::vector<std::string> journal_devices(const BlockDeviceFacts& device, const SystemRoots& roots) {
+    std::vector<std::string> names;
+    // ext4's thread is called jbd2/DEVICE, with a suffix if the journal is a file on that device.
+    if (const auto pid = read_number(roots.sys + "/fs/ext4/" + device.name + "/journal_task")) {
+        const auto thread = read_fact(roots.proc + "/" + std::to_string(*pid) + "/comm");
+        const std::string name = line_value(thread.value_or(""), "jbd2", '/').value_or("");
+        if (!name.empty() && !device.name.starts_with(name) && find_block_device(name, roots))
+            names.push_back(name);
+    }
+    if (file_kind(roots.sys + "/fs/xfs/" + device.name) == FileKind::absent) return names;
+    for (Mount& mount : read_mounts(roots).value_or({})) {
+        if (mount.device != device.number) continue;
+        std::ranges::replace(mount.options, ',', '\n');
+        for (const char* option : {"logdev", "rtdev"}) {
+            if (const auto other =
+                    device_at(line_value(mount.options, option, '=').value_or(""), roots))
+                names.push_back(other->name);
+        }
+        break;
+    }
+    return names;
+}
 
 std::vector<BlockDeviceFacts> devices_reached(const std::string& top, const SystemRoots& roots) {
     std::vector<BlockDeviceFacts> devices;

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
+#include <algorithm>
+#include <iterator>
+
 #include <fcntl.h>
 #include <sys/stat.h>
 #include <sys/vfs.h>
@@ -9,6 +12,8 @@
 #include <promtact/base/read_file.hpp>
 #include <promtact/base/unique_fd.hpp>
 #include <promtact/gates/storage_stack.hpp>
+
+#include "framework/host/disk_users_internal.hpp"
 
 namespace promtact::gates {
 namespace {
@@ -120,7 +125,9 @@ std::string why_lost_in(const BlockDeviceFacts& device, const SystemRoots& roots
 
 std::string
 why_lost_below(const BlockDeviceFacts& mounted, const SystemRoots& roots, unsigned loops) {
-    for (const std::string& name : devices_below(mounted, roots)) {
+    std::vector<std::string> names = disk_users::journal_devices(mounted, roots);
+    std::ranges::copy(devices_below(mounted, roots), std::back_inserter(names));
+    for (const std::string& name : names) {
         const auto device = find_block_device(name, roots);
         if (!device || device->is_partition()) continue;
         if (std::string why = why_lost_in(*device, roots, loops); !why.empty()) return why;

@@ -176,6 +176,11 @@ verdict_of_runs_for(const Profile& profile, std::span<const PastRun> runs, std::
         const std::string remedy =
             "measure it again, or remove its results, such as " + run->place.string();
         verdict.add(answer_row(id, twin ? "Another machine" : "Another disk", fitness, remedy));
+        for (Check row : other.checks) { // for the fleet's column of the hardware
+            if (!row.id.starts_with("hardware_") || row.result != CheckResult::fail) continue;
+            row.id += "_of_" + id;
+            verdict.add(std::move(row));
+        }
         fitness.reason =
             (twin ? "another machine of this name" : "another disk (" + other.device + ")") + ": " +
             fitness.reason + "; " + remedy;

@@ -284,8 +284,9 @@ class Run {
 
     Result<void> answer(const GateEntry& entry, GateRecord& record) {
         const GateInfo& info = *entry.info;
-        if (place_.defect && info.tier != Tier::network &&
-            role_of(info.id).kind != GateRole::Kind::health) {
+        const GateRole::Kind kind = role_of(info.id).kind;
+        if (place_.defect && info.tier != Tier::network && kind != GateRole::Kind::health &&
+            kind != GateRole::Kind::hardware) {
             end(record, Verdict::blocked, place_.defect->reason);
             return {};
         }
