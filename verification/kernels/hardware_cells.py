@@ -184,8 +184,9 @@ def lvm_raid() -> str:
     create = (f"sudo wipefs -aq {one} {other} && sudo modprobe -a dm_raid raid1 && "
               f"sudo vgcreate pair {one} {other} && "
               "sudo lvcreate -y --type raid1 -m1 --nosync --monitor n -L 700M -n data pair")
-    with changed(create, f"sudo vgremove -f pair; sudo wipefs -aq {one} {other}"), \
-            mounted("/dev/pair/data"), written(state, "offline"):
+    remove = (f"sudo vgremove -f pair; sudo wipefs -aq {one} {other}; "
+              "sudo sh -c 'kill $(cat /run/dmeventd.pid)'")  # LVM starts it for any array
+    with changed(create, remove), mounted("/dev/pair/data"), written(state, "offline"):
         shell("dd if=/dev/zero of=/mnt/file bs=4k count=4 conv=fsync")
         return only_fault("array", "warning", "pair-data is degraded")
 
