@@ -66,7 +66,7 @@ const GateInfo hardware_health_info{
     .tier = Tier::storage,
     .title = "The hardware reports no fault that can lose or refuse a write",
     .qualifies = hardware_health::qualified,
-    .budget = std::chrono::seconds{20},
+    .budget = std::chrono::seconds{15},
     .establishes = "when they were asked, no NVMe drive below the directory reported itself "
                    "failing, and no thin pool was short of space, as far as this user could see",
     .does_not_establish = "the health of other kinds of drive, of hardware behind a RAID "
