@@ -29,7 +29,8 @@ class Setup(unittest.TestCase):
         (root / "apt.conf").write_text(f"""Dir "{root}/";
             Dir::State::status "{root}/var/lib/dpkg/status";
             APT::Sandbox::User "root";
-            DPkg::Options {{ "--root={root}"; "--log=/dev/null"; }};\n""")
+            DPkg::Options {{ "--root={root}"; "--log=/dev/null";
+                             "--force-script-chrootless"; }};\n""")
         self.env = {**os.environ, "APT_CONFIG": f"{root}/apt.conf",
                     "DPKG_ADMINDIR": f"{root}/var/lib/dpkg"}
         (root / "repository/Packages").write_text(
@@ -147,6 +148,25 @@ class Setup(unittest.TestCase):
         subprocess.run(output.splitlines()[-1] + " -y", shell=True, env=self.env, check=True,
                        capture_output=True)
         self.assertEqual(hook.read_text(), "1\n")
+
+    def offer_a_package_with_the_script(self, script):
+        path = self.root / "package/DEBIAN/postinst"
+        path.write_text(f"#!/bin/sh -e\n{script}\n")
+        path.chmod(0o755)
+        with open(self.root / "repository/Packages", "a") as index:
+            index.write(self.package("promtact-scripted", "1"))
+
+    def test_the_script_of_a_package_can_print(self):
+        self.offer_a_package_with_the_script("echo configured\necho warning >&2")
+        output = self.finish(self.start(["promtact-scripted 1"]), 0, ["promtact-scripted"])
+        self.assertNotIn("configured", output)
+
+    def test_after_a_failed_script_only_its_package_is_missing(self):
+        self.offer_a_package_with_the_script("echo the reason\nexit 1")
+        process = self.start(["promtact-new 2", "promtact-scripted 1"])
+        output = self.finish(process, 1, ["promtact-new", "promtact-scripted"])
+        self.assertRegex(output, "(?s)\nthe reason\n.*missing: promtact-scripted")
+        self.assertNotIn("missing: promtact-new", output)
 
     def test_shows_root_the_error_of_apt(self):
         output = self.finish(self.start(["promtact-absent 1"]), 1, [])
