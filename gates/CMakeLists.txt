@@ -27,7 +27,7 @@ if(PROMTACT_KERNEL)
     storage_support/direct_target.cpp storage_support/durable_write.cpp storage_support/flush_evidence.cpp
     storage_support/guarded_path.cpp storage_support/node_storage.cpp storage_support/sync_writer.cpp
     storage_support/append_log.cpp storage_support/checklist.cpp storage_support/pause_watch.cpp
-    storage_support/mapped_devices.cpp storage_support/synced_file.cpp
+    storage_support/mapped_devices.cpp
     storage_support/nvme.cpp storage_support/thin_pool.cpp storage_support/volume_room.cpp
     storage_support/latency_timeline.cpp storage_support/timed_writes.cpp storage_support/write_timer.cpp
     DEPENDS promtact::ebpf promtact::gate_peer promtact::gates promtact::netns promtact::uring promtact::wal_uring

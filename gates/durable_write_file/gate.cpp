@@ -5,11 +5,11 @@
 #include <fcntl.h>
 
 #include <promtact/gates/storage_stack.hpp>
+#include <promtact/gates/synced_file.hpp>
 
 #include "framework/record/unseen_flushes_internal.hpp"
 #include "storage_support/direct_target_internal.hpp"
 #include "storage_support/durable_write_internal.hpp"
-#include "storage_support/synced_file_internal.hpp"
 
 namespace promtact::gates {
 namespace {
@@ -63,7 +63,7 @@ Result<GateReport> run_durable_write_file(const GateContext& context) {
     const std::uint64_t bytes = durable_plan(context).operations() * uring::block_bytes;
     context.step("create a temporary file");
     PROMTACT_TRY_ASSIGN(const ScratchFile scratch, durable_scratch(context));
-    PROMTACT_TRY_ASSIGN(const SyncedFile file, SyncedFile::like(scratch));
+    PROMTACT_TRY_ASSIGN(const SyncedFile file, SyncedFile::like(scratch.fd(), scratch.directory()));
     const int direct = ::fcntl(file.fd(), F_GETFL) & O_DIRECT;
     context.step("find the disk below it");
     const StorageStack stack = inspect_storage(target_directory(context));

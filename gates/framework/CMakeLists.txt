@@ -5,7 +5,7 @@
 promtact_library(gates SOURCES record/gate.cpp evidence/text_table.cpp evidence/format.cpp record/record.cpp
   record/record_parts.cpp record/record_reader.cpp host/host_facts.cpp host/host_json.cpp host/host_kconfig.cpp
   host/disk_users.cpp host/open_writers.cpp host/shared_disks.cpp
-  record/diagnosis.cpp record/profile.cpp record/result_links.cpp
+  record/diagnosis.cpp record/profile.cpp record/result_links.cpp record/synced_file.cpp
   host/host_name.cpp host/host_storage.cpp host/host_text.cpp record/temp_directory.cpp record/campaign.cpp
   record/campaign_writer.cpp runner/isolated.cpp runner/needs.cpp runner/runner.cpp record/accepted.cpp
   evidence/freshness.cpp record/qualification.cpp evidence/compare.cpp evidence/evidence.cpp evidence/evidence_check.cpp

@@ -15,8 +15,9 @@
 #include <utility>
 #include <vector>
 
+#include <promtact/gates/synced_file.hpp>
+
 #include "storage_support/pause_watch_internal.hpp"
-#include "storage_support/synced_file_internal.hpp"
 #include "storage_support/thin_pool_internal.hpp"
 
 namespace promtact::gates {

@@ -7,9 +7,9 @@
 #include <promtact/base/clock.hpp>
 #include <promtact/base/sys.hpp>
 #include <promtact/gates/format.hpp>
+#include <promtact/gates/synced_file.hpp>
 
 #include "storage_support/node_storage_internal.hpp"
-#include "storage_support/synced_file_internal.hpp"
 #include "storage_support/thin_pool_internal.hpp"
 
 namespace promtact::gates {

@@ -22,7 +22,7 @@ namespace promtact::gates::wal_throughput {
 Ceiling::Ceiling(UniqueFd file, uring::AlignedBuffer buffer, uring::Ring ring)
     : file_(std::move(file)), buffer_(std::move(buffer)), ring_(std::move(ring)) {}
 
-Result<std::unique_ptr<Ceiling>> Ceiling::open(const ScratchFile& file) {
+Result<std::unique_ptr<Ceiling>> Ceiling::open(const SyncedFile& file) {
     PROMTACT_TRY_ASSIGN(UniqueFd direct, reopen_descriptor(file.fd(), O_RDWR | O_DIRECT));
     // A huge page, like the log's buffers: scattered pages would slow the ceiling's large writes.
     static_assert(write_bytes_max <= huge_page_bytes);

@@ -11,8 +11,8 @@
 #include <string_view>
 
 #include <promtact/base/result.hpp>
-#include <promtact/base/scratch_file.hpp>
 #include <promtact/base/unique_fd.hpp>
+#include <promtact/gates/synced_file.hpp>
 #include <promtact/uring/aligned_buffer.hpp>
 #include <promtact/uring/ring.hpp>
 
@@ -29,7 +29,7 @@ class Ceiling {
 
     /// Fills the region. Works without a registered buffer where locked memory is short.
     /// Errors: of the ring, and of writing.
-    static Result<std::unique_ptr<Ceiling>> open(const ScratchFile& file);
+    static Result<std::unique_ptr<Ceiling>> open(const SyncedFile& file);
 
     Ceiling(UniqueFd file, uring::AlignedBuffer buffer, uring::Ring ring);
 

@@ -288,7 +288,8 @@ Result<GateReport> run_wal_throughput(const GateContext& context) {
             GuardedPath::Kind::directory));
     const wal_throughput::SameCpu same_cpu;
     context.step("prepare the ceiling's file");
-    PROMTACT_TRY_ASSIGN(const ScratchFile file, direct_scratch(context));
+    PROMTACT_TRY_ASSIGN(const ScratchFile scratch, direct_scratch(context));
+    PROMTACT_TRY_ASSIGN(const SyncedFile file, SyncedFile::like(scratch.fd(), scratch.directory()));
     PROMTACT_TRY_ASSIGN(const auto ceiling, Ceiling::open(file));
     context.step("create the log");
     wal::LogConfig config;

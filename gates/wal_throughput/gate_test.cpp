@@ -62,7 +62,7 @@ TEST(FrameLoop, EncodesTheSameBytesAsTheLog) {
 // AlignedBuffer asks for huge pages wherever a whole, aligned one fits.
 TEST_F(WalThroughputGate, TheCeilingHasHugePagesLikeTheLog) {
     ASSERT_GE(wal::LogCore::arena_bytes({}), huge_page_bytes);
-    const auto file = direct_scratch({options_, false, {}});
+    const auto file = SyncedFile::create(target_directory({options_, false, {}}), O_DIRECT);
     if (!file) GTEST_SKIP() << "needs " << describe(file.error());
     const auto ceiling = wal_throughput::Ceiling::open(*file);
     if (!ceiling) GTEST_SKIP() << "needs " << describe(ceiling.error());

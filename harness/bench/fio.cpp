@@ -178,7 +178,7 @@ Result<std::string> fio_version() {
     return first_line(output->out);
 }
 
-Result<FioFigures> run_fio(const ScratchFile& file, const FioJob& job) {
+Result<FioFigures> run_fio(const gates::SyncedFile& file, const FioJob& job) {
     PROMTACT_TRY_ASSIGN(const UniqueFd shared, file.reopen(O_RDWR));
     const std::string path = "/proc/self/fd/" + std::to_string(shared.get());
     auto output = process::run(
@@ -196,7 +196,7 @@ Result<FioFigures> run_fio(const ScratchFile& file, const FioJob& job) {
     return parse_fio(output->out, job.operations, job.sync_flag);
 }
 
-Result<std::vector<FioTrial>> rank_fio_modes(const ScratchFile& file, const FioJob& job) {
+Result<std::vector<FioTrial>> rank_fio_modes(const gates::SyncedFile& file, const FioJob& job) {
     constexpr std::size_t turns = 3;
     const std::vector<FioJob> modes = durable_modes(job);
     std::vector<std::vector<std::uint64_t>> rates(modes.size());

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include <promtact/base/result.hpp>
-#include <promtact/base/scratch_file.hpp>
+#include <promtact/gates/synced_file.hpp>
 
 #include "bench/job.hpp"
 
@@ -70,10 +70,10 @@ Result<std::string> fio_version();
 
 /// Runs fio over the file. Errors: unsupported when fio is absent; io with fio's own words when it
 /// failed; format.
-Result<FioFigures> run_fio(const ScratchFile& file, const FioJob& job);
+Result<FioFigures> run_fio(const gates::SyncedFile& file, const FioJob& job);
 
 /// Runs every durable mode three times, in turns, and returns their medians, the fastest first.
 /// A mode that fails is left out. Errors: those of run_fio(), if every mode fails.
-Result<std::vector<FioTrial>> rank_fio_modes(const ScratchFile& file, const FioJob& job);
+Result<std::vector<FioTrial>> rank_fio_modes(const gates::SyncedFile& file, const FioJob& job);
 
 } // namespace promtact::harness::bench

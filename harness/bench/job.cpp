@@ -186,12 +186,13 @@ void JobResult::merge(const JobResult& other) {
     *traffic += *other.traffic;
 }
 
-Result<ScratchFile>
+Result<gates::SyncedFile>
 prepare_file(const std::filesystem::path& directory, Layout layout, std::uint64_t region_blocks) {
-    PROMTACT_TRY_ASSIGN(ScratchFile file, ScratchFile::create(directory, O_DIRECT));
+    PROMTACT_TRY_ASSIGN(gates::SyncedFile file, gates::SyncedFile::create(directory, O_DIRECT));
     const auto bytes = static_cast<off_t>(region_blocks * block_bytes);
     if (layout == Layout::overwritten)
-        PROMTACT_TRY(file.fill_with_zeros(region_blocks * block_bytes));
+        PROMTACT_TRY(fill_with_zeros(
+            file.fd(), region_blocks * block_bytes, "a file in " + directory.string()));
     if (layout == Layout::unwritten || layout == Layout::keep_size) {
         const int mode = layout == Layout::keep_size ? FALLOC_FL_KEEP_SIZE : 0;
         if (::fallocate(file.fd(), mode, 0, bytes) != 0) {
@@ -204,8 +205,9 @@ prepare_file(const std::filesystem::path& directory, Layout layout, std::uint64_
     return file;
 }
 
-Result<JobResult>
-run_job(const Job& job, const ScratchFile& file, const JobLimits& limits, const DiskWatch* watch) {
+Result<JobResult> run_job(
+    const Job& job, const gates::SyncedFile& file, const JobLimits& limits,
+    const DiskWatch* watch) {
     PROMTACT_ASSERT(job.depth >= 1);
     PROMTACT_ASSERT(job.blocks_per_flush >= 1);
     JobResult result;
@@ -226,7 +228,7 @@ run_job(const Job& job, const ScratchFile& file, const JobLimits& limits, const 
 }
 
 Result<TwoStepResult> run_two_steps(
-    const ScratchFile& file, std::uint64_t operations, SyncKind kind,
+    const gates::SyncedFile& file, std::uint64_t operations, SyncKind kind,
     std::optional<uring::RingMode> ring) {
     PROMTACT_TRY_ASSIGN(UniqueFd direct, file.reopen(O_RDWR | O_DIRECT));
     PROMTACT_TRY_ASSIGN(

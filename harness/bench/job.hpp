@@ -15,7 +15,7 @@
 #include <promtact/base/disk_watch.hpp>
 #include <promtact/base/histogram.hpp>
 #include <promtact/base/result.hpp>
-#include <promtact/base/scratch_file.hpp>
+#include <promtact/gates/synced_file.hpp>
 #include <promtact/uring/ring.hpp>
 
 namespace promtact::harness::bench {
@@ -78,15 +78,15 @@ struct JobResult {
     void merge(const JobResult& other);
 };
 
-/// A nameless file in that layout. Errors: no_space, unsupported, by errno.
-Result<ScratchFile>
+/// A temporary file in that layout. Errors: no_space, unsupported, by errno.
+Result<gates::SyncedFile>
 prepare_file(const std::filesystem::path& directory, Layout layout, std::uint64_t region_blocks);
 
 /// Runs one point on a prepared file until a limit is reached. watch: counts what reaches the disk;
 /// may be nullptr. Requires: depth > 1 only for linked, separate, dsync, write_only with
 /// blocks_per_flush 1; one_write false only for separate and inline_fdatasync.
-Result<JobResult>
-run_job(const Job& job, const ScratchFile& file, const JobLimits& limits, const DiskWatch* watch);
+Result<JobResult> run_job(
+    const Job& job, const gates::SyncedFile& file, const JobLimits& limits, const DiskWatch* watch);
 
 /// The two steps of an operation, timed apart, as fio reports them. Units: ns.
 struct TwoStepResult {
@@ -99,7 +99,7 @@ struct TwoStepResult {
 
 /// Overwrites the first `operations` blocks once, each followed by a sync.
 Result<TwoStepResult> run_two_steps(
-    const ScratchFile& file, std::uint64_t operations, SyncKind kind,
+    const gates::SyncedFile& file, std::uint64_t operations, SyncKind kind,
     std::optional<uring::RingMode> ring);
 
 } // namespace promtact::harness::bench

@@ -91,7 +91,7 @@ Section groups() {
 
 // The file that every overwriting rung shares; the others need a fresh one each time.
 Result<void>
-run_rung(RungResult& rung, const ScratchFile& overwritten, const LadderOptions& options) {
+run_rung(RungResult& rung, const gates::SyncedFile& overwritten, const LadderOptions& options) {
     const auto keep = [&](Result<JobResult> result) {
         if (!result) {
             rung.failure = describe(result.error());
@@ -123,7 +123,7 @@ std::vector<Section> storage_ladder() {
 Result<std::vector<SectionResult>>
 run_ladder(const std::vector<Section>& sections, const LadderOptions& options) {
     PROMTACT_TRY_ASSIGN(
-        const ScratchFile overwritten,
+        const gates::SyncedFile overwritten,
         prepare_file(options.directory, Layout::overwritten, options.limits.region_blocks));
     std::vector<SectionResult> results;
     std::uint64_t total = 0;

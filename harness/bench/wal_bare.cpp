@@ -29,7 +29,7 @@ constexpr std::size_t bare_crc_bytes = sizeof(std::uint32_t);
 
 } // namespace
 
-Result<BareLog> BareLog::open(const ScratchFile& file, std::uint64_t region_bytes) {
+Result<BareLog> BareLog::open(const gates::SyncedFile& file, std::uint64_t region_bytes) {
     PROMTACT_TRY_ASSIGN(auto buffer, uring::AlignedBuffer::allocate(1, huge_page_bytes));
     PROMTACT_TRY_ASSIGN(auto ring, uring::Ring::open({}));
     BareLog log(std::move(buffer), std::move(ring));

@@ -5,7 +5,7 @@
 // copy and checksum each record, make one durable write per group, and wake whoever waits.
 #pragma once
 
-#include <promtact/base/scratch_file.hpp>
+#include <promtact/gates/synced_file.hpp>
 #include <promtact/uring/aligned_buffer.hpp>
 #include <promtact/uring/ring.hpp>
 
@@ -21,7 +21,7 @@ class BareLog {
 
     /// Overwrites the first `region_bytes` of `file` in a circle.
     /// Lifetime: the file outlives the log. Errors: those of Ring::open; by errno
-    static Result<BareLog> open(const ScratchFile& file, std::uint64_t region_bytes);
+    static Result<BareLog> open(const gates::SyncedFile& file, std::uint64_t region_bytes);
 
     /// Requires: a group fits 2 MiB and the region. Errors: the first of any write or sync
     Result<WalRun> run(const WalJob& job, Sync sync);

@@ -10,7 +10,7 @@
 #include <thread>
 #include <utility>
 
-#include <promtact/base/scratch_file.hpp>
+#include <promtact/gates/synced_file.hpp>
 #include <promtact/gates/temp_directory.hpp>
 
 #include "bench/job.hpp"
@@ -107,7 +107,7 @@ against_bare(const Fronts& fronts, BareLog& bare, const WalJob& job, const WalPl
 }
 
 Result<FioRatio> against_fio(
-    const Fronts& fronts, const WalJob& job, FioJob baseline, const ScratchFile& file,
+    const Fronts& fronts, const WalJob& job, FioJob baseline, const gates::SyncedFile& file,
     const WalPlan& wal_plan) {
     const Ceiling ceiling = ceiling_of(job, wal::LogOptions{}.frame_bytes_max);
     baseline.operations = std::max<std::uint64_t>(200, job.records / ceiling.records);
@@ -131,7 +131,7 @@ Result<FioRatio> against_fio(
 }
 
 Result<void> measure_job(
-    const Fronts& fronts, BareLog& bare, const WalJob& job, const ScratchFile& file,
+    const Fronts& fronts, BareLog& bare, const WalJob& job, const gates::SyncedFile& file,
     const WalPlan& plan, WalComparison& comparison) {
     const std::uint64_t bytes = ceiling_of(job, wal::LogOptions{}.frame_bytes_max).write_bytes;
     std::vector<FioTrial>& modes = comparison.modes[bytes];
@@ -242,7 +242,7 @@ Result<WalComparison> compare_wal(const WalPlan& plan) {
     PROMTACT_TRY_ASSIGN(const auto directory, gates::TempDirectory::create(plan.directory));
     PROMTACT_TRY_ASSIGN(const Fronts fronts, Fronts::open(directory.path(), plan));
     PROMTACT_TRY_ASSIGN(
-        const ScratchFile file,
+        const gates::SyncedFile file,
         prepare_file(plan.directory, Layout::overwritten, fio_region_bytes / block_bytes));
     PROMTACT_TRY_ASSIGN(BareLog bare, BareLog::open(file, fio_region_bytes));
     WalComparison comparison{.engine = fronts.engine()};

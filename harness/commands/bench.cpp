@@ -198,7 +198,7 @@ std::optional<uring::RingMode> ring_mode(const std::string& name) {
 }
 
 Result<bench::RunFigures>
-run_ours(const FioOptions& options, const ScratchFile& file, SyncKind sync) {
+run_ours(const FioOptions& options, const gates::SyncedFile& file, SyncKind sync) {
     PROMTACT_TRY_ASSIGN(
         const bench::TwoStepResult result,
         bench::run_two_steps(file, options.operations, sync, ring_mode(options.ring)));
@@ -208,7 +208,7 @@ run_ours(const FioOptions& options, const ScratchFile& file, SyncKind sync) {
 }
 
 Result<bench::RunFigures>
-run_peer(const ScratchFile& file, std::uint64_t operations, SyncKind sync) {
+run_peer(const gates::SyncedFile& file, std::uint64_t operations, SyncKind sync) {
     PROMTACT_TRY_ASSIGN(
         const bench::FioFigures fio,
         bench::run_fio(file, {.operations = operations, .sync = sync}));
@@ -216,8 +216,8 @@ run_peer(const ScratchFile& file, std::uint64_t operations, SyncKind sync) {
         .operations_per_second = fio.operations_per_second, .p50_ns = fio.operation_p50()};
 }
 
-Result<bench::PeerComparison>
-compare(const FioOptions& options, const ScratchFile& file, SyncKind sync, std::string& text) {
+Result<bench::PeerComparison> compare(
+    const FioOptions& options, const gates::SyncedFile& file, SyncKind sync, std::string& text) {
     bench::PeerPlan plan;
     plan.blocks = static_cast<std::uint32_t>(options.blocks);
     plan.rounds_max = static_cast<std::uint32_t>(options.rounds);
@@ -236,7 +236,7 @@ compare(const FioOptions& options, const ScratchFile& file, SyncKind sync, std::
 
 // The verdict compares like with like, and io_uring with a separate sync is rarely the fastest way.
 Result<void> add_fastest_mode(
-    const FioOptions& options, const ScratchFile& file, SyncKind sync,
+    const FioOptions& options, const gates::SyncedFile& file, SyncKind sync,
     const bench::PeerComparison& comparison, gates::GateRecord& record, std::string& text) {
     PROMTACT_TRY_ASSIGN(
         const auto modes,
@@ -264,7 +264,7 @@ Result<std::vector<gates::GateRecord>>
 compare_all(const FioOptions& options, std::span<const std::string> words, std::string& text) {
     PROMTACT_TRY_ASSIGN(const std::string version, bench::fio_version());
     PROMTACT_TRY_ASSIGN(
-        const ScratchFile file,
+        const gates::SyncedFile file,
         bench::prepare_file(
             options.common.directory, bench::Layout::overwritten, options.operations));
     std::vector<gates::GateRecord> records;

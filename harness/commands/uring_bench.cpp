@@ -14,6 +14,7 @@
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/json_writer.hpp>
 #include <promtact/base/scratch_file.hpp>
+#include <promtact/gates/synced_file.hpp>
 #include <promtact/harness/command.hpp>
 #include <promtact/harness/flags.hpp>
 #include <promtact/uring/aligned_buffer.hpp>
@@ -30,7 +31,7 @@ namespace fs = std::filesystem;
 constexpr std::string_view uring_bench_footer =
     R"(Operation i writes block i of 4096 bytes through a registered buffer and file and waits for
 the write, then for its flush. The blocks are written with zeros before the clock starts, so that no
-operation changes metadata. The file has no name while the benchmark runs, and gets one at the end
+operation changes metadata. The file is temporary, and gets its name only at the end of a run
 with --keep. An existing file is used only when it holds nothing but zeros, and is removed at the
 end without --keep; any other file is refused.
 
@@ -56,6 +57,7 @@ struct UringBenchOptions {
 struct Target {
     UniqueFd file{};
     bool named = false;
+    std::optional<gates::SyncedFile> temporary{}; // unless the user's file existed
 };
 
 int say(const Error& error) {
@@ -73,7 +75,11 @@ Result<Target> open_target(const fs::path& path, std::uint64_t operations) {
         target.named = true;
     } else {
         const fs::path parent = path.has_parent_path() ? path.parent_path() : fs::path(".");
-        PROMTACT_TRY_ASSIGN(target.file, uring::open_direct_scratch(parent));
+        PROMTACT_TRY_ASSIGN(const UniqueFd scratch, uring::open_direct_scratch(parent));
+        PROMTACT_TRY_ASSIGN(auto synced, gates::SyncedFile::like(scratch.get(), parent));
+        const gates::SyncedFile& file = target.temporary.emplace(std::move(synced));
+        target.file = UniqueFd{::fcntl(file.fd(), F_DUPFD_CLOEXEC, 0)};
+        if (!target.file) return Error::from_errno(errno, "duplicate a descriptor");
     }
     PROMTACT_TRY(
         fill_with_zeros(target.file.get(), operations * uring::block_bytes, path.string()));

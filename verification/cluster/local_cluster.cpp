@@ -199,10 +199,13 @@ Result<void> LocalCluster::start(std::uint64_t id) {
 Result<void> LocalCluster::check_alive() {
     for (auto& [id, node] : processes_) {
         if (const auto exit = node.wait({})) {
+            // The code of a node that an earlier command started is unknown.
+            const std::string code =
+                exit->code < 0 ? "" : " with code " + std::to_string(exit->code);
             return Error{
                 Errc::system, 0,
-                "node " + std::to_string(id) + " exited with code " + std::to_string(exit->code) +
-                    "; " + log_path(id).string() + " ends with: " + last_line(log_path(id))};
+                "node " + std::to_string(id) + " exited" + code + "; " + log_path(id).string() +
+                    " ends with: " + last_line(log_path(id))};
         }
     }
     return {};

@@ -16,12 +16,16 @@ namespace promtact::gates {
 class SyncedFile {
   public:
     /// Errors: as ScratchFile::create()
-    static Result<SyncedFile> create(const std::filesystem::path& directory);
-    /// One like an empty scratch file: with its O_DIRECT, and on btrfs its copy-on-write setting.
-    static Result<SyncedFile> like(const ScratchFile& scratch);
+    static Result<SyncedFile> create(const std::filesystem::path& directory, int flags = 0);
+    /// One like an empty file without a name in `directory`: with its O_DIRECT, and on btrfs its
+    /// copy-on-write setting.
+    static Result<SyncedFile> like(int scratch, const std::filesystem::path& directory);
 
     [[nodiscard]] int fd() const noexcept { return file_.get(); }
     [[nodiscard]] const std::filesystem::path& directory() const noexcept { return directory_; }
+    [[nodiscard]] Result<UniqueFd> reopen(int flags) const {
+        return reopen_descriptor(fd(), flags);
+    }
 
   private:
     explicit SyncedFile(std::filesystem::path directory) : directory_(std::move(directory)) {}
