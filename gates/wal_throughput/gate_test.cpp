@@ -6,6 +6,8 @@
 #include <cstdint>
 #include <numeric>
 
+#include <fcntl.h>
+
 #include <gmock/gmock.h>
 
 #include <promtact/base/huge_pages.hpp>
