@@ -3,12 +3,14 @@
 //
 // The check renders everything anew and compares. Pages show the commit of each result, so editing
 // a source file never makes them wrong.
+#include <algorithm>
 #include <sstream>
 #include <system_error>
 
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/read_file.hpp>
 #include <promtact/base/text.hpp>
+#include <promtact/gates/text_table.hpp>
 
 #include "checkout_path_internal.hpp"
 #include "evidence_files_internal.hpp"
@@ -77,6 +79,29 @@ void check_readme(const fs::path& root, const Evidence& evidence, Findings& find
     }
 }
 
+// Leaves out each gate that is newer than the pages and has no result, so that a release which adds
+// a gate accepts the pages of the last one.
+std::vector<GateEntry> gates_of_the_pages(
+    const fs::path& root, const Evidence& evidence, std::span<const GateEntry> catalog,
+    Findings& findings) {
+    std::vector<GateEntry> gates(catalog.begin(), catalog.end());
+    const auto page = read_text_file(root / "results/STATUS.md", document_bytes_max);
+    if (!page) return gates; // reported with the other documents
+    const std::vector<HostEvidence> hosts = hosts_of(evidence);
+    const std::vector<StandingResult> results = across_hosts(hosts);
+    std::erase_if(gates, [&](const GateEntry& gate) {
+        const std::string id(gate.info->id);
+        const auto measured = [&](const StandingResult& one) { return one.record().id == id; };
+        if (gate.info->on_request || std::ranges::any_of(results, measured) ||
+            page->find("| " + markdown_escaped(id) + " |") != std::string::npos)
+            return false;
+        findings.notes.push_back(
+            "results/STATUS.md: does not list the gate " + id + " yet: " + std::string(repair));
+        return true;
+    });
+    return gates;
+}
+
 // Also campaigns that nobody accepted must be what they say.
 void check_all_campaigns(const fs::path& root, const Evidence& evidence, Findings& findings) {
     const fs::path hosts = root / "results/hosts";
@@ -117,7 +142,8 @@ Findings check_evidence(
     const Evidence evidence = load_evidence(root, catalog, history, findings);
     // Comparing pages with half of the results would only bury the cause.
     if (!findings.problems.empty()) return findings;
-    const std::vector<Document> documents = render_evidence(evidence, catalog);
+    const std::vector<Document> documents =
+        render_evidence(evidence, gates_of_the_pages(root, evidence, catalog, findings));
     for (const Document& document : documents) {
         const Result<std::string> on_disk =
             read_text_file(root / document.path, document_bytes_max);

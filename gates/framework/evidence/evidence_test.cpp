@@ -31,6 +31,24 @@ TEST(Evidence, ChecksCleanAfterRendering) {
     EXPECT_THAT(findings.notes, IsEmpty());
 }
 
+TEST(Evidence, APageMayLackAGateOnlyIfThatHasNoResult) {
+    Tree tree;
+    FakeHistory history;
+    tree.add(1000);
+    tree.render(history);
+    constexpr GateInfo added{.id = "new_one", .title = "a gate of the next release"};
+    std::vector<GateEntry> next = catalog_of_two;
+    next.push_back({&added, next[0].body});
+
+    const Findings upgraded = check_evidence(tree.root(), next, history);
+    EXPECT_THAT(upgraded.problems, IsEmpty());
+    EXPECT_THAT(upgraded.notes, testing::ElementsAre(HasSubstr("does not list the gate new_one")));
+
+    const std::string page = tree.read("results/STATUS.md");
+    tree.write("results/STATUS.md", page.substr(0, page.rfind("\n|") + 1));
+    EXPECT_THAT(tree.check(history).problems, testing::ElementsAre(HasSubstr("grey\\_one")));
+}
+
 TEST(Evidence, RendersTheSameBytesEveryTime) {
     Tree tree;
     FakeHistory history;
