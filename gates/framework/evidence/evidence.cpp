@@ -236,11 +236,8 @@ Evidence load_evidence(
         evidence.campaigns.push_back(std::move(one));
     }
     load_boards(root, evidence, findings);
-    if (auto headlines = load_headlines(root); headlines) {
-        evidence.headlines = std::move(*headlines);
-    } else {
-        findings.problems.push_back(describe(headlines.error()));
-    }
+    if (const auto loaded = load_headlines(root, evidence); !loaded)
+        findings.problems.push_back(describe(loaded.error()));
     return evidence;
 }
 

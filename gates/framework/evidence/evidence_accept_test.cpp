@@ -278,6 +278,36 @@ TEST_F(EvidenceAccept, AHostWithOnlyBenchmarksHasNoVerdictButShowsItsFailures) {
     EXPECT_THAT(tree.read("README.md"), HasSubstr("undecided"));
 }
 
+TEST_F(EvidenceAccept, TheTallyCountsOnlyGatesAndHidesNoFailure) {
+    const auto add = [&](const char* id, RecordKind kind, Verdict verdict) {
+        const auto edit = [&](GateRecord& result) {
+            result.id = id;
+            result.kind = kind;
+            if (kind == RecordKind::benchmark) result.control.reset();
+            result.verdict = verdict;
+            if (verdict != Verdict::pass) result.reason = "a reason";
+        };
+        tree.add(1000, edit, false);
+    };
+    add("good", RecordKind::gate, Verdict::pass);
+    add("bad", RecordKind::gate, Verdict::fail);
+    add("fast", RecordKind::benchmark, Verdict::pass);
+    add("slow", RecordKind::benchmark, Verdict::fail);
+    add("wrong", RecordKind::benchmark, Verdict::fail);
+    tree.write("results/accepted.json", to_json(std::vector<CampaignName>{}));
+    tree.write("results/headlines.json", R"({"schema": "promtact.headlines/1", "count_gates": true,
+        "headlines": [{"result": "slow", "label": "Slow", "neutral": true}]})");
+    accept();
+
+    EXPECT_THAT(findings.problems, IsEmpty());
+    EXPECT_THAT(
+        tree.read("README.md"),
+        AllOf(
+            HasSubstr("passes 1 of 2 gates."), HasSubstr("`bad` (**fail**)"),
+            HasSubstr("`wrong` (**fail**)"), Not(HasSubstr("`slow`")),
+            HasSubstr("a speed target in 1 benchmark there."), HasSubstr("NOT qualified")));
+}
+
 TEST_F(EvidenceAccept, AnInconclusiveRunEndsTheClaimOfAnEarlierPass) {
     headline("all {rate} survived");
     const CampaignName passed = record("full", Verdict::pass);

@@ -14,8 +14,8 @@ inline constexpr const char* accepted_file = "results/accepted.json";
 inline constexpr const char* catalogue_file = "harness/mutants/catalogue.txt";
 inline constexpr Bytes document_bytes_max{std::uint64_t{16} << 20};
 
-/// results/headlines.json; empty if there is no such file.
-Result<std::vector<Headline>> load_headlines(const std::filesystem::path& root);
+/// Adds results/headlines.json to the evidence, if there is such a file.
+Result<void> load_headlines(const std::filesystem::path& root, Evidence& evidence);
 
 /// Files in the places of generated ones that nothing renders, relative to root, sorted.
 std::vector<std::filesystem::path>

@@ -136,6 +136,38 @@ std::string host_link(const Evidence& evidence, const HostEvidence& host) {
            (fit || !has_gates(host) ? "" : " " + verdict_sentence(verdict));
 }
 
+// As host_link(), but a benchmark does not change the tally of the gates.
+std::string host_tally(const Evidence& evidence, const HostEvidence& host) {
+    std::size_t gates = 0;
+    std::size_t passed = 0;
+    std::size_t slow = 0;
+    std::vector<std::string> others;
+    for (const StandingResult& result : host.results) {
+        const GateRecord& record = result.latest().record();
+        const std::size_t is_gate = record.kind == RecordKind::gate ? 1 : 0;
+        gates += is_gate;
+        if (record.verdict == Verdict::pass) {
+            passed += is_gate;
+        } else if (is_gate == 0 && missed_its_target(evidence, result)) {
+            ++slow;
+        } else {
+            others.push_back("`" + record.id + "` (" + verdict_cell(record) + ")");
+        }
+    }
+    PROMTACT_ASSERT(gates > 0);
+    const std::string& name = host.newest().host;
+    const HostVerdict verdict = accepted_verdict(host.campaigns);
+    const bool fit = verdict.overall().answer == Fitness::yes;
+    std::string text = "\nThe host [" + name + "](results/hosts/" + name + "/README.md) " +
+                       (fit ? "is qualified, and " : "") + "passes " + std::to_string(passed) +
+                       " of " + strings::counted(gates, "gate") + ".";
+    if (!others.empty()) text += " It does not pass " + strings::joined(others) + ".";
+    if (slow > 0)
+        text +=
+            " Promtact misses a speed target in " + strings::counted(slow, "benchmark") + " there.";
+    return fit ? text : text + " " + verdict_sentence(verdict);
+}
+
 const StandingResult*
 find_standing(const std::vector<StandingResult>& results, std::string_view id) {
     for (const StandingResult& result : results)
@@ -145,9 +177,9 @@ find_standing(const std::vector<StandingResult>& results, std::string_view id) {
 
 } // namespace
 
-Result<std::vector<Headline>> load_headlines(const std::filesystem::path& root) {
+Result<void> load_headlines(const std::filesystem::path& root, Evidence& evidence) {
     std::vector<Headline> headlines;
-    if (file_kind(root / headlines_file) == FileKind::absent) return headlines;
+    if (file_kind(root / headlines_file) == FileKind::absent) return {};
     PROMTACT_TRY_ASSIGN(
         const std::string text, read_text_file(root / headlines_file, document_bytes_max));
     JsonProblems problems;
@@ -168,9 +200,11 @@ Result<std::vector<Headline>> load_headlines(const std::filesystem::path& root) 
             fields.finish();
         }
     }
+    evidence.count_gates = reader.optional_bool("count_gates").value_or(false);
     reader.finish();
     if (!problems.empty()) return problems.to_error(headlines_file);
-    return headlines;
+    evidence.headlines = std::move(headlines);
+    return {};
 }
 
 Result<std::string> headline_text(const Evidence& evidence, const StandingResult& result) {
@@ -235,8 +269,10 @@ Result<std::string> headline_block(const Evidence& evidence) {
                  campaign.name + "/" + record.id + ".json)"});
     }
     std::string text = table.markdown();
-    for (const HostEvidence& host : hosts)
-        text += host_link(evidence, host);
+    for (const HostEvidence& host : hosts) {
+        text += evidence.count_gates && has_gates(host) ? host_tally(evidence, host)
+                                                        : host_link(evidence, host);
+    }
     return text + "\n";
 }
 

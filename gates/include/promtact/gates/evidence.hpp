@@ -50,6 +50,7 @@ struct Evidence {
     std::vector<AcceptedCampaign> campaigns{}; // sorted by host and time
     std::vector<HostScores> boards{};          // sorted by host
     std::vector<Headline> headlines{};         // most important first
+    bool count_gates = false; // the README counts gates, and missed speed targets apart from them
 };
 
 /// A generated file. Paths are relative to the root of the tree.
