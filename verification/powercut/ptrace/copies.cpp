@@ -88,12 +88,14 @@ bool set_extended(const std::string& path, const Extended& wanted) {
     const Extended old = extended_of(path);
     if (old == wanted) return true;
     const mode_t mode = Place{.path = path}.status().st_mode;
-    const auto allow = [&] { return ::chmod(path.c_str(), (mode & 07777U) | S_IWUSR) == 0; };
+    const auto make_writable = [&] {
+        return ::chmod(path.c_str(), (mode & 07777U) | S_IWUSR) == 0;
+    };
     bool done = !S_ISLNK(mode);
     for (const auto& [name, value] : old)
-        done = done && allow() && ::lremovexattr(path.c_str(), name.c_str()) == 0;
+        done = done && make_writable() && ::lremovexattr(path.c_str(), name.c_str()) == 0;
     for (const auto& [name, value] : wanted) { // an ACL sets the mode
-        done = done && allow() &&
+        done = done && make_writable() &&
                ::lsetxattr(path.c_str(), name.c_str(), value.data(), value.size(), 0) == 0;
     }
     return !S_ISLNK(mode) && ::chmod(path.c_str(), mode & 07777U) == 0 && done;
