@@ -32,9 +32,9 @@ Result<ThinPool> parse_pool_status(std::string_view status, std::uint64_t sector
     constexpr std::uint64_t commit_blocks = 64;
     const std::uint64_t spare = *metadata - std::min(*metadata, commit_blocks);
     const bool by_metadata = spare < *data / mappings_per_block;
-    const std::uint64_t block_bytes = sectors / number_in_column(words, 4).value_or(1) * 512;
+    const std::uint64_t chunk_bytes = sectors / number_in_column(words, 4).value_or(1) * 512;
     return ThinPool{
-        .free_bytes = (by_metadata ? spare * mappings_per_block : *data) * block_bytes,
+        .free_bytes = (by_metadata ? spare * mappings_per_block : *data) * chunk_bytes,
         .short_of_metadata = by_metadata,
         .writable = words.find(" rw ") != std::string::npos};
 }

@@ -8,6 +8,7 @@
 #include <charconv>
 #include <optional>
 
+#include <promtact/base/counted.hpp>
 #include <promtact/base/json_reader.hpp>
 #include <promtact/base/list_directory.hpp>
 #include <promtact/base/read_file.hpp>
@@ -162,9 +163,10 @@ std::string host_tally(const Evidence& evidence, const HostEvidence& host) {
                        (fit ? "is qualified, and " : "") + "passes " + std::to_string(passed) +
                        " of " + strings::counted(gates, "gate") + ".";
     if (!others.empty()) text += " It does not pass " + strings::joined(others) + ".";
-    if (slow > 0)
+    if (slow > 0) {
         text +=
             " Promtact misses a speed target in " + strings::counted(slow, "benchmark") + " there.";
+    }
     return fit ? text : text + " " + verdict_sentence(verdict);
 }
 
