@@ -240,7 +240,9 @@ Result<std::size_t> Ring::peek(std::span<Finished> out) {
     // Deferred completions become visible only through a call that takes events. It would submit
     // as well, hence only when nothing is prepared.
     if (backend_->wants_enter() && prepared_.empty()) {
-        auto entered = enter(0, std::nullopt);
+        // Asked for none, Linux 7.2 may leave its queue untouched while another completion is being
+        // added, and then never signals the eventfd again. Asked for one, it finishes that work.
+        auto entered = enter(1, Nanoseconds::zero());
         if (!entered) return std::move(entered).error();
     }
     const std::size_t count = reap(out);

@@ -7,8 +7,10 @@
 #include <thread>
 
 #include <fcntl.h>
+#include <poll.h>
 #include <sys/eventfd.h>
 #include <sys/resource.h>
+#include <sys/socket.h>
 #include <sys/time.h>
 #include <unistd.h>
 
@@ -169,8 +171,8 @@ TEST_F(KernelRingTest, EventfdThenPeekFindsTheCompletionOfADeferredRing) {
     ASSERT_TRUE(ring);
     const UniqueFd event(::eventfd(0, EFD_CLOEXEC));
     ASSERT_TRUE(ring->register_eventfd(event.get()));
-    std::array<int, 2> ends{};
-    ASSERT_EQ(::pipe2(ends.data(), O_CLOEXEC), 0);
+    std::array<int, 2> ends{}; // Linux 6.1 would read a pipe on a worker thread, a moment later
+    ASSERT_EQ(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends.data()), 0);
     const UniqueFd reader(ends[0]);
     const UniqueFd writer(ends[1]);
     std::array<std::byte, 4> data{};
@@ -197,7 +199,7 @@ TEST_F(KernelRingTest, DeferredRingWithoutTaskrunFlagPeeksNothing) {
     const UniqueFd event(::eventfd(0, EFD_CLOEXEC));
     ASSERT_TRUE(ring.register_eventfd(event.get()));
     std::array<int, 2> ends{};
-    ASSERT_EQ(::pipe2(ends.data(), O_CLOEXEC), 0);
+    ASSERT_EQ(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends.data()), 0);
     const UniqueFd reader(ends[0]);
     const UniqueFd writer(ends[1]);
     std::array<std::byte, 4> data{};
@@ -209,6 +211,28 @@ TEST_F(KernelRingTest, DeferredRingWithoutTaskrunFlagPeeksNothing) {
 
     EXPECT_EQ(*ring.peek(out), 0U);
     EXPECT_EQ(*ring.wait(out, 1, seconds{5}), 1U); // a call that takes events finds it
+}
+
+// A sync completes on a worker thread, so completions are added while peek() takes others.
+TEST_F(KernelRingTest, NoCompletionIsLeftWithoutASignal) {
+    auto ring = Ring::open({.entries = 16});
+    ASSERT_TRUE(ring);
+    const UniqueFd event(::eventfd(0, EFD_CLOEXEC));
+    ASSERT_TRUE(ring->register_eventfd(event.get()));
+    const UniqueFd file(::open("/dev/null", O_RDONLY | O_CLOEXEC));
+    pollfd signal{.fd = event.get(), .events = POLLIN, .revents = 0};
+
+    for (int round = 0; round < 20'000; ++round) {
+        for (int i = 0; i < 16; ++i)
+            ASSERT_TRUE(ring->prepare({.kind = OpKind::sync_all, .file = file.get()}));
+        ASSERT_TRUE(ring->submit());
+        while (ring->in_flight() > 0) {
+            ASSERT_EQ(::poll(&signal, 1, 30'000), 1) << "in round " << round;
+            eventfd_t fired = 0;
+            ASSERT_EQ(::eventfd_read(event.get(), &fired), 0);
+            ASSERT_TRUE(ring->peek(out));
+        }
+    }
 }
 
 TEST_F(KernelRingTest, MoreCompletionsThanTheQueueHoldsAreRefusedBeforeTheyOverflow) {

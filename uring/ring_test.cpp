@@ -238,6 +238,22 @@ TEST_F(RingErrors, DroppedSubmissionIsAnError) {
     EXPECT_NE(later.error().context.find("2 submissions dropped"), std::string::npos);
 }
 
+// The eventfd has fired by then, so a caller that finds nothing would sleep for ever.
+TEST_F(RingErrors, PeekTakesAnAnnouncedAnswerThatOnlyAWaitingCallGets) {
+    kernel.replies = {testing::late()};
+    Ring ring = make();
+    ASSERT_TRUE(ring.prepare(nop(7)));
+    ASSERT_TRUE(ring.submit());
+    ASSERT_EQ(*ring.peek(out), 0U);
+    kernel.announces_late = true;
+
+    const auto arrived = ring.peek(out);
+
+    ASSERT_TRUE(arrived);
+    ASSERT_EQ(*arrived, 1U);
+    EXPECT_EQ(out[0].tag, 7U);
+}
+
 TEST_F(RingErrors, SignAndLengthArriveUntouchedForTheCallerToCheck) {
     kernel.replies = {fails(ENOSPC), testing::moves(100), fails(ECANCELED)};
     Ring ring = make();

@@ -62,7 +62,9 @@ class FakeRing final : public RingBackend {
         return static_cast<std::uint32_t>(count);
     }
 
-    [[nodiscard]] bool wants_enter() const noexcept override { return !late_.empty(); }
+    [[nodiscard]] bool wants_enter() const noexcept override {
+        return kernel_.announces_late && !late_.empty();
+    }
     [[nodiscard]] std::uint32_t dropped() const noexcept override { return kernel_.dropped; }
     [[nodiscard]] std::uint32_t overflowed() const noexcept override { return kernel_.overflowed; }
     int register_buffers(std::span<const std::span<std::byte>>) noexcept override {

@@ -78,6 +78,8 @@ struct FakeKernel {
 
     /// Called for each operation when consumed, before it is answered.
     std::function<void(const Operation&)> on_consume{};
+    /// wants_enter() is true while a late answer is held back, as it is for deferred task work.
+    bool announces_late = false;
 };
 
 /// A backend that obeys the script. Lifetime: kernel outlives the backend.
