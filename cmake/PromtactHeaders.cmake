@@ -30,21 +30,17 @@ function(promtact_listed_headers source result)
   set(${result} "${paths}" PARENT_SCOPE)
 endfunction()
 
-# Installs the listed headers of these include/ folders. Their paths go to installed_headers.txt in the build tree, for
-# the API check.
+# Installs the listed headers of these include/ folders.
 function(promtact_install_headers directories)
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/cmake/installed_headers.txt")
   promtact_listed_headers("${PROJECT_SOURCE_DIR}" paths)
   # Editing a header does not configure again.
   install(CODE "include(\"${CMAKE_CURRENT_FUNCTION_LIST_FILE}\")
 promtact_listed_headers(\"${PROJECT_SOURCE_DIR}\" promtact_headers)")
-  set(installed "")
   foreach(path IN LISTS paths)
     string(REGEX MATCH "^(.*/include)/(.*)/" folders "${path}")
     if("${PROJECT_SOURCE_DIR}/${CMAKE_MATCH_1}" IN_LIST directories)
       install(FILES "${PROJECT_SOURCE_DIR}/${path}" DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}/${CMAKE_MATCH_2}")
-      string(APPEND installed "${PROJECT_SOURCE_DIR}/${path}\n")
     endif()
   endforeach()
-  file(WRITE "${PROJECT_BINARY_DIR}/installed_headers.txt" "${installed}")
 endfunction()

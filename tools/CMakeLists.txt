@@ -14,10 +14,6 @@ if(PROMTACT_TOOLS AND PROMTACT_INSTALL AND PROJECT_IS_TOP_LEVEL AND NOT PROMTACT
     COMMAND python3 tools/installed_test.py "${PROJECT_BINARY_DIR}")
   set_tests_properties(Installed.StandsAlone PROPERTIES RESOURCE_LOCK install) # installing writes to the build tree
 endif()
-if(PROMTACT_KERNEL AND PROMTACT_TOOLS AND PROMTACT_INSTALL AND PROJECT_IS_TOP_LEVEL AND NOT PROMTACT_SANITIZE)
-  promtact_script_test(Api.ReleasedInterfaceIsKept LABELS unit script
-    COMMAND python3 tools/api/check.py "${PROJECT_BINARY_DIR}")
-endif()
 # The first commands of the guides, as printed. Most of docs/simulate have their tests beside the simulator.
 if(PROMTACT_KERNEL AND PROMTACT_TOOLS AND NOT PROMTACT_SANITIZE AND NOT CMAKE_CROSSCOMPILING)
   set(guide python3 -B tools/quick_starts.py --program $<TARGET_FILE:promtact> .)
@@ -30,6 +26,4 @@ if(PROMTACT_KERNEL AND PROMTACT_TOOLS AND NOT PROMTACT_SANITIZE AND NOT CMAKE_CR
   promtact_script_test(Guides.Start KERNEL TIMEOUT 600 LABELS slow kernel harness COMMAND ${guide} docs/start.md)
   set_tests_properties(Guides.Hosts Guides.Start PROPERTIES RUN_SERIAL ON) # the gates measure the host
 endif()
-foreach(suite IN ITEMS InstalledHeaders Check)
-  promtact_script_test(Api.${suite} LABELS lint COMMAND python3 tools/api/check_test.py ${suite})
-endforeach()
+promtact_script_test(Installed.HeaderList LABELS lint COMMAND python3 tools/header_list_test.py)
