@@ -7,6 +7,7 @@
 #include <gtest/gtest.h>
 
 #include "disk_layout_internal.hpp"
+#include "statistics_internal.hpp"
 #include "temporary_directory.hpp"
 
 namespace promtact::gates::stalls::disk_layout_test {
@@ -103,6 +104,17 @@ TEST_F(DiskNames, ThePathsOfAnNvmeNamespaceAreThatNamespace) {
     }
     wrote("nvme1c13n2", 900);
     EXPECT_EQ(name(layout, "sdb"), "nvme1n2");
+}
+
+TEST_F(DiskNames, TheCountersOfAnNvmeNamespaceAreThoseOfItsPaths) {
+    for (const char* disk : {"nvme1n2", "nvme1c0n2", "nvme1c13n2", "nvme2n1"})
+        add(disk);
+    wrote("nvme1n2", 0);
+    wrote("nvme1c0n2", 5, 1);
+    wrote("nvme1c13n2", 900, 2);
+    wrote("nvme2n1", 7);
+    EXPECT_EQ(read_block_stat("nvme1n2", roots), (BlockStat{0, 0, 0, 0, 2, 0, 0, 905, 3}));
+    EXPECT_EQ(read_block_stat("nvme2n1", roots), (BlockStat{0, 0, 0, 0, 1, 0, 0, 7}));
 }
 
 } // namespace

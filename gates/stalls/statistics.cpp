@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 
 #include <promtact/base/control_groups.hpp>
+#include <promtact/base/disk_watch.hpp>
 #include <promtact/base/list_directory.hpp>
 #include <promtact/base/read_file.hpp>
 
@@ -43,17 +44,16 @@ std::uint64_t read_throttled_ns(std::uint32_t pid) {
 }
 
 DiskCounters read_disk(std::uint32_t pid, const BlockDeviceFacts& disk) {
-    const std::string line = text_of("/sys/class/block/" + disk.name + "/stat");
-    const auto field = [&](std::size_t at) { return number_in_column(line, at).value_or(0); };
+    const BlockStat stat = read_block_stat(disk.name);
     return {
         .name = disk.name,
-        .requests = field(0) + field(4),
-        .bytes = (field(2) + field(6)) * 512,
-        .writes = field(4),
-        .written_bytes = field(6) * 512,
-        .write_ns = field(7) * 1'000'000,
-        .discard_ns = field(14) * 1'000'000,
-        .busy_ns = field(9) * 1'000'000,
+        .requests = stat[0] + stat[4],
+        .bytes = (stat[2] + stat[6]) * 512,
+        .writes = stat[4],
+        .written_bytes = stat[6] * 512,
+        .write_ns = stat[7] * 1'000'000,
+        .discard_ns = stat[14] * 1'000'000,
+        .busy_ns = stat[9] * 1'000'000,
         .limits = read_io_limits(pid, disk.number)};
 }
 
@@ -66,6 +66,16 @@ Result<BlockDeviceFacts> device_of(const Mount& mount) {
 }
 
 } // namespace
+
+BlockStat read_block_stat(const std::string& disk, const SystemRoots& roots) {
+    BlockStat sums{};
+    for (const std::string& path : counting_disks(disk, roots)) {
+        const std::string line = text_of(roots.sys + "/class/block/" + path + "/stat");
+        for (std::size_t column = 0; column < sums.size(); ++column)
+            sums[column] += number_in_column(line, column).value_or(0);
+    }
+    return sums;
+}
 
 IoLimits read_io_limits(std::uint32_t pid, DeviceNumber disk) {
     IoLimits limits;

@@ -4,18 +4,17 @@
 
 #include <promtact/base/assert.hpp>
 
-#include "framework/host/host_text_internal.hpp"
+#include "statistics_internal.hpp"
 #include "stuck_disks_internal.hpp"
 
 namespace promtact::gates::stalls {
 
 // Source: Documentation/block/stat.rst
 void StuckDisks::poll(const std::string& disk, std::uint64_t now_ns) {
-    const std::string line = read_fact("/sys/class/block/" + disk + "/stat").value_or("");
-    const auto field = [&](std::size_t at) { return number_in_column(line, at).value_or(0); };
-    const std::uint64_t completed = field(0) + field(4) + field(11) + field(15);
+    const BlockStat stat = read_block_stat(disk);
+    const std::uint64_t completed = stat[0] + stat[4] + stat[11] + stat[15];
     Disk& known = disks_[disk];
-    if (field(8) == 0) {
+    if (stat[8] == 0) {
         known.busy_since_ns.reset();
     } else if (!known.busy_since_ns || completed != known.completed) {
         known.busy_since_ns = now_ns;
