@@ -59,7 +59,19 @@ constexpr SystemRequirements systems[] = {
      .memory_gib_advised = 4,
      .filesystems = {"xfs", "ext4"},
      .cpus_min = 2,
-     .memory_mib_min = 3072}}; // what the system leaves of the required 4 GB
+     .memory_mib_min = 3072}, // what the system leaves of the required 4 GB
+    {.name = "kafka",
+     .source = "github.com/apache/kafka, hardware-and-os.md and kraft.md",
+     .election_timeout_ms = 2000, // controller.quorum.fetch.timeout.ms
+     .sync_p99_ms = 20,
+     .member_ports = {9092, 9093}, // brokers replicate on the clients' port
+     .memory_gib_advised = 5,
+     .open_files_advised = 100'000},
+    {.name = "postgres",
+     .source = "https://www.postgresql.org/docs/15/runtime-config.html",
+     .election_timeout_ms = 60'000, // wal_sender_timeout and wal_receiver_timeout
+     .member_ports = {5432},
+     .open_files_advised = 1000}}; // max_files_per_process
 
 constexpr std::pair<const char*, std::uint64_t Profile::*> numbers[] = {
     {"profile_election_timeout_ns", &Profile::election_timeout_ns},
