@@ -69,7 +69,7 @@ int run_gates_listen(std::span<const std::string> arguments) {
     const gates::Peer peer = listener->peer();
     if (!gates_listen::print(fmt::format(
             "listening on {0} (TCP and UDP) for {2}\ntoken {1}\non the host to test:\n"
-            "  promtact gates --peer {0} --token {1}\n",
+            "  PROMTACT_TOKEN={1} promtact gates --peer {0}\n",
             peer.address, peer.token, lifetime)))
         return fail("cannot write to stdout", 1);
     listener->serve(&InterruptGuard::seen, [](std::string_view line) {

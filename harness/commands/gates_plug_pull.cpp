@@ -35,8 +35,9 @@ constexpr std::string_view summary =
 )";
 
 constexpr std::string_view examples = R"(examples:
-  promtact gates plug-pull write --directory /var/lib/data --peer 10.0.0.2 --token TOKEN
-  promtact gates plug-pull verify --directory /var/lib/data --peer 10.0.0.2 --token TOKEN
+  export PROMTACT_TOKEN=TOKEN
+  promtact gates plug-pull write --directory /var/lib/data --peer 10.0.0.2
+  promtact gates plug-pull verify --directory /var/lib/data --peer 10.0.0.2
 
 )";
 

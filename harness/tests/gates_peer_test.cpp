@@ -72,7 +72,7 @@ class GatesPeer : public ::testing::Test {
         const std::string address = "192.0.2." + std::to_string(node);
         listeners_.push_back(
             *process::Process::start(on(node, {"listen", "--address", address}, address.c_str())));
-        EXPECT_TRUE(logged(address.c_str(), "--token"));
+        EXPECT_TRUE(logged(address.c_str(), "\n  PROMTACT_TOKEN="));
         const std::string text = contents(scratch_ / address.c_str());
         return text.substr(text.find("\ntoken ") + 7, 32);
     }
