@@ -51,7 +51,8 @@ set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 set(CPACK_DEBIAN_RUNTIME_PACKAGE_NAME promtact)
 set(CPACK_DEBIAN_RUNTIME_PACKAGE_SHLIBDEPS ON)
 set(CPACK_DEBIAN_RUNTIME_PACKAGE_RECOMMENDS "e2fsprogs, python3")
-set(CPACK_DEBIAN_RUNTIME_PACKAGE_SUGGESTS "btrfs-progs, default-jre-headless, etcd-server, fio, promtact-dev, xfsprogs")
+set(CPACK_DEBIAN_RUNTIME_PACKAGE_SUGGESTS
+    "btrfs-progs, default-jre-headless, etcd-server, fio, promtact-dev, smartmontools, xfsprogs")
 set(CPACK_DEBIAN_RUNTIME_DESCRIPTION
     "Host gates, a deterministic simulator, chaos and power-cut tests, and a Raft reference.")
 set(CPACK_DEBIAN_DEV_PACKAGE_SECTION libdevel)

@@ -62,7 +62,8 @@ if(PROMTACT_KERNEL)
 
   # The gates run in the order of these lines.
   promtact_gate(hardware_health HOST GROUP hardware KIND unit DEPENDS promtact::gate_peer
-                SOURCES hardware_health/links.cpp hardware_health/readings.cpp hardware_health/rules.cpp)
+                SOURCES hardware_health/arrays.cpp hardware_health/drives.cpp hardware_health/links.cpp
+                        hardware_health/readings.cpp hardware_health/rules.cpp)
   promtact_fuzz(gate_hardware_health hardware_health/kernel_text_fuzz.cpp DEPENDS promtact::gate_catalog)
   promtact_gate(uring_probe HOST GROUP storage_support DEPENDS promtact::uring)
   promtact_gate(direct_io HOST GROUP storage_support DEPENDS promtact::uring)
@@ -124,8 +125,9 @@ if(PROMTACT_KERNEL)
                 DEPENDS promtact::chaos promtact::ebpf promtact::netns)
 
   # These two need a listener on a second host, and run only on request.
-  promtact_library(gate_peer UNIT gates SOURCES peer_support/listener.cpp peer_support/responder.cpp
-    peer_support/session.cpp peer_support/socket.cpp peer_support/wire.cpp DEPENDS promtact::gates)
+  promtact_library(gate_peer UNIT gates SOURCES peer_support/carriers.cpp peer_support/listener.cpp
+    peer_support/pattern.cpp peer_support/responder.cpp peer_support/session.cpp peer_support/socket.cpp
+    peer_support/wire.cpp DEPENDS promtact::gates)
   promtact_test(gate_peer FILES peer_support/listener_test.cpp peer_support/wire_test.cpp DEPENDS promtact::gate_peer)
   promtact_fuzz(gate_peer peer_support/listener_fuzz.cpp DEPENDS promtact::gate_peer)
   promtact_gate(peer_network HOST GROUP peer

@@ -18,14 +18,6 @@ namespace {
 
 constexpr std::string_view qualified[] = {"base"};
 
-// peer_network reports a name that does not resolve.
-std::vector<peer::Address> addresses_of(std::span<const Peer> peers) {
-    std::vector<peer::Address> addresses;
-    for (const Peer& one : peers)
-        if (const auto found = peer::resolve(one.address)) addresses.push_back(found->front());
-    return addresses;
-}
-
 GateReport report_of(std::span<const Check> checks) {
     GateReport report = checklist_report(checks);
     std::vector<std::string> parts;
@@ -46,50 +38,42 @@ GateReport report_of(std::span<const Check> checks) {
     return report;
 }
 
-Hardware hardware_of(const GateContext& context) {
-    Hardware hardware = read_hardware(inspect_storage(target_directory(context)));
-    hardware.links = read_links(addresses_of(context.options().peers));
-    return hardware;
-}
-
-Result<void> preflight(const GateOptions& options) {
-    const GateReport report = report_of(check_hardware(hardware_of({options, false, {}})));
-    if (report.verdict == Verdict::unsupported) return Error{Errc::unsupported, 0, report.reason};
-    return {};
-}
-
 } // namespace
 } // namespace hardware_health
 
 const GateInfo hardware_health_info{
     .id = "hardware_health",
+    .revision = 2,
     .tier = Tier::storage,
     .title = "The hardware reports no fault that can lose or refuse a write",
     .qualifies = hardware_health::qualified,
     .budget = std::chrono::seconds{15},
-    .establishes = "when they were asked, no NVMe drive below the directory reported itself "
-                   "failing, and no thin pool was short of space, as far as this user could see",
-    .does_not_establish = "the health of other kinds of drive, of hardware behind a RAID "
-                          "controller or a hypervisor, or at any later time",
+    .establishes = "when they were asked, no drive below the directory reported itself failing, no "
+                   "array refused writes, and no thin pool was short of space, as far as this user "
+                   "could see",
+    .does_not_establish = "the health of hardware behind a RAID controller or a hypervisor, or at "
+                          "any later time",
     .control = "failing_drive",
     .control_breaks = "a drive's report is replaced by one of a failed power-loss backup",
     .remedy = "follow the checklist's advice for each failed row",
-    .preflight = &hardware_health::preflight,
-    .tasks = 1,
+    .tasks = 2,
     .descriptors = 16};
 
 Result<GateReport> run_hardware_health(const GateContext& context) {
     namespace health = hardware_health;
     context.step("ask the hardware");
-    health::Hardware hardware = health::hardware_of(context);
     if (context.sabotaged()) {
-        hardware.drives = {
-            {.name = "injected", .health = nvme::Health{nvme::Health::backup_failed}}};
+        const health::Drive injected{
+            .name = "injected", .report = nvme::Health{nvme::Health::backup_failed}};
+        return health::report_of(health::check_hardware({.drives = {injected}}));
     }
-    std::vector<Check> checks = health::check_hardware(hardware, context.options().profile);
-    // The control must fail for its drive, whatever else is wrong with this host.
-    if (context.sabotaged()) checks.resize(1);
-    return health::report_of(checks);
+    health::Hardware hardware = health::read_hardware(inspect_storage(target_directory(context)));
+    hardware.links = health::read_links(health::addresses_of(context.options().peers));
+    GateReport report =
+        health::report_of(health::check_hardware(hardware, context.options().profile));
+    for (Parameter& parameter : health::unread_drive_parameters(hardware))
+        report.parameters.push_back(std::move(parameter));
+    return report;
 }
 
 } // namespace promtact::gates

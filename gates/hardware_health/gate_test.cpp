@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <filesystem>
+#include <fstream>
 
 #include <gmock/gmock.h>
 
+#include <promtact/base/bytes.hpp>
 #include <promtact/base/choice.h>
 
 #include "fake_system.hpp"
@@ -13,11 +15,13 @@
 #include "storage_support/checklist_internal.hpp"
 #include "storage_support/flush_evidence_internal.hpp"
 #include "storage_support/storage_gate_test_internal.hpp"
+#include "temporary_directory.hpp"
 
 namespace promtact::gates::hardware_health {
 namespace {
 
 using ::testing::HasSubstr;
+using Cause = Unread::Cause;
 
 Check find_row(const Hardware& hardware, std::string_view id, const Profile& profile = {}) {
     for (const Check& check : check_hardware(hardware, profile))
@@ -37,8 +41,7 @@ TEST(HardwareRules, ADriveFailsOnlyForWhatCanLoseOrRefuseAWrite) {
             return (bits & harmful) != 0 ? CheckResult::fail : otherwise;
         };
         EXPECT_EQ(drive_row(warning, 99).result, fails(0x1d, CheckResult::pass)) << bits;
-        const CheckResult worn = (bits & 4) != 0 ? CheckResult::warning : CheckResult::pass;
-        EXPECT_EQ(drive_row(warning, 100).result, fails(0x19, worn)) << bits;
+        EXPECT_EQ(drive_row(warning, 100).result, fails(0x19, CheckResult::warning)) << bits;
     }
     const Check failing = drive_row(0x10);
     EXPECT_EQ(failing.value, "nvme1n1 is failing");
@@ -48,7 +51,7 @@ TEST(HardwareRules, ADriveFailsOnlyForWhatCanLoseOrRefuseAWrite) {
 }
 
 TEST(HardwareRules, AHiddenDriveIsNoPassAndHidesNoFault) {
-    const Drive denied{"nvme0n1", true, Error{Errc::denied}, true};
+    const Drive denied{"nvme0n1", true, Unread{Cause::needs_root, "only root"}, true};
     Hardware hardware{.drives = {denied, {.name = "nvme1n1"}}};
     EXPECT_EQ(find_row(hardware, "hardware_drive").result, CheckResult::not_run);
     EXPECT_THAT(find_row(hardware, "hardware_drive").detail, HasSubstr("only root"));
@@ -61,10 +64,115 @@ TEST(HardwareRules, AHiddenDriveIsNoPassAndHidesNoFault) {
 }
 
 TEST(HardwareRules, ADriveThatNeverReportsLeavesTheOthersTheirAnswer) {
-    const Hardware mixed{.drives = {{"sda", true, Error{Errc::unsupported}}, {.name = "nvme0n1"}}};
-    EXPECT_EQ(find_row(mixed, "hardware_drive").result, CheckResult::pass);
-    EXPECT_EQ(find_row(mixed, "hardware_other_drives").id, "hardware_other_drives");
-    EXPECT_EQ(find_row(mixed, "hardware_other_drives").result, CheckResult::not_run);
+    for (const Cause cause : {Cause::virtual_disk, Cause::behind_adapter}) {
+        const Hardware mixed{.drives = {{"sda", true, Unread{cause}}, {.name = "nvme0n1"}}};
+        EXPECT_EQ(find_row(mixed, "hardware_drive").result, CheckResult::pass);
+        EXPECT_EQ(find_row(mixed, "hardware_other_drives").id, "hardware_other_drives");
+        EXPECT_EQ(find_row(mixed, "hardware_other_drives").result, CheckResult::not_run);
+        EXPECT_EQ(unread_drive_parameters(mixed).empty(), cause == Cause::virtual_disk);
+    }
+}
+
+// A pass or a warning in that row would clear the earlier failure of the unread drive.
+TEST(HardwareRules, AnUnreadDriveClearsNothingAndIsNamedWithItsRemedy) {
+    for (const auto& [cause, remedy] :
+         {std::pair{Cause::needs_root, "as root"},
+          {Cause::needs_smartctl, "install smartmontools"},
+          {Cause::asleep, "awake"},
+          {Cause::error, "smartctl -a /dev/sda"}}) {
+        const Drive worn{"nvme0n1", true, nvme::Health{.percent_used = 120}};
+        Hardware hardware{.drives = {{"sda", true, Unread{cause}}, worn}};
+        EXPECT_EQ(find_row(hardware, "hardware_drive").result, CheckResult::not_run);
+        EXPECT_EQ(find_row(hardware, "hardware_other_drives").value, "nvme0n1 is worn");
+        const std::vector<Parameter> unread = unread_drive_parameters(hardware);
+        ASSERT_EQ(unread.size(), 2U);
+        EXPECT_EQ(std::get<std::string>(unread[0].value), "sda");
+        EXPECT_THAT(std::get<std::string>(unread[1].value), HasSubstr(remedy));
+
+        hardware.drives[0].gets_writes = false;
+        EXPECT_EQ(find_row(hardware, "hardware_drive").value, "nvme0n1 is worn") << "a spare";
+        EXPECT_TRUE(unread_drive_parameters(hardware).empty());
+    }
+}
+
+// None of these logs has a critical warning.
+TEST(HardwareRules, MediaErrorsWearAndLowSpareWarn) {
+    const auto detail = [](std::uint16_t kelvins, std::uint8_t spare, std::uint8_t threshold,
+                           std::uint8_t used, std::uint64_t errors) -> std::string {
+        std::array<std::byte, nvme::health_log_bytes> page{};
+        store_le<std::uint16_t>(page, 1, kelvins);
+        store_le<std::uint8_t>(page, 3, spare);
+        store_le<std::uint8_t>(page, 4, threshold);
+        store_le<std::uint8_t>(page, 5, used);
+        store_le<std::uint64_t>(page, 48, 12'345); // data units written
+        store_le<std::uint64_t>(page, 160, errors);
+        const auto health = nvme::parse_health(page);
+        if (!health) return "no reading";
+        const Check row = find_row({.drives = {{"nvme0n1", true, *health}}}, "hardware_drive");
+        EXPECT_EQ(row.result, row.detail.empty() ? CheckResult::pass : CheckResult::warning);
+        return row.detail;
+    };
+    EXPECT_EQ(detail(308, 100, 10, 3, 0), "");
+    EXPECT_EQ(detail(308, 10, 10, 99, 0), "");
+    EXPECT_EQ(detail(323, 0, 0, 0, 0), "") << "QEMU's log";
+    EXPECT_EQ(detail(308, 76, 10, 49, 22'641), "nvme0n1 has had 22641 media errors");
+    EXPECT_EQ(detail(308, 9, 10, 3, 0), "nvme0n1 has 9 % of its spare blocks left");
+    EXPECT_THAT(detail(0, 0, 10, 255, 0), HasSubstr("255 % of its endurance and has 0 % of"));
+    EXPECT_EQ(detail(0, 0, 0, 0, 0), "no reading");
+}
+
+// The members of smartctl's output that the gate reads.
+std::string smartctl_output(const std::string& members) {
+    return R"({"smartctl": {"version": [7, 3]}, "device": {"name": "/dev/sda"}, )" + members + "}";
+}
+
+TEST(Smartctl, ItsOverallAssessmentDecides) {
+    const auto rows = [](int code, const std::string& status) {
+        const auto report = parse_smartctl("sda", code, smartctl_output(status));
+        const Hardware hardware{.drives = {{"sda", true, report}}};
+        return find_row(hardware, "hardware_drive").value + "; " +
+               find_row(hardware, "hardware_heat").value;
+    };
+    const std::string sas = R"("smart_status": {"passed": false, "scsi": )";
+    EXPECT_EQ(rows(0, R"("smart_status": {"passed": true})"), "healthy; no row");
+    EXPECT_EQ(rows(32, R"("smart_status": {"passed": true})"), "healthy; no row");
+    EXPECT_EQ(rows(24, R"("smart_status": {"passed": false})"), "sda is failing; no row");
+    EXPECT_EQ(rows(8, sas + R"({"asc": 93, "ascq": 16}})"), "sda is failing; no row");
+    EXPECT_EQ(rows(8, sas + R"({"asc": 11, "ascq": 1}})"), "healthy; sda has an alarm");
+}
+
+TEST(Smartctl, NothingElseIsAReading) {
+    const auto cause = [](int code, const std::string& output) {
+        return std::get<Unread>(parse_smartctl("sda", code, output)).cause;
+    };
+    const std::string ok = smartctl_output(R"("smart_status": {"passed": true})");
+    EXPECT_EQ(cause(3, ok), Cause::asleep);
+    EXPECT_EQ(cause(2, R"({"smartctl": {"exit_status": 2}})"), Cause::behind_adapter);
+    EXPECT_EQ(
+        cause(0, smartctl_output(R"("smart_support": {"available": false},
+                                    "smart_status": {"passed": true})")),
+        Cause::behind_adapter);
+    EXPECT_EQ(cause(4, smartctl_output(R"("smart_support": {"available": true})")), Cause::error);
+    EXPECT_EQ(cause(0, smartctl_output(R"("smart_status": {"passed": "yes"})")), Cause::error);
+    EXPECT_EQ(cause(1, "=======> UNRECOGNIZED OPTION: json"), Cause::error);
+    for (std::size_t size = 0; size < ok.size(); ++size)
+        EXPECT_EQ(cause(137, ok.substr(0, size)), Cause::error) << size;
+}
+
+TEST(Smartctl, IsToldToWakeNoDiskAndIsKilledAtTheDeadline) {
+    const test_support::TemporaryDirectory directory;
+    const std::string program = directory / "smartctl";
+    const auto ask = [&](const std::string& script, std::chrono::milliseconds time) {
+        std::ofstream(program) << "#!/bin/sh\n" << script;
+        std::filesystem::permissions(program, std::filesystem::perms::owner_all);
+        const auto deadline = std::chrono::steady_clock::now() + time;
+        return std::get<Unread>(run_smartctl(program, "sda", "ATA", deadline)).detail;
+    };
+    EXPECT_EQ(
+        ask(R"(case "$*" in *"standby,3 --device=sat /dev/sda") exit 3;; esac)",
+            std::chrono::minutes{1}),
+        "sda is asleep");
+    EXPECT_THAT(ask("exec sleep 600", std::chrono::milliseconds{200}), HasSubstr("time"));
 }
 
 // The lines are those of `dmsetup status`, for a pool of 4 GiB in blocks of 64 KiB.
@@ -99,12 +207,26 @@ TEST(HardwareRules, FullMetadataLeavesAPoolNoRoom) {
 }
 
 TEST(HardwareRules, AnArrayOfLvmIsReadFromItsStatus) {
-    const auto value = [](const char* status) {
-        return find_row({.arrays = {parse_raid_status("r-v", status)}}, "hardware_array").value;
+    const auto value = [](const char* type, const char* status) -> std::string {
+        const auto array = parse_mapped_array({.name = "r-v", .status = status, .type = type});
+        return array ? find_row({.arrays = {*array}}, "hardware_array").value : "no row";
     };
-    EXPECT_EQ(value("raid1 2 AA 1433600/1433600 idle 0 0 -"), "complete");
-    EXPECT_EQ(value("raid1 2 AD 1433600/1433600 idle 0 0 -"), "r-v is degraded");
-    EXPECT_EQ(value("raid1 2 aa 1024/1433600 resync 0 0 -"), "r-v is resyncing");
+    EXPECT_EQ(value("raid", "raid1 2 AA 1433600/1433600 idle 0 0 -"), "complete");
+    EXPECT_EQ(value("raid", "raid1 2 AD 1433600/1433600 idle 0 0 -"), "r-v is degraded");
+    EXPECT_EQ(value("raid", "raid1 2 aa 1024/1433600 resync 0 0 -"), "r-v is resyncing");
+    EXPECT_EQ(value("raid", "raid5_ls 3 DAD 8/8 idle 0 0 -"), "r-v refuses writes");
+    EXPECT_EQ(value("raid", "raid6_zr 5 DADAA 8/8 idle 0 0 -"), "r-v is degraded");
+    EXPECT_EQ(value("mirror", "2 253:1 253:2 350/350 1 AA 3 disk 253:0 A"), "complete");
+    EXPECT_EQ(value("mirror", "2 253:1 253:2 12/350 1 AA 1 core"), "r-v is resyncing");
+    EXPECT_EQ(value("mirror", "2 253:1 253:2 349/350 1 AD 1 core"), "r-v is degraded");
+    EXPECT_EQ(value("mirror", "2 253:1 253:2 349/350 1 FD 1 core"), "r-v refuses writes");
+    EXPECT_EQ(value("writecache", "0 65280 65000 0"), "no row");
+    EXPECT_EQ(value("writecache", "-5 65280 65000 0"), "r-v refuses writes");
+    EXPECT_EQ(value("linear", ""), "no row");
+    EXPECT_EQ(
+        find_row({.arrays = {{"md0"}}, .unread_arrays = Error{Errc::denied}}, "hardware_array")
+            .result,
+        CheckResult::not_run);
 }
 
 TEST(HardwareRules, ADamagedStatusNeverOffersMoreThanThePoolHolds) {
@@ -124,7 +246,8 @@ TEST(HardwareRules, ADamagedStatusNeverOffersMoreThanThePoolHolds) {
 class SavedServer : public ::testing::Test {
   protected:
     SavedServer() {
-        system_.disk("sda", "8:0", 1 << 20);
+        system_.disk(
+            "sda", "4000:0", 1 << 20); // not the number of a real sda, which is never asked
         system_.disk("nvme7n9", "259:99", 1 << 20);
         system_.disk("md0", "9:0", 1 << 20);
         for (const std::string disk : {"sda", "nvme7n9"}) {
@@ -211,6 +334,54 @@ TEST_F(SavedServer, FollowsTheOtherDevicesOfAFilesystem) {
     EXPECT_EQ(find_row(read("sda"), "hardware_array").value, "btrfs on sda is degraded");
 }
 
+TEST_F(SavedServer, TheErrorsThatBtrfsHasRecordedWarn) {
+    const auto rows = [&](const std::string& writes, const std::string& corruptions) {
+        system_.write(
+            "sys/fs/btrfs/id/devinfo/2/error_stats",
+            "write_errs " + writes + "\nread_errs 0\nflush_errs 0\ncorruption_errs " + corruptions +
+                "\ngeneration_errs 0\n");
+        return find_row(read("vda"), "hardware_filesystem").value + "; " +
+               find_row(read("vda"), "hardware_array").value;
+    };
+    system_.write("sys/fs/btrfs/id/devices/vda", "");
+    EXPECT_EQ(rows("0", "2"), "2 on vda; no row");
+    system_.write("sys/fs/btrfs/id/devinfo/1/missing", "0\n");
+    EXPECT_EQ(rows("0", "0"), "none; complete");
+    EXPECT_EQ(rows("7", "2"), "9 on vda; btrfs on vda has missed writes");
+}
+
+TEST_F(SavedServer, AnArrayThatRefusesWritesFails) {
+    const auto result = [&](const char* level, const char* state, const char* degraded) {
+        set("md0/md/level", level);
+        set("md0/md/raid_disks", "4");
+        set("md0/md/array_state", state);
+        set("md0/md/degraded", degraded); // RAID 0 has no such number
+        return find_row(read(), "hardware_array").result;
+    };
+    EXPECT_EQ(result("raid5", "clean", "1"), CheckResult::warning);
+    EXPECT_EQ(result("raid5", "broken", "2"), CheckResult::fail);
+    EXPECT_EQ(result("raid5", "write-pending", "2"), CheckResult::fail);
+    EXPECT_EQ(result("raid6", "active", "2"), CheckResult::warning);
+    EXPECT_EQ(result("raid10", "clean", "2"), CheckResult::warning);
+    EXPECT_EQ(result("raid10", "broken", "2"), CheckResult::fail);
+    EXPECT_EQ(result("raid1", "clean", "3"), CheckResult::warning);
+    EXPECT_EQ(result("raid1", "read-auto", "0"), CheckResult::pass);
+    EXPECT_EQ(result("raid1", "readonly", "0"), CheckResult::fail);
+    set("md0/md/dev-sda/block/dev", "4000:0");
+    EXPECT_EQ(result("raid0", "clean", ""), CheckResult::pass);
+    EXPECT_EQ(result("raid0", "broken", ""), CheckResult::fail);
+    set("md0/md/dev-sdb/slot", "1");
+    EXPECT_EQ(result("raid0", "clean", ""), CheckResult::fail) << "sdb is gone";
+}
+
+TEST_F(SavedServer, OnlyAPhysicalDriveIsNamedAsUnread) {
+    EXPECT_TRUE(unread_drive_parameters(read("vda")).empty());
+    EXPECT_EQ(std::get<std::string>(unread_drive_parameters(read()).at(0).value), "nvme7n9, sda");
+    set("sda/device/vendor", "Msft    ");
+    set("nvme7n9/device/model", "Amazon Elastic Block Store              ");
+    EXPECT_TRUE(unread_drive_parameters(read()).empty());
+}
+
 TEST_F(SavedServer, AResyncIsNamedAndAScrubIsNoWarning) {
     EXPECT_EQ(disk_users::syncing_array("md0", system_.roots()), "");
     set("md0/md/sync_action", "resync");
@@ -279,6 +450,52 @@ TEST_F(SavedServer, TheLinkIsThatOfTheRoute) {
     EXPECT_EQ(link_to("2001:db8::7").result, CheckResult::warning);
     EXPECT_EQ(link_to("192.0.2.130").result, CheckResult::not_run) << "virtio has no speed";
     EXPECT_EQ(link_to("192.0.2.200").result, CheckResult::not_run) << "nor has a tunnel";
+}
+
+class SavedBond : public SavedServer {
+  protected:
+    SavedBond() {
+        system_.write("proc/net/route", "bond0\t00000000\t0100000A\t0003\t0\t0\t0\t00000000\n");
+        for (const std::string name : {"eno1", "eno2"}) {
+            adapter(name, "10000", "full");
+            net("bond0/lower_" + name + "/uevent", "");
+            net(name + "/bonding_slave/mii_status", "up");
+            net(name + "/carrier", "1");
+            net(name + "/carrier_down_count", "1");
+        }
+    }
+    void net(const std::string& file, const std::string& text) {
+        system_.write("sys/class/net/" + file, text + "\n");
+    }
+};
+
+TEST_F(SavedBond, ADeadMemberWarnsWithOrWithoutMonitoring) {
+    EXPECT_EQ(link_to().result, CheckResult::pass);
+    adapter("eno2", "-1", "unknown");
+    net("eno2/carrier", "0");
+    EXPECT_EQ(link_to().value, "eno2 is down in its bond");
+    net("eno2/carrier", "1");
+    net("eno2/bonding_slave/mii_status", "down");
+    EXPECT_EQ(link_to().result, CheckResult::warning);
+}
+
+TEST_F(SavedBond, AFastLinkIsNeverHalfDuplex) {
+    adapter("eno1", "32000", "half");
+    EXPECT_EQ(link_to().result, CheckResult::pass);
+    EXPECT_EQ(link_to().value, "eno1 at 32,000 Mb/s; eno2 at 10,000 Mb/s");
+}
+
+TEST_F(SavedBond, OnlyACarrierThatTheRouteLostDuringTheRunCounts) {
+    net("eno3/carrier_down_count", "0");
+    net("bond0/lower_veth0/uevent", "");
+    net("veth0/brport/state", "3");
+    net("veth0/carrier_down_count", "0");
+    const CarrierLosses before = read_carrier_losses(system_.roots().sys);
+    EXPECT_EQ(carrier_losses_since(before, {}, system_.roots()), CarrierLosses{});
+    for (const std::string name : {"eno2", "eno3", "veth0"})
+        net(name + "/carrier_down_count", "3");
+    EXPECT_EQ(carrier_losses_since(before, {}, system_.roots()), (CarrierLosses{{"eno2", 2}}));
+    EXPECT_EQ(carrier_losses_since({}, {}, system_.roots()), CarrierLosses{});
 }
 
 class HardwareHealthGate : public testing::StorageGate {};

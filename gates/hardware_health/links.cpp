@@ -16,7 +16,7 @@
 #include <promtact/base/list_directory.hpp>
 
 #include "framework/host/host_text_internal.hpp"
-#include "hardware_health/readings_internal.hpp"
+#include "hardware_health/links_internal.hpp"
 
 namespace promtact::gates::hardware_health {
 namespace {
@@ -99,16 +99,16 @@ Octets octets_of(const peer::Address& address) {
     return octets_of(&reinterpret_cast<const sockaddr_in*>(address.raw())->sin_addr, 4);
 }
 
-} // namespace
-
-// No interface has a name as long as an IPv6 address.
-std::optional<Route> parse_route(const std::string& line) {
-    std::istringstream text(line);
-    const std::vector<std::string> words(std::istream_iterator<std::string>(text), {});
-    return words.size() >= 10 && words[0].size() == 32 ? route_v6(words) : route_v4(words);
+// A bridge's other ports, such as those of containers, carry nothing of this host's.
+bool carries_traffic(const std::filesystem::path& folder) {
+    return file_kind(folder / "brport") == FileKind::absent ||
+           file_kind(folder / "device") != FileKind::absent ||
+           file_kind(folder / "bonding") != FileKind::absent;
 }
 
-std::vector<Link> read_links(std::span<const peer::Address> peers, const SystemRoots& roots) {
+// Those of the routes, and all below them.
+std::vector<std::string>
+interfaces_to(std::span<const peer::Address> peers, const SystemRoots& roots) {
     const std::vector<Route> routes = read_routes(roots);
     std::vector<std::string> names;
     const auto add = [&](const std::string& name) {
@@ -118,20 +118,64 @@ std::vector<Link> read_links(std::span<const peer::Address> peers, const SystemR
         add(interface_to(routes, octets_of(peer)));
     for (const std::size_t size : {4U, 16U})
         if (peers.empty() && names.empty()) add(interface_to(routes, Octets(size)));
-    std::vector<Link> links;
     // The list grows while it is walked; each name enters once, so the walk ends.
     for (std::size_t i = 0; i < names.size(); ++i) { // NOLINT(modernize-loop-convert)
-        const std::filesystem::path folder = roots.sys + "/class/net/" + names[i];
         constexpr std::string_view lower = "lower_";
-        for (const std::string& entry : list_directory(folder).value_or({}))
+        for (const std::string& entry :
+             list_directory(roots.sys + "/class/net/" + names[i]).value_or({}))
             if (entry.starts_with(lower)) add(entry.substr(lower.size()));
+    }
+    return names;
+}
+
+// A bond that does not monitor its members says `up` of all of them.
+bool is_dead_member(const std::filesystem::path& folder) {
+    const auto status = read_fact(folder / "bonding_slave/mii_status");
+    return status && (status == "down" || read_number(folder / "carrier") != 1U);
+}
+
+} // namespace
+
+// No interface has a name as long as an IPv6 address.
+std::optional<Route> parse_route(const std::string& line) {
+    std::istringstream text(line);
+    const std::vector<std::string> words(std::istream_iterator<std::string>(text), {});
+    return words.size() >= 10 && words[0].size() == 32 ? route_v6(words) : route_v4(words);
+}
+
+std::vector<peer::Address> addresses_of(std::span<const Peer> peers) {
+    std::vector<peer::Address> addresses;
+    for (const Peer& one : peers)
+        if (const auto found = peer::resolve(one.address)) addresses.push_back(found->front());
+    return addresses;
+}
+
+std::vector<Link> read_links(std::span<const peer::Address> peers, const SystemRoots& roots) {
+    std::vector<Link> links;
+    for (const std::string& name : interfaces_to(peers, roots)) {
+        const std::filesystem::path folder = roots.sys + "/class/net/" + name;
         // A tunnel or a veth has no device, and its speed is made up. An unknown speed is -1.
-        if (file_kind(folder / "device") == FileKind::absent) continue;
-        const std::uint64_t megabits = read_number(folder / "speed").value_or(0);
-        if (megabits > 0)
-            links.push_back({names[i], megabits, read_fact(folder / "duplex") == "half"});
+        const bool adapter = file_kind(folder / "device") != FileKind::absent;
+        const std::uint64_t megabits = adapter ? read_number(folder / "speed").value_or(0) : 0;
+        if (is_dead_member(folder)) {
+            links.push_back({.name = name, .dead = true});
+        } else if (megabits > 0) {
+            links.push_back({name, megabits, read_fact(folder / "duplex") == "half"});
+        }
     }
     return links;
+}
+
+CarrierLosses carrier_losses_since(
+    const CarrierLosses& before, std::span<const peer::Address> peers, const SystemRoots& roots) {
+    const CarrierLosses now = read_carrier_losses(roots.sys);
+    CarrierLosses losses;
+    for (const std::string& name : interfaces_to(peers, roots)) {
+        if (before.contains(name) && now.contains(name) && now.at(name) > before.at(name) &&
+            carries_traffic(roots.sys + "/class/net/" + name))
+            losses[name] = now.at(name) - before.at(name);
+    }
+    return losses;
 }
 
 } // namespace promtact::gates::hardware_health

@@ -6,38 +6,25 @@
 
 #include <cstdint>
 #include <optional>
-#include <span>
 #include <string>
 #include <vector>
 
 #include <promtact/gates/storage_stack.hpp>
 
-#include "peer_support/socket_internal.hpp"
-#include "storage_support/nvme_internal.hpp"
+#include "hardware_health/drives_internal.hpp"
+#include "hardware_health/links_internal.hpp"
+#include "storage_support/mapped_devices_internal.hpp"
 #include "storage_support/thin_pool_internal.hpp"
 
 namespace promtact::gates::hardware_health {
 
-struct Drive {
-    std::string name{};
-    bool gets_writes = true; // false for a spare or faulty member of an array
-    Result<nvme::Health> health = nvme::Health{};
-    std::optional<bool> temperature_alarm{}; // from hwmon, which any user can read
-};
-
 struct Array {
     std::string name{};
-    std::uint64_t missing = 0; // disks
-    std::string action{};      // as md/sync_action names it
-    std::string inspect{};     // the command that shows its members
-};
-/// From the status line of the device mapper's `raid` target, which LVM uses.
-Array parse_raid_status(const std::string& name, const std::string& status);
-
-struct Link {
-    std::string name{};
-    std::uint64_t megabits = 0; // per second
-    bool half_duplex = false;
+    std::uint64_t missing = 0;       // disks
+    std::string action{};            // as md/sync_action names it
+    std::string inspect{};           // the command that shows its members
+    bool broken = false;             // it refuses writes
+    std::uint64_t failed_writes = 0; // to a disk that btrfs still lists
 };
 
 struct Hardware {
@@ -45,6 +32,7 @@ struct Hardware {
     std::string filesystem{};
     std::vector<Drive> drives{};
     std::vector<Array> arrays{};
+    std::optional<Error> unread_arrays{}; // why the device mapper, which may have some, is silent
     Result<std::vector<ThinPool>> pools = std::vector<ThinPool>{};
     std::optional<std::uint64_t> filesystem_errors{};
     std::optional<std::uint64_t> corrupted_memory_kib{};
@@ -54,17 +42,11 @@ struct Hardware {
 /// All but the links.
 Hardware read_hardware(const StorageStack& stack, const SystemRoots& roots = {});
 
-struct Route {
-    std::string interface {};
-    std::vector<std::uint8_t> destination{}; // 4 or 16 bytes
-    std::size_t prefix_bits = 0;
-    std::uint32_t metric = 0;
-};
-/// A line of /proc/net/route or /proc/net/ipv6_route. Nothing if it is no usable route.
-std::optional<Route> parse_route(const std::string& line);
-
-/// The network adapters that report a speed, on the routes to the peers, or else on the default
-/// route. It looks below bonds, bridges and VLANs, and sends nothing.
-std::vector<Link> read_links(std::span<const peer::Address> peers, const SystemRoots& roots = {});
+/// Nothing unless the target is one of LVM's arrays, or a cache that has failed.
+std::optional<Array> parse_mapped_array(const MappedTarget& target);
+/// Nothing unless the device is an md array.
+std::optional<Array> read_md_array(const std::string& device, const SystemRoots& roots);
+/// Adds the errors of the btrfs on that device, and an array if it has several drives.
+void read_btrfs(const std::string& device, const SystemRoots& roots, Hardware& hardware);
 
 } // namespace promtact::gates::hardware_health

@@ -17,6 +17,9 @@ namespace {
 using Warning = nvme::Health::Warning;
 
 constexpr std::uint64_t megabits_advised = 1000;
+// Faster Ethernet has no half duplex, although some drivers report it.
+constexpr std::uint64_t half_duplex_megabits_max = 1000;
+constexpr const char* as_root = "run the gates as root, outside a container";
 
 // What one device adds to its row.
 struct State {
@@ -31,8 +34,7 @@ State hidden(std::string why, std::string remedy = {}) {
 }
 
 State hidden(const Error& error, const std::string& part) {
-    if (error.code == Errc::denied)
-        return hidden("only root can ask " + part, "run this gate as root, outside a container");
+    if (error.code == Errc::denied) return hidden("only root can ask " + part, as_root);
     return hidden(error.sys_errno == 0 ? error.context : describe(error));
 }
 
@@ -60,34 +62,82 @@ Check row(Check check, const std::vector<State>& states) {
     return check;
 }
 
-State drive_state(const Drive& drive) {
-    if (!drive.health) return hidden(drive.health.error(), "an NVMe drive");
-    const auto has = [&](Warning bit) { return (drive.health->critical_warning & bit) != 0; };
-    // Many drives set this bit at the end of their rated endurance, and then work for years.
-    const bool worn = has(Warning::unreliable) && drive.health->percent_used >= 100;
+std::string inspect_command(const Drive& drive) {
+    return (drive.name.starts_with("nvme") ? "nvme smart-log /dev/" : "smartctl -a /dev/") +
+           drive.name;
+}
+
+std::string unread_remedy(const Drive& drive, Unread::Cause cause) {
+    switch (cause) {
+    case Unread::Cause::virtual_disk:
+        return {};
+    case Unread::Cause::behind_adapter:
+        return "ask the controller's own tool, or smartctl with its option --device";
+    case Unread::Cause::needs_root:
+        return as_root;
+    case Unread::Cause::needs_smartctl:
+        return "install smartmontools, and run the gates as root";
+    case Unread::Cause::asleep:
+        return "run the gates again while the drive is awake";
+    case Unread::Cause::error:
+        return "run " + inspect_command(drive) + " as root";
+    }
+    return {};
+}
+
+State failing(const Drive& drive, const std::string& faults) {
+    return {
+        grade(drive.gets_writes, true), drive.name + " is failing",
+        "replace the drive; " + inspect_command(drive) + " shows its report",
+        drive.name + " reports that " + faults};
+}
+
+State nvme_state(const Drive& drive, const nvme::Health& health) {
+    const auto has = [&](Warning bit) { return (health.critical_warning & bit) != 0; };
+    // Many drives call themselves unreliable at the end of their rated endurance, and then work
+    // for years.
+    const bool worn = health.percent_used >= 100;
     std::vector<std::string_view> faults;
     if (has(Warning::backup_failed)) faults.emplace_back("its power-loss backup has failed");
     if (has(Warning::read_only)) faults.emplace_back("it is read-only");
     if (has(Warning::no_spare)) faults.emplace_back("it is out of spare blocks");
     if (has(Warning::unreliable) && !worn) faults.emplace_back("its reliability is degraded");
-    if (!faults.empty()) {
-        return {
-            grade(drive.gets_writes, true), drive.name + " is failing",
-            "replace the drive; nvme smart-log /dev/" + drive.name + " shows its report",
-            drive.name + " reports that " + strings::joined(faults, " and ")};
-    }
-    if (!worn) return {.value = "healthy"};
+    if (!faults.empty()) return failing(drive, strings::joined(faults, " and "));
+
+    std::vector<std::string> signs;
+    if (health.media_errors > 0)
+        signs.push_back("has had " + strings::counted(health.media_errors, "media error"));
+    if (worn) signs.push_back("has used " + grouped(health.percent_used) + " % of its endurance");
+    // A threshold over 100 is reserved.
+    if (health.spare_percent < health.spare_threshold && health.spare_threshold <= 100)
+        signs.push_back("has " + grouped(health.spare_percent) + " % of its spare blocks left");
+    if (signs.empty()) return {.value = "healthy"};
     return {
-        CheckResult::warning, drive.name + " is worn", "plan to replace the drive",
-        drive.name + " has used " + grouped(drive.health->percent_used) + " % of its endurance"};
+        CheckResult::warning,
+        drive.name + (health.media_errors > 0 ? " has media errors" : " is worn"),
+        "plan to replace the drive; " + inspect_command(drive) + " shows its report",
+        drive.name + " " + strings::joined(signs, " and ")};
+}
+
+State drive_state(const Drive& drive) {
+    if (const auto* health = std::get_if<nvme::Health>(&drive.report))
+        return nvme_state(drive, *health);
+    if (const auto* unread = std::get_if<Unread>(&drive.report))
+        return hidden(unread->detail, unread_remedy(drive, unread->cause));
+    const auto& smart = std::get<Assessment>(drive.report);
+    if (smart.passed || smart.too_hot) return {.value = "healthy"};
+    return failing(drive, "its SMART assessment has failed");
 }
 
 // Nothing for a drive without a sensor that the host shows.
 std::optional<State> temperature_state(const Drive& drive) {
-    if (!drive.health && !drive.temperature_alarm) return std::nullopt;
-    const bool alarm = drive.health ? (drive.health->critical_warning & Warning::temperature) != 0
-                                    : drive.temperature_alarm == true;
-    if (!alarm) return State{.value = "normal"};
+    std::optional<bool> alarm = drive.temperature_alarm;
+    if (const auto* health = std::get_if<nvme::Health>(&drive.report))
+        alarm = (health->critical_warning & Warning::temperature) != 0;
+    if (const auto* smart = std::get_if<Assessment>(&drive.report); smart && smart->too_hot)
+        alarm = true;
+    if (!alarm) return std::nullopt;
+    if (!*alarm) return State{.value = "normal"};
     return State{
         CheckResult::warning, drive.name + " has an alarm",
         "check the fans and the airflow, because a hot drive slows itself down"};
@@ -96,6 +146,13 @@ std::optional<State> temperature_state(const Drive& drive) {
 State array_state(const Array& array) {
     const std::string wait =
         "wait for the end, which " + array.inspect + " shows, and measure again";
+    if (array.broken) {
+        return {
+            CheckResult::fail, array.name + " refuses writes",
+            "see " + array.inspect + " and the kernel log, then repair or rebuild it",
+            array.missing > 0 ? array.name + " lacks " + strings::counted(array.missing, "disk")
+                              : ""};
+    }
     if (array.action == "recover")
         return {CheckResult::warning, array.name + " is rebuilding a disk", wait};
     if (array.missing > 0) {
@@ -103,6 +160,12 @@ State array_state(const Array& array) {
             CheckResult::warning, array.name + " is degraded",
             "replace what is missing; " + array.inspect + " names it",
             array.name + " lacks " + strings::counted(array.missing, "disk")};
+    }
+    if (array.failed_writes > 0) {
+        return {
+            CheckResult::warning, array.name + " has missed writes",
+            "replace or reconnect the disk that btrfs device stats names, then run btrfs scrub",
+            "its disks have failed " + strings::counted(array.failed_writes, "write")};
     }
     // A scrub, which is `check` or `repair`, is routine and leaves the array its redundancy.
     if (array.action == "resync" || array.action == "reshape")
@@ -133,8 +196,7 @@ Check pool_row(const Result<std::vector<ThinPool>>& pools, const Profile& profil
         for (const ThinPool& pool : *pools)
             states.push_back(pool_state(pool, limits));
     } else {
-        states.push_back(
-            hidden(pools.error(), "the device mapper about thin pools and LVM arrays"));
+        states.push_back(hidden(pools.error(), "the device mapper about thin pools"));
     }
     Check check = row({"hardware_pool", "Free space of the thin pool"}, states);
     check.limit = check.result == CheckResult::warning
@@ -149,7 +211,9 @@ State filesystem_state(const Hardware& hardware) {
     if (*errors == 0) return {.value = "none"};
     return {
         CheckResult::warning, grouped(*errors) + " on " + hardware.device,
-        "read the kernel log, then unmount the filesystem and run e2fsck -f on it"};
+        hardware.filesystem == "btrfs"
+            ? "repair what btrfs device stats names, run btrfs scrub, and reset the counts with -z"
+            : "read the kernel log, then unmount the filesystem and run e2fsck -f on it"};
 }
 
 State memory_state(std::optional<std::uint64_t> corrupted_kib) {
@@ -161,11 +225,15 @@ State memory_state(std::optional<std::uint64_t> corrupted_kib) {
 }
 
 State link_state(const Link& link) {
+    const std::string remedy =
+        "check the cable, the switch's port and autonegotiation with ethtool " + link.name;
+    if (link.dead) return {CheckResult::warning, link.name + " is down in its bond", remedy};
+    const bool half_duplex = link.half_duplex && link.megabits <= half_duplex_megabits_max;
     return {
-        grade(false, link.megabits < megabits_advised || link.half_duplex),
+        grade(false, link.megabits < megabits_advised || half_duplex),
         link.name + " at " + grouped(link.megabits) + " Mb/s" +
-            (link.half_duplex ? ", half duplex" : ""),
-        "check the cable, the switch's port and autonegotiation with ethtool " + link.name};
+            (half_duplex ? ", half duplex" : ""),
+        remedy};
 }
 
 template <class Part>
@@ -180,25 +248,67 @@ std::vector<State> or_hidden(std::vector<State> states, std::string why) {
     return states;
 }
 
-// Drives that never report get a row of their own beside those that do. Otherwise that row would
-// stay "not run" after a failing drive was replaced, and could not clear the failure.
+// Nothing unless the drive is physical, holds data and gave no report.
+const Unread* unread_report(const Drive& drive) {
+    const auto* unread = std::get_if<Unread>(&drive.report);
+    const bool physical = unread != nullptr && unread->cause != Unread::Cause::virtual_disk;
+    return physical && drive.gets_writes ? unread : nullptr;
+}
+
+// A pass or a warning in the first row clears an earlier failure, so that row has neither while a
+// drive that could report is unread. Drives that never report must not keep it from doing so.
 std::vector<Check> drive_rows(const Hardware& hardware) {
-    std::vector<State> reporting;
-    std::vector<State> silent;
+    const auto could_report = [](const Drive& drive) {
+        const Unread* unread = unread_report(drive);
+        return unread != nullptr && unread->cause != Unread::Cause::behind_adapter;
+    };
+    const bool complete = std::ranges::none_of(hardware.drives, could_report);
+    std::vector<State> deciding;
+    std::vector<State> others;
     for (const Drive& drive : hardware.drives) {
-        const bool never = !drive.health && drive.health.error().code == Errc::unsupported;
-        (never ? silent : reporting).push_back(drive_state(drive));
+        const State state = drive_state(drive);
+        const bool decides = state.result == CheckResult::fail || could_report(drive) ||
+                             (complete && state.result != CheckResult::not_run);
+        (decides ? deciding : others).push_back(state);
     }
-    if (reporting.empty()) std::swap(reporting, silent);
+    if (deciding.empty()) std::swap(deciding, others);
     std::vector<Check> checks{
-        row({"hardware_drive", "Drive health", "", "no critical warning"},
-            or_hidden(reporting, "no drive is visible below " + hardware.filesystem))};
-    if (!silent.empty())
-        checks.push_back(row({"hardware_other_drives", "Health of the other drives"}, silent));
+        row({"hardware_drive", "Drive health", "", "no fault reported"},
+            or_hidden(deciding, "no drive is visible below " + hardware.filesystem))};
+    if (!others.empty()) {
+        checks.push_back(
+            row({"hardware_other_drives", "Health of the other drives", "", "no fault reported"},
+                others));
+    }
     return checks;
 }
 
+Check array_row(const Hardware& hardware) {
+    std::vector<State> states = states_of(hardware.arrays, array_state);
+    if (hardware.unread_arrays)
+        states.push_back(hidden(*hardware.unread_arrays, "the device mapper about LVM arrays"));
+    Check check = row({"hardware_array", "RAID array"}, states);
+    check.limit = check.result == CheckResult::fail ? "writable" : "complete advised";
+    return check;
+}
+
 } // namespace
+
+std::vector<Parameter> unread_drive_parameters(const Hardware& hardware) {
+    std::vector<std::string> names;
+    std::vector<std::string> remedies;
+    for (const Drive& drive : hardware.drives) {
+        const Unread* unread = unread_report(drive);
+        if (unread == nullptr) continue;
+        names.push_back(drive.name);
+        const std::string remedy = unread_remedy(drive, unread->cause);
+        if (std::ranges::count(remedies, remedy) == 0) remedies.push_back(remedy);
+    }
+    if (names.empty()) return {};
+    return {
+        {"unread_drives", strings::joined(names, ", ")},
+        {"unread_drives_remedy", strings::joined(remedies, "; ")}};
+}
 
 std::vector<Check> check_hardware(const Hardware& hardware, const Profile& profile) {
     std::vector<Check> checks = drive_rows(hardware);
@@ -209,11 +319,7 @@ std::vector<Check> check_hardware(const Hardware& hardware, const Profile& profi
         checks.push_back(
             row({"hardware_heat", "Drive temperature", "", "no alarm advised"}, sensors));
     }
-    if (!hardware.arrays.empty()) {
-        checks.push_back(
-            row({"hardware_array", "RAID array", "", "complete advised"},
-                states_of(hardware.arrays, array_state)));
-    }
+    if (!hardware.arrays.empty() || hardware.unread_arrays) checks.push_back(array_row(hardware));
     if (!hardware.pools || !hardware.pools->empty())
         checks.push_back(pool_row(hardware.pools, profile));
     checks.push_back(

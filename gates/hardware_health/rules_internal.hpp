@@ -16,4 +16,8 @@ namespace promtact::gates::hardware_health {
 /// Arrays and pools have a row only where they may exist.
 std::vector<Check> check_hardware(const Hardware& hardware, const Profile& profile = {});
 
+/// `unread_drives` names the physical drives that hold data and gave no report, and
+/// `unread_drives_remedy` says what would read them. Empty if there is no such drive.
+std::vector<Parameter> unread_drive_parameters(const Hardware& hardware);
+
 } // namespace promtact::gates::hardware_health

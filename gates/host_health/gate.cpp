@@ -8,6 +8,7 @@
 #include <promtact/gates/format.hpp>
 #include <promtact/gates/storage_stack.hpp>
 
+#include "hardware_health/links_internal.hpp"
 #include "host_health/rules_internal.hpp"
 #include "stalls/gate_trace_internal.hpp"
 #include "storage_support/checklist_internal.hpp"
@@ -82,6 +83,11 @@ Result<GateReport> run_host_health(const GateContext& context) {
     };
     stalls::GateTrace trace(context, directory, stalls::GateTrace::Timed::all_threads);
     PROMTACT_TRY_ASSIGN(host.seen, host_health::watch_host(context, read));
+    if (!context.sabotaged()) {
+        host.carrier_losses = hardware_health::carrier_losses_since(
+            context.options().carrier_losses,
+            hardware_health::addresses_of(context.options().peers));
+    }
     std::vector<Check> checks = host_health::check_host(host);
     // The control must fail for its pause, whatever else is wrong with this host.
     if (context.sabotaged()) checks.resize(1);

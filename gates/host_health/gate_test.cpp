@@ -101,10 +101,26 @@ TEST(HostHealthRules, AVendorsRequirementFailsOnlyItsOwnSystem) {
         refusing([](Host& h) { h.settings.memory_bytes = gibibyte / 2; }), "cockroachdb;redpanda;");
 }
 
+TEST(HostHealthRules, KafkaAndPostgresAdviseTheirOwnLimitOfOpenFiles) {
+    const auto result = [](const char* name, std::uint64_t descriptors) {
+        Host host = healthy();
+        host.profile =
+            profile_for(*std::ranges::find(known_systems(), name, &SystemRequirements::name));
+        host.limits.descriptors = descriptors;
+        const std::vector<Check> checks = check_host(host);
+        return std::ranges::find(checks, "open_files", &Check::id)->result;
+    };
+    EXPECT_EQ(result("kafka", 100'000), CheckResult::pass);
+    EXPECT_EQ(result("kafka", 99'999), CheckResult::warning);
+    EXPECT_EQ(result("postgres", 1000), CheckResult::pass);
+    EXPECT_EQ(result("postgres", 999), CheckResult::warning);
+}
+
 TEST(HostHealthRules, WhatIsOnlyUnwiseWarns) {
     expect_each(
         CheckResult::warning,
-        {{"host_pause", [](Host& h) { h.seen.lateness.record(249 * ms); }},
+        {{"link_carrier", [](Host& h) { h.carrier_losses["eno1"] = 1; }},
+         {"host_pause", [](Host& h) { h.seen.lateness.record(249 * ms); }},
          {"cpu_share", [](Host& h) { h.seen.cpu_share_ppm = 150'000; }},
          {"cpu_steal", [](Host& h) { h.seen.steal_ppm = 100'000; }},
          {"cpu_throttling", [](Host& h) { h.seen.throttled_ppm = 500'000; }},

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string>
 
+#include <promtact/base/counted.hpp>
 #include <promtact/base/error_text.hpp>
 #include <promtact/base/text.hpp>
 #include <promtact/gates/bulk_io.hpp>
@@ -175,6 +176,19 @@ Check filesystem_check(const std::string& filesystem, const SystemRequirements& 
         "use " + wanted + ", as " + std::string(system.name) + " requires"};
 }
 
+Check carrier_check(const CarrierLosses& losses) {
+    std::vector<std::string> parts;
+    for (const auto& [name, count] : losses)
+        parts.push_back(strings::counted(count, "time") + " on " + name);
+    return {
+        "link_carrier",
+        "Carrier lost during the run",
+        strings::joined(parts, "; "),
+        "no loss advised",
+        CheckResult::warning,
+        "check the cable, the transceiver and the switch's port; the kernel log has the times"};
+}
+
 // These get a row only if they are unwise, which keeps the checklist short.
 void add_unwise_settings(const Settings& settings, std::vector<Check>& checks) {
     constexpr CheckResult warning = CheckResult::warning;
@@ -203,7 +217,7 @@ void add_unwise_settings(const Settings& settings, std::vector<Check>& checks) {
 } // namespace
 
 std::vector<Check> check_host(const Host& host) {
-    const auto& [settings, limits, seen, profile, filesystem] = host;
+    const auto& [settings, limits, seen, profile, filesystem, carrier_losses] = host;
     const SystemRequirements& system = profile.requirements();
     const SpaceLimits space = space_limits(profile);
     Reading memory = settings.memory_bytes;
@@ -238,6 +252,7 @@ std::vector<Check> check_host(const Host& host) {
         synchronisation_check(seen.synchronised)};
     if (!system.filesystems.front().empty()) checks.push_back(filesystem_check(filesystem, system));
     add_unwise_settings(settings, checks);
+    if (!carrier_losses.empty()) checks.push_back(carrier_check(carrier_losses));
     for (Check& check : checks) {
         if (check.result != CheckResult::not_run) continue;
         check.detail = seen.cpu_share_ppm ? "not available on this host" : "the run is too short";

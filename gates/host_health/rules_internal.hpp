@@ -18,6 +18,7 @@ struct Host {
     Behaviour seen{};
     Profile profile{};
     std::string filesystem{};
+    CarrierLosses carrier_losses{}; // since the run began, on the routes to the peers
 };
 
 /// The rows that README.md lists. The first is about pauses.

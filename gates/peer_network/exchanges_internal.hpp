@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 //
-// TCP on the idle path. It uses only requests that the listeners of all releases answer.
+// TCP on the idle path.
 #pragma once
 
 #include <netinet/in.h>

@@ -13,6 +13,7 @@
 #include <promtact/gates/format.hpp>
 #include <promtact/gates/network_summary.hpp>
 
+#include "hardware_health/links_internal.hpp"
 #include "path_internal.hpp"
 #include "peer_support/session_internal.hpp"
 #include "reach_internal.hpp"
@@ -31,6 +32,11 @@ Plan plan_of(const GateContext& context) {
 
 Result<Path> measure_peer(const Peer& peer, const Plan& plan, const GateContext& context) {
     PROMTACT_TRY_ASSIGN(Path path, measure_path(peer, plan, context));
+    PROMTACT_TRY_ASSIGN(const auto listener, peer::resolve(path.listener));
+    // A bond and its member may count the same loss.
+    for (const auto& [name, losses] :
+         hardware_health::carrier_losses_since(context.options().carrier_losses, listener))
+        path.carrier_losses = std::max(path.carrier_losses, losses);
     if (context.sabotaged() || path.interrupted) return path;
     context.step(peer.address + ": name lookups and ports");
     path.lookup_ns = time_lookups(peer.address);
@@ -48,6 +54,14 @@ void add_path(const std::string& name, const Path& path, GateReport& report) {
     report.parameters.push_back({name + "_blocked_ports", ports_text(path.blocked_ports)});
     if (path.lookup_ns)
         add("_lookup", "ns", "the slowest getaddrinfo of up to 6", Scalar{*path.lookup_ns});
+    const char* const streams = "connections on which other bytes arrived than were sent";
+    const char* const packets = "probes that arrived with other bytes than were sent";
+    add("_altered_tcp_out", "count", streams, Scalar{path.altered.tcp_out});
+    add("_altered_tcp_back", "count", streams, Scalar{path.altered.tcp_back});
+    add("_altered_udp_out", "packets", packets, Scalar{path.altered.udp_out});
+    add("_altered_udp_back", "packets", packets, Scalar{path.altered.udp_back});
+    add("_carrier_losses", "count", "of this host's interface, since the run began",
+        Scalar{path.carrier_losses});
     add("_probes", "packets", "UDP probes 1 ms apart on the idle path", Scalar{path.sent});
     add("_loss_out", "ppm", "probes that the listener did not count", Scalar{path.loss_out_ppm()});
     add("_loss_back", "ppm", "echoes that did not arrive", Scalar{path.loss_back_ppm()});
@@ -144,6 +158,7 @@ Result<GateReport> run(const GateContext& context) {
     std::uint64_t slowest = 0;
     std::size_t answered = 0;
     bool black_hole = false;
+    bool alters = false;
     Plan plan = plan_of(context);
     for (std::size_t i = 0; i < peers.size(); ++i) {
         const std::string name = peer_label(i);
@@ -153,6 +168,7 @@ Result<GateReport> run(const GateContext& context) {
         report.parameters.push_back({name, peers[i].address});
         report.parameters.push_back({name + "_verdict", std::string(to_string(ending.verdict))});
         if (path) add_path(name, *path, report);
+        alters |= path && path->altered.any();
         if (path && path->idle_ns.count() > 0) {
             slowest = std::max(slowest, path->idle_ns.p50());
             ++answered;
@@ -167,6 +183,7 @@ Result<GateReport> run(const GateContext& context) {
     }
     if (report.verdict == Verdict::fail && !black_hole)
         report.remedy = "check the links, queues and firewalls of the path, then measure again";
+    if (alters) report.remedy = altered_remedy;
     if (answered > 0) {
         report.summary = "round trip p50 " + duration_text(slowest) + " to ";
         if (answered < peers.size() && answered == 1) {
@@ -186,7 +203,7 @@ namespace promtact::gates {
 
 const GateInfo peer_network_info{
     .id = "peer_network",
-    .revision = 3,
+    .revision = 4,
     .tier = Tier::network,
     .title = "the paths to other hosts can carry a replicated log",
     .qualifies = peer_network::qualified,
@@ -195,7 +212,8 @@ const GateInfo peer_network_info{
     .establishes = "each peer answered with at most 5 % of round trips lost and no outage of "
                    "half the election timeout, accepted every TCP connect, delayed at most 5 % of "
                    "TCP exchanges, "
-                   "carried a stream in both directions, and full-size TCP segments fit the path",
+                   "carried a stream in both directions, altered no byte, and full-size TCP "
+                   "segments fit the path",
     .does_not_establish = "the paths between the peers, other ports or routes, or any time other "
                           "than the seconds that were measured",
     .control = "discard_echoes",

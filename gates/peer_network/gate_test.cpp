@@ -154,6 +154,40 @@ TEST_F(GatePeerNetwork, ReportsADelayWithinOneMillisecondAndBoundsTheClockOffset
     EXPECT_EQ(path_defect(path), "");
 }
 
+// The injector repairs the checksum of each packet in which it flips a bit.
+TEST_F(GatePeerNetwork, FailsAPathThatAltersStreamsAndProbesInEitherDirection) {
+    for (const std::uint32_t sender : {1U, 2U}) {
+        std::uint32_t fault = 0;
+        Plan plan{.probes = 100, .transfer = 900ms};
+        int counts = 0;
+        // The first count begins the upload's, and the third the download's.
+        plan.on_count = [&] {
+            if (++counts != (sender == 1 ? 1 : 3)) return;
+            fault = inject(FaultKind::corrupt, CorruptParams{Ppm{300'000}, false}, sender);
+        };
+        const Path path = measure(plan);
+        network_->stop(fault);
+        network_->commit();
+        const std::string way = sender == 1 ? " to the peer" : " from the peer";
+        EXPECT_EQ(path_defect(path), "the path alters data: TCP" + way + ", UDP" + way);
+    }
+}
+
+TEST_F(GatePeerNetwork, AnAlteredReplyFailsThePathInsteadOfEndingInAnError) {
+    const Path path = measure(brief, [&](std::string_view step) {
+        if (step.ends_with("and clock"))
+            inject(FaultKind::corrupt, CorruptParams{Ppm{Ppm::one}, false}, 2);
+    });
+    EXPECT_THAT(path_defect(path), HasSubstr("alters data: TCP from the peer"));
+}
+
+TEST_F(GatePeerNetwork, DamageThatTheChecksumCatchesIsOnlyLoss) {
+    const std::uint32_t fault = inject(FaultKind::corrupt, CorruptParams{Ppm{10'000}, true});
+    const Path path = measure({.probes = 500, .transfer = 600ms});
+    EXPECT_GT(network_->fired(fault), 0U);
+    EXPECT_EQ(path.altered.text(), "");
+}
+
 // The echoes of the last round trip's probes arrive while the gate asks for the listener's count.
 TEST_F(GatePeerNetwork, AConstantDelayHasNoTail) {
     inject(FaultKind::delay, DelayParams{.base = {FaultDuration::Unit::nanoseconds, 150 * ms}}, 1);

@@ -18,6 +18,7 @@
 #include "exchanges_internal.hpp"
 #include "heartbeats_internal.hpp"
 #include "path_internal.hpp"
+#include "peer_support/pattern_internal.hpp"
 #include "prober_internal.hpp"
 
 namespace promtact::gates::peer_network {
@@ -134,15 +135,27 @@ class Transfer {
     Transfer(Session stream, bool upload) : stream_(std::move(stream)), upload_(upload) {}
 
     [[nodiscard]] pollfd polled() const {
-        return {stream_.fd(), upload_ ? short{POLLOUT} : short{POLLIN}, 0};
+        return {stream_.fd(), upload_ ? short{POLLIN | POLLOUT} : short{POLLIN}, 0};
     }
-    Result<void> advance() {
-        const std::span<const std::byte> data = peer::bulk_data();
+    Result<void> advance(short events) {
+        // During an upload, the listener speaks only to say that the bytes arrived altered.
+        if (upload_ && (events & POLLIN) != 0) {
+            const auto notice = stream_.receive(now());
+            if (!notice && notice.error().code != Errc::corrupt) return notice.error();
+        }
+        const std::span<const std::byte> data = peer::pattern_at(bytes_);
         const ssize_t moved = upload_ ? ::send(stream_.fd(), data.data(), data.size(), MSG_NOSIGNAL)
                                       : ::recv(stream_.fd(), buffer_.data(), buffer_.size(), 0);
-        if (moved > 0) bytes_ += static_cast<std::uint64_t>(moved);
-        if (moved > 0 || (moved < 0 && peer::try_again())) return {};
-        return stream_.failure("the bulk transfer ended early", moved < 0 ? errno : 0);
+        if (moved < 0 && peer::try_again()) return {};
+        if (moved <= 0)
+            return stream_.failure("the bulk transfer ended early", moved < 0 ? errno : 0);
+        const auto size = static_cast<std::size_t>(moved);
+        if (!upload_ && intact_ && !peer::matches_pattern(std::span(buffer_).first(size), bytes_)) {
+            intact_ = false;
+            ++stream_.altered().tcp_back;
+        }
+        bytes_ += size;
+        return {};
     }
     /// Bytes that have reached the other host's kernel, however much the socket buffers hold.
     [[nodiscard]] std::uint64_t delivered() const {
@@ -159,8 +172,9 @@ class Transfer {
   private:
     Session stream_;
     bool upload_;
+    bool intact_ = true;
     std::uint64_t bytes_ = 0;
-    std::vector<std::byte> buffer_ = std::vector<std::byte>(peer::bulk_data().size());
+    std::vector<std::byte> buffer_ = std::vector<std::byte>(peer::pattern_bytes);
 };
 
 Result<void> run_until(Time end, Transfer& transfer, Prober& prober) {
@@ -169,7 +183,7 @@ Result<void> run_until(Time end, Transfer& transfer, Prober& prober) {
         std::array<pollfd, 2> polled{pollfd{prober.fd(), POLLIN, 0}, transfer.polled()};
         if (!peer::wait_until(polled, std::min(next, end))) continue;
         if (polled[0].revents != 0) prober.collect();
-        if (polled[1].revents != 0) PROMTACT_TRY(transfer.advance());
+        if (polled[1].revents != 0) PROMTACT_TRY(transfer.advance(polled[1].revents));
     }
     return {};
 }
@@ -305,15 +319,22 @@ Result<Path> measure_path(const Peer& peer, const Plan& plan, const GateContext&
     }
     Path path{.listener = listener, .profile = context.options().profile};
     step("round trips, loss and clock");
-    PROMTACT_TRY(measure_idle(session, plan, path));
-    if (path.idle_ns.count() == 0) return path;
-    if (const Result<void> rest = measure_capacity(session, plan, step, path); !rest)
-        path.interrupted = rest.error();
-    if (heartbeats) {
-        const Heartbeats::Seen seen = heartbeats->finish();
-        path.outage_ns = seen.outage_ns;
-        path.slowest_ns = seen.slowest_ns;
+    const Result<void> idle = measure_idle(session, plan, path);
+    if (!idle) {
+        path.sent = 0; // the listener has not said how many arrived
+        path.interrupted = idle.error();
+    } else if (path.idle_ns.count() > 0) {
+        if (const Result<void> rest = measure_capacity(session, plan, step, path); !rest)
+            path.interrupted = rest.error();
+        if (heartbeats) {
+            const Heartbeats::Seen seen = heartbeats->finish();
+            path.outage_ns = seen.outage_ns;
+            path.slowest_ns = seen.slowest_ns;
+        }
     }
+    const peer::AlteredCounts& altered = session.altered();
+    path.altered = {altered.tcp_out, altered.tcp_back, altered.udp_out, altered.udp_back};
+    if (!idle && !path.altered.any()) return idle.error();
     return path;
 }
 
@@ -335,6 +356,7 @@ std::string path_tcp_defect(const Path& path) {
 }
 
 std::string path_defect(const Path& path) {
+    if (path.altered.any()) return "the path alters data: " + path.altered.text();
     if (path.idle_ns.count() == 0)
         return "TCP connects but no UDP probe came back; open the same port for UDP";
     if (path.drops_segments()) {

@@ -48,6 +48,8 @@ struct Path {
     std::string listener{};             // numeric, with the port
     std::optional<Error> interrupted{}; // then only idle probes and heartbeats count, and `tcp`
     TcpMeasurement tcp{};
+    Altered altered{};
+    std::uint64_t carrier_losses = 0; // of this host's interfaces on the route, during the run
     Profile profile{};
     std::optional<std::uint64_t> lookup_ns{};
     std::vector<std::uint16_t> tried_ports{};
@@ -62,8 +64,8 @@ struct Path {
 };
 
 /// If no idle probe comes back, nothing else is measured.
-/// Errors: those of peer::Session, until the idle probes are counted; invalid_argument for a
-/// listener at an address of this host, or one in Plan::measured
+/// Errors: those of peer::Session, until the idle probes are counted or bytes arrive altered;
+/// invalid_argument for a listener at an address of this host, or one in Plan::measured
 Result<Path> measure_path(const Peer& peer, const Plan& plan, const GateContext& context);
 
 /// Why a replicated log cannot use the path; empty if nothing that was measured says so.

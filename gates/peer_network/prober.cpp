@@ -6,6 +6,7 @@
 
 #include <promtact/base/durations.hpp>
 
+#include "peer_support/pattern_internal.hpp"
 #include "prober_internal.hpp"
 
 namespace promtact::gates::peer_network {
@@ -25,6 +26,7 @@ std::size_t Prober::send(std::uint64_t packet_bytes) {
         .kind = peer::Kind::probe, .session = session_.id(), .number = index};
     std::ranges::copy(peer::encode(message, session_.token()), out_.begin());
     packet_bytes = std::max(packet_bytes, packet_bytes_min());
+    peer::pad_probe(std::span(out_).first(packet_bytes - headers_), index);
     probes_.push_back(
         {.sent = peer::now(), .sent_wall_ns = peer::wall_clock_ns(), .packet_bytes = packet_bytes});
     // The first call may only report the ICMP error of an earlier probe.
@@ -41,6 +43,9 @@ void Prober::collect() {
         if (got < 0) continue; // an ICMP error
         const auto size = static_cast<std::size_t>(got);
         const auto echo = peer::decode({in_.data(), size}, session_.token());
+        // The socket is connected, so whatever it receives comes from the listener.
+        if (!echo || !peer::padding_is_intact({in_.data(), size}, echo->number))
+            ++session_.altered().udp_back;
         if (!echo || !echo->reply || echo->kind != peer::Kind::probe ||
             echo->session != session_.id() || echo->number >= probes_.size())
             continue;
@@ -49,6 +54,7 @@ void Prober::collect() {
         probe.round_trip_ns =
             static_cast<std::uint64_t>(std::chrono::nanoseconds(arrived - probe.sent).count());
         probe.peer_wall_ns = echo->values[0];
+        session_.altered().udp_out += echo->values[1];
         answered_end_ = std::max<std::size_t>(answered_end_, echo->number + 1);
     }
 }

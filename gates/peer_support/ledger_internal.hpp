@@ -26,12 +26,18 @@ struct Ledger {
     std::uint64_t boot = 0;
     std::uint64_t blocks = 0; // those with a lower sequence number were acknowledged as durable
     Ending ending = Ending::silent;
+    bool flushes_withheld = false; // the kernel sent none to the writer's disk, despite its cache
 
+    static constexpr std::uint64_t withheld_bit = 0x100; // beside the ending
     [[nodiscard]] Values values() const {
-        return {place, run, mount, boot, blocks, static_cast<std::uint64_t>(ending)};
+        const auto last =
+            static_cast<std::uint64_t>(ending) | (flushes_withheld ? withheld_bit : 0);
+        return {place, run, mount, boot, blocks, last};
     }
     static Ledger from(const Values& values) {
-        return {values[0], values[1], values[2], values[3], values[4], ending_from(values[5])};
+        const Ending ending = ending_from(values[5] & ~withheld_bit);
+        const bool withheld = (values[5] & withheld_bit) != 0;
+        return {values[0], values[1], values[2], values[3], values[4], ending, withheld};
     }
     /// An unknown ending is `stopped`, which cannot pass.
     static Ending ending_from(std::uint64_t value) {

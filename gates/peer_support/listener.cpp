@@ -2,6 +2,7 @@
 // Copyright the Promtact authors
 #include <algorithm>
 #include <cerrno>
+#include <cstring>
 #include <thread>
 #include <vector>
 
@@ -9,8 +10,8 @@
 #include <promtact/base/text.hpp>
 #include <promtact/gates/listener.hpp>
 
+#include "pattern_internal.hpp"
 #include "responder_internal.hpp"
-#include "session_internal.hpp"
 
 namespace promtact::gates {
 namespace peer {
@@ -28,6 +29,9 @@ struct Connection {
     Conversation conversation{};
     Frame frame{};
     std::size_t filled = 0;
+    std::uint64_t streamed = 0; // bytes of its bulk transfer
+    bool altered = false;       // the client has been told
+    Address prober{};           // the source of its last probe
 };
 
 struct Sockets {
@@ -116,14 +120,18 @@ class Server {
             if (got < 0) return;
             const std::span<std::byte> packet(packet_.data(), static_cast<std::size_t>(got));
             const std::optional<Message> probe = decode(packet, token_);
-            if (!probe) continue;
+            if (!probe) {
+                count_altered_probe(from);
+                continue;
+            }
             for (Connection& connection : connections_) {
-                const auto reply = Responder::echo(connection.conversation, *probe);
+                auto reply = Responder::echo(connection.conversation, *probe);
                 if (!reply) continue;
+                if (!padding_is_intact(packet, probe->number)) ++reply->values[1];
                 connection.deadline = now() + idle_timeout;
-                std::ranges::fill(
-                    std::ranges::copy(encode(*reply, token_), packet.begin()).out, packet.end(),
-                    std::byte{});
+                connection.prober = from;
+                std::ranges::copy(encode(*reply, token_), packet.begin());
+                pad_probe(packet, probe->number);
                 static_cast<void>(
                     ::sendto(fd, packet.data(), packet.size(), 0, from.raw(), from.size));
                 break;
@@ -131,17 +139,40 @@ class Server {
         }
     }
 
+    // Nothing in an invalid packet can be trusted, so only its source says whose it is.
+    void count_altered_probe(const Address& from) {
+        for (Connection& connection : connections_) {
+            if (connection.prober.size == from.size &&
+                std::memcmp(connection.prober.raw(), from.raw(), from.size) == 0)
+                ++connection.conversation.altered_probes;
+        }
+    }
+
+    // Only a client that has shown the token is told, and only once.
+    void report_altered(Connection& connection) {
+        if (connection.conversation.mode == Conversation::Mode::greeting || connection.altered)
+            return;
+        connection.altered = true;
+        const Frame frame = encode(Responder::altered(connection.conversation), token_);
+        static_cast<void>(::send(connection.fd.get(), frame.data(), frame.size(), MSG_NOSIGNAL));
+    }
+
     // False if the connection is to be closed.
     bool advance(Connection& connection) {
         const int fd = connection.fd.get();
         ssize_t moved = 0;
         if (connection.conversation.mode == Conversation::Mode::upload) {
-            moved = ::recv(fd, discarded_.data(), discarded_.size(), 0);
+            moved = ::recv(fd, uploaded_.data(), uploaded_.size(), 0);
+            if (moved > 0 && !matches_pattern(
+                                 std::span(uploaded_).first(static_cast<std::size_t>(moved)),
+                                 connection.streamed))
+                report_altered(connection);
         } else if (connection.conversation.mode == Conversation::Mode::download) {
-            moved = ::send(fd, bulk_data().data(), bulk_data().size(), MSG_NOSIGNAL);
+            moved = ::send(fd, pattern_at(connection.streamed).data(), pattern_bytes, MSG_NOSIGNAL);
         } else {
             return answer_requests(connection);
         }
+        if (moved > 0) connection.streamed += static_cast<std::uint64_t>(moved);
         return moved > 0 || (moved < 0 && try_again());
     }
 
@@ -156,7 +187,10 @@ class Server {
             if (connection.filled < message_bytes) return true;
             connection.filled = 0;
             const std::optional<Message> request = decode(connection.frame, token_);
-            if (!request) return false;
+            if (!request) {
+                report_altered(connection);
+                return false;
+            }
             if (request->kind == Kind::status) conversation.mtu = route_mtu(fd, sockets_.address);
             const std::optional<Message> reply = responder_.answer(conversation, *request, now());
             if (!reply) return false;
@@ -202,7 +236,7 @@ class Server {
     Responder responder_;
     std::vector<Connection> connections_{};
     std::vector<std::byte> packet_ = std::vector<std::byte>(packet_bytes_max);
-    std::vector<std::byte> discarded_ = std::vector<std::byte>(bulk_data().size());
+    std::vector<std::byte> uploaded_ = std::vector<std::byte>(pattern_bytes);
 };
 
 } // namespace

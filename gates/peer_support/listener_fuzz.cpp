@@ -22,7 +22,7 @@ void converse(std::span<const std::byte> bytes) {
         const auto byte = [&](std::size_t at) { return load_le<std::uint8_t>(bytes, at); };
         Conversation& from = conversations[byte(0) & 1U];
         const Message sent{
-            .kind = static_cast<Kind>(byte(1) % 12),
+            .kind = static_cast<Kind>(byte(1) % 13),
             .reply = byte(0) == 255,
             .session = from.session + (byte(0) == 254 ? 1 : 0),
             .number = from.number + (byte(0) == 253 ? 0 : 1),

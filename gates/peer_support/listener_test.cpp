@@ -10,6 +10,7 @@
 
 #include <promtact/base/error_text.hpp>
 
+#include "pattern_internal.hpp"
 #include "session_internal.hpp"
 #include "testing/listener_fixture_internal.hpp"
 
@@ -44,7 +45,7 @@ Buffer take(const UniqueFd& fd) {
 TEST(PeerListener, ClosesAStreamOfGarbageWithoutAByte) {
     const RunningListener listener;
     const Frame wrong_token = encode({}, Token{});
-    for (const auto garbage : {bulk_data().first(500), std::span<const std::byte>(wrong_token)}) {
+    for (const auto garbage : {pattern_at(0).first(500), std::span<const std::byte>(wrong_token)}) {
         const UniqueFd fd = connected(listener.peer(), SOCK_STREAM);
         put(fd, garbage);
         EXPECT_EQ(take(fd), Buffer{});
@@ -61,8 +62,8 @@ TEST(PeerListener, EchoesOnlyProbesOfALiveSessionAndNeverMoreBytes) {
     const UniqueFd fd = connected(listener.peer(), SOCK_DGRAM);
     const Message probe{.kind = Kind::probe, .session = session.id(), .number = 5};
     for (const std::size_t size : {message_bytes, std::size_t{1400}}) {
-        put(fd, bulk_data().first(0));
-        put(fd, bulk_data().first(700));
+        put(fd, pattern_at(0).first(0));
+        put(fd, pattern_at(0).first(700));
         put(fd, encode({.kind = Kind::probe, .session = session.id()}, Token{}));
         put(fd, encode({.kind = Kind::probe, .session = session.id() + 1}, session.token()));
         put(fd, encode({Kind::probe, true, session.id()}, session.token()));
@@ -77,6 +78,45 @@ TEST(PeerListener, EchoesOnlyProbesOfALiveSessionAndNeverMoreBytes) {
 
         ASSERT_EQ(first.size(), size);
         EXPECT_EQ(decode(first, session.token()).value_or(Message{}).number, 5U);
+    }
+}
+
+TEST(PeerListener, TellsAClientOfEachAlteredProbeAndEchoesThePattern) {
+    const RunningListener listener;
+    const Session session = *Session::open(listener.peer());
+    const UniqueFd fd = connected(listener.peer(), SOCK_DGRAM);
+    Buffer probe(1400);
+    std::ranges::copy(
+        encode({Kind::probe, false, session.id(), 5}, session.token()), probe.begin());
+    pad_probe(probe, 5);
+    const auto reported = [&] {
+        const Buffer echo = take(fd);
+        EXPECT_TRUE(echo.size() == probe.size() && padding_is_intact(echo, 5));
+        return decode(echo, session.token()).value_or(Message{}).values[1];
+    };
+    put(fd, probe);
+    EXPECT_EQ(reported(), 0U);
+    for (std::size_t at = 0; at < probe.size(); ++at) {
+        Buffer altered = probe;
+        altered[at] ^= std::byte{1};
+        put(fd, altered);
+        if (at < message_bytes) put(fd, probe); // an altered message gets no echo
+        ASSERT_EQ(reported(), 1U) << "byte " << at;
+    }
+}
+
+TEST(PeerListener, TellsAClientOfAnAlteredRequestOrUpload) {
+    const RunningListener listener;
+    for (const bool upload : {false, true}) {
+        Session session = *Session::open(listener.peer());
+        ASSERT_TRUE(!upload || session.call(Kind::upload));
+        // An upload begins at offset 0.
+        ASSERT_EQ(::send(session.fd(), pattern_at(1).data(), message_bytes, 0), message_bytes);
+        const auto reply = session.receive(now() + 60s);
+        ASSERT_FALSE(reply);
+        EXPECT_EQ(reply.error().code, Errc::corrupt);
+        EXPECT_EQ(session.altered().tcp_out, 1U);
+        EXPECT_EQ(session.altered().tcp_back, 0U);
     }
 }
 

@@ -2,6 +2,7 @@
 // Copyright the Promtact authors
 #include <algorithm>
 #include <string>
+#include <utility>
 
 #include <promtact/gates/format.hpp>
 
@@ -57,6 +58,7 @@ std::optional<Values> Responder::perform(Conversation& from, const Message& requ
             from.session, boot_, static_cast<std::uint64_t>(std::max<std::int64_t>(left, 0))};
     }
     case Kind::probe:
+    case Kind::altered:
         return std::nullopt;
     case Kind::status:
         return Values{from.probes, from.mtu};
@@ -91,7 +93,11 @@ std::optional<Message> Responder::echo(Conversation& from, const Message& reques
         from.mode != Conversation::Mode::requests)
         return std::nullopt;
     ++from.probes;
-    return reply_to(request, {wall_clock_ns()});
+    return reply_to(request, {wall_clock_ns(), std::exchange(from.altered_probes, 0)});
+}
+
+Message Responder::altered(const Conversation& from) {
+    return {.kind = Kind::altered, .reply = true, .session = from.session};
 }
 
 void Responder::disconnected(Conversation& from, Time time) {

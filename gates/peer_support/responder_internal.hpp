@@ -26,6 +26,7 @@ struct Conversation {
     std::uint64_t session = 0; // random, set when the connection is accepted
     std::uint64_t number = 0;  // of the last request
     std::uint64_t probes = 0;
+    std::uint64_t altered_probes = 0; // since the last echo
     std::uint64_t mtu = 0;
     std::uint64_t place = 0; // with `run`, the ledger that it appends to
     std::uint64_t run = 0;
@@ -41,6 +42,8 @@ class Responder {
     std::optional<Message> answer(Conversation& from, const Message& request, Time time);
     /// The reply to a message on UDP, if it is a probe of this conversation.
     static std::optional<Message> echo(Conversation& from, const Message& request);
+    /// Tells the client that its bytes on TCP arrived changed.
+    static Message altered(const Conversation& from);
     /// The connection has ended, or has been idle for too long.
     void disconnected(Conversation& from, Time time);
     [[nodiscard]] std::size_t ledgers() const { return ledgers_.size(); }

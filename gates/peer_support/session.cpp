@@ -8,8 +8,6 @@
 #include <ifaddrs.h>
 #include <netinet/in.h>
 
-#include <promtact/base/bytes.hpp>
-#include <promtact/base/choice.h>
 #include <promtact/base/durations.hpp>
 #include <promtact/gates/listener.hpp>
 
@@ -18,16 +16,6 @@
 namespace promtact::gates {
 namespace peer {
 
-std::span<const std::byte> bulk_data() {
-    static const std::vector<std::byte> data = [] {
-        std::vector<std::byte> bytes(std::size_t{256} << 10);
-        for (std::size_t at = 0; at < bytes.size(); at += 8)
-            store_le<std::uint64_t>(bytes, at, promtact_choose_at(1, at));
-        return bytes;
-    }();
-    return data;
-}
-
 Result<Session> Session::open(const Peer& peer) {
     PROMTACT_TRY_ASSIGN(const Token token, parse_token(peer.token));
     PROMTACT_TRY_ASSIGN(const std::vector<Address> addresses, resolve(peer.address));
@@ -35,6 +23,12 @@ Result<Session> Session::open(const Peer& peer) {
         if (Result<Session> session = greet(peer.address, addresses[i], token)) return session;
     }
     return greet(peer.address, addresses.back(), token);
+}
+
+Result<Session> Session::sibling() const {
+    PROMTACT_TRY_ASSIGN(Session session, greet(name_, address_, token_));
+    session.altered_ = altered_;
+    return session;
 }
 
 Result<Session> Session::greet(const std::string& name, const Address& address, Token token) {
@@ -127,7 +121,11 @@ Result<std::optional<Message>> Session::receive(Time deadline) {
     }
     filled_ = 0;
     const std::optional<Message> reply = decode(frame_, token_);
-    if (!reply || !reply->reply || reply->session != id_ || reply->number != ++received_)
+    if (!reply || (reply->kind == Kind::altered && reply->session == id_)) {
+        ++(reply ? altered_->tcp_out : altered_->tcp_back);
+        return Error{Errc::corrupt, 0, name_ + ": the path altered bytes of a TCP connection"};
+    }
+    if (!reply->reply || reply->session != id_ || reply->number != ++received_)
         return failure("an invalid reply");
     return reply;
 }

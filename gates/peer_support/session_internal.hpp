@@ -4,10 +4,11 @@
 // A client's authenticated TCP connection to a listener.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <cstdint>
+#include <memory>
 #include <optional>
-#include <span>
 #include <string>
 
 #include <promtact/gates/gate.hpp>
@@ -19,8 +20,13 @@ namespace promtact::gates::peer {
 
 inline constexpr std::chrono::seconds reply_timeout{15};
 
-/// What bulk transfers send, again and again. A link cannot compress it.
-std::span<const std::byte> bulk_data();
+/// What arrived with other bytes than were sent. "Out" is from this host to the listener.
+struct AlteredCounts {
+    std::atomic<std::uint64_t> tcp_out = 0; // connections
+    std::atomic<std::uint64_t> tcp_back = 0;
+    std::atomic<std::uint64_t> udp_out = 0; // packets
+    std::atomic<std::uint64_t> udp_back = 0;
+};
 
 /// One thread at a time. Every error names the peer.
 class Session {
@@ -28,18 +34,21 @@ class Session {
     /// Errors: invalid_argument, not_found; system if the peer is unreachable or does not answer
     static Result<Session> open(const Peer& peer);
     /// Another connection to the same address.
-    [[nodiscard]] Result<Session> sibling() const { return greet(name_, address_, token_); }
+    [[nodiscard]] Result<Session> sibling() const;
 
     /// Sends a request and waits for its reply, skipping the replies to earlier ones.
     Result<Values> call(Kind kind, const Values& values = {});
     Result<void> send(Kind kind, const Values& values);
     /// The next reply; nothing if none has arrived by the deadline or a signal came.
+    /// Errors: corrupt if either end has received altered bytes; system
     Result<std::optional<Message>> receive(Time deadline);
 
     [[nodiscard]] int fd() const { return fd_.get(); }
     [[nodiscard]] const Address& address() const { return address_; }
     [[nodiscard]] const Token& token() const { return token_; }
     [[nodiscard]] std::uint64_t id() const { return id_; }
+    /// Of this session and all its siblings. Any thread may use it.
+    [[nodiscard]] AlteredCounts& altered() const { return *altered_; }
     [[nodiscard]] bool on_this_host() const { return boot_ == boot_id(); }
     /// Errors: invalid_argument if the connection stays within this host's network stack
     [[nodiscard]] Result<void> require_remote() const;
@@ -65,6 +74,8 @@ class Session {
     std::uint64_t received_ = 0; // number of the last reply
     Frame frame_{};
     std::size_t filled_ = 0;
+    // Shared with the siblings, which may outlive this session.
+    std::shared_ptr<AlteredCounts> altered_ = std::make_shared<AlteredCounts>();
 };
 
 } // namespace promtact::gates::peer

@@ -17,7 +17,7 @@ namespace promtact::gates::peer {
 namespace {
 
 constexpr std::uint32_t wire_magic = 0x4C474D50; // "PMGL"
-constexpr std::uint16_t wire_version = 1;
+constexpr std::uint16_t wire_version = 2;
 constexpr std::size_t values_offset = 24;
 constexpr std::size_t signed_bytes = 72;
 constexpr std::size_t tag_bytes = message_bytes - signed_bytes;
@@ -55,7 +55,7 @@ std::optional<Message> decode(std::span<const std::byte> bytes, const Token& tok
         difference |= tag[i] ^ bytes[signed_bytes + i];
     const auto kind = static_cast<Kind>(load_le<std::uint8_t>(bytes, 6));
     const auto reply = load_le<std::uint8_t>(bytes, 7);
-    if (difference != std::byte{} || kind < Kind::hello || kind > Kind::ledger_forget || reply > 1)
+    if (difference != std::byte{} || kind < Kind::hello || kind > Kind::altered || reply > 1)
         return std::nullopt;
     Message message{
         .kind = kind,

@@ -26,15 +26,16 @@ using Values = std::array<std::uint64_t, 6>;
 /// The comments give the values of the request and, after the arrow, of the reply.
 enum class Kind : std::uint8_t {
     hello = 1,     // -> session, boot id, seconds left to live
-    probe,         // UDP only -> wall clock in ns
+    probe,         // UDP only -> wall clock in ns, altered probes since the last echo
     status,        // -> probes received in this session, MTU of the route back
-    upload,        // -> nothing; the listener discards the rest of the stream
+    upload,        // -> nothing; the listener verifies the rest of the stream
     download,      // -> nothing; the listener then sends until the client closes
     ledger_open,   // a Ledger -> accepted
     ledger_append, // block count -> block count
     ledger_close,  // an Ending -> nothing
     ledger_read,   // place -> a Ledger, whose run is 0 if there is none
     ledger_forget, // place -> nothing
+    altered,       // only a reply, and unasked: the bytes of this connection arrived changed
 };
 
 struct Message {

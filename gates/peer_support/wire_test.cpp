@@ -18,7 +18,7 @@ constexpr Token token{std::byte{1}, std::byte{2}};
 
 Message random_message(std::uint64_t seed) {
     Message message{
-        .kind = static_cast<Kind>(1 + promtact_choose_at(seed, 0) % 10),
+        .kind = static_cast<Kind>(1 + promtact_choose_at(seed, 0) % 11),
         .reply = promtact_choose_at(seed, 1) % 2 == 1,
         .session = promtact_choose_at(seed, 2),
         .number = promtact_choose_at(seed, 3)};

@@ -17,6 +17,7 @@
 #include "files_internal.hpp"
 #include "framework/record/unseen_flushes_internal.hpp"
 #include "peer_support/session_internal.hpp"
+#include "storage_support/flush_evidence_internal.hpp"
 #include "verify_internal.hpp"
 
 namespace promtact::gates::plug_pull {
@@ -143,6 +144,8 @@ GateReport report_of(const Findings& found) {
         report.remedy = "run `promtact gates plug-pull write` and cut the power while it runs";
     }
     report.parameters = {{"block_bytes", block_bytes}, {"rebooted", found.rebooted}};
+    if (found.ledger.flushes_withheld)
+        report.parameters.push_back({withheld_flushes_parameter, true});
     const auto count = [&](const char* name, const char* method, std::uint64_t value) {
         report.measurements.push_back({name, "count", method, Scalar{value}});
     };

@@ -84,6 +84,18 @@ TEST(GatePlugPull, PassesOnlyIntactBlocksAfterACutUnderARunningWriter) {
     }
 }
 
+TEST(GatePlugPull, RecordsThatTheWriterRanWithoutFlushes) {
+    for (const bool withheld : {false, true}) {
+        const peer::Ledger sent{
+            .blocks = 500, .ending = Ending::disk_failed, .flushes_withheld = withheld};
+        const GateReport report =
+            report_of({.ledger = peer::Ledger::from(sent.values()), .canary = 0, .checked = 500});
+        EXPECT_EQ(report.verdict, Verdict::pass);
+        EXPECT_EQ(
+            std::ranges::count(report.parameters, "flushes_withheld", &Parameter::name), withheld);
+    }
+}
+
 TEST(GatePlugPull, ChecksAFileThatHasWrappedAndItsControlFails) {
     const test_support::TemporaryDirectory directory("/dev/shm"); // 9,000 syncs take no time
     const testing_gates::RunningListener listener;

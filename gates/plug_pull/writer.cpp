@@ -12,10 +12,12 @@
 #include <promtact/base/durations.hpp>
 #include <promtact/base/scratch_file.hpp>
 #include <promtact/gates/plug_pull.hpp>
+#include <promtact/gates/storage_stack.hpp>
 
 #include "files_internal.hpp"
 #include "peer_support/ledger_internal.hpp"
 #include "peer_support/session_internal.hpp"
+#include "storage_support/flush_evidence_internal.hpp"
 
 namespace promtact::gates {
 namespace plug_pull {
@@ -124,13 +126,22 @@ class Writer {
     bool disk_failed_ = false;
 };
 
+// The ledger keeps this, because a reboot resets the setting.
+bool flushes_are_withheld(const std::filesystem::path& directory) {
+    const std::optional<BlockDeviceFacts> device = inspect_storage(directory).device;
+    if (!device) return false;
+    const Result<DiskWatch> watch = DiskWatch::below(*device);
+    return watch && find_hidden_cache(*watch);
+}
+
 Result<std::uint64_t> open_ledger(peer::Session& session, const std::filesystem::path& directory) {
     PROMTACT_TRY_ASSIGN(const std::uint64_t run, peer::random_id());
     const peer::Ledger ledger{
         .place = place_of(directory),
         .run = run,
         .mount = mount_digest(directory),
-        .boot = peer::boot_id()};
+        .boot = peer::boot_id(),
+        .flushes_withheld = flushes_are_withheld(directory)};
     PROMTACT_TRY_ASSIGN(const auto reply, session.call(peer::Kind::ledger_open, ledger.values()));
     if (reply[0] == 0) return session.failure("the listener has no room for another ledger");
     return run;

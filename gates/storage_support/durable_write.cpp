@@ -189,19 +189,22 @@ GateReport dropped(std::string why, std::string remedy = {}) {
         .summary = "DO NOT reach stable storage"};
 }
 
+// Only a power cut shows whether a battery or a capacitor protects that cache.
+GateReport withheld(const HiddenCache& hidden) {
+    return dropped(
+        "the write cache of " + hidden.drive + " is on, but " + hidden.queue +
+            " is set to write through, so the kernel sends it no flush",
+        "write \"write back\" to /sys/block/" + hidden.queue +
+            "/queue/write_cache, and remove the script or udev rule that changed it; if a battery "
+            "protects the cache, pass promtact gates plug-pull with this setting instead");
+}
+
 // A disk with a volatile cache must have counted our flushes; one without gets none from the
 // kernel, so there the completed syncs are the evidence. The summary continues "flushes ...".
 GateReport check_flushes(
     const DurableTarget& target, const Watch& watch, const Tally& tally, std::uint64_t syncs) {
     if (!target.not_durable.empty()) return dropped(target.not_durable);
     if (!watch) return unseen(watch.error().context);
-    if (const auto hidden = find_hidden_cache(*watch)) {
-        return dropped(
-            "the write cache of " + hidden->drive + " is on, but " + hidden->queue +
-                " is set to write through, so the kernel sends it no flush",
-            "write \"write back\" to /sys/block/" + hidden->queue +
-                "/queue/write_cache, and remove the script or udev rule that changed it");
-    }
     const std::string disks = watch->names();
     const std::string writes = grouped(tally.writes.latency.count()) + " writes reported durable";
     if (!watch->expects_flushes()) {
@@ -218,7 +221,9 @@ GateReport check_flushes(
     }
     if (judgement.evidence == FlushEvidence::missing) {
         // A cache device may have taken the writes, or the disk may hold only a pool's metadata.
-        if (20 * tally.cached_writes < tally.traffic.writes)
+        // That excuses no write without a sync.
+        if (20 * tally.cached_writes < tally.traffic.writes &&
+            syncs >= tally.writes.latency.count())
             return unseen("the writes went past " + watch->cached().names() + " to another disk");
         return dropped(
             disks + " has a write-back cache, but only " + grouped(tally.traffic.flushes) +
@@ -313,7 +318,10 @@ run_durable_writes(const GateContext& context, DurableTarget target, WriteMode m
     PROMTACT_TRY_ASSIGN(
         SyncWriter writer, SyncWriter::open(std::exchange(target.writer, {}), mode));
     PROMTACT_TRY_ASSIGN(const Tally tally, write_all(context, writer, watch, target));
-    GateReport report = check_flushes(target, watch, tally, writer.syncs());
+    const auto hidden =
+        watch && target.not_durable.empty() ? find_hidden_cache(*watch) : std::nullopt;
+    GateReport report =
+        hidden ? withheld(*hidden) : check_flushes(target, watch, tally, writer.syncs());
     std::ranges::move(
         parameters_of(target, watch, writer, tally), std::back_inserter(report.parameters));
     report.parameters.push_back({"sample", std::string(to_string(context.options().sample))});
@@ -331,11 +339,15 @@ run_durable_writes(const GateContext& context, DurableTarget target, WriteMode m
         report.reason = "block " + std::to_string(*difference) +
                         " reads back differently from what was reported durable";
         report.remedy = "check the kernel log and the health of the device";
+    } else if (hidden) {
+        report.parameters.push_back({unseen_flushes_parameter, true});
+        report.parameters.push_back({withheld_flushes_parameter, true});
     }
     WriteTally overwrites = tally.writes;
     // The speed of a disk that loses data, or of a scratch loop device, is of no use.
-    if (context.options().duration.count() > 0 && !context.sabotaged() &&
-        report.verdict != Verdict::fail && target.kind != "loop device") {
+    const bool may_qualify = report.verdict != Verdict::fail || (hidden && !difference);
+    if (context.options().duration.count() > 0 && !context.sabotaged() && may_qualify &&
+        target.kind != "loop device") {
         // The writes so far had rests between them, so only a stall among them counts.
         overwrites = {.slowest = tally.writes.slowest};
         PROMTACT_TRY(run_timed_writes(context, std::move(timed), overwrites, report));

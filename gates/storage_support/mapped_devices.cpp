@@ -59,10 +59,11 @@ targets_below(const BlockDeviceFacts& device, std::string_view type, const Syste
         if (!control) control = UniqueFd{::open("/dev/mapper/control", O_RDONLY | O_CLOEXEC)};
         if (!control) return Error::from_errno(errno, "open /dev/mapper/control");
         PROMTACT_TRY_ASSIGN(const auto reply, mapped_devices::ask(control.get(), below));
-        if (until_null(reply.target.target_type) != type) continue;
+        const std::string found = until_null(reply.target.target_type);
+        if (reply.head.target_count == 0 || (!type.empty() && found != type)) continue;
         PROMTACT_ASSERT(reply.head.data_start == offsetof(mapped_devices::StatusReply, target));
         targets.push_back(
-            {until_null(reply.head.name), reply.target.length, until_null(reply.status)});
+            {until_null(reply.head.name), reply.target.length, until_null(reply.status), found});
     }
     return targets;
 }

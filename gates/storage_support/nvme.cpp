@@ -11,6 +11,7 @@
 
 #include <linux/nvme_ioctl.h>
 
+#include <promtact/base/bytes.hpp>
 #include <promtact/base/unique_fd.hpp>
 
 #include "storage_support/nvme_internal.hpp"
@@ -35,7 +36,7 @@ Result<void> ask(const BlockDeviceFacts& drive, nvme_admin_cmd& command) {
         return Error{Errc::not_found, 0, path + " is another device"};
     const int answer = ::ioctl(file.get(), NVME_IOCTL_ADMIN_CMD, &command);
     if (answer < 0) return Error::from_errno(errno, "ask " + path);
-    if (answer > 0) return Error{Errc::unsupported, 0, drive.name + " refuses the command"};
+    if (answer > 0) return Error{Errc::io, 0, drive.name + " answers with an error status"};
     return {};
 }
 
@@ -45,8 +46,22 @@ bool is_drive(const BlockDeviceFacts& device) {
     return device.name.starts_with("nvme") && !device.is_partition();
 }
 
+// A virtual drive may fill in only the counters of its traffic.
+std::optional<Health> parse_health(std::span<const std::byte, health_log_bytes> page) {
+    const auto byte = [&](std::size_t at) { return load_le<std::uint8_t>(page, at); };
+    const Health health{
+        .critical_warning = byte(0),
+        .percent_used = byte(5),
+        .spare_percent = byte(3),
+        .spare_threshold = byte(4),
+        .media_errors = load_le<std::uint64_t>(page, 160)};
+    const bool has_temperature = load_le<std::uint16_t>(page, 1) != 0;
+    if (health == Health{} && !has_temperature) return std::nullopt;
+    return health;
+}
+
 Result<Health> read_health(const BlockDeviceFacts& drive) {
-    std::array<std::uint8_t, 512> page{};
+    std::array<std::byte, health_log_bytes> page{};
     nvme_admin_cmd command{};
     command.opcode = get_log_page;
     command.nsid = all_namespaces;
@@ -54,7 +69,8 @@ Result<Health> read_health(const BlockDeviceFacts& drive) {
     command.data_len = page.size();
     command.cdw10 = (command.data_len / 4 - 1) << 16 | health_log;
     PROMTACT_TRY(ask(drive, command));
-    return Health{.critical_warning = page[0], .percent_used = page[5]};
+    if (const std::optional<Health> health = parse_health(page)) return *health;
+    return Error{Errc::format, 0, drive.name + " returns a health log of zeros"};
 }
 
 Result<bool> cache_enabled(const BlockDeviceFacts& drive) {

@@ -4,7 +4,10 @@
 // Two questions to an NVMe drive. Neither changes it, and only root may ask.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
+#include <optional>
+#include <span>
 
 #include <promtact/base/block_device.hpp>
 
@@ -22,12 +25,21 @@ struct Health {
     };
     std::uint8_t critical_warning = 0;
     std::uint8_t percent_used = 0; // of the rated endurance; may exceed 100
+    std::uint8_t spare_percent = 0;
+    std::uint8_t spare_threshold = 0; // the vendor's lower limit on `spare_percent`
+    std::uint64_t media_errors = 0;   // unrecovered, in the drive's life
+    friend bool operator==(const Health&, const Health&) = default;
 };
+
+inline constexpr std::size_t health_log_bytes = 512;
+/// Nothing if the log's health fields are all zero.
+std::optional<Health> parse_health(std::span<const std::byte, health_log_bytes> page);
 
 /// True for a whole namespace.
 bool is_drive(const BlockDeviceFacts& device);
 
-/// Errors: denied; not_found if /dev does not show the drive; unsupported if it refuses
+/// Errors: denied; not_found if /dev does not show the drive; io if it answers with an error;
+/// format for a log of zeros
 Result<Health> read_health(const BlockDeviceFacts& drive);
 /// Whether its volatile write cache is turned on. Errors: the same
 Result<bool> cache_enabled(const BlockDeviceFacts& drive);

@@ -43,7 +43,7 @@ void PeerFlags::add_to(FlagSet& flags) {
         "peer=ADDRESS", addresses, "HOST:PORT of a `promtact gates listen` on another host");
     flags.texts(
         "token=TOKEN", tokens,
-        "that it printed: one for all, or one per --peer; default: PROMTACT_TOKEN");
+        "one for all, or one per --peer; prefer PROMTACT_TOKEN, which ps does not show");
 }
 
 Result<std::vector<gates::Peer>> PeerFlags::peers() const {
@@ -58,7 +58,7 @@ Result<std::vector<gates::Peer>> PeerFlags::peers() const {
     const auto given = tokens.empty() ? gates_peer::tokens_of_environment() : tokens;
     if (given.size() != 1 && given.size() != addresses.size()) {
         return gates_peer::bad_flag(
-            "--peer needs the token that its listener printed, in --token or PROMTACT_TOKEN: one "
+            "--peer needs the token that its listener printed, in PROMTACT_TOKEN or --token: one "
             "for all peers, or one for each");
     }
     for (const std::string& address : addresses) {
@@ -73,6 +73,7 @@ Result<std::vector<gates::Peer>> PeerFlags::peers() const {
 
 Result<void> PeerFlags::apply_to(gates::RunnerConfig& config, bool network_only) const {
     PROMTACT_TRY_ASSIGN(config.options.peers, peers());
+    config.options.carrier_losses = gates::read_carrier_losses();
     if (config.options.peers.empty()) return {};
     gates_peer::hide_tokens(config.options.peers, config.run.command);
     std::vector<std::string>& selected = config.selected;

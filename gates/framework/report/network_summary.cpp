@@ -4,6 +4,7 @@
 #include <string>
 #include <variant>
 
+#include <promtact/base/text.hpp>
 #include <promtact/gates/checklist.hpp>
 #include <promtact/gates/disk_verdict.hpp>
 #include <promtact/gates/format.hpp>
@@ -39,6 +40,12 @@ PeerSummary read_peer(const GateRecord& record, const std::string& name) {
         if (find_measurement(record.measurements, name + suffix) == nullptr) return std::nullopt;
         return number(suffix);
     };
+    std::optional<Altered> altered;
+    if (const auto tcp_out = if_measured("_altered_tcp_out")) {
+        altered = {
+            *tcp_out, number("_altered_tcp_back"), number("_altered_udp_out"),
+            number("_altered_udp_back")};
+    }
     return {
         .address = parameter_of(record, name),
         .idle_ns = measured<Histogram>(record, name + "_round_trip"),
@@ -71,7 +78,9 @@ PeerSummary read_peer(const GateRecord& record, const std::string& name) {
         .profile = recorded_profile(record.parameters),
         .lookup_ns = if_measured("_lookup"),
         .tried_ports = ports_from(parameter_of(record, name + "_tried_ports")),
-        .blocked_ports = ports_from(parameter_of(record, name + "_blocked_ports"))};
+        .blocked_ports = ports_from(parameter_of(record, name + "_blocked_ports")),
+        .altered = altered,
+        .carrier_losses = number("_carrier_losses")};
 }
 
 // Revision 1 has the reasons of all paths in one text, and limits the loss of each direction only.
@@ -166,6 +175,7 @@ void write_peer(JsonWriter& json, const PeerSummary& peer) {
     if (peer.lookup_ns) json.field("lookup_ns", *peer.lookup_ns);
     if (const auto& blocked = peer.blocked_ports; !peer.tried_ports.empty())
         json.numbers("blocked_ports", std::vector<std::uint64_t>(blocked.begin(), blocked.end()));
+    if (peer.altered) json.field_bool("alters_data", peer.altered->any());
     if (peer.probes == 0) return json.end();
     json.field("probes", peer.probes);
     json.field("loss_out_ppm", peer.loss_out_ppm);
@@ -230,6 +240,17 @@ std::string bit_rate_text(std::uint64_t bits_per_second) {
     if (bits_per_second >= 100'000'000) return grouped(bits_per_second / 1'000'000) + " Mbit/s";
     const std::string text = ratio_text(bits_per_second, 1'000'000);
     return text.substr(0, text.size() - 1) + " Mbit/s";
+}
+
+std::string Altered::text() const {
+    std::vector<std::string> parts;
+    const auto add = [&](const std::string& protocol, bool out, bool back) {
+        if (out && back) return parts.push_back(protocol + " in both directions");
+        if (out || back) parts.push_back(protocol + (out ? " to the peer" : " from the peer"));
+    };
+    add("TCP", tcp_out > 0, tcp_back > 0);
+    add("UDP", udp_out > 0, udp_back > 0);
+    return strings::joined(parts, ", ");
 }
 
 std::uint64_t PeerSummary::loss_ppm() const {

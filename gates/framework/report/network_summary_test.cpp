@@ -118,6 +118,13 @@ TEST(PathChecks, EachTcpLimitAndTheClockOffsetWarnOrFail) {
              for (int i = 0; i < 2000; ++i)
                  peer.idle_ns.record(60'000'000);
          }},
+        {"peer_carrier", warning, [](auto& peer) { peer.carrier_losses = 1; }},
+        {"peer_integrity", fail,
+         [](auto& peer) {
+             peer.altered->udp_back = 1;
+             peer.verdict = Verdict::fail;
+         }},
+        {"peer_integrity", not_run, [](auto& peer) { peer.altered.reset(); }},
         {"peer_lookup", warning, [](auto& peer) { peer.lookup_ns = second / 4; }},
         {"peer_ports", warning, [](auto& peer) { peer.tried_ports = peer.blocked_ports = {2380}; }},
         {"peer_ports", fail,
@@ -128,6 +135,7 @@ TEST(PathChecks, EachTcpLimitAndTheClockOffsetWarnOrFail) {
     PeerSummary sound{.bits_per_second_out = 100'000'000, .bits_per_second_back = 100'000'000};
     for (int i = 0; i < 1000; ++i)
         sound.idle_ns.record(1000);
+    sound.altered.emplace();
     sound.tcp.exchange_ns = sound.tcp.connect_ns = sound.idle_ns;
     for (const Row& row : rows) {
         SCOPED_TRACE(std::string(row.id) + " " + std::string(to_string(row.result)));

@@ -4,6 +4,7 @@
 // The limits on a path, as rows of the checklist. docs/hosts/reference.md lists them.
 #include <algorithm>
 
+#include <promtact/base/counted.hpp>
 #include <promtact/gates/checklist.hpp>
 #include <promtact/gates/format.hpp>
 
@@ -28,6 +29,23 @@ struct Row {
 
 CheckResult graded(bool fails, bool warns) {
     return fails ? CheckResult::fail : warns ? CheckResult::warning : CheckResult::pass;
+}
+
+void add_damage_rows(const PeerSummary& peer, std::vector<Row>& rows) {
+    const std::optional<Altered>& altered = peer.altered;
+    // A path that was not measured to its end has carried too little to pass.
+    if (altered && (altered->any() || peer.mtu > 0)) {
+        rows.push_back(
+            {{"peer_integrity", "Altered data", altered->any() ? altered->text() : "none", "none",
+              graded(altered->any(), false), altered_remedy}});
+    }
+    if (peer.carrier_losses == 0) return;
+    const std::string times = strings::counted(peer.carrier_losses, "time");
+    rows.push_back(
+        {{"peer_carrier", "Carrier lost", times, "no loss advised", CheckResult::warning,
+          "check the cable, the transceiver and the switch's port",
+          "this host's link lost its carrier " + times + " during the run"},
+         peer.carrier_losses});
 }
 
 void add_loss_rows(const PeerSummary& peer, std::vector<Row>& rows) {
@@ -211,6 +229,7 @@ std::string first_failure(std::span<const Row> rows) {
 
 std::vector<Row> rows_of(const PeerSummary& peer) {
     std::vector<Row> rows;
+    add_damage_rows(peer, rows);
     add_loss_rows(peer, rows);
     add_probe_rows(peer, rows);
     add_profile_rows(peer, rows);
@@ -240,6 +259,11 @@ std::vector<Row> shown_rows(const PeerSummary& peer) {
         rows.push_back(
             {{.id = "peer_tcp_delayed",
               .title = "TCP exchanges, " + peer.address,
+              .remedy = "measure again with this release"}});
+    } else if (peer.verdict == Verdict::pass && !peer.altered) {
+        rows.push_back(
+            {{.id = "peer_integrity",
+              .title = "Altered data, " + peer.address,
               .remedy = "measure again with this release"}});
     }
     return rows;

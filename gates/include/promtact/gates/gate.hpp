@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <filesystem>
 #include <functional>
+#include <map>
 #include <span>
 #include <string>
 #include <string_view>
@@ -85,6 +86,11 @@ struct Peer {
     std::string token{};   // as the listener printed it; never stored in a result
 };
 
+/// How often each network interface has lost its carrier, by its name.
+using CarrierLosses = std::map<std::string, std::uint64_t>;
+/// The counts since each interface was created. Defined by promtact::gate_peer.
+CarrierLosses read_carrier_losses(const std::filesystem::path& sys = "/sys");
+
 /// Whether disk_at_work may load the disk. automatic: as far as other programs can bear it.
 enum class BulkIo : std::uint8_t { automatic, skip, force };
 
@@ -106,8 +112,9 @@ struct GateOptions {
     std::chrono::nanoseconds sampling_max = std::chrono::nanoseconds::max();
     BulkIo bulk_io = BulkIo::automatic;
     Profile profile{};
-    std::string disk_user{}; // set by the runner: why bulk I/O could do harm; else empty
-    bool disk_rests = false; // despite a disk_user, a load that rises gradually is allowed
+    CarrierLosses carrier_losses{}; // when the run began
+    std::string disk_user{};        // set by the runner: why bulk I/O could do harm; else empty
+    bool disk_rests = false;        // despite a disk_user, a load that rises gradually is allowed
     /// Whole MiB that disk_at_work writes at least, to clear an earlier failure that wrote as much.
     std::uint64_t bytes_to_clear = 0;
 };

@@ -41,6 +41,22 @@ struct TcpMeasurement {
     std::uint64_t stream_retransmitted_ppm = 0; // of the segments of the stream to the peer
 };
 
+/// What arrived with other bytes than were sent, although its checksum was right.
+struct Altered {
+    std::uint64_t tcp_out = 0; // connections
+    std::uint64_t tcp_back = 0;
+    std::uint64_t udp_out = 0; // packets
+    std::uint64_t udp_back = 0;
+
+    [[nodiscard]] bool any() const { return (tcp_out | tcp_back | udp_out | udp_back) != 0; }
+    /// "TCP to the peer, UDP in both directions"; empty unless any()
+    [[nodiscard]] std::string text() const;
+};
+/// What to do about a path that alters data.
+inline constexpr const char* altered_remedy =
+    "send no data over this path; turn off the checksum and segmentation offloads with ethtool -K, "
+    "then check the adapters, switches and middleboxes";
+
 /// The path to one peer, as peer_network recorded it. "Out" is from this host to the peer.
 struct PeerSummary {
     std::string address{};
@@ -70,6 +86,8 @@ struct PeerSummary {
     std::optional<std::uint64_t> lookup_ns{}; // the slowest; nothing for a numeric address
     std::vector<std::uint16_t> tried_ports{};
     std::vector<std::uint16_t> blocked_ports{};
+    std::optional<Altered> altered{}; // nothing in results before revision 4
+    std::uint64_t carrier_losses = 0; // of this host's interface, during the run
 
     /// Of idle round trips, as ping reports it.
     [[nodiscard]] std::uint64_t loss_ppm() const;

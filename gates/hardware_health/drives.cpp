@@ -1,0 +1,165 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copyright the Promtact authors
+//
+// Source: smartctl(8), and the kernel's ABI/testing/sysfs-devices-power.
+#include <algorithm>
+
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <promtact/base/error_text.hpp>
+#include <promtact/base/json_reader.hpp>
+#include <promtact/base/process.hpp>
+
+#include "framework/host/host_text_internal.hpp"
+#include "hardware_health/drives_internal.hpp"
+
+namespace promtact::gates::hardware_health {
+namespace {
+
+using Cause = Unread::Cause;
+
+// A healthy drive answers within a second. One that hangs must leave time for the others.
+constexpr std::chrono::milliseconds smartctl_time_max{4000};
+// smartctl's own codes are a bit mask, in which these two bits never occur together.
+constexpr int asleep_exit_code = 3;
+// The SCSI sense code and qualifier of "warning: specified temperature exceeded".
+constexpr std::uint64_t sense_warning = 0x0b;
+constexpr std::uint64_t sense_too_hot = 0x01;
+
+// How the vendor or the model of a hypervisor's NVMe or SCSI disk begins.
+constexpr std::string_view virtual_makes[] = {
+    "Amazon Elastic Block Store",
+    "BlockVolume",
+    "Google",
+    "MSFT NVMe",
+    "Msft",
+    "nvme_card",
+    "QEMU",
+    "VBOX",
+    "Virtual HD",
+    "VMware"};
+
+bool is_virtual(const BlockDeviceFacts& drive, std::string_view vendor) {
+    const bool digital_ocean_or_hetzner = drive.model == "Volume";
+    return digital_ocean_or_hetzner ||
+           std::ranges::any_of(virtual_makes, [&](std::string_view make) {
+               return vendor.starts_with(make) || drive.model.starts_with(make);
+           });
+}
+
+const JsonValue& member(const JsonValue& object, std::string_view name) {
+    static const JsonValue absent;
+    const JsonValue* found = object.find(name);
+    return found == nullptr ? absent : *found;
+}
+
+Unread sleeping(const std::string& drive) {
+    return {Cause::asleep, drive + " is asleep"};
+}
+
+Unread root_only(const std::string& drive) {
+    return {Cause::needs_root, "only root can ask " + drive};
+}
+
+// A container may lack the device file, or have another device under that name.
+bool shows_in_dev(const BlockDeviceFacts& drive) {
+    struct stat status {};
+    return ::stat(("/dev/" + drive.name).c_str(), &status) == 0 && S_ISBLK(status.st_mode) &&
+           device_number(status.st_rdev) == drive.number;
+}
+
+DriveReport ask_nvme(const BlockDeviceFacts& drive) {
+    const Result<nvme::Health> health = nvme::read_health(drive);
+    if (health) return *health;
+    const Error& error = health.error();
+    if (error.code == Errc::denied || error.code == Errc::not_found) return root_only(drive.name);
+    return Unread{Cause::error, error.sys_errno == 0 ? error.context : describe(error)};
+}
+
+DriveReport ask_scsi(
+    const BlockDeviceFacts& drive, const std::filesystem::path& folder, std::string_view vendor,
+    std::chrono::steady_clock::time_point deadline) {
+    // The PATH of cron and of most users lacks /usr/sbin.
+    auto program = process::find_program("smartctl");
+    if (!program) program = process::find_program("/usr/sbin/smartctl");
+    if (!program) return Unread{Cause::needs_smartctl, "smartctl is not installed"};
+    if (::geteuid() != 0 || !shows_in_dev(drive)) return root_only(drive.name);
+    // Any command would resume a disk that the kernel has suspended.
+    if (read_fact(folder / "power/runtime_status") == "suspended") return sleeping(drive.name);
+    if (const auto state = read_fact(folder / "state"); state && state != "running")
+        return Unread{Cause::error, drive.name + " is " + *state};
+    return run_smartctl(*program, drive.name, vendor, deadline);
+}
+
+} // namespace
+
+DriveReport parse_smartctl(const std::string& drive, int exit_code, std::string_view output) {
+    if (exit_code == asleep_exit_code) return sleeping(drive);
+    JsonProblems repeated_keys; // which some versions print
+    const std::optional<JsonValue> json = parse_json(output, repeated_keys);
+    if (!json || json->find("smartctl") == nullptr)
+        return Unread{Cause::error, "smartctl printed no JSON, which needs version 7.0 or later"};
+    const JsonValue& status = member(*json, "smart_status");
+    const JsonValue& passed = member(status, "passed");
+    if (passed.kind == JsonKind::boolean && !passed.truth) {
+        const JsonValue& sense = member(status, "scsi");
+        return Assessment{
+            .passed = false,
+            .too_hot = member(sense, "asc").integer == sense_warning &&
+                       member(sense, "ascq").integer == sense_too_hot};
+    }
+    // smartctl refuses to open the volumes of the controllers that it knows, and says "OK" of any
+    // other SCSI device without SMART.
+    const JsonValue& available = member(member(*json, "smart_support"), "available");
+    if (json->find("device") == nullptr ||
+        (available.kind == JsonKind::boolean && !available.truth))
+        return Unread{Cause::behind_adapter, "smartctl reaches no drive with SMART at " + drive};
+    if (passed.kind == JsonKind::boolean) return Assessment{};
+    return Unread{Cause::error, "smartctl gives no assessment of " + drive};
+}
+
+DriveReport run_smartctl(
+    const std::string& program, const std::string& drive, std::string_view vendor,
+    std::chrono::steady_clock::time_point deadline) {
+    const auto left = std::chrono::duration_cast<std::chrono::milliseconds>(
+        deadline - std::chrono::steady_clock::now());
+    if (left.count() <= 0) return Unread{Cause::error, "no time was left to ask " + drive};
+    // Detecting the type of a SATA drive could spin it up.
+    const bool sata = vendor == "ATA";
+    const Result<process::Output> output = process::run(
+        {.argv =
+             {program, "--json", "--info", "--health",
+              "--nocheck=standby," + std::to_string(asleep_exit_code),
+              sata ? "--device=sat" : "--device=auto", "/dev/" + drive}},
+        {.timeout = std::min(left, smartctl_time_max)});
+    if (!output) {
+        const bool late = output.error().code == Errc::timeout;
+        return Unread{
+            Cause::error,
+            late ? drive + " did not answer smartctl in time" : describe(output.error())};
+    }
+    DriveReport report = parse_smartctl(drive, output->exit_code, output->out);
+    // No adapter hides a drive that the kernel knows as SATA.
+    if (auto* unread = std::get_if<Unread>(&report);
+        unread != nullptr && sata && unread->cause == Cause::behind_adapter)
+        unread->cause = Cause::error;
+    return report;
+}
+
+DriveReport read_drive_report(
+    const BlockDeviceFacts& drive, std::chrono::steady_clock::time_point deadline,
+    const SystemRoots& roots) {
+    const std::filesystem::path folder = roots.sys + "/block/" + drive.name + "/device";
+    const std::string vendor = read_fact(folder / "vendor").value_or("");
+    const Unread no_health{Cause::virtual_disk, drive.name + " does not report its health"};
+    if (!nvme::is_drive(drive) && !drive.name.starts_with("sd")) return no_health;
+    // A hypervisor may pass on the report of a real drive, so a virtual disk is asked too.
+    DriveReport report =
+        nvme::is_drive(drive) ? ask_nvme(drive) : ask_scsi(drive, folder, vendor, deadline);
+    if (std::holds_alternative<Unread>(report) && is_virtual(drive, vendor))
+        return Unread{Cause::virtual_disk, drive.name + " is a virtual disk"};
+    return report;
+}
+
+} // namespace promtact::gates::hardware_health
