@@ -37,6 +37,9 @@ class ForwardingSession : public Session {
     [[nodiscard]] RequestsReport requests() const final { return inner_->requests(); }
     void observe(EventSink* sink) override { inner_->observe(sink); }
     void edit_fates(engine::FateEditor* editor) override { inner_->edit_fates(editor); }
+    bool aim(std::size_t fault, const Fault& resolved) override {
+        return inner_->aim(fault, resolved);
+    }
 
   protected:
     [[nodiscard]] Session& inner() const { return *inner_; }

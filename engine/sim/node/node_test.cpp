@@ -15,6 +15,7 @@
 #include <promtact/sim/recording.hpp>
 #include <promtact/sim/testing/gtest.hpp>
 
+#include "forwarding_session_internal.hpp"
 #include "skeleton/register/register.hpp"
 #include "temporary_directory.hpp"
 #include "test_paths.hpp"
@@ -221,6 +222,52 @@ TEST(Roles, FaultsWaitForALeaderAndFollowIt) {
     const RunReport report = run_case(relay, run);
     EXPECT_EQ(report.verdict, Verdict::vacuous);
     EXPECT_THAT(report.text, HasSubstr("crash [leader]"));
+}
+
+TEST(Roles, OneRunResolvesThemAllAsRepeatedRunsWould) {
+    // A node that hears nothing for a while takes over, so each fault moves the leadership.
+    const Protocol takeover = puppet(
+        {[](Puppet& n) { n.set_timer(1, 4 + n.id().value()); },
+         [](Puppet& n, std::uint64_t timer) {
+             if (timer == 1) n.set_leader_term(n.now());
+             n.broadcast(Note{});
+             n.set_timer(2, 1);
+         },
+         [](Puppet& n) { n.set_timer(1, n.random(4, 12)); }});
+    class Unaimed final : public ForwardingSession {
+        using ForwardingSession::ForwardingSession;
+        bool step() override { return inner().step(); }
+        void finish(const std::function<bool()>& give_up) override { inner().finish(give_up); }
+        bool aim(std::size_t, const Fault&) override { return false; }
+    };
+    const std::array kinds{
+        R"("isolate", "nodes")", R"("crash", "nodes")", R"("pause", "nodes")",
+        R"("loss", "probability": 1000000, "to")"};
+    std::string faults;
+    for (std::size_t i = 0; i < 20; ++i) {
+        faults += std::string(i == 0 ? "" : ",") + R"({"type": )" + kinds[i % kinds.size()] +
+                  R"(: "leader", "start": )" + std::to_string(30 * i + 2) + R"(, "end": )" +
+                  std::to_string(30 * i + 22) + "}";
+    }
+    Case run = case_with(R"("nodes": 4, "faults": [)" + faults + "]");
+    run.scenario.steps = 700;
+    const auto aimed = [&](bool repeats, std::size_t runs) {
+        std::size_t started = 0;
+        Protocol counted = takeover;
+        counted.start = [&](const Case& one) -> std::unique_ptr<Session> {
+            ++started;
+            return repeats ? std::make_unique<Unaimed>(takeover.start(one)) : takeover.start(one);
+        };
+        Case resolved = run;
+        aim_faults(counted, resolved);
+        EXPECT_EQ(started, runs);
+        std::set<NodeId> struck;
+        for (const Fault& fault : resolved.scenario.faults)
+            struck.insert(fault.a.begin(), fault.a.end());
+        EXPECT_GT(struck.size(), 1U);
+        return scenario::write_scenario(resolved.scenario);
+    };
+    EXPECT_EQ(aimed(false, 1), aimed(true, 20));
 }
 
 TEST(Workload, ControlsTheShareAndSuccessOfCompareAndSets) {

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
-#include <iterator>
 
 #include <promtact/base/choice.hpp>
 #include <promtact/sim/program_wire.hpp>
@@ -25,8 +24,12 @@ bool needs_power_cut(const Fault& fault) {
 Kills::Kills(const Case& run)
     : seed_(run.scenario.seed), percent_(setting_of(run.scenario, std::string(kill_setting), 50)),
       keeps_files_(run.revision != Revision::first) {
-    if (!keeps_files_) return;
-    std::ranges::copy_if(run.scenario.faults, std::back_inserter(power_faults_), needs_power_cut);
+    for (const Fault& fault : run.scenario.faults)
+        expect(fault);
+}
+
+void Kills::expect(const Fault& fault) {
+    if (keeps_files_ && needs_power_cut(fault)) power_faults_.push_back(fault);
 }
 
 EventSink* Kills::intercept(EventSink* sink) {

@@ -30,6 +30,8 @@ class Kills final : public EventSink {
 
     explicit Kills(const Case& run);
 
+    /// Takes in a fault whose roles were resolved during the run.
+    void expect(const Fault& fault);
     /// Each incarnation calls it first. Lifetime: `notify` is called until the node crashes,
     /// and the disk is used until the run ends.
     void enrol(NodeId node, detail::NodeDisk& disk, Notify notify) {

@@ -28,23 +28,28 @@ class Cuts {
   public:
     Cuts(const RunConfig& config, const Membership& members)
         : nodes_(members.size()), table_(std::size_t{nodes_} * nodes_, 0) {
-        for (std::size_t i = 0; i < config.faults.size(); ++i) {
-            const Fault& fault = config.faults[i];
-            if (!is_cut(fault.kind)) continue;
-            Cut cut{
-                .fault = fault,
-                .id = config.fault_id(i),
-                .a = fault.kind == FaultKind::flap ? NodeSet::all_when_empty(members, fault.a)
-                                                   : NodeSet(members, fault.a),
-                .b = fault.kind == FaultKind::flap ? NodeSet::all_when_empty(members, fault.b)
-                                                   : NodeSet(members, fault.b)};
-            if (const auto* flap = std::get_if<FlapParams>(&fault.params)) {
-                cut.up = in_steps(flap->up, config.tick_ns);
-                cut.down = in_steps(flap->down, config.tick_ns);
-                cut.phase = in_steps(flap->phase, config.tick_ns);
-            }
-            cuts_.push_back(std::move(cut));
+        for (std::size_t i = 0; i < config.faults.size(); ++i)
+            add(config, members, i);
+    }
+
+    /// Takes in that fault of the plan if it is a cut. It counts from the next advance().
+    void add(const RunConfig& config, const Membership& members, std::size_t index) {
+        const Fault& fault = config.faults[index];
+        if (!is_cut(fault.kind)) return;
+        Cut cut{
+            .fault = fault,
+            .id = config.fault_id(index),
+            .a = fault.kind == FaultKind::flap ? NodeSet::all_when_empty(members, fault.a)
+                                               : NodeSet(members, fault.a),
+            .b = fault.kind == FaultKind::flap ? NodeSet::all_when_empty(members, fault.b)
+                                               : NodeSet(members, fault.b)};
+        if (const auto* flap = std::get_if<FlapParams>(&fault.params)) {
+            cut.up = in_steps(flap->up, config.tick_ns);
+            cut.down = in_steps(flap->down, config.tick_ns);
+            cut.phase = in_steps(flap->phase, config.tick_ns);
         }
+        cuts_.push_back(std::move(cut));
+        flaps_ = flaps_ || fault.kind == FaultKind::flap;
     }
 
     /// Brings the table to a step.
@@ -58,6 +63,8 @@ class Cuts {
         if (changed) renew();
     }
 
+    /// Whether the table can change in a step in which no window opens or closes.
+    [[nodiscard]] bool flaps() const noexcept { return flaps_; }
     /// Whether the plan has no cut at all.
     [[nodiscard]] bool is_empty() const noexcept { return cuts_.empty(); }
     [[nodiscard, gnu::always_inline]] bool
@@ -131,6 +138,7 @@ class Cuts {
     std::uint32_t nodes_;
     std::vector<std::uint8_t> table_;
     std::vector<Cut> cuts_{};
+    bool flaps_ = false;
 };
 
 } // namespace promtact::engine

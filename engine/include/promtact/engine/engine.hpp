@@ -122,6 +122,19 @@ class Engine {
     /// Lifetime: outlives the engine, or is taken back with nullptr.
     void observe(Observer<Message>* observer) noexcept { log_.observe(observer); }
     void edit_fates(FateEditor* editor) noexcept { network_.edit_fates(editor); }
+    /// Between two steps, puts a fault in the place of one of the plan.
+    /// Requires: it starts in the next step, and the other is a loss that never fires
+    void replace_fault(std::size_t index, const Fault& fault) {
+        PROMTACT_ASSERT(fault.start == now() + 1);
+        PROMTACT_ASSERT(config_.faults.at(index).kind == FaultKind::loss);
+        config_.faults[index] = fault;
+        network_.replace_fault(index);
+        healed_at_ = healed_at(config_);
+        transitions_ = transitions_of(config_);
+        next_transition_ = 0;
+        while (is_transition_due())
+            ++next_transition_;
+    }
 
     // --- driving nodes from outside ---
 
@@ -254,12 +267,14 @@ class Engine {
     }
 
     // --- the step ---
+    [[nodiscard]] bool is_transition_due() const noexcept {
+        return next_transition_ < transitions_.size() &&
+               transitions_[next_transition_].at <= log_.now();
+    }
     void run_step() {
         log_.advance();
-        network_.advance();
-        for (; next_transition_ < transitions_.size() &&
-               transitions_[next_transition_].at <= log_.now();
-             ++next_transition_)
+        network_.advance(is_transition_due());
+        for (; is_transition_due(); ++next_transition_)
             pass(transitions_[next_transition_]);
         for (std::uint32_t node = 0; node < members_.size(); ++node)
             tick(node);

@@ -23,6 +23,8 @@ class FateRecorder final : public FateEditor {
         if (!fate.is_neutral()) book_[key] = fate;
     }
     [[nodiscard]] const FateBook& book() const noexcept { return book_; }
+    /// Leaves its own book empty.
+    [[nodiscard]] FateBook take() { return std::exchange(book_, {}); }
 
   private:
     FateBook book_{};

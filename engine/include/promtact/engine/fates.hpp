@@ -49,12 +49,17 @@ class Fates {
             if (!is_link_fault(config.faults[i].kind)) continue;
             faults_.emplace_back(config.faults[i], config.fault_id(i), config, members);
         }
-        // A rate limit never reorders, so keep_order must see its delay wherever it is listed.
-        if (keeps_order()) {
-            std::stable_partition(faults_.begin(), faults_.end(), [](const LinkFault& fault) {
-                return fault.fault().kind == FaultKind::rate;
-            });
-        }
+        put_rates_first();
+    }
+
+    /// That fault of the plan has taken the place of a link fault. Call advance() next.
+    void replace(std::size_t index) {
+        if (!is_link_fault(config_->faults[index].kind)) return;
+        const std::uint32_t id = config_->fault_id(index);
+        for (LinkFault& fault : faults_)
+            if (fault.id() == id)
+                fault = LinkFault(config_->faults[index], id, *config_, *members_);
+        put_rates_first();
     }
 
     void advance(Step now) {
@@ -151,6 +156,13 @@ class Fates {
         std::uint64_t count = 0;
         std::optional<Chances> chances{}; // known from the first message on
     };
+    /// A rate limit never reorders, so keep_order must see its delay wherever it is listed.
+    void put_rates_first() {
+        if (!keeps_order()) return;
+        std::stable_partition(faults_.begin(), faults_.end(), [](const LinkFault& fault) {
+            return fault.fault().kind == FaultKind::rate;
+        });
+    }
     [[nodiscard]] Place& place_of(std::uint32_t from, std::uint32_t to) noexcept {
         return places_[std::size_t{from} * members_->size() + to];
     }

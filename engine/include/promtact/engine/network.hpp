@@ -44,12 +44,17 @@ class Network {
         : wire_(&wire), config_(&config), members_(&members), log_(&log), fates_(config, members),
           cuts_(config, members) {}
 
-    /// Time went on. Requires: nothing that was due is left
-    void advance() {
+    /// Time went on. windows_change: the window of a fault opens or closes in this step
+    /// Requires: nothing that was due is left
+    void advance(bool windows_change) {
         schedule_.advance(log_->now());
-        if (config_->faults.empty()) return;
-        cuts_.advance(log_->now());
-        fates_.advance(log_->now());
+        if (windows_change || cuts_.flaps()) cuts_.advance(log_->now());
+        if (windows_change) fates_.advance(log_->now());
+    }
+    /// See Engine::replace_fault().
+    void replace_fault(std::size_t index) {
+        cuts_.add(*config_, *members_, index);
+        fates_.replace(index);
     }
 
     /// A node sends a message. What is rare stays out of line, so that the rest runs in registers.

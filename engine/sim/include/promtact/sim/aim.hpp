@@ -10,8 +10,8 @@
 
 namespace promtact::sim {
 
-/// Replaces roles by node ids. It runs the case up to each such fault to see which node leads, so
-/// the result can be recorded and shrunk like any other case. A fault starts late if there is no
+/// Replaces roles by node ids. It runs the case up to the last such fault to see which nodes lead,
+/// so the result can be recorded and shrunk like any other case. A fault starts late if there is no
 /// leader yet. If there is none in its whole window, it keeps its roles and never fires.
 /// Requires: protocol.problems(run) finds none
 void aim_faults(const Protocol& protocol, Case& run);

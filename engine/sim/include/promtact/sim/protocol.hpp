@@ -186,6 +186,10 @@ class TypedSession final : public Session, private engine::Observer<typename C::
         engine_.observe(sink == nullptr ? nullptr : this);
     }
     void edit_fates(engine::FateEditor* editor) override { engine_.edit_fates(editor); }
+    bool aim(std::size_t fault, const Fault& resolved) override {
+        engine_.replace_fault(fault, resolved);
+        return true;
+    }
 
   private:
     static bool due(Ticks every, std::uint64_t now) noexcept {

@@ -45,7 +45,7 @@ struct RunOptions {
     /// Sees every fate after the case's own fates, if it has some, were put in place.
     engine::FateEditor* editor = nullptr;
     /// Told after every step with all that belongs to it.
-    std::function<void(const Session&)> after_step{};
+    std::function<void(Session&)> after_step{};
     /// The run ends when this bound on progress is kept, since nothing else is of interest; empty:
     /// it goes on.
     std::string until_kept{};

@@ -120,6 +120,9 @@ class Session {
     /// Lifetime of both: outlives the session, or is taken back with nullptr.
     virtual void observe(EventSink* sink) = 0;
     virtual void edit_fates(engine::FateEditor* editor) = 0;
+    /// For aim_faults(): that fault of the scenario names roles, and starts in the next step as
+    /// `resolved`. False if this session cannot take it in, so that the run must be repeated.
+    virtual bool aim(std::size_t /*fault*/, const Fault& /*resolved*/) { return false; }
 };
 
 /// A protocol as the commands know it.
