@@ -12,6 +12,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include <promtact/base/json_items.hpp>
 #include <promtact/base/json_reader.hpp>
 
 namespace promtact {
@@ -118,8 +119,11 @@ class CountingIterator {
 // Builds the tree. Open containers wait on a stack, so nothing points into a growing vector.
 class TreeBuilder {
   public:
-    TreeBuilder(const Cursor& cursor, JsonProblems& problems, const JsonLimits& limits)
-        : cursor_(cursor), problems_(problems), limits_(limits) {}
+    /// items: may be null
+    TreeBuilder(
+        const Cursor& cursor, JsonProblems& problems, const JsonLimits& limits,
+        const JsonItems* items)
+        : cursor_(cursor), problems_(problems), limits_(limits), items_(items) {}
 
     bool null() {
         return scalar(JsonKind::null, [](JsonValue&) {});
@@ -188,8 +192,18 @@ class TreeBuilder {
     bool scalar(JsonKind kind, Fill fill) {
         JsonValue value = start(kind, cursor_.scalar());
         fill(value);
-        attach(std::move(value));
-        return true;
+        return admit(value) && attach(std::move(value));
+    }
+    bool admit(const JsonValue& value) {
+        if (items_ == nullptr) return true;
+        if (open_.empty() && value.kind != JsonKind::object) {
+            problems_.add(value.at, "must be an object");
+            return false;
+        }
+        if (open_.size() == 2) values_before_item_ = values_;
+        if (++values_ <= items_->values_max) return true;
+        problems_.add(value.at, "more than " + std::to_string(items_->values_max) + " values");
+        return false;
     }
     JsonValue start(JsonKind kind, JsonPosition at) {
         JsonValue value;
@@ -207,27 +221,37 @@ class TreeBuilder {
             return false;
         }
         if (kind == JsonKind::object) keys_.emplace_back();
-        open_.push_back(start(kind, cursor_.structure()));
+        JsonValue value = start(kind, cursor_.structure());
+        if (!admit(value)) return false;
+        open_.push_back(std::move(value));
         return true;
     }
     bool close() {
         PROMTACT_ASSERT(!open_.empty());
         JsonValue done = std::move(open_.back());
         open_.pop_back();
-        attach(std::move(done));
-        return true;
+        return attach(std::move(done));
     }
-    void attach(JsonValue value) {
+    bool attach(JsonValue&& value) {
         if (open_.empty()) {
             root_ = std::move(value);
+        } else if (
+            items_ != nullptr && open_.size() == 2 && open_.back().kind == JsonKind::array &&
+            items_->take(open_.back().name, value)) {
+            values_ = values_before_item_;
+            return problems_.total() < JsonProblems::capacity;
         } else {
             open_.back().children.push_back(std::move(value));
         }
+        return true;
     }
 
     const Cursor& cursor_;
     JsonProblems& problems_;
     JsonLimits limits_;
+    const JsonItems* items_;
+    std::size_t values_ = 0; // in the tree; counted only with items_
+    std::size_t values_before_item_ = 0;
     std::vector<JsonValue> open_{};
     std::vector<std::set<std::string>> keys_{};
     std::string name_{};
@@ -267,6 +291,26 @@ bool acceptable(std::string_view text, JsonProblems& problems, const JsonLimits&
         return false;
     }
     return true;
+}
+
+std::optional<JsonValue> build_tree(
+    std::string_view text, JsonProblems& problems, const JsonLimits& limits,
+    const JsonItems* items) {
+    if (!acceptable(text, problems, limits)) return std::nullopt;
+    Cursor cursor;
+    TreeBuilder builder(cursor, problems, limits, items);
+    const CountingIterator begin(text.data(), &cursor);
+    const CountingIterator end(text.data() + text.size(), &cursor);
+    try {
+        if (!nlohmann::json::sax_parse(begin, end, &builder)) {
+            PROMTACT_ASSERT(!problems.empty());
+            return std::nullopt;
+        }
+    } catch (const nlohmann::json::exception& error) {
+        problems.add(cursor.here(), error.what());
+        return std::nullopt;
+    }
+    return builder.take();
 }
 
 } // namespace
@@ -320,21 +364,13 @@ Error JsonProblems::to_error(std::string_view source) const {
 
 std::optional<JsonValue>
 parse_json(std::string_view text, JsonProblems& problems, const JsonLimits& limits) {
-    if (!acceptable(text, problems, limits)) return std::nullopt;
-    Cursor cursor;
-    TreeBuilder builder(cursor, problems, limits);
-    const CountingIterator begin(text.data(), &cursor);
-    const CountingIterator end(text.data() + text.size(), &cursor);
-    try {
-        if (!nlohmann::json::sax_parse(begin, end, &builder)) {
-            PROMTACT_ASSERT(!problems.empty());
-            return std::nullopt;
-        }
-    } catch (const nlohmann::json::exception& error) {
-        problems.add(cursor.here(), error.what());
-        return std::nullopt;
-    }
-    return builder.take();
+    return build_tree(text, problems, limits, nullptr);
+}
+
+std::optional<JsonValue> parse_json_items(
+    std::string_view text, JsonProblems& problems, const JsonLimits& limits,
+    const JsonItems& items) {
+    return build_tree(text, problems, limits, &items);
 }
 
 Result<JsonValue>

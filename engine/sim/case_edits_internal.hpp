@@ -18,7 +18,8 @@ Case numbered(Case run);
 /// Leaves out the faults for which keep() is false; it may change the others.
 void keep_faults(Case& run, const std::function<bool(Fault&)>& keep);
 
-/// Ends the run at `last`, without the faults and operations that would begin later.
+/// Ends the run at `last`, without the faults and operations that would begin later, and without
+/// the later fates if they are named by time.
 Case truncated(Case run, Step last);
 
 /// Adds a fault behind the others.

@@ -43,19 +43,22 @@ class LinkOrder {
 /// The fates of a case. Links stay ordered even if the case or the protocol has changed since.
 class OrderedReplay final : public engine::FateEditor {
   public:
-    /// Requires: the case has fates
-    explicit OrderedReplay(const Case& run) : replay_(*run.fates), order_(run.scenario) {}
+    /// Requires: the case has fates. Lifetime: it outlives the replay.
+    explicit OrderedReplay(const Case& run) : book_(*run.fates), order_(run.scenario) {}
 
     /// Call it before each step.
     void begin_step() { now_ = now_ + 1; }
     void edit(const engine::FateKey& key, engine::Fate& fate) override {
-        replay_.edit(key, fate);
+        const auto written = book_.find(key);
+        fate = written == book_.end() ? engine::Fate{} : written->second;
+        if (written != book_.end()) ++matched_;
         order_.enforce(key, now_, fate);
     }
-    [[nodiscard]] std::size_t unmatched() const { return replay_.unmatched(); }
+    [[nodiscard]] std::size_t unmatched() const { return book_.size() - matched_; }
 
   private:
-    engine::FateReplay replay_;
+    const engine::FateBook& book_; // engine::FateReplay would copy it for each run
+    std::size_t matched_ = 0;
     LinkOrder order_;
     Step now_{};
 };

@@ -1,9 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copyright the Promtact authors
 #include <algorithm>
+#include <array>
+#include <functional>
 
 #include <promtact/base/atomic_file.hpp>
+#include <promtact/base/json_items.hpp>
 #include <promtact/base/json_writer.hpp>
+#include <promtact/base/numbers.hpp>
 #include <promtact/base/read_file.hpp>
 #include <promtact/scenario/read_scenario.hpp>
 #include <promtact/sim/crash.hpp>
@@ -19,7 +23,9 @@ namespace promtact::sim {
 namespace {
 
 constexpr std::string_view recording_schema = "promtact.case/1";
-constexpr Bytes recording_bytes_max{std::uint64_t{64} << 20};
+constexpr Bytes recording_bytes_max{std::uint64_t{1} << 30};
+/// Outside the lists that grow with the run. A scenario needs this many for over 100,000 faults.
+constexpr std::size_t recording_values_max = 2'000'000;
 
 // --- writing ---
 
@@ -68,119 +74,139 @@ std::vector<std::uint64_t> list_of(const std::set<std::uint64_t>& set) {
 
 // --- reading ---
 
+/// Takes the lists that grow with the run item by item, and the rest from the tree.
 class RecordingReader {
   public:
-    RecordingReader(const JsonValue& root, JsonProblems& problems)
-        : problems_(problems), object_(root, problems) {}
+    explicit RecordingReader(JsonProblems& problems) : problems_(problems) {}
 
-    Recording run() {
-        if (!is_of_schema(object_, problems_, recording_schema, "a recorded run")) return {};
-        recording_.protocol = object_.require_string("protocol");
+    /// As JsonItems::take.
+    bool take(std::string_view member, const JsonValue& item) {
+        if (member == "fates") {
+            if (const auto row = row_of<9>(item)) add_fate(item, *row);
+        } else if (member == "events") {
+            if (const auto row = row_of<7>(item)) add_event(item, *row);
+        } else if (member == "skippedTurns") {
+            if (const auto row = row_of<2>(item)) add_skipped_turns(item, *row);
+        } else if (member == "withoutCommands" && is_number(item)) {
+            recording_.run.without_commands.insert(item.integer);
+        } else if (member == "withoutRestarts" && is_number(item)) {
+            recording_.run.without_restarts.insert(item.integer);
+        } else {
+            return false;
+        }
+        return true;
+    }
+
+    Recording finish(const JsonValue& root) {
+        JsonProblems of_schema;
+        ObjectReader heading(root, of_schema);
+        if (!is_of_schema(heading, of_schema, recording_schema, "a recorded run")) {
+            problems_ = std::move(of_schema); // what take() has found in another kind of file
+            return {};
+        }
+        ObjectReader object(root, problems_);
+        static_cast<void>(object.any("schema"));
+        recording_.protocol = object.require_string("protocol");
         if (recording_.protocol.starts_with(program::name_prefix)) {
             const auto newest = static_cast<std::uint64_t>(Revision::current);
             recording_.run.revision =
-                static_cast<Revision>(object_.optional_u64("revision", 1, newest).value_or(1));
+                static_cast<Revision>(object.optional_u64("revision", 1, newest).value_or(1));
         }
-        if (const JsonValue* value = object_.require_object("scenario"))
+        if (const JsonValue* value = object.require_object("scenario"))
             recording_.run.scenario = scenario::read_scenario(*value, problems_);
-        for (const std::uint64_t id : numbers("faultIds"))
+        for (const std::uint64_t id : numbers(object, "faultIds"))
             recording_.run.fault_ids.push_back(static_cast<std::uint32_t>(id));
         if (recording_.run.fault_ids.size() != recording_.run.scenario.faults.size())
-            object_.complain("faultIds", "must be one for each fault of the scenario");
-        for (const std::uint64_t number : numbers("withoutCommands"))
-            recording_.run.without_commands.insert(number);
-        for (const std::uint64_t number : numbers("withoutRestarts"))
-            recording_.run.without_restarts.insert(number);
-        read_skipped_turns();
-        read_fates();
-        read_outcome();
-        read_events();
-        object_.finish();
+            object.complain("faultIds", "must be one for each fault of the scenario");
+        // Only the items that are not numbers are left in these.
+        static_cast<void>(numbers(object, "withoutCommands"));
+        static_cast<void>(numbers(object, "withoutRestarts"));
+        static_cast<void>(object.optional_array("skippedTurns"));
+        if (object.optional_array("fates") != nullptr) recording_.run.fates = std::move(fates_);
+        if (const JsonValue* value = object.require_object("outcome")) {
+            ObjectReader fields(*value, problems_);
+            recording_.outcome = read_outcome_fields(fields);
+            fields.finish();
+        }
+        static_cast<void>(object.require_array("events"));
+        object.finish();
         return std::move(recording_);
     }
 
   private:
-    std::vector<std::uint64_t> numbers(std::string_view name) {
-        const JsonValue* value = object_.require_array(name);
+    template <std::size_t width>
+    using Row = std::array<std::uint64_t, width>;
+
+    static bool is_number(const JsonValue& value) {
+        return value.kind == JsonKind::integer && !value.negative;
+    }
+    std::vector<std::uint64_t> numbers(ObjectReader& object, std::string_view name) {
+        const JsonValue* value = object.require_array(name);
         return value == nullptr ? std::vector<std::uint64_t>{} : unsigned_items(*value, problems_);
     }
-    /// fn(row) for every row of so many numbers.
-    template <class Fn>
-    void rows(const JsonValue& array, std::size_t width, Fn fn) {
-        for (const JsonValue& item : array.children) {
-            if (item.kind != JsonKind::array || item.children.size() != width) {
-                problems_.add(item.at, "must be " + std::to_string(width) + " numbers");
-                continue;
-            }
-            const std::vector<std::uint64_t> row = unsigned_items(item, problems_);
-            if (row.size() == width) fn(item, row);
+    template <std::size_t width>
+    std::optional<Row<width>> row_of(const JsonValue& item) {
+        if (item.kind != JsonKind::array || item.children.size() != width) {
+            problems_.add(item.at, "must be " + std::to_string(width) + " numbers");
+            return std::nullopt;
         }
+        const std::vector<std::uint64_t> all = unsigned_items(item, problems_);
+        if (all.size() != width) return std::nullopt;
+        Row<width> row{};
+        std::ranges::copy(all, row.begin());
+        return row;
     }
     NodeId node(const JsonValue& item, std::uint64_t id) {
         if (id > nodes_max) problems_.add(item.at, "no node has the id " + std::to_string(id));
         return NodeId(static_cast<std::uint32_t>(id));
     }
-    void read_skipped_turns() {
+    void add_skipped_turns(const JsonValue& item, const Row<2>& row) {
         constexpr std::uint64_t turns_max = std::uint64_t{1} << 32;
-        const JsonValue* array = object_.optional_array("skippedTurns");
-        if (array == nullptr) return;
-        rows(*array, 2, [&](const JsonValue& item, const std::vector<std::uint64_t>& row) {
-            if (row[1] > turns_max) problems_.add(item.at, "skips more than 2^32 turns");
-            if (!recording_.run.skipped_turns.emplace(row[0], row[1]).second)
-                problems_.add(item.at, "this step skips turns already");
-        });
+        if (row[1] > turns_max) problems_.add(item.at, "skips more than 2^32 turns");
+        if (!recording_.run.skipped_turns.emplace(row[0], row[1]).second)
+            problems_.add(item.at, "this step skips turns already");
     }
-    void read_fates() {
-        const JsonValue* array = object_.optional_array("fates");
-        if (array == nullptr) return;
-        engine::FateBook book;
-        rows(*array, 9, [&](const JsonValue& item, const std::vector<std::uint64_t>& row) {
-            engine::FateKey key;
-            key.from = node(item, row[0]);
-            key.to = node(item, row[1]);
-            key.position = row[2];
-            const auto cause = [](std::uint64_t id) {
-                return engine::Cause{static_cast<std::uint32_t>(id)};
-            };
-            if (book.count(key) > 0) problems_.add(item.at, "this message has a fate already");
-            book[key] = {
-                .lost = cause(row[3]),
-                .delay = row[4],
-                .copied = cause(row[5]),
-                .copy_delay = row[6],
-                .corrupted = cause(row[7]),
-                .corrupt_bits = row[8]};
-        });
-        recording_.run.fates = std::move(book);
+    void add_fate(const JsonValue& item, const Row<9>& row) {
+        const auto cause = [](std::uint64_t id) {
+            return engine::Cause{static_cast<std::uint32_t>(id)};
+        };
+        const engine::FateKey key{
+            .from = node(item, row[0]), .to = node(item, row[1]), .position = row[2]};
+        const engine::Fate fate{
+            .lost = cause(row[3]),
+            .delay = row[4],
+            .copied = cause(row[5]),
+            .copy_delay = row[6],
+            .corrupted = cause(row[7]),
+            .corrupt_bits = row[8]};
+        const std::size_t before = fates_.size();
+        fates_.emplace_hint(fates_.end(), key, fate); // they are written in order
+        if (fates_.size() == before) problems_.add(item.at, "this message has a fate already");
     }
-    void read_outcome() {
-        const JsonValue* value = object_.require_object("outcome");
-        if (value == nullptr) return;
-        ObjectReader fields(*value, problems_);
-        recording_.outcome = read_outcome_fields(fields);
-        fields.finish();
-    }
-    void read_events() {
-        const JsonValue* array = object_.require_array("events");
-        if (array == nullptr) return;
-        rows(*array, 7, [&](const JsonValue& item, const std::vector<std::uint64_t>& row) {
-            if (row[1] >= engine::all_event_kinds.size())
-                return problems_.add(item.at, "no kind of event has this number");
-            recording_.events.push_back(
-                {.sequence = recording_.events.size() + 1,
-                 .time = Step(row[0]),
-                 .kind = static_cast<engine::EventKind>(row[1]),
-                 .from = node(item, row[2]),
-                 .to = node(item, row[3]),
-                 .message = row[4],
-                 .digest = {.high = row[5], .low = row[6]}});
-        });
+    void add_event(const JsonValue& item, const Row<7>& row) {
+        if (row[1] >= engine::all_event_kinds.size())
+            return problems_.add(item.at, "no kind of event has this number");
+        recording_.events.push_back(
+            {.sequence = recording_.events.size() + 1,
+             .time = Step(row[0]),
+             .kind = static_cast<engine::EventKind>(row[1]),
+             .from = node(item, row[2]),
+             .to = node(item, row[3]),
+             .message = row[4],
+             .digest = {.high = row[5], .low = row[6]}});
     }
 
     JsonProblems& problems_;
-    ObjectReader object_;
     Recording recording_{};
+    engine::FateBook fates_{};
 };
+
+Error too_large(std::string_view what, std::uint64_t bytes) {
+    return {
+        Errc::out_of_range, 0,
+        std::string(what) + " has " + std::to_string(bytes) + " bytes, and a case may have " +
+            format_size(recording_bytes_max)};
+}
 
 } // namespace
 
@@ -242,7 +268,7 @@ Recording record(const Protocol& protocol, const Case& run) {
         .run = numbered(run),
         .outcome = outcome_of(report),
         .events = std::move(log.events())};
-    recording.run.fates = fates.book();
+    recording.run.fates = fates.take();
     return recording;
 }
 
@@ -274,22 +300,35 @@ std::string write_recording(const Recording& recording) {
     return json.finish();
 }
 
+Result<void> check_recording_size(std::string_view text) {
+    if (text.size() <= recording_bytes_max.value) return {};
+    Error error = too_large("the case was not saved: it", text.size());
+    error.context += "; give the scenario fewer steps, or run its seed again instead";
+    return error;
+}
+
 Result<void> save_recording(const std::filesystem::path& path, const Recording& recording) {
-    return write_file_atomic(path, write_recording(recording));
+    const std::string text = write_recording(recording);
+    PROMTACT_TRY(check_recording_size(text));
+    return write_file_atomic(path, text);
 }
 
 Result<Recording> read_recording(std::string_view text, std::string_view source) {
     JsonProblems problems;
-    const auto value = parse_json(
-        text, problems, {.bytes_max = static_cast<std::size_t>(recording_bytes_max.value)});
-    Recording recording;
-    if (value && value->kind != JsonKind::object) problems.add(value->at, "a case is an object");
-    if (value && problems.empty()) recording = RecordingReader(*value, problems).run();
+    RecordingReader reader(problems);
+    const auto root = parse_json_items(
+        text, problems, {.bytes_max = static_cast<std::size_t>(recording_bytes_max.value)},
+        {.take = std::bind_front(&RecordingReader::take, &reader),
+         .values_max = recording_values_max});
+    Recording recording = root ? reader.finish(*root) : Recording{};
     if (!problems.empty()) return problems.to_error(source);
     return recording;
 }
 
 Result<Recording> load_recording(const std::filesystem::path& path) {
+    std::error_code unknown; // reading the file gives the cause
+    const std::uintmax_t bytes = std::filesystem::file_size(path, unknown);
+    if (!unknown && bytes > recording_bytes_max.value) return too_large(path.string(), bytes);
     PROMTACT_TRY_ASSIGN(const std::string text, read_text_file(path, recording_bytes_max));
     PROMTACT_TRY_ASSIGN(Recording recording, read_recording(text, path.string()));
     PROMTACT_TRY(scenario::load_tables(recording.run.scenario, path));

@@ -9,6 +9,8 @@
 #include <promtact/scenario/read_scenario.hpp>
 #include <promtact/sim/recording.hpp>
 
+#include "case_edits_internal.hpp"
+#include "temporary_directory.hpp"
 #include "test_paths.hpp"
 #include "testing/chatter.hpp"
 
@@ -144,6 +146,48 @@ TEST(Recording, WhatIsWrongWithAFileIsSaidWithItsPlace) {
     }
     for (std::size_t size = 0; size < good.size(); size += 7)
         EXPECT_FALSE(read_recording(good.substr(0, size), "file").has_value()) << size;
+}
+
+TEST(Recording, HoldsMoreFatesThanATreeMayHaveValues) {
+    Recording many = record(chatter(), {.scenario = quiet(3)});
+    for (std::uint64_t i = 0; i < 210'000; ++i)
+        (*many.run.fates)[{NodeId(1), NodeId(2), i}] = {.delay = i + 1};
+    const auto read = read_recording(write_recording(many), "file");
+    ASSERT_TRUE(read.has_value()) << read.error().context;
+    EXPECT_TRUE(read->run.fates == many.run.fates);
+}
+
+TEST(Recording, RefusesALargeFileOfAnotherKindEarly) {
+    std::string list;
+    for (int i = 0; i < 2'000'001; ++i)
+        list += "0,";
+    // A parser that got to the end of these would report a syntax error.
+    for (const auto& [start, says] : std::vector<std::array<std::string, 2>>{
+             {"[", "file:1:1: must be an object"},
+             {R"({"samples": [)", "more than 2000000 values"},
+             {R"({"events": [)", "must be 7 numbers"}}) {
+        const auto read = read_recording(start + list, "file");
+        ASSERT_FALSE(read.has_value());
+        EXPECT_THAT(read.error().context, HasSubstr(says));
+        EXPECT_THAT(read.error().context, ::testing::Not(HasSubstr("syntax")));
+    }
+    const promtact::test_support::TemporaryDirectory folder;
+    const std::filesystem::path path = folder.path() / "sparse.json";
+    ASSERT_TRUE(save_recording(path, record(chatter(), {.scenario = quiet(3)})).has_value());
+    std::filesystem::resize_file(path, (std::uint64_t{1} << 30) + 1);
+    EXPECT_THAT(load_recording(path).error().context, HasSubstr("a case may have 1"));
+}
+
+TEST(Recording, ACaseThatIsTruncatedLosesItsLaterFates) {
+    const Case whole = record(chatter(), noisy()).run;
+    const Step last(whole.scenario.steps / 2);
+    const Case half = truncated(whole, last);
+    EXPECT_LT(half.fates->size(), whole.fates->size());
+    Case with_all = half;
+    with_all.fates = whole.fates;
+    const RunReport report = run_case(chatter(), half);
+    EXPECT_EQ(report.end.trace, run_case(chatter(), with_all).end.trace);
+    EXPECT_EQ(report.fates_unmatched, 0U);
 }
 
 TEST(Run, AnExampleScenarioRunsOnPaxos) {

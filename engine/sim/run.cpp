@@ -355,7 +355,7 @@ Case with_fates(const Protocol& protocol, const Case& run) {
     engine::FateRecorder recorder;
     static_cast<void>(run_case(protocol, run, {.editor = &recorder}));
     Case kept = run;
-    kept.fates = recorder.book();
+    kept.fates = recorder.take();
     return kept;
 }
 

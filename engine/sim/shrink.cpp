@@ -41,6 +41,7 @@ class Shrinker {
         before_ = size_of(failing);
         before_.fates = fates.book().size();
         best_ = failing;
+        if (best_.fates) best_.fates = fates.take(); // without those after the end of the run
         accept(first);
     }
 
@@ -192,8 +193,13 @@ class Shrinker {
     /// A prefix of a linearizable history is linearizable. But a protocol's own final check may
     /// fail only because the run was cut short, so its message has to stay the same too.
     bool try_prefix(const Case& run, std::uint64_t steps) {
-        const bool shorter = steps > 0 && steps < best_.scenario.steps;
-        return shorter && try_case(truncated(run, Step(steps)), conflict_step_ == 0);
+        const std::uint64_t before = best_.scenario.steps;
+        const bool shorter = steps > 0 && steps < before;
+        if (!shorter || !try_case(truncated(run, Step(steps)), conflict_step_ == 0)) return false;
+        // Only a run tells which of the fates that are named by index come after its end.
+        if (2 * steps <= before && best_.fates && best_.scenario.key == DecisionKey::index)
+            best_ = with_fates(protocol_, best_);
+        return true;
     }
     /// A check after the last step does not end the run where it went wrong: bisect for that step.
     void shrink_steps() {

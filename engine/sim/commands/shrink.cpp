@@ -80,6 +80,8 @@ int shrink_given(const Tool& tool, const ShrinkFlags& flags) {
     const SmallCase& found = **small;
     std::fputs(found.words.c_str(), stdout);
     if (found.file.empty()) return 1;
+    if (const auto fits = check_recording_size(found.file); !fits)
+        return refuse(tool, fits.error());
     if (const auto saved = harness::write_output(flags.out, found.file); !saved)
         return refuse(tool, saved.error());
     const std::string replay = called(tool) + " replay " + shell_word(flags.out);

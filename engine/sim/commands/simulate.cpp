@@ -114,8 +114,10 @@ int simulate(const Tool& tool, SimulateFlags flags) {
     print(tool, flags, protocol, run, report);
     if (report.interrupted) return not_kept(tool, flags, report);
     if (!flags.record.empty()) {
-        const auto saved =
-            harness::write_output(flags.record, write_recording(record(protocol, run)));
+        const std::string text = write_recording(record(protocol, run));
+        if (const auto fits = check_recording_size(text); !fits)
+            return refuse(tool, flags.record + ": " + fits.error().context);
+        const auto saved = harness::write_output(flags.record, text);
         if (!saved) return refuse(tool, saved.error());
     }
     if (!flags.html.empty()) {

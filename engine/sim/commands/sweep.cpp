@@ -207,7 +207,9 @@ Result<void> keep_failure(
         return fmt::format(
             "{} replay {}{}", called(tool), shell_word(path.string()), tool.command_suffix);
     };
-    if (!flags.corpus.empty() && !kept.file.empty()) {
+    if (const auto fits = check_recording_size(kept.file); !fits) {
+        next += "note:     " + fits.error().context + "\n";
+    } else if (!flags.corpus.empty() && !kept.file.empty()) {
         // Of one name for one sweep, and of another for every other.
         const std::string sweep = scenario::write_scenario(report.scenario) + report.draws;
         const std::string name = to_hex(digest128(std::as_bytes(std::span(sweep)))).substr(0, 8);
