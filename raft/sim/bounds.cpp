@@ -37,13 +37,16 @@ bool meet(const Fault& first, const Fault& other) {
 /// ended.
 enum class During : std::uint8_t { faults, calm };
 std::uint64_t longest_way(const engine::RunConfig& config, During when = During::faults) {
+    std::vector<const Fault*> delays;
+    for (const Fault& fault : config.faults) {
+        const bool counts = when == During::faults || fault.end == end_of_run;
+        if (counts && lateness(fault, config.tick_ns) > 0) delays.push_back(&fault);
+    }
     std::uint64_t longest = 0;
     for (const Fault& last : config.faults) { // of those that make it late
         std::uint64_t way = 0;
-        for (const Fault& fault : config.faults) {
-            const bool counts = when == During::faults || fault.end == end_of_run;
-            if (counts && meet(last, fault)) way += lateness(fault, config.tick_ns);
-        }
+        for (const Fault* fault : delays)
+            if (meet(last, *fault)) way += lateness(*fault, config.tick_ns);
         longest = std::max(longest, way);
     }
     return config.max_delay.value + longest;
@@ -146,10 +149,38 @@ std::uint64_t Bounds::within(const Settings& settings, const engine::RunConfig& 
     return 1000 + 50 * longest_way(config) + 20 * patience * settings.raft.election_ticks;
 }
 
+Transfers::Transfers(const engine::Engine<Cluster>& engine, const Cluster& cluster)
+    : engine_(engine), cluster_(cluster), receivers_(cluster.members().size()) {
+    const auto core = engine::healed_core(engine.config(), cluster.nodes());
+    faults_end_ = engine::healed_at(engine.config()).value_or(core ? core->from : end_of_run);
+}
+
+void Transfers::look() {
+    // A new leader starts a transfer again. One that starts again and again does not advance.
+    constexpr std::uint64_t attempts_max = 4;
+    const auto chunks_of_largest = [this] {
+        std::uint64_t bytes = 0;
+        for (const Member& member : cluster_.members())
+            bytes = std::max(bytes, member.core().snapshot().bytes);
+        return bytes / cluster_.settings().raft.snapshot_chunk_bytes + 1;
+    };
+    for (std::size_t i = 0; i < receivers_.size(); ++i) {
+        const auto& counters = cluster_.members()[i].core().counters();
+        Receiver& one = receivers_[i];
+        const bool received = counters.chunks_received > one.chunks;
+        if (counters.snapshots_installed != one.installed || engine_.now() < faults_end_)
+            one.unfinished = 0;
+        one.chunks = counters.chunks_received;
+        one.installed = counters.snapshots_installed;
+        if (received && ++one.unfinished / attempts_max < chunks_of_largest())
+            advanced_at_ = engine_.now();
+    }
+}
+
 Bounds::Bounds(const Engine& engine, Cluster& cluster)
     : engine_(engine), cluster_(cluster),
       healed_(engine::healed_core(engine.config(), std::as_const(cluster).nodes())),
-      within_(within(cluster.settings(), engine.config())),
+      within_(within(cluster.settings(), engine.config())), transfers_(engine, cluster),
       timely_(is_timely(cluster.settings(), engine.config())),
       may_compact_(
           std::none_of(engine.config().faults.begin(), engine.config().faults.end(), fails)),
@@ -190,6 +221,7 @@ std::optional<engine::Broken> Bounds::broken(std::string_view property, std::str
 }
 
 std::optional<engine::Broken> Bounds::check() {
+    transfers_.look();
     if (auto found = look_at_logs()) return found;
     if (auto found = look_at_pace()) return found;
     const raft::Configuration& members = cluster_.ghost().configuration();
@@ -200,6 +232,10 @@ std::optional<engine::Broken> Bounds::check() {
     }
     if (!timely_ || !healed_ || engine_.now() < healed_->from + within_) return std::nullopt;
     if (!is_quorum_in(*healed_, cluster_)) return std::nullopt;
+    if (transfers_.advanced_within(within_ / 2)) {
+        let_down_ = let_down(); // a member that installs a snapshot fails what it owes
+        return look_at_terms();
+    }
     if (auto found = look_at_requests()) return found;
     if (auto found = look_at_change()) return found;
     return look_at_terms();
@@ -343,6 +379,7 @@ std::optional<engine::Broken> Bounds::look_at_pace() {
         timed_out_ = transfers_timed_out();
         return std::nullopt;
     }
+    if (transfers_.advanced_within(moment_)) return std::nullopt;
     if (transfers_timed_out() > timed_out_)
         return broken(property, "leadership could not be handed over, and nothing was wrong");
     for (const Member& member : members) {
@@ -366,9 +403,17 @@ std::uint64_t Bounds::transfers_timed_out() const noexcept {
 
 Recovery::Recovery(const engine::Engine<Cluster>& engine, Cluster& cluster)
     : engine_(engine), cluster_(cluster),
-      healed_(engine::healed_core(engine.config(), std::as_const(cluster).nodes())) {}
+      healed_(engine::healed_core(engine.config(), std::as_const(cluster).nodes())),
+      within_(Bounds::within(cluster.settings(), engine.config())),
+      faults_end_(engine::healed_at(engine.config())), transfers_(engine, cluster) {}
+
+bool Recovery::is_expected() const {
+    return (!healed_ || is_quorum_in(*healed_, cluster_)) &&
+           !transfers_.advanced_within(within_ / 2);
+}
 
 void Recovery::step() {
+    transfers_.look();
     constexpr std::uint64_t every = 16;
     const Step now = engine_.now();
     if (!healed_ || now < healed_->from || now.value() % every != 0 || served()) return;
@@ -388,9 +433,7 @@ bool Recovery::converged() {
     if (!goal_) {
         // Not what is committed when faults end: whom the last one left behind for ever lacks
         // nothing yet. Half of the time is left to get it.
-        const auto from = engine::healed_at(engine_.config());
-        const std::uint64_t within = Bounds::within(cluster_.settings(), engine_.config());
-        if (!from || engine_.now() < *from + within / 2) return false;
+        if (!faults_end_ || engine_.now() < *faults_end_ + within_ / 2) return false;
         goal_ = cluster_.ghost().committed();
     }
     const auto& members = cluster_.members();

@@ -17,6 +17,33 @@
 
 namespace promtact::raft_sim {
 
+/// Sees whether a snapshot is arriving at a member. It goes one chunk per round trip, so the time
+/// that it takes grows with the state, and no fixed bound holds meanwhile.
+class Transfers {
+  public:
+    /// Lifetime of both: outlive it.
+    Transfers(const engine::Engine<Cluster>& engine, const Cluster& cluster);
+    /// Call it in each step.
+    void look();
+    /// Whether a transfer has advanced in so many last steps.
+    [[nodiscard]] bool advanced_within(std::uint64_t steps) const noexcept {
+        return advanced_at_ && engine_.now() < *advanced_at_ + steps;
+    }
+
+  private:
+    struct Receiver {
+        std::uint64_t chunks = 0; // these two are its counters at the last look
+        std::uint64_t installed = 0;
+        std::uint64_t unfinished = 0; // chunks since it last installed a snapshot
+    };
+
+    const engine::Engine<Cluster>& engine_;
+    const Cluster& cluster_;
+    Step faults_end_;
+    std::vector<Receiver> receivers_;
+    std::optional<Step> advanced_at_{};
+};
+
 class Bounds final : public engine::Invariant {
   public:
     using Engine = engine::Engine<Cluster>;
@@ -53,6 +80,7 @@ class Bounds final : public engine::Invariant {
     std::string_view name_ = "raft keeps its bounds";
     std::optional<engine::HealedCore> healed_{};
     std::uint64_t within_ = 0;
+    Transfers transfers_;
     bool timely_ = true;
     std::uint64_t under_way_max_ = 0;
     bool may_compact_ = true;           // where a snapshot may fail the log must stay
@@ -87,6 +115,8 @@ class Recovery {
     void step();
     [[nodiscard]] bool converged();
     [[nodiscard]] bool served() const;
+    /// Whether those two are due: a quorum is left, and no snapshot is still arriving.
+    [[nodiscard]] bool is_expected() const;
     [[nodiscard]] const std::optional<engine::HealedCore>& healed() const noexcept {
         return healed_;
     }
@@ -95,6 +125,9 @@ class Recovery {
     const engine::Engine<Cluster>& engine_;
     Cluster& cluster_;
     std::optional<engine::HealedCore> healed_;
+    std::uint64_t within_;
+    std::optional<Step> faults_end_;
+    Transfers transfers_;
     std::optional<raft::Index> goal_{};
     std::vector<std::pair<raft::Index, raft::Term>> asked_{};
 };

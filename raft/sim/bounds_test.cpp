@@ -42,6 +42,21 @@ TEST(RaftBounds, ADeafLeaderWithoutCheckQuorumEndsAllService) {
         "commands are carried out again");
 }
 
+TEST(RaftBounds, AMemberMayTakeLongerThanTheBoundToReceiveALargeSnapshot) {
+    const auto scenario = scenario::read_scenario(
+        R"({"seed": 1, "nodes": 3, "steps": 9000, "dropPermille": 10, "maxDelay": 3,
+            "settings": {"chunkBytes": 8}, "workload": {"clients": 6, "keys": 200, "end": 2500},
+            "faults": [{"type": "isolate", "nodes": [3], "start": 100, "end": 2000}]})",
+        "test");
+    ASSERT_TRUE(scenario.has_value()) << scenario.error().context;
+    const sim::RunReport report = run_case(protocol(), {.scenario = *scenario});
+    EXPECT_EQ(report.verdict, engine::Verdict::pass) << report.text;
+    const auto* converged =
+        sim::find_property(report.properties, "everybody gets to what was committed");
+    ASSERT_NE(converged, nullptr);
+    EXPECT_EQ(converged->unchecked, "");
+}
+
 TEST(RaftBounds, ARunToTheEndNamesAllThatWasBroken) {
     const sim::Case good = case_of("raft-deaf-for-ever.json", {});
     EXPECT_FALSE(run_case(protocol_to_the_end(), good).stop);

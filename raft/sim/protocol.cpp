@@ -51,10 +51,7 @@ class Run final : public Companion {
             {.name = std::string(convergence),
              .within = Bounds::within(cluster.settings(), engine.config()),
              .holds = [this] { return recovery_.converged(); },
-             .expected =
-                 [this] {
-                     return !recovery_.healed() || is_quorum_in(*recovery_.healed(), cluster_);
-                 },
+             .expected = [this] { return recovery_.is_expected(); },
              .explain =
                  [this] { return "up to entry " + std::to_string(cluster_.ghost().committed()); }});
         if (!recovery_.healed()) return;
@@ -62,7 +59,7 @@ class Run final : public Companion {
             {.name = std::string(service),
              .within = Bounds::within(cluster.settings(), engine.config()),
              .holds = [this] { return recovery_.served(); },
-             .expected = [this] { return is_quorum_in(*recovery_.healed(), cluster_); },
+             .expected = [this] { return recovery_.is_expected(); },
              .from = recovery_.healed()->from});
     }
     void after_step() override {
