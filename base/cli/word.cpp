@@ -121,8 +121,13 @@ std::string_view unfit(std::string_view word) noexcept {
 
 std::string printable(std::string_view text) {
     std::string out;
-    while (!text.empty())
-        out += printable_sequence(take_sequence(text));
+    out.reserve(text.size());
+    while (!text.empty()) {
+        const auto* other = std::ranges::find_if(text, [](char c) { return c < ' ' || c > '~'; });
+        out.append(text.begin(), other);
+        text = {other, text.end()};
+        if (!text.empty()) out += printable_sequence(take_sequence(text));
+    }
     return out;
 }
 

@@ -10,6 +10,7 @@
 
 #include <fmt/core.h>
 
+#include <promtact/base/json_line.hpp>
 #include <promtact/base/json_writer.hpp>
 #include <promtact/base/numbers.hpp>
 #include <promtact/base/text.hpp>
@@ -225,28 +226,47 @@ class Ctl {
         return {};
     }
 
-    // Gathers the pages of a range into one reply.
-    client::Reply call(client::Client& client) {
-        std::vector<wire::Item> items;
+    // Prints each page of a range as it comes, and returns the last reply.
+    client::Reply print_pages(client::Client& client) {
         for (;;) {
-            request_.limit = static_cast<std::uint32_t>(limit_ == 0 ? 0 : limit_ - items.size());
+            request_.limit = static_cast<std::uint32_t>(limit_ == 0 ? 0 : limit_ - printed_);
             client::Reply reply = client.call(request_);
             if (!reply.ok()) return reply;
-            const bool empty = reply.items.empty();
-            std::move(reply.items.begin(), reply.items.end(), std::back_inserter(items));
-            if (empty || !reply.more || items.size() == limit_) {
-                reply.items = std::move(items);
-                return reply;
-            }
-            request_.key = items.back().key + '\0';
+            for (const wire::Item& item : reply.items)
+                print_item(item);
+            if (reply.items.empty() || !reply.more || printed_ == limit_) return reply;
+            if (std::ferror(stdout) != 0) return reply;
+            request_.key = reply.items.back().key + '\0';
         }
+    }
+
+    // In JSON the items come first, because the outcome is that of the last page.
+    void print_item(const wire::Item& item) {
+        const bool first = printed_++ == 0;
+        if (!json_) return print(escaped(item.key) + "\t" + escaped(item.value) + "\n");
+        print(first ? "{\n  \"items\": [\n" : ",\n");
+        print(fmt::format(
+            "    {{\n      {},\n      {}\n    }}", json_member("key", item.key),
+            json_member("value", item.value)));
+    }
+
+    [[nodiscard]] bool fits_json(std::string_view bytes) const {
+        return !hex_ && valid_utf8(bytes);
+    }
+
+    [[nodiscard]] std::string json_member(std::string_view name, std::string_view bytes) const {
+        if (fits_json(bytes))
+            return fmt::format(R"("{}": {})", name, json_string(bytes, JsonStyle::readable));
+        return fmt::format(
+            R"("{}_hex": "{}")", name, strings::hex(std::as_bytes(std::span(bytes))));
     }
 
     Result<int> send() {
         client::Client client(target_.options);
-        const client::Reply reply = call(client);
+        const client::Reply reply =
+            request_.op == Op::range ? print_pages(client) : client.call(request_);
         if (!wire::is_retryable(reply.status)) client.close();
-        if (json_) print(json_of(reply));
+        if (json_) print(printed_ == 0 ? json_of(reply) : "\n  ]," + json_of(reply).substr(1));
         if (reply.status == wire::Status::mismatch) {
             return Error{
                 Errc::refused, 0,
@@ -276,17 +296,13 @@ class Ctl {
         if (request_.op == Op::remove) return reply.found ? "deleted\n" : "absent\n";
         if (request_.op == Op::transfer)
             return fmt::format("node {} is the leader\n", reply.leader);
-        if (request_.op != Op::range) return "OK\n";
-        std::string text;
-        for (const wire::Item& item : reply.items)
-            text += escaped(item.key) + "\t" + escaped(item.value) + "\n";
-        return text;
+        return request_.op == Op::range ? "" : "OK\n";
     }
 
     [[nodiscard]] std::string json_of(const client::Reply& reply) const {
         JsonWriter json;
         const auto bytes = [&](const std::string& name, std::string_view content) {
-            if (!hex_ && valid_utf8(content)) return json.field(name, content);
+            if (fits_json(content)) return json.field(name, content);
             json.field(name + "_hex", strings::hex(std::as_bytes(std::span(content))));
         };
         json.field("outcome", to_string(reply.outcome));
@@ -298,14 +314,7 @@ class Ctl {
         json.field("index", reply.index);
         if (request_.op == Op::range) {
             json.field_bool("more", reply.more);
-            json.array("items");
-            for (const wire::Item& item : reply.items) {
-                json.object_item();
-                bytes("key", item.key);
-                bytes("value", item.value);
-                json.end();
-            }
-            json.end();
+            if (printed_ == 0) json.strings("items", std::span<const std::string>());
         } else if (opaque()) {
             bytes("value", reply.value);
         } else if (!request_.key.empty()) {
@@ -324,6 +333,7 @@ class Ctl {
     std::string value_file_{};
     std::string prefix_{};
     std::uint64_t limit_ = 1000;
+    std::uint64_t printed_ = 0; // items of a range
     bool json_ = false;
     bool hex_ = false;
     bool raw_ = false;

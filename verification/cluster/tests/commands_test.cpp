@@ -4,6 +4,7 @@
 // The cluster, ctl, backup and bench service commands, typed into a shell as a user would.
 #include <fstream>
 
+#include <promtact/base/json_reader.hpp>
 #include <promtact/base/read_file.hpp>
 
 #include "fixture_internal.hpp"
@@ -166,6 +167,12 @@ TEST_F(ServiceCommands, CtlReadsAndWrites) {
     ctl("put big -value-file - < large");
     ctl("get big -raw | cmp - large");
     EXPECT_EQ(ctl("range -hex | wc -l"), "5\n") << "in three pages";
+    const auto pages = read_json(ctl("range -json"), "range");
+    ASSERT_TRUE(ok(pages));
+    EXPECT_EQ(pages->find("items")->children.size(), 5U);
+    EXPECT_EQ(pages->find("items")->children[0].find("value")->text, "grüß dich");
+    EXPECT_FALSE(pages->find("more")->truth);
+    EXPECT_THAT(ctl("range x y -json"), HasSubstr("\"items\": []"));
     EXPECT_THAT(ctl("put big -value-file /dev/zero", 3), HasSubstr("1 MiB"));
 }
 
