@@ -29,6 +29,9 @@ constexpr std::array known{
     EnvVariable{"PMI_RANK", EnvStatus::read, "rank for sweep --shard auto"},
     EnvVariable{"PMI_SIZE", EnvStatus::read, "rank count for sweep --shard auto"},
     EnvVariable{"PREFIX", EnvStatus::reserved, "where `make install` puts the programs"},
+    EnvVariable{
+        "PROMTACT_ALLOW_UNCONFINED", EnvStatus::read,
+        "1: a simulated runtime may start although the kernel cannot confine it"},
     EnvVariable{"PROMTACT_CLIENTS", EnvStatus::ignored, "`promtact chaos` starts its own cluster"},
     EnvVariable{
         "PROMTACT_CRASH_FIRST", EnvStatus::reserved, "first seed of the WAL crash campaign"},

@@ -50,7 +50,10 @@ int refuse(const Tool& tool, const std::string& text) {
 }
 int refuse(const Tool& tool, const Error& error) {
     const bool says_all = error.sys_errno == 0 && !error.context.empty();
-    return refuse(tool, says_all ? error.context : describe(error));
+    const std::string text = says_all ? error.context : describe(error);
+    if (error.code != Errc::unsupported) return refuse(tool, text);
+    std::fputs(fmt::format("{}: unsupported: {}\n", tool.program, text).c_str(), stderr);
+    return exit_unsupported;
 }
 
 Result<void> make_corpus(const std::string& path) {

@@ -24,6 +24,7 @@ using harness::InterruptGuard;
 using harness::may_write;
 
 inline constexpr int exit_usage = 2;
+inline constexpr int exit_unsupported = 77;
 
 /// What the files of these commands have near their beginning, each kind its own: one is never
 /// written over another kind, nor over a scenario, which has none.

@@ -19,14 +19,6 @@
 namespace promtact::sim {
 namespace {
 
-constexpr int exit_unsupported = 77;
-
-int refuse_search(const Tool& tool, const Error& error) {
-    if (error.code != Errc::unsupported) return refuse(tool, error);
-    std::fputs(fmt::format("{}: unsupported: {}\n", tool.program, error.context).c_str(), stderr);
-    return exit_unsupported;
-}
-
 bool has_path(const SearchReport& report) {
     return report.found.verdict == engine::Verdict::fail ||
            report.found.verdict == engine::Verdict::error;
@@ -102,7 +94,7 @@ int run_exhaustive(const Tool& tool, ExhaustiveFlags flags, harness::Conclusion&
     if (!report) {
         conclusion.verdict = harness::verdict_of(report.error());
         conclusion.reasons = {report.error().context};
-        return refuse_search(tool, report.error());
+        return refuse(tool, report.error());
     }
     std::string again = same_search(tool, flags);
     if (has_path(*report) && !flags.corpus.empty()) {
@@ -140,7 +132,7 @@ int replay_search(const Tool& tool, const std::string& path, const std::string& 
                       to_string(kept->found.verdict)));
     }
     const Result<engine::Retrace> now = retrace(*protocol, *kept);
-    if (!now) return refuse_search(tool, now.error());
+    if (!now) return refuse(tool, now.error());
     const auto difference = first_difference(kept->story, *now);
     SearchReport shown = *kept;
     shown.story = *now;

@@ -302,9 +302,10 @@ bool Run::is_audit_due(bool failed) {
     return due;
 }
 
-/// Shows what each new process has kept of its first incarnation, and starts no other.
+/// Shows what each new process has kept of its first incarnation, and starts no other. A runtime
+/// keeps nothing.
 std::optional<Failure> Run::audit_own_processes() {
-    if (program_.options.fresh_processes) return std::nullopt;
+    if (program_.options.fresh_processes || hello().runtime) return std::nullopt;
     for (Incarnation& holder : incarnations_) {
         discard_lookahead(holder);
         if (!holder.child || !holder.child->usable()) continue;

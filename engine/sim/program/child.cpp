@@ -18,6 +18,7 @@
 
 #include <fmt/format.h>
 
+#include <promtact/base/env.hpp>
 #include <promtact/sim/program_wire.hpp>
 
 #include "active_time_internal.hpp"
@@ -33,6 +34,7 @@ using std::chrono::steady_clock;
 
 constexpr std::size_t error_bytes_max = 64 << 10;
 constexpr milliseconds last_words_time{1000};
+constexpr std::chrono::seconds exit_time{60}; // if there is no limit for an event
 
 std::vector<Child*>& all_children() {
     static std::vector<Child*> all;
@@ -58,13 +60,6 @@ void read_some(UniqueFd& from, std::string& text) {
 bool has_input(const UniqueFd& from) {
     pollfd end{from.get(), POLLIN, 0};
     return ::poll(&end, 1, 0) > 0;
-}
-
-/// Has the kernel send SIGKILL to the group once the pipe has no writer left. PR_SET_PDEATHSIG
-/// alone would spare what a wrapper such as `go run` has started.
-bool kill_on_hangup(int reader, int group) {
-    return ::fcntl(reader, F_SETOWN, -group) == 0 && ::fcntl(reader, F_SETSIG, SIGKILL) == 0 &&
-           ::fcntl(reader, F_SETFL, O_ASYNC) == 0;
 }
 
 std::string exit_text(int code) {
@@ -133,6 +128,8 @@ Result<std::unique_ptr<Child>> Child::start(
     };
     // Otherwise each Python process iterates over a set of strings in its own order.
     if (std::getenv("PYTHONHASHSEED") == nullptr) options.environment = {"PYTHONHASHSEED=0"};
+    if (environment_value(unconfined_variable) != "1")
+        options.environment.push_back(fmt::format("{}=0", unconfined_variable));
     PROMTACT_TRY_ASSIGN(process::Process started, process::Process::start(options));
     if (confines) confinement.take_over(started.pid());
     child->process_.emplace(std::move(started));
@@ -146,10 +143,15 @@ bool Child::usable() const {
 void Child::end() {
     const OwnClockReads own;
     if (process_ && !usable()) process_->release();
+    if (usable() && std::exchange(exits_, false)) {
+        input_.reset();
+        collect_errors(limit_.count() > 0 ? limit_ : exit_time);
+    }
     // The tracer then reaps the program, which would otherwise be left to init.
     if (usable() && traced_ != nullptr) process_->terminate(last_words_time);
     process_.reset();
     lifeline_.reset();
+    confinement_.end_groups();
 }
 
 bool Child::exchange(milliseconds time) {
@@ -227,6 +229,7 @@ Child::Reply Child::ended() {
 
 Child::Reply Child::escaped() {
     const Escape escape = *confinement_.escape();
+    exits_ = false;
     confinement_.ask_for_traceback();
     collect_errors(last_words_time);
     end();
@@ -269,6 +272,7 @@ Child::Reply Child::silent() {
         "did not answer within {} s (--event-timeout){}", limit_.count(),
         received_.empty() ? "" : ", apart from an unfinished line");
     if (cpu_time() * 2 > limit_) may_lack_flush_ = false;
+    exits_ = false;
     // Python then prints where it is.
     static_cast<void>(process_->signal(SIGINT));
     collect_errors(last_words_time);

@@ -54,6 +54,8 @@ class Child {
     /// Advances its clocks by a step of at most `most`, ends its waits, and lets its threads react.
     /// False if they do not all block within the time for a line. Requires: its clocks are shifted
     [[nodiscard]] bool pass_time(std::chrono::nanoseconds most);
+    /// Before it is killed, it will get the end of its input, and the time for a line to exit.
+    void await_exit_at_end() { exits_ = true; }
     /// Ends it, after a moment in which it may finish what it is writing to stderr.
     void dismiss();
     /// What it wrote to stderr since the last call of ask() began; at most the last 64 KiB.
@@ -90,6 +92,7 @@ class Child {
 
     int owner_;
     bool may_lack_flush_ = true;
+    bool exits_ = false;
     std::chrono::seconds limit_;
     Traced* traced_ = nullptr; // a mapping that is shared with the tracer
     std::chrono::nanoseconds step_ = std::chrono::seconds(1);

@@ -6,6 +6,7 @@
 #include <cstring>
 #include <system_error>
 
+#include <fcntl.h>
 #include <sys/ioctl.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
@@ -45,6 +46,11 @@ int related_process(int thread, std::string_view field) {
 }
 
 } // namespace
+
+bool kill_on_hangup(int pipe_end, int group) {
+    return ::fcntl(pipe_end, F_SETOWN, -group) == 0 && ::fcntl(pipe_end, F_SETSIG, SIGKILL) == 0 &&
+           ::fcntl(pipe_end, F_SETFL, O_ASYNC) == 0;
+}
 
 Result<void> Confinement::prepare() {
     std::array<int, 2> ends{};
@@ -109,6 +115,21 @@ bool Confinement::is_confined(int thread) const {
     return true;
 }
 
+/// Both ends are armed, so it does not matter which closes first, even if the simulator is killed.
+/// The kernel holds on to the leader's identity, and spares a later group with the same number.
+int Confinement::tie_group(int leader) {
+    if (leader == 0) return ESRCH;
+    std::erase_if(lifelines_, [](const auto& one) {
+        return ::kill(one.first, 0) != 0 && ::kill(-one.first, 0) != 0;
+    });
+    std::array<int, 2> ends{};
+    if (::pipe2(ends.data(), O_CLOEXEC) != 0) return errno;
+    std::array lifeline{UniqueFd(ends[0]), UniqueFd(ends[1])};
+    if (!kill_on_hangup(ends[0], leader) || !kill_on_hangup(ends[1], leader)) return errno;
+    lifelines_.emplace(leader, std::move(lifeline));
+    return 0;
+}
+
 void Confinement::serve(bool readable) {
     if (!readable) return listener_.reset();
     seccomp_notif call{};
@@ -122,6 +143,9 @@ void Confinement::serve(bool readable) {
         released_ = *request == ConfinementRequest::release ? thread : 0;
         suspended_ = *request == ConfinementRequest::suspend;
         if (runtime_ == 0) runtime_ = related_process(thread, "Tgid");
+    } else if (std::holds_alternative<NewGroup>(kind)) {
+        answer.error = -tie_group(related_process(thread, "Tgid"));
+        if (answer.error == 0) answer.flags = SECCOMP_USER_NOTIF_FLAG_CONTINUE;
     } else if (std::holds_alternative<Harmless>(kind) || !is_confined(thread)) {
         answer.flags = SECCOMP_USER_NOTIF_FLAG_CONTINUE;
     } else if (const auto* probe = std::get_if<Probe>(&kind)) {

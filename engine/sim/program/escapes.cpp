@@ -194,6 +194,8 @@ void add_escape_rules(process::SeccompFilter& filter) {
     }
     for (const std::uint32_t call : opaque_calls)
         filter.trace(call);
+    filter.trace(SYS_setsid);
+    filter.trace(SYS_setpgid);
     filter.trace(SYS_socket);
     filter.trace(SYS_bind);
     filter.trace(SYS_connect);
@@ -210,6 +212,9 @@ CallKind classify_call(int thread, const seccomp_data& call) {
     const auto* const file_call = std::ranges::find(file_calls, number, &FileCall::number);
     if (file_call != file_calls.end()) return classify_file_call(thread, *file_call, call);
     switch (number) {
+    case SYS_setsid:
+    case SYS_setpgid:
+        return NewGroup{};
     case SYS_socket:
         return classify_socket(static_cast<int>(low(0)), static_cast<int>(low(1)));
     case SYS_bind:

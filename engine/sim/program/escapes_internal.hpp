@@ -36,7 +36,9 @@ enum class ConfinementRequest : std::uint8_t {
     release, // the calling thread, until the next request
     suspend, // all threads, while no code of the program is loaded
 };
-using CallKind = std::variant<Harmless, Probe, Escape, ConfinementRequest>;
+/// The caller may be about to lead a process group of its own.
+struct NewGroup {};
+using CallKind = std::variant<Harmless, Probe, Escape, ConfinementRequest, NewGroup>;
 
 /// Requires: the thread waits in this call, which one of the rules has matched
 CallKind classify_call(int thread, const seccomp_data& call);

@@ -8,6 +8,7 @@ import pathlib
 import platform
 import re
 import shlex
+import shutil
 import signal
 import struct
 import subprocess
@@ -529,7 +530,9 @@ class Lookahead(Project):
 
     def with_and_without(self, command):
         self.environment["PROMTACT_SKIP_CLOCK_CHECK"] = "1"
-        helper = pathlib.Path("promtact_node.py")  # a project's own copy comes before the package
+        # A project's own copy comes before the package.
+        shutil.copytree(HELPER.parent, "promtact_node", dirs_exist_ok=True)
+        helper = pathlib.Path("promtact_node/__init__.py")
         text = HELPER.read_text()
         helper.write_text(text)
         results = [command()]

@@ -55,6 +55,10 @@ class ProgramSession final : private RunOwner, public ForwardingSession {
     void edit_fates(engine::FateEditor* editor) override {
         inner().edit_fates(oversight ? oversight->intercept(editor) : editor);
     }
+    bool aim(std::size_t fault, const Fault& resolved) override {
+        if (kills) kills->expect(resolved);
+        return inner().aim(fault, resolved);
+    }
     bool step() override {
         if (has_own_stop()) return false;
         program->current = &run;
@@ -140,6 +144,7 @@ class ProgramSession final : private RunOwner, public ForwardingSession {
 
 /// Greets the program, and finds out whether audits can shift its clocks.
 Result<void> try_program(Program& program) {
+    program.confinement_waived = environment_value(unconfined_variable) == "1";
     program.clock_check_waived = environment_value("PROMTACT_SKIP_CLOCK_CHECK") == "1";
     if (program.clock_check_waived) {
         program.clocks_unchecked = "PROMTACT_SKIP_CLOCK_CHECK is set";
@@ -153,7 +158,8 @@ Result<void> try_program(Program& program) {
             cause.substr(0, cause.find('\n')));
     }
     auto child = start_process(program);
-    if (!child && !program.asked_for_confinement) { // the filter alone stops a wrapper such as sudo
+    // The filter alone stops a wrapper such as sudo.
+    if (!child && child.error().code != Errc::unsupported && !program.asked_for_confinement) {
         program.confines = false;
         child = start_process(program);
     }

@@ -59,6 +59,16 @@ Child::Reply reply_to(Incarnation& one, std::string_view fields, std::vector<std
     return one.child->ask(lines);
 }
 
+Error unconfined_error(const Program& program) {
+    return {
+        Errc::unsupported, 0,
+        fmt::format(
+            "the kernel cannot confine {}, so its native code could change real files and reach "
+            "real servers: {}; set {}=1 to run it anyway",
+            harness::shown(strings::joined(program.options.argv, " ")), program.why_unconfined,
+            unconfined_variable)};
+}
+
 } // namespace
 
 void discard_lookahead(Incarnation& one) {
@@ -89,12 +99,15 @@ Result<std::unique_ptr<Child>> start_process(Program& program, ClockKind clocks)
     if (program.hello_line.empty()) {
         Result<Hello> hello = read_hello(greeting.reply.text);
         if (!hello) return failed(bad_answer_text(greeting, hello.error().context, **child));
+        if (hello->runtime && !confinement.was_asked_for() && !program.confinement_waived)
+            return unconfined_error(program);
         program.hello = *std::move(hello);
         program.hello_line = greeting.reply.text;
     } else if (greeting.reply.text != program.hello_line) {
         return failed(
             bad_answer_text(greeting, "it differs from that of the first process", **child));
     }
+    if (program.hello.exits) (*child)->await_exit_at_end();
     return child;
 }
 
@@ -110,16 +123,18 @@ Run::~Run() {
 }
 
 /// A crashed incarnation whose process has not served this node. Once the events have paid for
-/// another process, there is none, so that a long sweep has one for each incarnation.
+/// another process, there is none, so that a long sweep has one for each incarnation. A runtime
+/// keeps its incarnations apart itself, so any of its processes will do.
 Incarnation* Run::donor_for(NodeId node) {
     constexpr std::uint64_t events_per_spare_process = 50'000;
+    const bool isolates = hello().runtime.has_value();
     if (program_.options.fresh_processes ||
-        program_.counts.events_since_start >= events_per_spare_process)
+        (!isolates && program_.counts.events_since_start >= events_per_spare_process))
         return nullptr;
     const auto is_same = [&](std::size_t index) { return incarnations_[index].node == node; };
     for (Incarnation& other : incarnations_) {
         if (other.ended && other.child && other.child->usable() &&
-            std::ranges::none_of(other.served, is_same))
+            (isolates || std::ranges::none_of(other.served, is_same)))
             return &other;
     }
     return nullptr;

@@ -4,10 +4,10 @@
 // The processes of one run, and the check that a reused process behaves like a new one.
 //
 // Starting an interpreter costs as much as a thousand events, so processes are reused. Within a
-// run no process serves a node twice, so a node's memory never survives its crash. What a process
-// keeps from another node or run is found by the audit, which repeats an incarnation's events in a
-// process with another past and compares the answers. The clocks of that process advance between
-// events, so that a timeout on the host's clock changes an answer.
+// run only a runtime's process serves a node twice, so a node's memory never survives its crash.
+// What a process keeps from another node or run is found by the audit, which repeats an
+// incarnation's events in a process with another past and compares the answers. The clocks of that
+// process advance between events, so that a timeout on the host's clock changes an answer.
 #pragma once
 
 #include <array>
@@ -44,6 +44,7 @@ struct Program {
     /// The first processes can be confined. Later ones are only if those have asked for it.
     bool confines = true;
     bool asked_for_confinement = false;
+    bool confinement_waived = false;
     std::string why_unconfined = "it runs out of the simulator's reach, as in another container";
     bool waits = false; // an audit has seen threads or timed waits
 
@@ -87,6 +88,7 @@ struct Incarnation {
 void discard_lookahead(Incarnation& one);
 
 /// Starts a process and greets it. Sets hello_line if it is empty, and otherwise requires the same.
+/// Errors: unsupported for a runtime that is not confined, unless the user has waived that
 Result<std::unique_ptr<Child>> start_process(Program& program, ClockKind clocks = ClockKind::host);
 
 class Run {

@@ -376,6 +376,7 @@ Result<Hello> read_hello(std::string_view line) {
     hello.lookahead = is_given(object, "lookahead") && object.require_bool("lookahead");
     hello.kills = is_given(object, "kills") && object.require_bool("kills");
     hello.end = is_given(object, "end") && object.require_bool("end");
+    hello.exits = is_given(object, "exits") && object.require_bool("exits");
     if (const auto runtime = choice_in(object, "runtime", {"asyncio", "nodejs"}))
         hello.runtime = static_cast<Runtime>(*runtime);
     hello.invariants = labels_in(object, "invariants");

@@ -7,9 +7,13 @@ Usage: isolation_test.py PROMTACT Asyncio|NodeJs[.TEST], with the variables of r
 import contextlib
 import json
 import os
+import pathlib
+import pty
 import re
+import select
 import shlex
 import shutil
+import signal
 import socket
 import subprocess
 import sys
@@ -125,13 +129,35 @@ class Isolation(runtimes_test.Project):
         self.assertRegex(text, "verdict +error.*leave the simulation: " + re.escape(call))
         return text
 
-    def test_a_result_says_if_the_kernel_cannot_confine_the_node(self) -> None:
-        program = self.subject("")
+    def test_a_node_that_the_kernel_cannot_confine_is_not_loaded_unless_the_user_allows_it(self):
+        program = self.subject("", self.LOADED)
         self.assertNotIn("confine", self.promtact(0, "simulate", program, ALONE))
         for command in ("simulate", SWEEP + "1"):
-            text = self.output(0, sys.executable, "-c", WITHOUT_SECCOMP, PROMTACT, *command.split(),
-                               "-c", "s.json", "--", *program)
-            self.assertRegex(text, "unchecked native code stays in the simulation")
+            line = [sys.executable, "-c", WITHOUT_SECCOMP, PROMTACT, *command.split(), "-c",
+                    "s.json", "--", *program]
+            self.assertRegex(self.output(0, "env", "PROMTACT_ALLOW_UNCONFINED=1", *line),
+                             "unchecked native code stays in the simulation")
+            self.assertRegex(self.output(77, *line),
+                             "unsupported: .*not implemented.*PROMTACT_ALLOW_UNCONFINED=1")
+        self.assertIn("loaded", self.output(0, *program, events=[{"event": "hello"}]))
+        self.assertNotIn("loaded", self.output(1, "env", "PROMTACT_ALLOW_UNCONFINED=0", *program,
+                                               events=[{"event": "hello"}]))
+
+    def test_a_daemon_of_a_wrapper_ends_with_the_simulator_however_that_ends(self) -> None:
+        daemon = ("import os, time; os.closerange(3, 999); log = open('daemons', 'a');"
+                  "os.%s; print(os.getpid(), file=log, flush=True); time.sleep(600)")
+        wait = 'until grep -qx $! daemons; do sleep 0.05; done 2>/dev/null'
+        for leave, last, code in (("setsid()", 'exec "$@"', 0),
+                                  ("setpgid(0, 0)", "kill -KILL $PPID", -signal.SIGKILL)):
+            start = f'{sys.executable} -c "{daemon % leave}" >/dev/null 2>&1 & {wait}; {last}'
+            self.promtact(code, "simulate", ["sh", "-c", start, "sh", *self.subject("")], ALONE)
+            for pid in (self.project / "daemons").read_text().split():
+                with contextlib.suppress(ProcessLookupError), open(os.pidfd_open(int(pid))) as one:
+                    self.assertTrue(select.select([one], [], [], 60)[0], f"{pid} is left")
+            (self.project / "daemons").unlink()
+
+    def test_a_file_is_patched_and_resized_in_place(self) -> None:
+        self.assertIn("intact: 1", self.promtact(0, SWEEP + "1", self.subject(self.PATCH), ALONE))
 
     def test_a_wrapper_stays_free(self) -> None:
         wrapper = ["sh", "-c", 'rm -f free; (sleep 1; echo >free) & "$@"', "sh"]
@@ -157,6 +183,19 @@ class Asyncio(Isolation, runtimes_test.AsyncioProject, unittest.TestCase):
              "chdir": "os.mkdir('d'); os.chdir('d')",
              "flock": "import fcntl; fcntl.flock(open('node.py'), fcntl.LOCK_EX)"}
     AWAIT_WRAPPER = "while not os.path.exists('free'): pass"
+    LOADED = "print('loaded')"
+    PATCH = """
+        files = self.files
+        files.append("f", b"abc"); before = files.read("f"); files.append("f", b"def")
+        files.truncate("f", 2); files.write_at("f", 4, b"x"); files.truncate("f", 6)
+        seen = [before, files.read("f"), os.pread(os.open("f", 0), 9, 1)]
+        self.check(repr(seen) == repr([b"abc", b"ab\\0\\0x\\0", b"b\\0\\0x\\0"]), "intact")"""
+    BARE = """
+import promtact_node
+class Bare(promtact_node.Node):
+    def on_start(self):
+        %s
+promtact_node.run(Bare, "bare")"""
     NATIVE = "import _socket, ctypes, sqlite3; libc = ctypes.CDLL(None)"
 
     def test_native_code_reaches_no_server(self) -> None:
@@ -217,13 +256,44 @@ class Asyncio(Isolation, runtimes_test.AsyncioProject, unittest.TestCase):
                                                   self.NATIVE), ALONE)
         self.assertEqual(len(list(self.project.glob("__pycache__/late.*"))), 1)
 
+    def bare(self, body: str) -> list:
+        (self.project / "bare.py").write_text(self.BARE % body)
+        return [self.INTERPRETER, "bare.py"]
+
+    def test_coverage_has_the_lines_of_each_incarnation_even_if_the_run_fails(self) -> None:
+        if not self.has("coverage"):
+            self.skipTest("no coverage.py; `make setup` installs it")
+        (self.project / "measured.py").write_text(
+            "def first():\n    return 1\ndef last():\n    return 0\ndef never():\n    return 2\n")
+        body = "import measured as m; self.check(%s if self.now == 1 else m.last(), 'p')"
+        self.subject(body % "await asyncio.to_thread(m.first)")
+        coverage = [self.INTERPRETER, "-m", "coverage"]
+        for program in (["-m", "promtact_asyncio", "subject.py"], self.bare(body % "m.first()")[1:]):
+            self.promtact(1, "simulate", [*coverage, "run", "-p", *program], crashes(0))
+            self.output(0, *coverage, "combine")
+            self.assertRegex(self.output(0, *coverage, "report", "-m", "--include=measured.py"),
+                             r"measured.py +6 +1 +83% +6\n")
+
+    def test_pdb_takes_its_commands_from_the_terminal(self) -> None:
+        (self.project / "s.json").write_text(json.dumps(ALONE))
+        for program in (self.subject("breakpoint()"),
+                        self.bare("import pdb; pdb.set_trace(); self.check(True, 'p')")):
+            pid, terminal = pty.fork()
+            if pid == 0:
+                os.chdir(self.project)
+                os.execve(PROMTACT, [PROMTACT, "simulate", "-c", "s.json", "--event-timeout", "120s",
+                                     "--", *program], {"HOME": str(self.project)})
+            text = b""
+            with contextlib.suppress(OSError), open(terminal, "r+b", 0) as screen:
+                while more := screen.read(4096):
+                    text += more
+                    if text.endswith(b"(Pdb) "):
+                        screen.write(b"c\n" if b"4242" in text else b"p 4242 * self.id\n")
+            self.assertEqual(os.waitpid(pid, 0)[1], 0, text)
+            self.assertRegex(text, rb"(?s)on_start\(\).*\n4242\r.*verdict +pass")
+
     def test_a_program_without_a_runtime_is_free(self) -> None:
-        (self.project / "bare.py").write_text("""
-import promtact_node
-class Bare(promtact_node.Node):
-    def on_start(self): self.check(open("own", "w").write("x"), "it writes")
-promtact_node.run(Bare, "bare")""")
-        self.promtact(0, "simulate", [self.INTERPRETER, "bare.py"], ALONE)
+        self.promtact(0, "simulate", self.bare('self.check(open("own", "w").write("x"), "p")'), ALONE)
         self.assertEqual((self.project / "own").read_text(), "x")
 
     def test_one_audit_serves_all_jobs_and_finds_the_hosts_clock(self) -> None:
@@ -242,6 +312,12 @@ class NodeJs(Isolation, runtimes_test.NodeJsProject, unittest.TestCase):
     LOCKS, SLACK = ("lock",), ("2",)
     LACKS = {"opendir": "require('fs').mkdirSync('d'); require('fs').opendirSync('d')",
              "readv": "require('fs').readvSync(require('fs').openSync('f', 'w+'), [])"}
+    LOADED = "console.log('loaded');"
+    PATCH = """
+        const { files } = this;
+        files.append("f", "abc"); const before = files.read("f"); files.append("f", "def");
+        files.truncate("f", 2); files.writeAt("f", 4, "x"); files.truncate("f", 6);
+        this.check(before == "abc" && files.read("f") == "ab\\0\\0x\\0", "intact")"""
     AWAIT_WRAPPER = "while (!require('fs').existsSync('free'))"
 
     def test_native_code_changes_no_file(self) -> None:
@@ -257,27 +333,47 @@ class NodeJs(Isolation, runtimes_test.NodeJsProject, unittest.TestCase):
                 self.assert_stopped(code, f"open() of {made}", top)
         self.assertEqual((kept.stat().st_ctime_ns, made.exists()), (before.st_ctime_ns, False))
 
-    def test_a_debugger_can_connect(self) -> None:
+    def test_a_debugger_can_connect_to_each_node(self) -> None:
         def attach() -> None:
-            while not stop.wait(0.05):
-                with contextlib.suppress(OSError), socket.create_connection(address) as debugger:
-                    debugger.sendall(b"GET /json/version HTTP/1.0\r\n\r\n")
-                    if b"200 OK" in debugger.recv(99):
-                        (self.project / "attached").touch()
+            ports = set()
+            while len(ports) < 2 and not stop.wait(0.05):
+                for port in self.listeners():
+                    with contextlib.suppress(OSError), socket.create_connection(
+                            ("127.0.0.1", port)) as debugger:
+                        debugger.sendall(b"GET /json/version HTTP/1.0\r\n\r\n")
+                        if b"200 OK" in debugger.recv(99):
+                            ports.add(port)
+            (self.project / "attached").touch()
 
         with socket.create_server(("127.0.0.1", 0)) as free:
             address, stop = free.getsockname(), threading.Event()
         self.addCleanup(stop.set)
         threading.Thread(target=attach).start()
-        node, *rest = self.subject("", "while (!require('fs').existsSync('attached'));")
-        self.promtact(0, "simulate", [node, "--inspect=%s:%d" % address, *rest], ALONE)
+        node, *rest = self.subject("while (this.id === 2 && !require('fs').existsSync('attached'))")
+        self.promtact(0, "simulate", [node, "--inspect=%s:%d" % address, *rest],
+                      {**ALONE, "nodes": 2})
+
+    def listeners(self) -> set:
+        """The ports on which the processes in the project listen."""
+        sockets = set()
+        for process in pathlib.Path("/proc").glob("[0-9]*"):
+            with contextlib.suppress(OSError):
+                if (process / "cwd").resolve() == self.project.resolve():
+                    sockets |= {os.readlink(one) for one in (process / "fd").iterdir()}
+        rows = map(str.split, pathlib.Path("/proc/net/tcp").read_text().splitlines()[1:])
+        return {int(row[1][-4:], 16) for row in rows
+                if row[3] == "0A" and f"socket:[{row[9]}]" in sockets}
 
     def test_coverage_and_the_compile_cache_are_written(self) -> None:
-        program = self.subject("require('v8').takeCoverage()")
+        program = self.subject("this.now === 1 && require('v8').takeCoverage()")
         self.promtact(0, "simulate", ["env", "NODE_V8_COVERAGE=covered", "NODE_COMPILE_CACHE=cache",
                                       *program], crashes(0))
         self.assertTrue(any("subject.mjs" in one.read_text()
                             for one in self.project.glob("covered/*.json")))
+        self.promtact(1, "simulate", ["env", "NODE_V8_COVERAGE=last",
+                                      *self.subject("this.check(false, 'p')")], ALONE)
+        self.assertRegex("".join(one.read_text() for one in self.project.glob("last/*.json")),
+                         r'"onStart","ranges":\[[^]]*?"count":1')
 
     def test_one_audit_serves_all_jobs_and_finds_the_hosts_clock(self) -> None:
         program = self.subject("""

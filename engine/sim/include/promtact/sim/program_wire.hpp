@@ -57,6 +57,7 @@ struct Hello {
     bool lookahead = false;
     bool kills = false;               // it takes the events "killed" and "refused"
     bool end = false;                 // and "end"
+    bool exits = false;               // it has work to do at the end of its input
     std::optional<Runtime> runtime{}; // which asks to be confined, and whose files form a tree
 };
 

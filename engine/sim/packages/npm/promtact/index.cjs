@@ -12,8 +12,10 @@
 // what a later event resolves.
 "use strict";
 const { Buffer } = require("node:buffer");
+const { readSync, writeSync } = require("node:fs");
 const process = require("node:process");
-const { setImmediate } = require("node:timers/promises");
+const { setImmediate } = require("node:timers");
+const { isMainThread } = require("node:worker_threads");
 
 /**
  * @typedef {object} Request A client's request. Any node may answer it.
@@ -76,7 +78,7 @@ function fatal(reason) {
 function emit(effect) {
     if (!effects) fatal("the node acted between events; it must not use the host's timers or I/O");
     effects.push(JSON.stringify(effect)); // now, since the caller may change the message
-    dropsAhead ||= "file" in effect || /^(broadcast|sync_directory)/.test(effect.do);
+    dropsAhead ||= "file" in effect || "directory" in effect || effect.do === "broadcast";
 }
 
 /**
@@ -94,12 +96,48 @@ function emitAsync(effect) {
  * @returns {unknown}
  */
 function comparable(value) {
+    if (value === null || typeof value === "number" || typeof value === "string") return value;
     const text = JSON.stringify(value ?? null, (_, part) =>
         part instanceof Map || part instanceof Set
             ? fatal("a Map or Set is not JSON; convert it to a sorted array")
             : part,
     );
     return JSON.parse(text);
+}
+
+/** A file's bytes. Its buffer doubles, so that an append does not copy them. */
+class Content {
+    #buffer;
+
+    /** @param {Buffer} bytes */
+    constructor(bytes = Buffer.alloc(0)) {
+        this.#buffer = bytes;
+        this.size = bytes.length;
+    }
+
+    get bytes() {
+        return this.#buffer.subarray(0, this.size);
+    }
+
+    /** @param {number} size */
+    resize(size) {
+        if (size > this.#buffer.length) {
+            this.#buffer = Buffer.concat([this.bytes], Math.max(size, 2 * this.#buffer.length));
+        } else if (size > this.size) {
+            this.#buffer.fill(0, this.size, size);
+        }
+        this.size = size;
+    }
+
+    /**
+     * @param {number} offset
+     * @param {Uint8Array} data
+     */
+    put(offset, data) {
+        if (data.length === 0) return;
+        this.resize(Math.max(this.size, offset + data.length));
+        this.#buffer.set(data, offset);
+    }
 }
 
 /**
@@ -110,13 +148,13 @@ function comparable(value) {
  * crashes first. The *Async calls do not block: their promises resolve in a later event.
  */
 class Files {
-    /** @type {Map<string, Buffer>} */
+    /** @type {Map<string, Content>} */
     #contents = new Map();
 
     /** @param {Record<string, string>} encoded */
     constructor(encoded) {
         for (const [name, data] of Object.entries(encoded)) {
-            this.#contents.set(name, Buffer.from(data, "base64"));
+            this.#contents.set(name, new Content(Buffer.from(data, "base64")));
         }
     }
 
@@ -128,7 +166,7 @@ class Files {
      */
     read(name, start, end) {
         const content = this.#contents.get(name);
-        return content && Buffer.from(content.subarray(start, end));
+        return content && Buffer.from(content.bytes.subarray(start, end));
     }
 
     /**
@@ -136,7 +174,7 @@ class Files {
      * @param {string} name
      */
     size(name) {
-        return this.#contents.get(name)?.length;
+        return this.#contents.get(name)?.size;
     }
 
     names() {
@@ -158,7 +196,7 @@ class Files {
      * @param {string | Uint8Array} data
      */
     append(name, data) {
-        emit({ do: "append", file: name, data: this.#put(name, this.#get(name).length, data) });
+        emit({ do: "append", file: name, data: this.#put(name, this.#get(name).size, data) });
     }
 
     /**
@@ -177,7 +215,7 @@ class Files {
      * @param {number} size
      */
     truncate(name, size) {
-        this.#contents.set(name, Buffer.concat([this.#get(name)], size));
+        this.#get(name).resize(size);
         emit({ do: "truncate", file: name, size });
     }
 
@@ -244,7 +282,7 @@ class Files {
      * @param {string | Uint8Array} data
      */
     appendAsync(name, data) {
-        return this.writeAsync(name, this.#get(name).length, data);
+        return this.writeAsync(name, this.#get(name).size, data);
     }
 
     /**
@@ -260,9 +298,14 @@ class Files {
         return emitAsync({ do: "sync_directory_async", directory });
     }
 
-    /** @param {string} name */
+    /**
+     * Creates the file if necessary.
+     * @param {string} name
+     */
     #get(name) {
-        return this.#contents.get(name) ?? Buffer.alloc(0);
+        const content = this.#contents.get(name) ?? new Content();
+        this.#contents.set(name, content);
+        return content;
     }
 
     /**
@@ -273,12 +316,7 @@ class Files {
      */
     #put(name, offset, data) {
         const bytes = Buffer.from(data);
-        let content = this.#get(name);
-        if (bytes.length > 0) {
-            content = Buffer.concat([content], Math.max(content.length, offset + bytes.length));
-            content.set(bytes, offset);
-        }
-        this.#contents.set(name, content);
+        this.#get(name).put(offset, bytes);
         return bytes.toString("base64");
     }
 }
@@ -465,8 +503,10 @@ Math.random = () => {
     return Number((z ^ (z >> 31n)) >> 11n) / 2 ** 53;
 };
 
-const writeAnswer = process.stdout.write.bind(process.stdout);
-process.stdout.write = process.stderr.write.bind(process.stderr);
+if (isMainThread) {
+    require("./inspector.cjs").claimPort();
+    process.stdout.write = process.stderr.write.bind(process.stderr);
+}
 
 /**
  * @param {Node} node
@@ -512,79 +552,157 @@ function consult(workload, event) {
     }
 }
 
-/** Unlike node:readline in some versions, it does not end a line at U+2028, which JSON may hold. */
-async function* inputLines() {
-    let rest = "";
-    for await (const chunk of process.stdin.setEncoding("utf8")) {
-        const lines = (rest + chunk).split("\n");
-        rest = lines.pop() ?? "";
-        yield* lines;
+/** The lines of stdin. Blocking reads take a fraction of the time that a stream does. */
+class Input {
+    #chunk = Buffer.alloc(65_536);
+    /** @type {string[]} those that have been read, the next one last */
+    #lines = [];
+    /** @type {Buffer[]} the start of the line after them */
+    #partial = [];
+
+    /** @param {Uint8Array} [unread] what an earlier reader has left over */
+    constructor(unread) {
+        if (unread) this.#takeIn(Buffer.from(unread));
+    }
+
+    /** Undefined at the end of the input. */
+    next() {
+        while (this.#lines.length === 0) {
+            const size = readSync(0, this.#chunk, 0, this.#chunk.length, null);
+            if (size === 0) return undefined;
+            this.#takeIn(this.#chunk.subarray(0, size));
+        }
+        return this.#lines.pop();
+    }
+
+    /** @param {string} line */
+    putBack(line) {
+        this.#lines.push(line);
+    }
+
+    /** For the next reader. */
+    unread() {
+        const lines = this.#lines.map((line) => Buffer.from(`${line}\n`)).reverse();
+        return new Uint8Array(Buffer.concat([...lines, ...this.#partial]));
+    }
+
+    /** @param {Buffer} data */
+    #takeIn(data) {
+        const end = data[data.length - 1] === 10 ? data.length - 1 : data.lastIndexOf(10);
+        if (end >= 0) {
+            const text = this.#partial.length
+                ? Buffer.concat([...this.#partial.splice(0), data.subarray(0, end)]).toString()
+                : data.toString("utf8", 0, end);
+            this.#lines = text.split("\n").reverse();
+        }
+        if (end + 1 < data.length) this.#partial.push(Buffer.from(data.subarray(end + 1)));
+    }
+}
+
+/**
+ * @param {number} descriptor one that blocks
+ * @param {string} text
+ */
+function writeAll(descriptor, text) {
+    let done = writeSync(descriptor, text);
+    if (done === Buffer.byteLength(text)) return;
+    for (const bytes = Buffer.from(text); done < bytes.length;) {
+        done += writeSync(descriptor, bytes.subarray(done));
     }
 }
 
 /**
  * @typedef {object} Runtime What surrounds the handlers. The template `nodejs` has its own.
- * @property {() => AsyncIterable<string> | Iterable<string>} lines
- * @property {(text: string) => unknown} write
- * @property {(node: Node, event: Event, handler: () => void) => Promise<void>} handle resolves when
- *   the event is over
+ * @property {() => Event} read exits at the end of the input
+ * @property {(node: Node, event: Event, handler: () => void, done: () => void) => void} handle
+ *   calls `done` when the event is over
  */
 
-/** @type {Runtime} */
-const bare = {
-    lines: inputLines,
-    write: writeAnswer,
-    handle(node, event, handler) {
-        handler();
-        return setImmediate(); // runs after all promise callbacks
-    },
-};
+/** @returns {Runtime} */
+function bare() {
+    for (const stream of [process.stdin, process.stdout]) stream._handle?.setBlocking(true);
+    const input = new Input();
+    return {
+        // It exits, since a library's timer would keep the process alive.
+        read: () => JSON.parse(input.next() ?? process.exit(0)),
+        handle(node, event, handler, done) {
+            handler();
+            setImmediate(done); // runs after all promise callbacks, and after a timer that is due
+        },
+    };
+}
 
 /**
  * Serves the simulator until it closes stdin.
  * @param {new (start: Event) => Node} NodeClass
  * @param {Options} options
+ * @returns {Promise<void>}
  */
-async function run(NodeClass, { answerWithin, workloads = {}, ...options }, runtime = bare) {
+function run(NodeClass, { answerWithin, workloads = {}, ...options }, runtime = bare()) {
     const hello = {
         ...options,
         answer_within: answerWithin,
         workloads: Object.keys(workloads),
         lookahead: true,
+        exits: process.env.NODE_V8_COVERAGE ? true : undefined,
     };
     /** @type {Node | Workload | undefined} */
     let role;
+    /** @type {Event} */
+    let event;
 
-    /** @param {Event} event */
-    async function answer(event) {
-        if (!effects || event.event !== "start") effects = [];
-        dropsAhead = false;
-        if ("seed" in event) randomState = BigInt(event.seed);
-        if (event.event === "start") {
-            completions = [];
-            role = new NodeClass(event);
-        } else if (event.event === "model") {
-            role = new workloads[event.workload]();
-        }
-        if (role instanceof Node) {
-            const node = role;
-            node.now = event.now;
-            await runtime.handle(node, event, () => dispatch(node, event));
-        } else if (role) {
-            consult(role, event);
-        }
+    function answer() {
         const state = JSON.stringify(role instanceof Node ? role.describe() : null);
-        const text = `{"seq":${event.seq},"effects":[${effects.join()}],"state":${state}}`;
+        const text = `{"seq":${event.seq},"effects":[${effects?.join()}],"state":${state}}\n`;
         effects = undefined;
-        return text;
+        writeAll(1, text);
     }
 
-    for await (const line of runtime.lines()) {
-        const event = JSON.parse(line);
-        if (event.ahead && dropsAhead) continue; // the simulator sends it again
-        runtime.write(`${event.event === "hello" ? JSON.stringify(hello) : await answer(event)}\n`);
+    /**
+     * Returns when a node has begun to handle an event.
+     * @param {() => void} done
+     */
+    function serve(done) {
+        for (;;) {
+            event = runtime.read();
+            if (event.ahead && dropsAhead) continue; // the simulator sends it again
+            if (event.event === "hello") {
+                writeAll(1, `${JSON.stringify(hello)}\n`);
+                continue;
+            }
+            if (!effects || event.event !== "start") effects = [];
+            dropsAhead = false;
+            if (event.seed !== undefined) randomState = BigInt(event.seed);
+            if (event.event === "start") {
+                completions = [];
+                role = new NodeClass(event);
+            } else if (event.event === "model") {
+                role = new workloads[event.workload]();
+            }
+            if (role instanceof Node) {
+                const node = role;
+                node.now = event.now;
+                return runtime.handle(node, event, () => dispatch(node, event), done);
+            }
+            if (role) consult(role, event);
+            answer();
+        }
     }
-    process.exit(0); // a library's timer would keep the process alive
+
+    return new Promise((resolve, reject) => {
+        function next() {
+            try {
+                if (event) answer();
+                serve(later);
+            } catch (error) {
+                reject(error);
+            }
+        }
+        // In a microtask, so that a handler's promises always go before its process.nextTick().
+        const resolved = Promise.resolve();
+        const later = () => void resolved.then(next);
+        later();
+    });
 }
 
 /**
@@ -596,4 +714,4 @@ function openFilesEarly(encoded) {
     return (earlyFiles = new Files(encoded));
 }
 
-module.exports = { Files, Node, run, openFilesEarly };
+module.exports = { Files, Node, run, openFilesEarly, Input, writeAll };

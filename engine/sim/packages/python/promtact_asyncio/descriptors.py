@@ -53,7 +53,7 @@ class Descriptor:
     def pread(self, size: int, offset: int) -> bytes:
         if self.directory or not self.readable:
             raise failure(errno.EISDIR if self.directory else errno.EBADF)
-        return self.inode.data[offset:offset + size]
+        return bytes(self.inode.data[offset:offset + size])
 
     def read(self, size: int) -> bytes:
         data = self.pread(size, self.offset)

@@ -15,7 +15,7 @@ import stat
 import time
 from typing import Any, Callable
 
-from promtact_node import _patched
+from promtact_node import _patch, _resize
 
 from . import guards
 from .host import host
@@ -44,7 +44,7 @@ def preempting(call: Callable[..., Any]) -> Callable[..., Any]:
     return preempt
 
 
-def contents() -> dict[str, bytes]:
+def contents() -> dict[str, bytes | bytearray]:
     return host.node.files._contents
 
 
@@ -141,7 +141,7 @@ class Inode:
         self.name: str | None = name
         self.number = next(_inode_numbers)
         self.locks: dict[object, int] = {}  # of flock(), by open file
-        self._removed = b""
+        self._removed = bytearray()
         # The simulator keeps them for the next incarnation, as the file's stamp.
         self.attributes: dict[str, int] = json.loads(host.machine.stamps.pop(
             name, host.machine.stamps.pop(name + SLASH, "{}")))
@@ -176,7 +176,7 @@ class Inode:
         self.update(**{key: one for key, one in (("uid", uid), ("gid", gid)) if one != -1})
 
     @property
-    def data(self) -> bytes:
+    def data(self) -> bytes | bytearray:
         return contents().get(self.name, b"") if self.name else self._removed
 
     def write(self, offset: int, data: bytes) -> None:
@@ -186,7 +186,7 @@ class Inode:
         if self.name:
             host.node.files.write_at(self.name, offset, data)
         else:
-            self._removed = _patched(self._removed, offset, data)
+            _patch(self._removed, offset, data)
         self.touch()
 
     def truncate(self, size: int) -> None:
@@ -196,7 +196,7 @@ class Inode:
         if self.name:
             host.node.files.truncate(self.name, size)
         else:
-            self._removed = self._removed[:size].ljust(size, b"\0")
+            _resize(self._removed, size)
         self.touch()
 
     def sync(self) -> None:
@@ -204,7 +204,7 @@ class Inode:
             sync("sync", file=self.name)
 
     def unlink(self) -> None:
-        self._removed, self.name = self.data, None
+        self._removed, self.name = bytearray(self.data), None
 
 
 def _require_size(size: int) -> None:

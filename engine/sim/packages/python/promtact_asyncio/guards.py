@@ -6,7 +6,6 @@ These guards see Python's own calls, and name their line. The kernel stops those
 """
 from __future__ import annotations
 
-import contextlib
 import faulthandler
 import importlib
 import importlib.machinery
@@ -15,6 +14,8 @@ import signal
 import sys
 import traceback
 from typing import Any, Callable, NoReturn, cast
+
+from promtact_node.tools import running_coverage
 
 THREAD = "a thread of its own would escape the simulation; use a task, or a job of a thread pool"
 PROCESS = "another process would escape the simulation"
@@ -38,6 +39,7 @@ FUNCTIONS = {
     TLS: "ssl.SSLContext.wrap_bio ssl.SSLContext.wrap_socket",
 }
 WRITING = os.O_WRONLY | os.O_RDWR | os.O_CREAT | os.O_TRUNC
+OPEN_TO_ALL = (os.devnull, "/dev/stdout", "/dev/stderr", "/dev/tty")
 # The first writes bytecode.
 EXEMPT_CALLERS = ("<frozen importlib._bootstrap_external>", __file__)
 OWN_PACKAGES = ("promtact_asyncio", "promtact_node")
@@ -46,6 +48,24 @@ NATIVE_MODULES = ("uvloop", "pycares", "aiodns")
 _real_fork, _real_mkdir = os.fork, os.mkdir
 checks: dict[str, Callable[..., None]] = {}  # of other modules, by audit event
 instead_of_failing: Callable[[], NoReturn] | None = None  # once the run is over
+_leaving = False  # the program's code has run for the last time
+
+
+def leave(code: int) -> NoReturn:
+    """Exits without any cleanup, but for the data of coverage.py."""
+    global _leaving
+    try:
+        if coverage := running_coverage():
+            _leaving = True
+            coverage.stop()
+            _ask_kernel("release")
+            coverage.save()
+            _ask_kernel("confine")
+    except Exception:
+        traceback.print_exc()
+        code = 1
+    finally:
+        os._exit(code)
 
 
 def fork() -> int:
@@ -71,7 +91,7 @@ def refuse(reason: str, call: str = "") -> NoReturn:
     place = f"{os.path.basename(frames[-1].filename)}:{frames[-1].lineno}"
     lines = [*traceback.format_list(frames), call and f"refused: {call}\n", f"{place}: {reason}\n"]
     os.write(2, "".join(lines).encode())
-    os._exit(1)
+    leave(1)
 
 
 def refuse_call(name: str) -> NoReturn:
@@ -83,26 +103,29 @@ def abort(error: BaseException) -> NoReturn:
         instead_of_failing()
     lines = traceback.format_exception(type(error), error, error.__traceback__)
     os.write(2, "".join(lines).encode(errors="replace"))
-    os._exit(1)
+    leave(1)
 
 
 def _audit(event: str, arguments: tuple[Any, ...]) -> None:
     if event not in AUDIT_EVENTS:
         return checks[event](*arguments) if event in checks else None
     if event == "open" and (not arguments[2] & WRITING or isinstance(arguments[0], int)
-                            or arguments[0] in (os.devnull, "/dev/stdout", "/dev/stderr")):
+                            or arguments[0] in OPEN_TO_ALL):
         return
-    if sys._getframe(1).f_code.co_filename not in EXEMPT_CALLERS:
+    if not _leaving and sys._getframe(1).f_code.co_filename not in EXEMPT_CALLERS:
         refuse(AUDIT_EVENTS[event], f"{event}({arguments[0]!r})" if arguments else event)
 
 
-def _ask_kernel(request: str) -> None:
+def _ask_kernel(request: str) -> bool:
     """The simulator answers this call, if it can confine the process."""
-    with contextlib.suppress(OSError):
+    try:
         _real_mkdir("/proc/promtact-" + request)
+    except OSError:
+        return False
+    return True
 
 
-def _confine() -> None:
+def _confine() -> bool:
     def cache_bytecode(*arguments: Any, **options: Any) -> None:
         _ask_kernel("release")
         try:
@@ -114,10 +137,11 @@ def _confine() -> None:
     setattr(importlib.machinery.SourceFileLoader, "set_data", cache_bytecode)
     # The simulator sends it to the thread whose call it has refused.
     faulthandler.register(signal.SIGPWR, 2, all_threads=False, chain=True)
-    _ask_kernel("confine")
+    return _ask_kernel("confine")
 
 
-def install() -> None:
+def install() -> bool:
+    """Returns whether the kernel confines the process."""
     for name in NATIVE_MODULES:
         cast(Any, sys.modules)[name] = None  # an import then raises ImportError
     for reason, paths in FUNCTIONS.items():
@@ -130,4 +154,4 @@ def install() -> None:
             setattr(getattr(owner, classes[0]) if classes else owner, name,
                     lambda *arguments, _reason=reason, **options: refuse(_reason))
     sys.addaudithook(_audit)
-    _confine()
+    return _confine()

@@ -8,11 +8,14 @@ import itertools
 import json
 import math
 import os
+import posix  # the functions of os are replaced
 import random
 import sys
+from collections import deque
+from json.encoder import encode_basestring_ascii as _quote
 from typing import Any, Callable, NoReturn
 
-from promtact_node import Files, Node, _answer
+from promtact_node import Files, Node, _answer, _decode
 
 from . import guards
 from .network import Network
@@ -29,7 +32,7 @@ EVENTS_PER_COLLECTION = 256
 class Machine:
     """All that differs between incarnations."""
 
-    def __init__(self, event: Event, send: Callable[[int, Any, str], None]) -> None:
+    def __init__(self, event: Event, send: Callable[[int, str, str], None]) -> None:
         seed = event.get("seed", 0)
         self.now: int = event.get("now", 0)
         self.first_revision = event.get("revision") == 1  # replays a case of 0.8.0 by its rules
@@ -55,10 +58,11 @@ class Host:
         self.dispatch: Callable[[Event], None] | None = None  # for the node's own events
         self.overtime: Callable[[float], None] | None = None  # passes time after the "end" event
         self._timer_due = math.inf
-        self._input = bytearray()  # read from stdin, but not yet taken
+        self._lines: deque[bytes] = deque()  # read from stdin, but not yet taken
+        self._partial: list[bytes] = []  # the start of the line after them
 
     def attach(self) -> None:
-        self._answers = os.fdopen(os.dup(1), "wb")
+        self._answers = os.dup(1)
         os.dup2(2, 1)
         sys.stdout = sys.stderr
         gc.disable()  # finalizers close sockets, so they must run at the same event in each replay
@@ -87,7 +91,9 @@ class Host:
                 return self._boot(json.loads(line))
             os.close(self._successor)
             with open(reader, "rb") as pipe:
-                self._input = bytearray(pipe.read())
+                self._lines.clear()
+                self._partial.clear()
+                self._take_in(pipe.read())
             if code := os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]):
                 os._exit(code if code > 0 else 128 - code)
         os._exit(0)
@@ -97,34 +103,53 @@ class Host:
         self.node = Node()  # holds the effects until the program has made its own
         self.node.id, self.node._effects = event.get("node", 1), []
         self.node.files = Files(event.get("files", {}), lambda **effect: self.node._emit(**effect))
-        self._machine = Machine(event, lambda *message: self.node.send(*message))
+        self._machine = Machine(event, self._send_packet)
         random.seed(self._machine.entropy.getrandbits(64))
         self._random_state, self._consulted = random.getstate(), False
+
+    def _send_packet(self, to: int, body: str, label: str) -> None:
+        """As Node.send(), with a body that is JSON already."""
+        node = self.node
+        node._effects.append(f'{{"do":"send","to":{to},"body":{body},"label":{_quote(label)}}}')
+        if to == node.id:
+            node._drops_ahead = True
 
     def end(self, line: bytes = b"") -> NoReturn:
         """Ends this incarnation without any cleanup, like a crash. `line` is put back."""
         with open(self._successor, "wb") as pipe:
-            pipe.write(line + self._input)
-        os._exit(0)
+            pipe.write(b"".join([line, *self._lines, *self._partial]))
+        guards.leave(0)
 
     def write(self, answer: str) -> None:
-        self._answers.write(answer.encode() + b"\n")
-        self._answers.flush()
+        data = (answer + "\n").encode()
+        while data:
+            data = data[posix.write(self._answers, data):]
+
+    def _take_in(self, data: bytes) -> None:
+        if b"\n" in data:
+            if self._partial:
+                data = b"".join([*self._partial, data])
+                self._partial.clear()
+            self._lines += data.splitlines(True)  # JSON escapes every carriage return
+            data = b"" if data.endswith(b"\n") else self._lines.pop()
+        if data:
+            self._partial.append(data)
 
     def _line(self) -> bytes:
-        while b"\n" not in self._input and (more := os.read(0, 65_536)):
-            self._input += more
-        line = bytes(self._input[:self._input.find(b"\n") + 1])
-        del self._input[:len(line)]
-        return line
+        while not self._lines:
+            if not (more := posix.read(0, 65_536)):
+                return b""
+            self._take_in(more)
+        return self._lines.popleft()
 
     def read(self) -> None:
         while line := self._line():
-            self.event = json.loads(line)
+            if self.node._drops_ahead and line.startswith(b'{"ahead":true,'):
+                continue
+            self.event = _decode(line.decode())[0]
             if self.event["event"] in ("start", "model"):
                 self.end(line)
-            if not (self.node._drops_ahead and "ahead" in self.event):
-                return
+            return
         self.end()
 
     def wait(self, ready: Callable[[], object], seconds: float | None) -> bool:
@@ -165,11 +190,11 @@ class Host:
         node._effects, node._drops_ahead = [], False
         if event["seq"] % EVENTS_PER_COLLECTION == 0:
             gc.collect()
-        if event.get("timer") == TIMER:
+        if isinstance(body := event.get("body"), dict) and "$packet" in body:
+            machine.network.receive(body)
+        elif event.get("timer") == TIMER:
             self._timer_due = math.inf
             machine.network.flush()  # a connection that times out may end the wait
-        elif isinstance(event.get("body"), dict) and "$packet" in event["body"]:
-            machine.network.receive(event["body"])
         elif event["event"] == "killed":
             machine.network.probe(event["peer"])
         elif event["event"] == "refused":

@@ -39,6 +39,8 @@ class Selector(selectors.SelectSelector):
         self.waiting = self.woken = False
         self.prompt_turns = 0  # that cannot be slow, so that the node's handlers start in order
         self._next_timer = next_timer
+        self._keys = getattr(self, "_fd_to_key").values()  # get_map() is several times slower
+        self._found: list[tuple[selectors.SelectorKey, int]] = []  # by the last look of a wait
         self._turns = self._slow_from = self._near_timer_odds = 0
 
     def register(self, fileobj: Any, events: int, data: Any = None) -> selectors.SelectorKey:
@@ -56,8 +58,10 @@ class Selector(selectors.SelectSelector):
         if self._turns >= (TURNS_PER_TICK_IN_OVERTIME if host.overtime else TURNS_PER_TICK):
             self._take_a_step()
         else:
-            host.wait(lambda: self.woken or self._ready(), timeout)
+            if not self.woken and timeout != 0:
+                host.wait(self._can_go_on, timeout)
             if self._is_slow_turn(machine):
+                self._found = []
                 began = machine.now
                 self._take_a_step()
                 if machine.now > began:
@@ -65,7 +69,12 @@ class Selector(selectors.SelectSelector):
         self._turns = self._turns + 1 if host.event is event and machine.now == now else 0
         self.prompt_turns = max(self.prompt_turns - 1, 0)
         self.waiting = False
-        return self._ready()
+        found, self._found = self._found, []
+        return found or sockets.ready_keys(self._keys)
+
+    def _can_go_on(self) -> object:
+        self._found = [] if self.woken else sockets.ready_keys(self._keys)
+        return self.woken or self._found
 
     def _is_slow_turn(self, machine: Machine) -> bool:
         if self.prompt_turns or machine.now < self._slow_from or not machine.has_slow_turns:
@@ -80,16 +89,6 @@ class Selector(selectors.SelectSelector):
         """An event for one of the node's handlers cuts it short."""
         self.prompt_turns = 0
         host.wait(lambda: self.prompt_turns, 1e-9)
-
-    def _ready(self) -> list[tuple[selectors.SelectorKey, int]]:
-        ready = []
-        for key in self.get_map().values():
-            if one := sockets.by_descriptor.get(key.fd):
-                events = key.events & (selectors.EVENT_READ * one.readable()
-                                       | selectors.EVENT_WRITE * one.writable())
-                if events:
-                    ready.append((key, events))
-        return ready
 
 
 class Future(asyncio.Future):

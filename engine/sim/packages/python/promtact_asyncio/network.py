@@ -6,14 +6,16 @@ The runtime for Node.js has the same protocol in network.cjs.
 """
 from __future__ import annotations
 
-import base64
 import errno
 import math
 import os
 import random
 import re
+from binascii import a2b_base64, b2a_base64
 from collections import deque
 from typing import Any, Callable
+
+from promtact_node import _encode
 
 from .guards import refuse
 
@@ -31,6 +33,7 @@ SPLIT_CHANCE = 0.25  # finds a framing bug within a few writes, and keeps traces
 FIN_CHANCE = 0.5  # a program must survive both ways in which a kill ends a connection
 # A packet to the node itself takes no time, so an endless exchange would stop the clock.
 OWN_PACKETS_PER_TICK = 1000
+PRINTABLE = bytes(one if 32 <= one < 127 else ord(".") for one in range(256))
 
 
 def failure(code: int) -> OSError:
@@ -47,6 +50,12 @@ def resolve(name: str) -> str | None:
 
 def is_group(ip: str) -> bool:
     return ip == SUBNET + "255" or int(ip.partition(".")[0]) >= 224
+
+
+def _ends(source: int | None, target: int | None) -> str:
+    """The fields of a packet that name its connection."""
+    return (f',"source":{"null" if source is None else source}'
+            f',"target":{"null" if target is None else target}')
 
 
 class Port:
@@ -173,7 +182,7 @@ class Connection:
         while self.received in self.early and len(self.unread) < BUFFER_BYTES:
             packet = self.early.pop(self.received)
             self.received += 1
-            self.unread += base64.b64decode(packet["data"])
+            self.unread += a2b_base64(packet["data"])
             self.got_fin |= packet["$packet"] == "fin"
             self._owe_ack()
         if self.closed and self.unread:
@@ -189,7 +198,7 @@ class Connection:
     def _transmit(self, kind: str, seq: int = 0, data: bytes = b"") -> None:
         self.owes_ack = False
         self.network.send(kind, self.local, self.remote, data,
-                          source=self.id, target=self.peer, seq=seq, ack=self.received)
+                          f'{_ends(self.id, self.peer)},"seq":{seq},"ack":{self.received}')
 
     def _fail(self, code: int) -> None:
         self.error = self.error or code
@@ -203,7 +212,7 @@ class Network:
     """One node's network stack."""
 
     def __init__(self, node: int, nodes: int, seed: int, tick_ms: int, now: Callable[[], int],
-                 send: Callable[[int, Any, str], None]) -> None:
+                 send: Callable[[int, str, str], None]) -> None:
         self.node, self.nodes, self.ip = node, range(1, nodes + 1), f"{SUBNET}{node}"
         self.tick_ms, self.now, self._send = tick_ms, now, send
         self.random = random.Random(f"network {seed}")
@@ -212,7 +221,9 @@ class Network:
         self.busy: dict[int, Connection] = {}  # those that owe or await an ack
         self.kept_alive: dict[int, Connection] = {}
         self._own_tick = self._own_packets = 0
-        self._held: list[tuple[Packet, str]] = []  # to the node itself, until the next tick
+        self._held: list[tuple[str, str]] = []  # to the node itself, until the next tick
+        # By the addresses of a packet: their fields, and the nodes that it goes to.
+        self._paths: dict[tuple[Address, Address], tuple[str, list[int]]] = {}
 
     def probe(self, node: int) -> None:
         """That node's process was killed. Its kernel's word must come through the network's faults,
@@ -261,16 +272,25 @@ class Network:
             refuse(f"{ip} is outside the simulation; use the names node1 to node{len(self.nodes)}")
         return [node for node in self.nodes if is_group(ip) or ip == f"{SUBNET}{node}"]
 
-    def send(self, kind: str, local: Address, remote: Address, data: bytes, **fields: Any) -> None:
-        packet = {"$packet": kind, "from": local, "to": remote,
-                  "data": base64.b64encode(data).decode(), **fields}
-        text = re.sub(rb"[^ -~]", b".", data[:80]).decode()
+    def _path(self, local: Address, remote: Address) -> tuple[str, list[int]]:
+        nodes = self.route(remote[0])
+        for node in nodes:
+            if node != self.node and local[0].startswith("127."):
+                refuse(f"a socket that is bound to {local[0]} cannot reach node{node}")
+        path = self._paths[local, remote] = f'"from":{_encode(local)},"to":{_encode(remote)}', nodes
+        return path
+
+    def send(self, kind: str, local: Address, remote: Address, data: bytes,
+             fields: str = "") -> None:
+        """fields: more members of the packet in JSON, each after a comma"""
+        addresses, nodes = self._paths.get((local, remote)) or self._path(local, remote)
+        encoded = b2a_base64(data, newline=False).decode()
+        packet = f'{{"$packet":"{kind}",{addresses},"data":"{encoded}"{fields}}}'
+        text = data[:80].translate(PRINTABLE).decode()
         if kind == "probe":
             text = "(the process there was killed)"
         label = f"{kind} {local[1]}>{remote[1]} {text}".rstrip()
-        for node in self.route(remote[0]):
-            if node != self.node and local[0].startswith("127."):
-                refuse(f"a socket that is bound to {local[0]} cannot reach node{node}")
+        for node in nodes:
             if node == self.node:
                 self._release_held()
                 self._own_packets += 1
@@ -285,7 +305,7 @@ class Network:
         if kind == "udp":
             port = self._listener("udp", local)
             if port and port.peer in (None, remote):
-                port.queue.append((base64.b64decode(packet["data"]), remote))
+                port.queue.append((a2b_base64(packet["data"]), remote))
             return
         connection = self.connections.get(packet["target"])
         if connection and connection.peer in (None, packet["source"]):
@@ -296,20 +316,28 @@ class Network:
             # A repeated "syn" makes a second connection, which the client resets.
             Connection(self, local, remote, packet["source"], port)
             return
-        self.send("reset", local, remote, b"", source=packet["target"], target=packet["source"])
+        self.send("reset", local, remote, b"", _ends(packet["target"], packet["source"]))
 
     def flush(self) -> float:
         """Acknowledges and retransmits. Returns the tick at which to call it again."""
-        self._release_held()
-        for connection in self.kept_alive.values():
-            if not connection.unacked and connection.heard + connection.idle_ticks <= self.now():
-                connection.push("keepalive")
-        for connection in list(self.busy.values()):
-            connection.flush()
         if self._held:
-            return self.now() + 1
-        idle = (one.heard + one.idle_ticks for one in self.kept_alive.values() if not one.unacked)
-        return min([math.inf, *idle, *(one.retry_due for one in self.busy.values())])
+            self._release_held()
+        for one in self.kept_alive.values():
+            if not one.unacked and one.heard + one.idle_ticks <= self.now():
+                one.push("keepalive")
+        now, due = self.now(), math.inf
+        for one in list(self.busy.values()):
+            if one.owes_ack or not one.unacked or one.retry_due <= now:
+                one.flush()
+        if self._held:
+            return now + 1
+        for one in self.busy.values():
+            if one.retry_due < due:
+                due = one.retry_due
+        for one in self.kept_alive.values():
+            if not one.unacked:
+                due = min(due, one.heard + one.idle_ticks)
+        return due
 
     def _release_held(self) -> None:
         """All go at once, since a backlog would cause retransmissions that add to it."""

@@ -18,7 +18,8 @@ def _number(file: Any) -> int:
 def _events(number: int) -> int:
     if number < sockets.FIRST_DESCRIPTOR:
         guards.refuse(guards.DESCRIPTOR)
-    one = sockets.by_descriptor.get(number)
+    reference = sockets.by_descriptor.get(number)
+    one = reference() if reference else None
     if one is None:
         return select.POLLNVAL
     return (select.POLLIN * one.readable() | select.POLLOUT * one.writable()

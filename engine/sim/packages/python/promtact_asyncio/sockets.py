@@ -10,6 +10,7 @@ import socket
 import struct
 import sys
 import weakref
+from selectors import EVENT_READ, EVENT_WRITE, SelectorKey
 from typing import Any, Callable, Iterable
 
 from .guards import SOCKET, refuse
@@ -17,7 +18,7 @@ from .host import host
 from .network import (ANY, BUFFER_BYTES, DATAGRAM_BYTES, LOOPBACK, SUBNET, Address, Connection,
                       Port, failure, resolve)
 
-by_descriptor: weakref.WeakValueDictionary[int, Socket] = weakref.WeakValueDictionary()
+by_descriptor: dict[int, weakref.ref[Socket]] = {}  # a socket leaves it when it is closed or freed
 FIRST_DESCRIPTOR = 2**30  # no real file has such a number
 _descriptors = itertools.count(FIRST_DESCRIPTOR)
 KEEPALIVE_DEFAULTS = {(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE): 7200,
@@ -51,7 +52,7 @@ class Socket:
         self._port: Port | None = None
         self._connection: Connection | None = None
         self._descriptor = next(_descriptors)
-        by_descriptor[self._descriptor] = self
+        by_descriptor[self._descriptor] = weakref.ref(self)
 
     def __enter__(self) -> Socket:
         return self
@@ -164,11 +165,12 @@ class Socket:
         return len(data)
 
     def recvfrom(self, size: int, flags: int = 0) -> tuple[bytes, Address | None]:
-        if flags & ~(socket.MSG_PEEK | socket.MSG_DONTWAIT):
-            refuse("the only flags of recv() that are simulated are MSG_PEEK and MSG_DONTWAIT")
-        if flags & socket.MSG_DONTWAIT and not self.readable():
-            raise failure(errno.EAGAIN)
-        flags &= socket.MSG_PEEK
+        if flags:
+            if flags & ~(socket.MSG_PEEK | socket.MSG_DONTWAIT):
+                refuse("the only flags of recv() that are simulated are MSG_PEEK and MSG_DONTWAIT")
+            if flags & socket.MSG_DONTWAIT and not self.readable():
+                raise failure(errno.EAGAIN)
+            flags &= socket.MSG_PEEK
         self._wait(self.readable)
         if self._udp:
             queue = self._bound().queue
@@ -256,8 +258,22 @@ class Socket:
     def _wait(self, ready: Callable[[], bool], would_block: int = errno.EAGAIN) -> None:
         if self._descriptor < 0:
             raise failure(errno.EBADF)
-        if not host.wait(ready, self._timeout):
+        if not ready() and not host.wait(ready, self._timeout):
             raise socket.timeout("timed out") if self._timeout else failure(would_block)
+
+
+def ready_keys(keys: Iterable[SelectorKey]) -> list[tuple[SelectorKey, int]]:
+    """What a selector returns. The loop asks for it after every event, so it makes few calls."""
+    ready = []
+    for key in keys:
+        if (reference := by_descriptor.get(key.fd)) is None or (one := reference()) is None:
+            continue
+        if key.events == EVENT_READ and (stream := one._connection):
+            if stream.unread or stream.got_fin or stream.error:
+                ready.append((key, EVENT_READ))
+        elif events := key.events & (EVENT_READ * one.readable() | EVENT_WRITE * one.writable()):
+            ready.append((key, events))
+    return ready
 
 
 def _destination(address: Address) -> Address:

@@ -7,6 +7,7 @@ import concurrent.futures
 import functools
 import logging
 import queue
+import sys
 import threading
 from typing import Any, Callable
 
@@ -58,6 +59,7 @@ def _start(thread: Any) -> None:
     def work() -> None:
         thread._ident = threading.get_ident()
         vars(threading)["_active"][thread._ident] = thread
+        sys.settrace(vars(threading)["_trace_hook"])  # for coverage.py
         try:
             thread.run()
         except BaseException as error:

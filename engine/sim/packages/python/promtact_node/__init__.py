@@ -20,6 +20,8 @@ from functools import partial
 from types import CoroutineType
 from typing import Any, Callable, Iterable, Mapping, NamedTuple, Sequence
 
+from .tools import give_pdb_the_terminal, running_coverage
+
 _encode = json.JSONEncoder(separators=(",", ":"), allow_nan=False, check_circular=False).encode
 _decode = json.JSONDecoder().raw_decode
 
@@ -35,8 +37,15 @@ class Request(NamedTuple):
     expected: int | None  # of a cas; None: the key is absent
 
 
-def _patched(old: bytes, offset: int, data: bytes) -> bytes:
-    return old[:offset].ljust(offset, b"\0") + data + old[offset + len(data):] if data else old
+def _patch(content: bytearray, offset: int, data: bytes) -> None:
+    if data:
+        content.extend(bytes(max(offset - len(content), 0)))
+        content[offset:offset + len(data)] = data
+
+
+def _resize(content: bytearray, size: int) -> None:
+    del content[size:]
+    content.extend(bytes(size - len(content)))
 
 
 class Files:
@@ -48,14 +57,19 @@ class Files:
     """
 
     def __init__(self, contents: Mapping[str, str], emit: Callable[..., None]) -> None:
-        self._contents = {name: base64.b64decode(data) for name, data in contents.items()}
+        # A file stays in the form of its last use, so that neither reads nor appends copy it.
+        self._contents: dict[str, bytes | bytearray] = {
+            name: base64.b64decode(data) for name, data in contents.items()}
         self._emit = emit
         self._completions: dict[int, Callable[[], object]] = {}
         self._tokens = 0
 
     def read(self, name: str) -> bytes | None:
         """The whole file, or None if it does not exist."""
-        return self._contents.get(name)
+        content = self._contents.get(name)
+        if isinstance(content, bytearray):
+            content = self._contents[name] = bytes(content)
+        return content
 
     def names(self) -> list[str]:
         return sorted(self._contents)
@@ -66,16 +80,18 @@ class Files:
         self._emit(do="write", file=name, data=base64.b64encode(data).decode())
 
     def append(self, name: str, data: bytes) -> None:
-        self._contents[name] = self._contents.get(name, b"") + data
+        self._mutable(name).extend(data)
         self._emit(do="append", file=name, data=base64.b64encode(data).decode())
 
     def write_at(self, name: str, offset: int, data: bytes) -> None:
         """Creates the file if necessary, and keeps the rest of its content."""
-        self._contents[name] = _patched(self._contents.get(name, b""), offset, data)
+        _patch(self._mutable(name), offset, data)
         self._emit(do="write", file=name, offset=offset, data=base64.b64encode(data).decode())
 
     def truncate(self, name: str, size: int) -> None:
-        self._contents[name] = self._contents[name][:size].ljust(size, b"\0")
+        if name not in self._contents:
+            raise KeyError(name)
+        _resize(self._mutable(name), size)
         self._emit(do="truncate", file=name, size=size)
 
     def sync(self, name: str) -> None:
@@ -100,7 +116,7 @@ class Files:
         self.sync_directory()
 
     def write_async(self, name: str, offset: int, data: bytes, done: Callable[[], object]) -> None:
-        self._contents[name] = _patched(self._contents.get(name, b""), offset, data)
+        _patch(self._mutable(name), offset, data)
         self._emit(do="write_async", file=name, offset=offset,
                    data=base64.b64encode(data).decode(), token=self._token(done))
 
@@ -113,6 +129,12 @@ class Files:
 
     def sync_directory_async(self, done: Callable[[], object]) -> None:
         self._emit(do="sync_directory_async", token=self._token(done))
+
+    def _mutable(self, name: str) -> bytearray:
+        content = self._contents.get(name, b"")
+        if isinstance(content, bytes):
+            content = self._contents[name] = bytearray(content)
+        return content
 
     def _token(self, done: Callable[[], object]) -> int:
         self._tokens += 1
@@ -259,11 +281,14 @@ class HostClockError(BaseException):
     """Not an Exception, so that a handler's `except Exception` cannot hide it."""
 
 
+_serving = True  # until the end of the input, after which a tool may write its results
+
+
 def _forbid_host_clocks() -> None:
     """A timeout on the host's clock never expires in a run, which would pass without testing it."""
     def forbidden(clock: Callable[..., Any]) -> Callable[..., Any]:
         def read(*arguments: Any, **keywords: Any) -> Any:
-            if sys._getframe(1).f_globals.get("__name__") == "logging":
+            if not _serving or sys._getframe(1).f_globals.get("__name__") == "logging":
                 return clock(*arguments, **keywords)
             raise HostClockError(f"{clock.__name__}() reads the host's clock; use self.now")
         return read
@@ -346,11 +371,13 @@ def _consult(model: Model, event: dict[str, Any]) -> str:
 
 def _serve(make: Callable[[], Node], hello: dict[str, Any],
            models: Mapping[str, Callable[[], Model]]) -> None:
+    global _serving
     answers = os.fdopen(os.dup(1), "wb")
     os.dup2(2, 1)
     sys.stdout.flush()
     sys.stdout = sys.stderr
     _forbid_host_clocks()
+    give_pdb_the_terminal()
     node = Node()
     handle: Callable[[dict[str, Any]], str] = partial(_handle, node)
     for line in sys.stdin.buffer:
@@ -365,6 +392,7 @@ def _serve(make: Callable[[], Node], hello: dict[str, Any],
         answer = _encode(hello) if event["event"] == "hello" else handle(event)
         answers.write(answer.encode() + b"\n")
         answers.flush()
+    _serving = False
 
 
 def run(make: Callable[[], Node], name: str, *, answer_within: int = 0,
@@ -392,4 +420,6 @@ def run(make: Callable[[], Node], name: str, *, answer_within: int = 0,
                           for setting, (low, high) in (settings or {}).items()],
              "operations": operations, "eventually": eventually, "consistency": consistency,
              "within": within, "workloads": list(models), "lookahead": True}
+    if running_coverage():
+        hello["exits"] = True
     serve(make, hello, models)

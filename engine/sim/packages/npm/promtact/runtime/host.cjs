@@ -3,9 +3,9 @@
 //
 // The simulated machine of one incarnation, and its exchange with the simulator.
 "use strict";
-const { readSync, writeSync } = require("node:fs");
+const { writeSync } = require("node:fs");
 const { parentPort, workerData } = require("node:worker_threads");
-const { openFilesEarly } = require("../index.cjs");
+const { Input, openFilesEarly } = require("../index.cjs");
 const { suspend } = require("./kernel.cjs");
 
 const TICK_MS = 10;
@@ -23,19 +23,11 @@ function exit(code) {
     realExit(code);
 }
 
-const chunk = Buffer.alloc(65_536);
-let input = Buffer.from(workerData); // read from stdin, but not yet taken
+const input = new Input(workerData);
+const nextLine = () => input.next() ?? exit(0);
 
-function peekLine() {
-    while (!input.includes("\n")) {
-        const size = readSync(0, chunk);
-        if (size === 0) exit(0);
-        input = Buffer.concat([input, chunk.subarray(0, size)]);
-    }
-    return input.toString("utf8", 0, input.indexOf("\n"));
-}
-
-const first = JSON.parse(peekLine());
+const first = JSON.parse(nextLine());
+let isFirstTaken = false;
 const { node: id = 1, nodes = 1, seed = 0, now = 0, settings = {}, files = {} } = first;
 const unsent = []; // until the program has made its node
 
@@ -50,7 +42,6 @@ const host = (module.exports = {
     hasSlowTurns: settings.slowTurns !== 0,
     tickMs: settings.tickMs ?? TICK_MS,
     milliseconds: () => host.now * host.tickMs,
-    write: (text) => writeAll(1, text),
     send: (...message) => unsent.push(message),
 
     attach(node) {
@@ -58,13 +49,17 @@ const host = (module.exports = {
         for (const message of unsent) host.send(...message);
     },
 
-    /** The events of this incarnation. The rest of the input goes to the main thread. */
-    *lines() {
-        do {
-            yield peekLine();
-            input = input.subarray(input.indexOf("\n") + 1);
-        } while (!["start", "model"].includes(JSON.parse(peekLine()).event));
-        parentPort.postMessage(new Uint8Array(input));
+    /** The next event of this incarnation. The rest of the input goes to the main thread. */
+    read() {
+        if (!isFirstTaken) {
+            isFirstTaken = true;
+            return first;
+        }
+        const line = nextLine();
+        const event = JSON.parse(line);
+        if (event.event !== "start" && event.event !== "model") return event;
+        input.putBack(line);
+        parentPort.postMessage(input.unread());
         exit(0);
     },
 

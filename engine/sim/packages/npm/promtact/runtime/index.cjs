@@ -25,7 +25,7 @@ const SETTINGS = [
 ];
 let timerDue = Infinity;
 
-async function handle(node, event, handler) {
+function handle(node, event, handler, done) {
     host.now = event.now;
     if (event.event === "start") host.attach(node);
     let own; // the node's handler, unless the event is for the runtime
@@ -34,12 +34,14 @@ async function handle(node, event, handler) {
     else if (event.event === "killed") network.probe(event.peer);
     else if (event.event === "refused") network.refusedBy(event.peer);
     else own = handler;
-    await loop.settle(own);
-    const due = Math.min(network.flush(), loop.nextDue());
-    if (due < timerDue) {
-        node.setTimer(TIMER, due - host.now);
-        timerDue = due;
-    }
+    loop.settle(own, () => {
+        const due = Math.min(network.flush(), loop.nextDue());
+        if (due < timerDue) {
+            node.setTimer(TIMER, due - host.now);
+            timerDue = due;
+        }
+        done();
+    });
 }
 
 /**
@@ -49,9 +51,8 @@ async function handle(node, event, handler) {
  */
 function run(NodeClass, options) {
     const settings = [...(options.settings ?? []), ...SETTINGS];
-    const { lines, write } = host;
     const hello = { ...options, settings, kills: true, runtime: "nodejs" };
-    return helper.run(NodeClass, hello, { lines, write, handle });
+    return helper.run(NodeClass, hello, { read: host.read, handle });
 }
 
 const { Node } = helper;

@@ -5,11 +5,13 @@
 "use strict";
 const { mkdirSync } = require("node:fs");
 
+/** The simulator answers this call, if it can confine the process. */
 function ask(request) {
     try {
         mkdirSync(`/proc/promtact-${request}`);
+        return true;
     } catch {
-        // The simulator answers this call if it can confine the process, and otherwise says so.
+        return false;
     }
 }
 
@@ -29,9 +31,10 @@ function allow(owner, name) {
     };
 }
 
+/** Returns whether the kernel confines the process. */
 exports.install = () => {
     allow(require("node:module"), "enableCompileCache");
     allow(require("node:module"), "flushCompileCache");
     if (process.env.NODE_V8_COVERAGE) allow(require("node:v8"), "takeCoverage");
-    ask("confine");
+    return ask("confine");
 };

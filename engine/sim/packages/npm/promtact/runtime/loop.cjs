@@ -130,7 +130,7 @@ function* callbacks() {
 const pending = callbacks();
 
 /** Runs until the loop is idle or pauses. Each callback gets a real turn, for its promises. */
-function drain(first, resolve) {
+function drain(first, done) {
     realImmediate(function step() {
         // Real work, such as the read of a file in import(), takes no simulated time.
         if (offloaded.size > 0) return Promise.all(offloaded).then(() => realImmediate(step));
@@ -140,16 +140,16 @@ function drain(first, resolve) {
         const callback = first ?? pending.next().value;
         first = undefined;
         if (callback === PAUSE) resumeAt = host.now + 1;
-        if (callback === PAUSE || callback === IDLE) return resolve();
+        if (callback === PAUSE || callback === IDLE) return done();
         realImmediate(step);
         callback();
     });
 }
 
 /** Runs all that is due. A handler of the node cuts a pause short, and so runs in its own event. */
-exports.settle = async (handler) => {
+exports.settle = (handler, done) => {
     const paused = host.now < resumeAt;
-    if (paused && !handler) return;
+    if (paused && !handler) return done();
     const own =
         handler &&
         inContext(() => {
@@ -160,7 +160,7 @@ exports.settle = async (handler) => {
     const first = resumeAt > 0 ? own : undefined;
     if (own && !first) completions.push(own);
     [started, isPrompt, resumeAt] = [true, Boolean(own), 0];
-    await new Promise((resolve) => drain(first, resolve));
+    drain(first, done);
 };
 
 /** The tick at which settle() has work again. */

@@ -33,7 +33,11 @@ async function load() {
     const files = require("./files.cjs"); // it keeps some real functions
     guards.install(require("./disk.cjs").isSimulated);
     files.install();
-    require("./kernel.cjs").install();
+    if (!require("./kernel.cjs").install() && process.env.PROMTACT_ALLOW_UNCONFINED === "0") {
+        // The simulator says why it refuses. Loading the program could already do harm.
+        require("../index.cjs").writeAll(1, '{"name":"unconfined","runtime":"nodejs"}\n');
+        host.abort("the kernel does not confine this process");
+    }
     require("node:module").syncBuiltinESMExports();
     process.on("beforeExit", () => {
         host.abort("the program did not reach run(); wait for timers and sockets in onStart()");
@@ -46,7 +50,8 @@ if (!isMainThread) {
 } else if (existsSync(process.argv[2] ?? "")) {
     process.env.UV_THREADPOOL_SIZE = "1"; // reads of real files then complete in order
     process.env.UV_USE_IO_URING = "0";
-    supervise("");
+    require("../inspector.cjs").claimPort();
+    supervise();
 } else {
     console.error("usage: node promtact_nodejs FILE [ARGUMENT...], where FILE must exist");
     process.exit(1);
