@@ -246,11 +246,14 @@ TEST(Roles, OneRunResolvesThemAllAsRepeatedRunsWould) {
     std::string faults;
     for (std::size_t i = 0; i < 20; ++i) {
         faults += std::string(i == 0 ? "" : ",") + R"({"type": )" + kinds[i % kinds.size()] +
-                  R"(: "leader", "start": )" + std::to_string(30 * i + 2) + R"(, "end": )" +
-                  std::to_string(30 * i + 22) + "}";
+                  R"(: "leader"})";
     }
     Case run = case_with(R"("nodes": 4, "faults": [)" + faults + "]");
     run.scenario.steps = 700;
+    for (std::size_t i = 0; i < run.scenario.faults.size(); ++i) {
+        run.scenario.faults[i].start = Step(30 * i + 2);
+        run.scenario.faults[i].end = Step(30 * i + 22);
+    }
     const auto aimed = [&](bool repeats, std::size_t runs) {
         std::size_t started = 0;
         Protocol counted = takeover;

@@ -138,7 +138,7 @@ class Isolation(runtimes_test.Project):
             self.assertRegex(self.output(0, "env", "PROMTACT_ALLOW_UNCONFINED=1", *line),
                              "unchecked native code stays in the simulation")
             self.assertRegex(self.output(77, *line),
-                             "unsupported: .*not implemented.*PROMTACT_ALLOW_UNCONFINED=1")
+                             "unsupported: .*seccomp.*PROMTACT_ALLOW_UNCONFINED=1")
         self.assertIn("loaded", self.output(0, *program, events=[{"event": "hello"}]))
         self.assertNotIn("loaded", self.output(1, "env", "PROMTACT_ALLOW_UNCONFINED=0", *program,
                                                events=[{"event": "hello"}]))
@@ -268,8 +268,10 @@ promtact_node.run(Bare, "bare")"""
         body = "import measured as m; self.check(%s if self.now == 1 else m.last(), 'p')"
         self.subject(body % "await asyncio.to_thread(m.first)")
         coverage = [self.INTERPRETER, "-m", "coverage"]
-        for program in (["-m", "promtact_asyncio", "subject.py"], self.bare(body % "m.first()")[1:]):
-            self.promtact(1, "simulate", [*coverage, "run", "-p", *program], crashes(0))
+        self.bare(body % "m.first()")
+        for program in (["-m", "promtact_asyncio", "subject.py"], ["bare.py"]):
+            self.promtact(1, "simulate", [*coverage, "run", "-p", *program],
+                          {**crashes(0), "settings": {}})
             self.output(0, *coverage, "combine")
             self.assertRegex(self.output(0, *coverage, "report", "-m", "--include=measured.py"),
                              r"measured.py +6 +1 +83% +6\n")
@@ -277,12 +279,12 @@ promtact_node.run(Bare, "bare")"""
     def test_pdb_takes_its_commands_from_the_terminal(self) -> None:
         (self.project / "s.json").write_text(json.dumps(ALONE))
         for program in (self.subject("breakpoint()"),
-                        self.bare("import pdb; pdb.set_trace(); self.check(True, 'p')")):
+                        self.bare("import pdb; pdb.set_trace()\n        self.check(True, 'p')")):
             pid, terminal = pty.fork()
             if pid == 0:
                 os.chdir(self.project)
-                os.execve(PROMTACT, [PROMTACT, "simulate", "-c", "s.json", "--event-timeout", "120s",
-                                     "--", *program], {"HOME": str(self.project)})
+                words = "simulate -c s.json --event-timeout 120s --".split()
+                os.execve(PROMTACT, [PROMTACT, *words, *program], {"HOME": str(self.project)})
             text = b""
             with contextlib.suppress(OSError), open(terminal, "r+b", 0) as screen:
                 while more := screen.read(4096):
@@ -293,7 +295,8 @@ promtact_node.run(Bare, "bare")"""
             self.assertRegex(text, rb"(?s)on_start\(\).*\n4242\r.*verdict +pass")
 
     def test_a_program_without_a_runtime_is_free(self) -> None:
-        self.promtact(0, "simulate", self.bare('self.check(open("own", "w").write("x"), "p")'), ALONE)
+        program = self.bare('self.check(open("own", "w").write("x"), "it writes")')
+        self.promtact(0, "simulate", program, ALONE)
         self.assertEqual((self.project / "own").read_text(), "x")
 
     def test_one_audit_serves_all_jobs_and_finds_the_hosts_clock(self) -> None:

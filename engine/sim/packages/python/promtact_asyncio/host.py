@@ -12,10 +12,9 @@ import posix  # the functions of os are replaced
 import random
 import sys
 from collections import deque
-from json.encoder import encode_basestring_ascii as _quote
 from typing import Any, Callable, NoReturn
 
-from promtact_node import Files, Node, _answer, _decode
+from promtact_node import Files, Node, _answer, _decode, _encode
 
 from . import guards
 from .network import Network
@@ -110,7 +109,7 @@ class Host:
     def _send_packet(self, to: int, body: str, label: str) -> None:
         """As Node.send(), with a body that is JSON already."""
         node = self.node
-        node._effects.append(f'{{"do":"send","to":{to},"body":{body},"label":{_quote(label)}}}')
+        node._effects.append(f'{{"do":"send","to":{to},"body":{body},"label":{_encode(label)}}}')
         if to == node.id:
             node._drops_ahead = True
 
